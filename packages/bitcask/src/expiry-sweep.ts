@@ -6,14 +6,17 @@ import { turnOfEventLoop } from "@titan/platform";
 import type { FileSet } from "./file-set.js";
 import type { Keydir } from "./keydir/keydir.js";
 import type { Clock } from "./ports.js";
-import { SETTLED_MS, type StoreTime } from "./store-time.js";
+import type { StoreTime } from "./store-time.js";
 
 /** Between two sweeps: it looks at every expiry there is, and keys that expire together go together. */
 const LEAST_REST_MS = 1000;
 /** A sweep that takes long is followed by a rest of so many times that. */
 const REST_SHARE = 200;
-/** Timers have a limit, a machine may sleep, and what a clock claims of time may come to be certain. */
-const MOST_REST_MS = SETTLED_MS;
+/**
+ * Time is looked at so often: the machine may have slept, and a wall clock that was set is noted on disk before
+ * a crash, by which the next opening would take the jump for time that passed.
+ */
+const LOOK_MS = 5000;
 
 export class ExpirySweep {
   private readonly keydir: Keydir;
@@ -92,9 +95,11 @@ export class ExpirySweep {
     if (this.isStopped || this.earliest === Number.POSITIVE_INFINITY) return;
     const untilExpiry = this.earliest - this.time.certainNow();
     const untilRested = this.restsUntilMs - this.clock.monotonicMs();
-    const delayMs = Math.min(Math.max(1, untilExpiry, untilRested), MOST_REST_MS);
-    this.cancelTimer = this.clock.schedule(Math.ceil(delayMs), () => {
+    const untilSweep = Math.max(1, untilExpiry, untilRested);
+    const isLook = untilSweep > LOOK_MS;
+    this.cancelTimer = this.clock.schedule(Math.ceil(isLook ? LOOK_MS : untilSweep), () => {
       this.cancelTimer = undefined;
+      if (isLook) return this.schedule();
       // A failure to read the index has stopped the store, which says so to everybody.
       this.run().catch(() => undefined);
     });

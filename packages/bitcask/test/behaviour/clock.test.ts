@@ -221,6 +221,25 @@ test("a clock that is set while the store is open is no time that passed, after 
   await again.close();
 });
 
+test("a clock that is put right shortly after the start costs no key, whether the store is used then or not", async () => {
+  const bench = new Bench();
+  bench.clock.jumpWall(-YEARS);
+  const db = await bench.open();
+  await db.put("login", "1", { ttlMs: 24 * HOUR });
+  for (let second = 0; second < 5; second += 1) {
+    bench.clock.advance(1000);
+    await turns();
+  }
+  bench.clock.jumpWall(YEARS);
+  bench.clock.advance(10_000);
+  await turns();
+  bench.cutPower();
+  bench.clock.restart(HOUR);
+  const again = await bench.open();
+  expect(keysOf(again)).toEqual(["login"]);
+  await again.close();
+});
+
 test("a value that was overwritten stays so when the one after it has expired and is merged", async () => {
   const bench = new Bench();
   bench.clock.uptime = () => undefined;
