@@ -74,7 +74,7 @@ export const HOSTS: readonly Mutant[] = [
     pitfall: 13,
     rig: "host",
     file: "host/snapshot/snapshot-files.ts",
-    before: "        await this.#fileSystem.syncDirectory(this.#directory);\n",
+    before: "        await syncNames(this.#fileSystem, this.#directory);\n",
     after: "",
     bug: "The name of a snapshot file may be lost with the power.",
   },
