@@ -131,6 +131,23 @@ describe("the container's entrypoint", () => {
     expect(settingsOf({ DATA_DIR: data, NODE_ID: "own" }).settings["TITAN_NODE_ID"]).toBe("own");
   });
 
+  test("finds its data and its ports also where flags say", () => {
+    writeFileSync(join(folder, "node.json"), '{"nodeId":"old-box"}\n');
+    const flags = ["--data-dir", folder, "--grpc-addr=:5000", "--raft-addr", ":5001"];
+    expect(settingsOf({}, ...flags).settings).toMatchObject({
+      TITAN_NODE_ID: "old-box",
+      TITAN_ADVERTISE_GRPC_ADDR: "box:5000",
+      TITAN_ADVERTISE_RAFT_ADDR: "box:5001",
+    });
+  });
+
+  test("a stop that a second signal cuts off does not end with 0", async () => {
+    const script =
+      "let seen = 0; process.on('SIGTERM', () => seen++ ? process.exit(143) : process.kill(process.ppid)); console.error('serves'); setInterval(() => 0, 1000);";
+    writeFileSync(join(folder, "titan-node"), `#!${process.execPath}\n${script}\n`);
+    expect(await stopWaiting({})).toEqual([143, null]);
+  });
+
   test("a stop ends the wait for a seed", async () => {
     const waiting = join(folder, "waiting.mjs");
     writeFileSync(waiting, 'console.error("waits"); setInterval(() => undefined, 1000);');

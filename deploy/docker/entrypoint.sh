@@ -7,21 +7,29 @@ set -eu
 # The first process of a container ignores signals for which it has no trap, and a program has none until it is loaded. So
 # this stays the first one and hands signals on, of which its child dies as long as it does not listen.
 child=
-trap '[ -n "$child" ] || exit 0; kill "$child" 2>/dev/null || :' HUP INT TERM
+signals=0
+hand_on() {
+  [ -n "$child" ] || exit 0
+  signals=$((signals + 1))
+  # A child that is still a copy of this shell would swallow the signal.
+  while cmp -s "/proc/$$/cmdline" "/proc/$child/cmdline"; do :; done
+  kill "$child" 2>/dev/null || :
+}
+trap hand_on HUP INT TERM
 
 # Runs a command until it has ended, which a signal may ask it to do. Fails as it does.
 run() {
   "$@" &
   child=$!
   while :; do
-    status=0
+    status=0 seen=$signals
     wait "$child" || status=$?
     # A signal ends the wait, too.
-    kill -0 "$child" 2>/dev/null || break
+    [ "$signals" -ne "$seen" ] || break
   done
   child=
-  # 128 + SIGTERM: it died of the signal, as it was to.
-  [ "$status" -ne 143 ] || exit 0
+  # 128 + SIGTERM: it died of the signal, as it was to. A second signal cuts a node's stop off, which is no success.
+  if [ "$status" -eq 143 ] && [ "$signals" -eq 1 ]; then exit 0; fi
   return "$status"
 }
 
@@ -36,6 +44,18 @@ for name in NODE_ID GRPC_ADDR RAFT_ADDR DATA_DIR BOOTSTRAP PEERS JOIN; do
   eval "own=\${TITAN_$name:-} short=\${$name:-}"
   # `export NAME=value` takes the value as it is: a `|` in PEERS stays one.
   if [ -z "$own" ] && [ -n "$short" ]; then export "TITAN_$name=$short"; fi
+done
+
+# Flags win over the environment in titan-node, so what is derived below has to follow them.
+previous=
+for word in "$@"; do
+  case "$word" in --*=*) flag=${word%%=*} value=${word#*=} ;; *) flag=$previous value=$word ;; esac
+  case "$flag" in
+    --data-dir) TITAN_DATA_DIR=$value ;;
+    --grpc-addr) TITAN_GRPC_ADDR=$value ;;
+    --raft-addr) TITAN_RAFT_ADDR=$value ;;
+  esac
+  previous=$word
 done
 
 host=$(hostname)
