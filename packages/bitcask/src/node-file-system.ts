@@ -17,7 +17,7 @@ const OPEN_FLAGS: Readonly<Record<OpenMode, string>> = {
   "create-exclusive": "wx+",
 };
 
-/** Data is its owner's. Whoever wants to share it changes the modes. */
+/** Data is its owner's only. */
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
@@ -46,6 +46,17 @@ async function makeOneDirectory(path: string): Promise<Error | undefined> {
   }
 }
 
+/** What root makes in another user's store is that user's, who could not open the store otherwise. */
+function leaveToOwner(descriptor: number, path: string): void {
+  if (process.geteuid?.() !== 0) return;
+  try {
+    const { uid, gid } = fs.statSync(dirname(path));
+    if (uid !== 0) fs.fchownSync(descriptor, uid, gid);
+  } catch {
+    // Shares and FAT disks decide themselves whose a file is.
+  }
+}
+
 export class NodeFileSystem implements FileSystem {
   private readonly unsynced = new Set<string>();
 
@@ -62,11 +73,15 @@ export class NodeFileSystem implements FileSystem {
   }
 
   async open(path: string, mode: OpenMode): Promise<FileHandle> {
-    return new NodeFileHandle(await openAsync(path, OPEN_FLAGS[mode], FILE_MODE));
+    const descriptor = await openAsync(path, OPEN_FLAGS[mode], FILE_MODE);
+    if (mode === "create-exclusive") leaveToOwner(descriptor, path);
+    return new NodeFileHandle(descriptor);
   }
 
   openSync(path: string, mode: OpenMode): FileHandle {
-    return new NodeFileHandle(fs.openSync(path, OPEN_FLAGS[mode], FILE_MODE));
+    const descriptor = fs.openSync(path, OPEN_FLAGS[mode], FILE_MODE);
+    if (mode === "create-exclusive") leaveToOwner(descriptor, path);
+    return new NodeFileHandle(descriptor);
   }
 
   list(directory: string): Promise<readonly string[]> {

@@ -42,6 +42,8 @@ interface Place {
 interface Mark extends Place {
   /** Whether the directory is locked by flock(2) too. */
   readonly isLocked: boolean;
+  /** Whether its owner reached the directory as a share. The machine that exports it sees a local disk. */
+  readonly isShared: boolean;
 }
 
 /** @returns `"taken"` when a living process has it; `undefined` where the system offers nothing */
@@ -84,7 +86,8 @@ class MachineGuard implements DirectoryGuard {
 
   get mark(): string {
     const { boot, network, directory, namespace } = this.place;
-    return [boot, network, directory, namespace, this.isLocked ? "locked" : ""].join("/");
+    const reach = isOnlyHere(this.directory) ? "" : "shared";
+    return [boot, network, directory, namespace, this.isLocked ? "locked" : "", reach].join("/");
   }
 
   get isSeenByAll(): boolean {
@@ -98,7 +101,7 @@ class MachineGuard implements DirectoryGuard {
     const answer = await connects(announcedAt);
     if (answer === "alive") return "alive";
     if (mark !== undefined && this.hasOutlived(mark)) return "dead";
-    return this.judgeByNumber(holder, mark?.namespace, answer);
+    return this.judgeByNumber(holder, mark, answer);
   }
 
   /** Also locks the directory by flock(2). @returns whether it is ours; `undefined`: there is no flock(1) */
@@ -125,7 +128,7 @@ class MachineGuard implements DirectoryGuard {
   private hasOutlived(mark: Mark): boolean {
     const { boot, directory, network } = this.place;
     const isOurs = mark.boot === boot && mark.directory === directory;
-    const isLocal = isOnlyHere(this.directory);
+    const isLocal = this.isLocalToBoth(mark);
     // Left by an earlier boot, or copied with its directory.
     if (!isOurs) return isLocal;
     // Without a boot's id, a mark on a shared disk may be another machine's.
@@ -133,25 +136,37 @@ class MachineGuard implements DirectoryGuard {
     return mark.network === network || (mark.isLocked && this.isLocked);
   }
 
+  private isLocalToBoth(mark: Mark | undefined): boolean {
+    return mark?.isShared !== true && isOnlyHere(this.directory);
+  }
+
   private judgeByNumber(
     holder: DirectoryHolder,
-    marked: string | undefined,
+    mark: Mark | undefined,
     answer: Liveness,
   ): Liveness {
     const here = bootAndNamespace();
     if (here === undefined || holder.startToken === "") return this.processes.isAlive(holder);
     const [boot] = holder.startToken.split("/");
-    if (boot !== here.boot) return isOnlyHere(this.directory) ? "dead" : "unknown";
-    if ((marked ?? namespaceOf(holder.startToken)) === here.namespace)
+    if (boot !== here.boot) return this.isLocalToBoth(mark) ? "dead" : "unknown";
+    if ((mark?.namespace ?? namespaceOf(holder.startToken)) === here.namespace)
       return isRunning(holder) ? "alive" : "dead";
     return answer;
   }
 }
 
 function readMark(text: string | undefined): Mark | undefined {
-  const [boot = "", network = "", directory = "", namespace = "", lock] = text?.split("/") ?? [];
+  const [boot = "", network = "", directory = "", namespace = "", lock, reach] =
+    text?.split("/") ?? [];
   if (lock === undefined) return undefined;
-  return { boot, network, directory, namespace, isLocked: lock === "locked" };
+  return {
+    boot,
+    network,
+    directory,
+    namespace,
+    isLocked: lock === "locked",
+    isShared: reach === "shared",
+  };
 }
 
 /** `undefined` when the directory is not on a disk of this machine, as in tests, or nothing tells where we are. */

@@ -4,7 +4,7 @@
  */
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { cp, mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { chown, cp, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -122,6 +122,15 @@ test("a disk without hard links has a lock too", async () => {
   await db.close();
 });
 
+test.runIf(process.geteuid?.() === 0)("root leaves another user's store to that user", async () => {
+  await chown(folder, 65_534, 65_534);
+  const db = await Bitcask.open(folder);
+  await db.put("a", "1");
+  await db.close();
+  const files = await Promise.all((await readdir(folder)).map((name) => stat(join(folder, name))));
+  expect(new Set(files.map(({ uid }) => uid))).toEqual(new Set([65_534]));
+});
+
 test("a frozen process is respected", async () => {
   const { child } = await start([]);
   child.kill("SIGSTOP");
@@ -159,6 +168,21 @@ describe.runIf(canBeApart)("in containers", () => {
     await writeFile(boot, "11111111-2222-4333-8444-555555555555\n");
     const prepare = `mount --bind '${boot}' /proc/sys/kernel/random/boot_id`;
     expect((await startApart({ host: "app-7d9f", prepare })).said).toBe("open");
+  });
+
+  test("the machine that exports the directory respects another that holds it as a share", async () => {
+    const [boot, nfs] = [join(folder, "boot"), join(folder, "nfs.cjs")];
+    await writeFile(boot, "11111111-2222-4333-8444-555555555555\n");
+    await writeFile(nfs, 'require("node:fs").statfsSync = () => ({ type: 0x6969 });');
+    const { child } = await startApart({
+      host: "guest",
+      prepare: `mount --bind '${boot}' /proc/sys/kernel/random/boot_id`,
+      by: `env NODE_OPTIONS='--require ${nfs}'`,
+    });
+    // No lock of another kernel shows here, so a guest that lives looks like one that was killed.
+    await kill(child);
+    const refusal = () => Bitcask.open(directory).then((db) => db.close(), String);
+    await expect.poll(refusal).toContain("on guest holds it; it is on another machine");
   });
 
   test("where nothing can tell, the error says what to look for and what to remove", async () => {
