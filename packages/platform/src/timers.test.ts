@@ -1,3 +1,4 @@
+import timers from "node:timers";
 import { afterEach, expect, test, vi } from "vitest";
 import { monotonicMs, pause, schedule, turnOfEventLoop } from "./timers.js";
 
@@ -22,4 +23,13 @@ test("time never goes back, also when a test begins it anew, and goes on as the 
   expect(monotonicMs() - begun).toBeCloseTo(60_000);
   vi.useRealTimers();
   expect(monotonicMs()).toBeGreaterThanOrEqual(begun + 60_000 - 1);
+});
+
+test("work in slices goes on when Node's own timers were replaced before it was loaded", async () => {
+  const replaced = vi.spyOn(timers, "setImmediate");
+  vi.resetModules();
+  const loaded = await import("./timers.js");
+  await loaded.turnOfEventLoop();
+  expect(replaced).not.toHaveBeenCalled();
+  replaced.mockRestore();
 });

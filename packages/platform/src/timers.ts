@@ -3,8 +3,9 @@
  * and work of ours that waits for one of those would never end.
  */
 import timers from "node:timers";
+import { scheduler } from "node:timers/promises";
 
-const { clearTimeout, setImmediate, setTimeout } = timers;
+const { clearTimeout, setTimeout } = timers;
 /** Runs what is handed to it once the code at hand has returned, before any I/O. */
 export const nextTick: (run: () => void) => void = process.nextTick.bind(process);
 
@@ -13,9 +14,8 @@ const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 /** Lets timers and I/O run, as work in slices does between two of them. */
 export function turnOfEventLoop(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
+  // `node:test` and Sinon replace even the `setImmediate` of `node:timers`, perhaps before we load.
+  return scheduler.yield();
 }
 
 /** Resolves after so many milliseconds; keeps the process alive until then. */
