@@ -118,6 +118,30 @@ describe("between two openings", () => {
     expect(time.hasExpired(old)).toBe(true);
   });
 
+  test.each([SETTLED_MS / 10, 24 * HOUR])(
+    "without an uptime, short openings %i ms apart settle what was claimed, but no new jump",
+    (pauseMs) => {
+      const clock = new LoneClock();
+      const before = new StoreTime(clock, { floor: 0, isEmpty: true });
+      const [soon, late] = [before.now() + HOUR, before.now() + YEAR];
+      let time = reopened(clock, before, () => clock.advance(2 * HOUR));
+      for (let opening = 0; opening < 15; opening++) {
+        time = reopened(clock, time, () => clock.advance(pauseMs));
+      }
+      expect(time.certainNow()).toBeGreaterThan(soon);
+      time = reopened(clock, time, () => clock.jumpWall(10 * YEAR));
+      clock.advance(SETTLED_MS - 1);
+      expect(time.certainNow()).toBeLessThan(late);
+    },
+  );
+
+  test("a store without a record of time that is opened in 1970 takes the time once it is set", () => {
+    const clock = new ManualClock(30_000);
+    const time = new StoreTime(clock, { floor: 0 });
+    clock.jumpWall(56 * YEAR);
+    expect(time.now()).toBe(clock.wallMs());
+  });
+
   test("a claim that stands over short openings is settled in the end", () => {
     const clock = new ManualClock();
     const before = new StoreTime(clock, { floor: 0, isEmpty: true });

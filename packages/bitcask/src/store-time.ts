@@ -16,7 +16,7 @@
  * on its own after {@link FLOOR_DELAY_MS}; whatever is durable after a crash, the expiries seen before it
  * are too. Times that users give and get are the wall clock's: they are converted by how far it is off now.
  */
-import type { Clock } from "./ports.js";
+import type { Clock, Uptime } from "./ports.js";
 import type { TimeRecord } from "./time-record.js";
 
 /** How long a judged expiry may wait for a write to travel with. */
@@ -25,6 +25,8 @@ export const FLOOR_DELAY_MS = 1000;
 const JUMP_MS = 1000;
 /** How long a claim stands before anything is removed for good that only it calls expired. */
 export const SETTLED_MS = 10 * 60_000;
+/** No store is older: a wall clock that shows less has not been set since its machine was started. */
+const EARLIEST_WALL_MS = Date.UTC(2020, 0);
 
 /** What is known of the past when a store is opened. */
 export interface KnownTime {
@@ -48,6 +50,8 @@ export class StoreTime {
   private wallOffset: number;
   private uptimeOffset: number;
   private nextLookMs = 0;
+  /** Expiries on disk are the wall clock's, which has no time yet: its next jump tells the time. */
+  private isWallUnset: boolean;
   /** Latest expiry judged as passed. Invariant: recordedFloor <= judgedFloor <= certain time. */
   private judgedFloor: number;
   private recordedFloor: number;
@@ -64,18 +68,11 @@ export class StoreTime {
     const monotonic = clock.monotonicMs();
     const wall = Math.floor(clock.wallMs());
     const uptime = clock.uptime?.();
-    let certain = isEmpty ? wall : 0;
-    let claim = isEmpty ? 0 : wall;
-    let heldMs = 0;
-    if (record !== undefined) {
-      const isSameStart = uptime?.start === record.start && uptime.ms >= record.uptimeMs;
-      const wallPassed = wall - record.wallMs;
-      const passed = isSameStart ? passedBy(uptime.ms - record.uptimeMs, wallPassed) : 0;
-      certain = record.storeMs + passed;
-      const jump = wallPassed - passed;
-      claim = isSameStart ? corrected(record.claimMs, jump) : record.claimMs + jump;
-      heldMs = isSameStart && claim === record.claimMs ? record.heldMs + passed : 0;
-    }
+    const { certain, claim, heldMs } =
+      record === undefined
+        ? { certain: isEmpty ? wall : 0, claim: isEmpty ? 0 : wall, heldMs: 0 }
+        : timeSince(record, wall, uptime);
+    this.isWallUnset = record === undefined && !isEmpty && wall < EARLIEST_WALL_MS;
     // What has been judged has passed.
     const least = Math.max(certain, floor);
     this.claimMs = claim - (least - certain);
@@ -186,8 +183,9 @@ export class StoreTime {
     this.wallOffset += jump;
     const slept = this.sleptSince(monotonic);
     this.certainOffset += slept;
+    if (Math.abs(jump - slept) < JUMP_MS) return;
     this.correct(jump - slept, monotonic);
-    if (Math.abs(jump - slept) >= JUMP_MS) this.onWallSet?.();
+    this.onWallSet?.();
   }
 
   /** The monotonic clock of some systems stands still meanwhile; their uptime does not. */
@@ -202,13 +200,33 @@ export class StoreTime {
 
   private correct(jump: number, monotonic: number): void {
     const before = Math.max(0, this.claimMs);
-    const claim = corrected(this.claimMs, jump);
+    const claim = this.isWallUnset && before > 0 ? before + jump : corrected(this.claimMs, jump);
+    this.isWallUnset = false;
     if (claim === this.claimMs) return;
     this.claimMs = claim;
     this.settledAtMs = monotonic + SETTLED_MS;
     const change = Math.max(0, claim) - before;
     if (change !== 0) this.onClaimCorrected?.(change);
   }
+}
+
+/** The time at an opening: what is certain, what is claimed beyond it, and for how long that has stood. */
+function timeSince(
+  { storeMs, claimMs, heldMs, wallMs, start, uptimeMs }: TimeRecord,
+  wall: number,
+  uptime: Uptime | undefined,
+): { readonly certain: number; readonly claim: number; readonly heldMs: number } {
+  const wallPassed = wall - wallMs;
+  if (uptime?.start === start && uptime.ms >= uptimeMs) {
+    const passed = passedBy(uptime.ms - uptimeMs, wallPassed);
+    const claim = corrected(claimMs, wallPassed - passed);
+    return { certain: storeMs + passed, claim, heldMs: claim === claimMs ? heldMs + passed : 0 };
+  }
+  // A claim stands on while the store is closed: programs that run briefly would never settle one.
+  const stoodMs = claimMs > 0 && wallPassed >= 0 ? heldMs + wallPassed : 0;
+  return stoodMs < SETTLED_MS
+    ? { certain: storeMs, claim: claimMs + wallPassed, heldMs: stoodMs }
+    : { certain: storeMs + claimMs, claim: wallPassed, heldMs: 0 };
 }
 
 /** The wall clock is finer, and what it says of expiries is to stay as it was. */
