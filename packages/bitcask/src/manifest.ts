@@ -14,6 +14,7 @@ import { isReadable, MANIFEST_VERSIONS, newerFormat } from "./format-versions.js
 import type { ExpiryCorrection, TimeRecord } from "./time-record.js";
 
 export const MANIFEST_NAME = "manifest";
+const CRC_POLYNOMIAL = 0xedb88320;
 
 export interface ManifestFile {
   readonly id: number;
@@ -66,6 +67,37 @@ export function decodeManifest(bytes: Buffer, file: string): Manifest {
   const manifest: unknown = JSON.parse(bytes.toString("utf8", line.length));
   if (!isManifest(manifest)) throw corrupt(file, "a field is missing or of the wrong type");
   return manifest;
+}
+
+/** What a manifest says that no data file does, and without which expiries mean other moments. */
+export type ManifestTime = Pick<Manifest, "time" | "expiryCorrections">;
+
+/** The time in a manifest that has one bad byte; `undefined` when it cannot be read any more. */
+export function salvageTime(bytes: Buffer): ManifestTime | undefined {
+  const bodyAt = `TITAN-BITCASK ${MANIFEST_VERSIONS.newest} 00000000\n`.length;
+  const body = Buffer.from(bytes.subarray(bodyAt));
+  mendOneByte(body, Number.parseInt(bytes.toString("latin1", bodyAt - 9, bodyAt), 16));
+  try {
+    const manifest: unknown = JSON.parse(body.toString());
+    if (!isManifest(manifest)) return undefined;
+    const { time, expiryCorrections = [] } = manifest;
+    return time === undefined ? {} : { time, expiryCorrections };
+  } catch {
+    return undefined;
+  }
+}
+
+/** CRC-32 is linear: run backwards, the difference of two checksums shrinks to the byte that made it. */
+function mendOneByte(body: Buffer, checksum: number): void {
+  let difference = crc32(body) ^ checksum;
+  for (let at = body.length - 1; at >= 0; at--) {
+    for (let bit = 0; bit < 8; bit++) {
+      difference = difference < 0 ? ((difference ^ CRC_POLYNOMIAL) << 1) | 1 : difference << 1;
+    }
+    if (difference >>> 8 !== 0) continue;
+    body[at] = body.readUInt8(at) ^ difference;
+    return;
+  }
 }
 
 function isManifest(value: unknown): value is Manifest {

@@ -58,17 +58,17 @@ export interface RepairReport {
  *   salvaged from a store that is not fully understood), `BITCASK_DISK_FULL`, `BITCASK_READ_FAILED`, …
  */
 export async function repair(path: string, options: RepairOptions = {}): Promise<RepairReport> {
-  const { ports, encryption } = options;
-  const resolved = resolveOptions({ ports, encryption });
+  const { onProgress, ...ofStore } = options;
+  const resolved = resolveOptions(ofStore);
   const directory = absolutePath(resolved.fileSystem, path);
   try {
     // Before the lock: a directory without a store is to be left as it is.
     await surveyStore({ fileSystem: resolved.fileSystem, directory });
-    const keys = await KeyRing.open(encryption, resolved.random);
+    const keys = await KeyRing.open(options.encryption, resolved.random);
     const lock = await StoreLock.acquire(resolved, directory);
     try {
       const context = { fileSystem: lock.fileSystem, directory };
-      const examination = await examineStore(context, keys, options.onProgress);
+      const examination = await examineStore(context, keys, onProgress);
       return await mend(context, resolved, examination, keys);
     } finally {
       await lock.release();
@@ -138,6 +138,11 @@ function warningsOf({ survey, damages }: StoreExamination): string[] {
   const warnings: string[] = [];
   if (survey.manifest === undefined) {
     warnings.push("the manifest was lost: a key whose deletion had been merged away may be back");
+    if (survey.salvagedTime === undefined) {
+      warnings.push(
+        "the store's time was lost: expiries are off by as much as the clock was ever set",
+      );
+    }
   }
   const hidesUnknown = damages.items.some(
     ({ kind, bytes, lost }) =>
@@ -200,7 +205,7 @@ function nextManifest(
   );
   return {
     // Its time above all: expiries are counted by it.
-    ...manifest,
+    ...(manifest ?? survey.salvagedTime),
     storeId,
     generation: manifest?.generation ?? 0,
     nextFileId,

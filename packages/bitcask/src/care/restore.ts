@@ -44,7 +44,7 @@ export async function restore(
   directory: string,
   options: RestoreOptions = {},
 ): Promise<RestoreReport> {
-  const { fileSystem } = resolveOptions({ ports: options.ports });
+  const { fileSystem } = resolveOptions(options);
   const reader = new BackupReader(source);
   // Before the source is waited for.
   const path = absolutePath(fileSystem, directory);

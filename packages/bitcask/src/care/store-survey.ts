@@ -13,7 +13,14 @@ import { DATA_NAME, type DirectoryContext } from "../directory.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { isSystemName } from "../file-system-limits.js";
 import { assertComplete } from "../incomplete-copy.js";
-import { decodeManifest, MANIFEST_NAME, type Manifest, type ManifestFile } from "../manifest.js";
+import {
+  decodeManifest,
+  MANIFEST_NAME,
+  type Manifest,
+  type ManifestFile,
+  type ManifestTime,
+  salvageTime,
+} from "../manifest.js";
 import { openIfPresent } from "./open-if-present.js";
 
 /** A data file that belongs to the store. */
@@ -33,6 +40,8 @@ export interface StoreSurvey {
   readonly manifest: Manifest | undefined;
   /** In words, why there is no manifest. */
   readonly manifestFault: string | undefined;
+  /** What could still be read of a damaged manifest. */
+  readonly salvagedTime: ManifestTime | undefined;
   readonly names: readonly string[];
   /** By ascending id. */
   readonly members: readonly MemberFile[];
@@ -58,7 +67,7 @@ export async function surveyStore(context: DirectoryContext): Promise<StoreSurve
   if (stat === undefined) throw notFound(directory);
   const names = [...(await fileSystem.list(directory))].sort();
   assertComplete(directory, names);
-  const { manifest, fault: manifestFault } = await readManifest(context);
+  const { manifest, fault: manifestFault, salvagedTime } = await readManifest(context);
   const seen: SeenFile[] = [];
   for (const name of names) {
     // An NFS client keeps removed files under such names: their records are gone.
@@ -69,19 +78,21 @@ export async function surveyStore(context: DirectoryContext): Promise<StoreSurve
   const storeId = manifest?.storeId ?? mostCommonStore(seen);
   if (storeId === undefined) throw notFound(directory);
   const { members, missing, intruders } = assign(seen, storeId, manifest);
-  return { storeId, manifest, manifestFault, names, members, missing, intruders };
+  return { storeId, manifest, manifestFault, salvagedTime, names, members, missing, intruders };
 }
 
 async function readManifest(
   context: DirectoryContext,
-): Promise<{ manifest?: Manifest; fault?: string }> {
+): Promise<{ manifest?: Manifest; fault?: string; salvagedTime?: ManifestTime | undefined }> {
   const path = context.fileSystem.join(context.directory, MANIFEST_NAME);
   const bytes = await readSmallFile(context.fileSystem, path);
   if (bytes === undefined) return { fault: "it is missing" };
   try {
     return { manifest: decodeManifest(bytes, path) };
   } catch (error) {
-    if (isBitcaskError(error) && error.code === "BITCASK_CORRUPT") return { fault: error.message };
+    if (isBitcaskError(error) && error.code === "BITCASK_CORRUPT") {
+      return { fault: error.message, salvagedTime: salvageTime(bytes) };
+    }
     throw error;
   }
 }

@@ -55,13 +55,13 @@ export interface VerifyReport {
  *   `BITCASK_ENCRYPTION_KEY_MISSING`, …
  */
 export async function verify(path: string, options: VerifyOptions = {}): Promise<VerifyReport> {
-  const { ports, encryption } = options;
-  const { fileSystem, random } = resolveOptions({ ports, encryption });
+  const { onProgress, ...ofStore } = options;
+  const { fileSystem, random } = resolveOptions(ofStore);
   const directory = absolutePath(fileSystem, path);
   const context = { fileSystem, directory };
   try {
-    const keys = await KeyRing.open(encryption, random);
-    const examination = await examineStore(context, keys, options.onProgress);
+    const keys = await KeyRing.open(options.encryption, random);
+    const examination = await examineStore(context, keys, onProgress);
     return toReport(examination, await stillThere(context, examination));
   } catch (error) {
     throw toBitcaskError(error, {

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
 import { Bitcask, repair, restore } from "../../src/index.js";
-import { decodeManifest, encodeManifest } from "../../src/manifest.js";
+import { decodeManifest, encodeManifest, salvageTime } from "../../src/manifest.js";
 import { ManualClock } from "../../src/testing/index.js";
 import { Bench, collect, DIRECTORY, text } from "./bench-store.js";
 
@@ -287,6 +287,28 @@ test("a repaired store keeps its time", async () => {
   bench.fileSystem.flipBit(path, bytes.indexOf("damaged"), 0);
   const { fileSystem, clock } = bench;
   expect((await repair(DIRECTORY, { ports: { fileSystem, clock } })).isChanged).toBe(true);
+  const again = await bench.open();
+  expect(again.getEntrySync("login")?.expiresAtMs).toBe(clock.wallMs() + HOUR);
+  await again.close();
+});
+
+test("a store keeps its time whichever byte of its manifest was bad", async () => {
+  const bench = new Bench();
+  const { fileSystem, clock } = bench;
+  const db = await bench.open();
+  clock.jumpWall(YEARS);
+  clock.advance(1000);
+  await db.put("login", "1", { ttlMs: HOUR });
+  await db.close();
+  const sound = await bench.read("manifest");
+  const { time } = decodeManifest(sound, "manifest");
+  for (let at = 0; at < sound.length; at++) {
+    const damaged = Buffer.from(sound);
+    damaged[at] = sound.readUInt8(at) ^ (1 + (at % 255));
+    expect(salvageTime(damaged)?.time, `byte ${at}`).toEqual(time);
+  }
+  fileSystem.flipBit(bench.path("manifest"), sound.indexOf("storeMs") + 12, 0);
+  await repair(DIRECTORY, { ports: { fileSystem, clock } });
   const again = await bench.open();
   expect(again.getEntrySync("login")?.expiresAtMs).toBe(clock.wallMs() + HOUR);
   await again.close();
