@@ -3,7 +3,12 @@ export { bootId } from "./boot-id.js";
 export { DirectoryInUse, DirectoryLock } from "./directory-lock.js";
 export { availableBytes, isUnableToSync, syncNames } from "./disk-limits.js";
 export { type DirectoryHold, HeldDirectory, holdOnDisk } from "./held-directory.js";
-export { checkOptions, type OptionNames, synonymsOf, unknownOption } from "./option-names.js";
+export {
+  checkOptions,
+  misnamedOptionCheck,
+  type OptionNames,
+  unknownOption,
+} from "./option-names.js";
 export { MachineProcesses } from "./process-table.js";
 export {
   createSyncedFile,

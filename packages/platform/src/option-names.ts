@@ -2,6 +2,7 @@
  * Refuses options that a call does not have. One that is passed over does its harm in silence: a value without its
  * time to live stays for ever, and a range without its bounds is the whole store.
  */
+import { types } from "node:util";
 
 /** All names that `Options` has, so that the compiler misses none. */
 export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
@@ -20,6 +21,7 @@ const SYNONYMS: readonly (readonly string[])[] = [
   ["timeoutMs", "timeout", "deadline", "deadlineMs", "callTimeout"],
   ["endpoints", "endpoint", "hosts", "host", "servers", "nodes", "url", "address"],
   ["sync", "fsync", "durable", "flush"],
+  ["encryption", "encryptionKey"],
 ];
 
 /**
@@ -28,9 +30,10 @@ const SYNONYMS: readonly (readonly string[])[] = [
  */
 export function checkOptions(given: unknown, known: object, call: string): void {
   if (given === undefined || given === null) return;
-  if (typeof given !== "object") {
-    const example = "prefix" in known && typeof given === "string" ? ", such as { prefix }" : "";
-    throw new TypeError(`the options of ${call} are an object${example}, not a ${typeof given}`);
+  const kind = kindOf(given);
+  if (kind !== "object") {
+    const example = "prefix" in known ? ", such as { prefix }" : "";
+    throw new TypeError(`the options of ${call} are an object${example}, not a ${kind}`);
   }
   for (const name in given) {
     if (name in known || (given as Record<string, unknown>)[name] === undefined) continue;
@@ -38,10 +41,28 @@ export function checkOptions(given: unknown, known: object, call: string): void 
   }
 }
 
-/** What other stores call this option. */
-export function synonymsOf(name: string): readonly string[] {
-  const list = SYNONYMS.find((names) => names.includes(name)) ?? [];
-  return list.filter((other) => other !== name);
+/** As `typeof`, but tells apart the objects that people give in the place of options. */
+function kindOf(given: unknown): string {
+  if (typeof given !== "object" || given?.constructor === Object) return typeof given;
+  if (types.isRegExp(given)) return "RegExp";
+  return types.isDate(given) ? "Date" : "object";
+}
+
+/**
+ * For calls that have to let unknown options through, as those of abstract-level do for hooks.
+ * @param known the options that do harm when they are passed over
+ * @returns a check that throws a TypeError for any of them under another store's name or spelling
+ */
+export function misnamedOptionCheck(known: object, call: string): (given: object) => void {
+  const names = Object.keys(known);
+  const synonyms = SYNONYMS.filter((list) => list.some((name) => name in known)).flat();
+  const folded = new Set([...names, ...synonyms].map((name) => name.toLowerCase()));
+  return (given) => {
+    for (const name in given) {
+      if (name in known || (given as Record<string, unknown>)[name] === undefined) continue;
+      if (folded.has(name.toLowerCase())) throw unknownOption(name, known, call);
+    }
+  };
 }
 
 /** The option of `known` that somebody means who calls it as another store does. */

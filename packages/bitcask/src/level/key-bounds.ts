@@ -1,4 +1,5 @@
 /** The range of an iterator, in stored keys, with its direction. */
+import { misnamedOptionCheck, unknownOption } from "@titan/platform";
 import { asBuffer } from "../bytes.js";
 import type { ScanOptions } from "../options.js";
 import { type LevelKey, toStoredKey } from "./stored-key.js";
@@ -18,8 +19,18 @@ export function storedBytes(key: LevelKey): Uint8Array {
   return typeof stored === "string" ? Buffer.from(stored, "utf8") : stored;
 }
 
-/** The same range as the store's scans take it. */
-export function toScanOptions({ gt, gte, lt, lte, reverse = false }: LevelRange): ScanOptions {
+const BOUNDS = { gt: true, gte: true, lt: true, lte: true };
+const assertNoOtherBounds = misnamedOptionCheck(BOUNDS, "a range");
+
+/**
+ * The same range as the store's scans take it.
+ * @throws TypeError for bounds by other names: without them the range would be the whole store
+ */
+export function toScanOptions(range: LevelRange): ScanOptions {
+  assertNoOtherBounds(range);
+  if ("prefix" in range && range.prefix !== undefined)
+    throw unknownOption("prefix", BOUNDS, "a range");
+  const { gt, gte, lt, lte, reverse = false } = range;
   return {
     gte: gte === undefined ? undefined : toStoredKey(gte),
     gt: gt === undefined || gte !== undefined ? undefined : toStoredKey(gt),

@@ -1,5 +1,5 @@
 /** What callers of the Level interface may say beyond what abstract-level knows. */
-import { synonymsOf, unknownOption } from "@titan/platform";
+import { misnamedOptionCheck } from "@titan/platform";
 import type {
   AbstractBatchDelOperation,
   AbstractBatchOptions,
@@ -59,14 +59,11 @@ export function toPutOptions(options: { sync?: unknown; ttlMs?: unknown }): PutO
   return { sync: toSyncMode(options.sync), ttlMs: options.ttlMs as number | undefined };
 }
 
-const OTHER_EXPIRIES: ReadonlySet<string> = new Set(synonymsOf("ttlMs"));
-
 /** @throws TypeError */
-export function assertNoOtherExpiry(options: object): void {
-  for (const name in options) {
-    if (OTHER_EXPIRIES.has(name)) throw unknownOption(name, { ttlMs: true }, "put()");
-  }
-}
+export const assertNoOtherExpiry: (options: object) => void = misnamedOptionCheck(
+  { ttlMs: true },
+  "put()",
+);
 
 /** What abstract-level hands to `_open`, taken apart. */
 export interface OpenRequest {
@@ -107,12 +104,15 @@ const STORE_OPTIONS: Readonly<
   ports: true,
 };
 
+const assertNoneMisnamed = misnamedOptionCheck(STORE_OPTIONS, "a database");
+
 /**
  * Options that nobody here knows are let through, as abstract-level demands: they may be meant for
- * a hook.
- * The store checks its own.
+ * a hook. The store checks its own.
+ * @throws TypeError for one of the store's under another name
  */
 export function toOpenRequest(options: Readonly<Record<string, unknown>>): OpenRequest {
+  assertNoneMisnamed(options);
   const { createIfMissing, errorIfExists } = options;
   const known = Object.entries(options).filter(([name]) => name in STORE_OPTIONS);
   return {
