@@ -7,6 +7,8 @@ export type ScopeEndKind = "timeout" | "aborted" | "closed" | "answered";
 
 /** Milliseconds until a call is looked after for the first time; each later look takes twice as long to come. */
 const FIRST_LOOK_MS = 1_000;
+/** A call with a short deadline is looked after sooner, but no server counts as silent after less. */
+const SOONEST_LOOK_MS = 200;
 /** A timer that is later than so many milliseconds shows that this process stood still. */
 const STANDSTILL_MS = 200;
 /** No timer of any clock is too short for it. */
@@ -80,7 +82,7 @@ export class CallScope {
   }
 
   /** Begins the deadline anew: `timeoutMs` from now. @param firstLookMs from now to the first look */
-  arm(firstLookMs = FIRST_LOOK_MS): void {
+  arm(firstLookMs: number = firstLookOf(this.timeoutMs)): void {
     this.cancelTimer?.();
     this.deadlineMs = this.clock.monotonicMs() + this.timeoutMs;
     this.lookMs = firstLookMs;
@@ -180,4 +182,9 @@ export class CallScope {
     const isOuter = reason instanceof ScopeEnd;
     this.controller.abort(isOuter ? reason : new ScopeEnd("aborted", { cause: reason }));
   };
+}
+
+/** Two thirds of the time are left for a try elsewhere. */
+function firstLookOf(timeoutMs: number): number {
+  return Math.min(FIRST_LOOK_MS, Math.max(SOONEST_LOOK_MS, Math.ceil(timeoutMs / 3)));
 }

@@ -123,6 +123,17 @@ describe("a node that stands still", () => {
     },
   );
 
+  test.each([500, 1_000])("leaves a read of %i ms the time to ask another", async (timeoutMs) => {
+    const client = clientOf();
+    await client.put("k", "v");
+    freeze(transport.sent.at(-1));
+    await clock.advance(10);
+    await Promise.allSettled(NODES.slice(1).map((address) => client.status(address)));
+    const read = watched(client.get("k", { timeoutMs }));
+    await clock.advance(timeoutMs);
+    expect(read.end).toBe("done");
+  });
+
   test("beside another one costs no read its answer", async () => {
     const client = clientOf();
     transport.reply = (to) => (to === "c:7420" ? { found: true } : "silence");
