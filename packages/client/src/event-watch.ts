@@ -84,8 +84,9 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
       signal: ends.signal,
     });
     try {
-      for await (const { changes, progress, keyspace } of groups) {
+      for await (const { changes, progress, keyspace, cluster } of groups) {
         taken.keyspace = keyspace;
+        taken.cluster = cluster;
         for (const change of changes) {
           taken.begin(change);
           yield this.event(change, request.keysOnly);
@@ -173,14 +174,19 @@ function rangeOf({ key, prefix, start, end }: WatchOptions): WatchRequest["range
 /** @throws TypeError, RangeError */
 function checkPosition(from: WatchPosition = []): WatchPosition {
   if (!Array.isArray(from)) throw new TypeError("from is the position of a watch");
-  return from.map(({ shard, revision, changes = 0, keys, keyspace }: WatchPosition[number]) => ({
-    shard: checkInteger(shard, "from: shard", 0, 2 ** 32 - 1),
-    revision: checkInteger(revision, "from: revision", 0, Number.MAX_SAFE_INTEGER),
-    changes: checkInteger(changes, "from: changes", 0, Number.MAX_SAFE_INTEGER),
-    keys,
-    keyspace:
-      keyspace === undefined ? undefined : checkInteger(keyspace, "from: keyspace", 0, 2 ** 32 - 1),
-  }));
+  return from.map(
+    ({ shard, revision, changes = 0, keys, keyspace, cluster }: WatchPosition[number]) => ({
+      shard: checkInteger(shard, "from: shard", 0, 2 ** 32 - 1),
+      revision: checkInteger(revision, "from: revision", 0, Number.MAX_SAFE_INTEGER),
+      changes: checkInteger(changes, "from: changes", 0, Number.MAX_SAFE_INTEGER),
+      keys,
+      cluster,
+      keyspace:
+        keyspace === undefined
+          ? undefined
+          : checkInteger(keyspace, "from: keyspace", 0, 2 ** 32 - 1),
+    }),
+  );
 }
 
 /** The same text for the same keys, and hardly ever for others. */

@@ -19,6 +19,8 @@ export class HistoryPlaces {
   private readonly places = new Map<number, Place>();
   /** Number of the keyspace, once it is known; never that of the default one, which is always the same. */
   keyspace: number | undefined;
+  /** Id of the cluster, once it is known. */
+  cluster: string | undefined;
 
   /** @param keys names the keys that are watched: the same text for the same keys */
   constructor(
@@ -26,6 +28,7 @@ export class HistoryPlaces {
     private readonly keys: string,
   ) {
     this.keyspace = from.find((place) => place.keyspace !== undefined)?.keyspace;
+    this.cluster = from.find((place) => place.cluster !== undefined)?.cluster;
     for (const { shard, revision, changes = 0, keys: counted } of from) {
       // Among the changes of other keys the count means nothing: better told twice than never.
       this.places.set(shard, { revision, changes: counted === keys ? changes : 0 });
@@ -34,11 +37,12 @@ export class HistoryPlaces {
 
   /** As plain data. */
   get position(): WatchPosition {
-    const { keys, keyspace } = this;
-    return [...this.places].map(([shard, { revision, changes }]) => ({
+    const { keys, keyspace, cluster } = this;
+    return [...this.places].map(([shard, { revision, changes }], at) => ({
       ...{ shard, revision },
       ...(changes > 0 && { changes, keys }),
       ...(keyspace !== undefined && { keyspace }),
+      ...(cluster !== undefined && at === 0 && { cluster }),
     }));
   }
 

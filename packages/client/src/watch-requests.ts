@@ -16,6 +16,8 @@ export type WatchPosition = readonly {
   readonly keys?: string | undefined;
   /** Number of the keyspace, unless it is the default one. Another one of the same name has another history. */
   readonly keyspace?: number | undefined;
+  /** Id of the cluster, told with the first shard. One that was made anew has another history. */
+  readonly cluster?: string | undefined;
 }[];
 
 /** Which changes a watch tells. No key, prefix or bound: those of every key of the keyspace. */

@@ -21,6 +21,8 @@ export interface ChangeGroup {
   readonly progress: readonly ShardRevision[];
   /** Number of the keyspace, where it has to be known. */
   readonly keyspace: number | undefined;
+  /** Id of the cluster, where its servers tell it. */
+  readonly cluster: string | undefined;
 }
 
 export interface WatchBounds {
@@ -175,8 +177,11 @@ class WatchRun {
         beginnings.heardAtMs = this.heardAtMs;
         endTurn();
         this.failures = 0;
-        const { changes, progress, compacted, keyspaceNumber: keyspace } = result.value;
+        const { changes, progress, compacted, keyspaceNumber: keyspace, clusterId } = result.value;
         if (compacted !== undefined) throw compactedError(compacted.oldest);
+        this.places.cluster ??= clusterId;
+        const { cluster } = this.places;
+        if (clusterId !== undefined && clusterId !== cluster) throw compactedError(progress);
         const fresh = changes.filter((change) => !repeats.has(change));
         for (const change of fresh) {
           this.places.begin(change);
@@ -185,7 +190,7 @@ class WatchRun {
         this.places.reach(progress);
         if (!isDefault(request.keyspace)) this.places.keyspace ??= keyspace;
         if (fresh.length === 0 && changes.length > 0) continue;
-        yield { changes: fresh, progress, keyspace: this.places.keyspace };
+        yield { changes: fresh, progress, keyspace: this.places.keyspace, cluster };
         this.heardAtMs = context.clock.monotonicMs();
       }
     } finally {

@@ -95,6 +95,10 @@ export class Router {
     );
   }
 
+  get clusterId(): string {
+    return this.#table.clusterId;
+  }
+
   /** @throws KvError `KEYSPACE_UNKNOWN` */
   keyspace(name: string): MapKeyspace {
     return this.#table.keyspace(name);

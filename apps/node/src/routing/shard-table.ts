@@ -16,6 +16,10 @@ export class ShardTable {
     this.#view = view;
   }
 
+  get clusterId(): string {
+    return this.#view.map.clusterId;
+  }
+
   /** Shards are numbered from 0 to below this. */
   get count(): number {
     return this.#view.map.shards.length;

@@ -64,6 +64,7 @@ export async function* watchResponses(
         yield {
           ...{ changes: [], progress: toRevisions(told), compacted: undefined },
           keyspaceNumber,
+          clusterId: router.clusterId,
         };
         break;
       case "compacted":

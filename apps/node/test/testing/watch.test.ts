@@ -47,3 +47,16 @@ test(
   },
   WAIT_MS,
 );
+
+test("a position from another cluster skips no change in silence", async () => {
+  await using former = await TestCluster.start({ nodes: 1 });
+  await using begun = former.client().watch({ prefix: "job" });
+  await begun.next();
+  const from = JSON.parse(JSON.stringify(begun.position)) as typeof begun.position;
+
+  await using anew = await TestCluster.start({ nodes: 1 });
+  const client = anew.client();
+  for (let at = 0; at < KEYS; at += 1) await client.put(`job${at}`, "");
+  await using resumed = client.watch({ prefix: "job", from });
+  await expect(resumed.next()).rejects.toMatchObject({ code: "CLIENT_COMPACTED" });
+});

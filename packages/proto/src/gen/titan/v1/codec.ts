@@ -3119,6 +3119,7 @@ function writeWatchResponse($w: WireWriter, $m: kv.DeepPartial<kv.WatchResponse>
   }
   if ($m.compacted != null) { const $start = $w.open(26); writeCompacted($w, $m.compacted); $w.close($start); }
   if ($m.keyspaceNumber != null) { $w.uint32(32, $m.keyspaceNumber); }
+  if ($m.clusterId != null) { $w.string(42, $m.clusterId); }
 }
 
 function readWatchResponse($r: WireReader, $end: number): kv.WatchResponse {
@@ -3126,6 +3127,7 @@ function readWatchResponse($r: WireReader, $end: number): kv.WatchResponse {
   let progress: kv.WatchResponse["progress"] = [];
   let compacted: kv.WatchResponse["compacted"] = undefined;
   let keyspaceNumber: kv.WatchResponse["keyspaceNumber"] = undefined;
+  let clusterId: kv.WatchResponse["clusterId"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.uint32Strict();
     switch ($tag) {
@@ -3141,12 +3143,15 @@ function readWatchResponse($r: WireReader, $end: number): kv.WatchResponse {
       case 32:
         keyspaceNumber = $r.uint32();
         break;
+      case 42:
+        clusterId = $r.string();
+        break;
       default:
         $r.skip($tag);
     }
   }
   $r.expectEnd($end);
-  return { changes, progress, compacted, keyspaceNumber };
+  return { changes, progress, compacted, keyspaceNumber, clusterId };
 }
 
 function completeWatchResponse($m: kv.DeepPartial<kv.WatchResponse>): kv.WatchResponse {
@@ -3155,6 +3160,7 @@ function completeWatchResponse($m: kv.DeepPartial<kv.WatchResponse>): kv.WatchRe
     progress: $m.progress?.map(completeShardRevision) ?? [],
     compacted: $m.compacted == null ? undefined : completeCompacted($m.compacted),
     keyspaceNumber: $m.keyspaceNumber ?? undefined,
+    clusterId: $m.clusterId ?? undefined,
   };
 }
 

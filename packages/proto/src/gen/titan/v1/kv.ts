@@ -500,7 +500,11 @@ export interface WatchResponse {
     | Compacted
     | undefined;
   /** Set in progress frames: number of the keyspace, which no other one ever has. */
-  keyspaceNumber?: number | undefined;
+  keyspaceNumber?:
+    | number
+    | undefined;
+  /** Set in progress frames, and so in the first. Revisions kept from another cluster mean nothing here. */
+  clusterId?: string | undefined;
 }
 
 /** Opens a session. */

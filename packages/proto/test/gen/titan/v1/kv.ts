@@ -500,7 +500,11 @@ export interface WatchResponse {
     | Compacted
     | undefined;
   /** Set in progress frames: number of the keyspace, which no other one ever has. */
-  keyspaceNumber?: number | undefined;
+  keyspaceNumber?:
+    | number
+    | undefined;
+  /** Set in progress frames, and so in the first. Revisions kept from another cluster mean nothing here. */
+  clusterId?: string | undefined;
 }
 
 /** Opens a session. */
@@ -3325,7 +3329,7 @@ export const Compacted: MessageFns<Compacted> = {
 };
 
 function createBaseWatchResponse(): WatchResponse {
-  return { changes: [], progress: [], compacted: undefined, keyspaceNumber: undefined };
+  return { changes: [], progress: [], compacted: undefined, keyspaceNumber: undefined, clusterId: undefined };
 }
 
 export const WatchResponse: MessageFns<WatchResponse> = {
@@ -3341,6 +3345,9 @@ export const WatchResponse: MessageFns<WatchResponse> = {
     }
     if (message.keyspaceNumber !== undefined) {
       writer.uint32(32).uint32(message.keyspaceNumber);
+    }
+    if (message.clusterId !== undefined) {
+      writer.uint32(42).string(message.clusterId);
     }
     return writer;
   },
@@ -3390,6 +3397,14 @@ export const WatchResponse: MessageFns<WatchResponse> = {
             message.keyspaceNumber = reader.uint32();
             continue;
           }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3413,6 +3428,7 @@ export const WatchResponse: MessageFns<WatchResponse> = {
       ? Compacted.fromPartial(object.compacted)
       : undefined;
     message.keyspaceNumber = object.keyspaceNumber ?? undefined;
+    message.clusterId = object.clusterId ?? undefined;
     return message;
   },
 };
