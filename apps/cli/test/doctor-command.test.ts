@@ -141,3 +141,32 @@ test("of a dead node that leaves it is not said that it should be started again"
   expect(stdout).toContain("start a new one, with an empty --data-dir and --join");
   expect(stdout).not.toMatch(/[Ss]tart (it|n3|that node) again|Leave it running/);
 });
+
+test.each(["shard 2 is damaged here: a bad checksum", "shard 2 does not open here: EIO"])(
+  "doctor --wait spares no node while another says: %s",
+  async (trouble) => {
+    const { code, stdout } = await waitFor(
+      "1s",
+      clientOf(withNodes({ n2: { troubles: [trouble] } })),
+    );
+    expect(code).toBe(7);
+    expect(stdout).toContain(trouble);
+    expect(stdout).not.toContain("all of them answer");
+  },
+);
+
+test.each([
+  { nodes: 1, replicas: 1, code: 0 },
+  { nodes: 2, replicas: 2, code: 0 },
+  { nodes: 2, replicas: 1, code: 7 },
+])("doctor --wait ends with $code for $replicas replicas on $nodes nodes", async (given) => {
+  const shards = THREE.shards.map((shard) => ({
+    ...shard,
+    leader: "n1",
+    replicas: shard.replicas.slice(0, given.replicas),
+  }));
+  const client = clientOf({ ...THREE, nodes: THREE.nodes.slice(0, given.nodes), shards });
+  const { code, stdout } = await waitFor("1s", client);
+  expect(code).toBe(given.code);
+  expect(stdout).toContain("fewer than the 3 replicas wanted");
+});

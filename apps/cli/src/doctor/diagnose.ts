@@ -47,7 +47,8 @@ export function judgedForRestart({ findings }: Diagnosis): Diagnosis {
   return inOrder(
     findings.map((one) => {
       if (one.severity === "ok") return one;
-      return { ...one, severity: REDUNDANCY.has(one.check) ? "problem" : "warning" };
+      const delays = one.delaysRestart ?? REDUNDANCY.has(one.check);
+      return { ...one, severity: delays ? "problem" : "warning" };
     }),
   );
 }

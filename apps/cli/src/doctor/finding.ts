@@ -35,6 +35,8 @@ export interface Finding {
   readonly meaning: string;
   /** What to do; `undefined` where nothing has to be done. */
   readonly advice: string | undefined;
+  /** Whether it keeps `--wait` waiting, where that does not follow from its check. */
+  readonly delaysRestart?: boolean;
 }
 
 /** A node that answered, with the cluster as it sees it. */

@@ -150,14 +150,20 @@ export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
 /** What nodes say of themselves: full and slow disks, damaged replicas, memory that is short. */
 export function checkTroubles({ nodes }: ClusterStatus): readonly Finding[] {
   return nodes.flatMap(({ nodeId, troubles = [] }) =>
-    troubles.map((trouble) =>
-      problem(
+    troubles.map((trouble) => ({
+      ...problem(
         "troubles",
         `${nodeId}: ${trouble}.`,
         `See to it on that machine; its log says more.`,
       ),
-    ),
+      ...(isOfReplica(trouble) && { delaysRestart: true }),
+    })),
   );
+}
+
+/** Nodes begin with the shard when they tell of a replica that is damaged, lost or does not open. */
+export function isOfReplica(trouble: string): boolean {
+  return /^shard \d+ /.test(trouble);
 }
 
 /** Clocks are compared with the one in the middle, as the cluster does. */

@@ -10,7 +10,7 @@ import {
   shardsNamed,
   warning,
 } from "./finding.js";
-import { howToReplace } from "./node-checks.js";
+import { howToReplace, isOfReplica } from "./node-checks.js";
 
 /**
  * Log entries that a replica may be behind under load; the cluster's own bound for handing
@@ -71,6 +71,8 @@ export function checkReplicas(cluster: ClusterStatus): readonly Finding[] {
     found.push(warning("replicas", sentence(meaning), advice));
   }
   if (few.length > 0) found.push(tooFew(few, cluster));
+  // Of those another check tells.
+  if (cluster.nodes.some(({ troubles }) => troubles?.some(isOfReplica))) return found;
   const each = `${replicationFactor} ${replicationFactor === 1 ? "replica" : "replicas"}`;
   return orFine(found, ok("replicas", `Every shard has its ${each}, and all of them answer.`));
 }
@@ -91,7 +93,9 @@ function tooFew(
         ? "The balancer is paused, which makes them: `titan balancer resume`."
         : "The balancer makes them, one after the other: `titan status` shows what it does or waits for.";
   const judge = active < replicationFactor ? warning : problem;
-  return judge("replicas", sentence(meaning), advice);
+  const finding = judge("replicas", sentence(meaning), advice);
+  const isOnEveryNode = few.every((shard) => votersOf(shard).length >= active);
+  return isOnEveryNode ? { ...finding, delaysRestart: false } : finding;
 }
 
 /** Nodes whose replicas of these shards do not answer. */

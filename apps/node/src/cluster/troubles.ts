@@ -4,6 +4,7 @@ import type { HostStatus } from "@titan/raft";
 import type { KeyMemory } from "./key-memory.js";
 import type { ReplicaKeeper } from "./replica-keeper.js";
 
+/** Those of a replica, and no others, begin with `shard N `: `titan doctor --wait` waits for them to go. */
 export function troublesOf(
   host: HostStatus | undefined,
   replicas: Pick<ReplicaKeeper, "replicas" | "unopened">,
