@@ -11,7 +11,7 @@ import type { ClusterFoundation } from "./cluster/open-cluster.js";
 import { randomHex } from "./cluster/random-hex.js";
 import { type ReservedPort, reservePort } from "./cluster/reserved-port.js";
 import { advertisedAddress, raftListenAddress } from "./config/cluster-addresses.js";
-import type { Settings } from "./config/settings.js";
+import type { PlacedSettings, Settings } from "./config/settings.js";
 import { type GrpcServer, listenGrpc } from "./grpc-server.js";
 import { KvError } from "./kv/kv-error.js";
 import type { Logger } from "./logger.js";
@@ -64,7 +64,7 @@ const CLUSTER_LIMITS = { concurrentRequests: 1024, concurrentScans: 1, requestBy
 const INCIDENT_DIGITS = 16;
 
 /** @throws NodeError `NODE_ADDRESS` */
-export async function openFront(settings: Settings, deps: FrontDeps): Promise<Front> {
+export async function openFront(settings: PlacedSettings, deps: FrontDeps): Promise<Front> {
   const { ports, logger, failure, identity, dialer } = deps;
   const health = new HealthState(SERVICE_NAMES, MAX_HEALTH_WATCHERS);
   const admission = new Admission({

@@ -1,9 +1,9 @@
 /** Where a node listens, and where it tells others to dial. */
-import type { Settings } from "./settings.js";
+import type { PlacedSettings } from "./settings.js";
 
 /** What of the settings decides. */
 export type AddressSettings = Pick<
-  Settings,
+  PlacedSettings,
   "grpcAddr" | "raftAddr" | "advertiseGrpcAddr" | "advertiseRaftAddr"
 >;
 

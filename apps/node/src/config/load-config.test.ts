@@ -23,7 +23,9 @@ function settings(...given: Parameters<typeof load>) {
 }
 
 test("without anything given, the documented defaults hold", () => {
-  expect(settings([])).toMatchObject({ grpcAddr: "127.0.0.1:7420", dataDir: "./data" });
+  expect(load(["--print-config"])).toMatchObject({
+    settings: { grpcAddr: "127.0.0.1:7420", dataDir: "./data" },
+  });
 });
 
 test("a flag wins over the environment, the environment over the file, the file over defaults", () => {

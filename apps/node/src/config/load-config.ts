@@ -2,6 +2,7 @@
 import { ConfigError, didYouMean } from "./config-error.js";
 import { parseFlags } from "./flags.js";
 import {
+  DEFAULT_GRPC_ADDR,
   flagOf,
   SETTING_NAMES,
   type SettingName,
@@ -64,8 +65,14 @@ export function loadConfig(input: ConfigInput): Command {
   for (const [name, value] of values) given.set(name, { value, source: flagOf(name) });
 
   const settings = check(given);
-  if (switches.has("print-config")) return { type: "print-config", settings };
+  if (switches.has("print-config")) return { type: "print-config", settings: shown(settings) };
   return { type: "serve", settings, warnings: misspeltVariables(input.environment) };
+}
+
+/** Where a node with others listens is found out when it starts. */
+function shown(settings: Settings): Settings {
+  const isAlone = settings.join.length === 0 && settings.peers.length <= 1;
+  return isAlone ? { grpcAddr: DEFAULT_GRPC_ADDR, ...settings } : settings;
 }
 
 function check(given: ReadonlyMap<SettingName, Given>): Settings {

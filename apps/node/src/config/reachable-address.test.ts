@@ -39,3 +39,8 @@ test("an address that was given stays, also one that only this machine reaches",
 test("without a way to any of the others it says what to do", async () => {
   await expect(listen({ join: "gone:7420" })).rejects.toThrow("--grpc-addr");
 });
+
+test("an address that was given stays though it is the default of a node alone", async () => {
+  const settings = { grpcAddr: "127.0.0.1:7420", join: "10.0.0.1:7420" };
+  expect(await listen(settings)).toEqual(["127.0.0.1:7420", undefined]);
+});

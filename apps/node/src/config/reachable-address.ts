@@ -30,11 +30,11 @@ export async function withReachableAddress<Given extends ListenSettings>(
   settings: Given,
   known: readonly string[],
   routes: Routes = systemRoutes,
-): Promise<Given> {
-  const { grpcAddr, raftAddr, nodeId, peers, join } = settings;
+): Promise<Given & { readonly grpcAddr: string }> {
+  const { grpcAddr = DEFAULT_GRPC_ADDR, raftAddr, nodeId, peers, join } = settings;
   const others = peers.filter(({ id }) => id !== nodeId).map((peer) => peer.grpcAddr);
   const seeds = [...join, ...others, ...known];
-  if (grpcAddr !== DEFAULT_GRPC_ADDR || seeds.length === 0) return settings;
+  if (settings.grpcAddr !== undefined || seeds.length === 0) return { ...settings, grpcAddr };
   const listed = peers.find(({ id }) => id === nodeId);
   if (listed !== undefined && routes.isOwn(plainHost(listed.grpcAddr))) {
     return { ...settings, grpcAddr: listed.grpcAddr, raftAddr: raftAddr ?? listed.raftAddr };

@@ -28,7 +28,7 @@ export const DEFAULT_GRPC_ADDR = "127.0.0.1:7420";
 
 /** Checks and completes settings; unknown names are refused. */
 export const settingsSchema = z.strictObject({
-  grpcAddr: hostPort().default(DEFAULT_GRPC_ADDR),
+  grpcAddr: hostPort().optional(),
   raftAddr: hostPort().optional(),
   advertiseGrpcAddr: hostPort().optional(),
   advertiseRaftAddr: hostPort().optional(),
@@ -69,6 +69,9 @@ export const settingsSchema = z.strictObject({
 /** Checked settings. Sizes in bytes, durations in milliseconds. */
 export type Settings = z.output<typeof settingsSchema>;
 
+/** Settings once it is decided where the node listens. */
+export type PlacedSettings = Settings & { readonly grpcAddr: string };
+
 /** Name of a setting, as in the config file. */
 export type SettingName = keyof Settings;
 
@@ -84,7 +87,7 @@ export const SETTING_HELP: Readonly<Record<SettingName, SettingHelp>> = {
   grpcAddr: {
     group: "Serving",
     placeholder: "HOST:PORT",
-    text: "Where clients connect. With --peers or --join the default is the address by which this machine reaches the others. Port 0 lets the system choose. There is no TLS yet: keep it on loopback or a private network.",
+    text: `Where clients connect. With --peers or --join the default is the address by which this machine reaches the others. Port 0 lets the system choose. There is no TLS yet: keep it on loopback or a private network. [default: ${DEFAULT_GRPC_ADDR}]`,
   },
   raftAddr: {
     group: "Serving",
