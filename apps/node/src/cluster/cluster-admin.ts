@@ -3,7 +3,7 @@ import { KvError } from "../kv/kv-error.js";
 import { checkTtl } from "../kv/limits.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import type { ClusterParts } from "./cluster.js";
-import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
+import { type ClusterDialer, DialFailure, raftUnreachable } from "./cluster-dialer.js";
 import { type ClusterMap, holdersOf, type MapNode, nodeById, nodeOf } from "./cluster-map.js";
 import { featureLevelOf } from "./feature-level.js";
 import type { Self } from "./introduction.js";
@@ -15,10 +15,14 @@ const CHANGE: CallLimits = { timeoutMs: 10_000 };
 export class ClusterAdmin {
   readonly #cluster: ClusterParts;
   readonly #stopping: AbortSignal;
-  readonly #dialer: Pick<ClusterDialer, "hello">;
+  readonly #dialer: Pick<ClusterDialer, "hello" | "reaches">;
 
   /** @param stopping ends what waits */
-  constructor(cluster: ClusterParts, stopping: AbortSignal, dialer: Pick<ClusterDialer, "hello">) {
+  constructor(
+    cluster: ClusterParts,
+    stopping: AbortSignal,
+    dialer: Pick<ClusterDialer, "hello" | "reaches">,
+  ) {
     this.#cluster = cluster;
     this.#stopping = stopping;
     this.#dialer = dialer;
@@ -139,7 +143,7 @@ export class ClusterAdmin {
   }
 
   /** A node that others cannot reach would be given replicas that never answer. */
-  async #assertReachable({ id, grpcAddr }: Self): Promise<void> {
+  async #assertReachable({ id, grpcAddr, raftAddr }: Self): Promise<void> {
     const claim = `node ${id} says that it is at ${grpcAddr}`;
     const advice = "tell it with --grpc-addr or --advertise-grpc-addr where other nodes reach it";
     let answer: { readonly nodeId: string };
@@ -150,9 +154,12 @@ export class ClusterAdmin {
       const message = `${claim}, where it does not answer this node: ${advice}`;
       throw new KvError({ code: "PEER_UNREACHABLE", message }, { cause: error });
     }
-    if (answer.nodeId === id) return;
-    const message = `${claim}, but node ${answer.nodeId} answers there: ${advice}`;
-    throw new KvError({ code: "CLUSTER_STATE", message });
+    if (answer.nodeId !== id) {
+      const message = `${claim}, but node ${answer.nodeId} answers there: ${advice}`;
+      throw new KvError({ code: "CLUSTER_STATE", message });
+    }
+    if (await this.#dialer.reaches(raftAddr)) return;
+    throw new KvError({ code: "PEER_UNREACHABLE", message: raftUnreachable(id, raftAddr) });
   }
 
   #node(id: string): MapNode {

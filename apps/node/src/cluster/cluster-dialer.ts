@@ -1,4 +1,5 @@
 /** Calls to nodes that do not share a cluster with this one yet: over gRPC, as there is no other way to them. */
+import { connect } from "node:net";
 import {
   ClusterServiceDefinition,
   type DeepPartial,
@@ -8,6 +9,7 @@ import {
   type JoinResponse,
 } from "@titan/proto";
 import { ClientError, createChannel, createClient, Status, waitForChannelReady } from "nice-grpc";
+import { splitAddress } from "../config/cluster-addresses.js";
 import { NODE_CHANNEL_OPTIONS } from "../node-channel.js";
 import { endOf } from "../routing/shared-end.js";
 
@@ -37,6 +39,16 @@ export interface ClusterDialer {
     request: DeepPartial<JoinRequest>,
     signal?: AbortSignal,
   ): Promise<JoinResponse>;
+  /** Whether a Raft address takes connections, as that of a node does before it belongs to a cluster. Sends nothing. */
+  reaches(address: string): Promise<boolean>;
+}
+
+/** What to tell of a node whose Raft address takes no connections. */
+export function raftUnreachable(id: string, raftAddr: string): string {
+  return (
+    `node ${id} says that other nodes reach it at ${raftAddr}, but no connection comes about: open that port, ` +
+    "or tell it with --raft-addr or --advertise-raft-addr where they do"
+  );
 }
 
 const CONNECT_MS = 1_500;
@@ -54,7 +66,18 @@ export const grpcDialer: ClusterDialer = {
     call(address, stopping, (client, signal) => client.hello(request, { signal })),
   join: (address, request, stopping) =>
     call(address, stopping, (client, signal) => client.join(request, { signal })),
+  reaches,
 };
+
+function reaches(address: string): Promise<boolean> {
+  const { host, port } = splitAddress(address);
+  const socket = connect({ host: host.replace(/^\[|\]$/g, ""), port, timeout: CONNECT_MS });
+  return new Promise<boolean>((resolve) => {
+    socket.on("connect", () => resolve(true));
+    socket.on("error", () => resolve(false));
+    socket.on("timeout", () => resolve(false));
+  }).finally(() => socket.destroy());
+}
 
 type Client = ReturnType<typeof createClient<typeof ClusterServiceDefinition>>;
 

@@ -12,7 +12,7 @@ import type { HelloResponse } from "@titan/proto";
 import type { StaticPeer } from "../config/peer-list.js";
 import type { Logger } from "../logger.js";
 import { NodeError } from "../node-error.js";
-import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
+import { type ClusterDialer, DialFailure, raftUnreachable } from "./cluster-dialer.js";
 import type { ClusterMap } from "./cluster-map.js";
 import { type ClusterShape, type Founder, genesisMap } from "./genesis.js";
 import { digestOfPeers, joinRequest, type Self } from "./introduction.js";
@@ -139,7 +139,10 @@ async function greet(peer: StaticPeer, digest: string, deps: MembershipDeps): Pr
       `--peers says that node ${peer.id} is at ${peer.grpcAddr}, but node ${answer.nodeId} answers there`,
     );
   }
-  return { peer, answer, problem: "" };
+  const isRefusal = answer.clusterId !== "" && answer.map.length === 0;
+  const { raftAddr } = answer.self ?? peer;
+  if (isRefusal || (await dialer.reaches(raftAddr))) return { peer, answer, problem: "" };
+  return { peer, answer: undefined, problem: raftUnreachable(peer.id, raftAddr) };
 }
 
 function adopt(peer: StaticPeer, answer: HelloResponse, { self }: MembershipDeps): ClusterMap {

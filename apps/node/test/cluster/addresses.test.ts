@@ -86,3 +86,39 @@ test("--peers that names nodes which the cluster does not know says so", () =>
     await nodes.start({ nodeId: "ada", peers: [ada, bob], logger });
     expect(told.join("\n")).toMatch(/error --peers names nodes .*"unknown":\["bob"\]/);
   }));
+
+test("a node is not admitted until it is reached at its address for other nodes", () =>
+  withNodes(async (nodes) => {
+    const ada = await nodes.start({ nodeId: "ada", shards: 1 });
+    const [nobody] = await nodes.peers(["nobody"]);
+    const { logger, told } = listen();
+    const stop = new AbortController();
+    const bob = { nodeId: "bob", join: [ada.address], logger };
+    const start = nodes.start({ ...bob, advertiseRaftAddr: nobody?.raftAddr, signal: stop.signal });
+    await expect.poll(() => told.join(), PATIENCE).toMatch(/waiting|belongs/);
+    stop.abort();
+    await Promise.allSettled([start]);
+    expect(told.join()).toContain("--advertise-raft-addr");
+    expect((await ada.status()).cluster?.nodes).toHaveLength(1);
+    await nodes.start(bob);
+  }));
+
+test("no cluster is founded with a node that is not reached at its address for other nodes", () =>
+  withNodes(async (nodes) => {
+    const stop = new AbortController();
+    const both = {
+      peers: [...(await nodes.peers(["ada", "bob"]))],
+      shards: 1,
+      signal: stop.signal,
+    };
+    const [ada, bob] = [listen(), listen()];
+    const starts = [
+      nodes.start({ ...both, nodeId: "bob", raftAddr: "127.0.0.1:0", logger: bob.logger }),
+    ];
+    await expect.poll(() => bob.told.join(), PATIENCE).toContain("waiting");
+    starts.push(nodes.start({ ...both, nodeId: "ada", logger: ada.logger }));
+    await expect.poll(() => ada.told.join(), PATIENCE).toMatch(/--advertise-raft-addr|belongs/);
+    stop.abort();
+    await Promise.allSettled(starts);
+    expect(ada.told.join()).not.toContain("belongs");
+  }));
