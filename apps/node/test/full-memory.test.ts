@@ -1,4 +1,6 @@
+import { TitanClient } from "@titan/client";
 import { expect, test } from "vitest";
+import { withNodes } from "./cluster/support/nodes.js";
 import { failureOf } from "./support/rich-error.js";
 import { bytes, withNode } from "./support/test-node.js";
 
@@ -28,10 +30,36 @@ test("when keys take all the memory that they may, none is added; the rest goes 
       expect(store?.maxKeyMemoryBytes).toBe(MIB);
       expect(store?.keyMemoryBytes).toBeGreaterThanOrEqual(MIB);
       expect(cluster?.nodes[0]?.troubles[0]?.meaning).toContain("--max-key-memory");
-      const operations = Array.from({ length: 10 }, (_, at) => ({
-        operation: { $case: "delete" as const, value: { key: keyOf(at) } },
-      }));
-      await kv.batch({ operations, allowNonAtomic: true });
+      for (let at = 0; at < count; at += 1) await kv.delete({ key: keyOf(at) });
+      await expect.poll(() => kv.put({ key: keyOf(count), value })).toBeDefined();
     },
     { shards: 1, maxKeyMemory: MIB },
   ));
+
+test("no keys are added while those of a follower take all its memory, unless it is down", () =>
+  withNodes(async (nodes) => {
+    const peers = [...(await nodes.peers(["ada", "bob", "cleo"]))];
+    const [ada, , cleo] = await Promise.all([
+      nodes.start({ peers, shards: 1, nodeId: "ada" }),
+      nodes.start({ peers, shards: 1, nodeId: "bob" }),
+      nodes.start({ peers, shards: 1, nodeId: "cleo", maxKeyMemory: MIB }),
+    ]);
+    await using client = new TitanClient({ endpoints: [ada.address] });
+    await client.admin.pauseBalancer();
+    const handOver = async () => {
+      await client.admin.transferLeader(0, "ada");
+      return (await client.status()).cluster?.shards[0]?.leader;
+    };
+    await expect.poll(handOver).toBe("ada");
+    let count = 0;
+    const add = () =>
+      client.put(keyOf(count++), "v").then(
+        () => "added",
+        (error: unknown) => error,
+      );
+    while (count < 200) await add();
+    await expect.poll(add).toMatchObject({ reason: "INDEX_FULL" });
+    await client.put(keyOf(0), "again");
+    await cleo.close();
+    await expect.poll(add).toBe("added");
+  }));

@@ -33,6 +33,8 @@ export interface NodeReport {
   readonly troubles: readonly string[];
   /** Whether its disk has room, answers in time and has lost no replica, so that it may lead. */
   readonly isFit: boolean;
+  /** Whether its keys take all the memory that they may; undefined from a node of an older release. */
+  readonly isMemoryFull?: boolean | undefined;
   /** Nodes that do not answer it, with the milliseconds since it noticed: none with `clock`. */
   readonly silent: ReadonlyMap<number, number>;
   /** Its replicas; none with `clock`. */
@@ -70,6 +72,7 @@ const reportSchema = z.object({
   // Nodes of the first release say none of these.
   troubles: z.array(z.string()).default([]),
   isFit: z.boolean().default(true),
+  isMemoryFull: z.boolean().optional(),
   silent: z
     .array(z.tuple([count, count]))
     .default([])

@@ -4,7 +4,7 @@ import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
 import type { ClusterClock } from "./cluster-clock.js";
-import { nodeOf } from "./cluster-map.js";
+import { holdersOf, nodeOf } from "./cluster-map.js";
 import { FEATURE_LEVEL } from "./feature-level.js";
 import type { MapView } from "./map-source.js";
 import {
@@ -26,6 +26,7 @@ export interface NodeReportsDeps {
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
   readonly shards: () => readonly ShardStatus[];
+  readonly isMemoryFull: () => boolean;
   /** What this node's balancer does, its audits found, what there is to clear, and how it is itself. */
   readonly findings: () => Pick<NodeReport, keyof typeof NOTHING>;
   /** A peer says that this node has left the cluster. */
@@ -57,6 +58,10 @@ export class NodeReports {
   #silentRounds = 0;
   /** Since when peers do not answer, in monotonic ms. */
   readonly #silentSinceMs = new Map<number, number>();
+  /** Peers whose keys take all the memory that they may. One that does not answer holds up no writes. */
+  readonly #fullPeers = new Set<number>();
+  /** Set while peers are about to be asked for their memory. */
+  #cancelAsking: (() => void) | undefined;
   readonly #stopping = new AbortController();
 
   /** Serves peers from now on. */
@@ -84,6 +89,24 @@ export class NodeReports {
   stop(): void {
     this.#stopping.abort();
     this.#cancel();
+    this.#cancelAsking?.();
+  }
+
+  /** Whether a peer that keeps a shard has no memory for more keys. While this is called, peers are asked each second. */
+  hasFullPeer(shard: number): boolean {
+    if (this.#cancelAsking === undefined) this.#askSoon();
+    if (this.#fullPeers.size === 0) return false;
+    const place = this.#deps.map.current.shards[shard];
+    return place !== undefined && holdersOf(place).some((node) => this.#fullPeers.has(node));
+  }
+
+  /** After the writes rather than before them, so that what they did is known to the next ones. */
+  #askSoon(): void {
+    if (this.#stopping.signal.aborted) return;
+    this.#cancelAsking = this.#deps.clock.schedule(ROUND_MS.often, () => {
+      this.#cancelAsking = undefined;
+      for (const peer of this.#others()) void this.ask(peer, "clock");
+    });
   }
 
   /** Reports of this node and of all that answer within a second, by number. */
@@ -109,9 +132,12 @@ export class NodeReports {
       clusterClock.observe(peer, time ?? { nowMs: wallMs, isAgreed: false }, askedMs);
       wallClocks.take(peer, wallMs - clock.wallMs() + (clusterClock.steadyMs() - askedMs) / 2);
       this.#silentSinceMs.delete(peer);
+      if (report.isMemoryFull === true) this.#fullPeers.add(peer);
+      else this.#fullPeers.delete(peer);
       if (report.hasAskerLeft) onLeft();
       return report;
     } catch {
+      this.#fullPeers.delete(peer);
       // What it is, the status says: not reachable.
       if (!this.#silentSinceMs.has(peer)) this.#silentSinceMs.set(peer, clock.monotonicMs());
       return undefined;
@@ -127,6 +153,7 @@ export class NodeReports {
       time: { nowMs: clusterClock.nowMs(), isAgreed: !clusterClock.isGuess },
       epoch: map.current.epoch,
       hasAskerLeft: nodeOf(map.current, asker)?.state === "left",
+      isMemoryFull: this.#deps.isMemoryFull(),
       ...(kind === "all" ? findings() : NOTHING),
       silent: new Map(kind === "all" ? this.#silent() : []),
       shards: kind === "all" ? shards() : [],

@@ -167,7 +167,7 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
         isAlone: () => map.current.shards[shard]?.replicas.every((node) => node === self) ?? true,
         committed: () => committedIn(init.log, groupOfShard(shard)),
         commands: (through) => latestCommands(init.log.storage(groupOfShard(shard)), through),
-        isMemoryFull: () => keyMemory.isFull,
+        isMemoryFull: () => keyMemory.isFull || reports.hasFullPeer(shard),
         group: { maxEntryBytes: init.maxEntryBytes },
         options: { recentValues, ...init.shard },
         onStalled: (error) => logger.error({ error, shard }, "a full disk holds up a replica"),
@@ -175,10 +175,11 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
     isExpelled: (shard) => isExpelled(reports, map.current, shard, self),
     onOpened: (replica) => leadWhenPreferred(replica, { self, map, calls: network, clock }),
   });
-  const keyMemory = new KeyMemory(clock, () => replicas.replicas(), init.maxKeyMemory);
+  const keyMemory: KeyMemory = new KeyMemory(clock, () => replicas.replicas(), init.maxKeyMemory);
   const reports: NodeReports = new NodeReports({
     ...{ self, version: VERSION, calls: network, map, clock, clusterClock, wallClocks },
     shards: () => replicas.replicas().map((replica) => replica.status()),
+    isMemoryFull: () => keyMemory.isFull,
     findings: () => ({
       balancer: late.balancer === undefined ? "" : describeBalancer(late.balancer.status()),
       troubles: troublesOf(late.host?.status(), replicas, keyMemory),
