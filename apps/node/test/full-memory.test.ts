@@ -57,7 +57,7 @@ test("no keys are added while those of a follower take all its memory, unless it
         () => "added",
         (error: unknown) => error,
       );
-    while (count < 200) await add();
+    for (let at = 0; at < 200; at += 1) await add();
     await expect.poll(add).toMatchObject({ reason: "INDEX_FULL" });
     await client.put(keyOf(0), "again");
     await cleo.close();
