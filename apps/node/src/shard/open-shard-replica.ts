@@ -15,6 +15,7 @@ import { checkLimits, limitsRefusal, unlessCancelled, waitFor } from "./call-lim
 import type { ShardChecksum } from "./checksum-book.js";
 import { COMMAND_HEADER_BYTES, stampCommand } from "./command-codec.js";
 import { mayAddKeys, surelyFrees, writesNothing } from "./command-room.js";
+import { GUESS_LOOK_MS, waitsForTime } from "./command-time.js";
 import { isDamage } from "./damaged-value.js";
 import { notLeader, toShardError } from "./raft-failure.js";
 import { ReadBarrier } from "./read-barrier.js";
@@ -200,8 +201,7 @@ class RaftShardReplica implements OpenShardReplica {
     const refusal = mayLead ? limitsRefusal(limits) : notLeader(loss ? undefined : group.leader);
     if (refusal !== undefined) return Promise.reject(refusal);
     if (command.length < COMMAND_HEADER_BYTES) return Promise.reject(tooShort());
-    // By a time that nodes have not agreed on yet, what it stores could end too early.
-    if (!this.#init.time.isAgreed) return this.#proposeOnceAgreed(command, limits);
+    if (waitsForTime(this.#init.time, command)) return this.#proposeOnceAgreed(command, limits);
     stampCommand(command, this.#clock.nowMs());
     if (this.#init.isMemoryFull?.() === true && this.#addsKeys(command)) {
       return Promise.reject(memoryFull());
@@ -344,8 +344,9 @@ class RaftShardReplica implements OpenShardReplica {
   async #proposeOnceAgreed(command: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
     const { time, ports } = this.#init;
     const endMs = ports.clock.monotonicMs() + limits.timeoutMs;
-    await waitFor(ports.clock, limits.timeoutMs, limits.signal, (wake) => {
-      void time.agreed.then(wake);
+    const waitMs = time.isAgreed ? Math.min(GUESS_LOOK_MS, limits.timeoutMs) : limits.timeoutMs;
+    await waitFor(ports.clock, waitMs, limits.signal, (wake) => {
+      if (!time.isAgreed) void time.agreed.then(wake);
       return () => undefined;
     });
     return this.propose(command, { ...limits, timeoutMs: endMs - ports.clock.monotonicMs() });

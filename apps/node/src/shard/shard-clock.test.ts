@@ -42,10 +42,10 @@ test("the time for which a replica was closed counts once nodes agree on it, and
   expect(clock.nowMs()).toBe(9_010);
 });
 
-test("a guess of the cluster's time is not taken in for good", () => {
+test("a guess of the cluster's time does not count", () => {
   const time = Object.assign(timeAt(9_000_000, true), { isGuess: true });
   const clock = new ShardClock(time, 5_000);
-  expect(clock.nowMs()).toBe(9_000_000);
+  expect(clock.nowMs()).toBe(5_000);
   Object.assign(time, { aheadMs: 6_000, isGuess: false });
   expect(clock.nowMs()).toBe(6_000);
 });

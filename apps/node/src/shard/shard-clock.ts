@@ -30,11 +30,10 @@ export class ShardClock {
     this.#atMs = this.#time.steadyMs();
   }
 
-  /** Milliseconds, whole; goes back only where other nodes correct a guess. */
+  /** Milliseconds, whole; never goes back. */
   nowMs(): number {
-    if (!this.#isCurrent && this.#time.isAgreed) {
-      // Not taken in for good: one machine's wrong clock would end what the shard keeps for a time.
-      if (this.#time.isGuess) return Math.floor(Math.max(this.#elapsedMs(), this.#time.nowMs()));
+    // A guess never counts: one machine's wrong clock would end what the shard keeps for a time.
+    if (!this.#isCurrent && this.#time.isAgreed && !this.#time.isGuess) {
       this.hear(this.#time.nowMs());
       this.#isCurrent = true;
     }

@@ -104,3 +104,29 @@ test("a write waits until nodes agree on the time, as it could end what it store
   await world.settled(writing);
   expect(await world.get(replica, "a")).toBe("1");
 });
+
+test("a leader that only guesses the time ends no key by it, and begins no time to live", async () => {
+  const known = { isGuess: false, aheadMs: 0, isAgreed: true, agreed: Promise.resolve() };
+  const world = newWorld({
+    time: (clock) =>
+      Object.assign(known, {
+        nowMs: () => clock.wallMs() + known.aheadMs,
+        steadyMs: () => clock.monotonicMs(),
+      }),
+  });
+  await world.found(1);
+  await world.put("old", "1", 60_000);
+  const left = await world.stop(1);
+  Object.assign(known, { isGuess: true, aheadMs: YEAR });
+  const replica = await world.start(1, undefined, left);
+  await world.put("lasting", "1");
+  const bytes = { key: Buffer.from("new"), value: Buffer.from("1") };
+  const body = { type: "put", keyspace: 1, ...bytes, ttlMs: 10_000 } as const;
+  const writing = replica.propose(encodeCommand({ body, atMs: 0, writeId: undefined }), LIMITS);
+  await world.run(100);
+  Object.assign(known, { isGuess: false, aheadMs: 30_000 });
+  await world.settled(writing);
+  await world.put("lasting", "2");
+  expect(await world.get(replica, "old")).toBe("1");
+  expect(await ttlLeftMs(world, replica, "new")).toBeGreaterThan(9_000);
+});
