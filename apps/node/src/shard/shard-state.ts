@@ -12,6 +12,7 @@ import type { ChangeHistory } from "./change-history.js";
 import { isDamage, namingKey } from "./damaged-value.js";
 import { nameOf } from "./name-of.js";
 import type { ShardHead } from "./shard-head.js";
+import { isLoss } from "./store-failure.js";
 import { decodeStoredRecord, encodeStoredRecord, expiryOf } from "./stored-record.js";
 import { dueOf, EXPIRY_PREFIX, expiryKey } from "./system-keys.js";
 
@@ -118,13 +119,13 @@ export class ShardState {
     }
   }
 
-  /** When what is stored expires; 0: never. Where it cannot be read, and nobody else has it, it counts as such. */
+  /** When what is stored expires; 0: never. The same on all replicas, also on one that cannot read the value. */
   storedExpiry(storeKey: Uint8Array): number | undefined {
     try {
       const stored = this.stored(storeKey);
       return stored === undefined ? undefined : expiryOf(stored);
     } catch (error) {
-      if (isDamage(error)) return 0;
+      if (isDamage(error) || isLoss(error)) return indexedExpiry(this.#db, storeKey);
       throw error;
     }
   }
@@ -141,12 +142,8 @@ export class ShardState {
   exists(storeKey: Uint8Array): boolean {
     // Without any expiry the store's index knows, which reads no disk.
     if (this.#expiring === 0 && this.#operations.length === 0) return this.#db.has(storeKey);
-    try {
-      return this.entry(storeKey) !== undefined;
-    } catch (error) {
-      if (isDamage(error)) return true;
-      throw error;
-    }
+    const expiresAtMs = this.storedExpiry(storeKey);
+    return expiresAtMs !== undefined && (expiresAtMs === 0 || expiresAtMs > this.#nowMs);
   }
 
   /** Stores a user's value. `expiresAtMs` 0: never. */
@@ -212,6 +209,15 @@ export class ShardState {
     }
     this.#indexedCount = operations.length;
   }
+}
+
+/** A key's expiry without its value; 0: never. Walks the index of expiries, in memory: too slow but for damage. */
+function indexedExpiry(db: Bitcask, storeKey: Uint8Array): number {
+  for (const key of db.keysSync({ prefix: EXPIRY_PREFIX })) {
+    const due = dueOf(key);
+    if (due.storeKey.equals(storeKey)) return due.expiresAtMs;
+  }
+  return 0;
 }
 
 function earliestExpiry(db: Bitcask): number {

@@ -1,0 +1,41 @@
+/** One bad byte in a value costs that value, and not the replica. */
+import { expect, test } from "vitest";
+import { MachineBench } from "../support/shard-machine.js";
+
+const VALUE = "the value of a";
+const a = { keyspace: 1, key: Buffer.from("a") };
+
+async function filled(ttlMs: number): Promise<MachineBench> {
+  const bench = await MachineBench.open();
+  await bench.put("other", "1", { ttlMs: 9_000 });
+  await bench.put("a", "older", { ttlMs: 50 });
+  await bench.put("a", VALUE, { ttlMs });
+  return bench;
+}
+
+function damage({ fileSystem }: MachineBench): void {
+  const path = fileSystem.paths().find((one) => one.endsWith(".data")) ?? "";
+  fileSystem.flipBit(path, Buffer.from(fileSystem.contents(path)).indexOf(VALUE), 0);
+}
+
+test.each([
+  { type: "put", ttlMs: 0, atMs: 0 },
+  { type: "put", ttlMs: 100, atMs: 0 },
+  { type: "delete", ttlMs: 0, atMs: 0 },
+  { type: "delete", ttlMs: 100, atMs: 99 },
+  { type: "delete", ttlMs: 100, atMs: 100 },
+  { type: "expire", ttlMs: 100, atMs: 100 },
+] as const)(
+  "$type at $atMs does to a damaged value of $ttlMs ms what it does to a sound one",
+  async ({ type, ttlMs, atMs }) => {
+    const [sound, damaged] = [await filled(ttlMs), await filled(ttlMs)];
+    damage(damaged);
+    const commands = [
+      { body: { type, ...a, value: Buffer.from("new"), ttlMs: 0 }, atMs, writeId: undefined },
+      { body: { type: "expire" }, atMs, writeId: undefined },
+    ] as const;
+    expect(await damaged.runAll(commands)).toEqual(await sound.runAll(commands));
+    expect(damaged.records()).toEqual(sound.records());
+    expect(damaged.machine.ownRecords).toBe(sound.machine.ownRecords);
+  },
+);
