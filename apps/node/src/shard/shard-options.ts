@@ -41,6 +41,12 @@ export function resolveShardOptions(options: ShardOptions = {}): ResolvedShardOp
   return { ...DEFAULTS, recentValues: new RecentValues(), ...options };
 }
 
+/**
+ * A store keeps the image of its index at a clean stop, however small it is. Opened from that, a damaged value costs its
+ * key alone; opened from its records, nobody knows whose the damaged one was, and the whole store is refused.
+ */
+const ALWAYS_IMAGED = { minImagedKeys: 0 } as const;
+
 /** Settings of the shard's store. */
 export function storeOptions(options: ResolvedShardOptions, ports: BitcaskPorts): BitcaskOptions {
   return {
@@ -51,6 +57,7 @@ export function storeOptions(options: ResolvedShardOptions, ports: BitcaskPorts)
     dataFileMaxBytes: options.dataFileMaxBytes,
     valueCacheBytes: options.valueCacheBytes,
     maxOpenFiles: options.maxOpenFiles,
+    ...ALWAYS_IMAGED,
     ports,
   };
 }

@@ -39,3 +39,16 @@ test.each([
     expect(damaged.machine.ownRecords).toBe(sound.machine.ownRecords);
   },
 );
+
+test("a shard that was closed with a damaged value opens, and serves no older one", async () => {
+  const first = await filled(0);
+  damage(first);
+  await first.machine.close();
+  const second = await first.reopen();
+  expect(second.machine.loss).toBeUndefined();
+  expect(() => second.records()).toThrow(expect.objectContaining({ code: "BITCASK_CORRUPT" }));
+  await second.put("a", "anew");
+  const records = second.records();
+  await second.machine.close();
+  expect((await second.reopen()).records()).toEqual(records);
+});
