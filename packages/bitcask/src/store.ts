@@ -10,7 +10,7 @@ import {
   removeLeftovers,
 } from "./directory.js";
 import { KeyRing } from "./encryption/key-ring.js";
-import { BitcaskError } from "./errors.js";
+import { BitcaskError, isBitcaskError } from "./errors.js";
 import { tell } from "./events.js";
 import { FileSet } from "./file-set.js";
 import { type FrozenFiles, freeze, freezeFiles } from "./frozen-files.js";
@@ -254,7 +254,7 @@ export async function openStore(path: string, options: ResolvedOptions): Promise
   try {
     await createDirectory(options.fileSystem, directory, options.createIfMissing);
     const spare = new SpareSpace(options.fileSystem, directory);
-    const lock = await spare.spend(() => StoreLock.acquire(options, directory));
+    const lock = await spare.spend(() => StoreLock.acquire(options, directory)).catch(adviseIfFull);
     const { fileSystem } = lock;
     const files = new FileSet(fileSystem, options.maxOpenFiles);
     try {
@@ -271,6 +271,14 @@ export async function openStore(path: string, options: ResolvedOptions): Promise
       otherwise: "BITCASK_READ_FAILED",
     });
   }
+}
+
+/** No room for the lock, and nothing kept to give up: so it is with a store of a release that kept none. */
+function adviseIfFull(error: unknown): never {
+  if (!isBitcaskError(error) || !isOutOfSpace(error)) throw error;
+  const { code, file, cause } = error;
+  const advice = "64 KiB are enough to open the store; Bitcask.openReadOnly() needs no space";
+  throw new BitcaskError({ code, file, cause, message: `${error.message} (${advice})` });
 }
 
 /** Waits for `work`, or does `instead` when the disk is full. */

@@ -68,14 +68,17 @@ describe.each(Object.entries(KINDS))("with a %s", (_, kind) => {
   });
 });
 
-test("a store of an earlier release, which kept no space, is opened on a full disk", async () => {
+test("a store of an earlier release, which kept no space, needs room for its lock only, and says so", async () => {
   const bench = new Bench();
   const db = await bench.open();
   await db.put("a", "1");
   await db.close();
   await bench.fileSystem.unlink(bench.path("spare"));
   fill(bench);
-  // The lock needs some bytes that a full block has left.
+  await expect(bench.open()).rejects.toMatchObject({
+    code: "BITCASK_DISK_FULL",
+    message: expect.stringMatching(/64 KiB.*openReadOnly/),
+  });
   bench.fileSystem.capacityBytes += 250;
   const again = await bench.open();
   expect(text(again.getSync("a"))).toBe("1");
