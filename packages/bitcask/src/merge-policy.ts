@@ -5,6 +5,7 @@
  */
 import type { DataFile } from "./data-file.js";
 import { DATA_HEADER_BYTES } from "./data-file-header.js";
+import { isDamage, isOutOfSpace } from "./io-errors.js";
 
 export interface MergeThresholds {
   readonly mergeDeadFraction: number;
@@ -63,6 +64,40 @@ export function roomFor(inputs: readonly DataFile[] = []): number {
 /** Those that leave least to copy come first: when there is no room for one, there is none for the next. */
 export function oneByOne(files: readonly DataFile[]): DataFile[][] {
   return [...files].sort((a, b) => a.liveBytes - b.liveBytes).map((file) => [file]);
+}
+
+/** Oldest first; together no more live bytes than a data file takes, one file at least. */
+export function groupIntoSteps(candidates: readonly DataFile[], fileBytes: number): DataFile[][] {
+  const oldestFirst = [...candidates].sort((a, b) => a.minSequence - b.minSequence);
+  const steps: DataFile[][] = [];
+  let liveBytes = Number.POSITIVE_INFINITY;
+  for (const file of oldestFirst) {
+    if (liveBytes + file.liveBytes > fileBytes) {
+      steps.push([]);
+      liveBytes = 0;
+    }
+    steps.at(-1)?.push(file);
+    liveBytes += file.liveBytes;
+  }
+  return steps;
+}
+
+/** What to try after a step that failed; `undefined` when it cannot be helped now. */
+export function stepsAfter(
+  inputs: readonly DataFile[],
+  steps: readonly DataFile[][],
+  error: unknown,
+): DataFile[][] | undefined {
+  const damaged = inputs.find(({ path }) => isDamage(error) && error.file === path);
+  if (damaged !== undefined) {
+    damaged.isUnmergeable = true;
+    const others = inputs.filter((file) => file !== damaged);
+    return others.length === 0 ? [...steps] : [others, ...steps];
+  }
+  // No room for what all of them leave. One by one they make room for each other.
+  const isSingle = inputs.length === 1 && steps.every(({ length }) => length === 1);
+  if (!isOutOfSpace(error) || isSingle) return undefined;
+  return oneByOne([...inputs, ...steps.flat()]);
 }
 
 function isDeadEnough(file: DataFile, thresholds: MergeThresholds, part: number): boolean {

@@ -11,11 +11,20 @@ import { type BitcaskError, isBitcaskError } from "./errors.js";
 import { tell } from "./events.js";
 import { ExpirySweep } from "./expiry-sweep.js";
 import { FullDiskWatch } from "./full-disk-watch.js";
+import { GarbageWatch } from "./garbage-watch.js";
 import { writeHintOf } from "./hint-job.js";
-import { isDamage, isOutOfSpace, isShortage, toBitcaskError } from "./io-errors.js";
+import { isDamage, isShortage, toBitcaskError } from "./io-errors.js";
 import { BOUND_PRESSURE, MergeBrake } from "./merge-brake.js";
 import { MergePace } from "./merge-pace.js";
-import { filesToMerge, isWorthMerging, oneByOne, roomFor, wornOutBytes } from "./merge-policy.js";
+import {
+  filesToMerge,
+  groupIntoSteps,
+  isWorthMerging,
+  oneByOne,
+  roomFor,
+  stepsAfter,
+  wornOutBytes,
+} from "./merge-policy.js";
 import { type MergeParts, MergeStep } from "./merge-step.js";
 import type { ResolvedOptions } from "./options.js";
 import type { MergeStats } from "./stats.js";
@@ -67,6 +76,8 @@ export class Merger {
   private wornBytes = 0;
   private cancelRetry: (() => void) | undefined;
   private readonly fullDisk: FullDiskWatch;
+  /** To be told of writes that make bytes dead. */
+  readonly garbage: GarbageWatch;
   private readonly total = { steps: 0, failed: 0, filesRemoved: 0, bytesReclaimed: 0 };
 
   constructor(parts: MergeParts, options: ResolvedOptions) {
@@ -85,6 +96,7 @@ export class Merger {
     );
     if (options.autoMerge) parts.log.onFull = () => this.fullDisk.begin();
     if (options.autoMerge) parts.log.isWornOut = () => this.isWornOut();
+    this.garbage = new GarbageWatch(options.clock, () => this.collect());
     queue.brake = this.brake;
     this.sweep = new ExpirySweep(parts, options.clock, () => this.collect());
   }
@@ -120,6 +132,9 @@ export class Merger {
 
   /** Merges in the background what is due, and the file that takes writes if it has become garbage. */
   private collect(): void {
+    if (this.parts.health.isPoisoned) return;
+    // It was reckoned from live data that may have gone since.
+    this.wornBytes = 0;
     this.mergeIfDue();
     if (!this.options.autoMerge || !this.isWornOut()) return;
     const { queue, log } = this.parts;
@@ -175,6 +190,7 @@ export class Merger {
   /** Lets the step under way finish and begins no other, but for a little that is due. */
   async stop(): Promise<void> {
     this.sweep.stop();
+    this.garbage.stop();
     this.pace.hurry();
     const due = this.options.autoMerge ? this.dueFiles() : [];
     const dueBytes = due.reduce((sum, { size }) => sum + size, 0);
@@ -279,7 +295,9 @@ export class Merger {
     isDiskFull = false,
   ): Promise<MergeResult> {
     const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
-    let steps = isDiskFull ? oneByOne(candidates) : this.groupIntoSteps(candidates);
+    let steps = isDiskFull
+      ? oneByOne(candidates)
+      : groupIntoSteps(candidates, this.options.dataFileMaxBytes);
     let damage: BitcaskError | undefined;
     for (let inputs = steps.shift(); inputs !== undefined; inputs = steps.shift()) {
       if (this.isStopping) break;
@@ -292,7 +310,7 @@ export class Merger {
         result.filesCreated += created === undefined ? 0 : 1;
         result.bytesReclaimed += before - (created?.size ?? 0);
       } catch (error) {
-        const others = this.stepsAfter(inputs, steps, error);
+        const others = stepsAfter(inputs, steps, error);
         if (others === undefined) throw error;
         if (isDamage(error)) damage ??= error;
         steps = others;
@@ -300,24 +318,6 @@ export class Merger {
     }
     if (damage !== undefined) throw damage;
     return result;
-  }
-
-  /** What to try after a step that failed; `undefined` when it cannot be helped now. */
-  private stepsAfter(
-    inputs: readonly DataFile[],
-    steps: readonly DataFile[][],
-    error: unknown,
-  ): DataFile[][] | undefined {
-    const damaged = inputs.find(({ path }) => isDamage(error) && error.file === path);
-    if (damaged !== undefined) {
-      damaged.isUnmergeable = true;
-      const others = inputs.filter((file) => file !== damaged);
-      return others.length === 0 ? [...steps] : [others, ...steps];
-    }
-    // No room for what all of them leave. One by one they make room for each other.
-    const isSingle = inputs.length === 1 && steps.every(({ length }) => length === 1);
-    if (!isOutOfSpace(error) || isSingle) return undefined;
-    return oneByOne([...inputs, ...steps.flat()]);
   }
 
   private async runStep(inputs: readonly DataFile[]): Promise<DataFile | undefined> {
@@ -354,22 +354,6 @@ export class Merger {
       this.step = undefined;
       await this.parts.log.lookForRoom();
     }
-  }
-
-  /** Oldest first; together no more live bytes than a data file takes, one file at least. */
-  private groupIntoSteps(candidates: readonly DataFile[]): DataFile[][] {
-    const oldestFirst = [...candidates].sort((a, b) => a.minSequence - b.minSequence);
-    const steps: DataFile[][] = [];
-    let liveBytes = Number.POSITIVE_INFINITY;
-    for (const file of oldestFirst) {
-      if (liveBytes + file.liveBytes > this.options.dataFileMaxBytes) {
-        steps.push([]);
-        liveBytes = 0;
-      }
-      steps.at(-1)?.push(file);
-      liveBytes += file.liveBytes;
-    }
-    return steps;
   }
 
   /** A file that cannot be unlinked now is listed as obsolete and goes at the next open. */

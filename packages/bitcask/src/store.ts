@@ -109,6 +109,7 @@ export class Store {
     const services = { fileSystem, random, manifest, log, queue, time, health, keys, observer };
     this.merger = new Merger({ ...services, directory, keydir, files }, options);
     applier.onExpiring = (expiresAt) => this.merger.expectExpiry(expiresAt);
+    if (options.autoMerge) applier.onDisplaced = () => this.merger.garbage.note();
     this.firstSequence = log.upcomingSequence;
     now.onClaimCorrected = (byMs) => this.correctExpiries(byMs);
     if (!this.isReadOnly) now.onWallSet = () => this.recordTime();

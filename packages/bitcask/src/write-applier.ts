@@ -38,6 +38,8 @@ export class WriteApplier {
 
   /** Told of each record that is to expire. */
   onExpiring: ((expiresAt: number) => void) | undefined;
+  /** Told of each record that is deleted or overwritten. */
+  onDisplaced: (() => void) | undefined;
 
   constructor(keydir: Keydir, files: FileSet, time: StoreTime, cache?: ValueCache) {
     this.keydir = keydir;
@@ -143,5 +145,6 @@ export class WriteApplier {
 
   private discount(): void {
     this.files.get(this.displaced.fileId).liveBytes -= this.displaced.size;
+    this.onDisplaced?.();
   }
 }

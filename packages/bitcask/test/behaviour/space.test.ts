@@ -91,3 +91,31 @@ test("whoever overwrites faster than merges can copy is slowed down, and the dis
   expect(most).toBeLessThan(1);
   await db.close();
 });
+
+test.each([
+  ["sealed files", MIB],
+  ["the file that takes writes", 256 * MIB],
+])("what is deleted leaves %s although nothing more is written", async (_, dataFileMaxBytes) => {
+  const bench = new Bench();
+  const db = await bench.open({ sync: "never", dataFileMaxBytes });
+  for (let n = 0; n < 30; n++) await db.put(`key-${n}`, Buffer.alloc(400 * KIB));
+  for (let n = 0; n < 30; n++) await db.delete(`key-${n}`);
+  await until(bench, () => dataBytes(bench) < (dataFileMaxBytes > MIB ? 8 * MIB : MIB));
+  await db.close();
+  expect(bench.clock.timerCount).toBe(0);
+});
+
+test("writes that never pause put the merge of what was deleted off by half a minute at most", async () => {
+  const bench = new Bench();
+  const db = await bench.open({ sync: "never", dataFileMaxBytes: 64 * KIB });
+  await db.put("large", Buffer.alloc(100 * KIB));
+  await db.put("tick", "0");
+  await db.delete("large");
+  for (let second = 0; second < 30; second++) {
+    expect(db.stats().merge.completedSteps).toBe(0);
+    await db.put("tick", `${second}`);
+    bench.clock.advance(1000);
+  }
+  while (db.stats().merge.completedSteps === 0) await new Promise((go) => setImmediate(go));
+  await db.close();
+});
