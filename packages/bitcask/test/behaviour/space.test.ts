@@ -100,7 +100,9 @@ test.each([
   const db = await bench.open({ sync: "never", dataFileMaxBytes });
   for (let n = 0; n < 30; n++) await db.put(`key-${n}`, Buffer.alloc(400 * KIB));
   for (let n = 0; n < 30; n++) await db.delete(`key-${n}`);
-  await until(bench, () => dataBytes(bench) < (dataFileMaxBytes > MIB ? 8 * MIB : MIB));
+  bench.clock.advance(2000);
+  await until(bench, () => db.stats().deadBytes < MIB && !db.stats().merge.isRunning);
+  expect(dataBytes(bench)).toBeLessThan(MIB);
   await db.close();
   expect(bench.clock.timerCount).toBe(0);
 });
@@ -116,6 +118,8 @@ test("writes that never pause put the merge of what was deleted off by half a mi
     await db.put("tick", `${second}`);
     bench.clock.advance(1000);
   }
-  while (db.stats().merge.completedSteps === 0) await new Promise((go) => setImmediate(go));
+  const dueMs = bench.clock.monotonicMs();
+  await until(bench, () => db.stats().merge.completedSteps > 0);
+  expect(bench.clock.monotonicMs() - dueMs).toBeLessThan(500);
   await db.close();
 });
