@@ -8,34 +8,25 @@
 import { reasonOf } from "@titan/platform";
 import { DataFile, dataFileName } from "./data-file.js";
 import { DATA_HEADER_BYTES, encodeDataFileHeader } from "./data-file-header.js";
+import { DiskRoom, type DiskRoomDependencies } from "./disk-room.js";
 import type { KeyRing } from "./encryption/key-ring.js";
 import { BitcaskError } from "./errors.js";
 import { FileReserve } from "./file-reserve.js";
-import type { FileSet } from "./file-set.js";
 import type { Health } from "./health.js";
 import { isOutOfSpace, isShortage, toBitcaskError } from "./io-errors.js";
-import type { ManifestStore } from "./manifest-store.js";
-import type { FileHandle, FileSystem, Random } from "./ports.js";
+import type { FileHandle, Random } from "./ports.js";
 import type { RecordBuffer } from "./record-buffer.js";
 import { withRotation, withTime } from "./store-files.js";
 import type { StoreTime } from "./store-time.js";
 
 /** Bytes that the active file grows by between two looks at the disk, at least. */
 const LEAST_LOOK_BYTES = 256 * 1024;
-/** Smaller files are not worth a file of their own. */
-const LEAST_CROWDED_BYTES = 512 * 1024;
 
-export interface ActiveLogDependencies {
-  readonly fileSystem: FileSystem;
+export interface ActiveLogDependencies extends DiskRoomDependencies {
   readonly random: Random;
-  readonly directory: string;
-  readonly files: FileSet;
-  readonly manifest: ManifestStore;
   readonly health: Health;
   readonly time: StoreTime;
   readonly keys: KeyRing;
-  readonly dataFileMaxBytes: number;
-  readonly minSpareBytes: number;
 }
 
 export class ActiveLog {
@@ -47,12 +38,9 @@ export class ActiveLog {
   private readonly reserve: FileReserve;
   /** Of the first record that was sealed last. */
   private sealedSequence = 0;
-  /** Size at which the active file gives way, although it might grow on. */
-  private crowdedAt = Number.POSITIVE_INFINITY;
   /** Size at which it is time to look how much room the disk has. */
   private nextLookAt = LEAST_LOOK_BYTES;
-  /** A look at the disk; never rejects. */
-  private looking: Promise<void> = Promise.resolve();
+  readonly disk: DiskRoom;
   syncCount = 0;
   /** Told once, when the first records have been written. */
   onFirstAppend: (() => void) | undefined;
@@ -73,6 +61,7 @@ export class ActiveLog {
   ) {
     this.dependencies = dependencies;
     this.reserve = new FileReserve(dependencies.dataFileMaxBytes);
+    this.disk = new DiskRoom(dependencies, () => this.file.size);
     this.activeFile = state.active;
     this.nextSequence = state.nextSequence;
     this.nextFileId = state.nextFileId;
@@ -100,12 +89,14 @@ export class ActiveLog {
 
   /** Bytes that the active file may still take. */
   get room(): number {
-    return this.dependencies.dataFileMaxBytes - this.file.size;
+    return this.disk.fileBytes - this.file.size;
   }
 
   /** Whether the active file must give way before so many bytes. A fresh one takes anything, once. */
   isTooFullFor(bytes: number): boolean {
-    return this.hasRecords && (bytes > this.room || this.file.size >= this.crowdedAt);
+    const { size } = this.file;
+    const isCrowded = size >= this.disk.crowdedAt;
+    return this.hasRecords && (isCrowded || size + bytes > this.dependencies.dataFileMaxBytes);
   }
 
   get hasRecords(): boolean {
@@ -195,37 +186,6 @@ export class ActiveLog {
     this.onFull?.();
   }
 
-  /** Runs `work` with the space that is kept for what makes room. It must leave no trace when it finds none. */
-  spend<T>(work: () => Promise<T>): Promise<T> {
-    return this.dependencies.manifest.spare.spend(work);
-  }
-
-  /**
-   * Keeps some space on the disk, and says how large files may be there. A merge needs room for what it copies:
-   * so each file takes a third of what is left. Once the disk is full, the smallest ones can be merged with
-   * what is kept, and make room for the merge of the larger ones.
-   */
-  lookForRoom(): Promise<void> {
-    const { fileSystem, directory, files, manifest, minSpareBytes } = this.dependencies;
-    const look = async (): Promise<void> => {
-      await manifest.spare.refill(files.totalBytes, minSpareBytes);
-      const free = await fileSystem.freeBytes(directory);
-      this.crowdedAt = Math.max(LEAST_CROWDED_BYTES, (this.file.size + free) / 3);
-    };
-    this.looking = this.looking.then(look).catch(() => undefined);
-    return this.looking;
-  }
-
-  /** Resolves when nothing goes on in the background. */
-  settle(): Promise<void> {
-    return this.looking;
-  }
-
-  /** Whether files are kept small for want of space. */
-  get isCrowded(): boolean {
-    return this.crowdedAt < this.dependencies.dataFileMaxBytes;
-  }
-
   /** Cuts off what was reserved ahead, and syncs: the file then is what its size says. */
   async trim(): Promise<void> {
     const { file } = this;
@@ -259,9 +219,9 @@ export class ActiveLog {
   async rotate(): Promise<void> {
     const { files, manifest, time } = this.dependencies;
     const before = this.activeFile;
-    this.crowdedAt = Number.POSITIVE_INFINITY;
+    this.disk.crowdedAt = Number.POSITIVE_INFINITY;
     if (before !== undefined) await this.trim();
-    const created = await this.spend(() => this.createFile());
+    const created = await manifest.spare.spend(() => this.createFile());
     try {
       await manifest.replace((current) => ({
         ...withTime(current, time),
@@ -285,7 +245,7 @@ export class ActiveLog {
     files.add(created);
     this.activeFile = created;
     this.nextLookAt = LEAST_LOOK_BYTES;
-    await this.lookForRoom();
+    await this.disk.look();
     if (before !== undefined) this.onSealed?.(before);
   }
 
@@ -300,7 +260,7 @@ export class ActiveLog {
     this.nextSequence += recordCount;
     if (file.size >= this.nextLookAt) {
       this.nextLookAt = file.size + Math.max(LEAST_LOOK_BYTES, file.size / 8);
-      void this.lookForRoom();
+      void this.disk.look();
     }
     if (this.onFirstAppend === undefined) return;
     this.onFirstAppend();

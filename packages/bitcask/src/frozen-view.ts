@@ -36,6 +36,11 @@ export class FrozenView {
     return expiresAt !== 0 && expiresAt <= this.now && this.time.hasExpired(expiresAt);
   }
 
+  /** For a view of which only keys are read: merges may give the space of its values back. */
+  releaseFiles(): void {
+    this.files.release();
+  }
+
   /** Idempotent. */
   release(): void {
     this.snapshot.release();

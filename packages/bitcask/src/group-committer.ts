@@ -278,7 +278,7 @@ export class GroupCommitter {
       return group;
     }
     const urgent = isOutOfSpace(error) ? this.deletionsAhead(group) : undefined;
-    if (urgent !== undefined) await this.log.spend(() => this.storeOrUndo(urgent));
+    if (urgent !== undefined) await this.log.disk.spendOnDeletions(() => this.storeOrUndo(urgent));
     return urgent;
   }
 

@@ -39,6 +39,13 @@ export class MergeBrake implements WriteBrake {
     this.merged(this.owed);
   }
 
+  /** Lets writes go on while the merge waits for them, then returns to its phase. */
+  async whileWaiting(wait: () => Promise<void>): Promise<void> {
+    const { phase } = this;
+    this.enter("waiting");
+    await wait().finally(() => this.enter(phase));
+  }
+
   /** The merge has read so much more. */
   merged(bytes: number): void {
     this.owed = Math.max(0, this.owed - bytes);

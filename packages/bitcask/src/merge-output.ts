@@ -7,6 +7,7 @@ import { DATA_HEADER_BYTES, encodeDataFileHeader } from "./data-file-header.js";
 import type { FileCipher } from "./encryption/file-cipher.js";
 import { HintBuilder } from "./hint-file.js";
 import { isOutOfSpace } from "./io-errors.js";
+import type { MergeRoom } from "./merge-room.js";
 import type { FileHandle, FileSystem } from "./ports.js";
 import {
   COMPRESSED,
@@ -18,7 +19,6 @@ import {
   TOMBSTONE,
   writeRecord,
 } from "./record-format.js";
-import type { SpareSpace } from "./spare-space.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 /** Bytes between two syncs: a large one at the end would hold up the syncs of those who write. */
@@ -36,7 +36,7 @@ export interface MergeOutputIdentity {
 export class MergeOutput {
   private readonly fileSystem: FileSystem;
   private readonly identity: MergeOutputIdentity;
-  private readonly spare: SpareSpace | undefined;
+  private readonly spare: MergeRoom | undefined;
   private readonly dataPath: string;
   private readonly hintPath: string;
   private handle: FileHandle | undefined;
@@ -55,7 +55,7 @@ export class MergeOutput {
     fileSystem: FileSystem,
     directory: string,
     identity: MergeOutputIdentity,
-    spare?: SpareSpace,
+    spare?: MergeRoom,
   ) {
     this.spare = spare;
     this.fileSystem = fileSystem;

@@ -63,7 +63,9 @@ export function roomFor(inputs: readonly DataFile[] = []): number {
 
 /** Those that leave least to copy come first: when there is no room for one, there is none for the next. */
 export function oneByOne(files: readonly DataFile[]): DataFile[][] {
-  return [...files].sort((a, b) => a.liveBytes - b.liveBytes).map((file) => [file]);
+  return [...files]
+    .sort((a, b) => a.liveBytes - b.liveBytes || a.minSequence - b.minSequence)
+    .map((file) => [file]);
 }
 
 /** Oldest first; together no more live bytes than a data file takes, one file at least. */
@@ -82,11 +84,15 @@ export function groupIntoSteps(candidates: readonly DataFile[], fileBytes: numbe
   return steps;
 }
 
-/** What to try after a step that failed; `undefined` when it cannot be helped now. */
+/**
+ * What to try after a step that failed; `undefined` when it cannot be helped now.
+ * @param putOff files that were sent to the end of this merge, which happens once to each; is added to
+ */
 export function stepsAfter(
   inputs: readonly DataFile[],
   steps: readonly DataFile[][],
   error: unknown,
+  putOff: Set<DataFile>,
 ): DataFile[][] | undefined {
   const damaged = inputs.find(({ path }) => isDamage(error) && error.file === path);
   if (damaged !== undefined) {
@@ -94,10 +100,15 @@ export function stepsAfter(
     const others = inputs.filter((file) => file !== damaged);
     return others.length === 0 ? [...steps] : [others, ...steps];
   }
+  if (!isOutOfSpace(error)) return undefined;
   // No room for what all of them leave. One by one they make room for each other.
   const isSingle = inputs.length === 1 && steps.every(({ length }) => length === 1);
-  if (!isOutOfSpace(error) || isSingle) return undefined;
-  return oneByOne([...inputs, ...steps.flat()]);
+  if (!isSingle) return oneByOne([...inputs, ...steps.flat()]);
+  // What counts as dead may be tombstones, which have to be copied: the files that they cover make room.
+  const file = inputs[0] as DataFile;
+  if (steps.length === 0 || file.deadBytes <= file.liveBytes || putOff.has(file)) return undefined;
+  putOff.add(file);
+  return [...steps, [file]];
 }
 
 function isDeadEnough(file: DataFile, thresholds: MergeThresholds, part: number): boolean {

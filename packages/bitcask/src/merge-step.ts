@@ -28,6 +28,7 @@ import type { ManifestStore } from "./manifest-store.js";
 import type { MergeBrake } from "./merge-brake.js";
 import { MergeOutput } from "./merge-output.js";
 import type { MergePace } from "./merge-pace.js";
+import { MergeRoom } from "./merge-room.js";
 import type { FileSystem, Random } from "./ports.js";
 import { CONTROL, type RecordHeader, TOMBSTONE } from "./record-format.js";
 import { type RecordVisitor, type ScanPauses, scanRecords } from "./record-scanner.js";
@@ -62,6 +63,7 @@ export class MergeStep implements ScanPauses {
   private readonly output: MergeOutput;
   private readonly pace: MergePace;
   private readonly brake: MergeBrake;
+  private readonly room: MergeRoom;
   private toldBytes = 0;
   /** No file outside of the step holds a record older than this. */
   private readonly oldestElsewhere: number;
@@ -74,6 +76,7 @@ export class MergeStep implements ScanPauses {
   constructor(parts: MergeParts, inputs: readonly DataFile[], pace: MergePace, brake: MergeBrake) {
     this.parts = parts;
     this.brake = brake;
+    this.room = new MergeRoom(parts, brake);
     this.pace = pace;
     this.inputs = inputs;
     this.inputIds = new Set(inputs.map(({ id }) => id));
@@ -88,7 +91,7 @@ export class MergeStep implements ScanPauses {
     const createdAtMs = parts.time.now();
     const identity = { id: fileId, salt, storeId, createdAtMs, cipher };
     // Several files are merged one by one when there is no room for all.
-    const spare = inputs.length === 1 ? parts.manifest.spare : undefined;
+    const spare = inputs.length === 1 ? this.room : undefined;
     this.output = new MergeOutput(parts.fileSystem, parts.directory, identity, spare);
   }
 
@@ -106,7 +109,7 @@ export class MergeStep implements ScanPauses {
     } catch (error) {
       // Poisoned: the manifest on disk may name the file, so it stays.
       if (this.parts.health.isPoisoned) await this.output.closeHandle();
-      else await this.output.abandon();
+      else await this.room.giveBack(() => this.output.abandon());
       throw error;
     }
     if (created !== undefined) await this.moveKeys(created);

@@ -25,6 +25,7 @@ import {
   stepsAfter,
   wornOutBytes,
 } from "./merge-policy.js";
+import { MergeRoom } from "./merge-room.js";
 import { type MergeParts, MergeStep } from "./merge-step.js";
 import type { ResolvedOptions } from "./options.js";
 import type { MergeStats } from "./stats.js";
@@ -71,6 +72,7 @@ export class Merger {
     () => this.pressure(),
     () => this.pace.wakeUp(),
   );
+  private readonly room: MergeRoom;
   private readonly sweep: ExpirySweep;
   /** Garbage of the active file at which it is worth a look whether that gives way. */
   private wornBytes = 0;
@@ -97,6 +99,7 @@ export class Merger {
     if (options.autoMerge) parts.log.onFull = () => this.fullDisk.begin();
     if (options.autoMerge) parts.log.isWornOut = () => this.isWornOut();
     this.garbage = new GarbageWatch(options.clock, () => this.collect());
+    this.room = new MergeRoom(parts, this.brake);
     queue.brake = this.brake;
     this.sweep = new ExpirySweep(parts, options.clock, () => this.collect());
   }
@@ -263,8 +266,12 @@ export class Merger {
   private dueFiles(): DataFile[] {
     const { files, log } = this.parts;
     // On a crowded disk files are small on purpose.
-    const few = log.isCrowded ? { mergeSmallFileBytes: 0 } : {};
-    return filesToMerge(files.list(), { ...this.options, ...few });
+    const few = log.disk.isCrowded ? { mergeSmallFileBytes: 0 } : {};
+    return filesToMerge(files.list(), {
+      ...this.options,
+      ...few,
+      dataFileMaxBytes: log.disk.fileBytes,
+    });
   }
 
   /**
@@ -295,9 +302,9 @@ export class Merger {
     isDiskFull = false,
   ): Promise<MergeResult> {
     const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
-    let steps = isDiskFull
-      ? oneByOne(candidates)
-      : groupIntoSteps(candidates, this.options.dataFileMaxBytes);
+    const { fileBytes } = this.parts.log.disk;
+    const putOff = new Set<DataFile>();
+    let steps = isDiskFull ? oneByOne(candidates) : groupIntoSteps(candidates, fileBytes);
     let damage: BitcaskError | undefined;
     for (let inputs = steps.shift(); inputs !== undefined; inputs = steps.shift()) {
       if (this.isStopping) break;
@@ -310,7 +317,7 @@ export class Merger {
         result.filesCreated += created === undefined ? 0 : 1;
         result.bytesReclaimed += before - (created?.size ?? 0);
       } catch (error) {
-        const others = stepsAfter(inputs, steps, error);
+        const others = stepsAfter(inputs, steps, error, putOff);
         if (others === undefined) throw error;
         if (isDamage(error)) damage ??= error;
         steps = others;
@@ -352,7 +359,7 @@ export class Merger {
     } finally {
       this.brake.enter("idle");
       this.step = undefined;
-      await this.parts.log.lookForRoom();
+      await this.parts.log.disk.look();
     }
   }
 
@@ -361,7 +368,7 @@ export class Merger {
     const { fileSystem, directory, files, manifest } = this.parts;
     const hint = fileSystem.join(directory, hintFileName(file.id));
     try {
-      await files.unlinkRetired(file, [hint]);
+      await this.room.giveBack(() => files.unlinkRetired(file, [hint]));
       manifest.noteUnlinked(file.id);
     } catch {
       // The manifest goes on calling it obsolete.

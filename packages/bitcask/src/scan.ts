@@ -254,6 +254,7 @@ class Walk {
   private freeze(): FrozenView {
     const view = new FrozenView(this.store);
     view.snapshot.isOfScan = true;
+    if (!this.hasValues) view.releaseFiles();
     return view;
   }
 

@@ -2,6 +2,9 @@
  * Space kept on disk for what makes room there, or lets the owner in: deletions, merges, manifests, locks.
  * It is a file of bytes that mean nothing, beside those of the store. On a full disk it is given up piece
  * by piece, since others may take what is freed, and made again as soon as there is room.
+ *
+ * Deletions take room and only a merge gives it back. So they leave what a merge needs, and data files
+ * are kept so small that this is a part of what is kept.
  */
 import { IMAGE_NAME } from "./image-format.js";
 import { isOutOfSpace } from "./io-errors.js";
@@ -12,11 +15,25 @@ export const SPARE_NAME = "spare";
 /** Part of the store's bytes that is kept, up to a bound. */
 const SHARE = 1 / 16;
 const MOST_BYTES = 8 * 1024 * 1024;
+/** Once the disk has room for fewer data files than that, the bound is half as many of them. */
+const FEW_FILES = 4;
+/** Part of what is kept that a data file takes when the store has filled its disk; more, if hints are large. */
+const FILE_SHARE = 1 / 3;
+const LEAST_FILE_BYTES = 64 * 1024;
+/** Part of what is kept that may be held back from deletions. */
+const MERGE_SHARE = 3 / 4;
+/** For the lock, the head of a new file and a manifest. */
+const BOOKKEEPING_BYTES = 24 * 1024;
 /** Less than a block would keep nothing. */
 const LEAST_BYTES = 4096;
 /** What is given up first; then twice as much each time. Two blocks are enough for a manifest. */
 const FIRST_PIECE_BYTES = 8 * 1024;
 const CHUNK_BYTES = 256 * 1024;
+
+/** Size of the data files that can still be merged when a store has taken all of `diskBytes`. */
+export function mergeableFileBytes(diskBytes: number): number {
+  return Math.max(LEAST_FILE_BYTES, Math.floor(diskBytes * SHARE * FILE_SHARE));
+}
 
 export class SpareSpace {
   private readonly fileSystem: FileSystem;
@@ -24,6 +41,10 @@ export class SpareSpace {
   private readonly imagePath: string;
   /** Bytes that the next merge on a full disk needs, whatever the store's size: writes must not take them. */
   needed = 0;
+  /** Whether less is kept than should be, for want of room. */
+  isShort = false;
+  /** What a store of this size keeps when there is room. */
+  private share = 0;
   /** One change at a time; never rejects. */
   private last: Promise<unknown> = Promise.resolve();
 
@@ -35,25 +56,44 @@ export class SpareSpace {
 
   /**
    * Runs `work`, and again after giving up some space for as long as it finds none.
+   * @param keptBytes so much is not given up
    * @throws what `work` throws in the end
    */
-  async spend<T>(work: () => Promise<T>): Promise<T> {
+  async spend<T>(work: () => Promise<T>, keptBytes = 0): Promise<T> {
     for (let piece = FIRST_PIECE_BYTES; ; piece *= 2) {
       try {
         return await work();
       } catch (error) {
-        if (!isOutOfSpace(error) || !(await this.inTurn(() => this.giveUp(piece)))) throw error;
+        if (!isOutOfSpace(error)) throw error;
+        if (!(await this.inTurn(() => this.giveUp(piece, keptBytes)))) throw error;
       }
     }
+  }
+
+  /** What deletions must leave: room to merge any of these files, but those that are too large anyway. */
+  keptForMerging(files: readonly { readonly liveBytes: number }[]): number {
+    const needs = files.map(({ liveBytes }) => liveBytes + BOOKKEEPING_BYTES);
+    const possible = needs.filter((bytes) => bytes <= this.share * MERGE_SHARE);
+    return possible.reduce((most, bytes) => Math.max(most, bytes), BOOKKEEPING_BYTES);
   }
 
   /**
    * Keeps as much as a store of this size should have, or as much as there is. Never fails.
    * @param leastBytes enough to open it and to close it
    */
-  refill(storeBytes: number, leastBytes: number): Promise<void> {
-    const share = Math.min(MOST_BYTES, Math.max(leastBytes, Math.floor(storeBytes * SHARE)));
-    return this.inTurn(() => this.fill(Math.max(share, this.needed))).catch(() => undefined);
+  refill(
+    bytes: Readonly<Record<"store" | "file" | "free", number>>,
+    leastBytes: number,
+  ): Promise<void> {
+    const few = FEW_FILES * bytes.file;
+    const most = Math.max(MOST_BYTES, bytes.free < few ? few / 2 : 0);
+    this.share = Math.min(most, Math.max(leastBytes, Math.floor(bytes.store * SHARE)));
+    return this.inTurn(async () => {
+      this.isShort = await this.fill(Math.max(this.share, this.needed)).then(
+        () => false,
+        isOutOfSpace,
+      );
+    });
   }
 
   /** Resolves when nothing is under way any more. */
@@ -68,14 +108,16 @@ export class SpareSpace {
   }
 
   /** @returns false when nothing is left that could go */
-  private async giveUp(bytes: number): Promise<boolean> {
+  private async giveUp(bytes: number, keptBytes: number): Promise<boolean> {
     const size = (await this.fileSystem.stat(this.path))?.size ?? 0;
-    if (size > bytes) {
-      await this.change((handle) => handle.truncate(size - bytes));
+    this.isShort = true;
+    const left = Math.max(keptBytes, size - bytes);
+    if (left > 0 && left < size) {
+      await this.change((handle) => handle.truncate(left));
       return true;
     }
     // An image of the index costs no more than time at the next opening.
-    for (const path of [this.path, this.imagePath]) {
+    for (const path of left > 0 ? [this.imagePath] : [this.path, this.imagePath]) {
       if ((await this.fileSystem.stat(path)) === undefined) continue;
       await this.fileSystem.unlink(path);
       return true;

@@ -184,7 +184,7 @@ export class Store {
       // No group is under way or comes later: what is recorded of the files stays true.
       await this.queue.exclusively(() => this.endCleanly());
     } finally {
-      await this.log.settle();
+      await this.log.disk.settle();
       this.queue.stop();
       await this.image.stop();
       await this.files.closeAll();
@@ -346,7 +346,7 @@ async function openLocked(
   log.onFirstAppend = () => void image.remove();
   // A file has one key: what comes now is encrypted as the options say.
   if (state.active?.keyId !== keys.currentKeyId) await log.rotate();
-  await log.lookForRoom();
+  await log.disk.look();
   const report: OpenReport = {
     tornTail: state.tornTail,
     cutZeros: state.cutZeros,

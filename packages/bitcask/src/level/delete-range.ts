@@ -1,5 +1,6 @@
 /** Removes many keys in batches of bounded size. */
 import type { Bitcask } from "../bitcask.js";
+import { isOutOfSpace } from "../io-errors.js";
 import type { BatchOperation, SyncMode } from "../options.js";
 
 export interface DeleteRangeOptions {
@@ -25,15 +26,57 @@ export async function deleteRange(
   const limit = Math.min(BATCH_BYTES, maxBatchBytes);
   let operations: BatchOperation[] = [];
   let bytes = 0;
+  let mergeCount = 0;
   for await (const key of keys) {
     const size = key.length + RECORD_OVERHEAD_BYTES;
     if (operations.length > 0 && bytes + size > limit) {
-      await store.batch(operations, { sync });
+      mergeCount += await deleteAll(store, operations, sync);
       operations = [];
       bytes = 0;
     }
     operations.push({ type: "delete", key });
     bytes += size;
   }
-  await store.batch(operations, { sync });
+  mergeCount += await deleteAll(store, operations, sync);
+  // Merges half-way had to keep the tombstones, which never become due by themselves.
+  if (mergeCount > 0) await mergeWhatFits(store);
+}
+
+/**
+ * On a full disk: deletes in smaller batches as many as there is room for, merges, and goes on.
+ * @returns how often it merged
+ */
+async function deleteAll(
+  store: Bitcask,
+  operations: readonly BatchOperation[],
+  sync: SyncMode | undefined,
+): Promise<number> {
+  let mergeCount = 0;
+  let done = 0;
+  let count = operations.length;
+  let doneAtMerge: number | undefined;
+  do {
+    try {
+      await store.batch(operations.slice(done, done + count), { sync });
+      done += count;
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error;
+      count = Math.floor(count / 2);
+      if (count > 0) continue;
+      if (done === doneAtMerge) throw error;
+      await mergeWhatFits(store);
+      mergeCount += 1;
+      doneAtMerge = done;
+      count = operations.length - done;
+    }
+  } while (done < operations.length);
+  return mergeCount;
+}
+
+async function mergeWhatFits(store: Bitcask): Promise<void> {
+  try {
+    await store.merge();
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error;
+  }
 }

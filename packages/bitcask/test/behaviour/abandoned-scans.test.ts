@@ -53,7 +53,7 @@ test("scans that were forgotten half-way never keep others from starting", async
 });
 
 test.each([
-  ["scan", (db: Bitcask) => db.keys()],
+  ["scan", (db: Bitcask) => db.entries()],
   ["backup", (db: Bitcask) => db.backup()],
 ])("a forgotten %s gives its files back once the collector has found it", async (_, begin) => {
   const bench = new Bench();

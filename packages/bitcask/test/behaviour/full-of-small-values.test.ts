@@ -1,0 +1,77 @@
+/** A disk that the store has filled with values so small that their deletions need more than is kept. */
+import { turnOfEventLoop } from "@titan/platform";
+import { expect, test } from "vitest";
+import type { Bitcask } from "../../src/index.js";
+import { KeyvBitcask } from "../../src/keyv/index.js";
+import { Bench } from "./bench-store.js";
+
+const ORDERS = {
+  "in the order of their writing": (n: number) => n,
+  "all over the files": (n: number) => (n * 7919) % 100_003,
+};
+
+async function isDone(write: Promise<unknown>): Promise<boolean> {
+  try {
+    await write;
+    return true;
+  } catch (error) {
+    expect(error).toMatchObject({ code: "BITCASK_DISK_FULL", outcome: "not-applied" });
+    return false;
+  }
+}
+
+async function filled(bench: Bench, place: (n: number) => number): Promise<Bitcask> {
+  bench.fileSystem.capacityBytes = 4 * 1024 * 1024;
+  const db = await bench.open({ sync: "never" });
+  let count = 0;
+  const put = () => {
+    const key = `${place(count++)}`.padStart(1000, "0");
+    return { type: "put" as const, key, value: "x".repeat(2000) };
+  };
+  while (await isDone(db.batch(Array.from({ length: 3 }, put))));
+  return db;
+}
+
+test.each(Object.entries(ORDERS))("clear() removes keys that lie %s", async (_, place) => {
+  const bench = new Bench();
+  const db = await filled(bench, place);
+  await new KeyvBitcask(db).clear();
+  await db.put("new", new Uint8Array(3 * 1024 * 1024));
+  await db.close();
+  const again = await bench.open();
+  expect(again.stats().keys).toBe(1);
+  await again.close();
+});
+
+test.each(Object.entries(ORDERS))(
+  "deletions of keys %s leave room for the merge that lets them go on",
+  async (_, place) => {
+    const db = await filled(new Bench(), place);
+    for (const key of db.keysSync()) {
+      if (await isDone(db.delete(key))) continue;
+      await db.merge();
+      await db.delete(key);
+    }
+    expect(db.stats().keys).toBe(0);
+    await db.close();
+  },
+);
+
+test("puts beside a merge do not take the space that it has borrowed", async () => {
+  const bench = new Bench();
+  const db = await filled(bench, ORDERS["all over the files"]);
+  const spareBytes = () => bench.fileSystem.contents(bench.path("spare")).length;
+  const before = spareBytes();
+  for (const key of db.keysSync({ limit: 3 })) await db.delete(key);
+  const merge = { hasEnded: false };
+  const merged = db.merge().finally(() => {
+    merge.hasEnded = true;
+  });
+  for (let n = 0; !merge.hasEnded; n += 1) {
+    await isDone(db.put(`more-${n}`, new Uint8Array(20_000)));
+    if (n % 50 === 0) await turnOfEventLoop();
+  }
+  await merged;
+  expect(spareBytes()).toBeGreaterThan(0.9 * before);
+  await db.close();
+});
