@@ -4,7 +4,7 @@ import { KvError } from "../kv/kv-error.js";
 
 export function memoryFull(): KvError {
   const message =
-    "the keys take all the memory that they may on this node (--max-key-memory): delete some, or add nodes; " +
+    "the keys take all the memory that they may on a node that keeps this shard (--max-key-memory): delete some, or add nodes; " +
     "writes to keys that exist go on";
   return new KvError({ code: "INDEX_FULL", message });
 }

@@ -20,9 +20,10 @@ import { decodeHead, EMPTY_HEAD, encodeHead, type ShardHead } from "./shard-head
 import { type ResolvedShardOptions, storeOptions } from "./shard-options.js";
 import type { ShardHistory } from "./shard-replica.js";
 import { ShardState } from "./shard-state.js";
-import { readSnapshot, writeSnapshot } from "./snapshot-stream.js";
+import { readSnapshot } from "./snapshot-stream.js";
 import { isLoss, isPassing } from "./store-failure.js";
 import { HEAD_KEY } from "./system-keys.js";
+import { takeSnapshot } from "./take-snapshot.js";
 
 export interface ShardMachineDeps {
   /** The replica's own, made if it is not there. */
@@ -188,17 +189,9 @@ export class ShardMachine implements OnDiskStateMachine {
     const { fileSystem } = this.#deps.ports;
     const index = this.#appliedIndex;
     const history = this.history.encode((key) => db.getSync(key), { withReferences: false });
-    const path = this.#directory.beginCheckpoint();
-    await db.checkpoint(path);
-    const directory = this.#directory;
-    async function* chunks(): AsyncGenerator<Uint8Array, void, undefined> {
-      try {
-        yield* writeSnapshot(fileSystem, path, history);
-      } finally {
-        await directory.remove(path);
-      }
-    }
-    return { index, chunks: chunks() };
+    const options = storeOptions(this.#deps.options, this.#deps.ports);
+    const deps = { fileSystem, options, directory: this.#directory };
+    return { index, chunks: await takeSnapshot(deps, db, history) };
   }
 
   async restore(snapshot: {

@@ -52,3 +52,14 @@ test("a shard that was closed with a damaged value opens, and serves no older on
   await second.machine.close();
   expect((await second.reopen()).records()).toEqual(records);
 });
+
+test("a replica whose damaged value was overwritten gives snapshots that others can use", async () => {
+  const source = await filled(0);
+  damage(source);
+  await source.put("a", "anew");
+  const { index, bytes } = await source.snapshot();
+  const target = await MachineBench.open();
+  await target.restore(index, bytes);
+  expect(target.records()).toEqual(source.records());
+  expect(source.fileSystem.paths().filter((path) => path.includes("checkpoint"))).toEqual([]);
+});
