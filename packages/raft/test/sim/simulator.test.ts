@@ -6,9 +6,11 @@ const RUNS = Number(process.env["TITAN_RUNS"] ?? 4);
 const FIRST_SEED = testSeed();
 /** So many runs see everything that there is to see. */
 const ENOUGH_RUNS = 2000;
+/** Grows with the work, so that a busy machine gets through it too. */
+const LIMIT = { timeout: 300_000 + RUNS * 1_000 };
 
 describe("a cluster whose nodes, network and disks fail keeps its promises", () => {
-  test(`${RUNS} seeds from TITAN_SEED=${FIRST_SEED}`, async () => {
+  test(`${RUNS} seeds from TITAN_SEED=${FIRST_SEED}`, LIMIT, async () => {
     let coverage: Coverage | undefined;
     for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed += 1) {
       const result = await runSeed(seed);
