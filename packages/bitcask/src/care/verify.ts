@@ -55,13 +55,14 @@ export interface VerifyReport {
  *   `BITCASK_ENCRYPTION_KEY_MISSING`, …
  */
 export async function verify(path: string, options: VerifyOptions = {}): Promise<VerifyReport> {
-  const { onProgress, ...ofStore } = options;
-  const { fileSystem, random } = resolveOptions(ofStore);
+  // Other options are passed over: it changes nothing, and programs hand it those of their store.
+  const { ports, encryption } = options;
+  const { fileSystem, random } = resolveOptions({ ports, encryption });
   const directory = absolutePath(fileSystem, path);
   const context = { fileSystem, directory };
   try {
-    const keys = await KeyRing.open(options.encryption, random);
-    const examination = await examineStore(context, keys, onProgress);
+    const keys = await KeyRing.open(encryption, random);
+    const examination = await examineStore(context, keys, options.onProgress);
     return toReport(examination, await stillThere(context, examination));
   } catch (error) {
     throw toBitcaskError(error, {

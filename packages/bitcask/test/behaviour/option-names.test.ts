@@ -1,6 +1,6 @@
 /** Options of other stores, given to the Level adapter and to the calls that care for a store. */
 import { expect, test } from "vitest";
-import { repair, restore, verify } from "../../src/index.js";
+import { repair, restore } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
 import { Bench, DIRECTORY } from "./bench-store.js";
 
@@ -36,9 +36,8 @@ test.each([
   await expect(level(options).open()).rejects.toMatchObject({ cause });
 });
 
-test("repair, verify and restore refuse what they do not know before they do anything", async () => {
+test("repair and restore refuse what they do not know before they do anything", async () => {
   const options = { dryRun: true, ports: { fileSystem: new Bench().fileSystem } };
   await expect(repair(DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
-  await expect(verify(DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
   await expect(restore([], DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
 });
