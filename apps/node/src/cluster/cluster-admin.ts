@@ -65,6 +65,10 @@ export class ClusterAdmin {
    */
   async leave(id: string, isCancelled: boolean): Promise<number> {
     const { map, meta } = this.#cluster;
+    // A call that is repeated for a lost answer may find its work done.
+    const hasLeft =
+      nodeById(map.current, id) === undefined && map.current.nodes.some((node) => node.id === id);
+    if (hasLeft && !isCancelled) return 0;
     const { number } = this.#node(id);
     const [state, ifState] = isCancelled
       ? (["active", "draining"] as const)

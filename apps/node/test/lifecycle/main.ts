@@ -50,6 +50,8 @@ class Trial {
   readonly #directory: string;
   readonly #written = new Map<string, string>();
   #hosts: Host[] = [];
+  /** Told to leave: each may end at any moment. */
+  readonly #leavers = new Set<Host>();
   #made = 0;
   #clusterId: string | undefined;
 
@@ -90,6 +92,10 @@ class Trial {
 
   get outputs(): readonly string[] {
     return this.#hosts.map(({ id, output }) => `${id}: ${output.slice(-3_000)}`);
+  }
+
+  get #staying(): readonly Host[] {
+    return this.#hosts.filter((host) => !this.#leavers.has(host));
   }
 
   async #found(): Promise<void> {
@@ -138,10 +144,11 @@ class Trial {
       host.start();
       return `${host.id} joins`;
     }
-    const [leaver] = shuffled(this.#hosts);
-    if (kind === 1 && this.#hosts.length > FOUNDERS && leaver !== undefined) {
+    const [leaver] = shuffled(this.#staying);
+    if (kind === 1 && this.#staying.length > FOUNDERS && leaver !== undefined) {
       await using client = this.#client();
       await client.admin.leave(leaver.nodeId);
+      this.#leavers.add(leaver);
       return `${leaver.id} leaves`;
     }
     return "the same members";
@@ -182,7 +189,7 @@ class Trial {
     }
     for (const host of this.#hosts.filter(({ hasLeft }) => hasLeft)) host.signal("SIGTERM");
     this.#hosts = this.#hosts.filter(({ hasLeft }) => !hasLeft);
-    for (const { id, address } of this.#hosts) {
+    for (const { id, address } of this.#staying) {
       await using client = new TitanClient({ endpoints: [address], timeoutMs: PATIENCE_MS });
       const { cluster } = await client.status();
       this.#clusterId ??= cluster?.clusterId;

@@ -60,6 +60,7 @@ test("a node that was taken out while it was down hears of it when it comes back
     const { cluster: seen } = await client.status();
     return seen?.nodes.every(({ nodeId }) => nodeId !== "n4");
   });
+  expect(await client.admin.leave("n4"), "asked again").toEqual({ replicas: 0 });
   await cluster.start("n4");
   expect(await cluster.node("n4").left).toBe("left");
   await cluster.stop("n4");
