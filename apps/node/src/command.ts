@@ -21,6 +21,7 @@ import { logGrpcTo } from "./grpc-log.js";
 import { createLogger, type Logger, type LogSink } from "./logger.js";
 import { runNode } from "./node.js";
 import { NodeError, type NodeErrorCode } from "./node-error.js";
+import { sharedController } from "./routing/shared-end.js";
 import type { RunningNode } from "./running-node.js";
 import { nodePorts, type StorePorts } from "./store-ports.js";
 import { VERSION } from "./version.js";
@@ -104,7 +105,7 @@ async function serve(
   for (const warning of warnings) logger.warn({}, warning);
   logGrpcTo(logger);
   const stopAsked = whenAskedToStop(io, logger, ports.clock);
-  const stop = new AbortController();
+  const stop = sharedController();
   void stopAsked.then(() => stop.abort());
   let node: RunningNode;
   try {

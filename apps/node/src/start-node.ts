@@ -5,6 +5,7 @@ import { settingsConflict } from "./config/settings-conflict.js";
 import { type Logger, silentLogger } from "./logger.js";
 import { runNode } from "./node.js";
 import { NodeError } from "./node-error.js";
+import { sharedController } from "./routing/shared-end.js";
 import type { RunningNode } from "./running-node.js";
 import { nodePorts, type StorePorts } from "./store-ports.js";
 
@@ -45,6 +46,6 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
       ...ports,
     },
     logger: logger ?? silentLogger,
-    signal: signal ?? new AbortController().signal,
+    signal: signal ?? sharedController().signal,
   });
 }

@@ -6,6 +6,7 @@
 import type { Clock } from "@titan/bitcask";
 import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
+import { sharedController } from "../routing/shared-end.js";
 import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
 import { nodeOf } from "./cluster-map.js";
 import { joinRequest, type Self } from "./introduction.js";
@@ -32,7 +33,7 @@ export class AddressKeeper {
   readonly #deps: AddressKeeperDeps;
   #cancel: () => void = () => undefined;
   #turn: Promise<void> | undefined;
-  readonly #stopping = new AbortController();
+  readonly #stopping = sharedController();
 
   constructor(deps: AddressKeeperDeps) {
     this.#deps = deps;

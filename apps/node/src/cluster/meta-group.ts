@@ -7,6 +7,7 @@ import type { RaftGroup } from "@titan/raft";
 import { z } from "zod";
 import { KvError, type KvErrorCode } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
+import { sharedController } from "../routing/shared-end.js";
 import { notLeader, toShardError } from "../shard/raft-failure.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import type { MapCommand, MapResult } from "./map-command.js";
@@ -48,7 +49,7 @@ const resultSchema = z.union([
 
 export class MetaGroup {
   readonly #deps: MetaGroupDeps;
-  readonly #closing = new AbortController();
+  readonly #closing = sharedController();
 
   constructor(deps: MetaGroupDeps) {
     this.#deps = deps;

@@ -2,6 +2,7 @@
 import type { Clock } from "@titan/bitcask";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
+import { sharedController } from "../routing/shared-end.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
 import type { ClusterClock } from "./cluster-clock.js";
 import { holdersOf, nodeOf } from "./cluster-map.js";
@@ -62,7 +63,7 @@ export class NodeReports {
   readonly #fullPeers = new Set<number>();
   /** Set while peers are about to be asked for their memory. */
   #cancelAsking: (() => void) | undefined;
-  readonly #stopping = new AbortController();
+  readonly #stopping = sharedController();
 
   /** Serves peers from now on. */
   constructor(deps: NodeReportsDeps) {

@@ -6,6 +6,7 @@
 import type { Clock } from "@titan/bitcask";
 import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../logger.js";
+import { sharedController } from "../routing/shared-end.js";
 import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
 import { nodeOf } from "./cluster-map.js";
 import type { Self } from "./introduction.js";
@@ -33,7 +34,7 @@ export class PeerFinder {
   readonly #deps: PeerFinderDeps;
   /** Addresses where another cluster was found. */
   readonly #strange = new Set<string>();
-  readonly #stopping = new AbortController();
+  readonly #stopping = sharedController();
   #cancel: () => void = () => undefined;
 
   constructor(deps: PeerFinderDeps) {

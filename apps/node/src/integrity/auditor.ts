@@ -15,6 +15,7 @@ import type { DivergentReplica } from "../cluster/node-report.js";
 import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
+import { sharedController } from "../routing/shared-end.js";
 import { encodeCommand } from "../shard/command-codec.js";
 import { isDamage } from "../shard/damaged-value.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
@@ -58,7 +59,7 @@ export class Auditor {
   readonly #deps: AuditorDeps;
   readonly #options: AuditorOptions;
   readonly #divergent = new Map<number, readonly number[]>();
-  readonly #stopped = new AbortController();
+  readonly #stopped = sharedController();
   /** Shards that are not to wait for their turn. */
   readonly #requested = new Set<number>();
   /** Shard that was looked at last. */

@@ -7,12 +7,17 @@ export interface SharedEnd {
   abort(): void;
 }
 
+/** For as many listeners as there are shards, peers or calls. Each takes its own back, so Node need not warn. */
+export function sharedController(): AbortController {
+  const controller = new AbortController();
+  setMaxListeners(0, controller.signal);
+  return controller;
+}
+
 /** Ends also when `outer` does, with its reason. */
 export function endOf(outer: AbortSignal | undefined): SharedEnd {
-  const controller = new AbortController();
+  const controller = sharedController();
   const { signal } = controller;
-  // As many as there are shards; each takes its listener back.
-  setMaxListeners(0, signal);
   const onAbort = (): void => end.abort();
   const end = {
     signal,
