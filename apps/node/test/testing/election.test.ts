@@ -4,6 +4,8 @@ import { TestCluster } from "../../src/testing/index.js";
 
 const KEY = "elections/sweeper";
 const TTL = { ttlMs: 1_000 };
+/** Outlasts the election of a shard's leader, on a busy machine too. */
+const LONG_TTL = { ttlMs: 20_000 };
 
 /** Collects who is said to lead, until the signal fires. */
 async function follow(
@@ -24,14 +26,18 @@ test("candidates lead one after the other, with growing tokens, and everybody is
   const told: (Leader | undefined)[] = [];
   const following = follow(cluster.client(), over.signal, told);
   await expect.poll(() => told).toEqual([undefined]);
-  const first = await cluster.client().election(KEY).campaign("ada", TTL);
-  const waiting = cluster.client().election(KEY).campaign("bob", TTL);
-  // Renewed several times meanwhile.
+  const first = await cluster.client().election(KEY).campaign("ada", LONG_TTL);
+  const waiting = cluster.client().election(KEY).campaign("bob", LONG_TTL);
   await cluster.crash(await cluster.leaderOf(KEY));
   await cluster.led();
+  // A renewal changes the key, and is told to nobody.
+  const reader = cluster.client();
+  await expect
+    .poll(async () => (await reader.getEntry(KEY))?.revision)
+    .toBeGreaterThan(first.token);
   await expect.poll(() => told.at(-1)?.name).toBe("ada");
   expect(await cluster.client().election(KEY).leader()).toEqual({ name: "ada", id: first.id });
-  if (!first.signal.aborted) await first.resign();
+  await first.resign();
   const second = await waiting;
   expect(second.token).toBeGreaterThan(first.token);
   expect(first.signal.aborted).toBe(true);

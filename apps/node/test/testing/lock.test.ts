@@ -52,7 +52,7 @@ test("contenders hold a lock one after the other, with growing tokens, through c
 test("a lock is free again when its holder's client is gone, and held no longer by it", async () => {
   await using cluster = await TestCluster.start({ nodes: 1 });
   const holder = cluster.client();
-  const lock = await holder.lock(KEY, { ttlMs: 1_000 });
+  const lock = await holder.lock(KEY, { ttlMs: 10_000 });
   expect(await cluster.client().tryLock(KEY)).toBeUndefined();
   await holder.close();
   const next = await cluster.client().lock(KEY, { timeoutMs: 20_000 });
