@@ -45,6 +45,8 @@ export class SpareSpace {
   isShort = false;
   /** What a store of this size keeps when there is room. */
   private share = 0;
+  /** Bound of the share. It does not fall while the disk is nearly full: what was lent is taken back. */
+  private most = MOST_BYTES;
   /** One change at a time; never rejects. */
   private last: Promise<unknown> = Promise.resolve();
 
@@ -85,10 +87,9 @@ export class SpareSpace {
     bytes: Readonly<Record<"store" | "file" | "free", number>>,
     leastBytes: number,
   ): Promise<void> {
-    const few = FEW_FILES * bytes.file;
-    const most = Math.max(MOST_BYTES, bytes.free < few ? few / 2 : 0);
-    this.share = Math.min(most, Math.max(leastBytes, Math.floor(bytes.store * SHARE)));
     return this.inTurn(async () => {
+      this.most = await this.mostBeside(bytes.free, FEW_FILES * bytes.file);
+      this.share = Math.min(this.most, Math.max(leastBytes, Math.floor(bytes.store * SHARE)));
       this.isShort = await this.fill(Math.max(this.share, this.needed)).then(
         () => false,
         isOutOfSpace,
@@ -99,6 +100,14 @@ export class SpareSpace {
   /** Resolves when nothing is under way any more. */
   async settle(): Promise<void> {
     await this.last;
+  }
+
+  /** Grows by no more than half of the room that there is: writes and other programs need the rest. */
+  private async mostBeside(free: number, few: number): Promise<number> {
+    if (free >= few || few / 2 <= MOST_BYTES) return MOST_BYTES;
+    const kept = (await this.fileSystem.stat(this.path).catch(() => undefined))?.size ?? 0;
+    const affordable = Math.max(kept, Math.floor((kept + free) / 2));
+    return Math.max(this.most, Math.min(few / 2, affordable));
   }
 
   private inTurn<T>(change: () => Promise<T>): Promise<T> {
