@@ -15,6 +15,8 @@ import { writeSnapshot } from "./snapshot-stream.js";
 
 /** Keys and values that are copied at once. */
 const BATCH_BYTES = 256 * 1024;
+/** By a node's disk. Trying a shard's files takes the memory of a second index, so one is tried at a time. */
+const lastTrials = new WeakMap<FileSystem, Promise<boolean>>();
 
 interface SnapshotDeps {
   readonly fileSystem: FileSystem;
@@ -34,7 +36,11 @@ export async function takeSnapshot(
   const view = db.snapshot();
   async function* chunks(): AsyncGenerator<Uint8Array, void, undefined> {
     try {
-      if (await isRefused(path, options)) {
+      const trial = Promise.resolve(lastTrials.get(fileSystem)).then(() =>
+        isRefused(path, options),
+      );
+      lastTrials.set(fileSystem, trial);
+      if (await trial) {
         await directory.remove(path);
         await copyLive(view, path, options);
       }

@@ -89,3 +89,13 @@ test("a replica that cannot go on for a damaged value is replaced by the others'
   expect(await ownValue(cluster, victim, "k7")).toBe("changed");
   expect(await ownValue(cluster, victim, "after")).toBe("it");
 });
+
+test("a node whose damaged value was overwritten hands its shard to one that joins", async () => {
+  await using cluster = await filledCluster(1);
+  const [id = ""] = cluster.nodes;
+  expect(await damage(join(cluster.dataDir(id), "shards"), valueOf("k7"))).toBe(1);
+  await cluster.client().put("k7", "anew");
+  const joined = await cluster.add();
+  await cluster.settled();
+  expect(await ownValue(cluster, joined, "k7")).toBe("anew");
+});
