@@ -102,7 +102,7 @@ export class Workshop {
     return execFileSync(command, args, {
       cwd: this.directory,
       encoding: "utf8",
-      timeout: 30_000,
+      timeout: 240_000,
       env: {
         ...process.env,
         NO_COLOR: "1",

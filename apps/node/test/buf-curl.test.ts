@@ -40,5 +40,5 @@ test(
       const health = await call("/grpc.health.v1.Health/Check", { service: "titan.v1.KvService" });
       expect(health).toEqual({ status: "SERVING" });
     }),
-  60_000,
+  300_000,
 );

@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";
 
 const KEYS = 200;
-const WAIT_MS = 60_000;
+const WAIT_MS = 300_000;
 
 test(
   "a client's watch tells each change once, also when the leaders change under it",

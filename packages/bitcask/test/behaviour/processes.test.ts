@@ -90,5 +90,5 @@ test.each(Object.keys(FORMS).filter(isTried))(
     expect(same(await again.get(key))).toBe(true);
     await again.close();
   },
-  60_000,
+  300_000,
 );

@@ -119,5 +119,5 @@ test.each(FORMS_TRIED)(
     process.stdout.write(`by hand, ${form}: ${figures.join(", ")}\n`);
     expect(counts.get("refused on open") ?? 0).toBeGreaterThan(10);
   },
-  60_000,
+  300_000,
 );

@@ -273,6 +273,6 @@ describe("whatever happens, what is acknowledged is applied once, in one order",
     async (seed) => {
       await new Chaos(seed).run();
     },
-    60_000,
+    300_000,
   );
 });

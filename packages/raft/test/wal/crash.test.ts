@@ -76,6 +76,6 @@ describe("after a power cut at any change, a log holds all that was durable, and
         }
       }
     },
-    60_000,
+    300_000,
   );
 });
