@@ -24,6 +24,8 @@ export async function superviseCommand(
   lock: Pick<Lock, "signal">,
   ports: Pick<CliPorts, "clock" | "runProcess" | "onSignal">,
 ): Promise<ExitCode> {
+  // First: a signal that nobody listens for would end us, and the command run on without its lock.
+  const stopPassing = ports.onSignal((signal) => running.kill(signal));
   const running = ports.runProcess(command, args, env);
   let cancelKill = (): void => {};
   let isLost = false;
@@ -33,7 +35,6 @@ export async function superviseCommand(
     cancelKill = ports.clock.schedule(GRACE_MS, () => running.kill("SIGKILL"));
   };
   lock.signal.addEventListener("abort", lose, { once: true });
-  const stopPassing = ports.onSignal((signal) => running.kill(signal));
   try {
     if (lock.signal.aborted) lose();
     const end = await running.ended;
