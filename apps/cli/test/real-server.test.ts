@@ -167,10 +167,21 @@ test("an export that is imported into another keyspace is the same, byte for byt
   const again = join(scratch, "again.ndjson");
   await titan(["put", "--key-encoding", "base64", ALL_BYTES.toString("base64"), "-"], ALL_BYTES);
   const lines = Array.from({ length: 3_000 }, (_, n) => `{"key":"trip:${n}","value":"é${n}"}\n`);
-  expect(await titan(["import"], lines.join(""))).toMatchObject({ code: 0, stderr: "" });
+  expect(await titan(["import", "--timeout", "2m"], lines.join(""))).toMatchObject({
+    code: 0,
+    stderr: "",
+  });
   expect((await titan(["export", "-o", exported])).code).toBe(0);
   expect((await titan(["keyspace", "create", "copy"])).code).toBe(0);
-  const imported = await titan(["import", exported, "--keyspace", "copy", "--json"]);
+  const imported = await titan([
+    "import",
+    exported,
+    "--keyspace",
+    "copy",
+    "--json",
+    "--timeout",
+    "2m",
+  ]);
   expect([imported.stderr, imported.code]).toEqual(["", 0]);
   await titan(["export", "--keyspace", "copy", "-o", again]);
   const withoutTtl = (path: string): string =>

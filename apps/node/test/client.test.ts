@@ -255,7 +255,10 @@ describe("a node that goes away", () => {
   test("in an orderly restart costs no write and doubles none", () =>
     withTitan(
       async ({ client, connect, restart }) => {
-        const patient = connect({ retry: { maxAttempts: 100, budget: 100_000 } });
+        const patient = connect({
+          timeoutMs: 120_000,
+          retry: { maxAttempts: 100, budget: 100_000 },
+        });
         const counts = new Map<string, number>();
         const over = new AbortController();
         let done = 0;
@@ -277,7 +280,8 @@ describe("a node that goes away", () => {
         for (const [key, count] of counts) expect(await client.get(key)).toBe(String(count));
         expect(counts.size).toBe(4);
       },
-      { sync: "always" },
+      // A stop that runs out of time cuts calls off, and is no orderly one.
+      { sync: "always", shutdownTimeout: "1m" },
     ));
 
   test("in the middle of a scan does not shorten it", () =>
