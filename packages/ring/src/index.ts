@@ -1,3 +1,4 @@
+export { hashTagOfRange } from "./hash-tag-of-range.js";
 export {
   planRangeMoves,
   planReplicaMoves,
