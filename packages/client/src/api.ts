@@ -1,4 +1,6 @@
 /** The client as its users see it. What stands behind it is put together in `kv-client.ts`. */
+
+import type { ValueOf, ValuesOption } from "@titan/platform";
 import type { ClusterAdmin } from "./cluster-admin.js";
 import type { Election } from "./election.js";
 import type { Key } from "./keys.js";
@@ -25,7 +27,6 @@ import type {
   WriteOptions,
   WriteResult,
 } from "./requests.js";
-import type { ValueOf, ValuesOption } from "./values.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch-requests.js";
 
 /**

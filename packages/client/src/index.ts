@@ -1,4 +1,7 @@
 // For applications.
+
+export type { JsonValue, ValueCodec } from "@titan/platform";
+export { bytesValues, jsonValues, stringValues } from "@titan/platform";
 export type { ClusterAdmin, CreateKeyspaceOptions } from "./cluster-admin.js";
 export type { ClusterNodeStatus, ClusterStatus, ShardStatus } from "./cluster-status.js";
 export type {
@@ -55,8 +58,6 @@ export type {
   WriteResult,
 } from "./requests.js";
 export { TitanClient } from "./titan-client.js";
-export type { JsonValue, ValueCodec } from "./values.js";
-export { bytesValues, jsonValues, stringValues } from "./values.js";
 export type {
   KeyWatchEvent,
   Watch,

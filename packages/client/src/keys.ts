@@ -1,8 +1,7 @@
 /** Keys on their way in and out. */
 import { TextDecoder } from "node:util";
-import { isBytes } from "@titan/platform";
+import { isBytes, utf8ToBytes } from "@titan/platform";
 import { ClientError } from "./errors.js";
-import { utf8ToBytes } from "./utf-8.js";
 
 /** A key as calls take it: text (stored as UTF-8) or bytes. 1 to 65,535 bytes. */
 export type Key = string | Uint8Array;

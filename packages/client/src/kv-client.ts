@@ -1,5 +1,11 @@
 /** The client: arguments to messages, messages to results. How a call travels is `caller.ts`. */
-import { checkOptions } from "@titan/platform";
+import {
+  checkOptions,
+  resolveValues,
+  type ValueCodec,
+  type ValueOf,
+  type ValuesOption,
+} from "@titan/platform";
 import type { TitanClient } from "./api.js";
 import {
   BATCH_OPTIONS,
@@ -58,7 +64,6 @@ import type {
   WriteResult,
 } from "./requests.js";
 import type { Scanner } from "./scanner.js";
-import { resolveValues, type ValueCodec, type ValueOf, type ValuesOption } from "./values.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch-requests.js";
 import type { Watcher } from "./watcher.js";
 

@@ -1,4 +1,6 @@
 /** The contract's messages from what callers say, and back. */
+
+import type { ValueCodec } from "@titan/platform";
 import { checkOptions, isBytes, reasonOf } from "@titan/platform";
 import {
   type BatchRequest,
@@ -35,7 +37,6 @@ import type {
   TxnRequest,
   TxnResult,
 } from "./requests.js";
-import type { ValueCodec } from "./values.js";
 
 const NO_BYTES = new Uint8Array(0);
 const OPERATORS = {

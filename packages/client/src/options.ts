@@ -1,5 +1,6 @@
 /** What a client can be told when it is made, and the defaults. */
 
+import type { ValueOf, ValuesOption } from "@titan/platform";
 import { checkOptions } from "@titan/platform";
 import type { TitanClient } from "./api.js";
 import { parseEndpoint } from "./endpoint-address.js";
@@ -7,7 +8,6 @@ import type { Interceptor } from "./interceptors.js";
 import type { KeyOf, KeysOption } from "./keys.js";
 import { harmless, type Logger } from "./log.js";
 import type { ClientPorts, Endpoint } from "./ports.js";
-import type { ValueOf, ValuesOption } from "./values.js";
 
 /** When and how often a call is tried again. Only what is safe is: see the README. */
 export interface RetryOptions {

@@ -11,10 +11,14 @@ import type {
   CompareAndSetResponse,
   CreateKeyspaceRequest,
   CreateKeyspaceResponse,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
   DeleteRequest,
   DeleteResponse,
   DropKeyspaceRequest,
   DropKeyspaceResponse,
+  ExpireRequest,
+  ExpireResponse,
   GetClusterMapRequest,
   GetClusterMapResponse,
   GetRequest,
@@ -35,6 +39,8 @@ import type {
   ScanResponse,
   SetBalancerRequest,
   SetBalancerResponse,
+  TakeRequest,
+  TakeResponse,
   TransferLeaderRequest,
   TransferLeaderResponse,
   TxnRequest,
@@ -81,6 +87,9 @@ export interface UnaryCalls {
   compareAndSet: [CompareAndSetRequest, CompareAndSetResponse];
   increment: [IncrementRequest, IncrementResponse];
   txn: [TxnRequest, TxnResponse];
+  expire: [ExpireRequest, ExpireResponse];
+  take: [TakeRequest, TakeResponse];
+  deleteRange: [DeleteRangeRequest, DeleteRangeResponse];
   openSession: [OpenSessionRequest, OpenSessionResponse];
   closeSession: [CloseSessionRequest, CloseSessionResponse];
   getStatus: [GetStatusRequest, GetStatusResponse];

@@ -1,4 +1,6 @@
 /** Where a client is put together. */
+
+import { resolveValues } from "@titan/platform";
 import type { TitanClient as Api } from "./api.js";
 import { Caller } from "./caller.js";
 import { createGrpcTransport } from "./grpc-transport.js";
@@ -8,7 +10,6 @@ import { type ClientOptions, resolveOptions, type TitanClientConstructor } from 
 import type { ClientPorts } from "./ports.js";
 import { Scanner } from "./scanner.js";
 import { systemClock, systemRandom } from "./system-ports.js";
-import { resolveValues } from "./values.js";
 import { Watcher } from "./watcher.js";
 
 /** A client of values `V` whose keys come back as `K`. */

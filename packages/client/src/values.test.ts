@@ -1,8 +1,8 @@
+import { bytesValues, jsonValues, stringValues } from "@titan/platform";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ClientError, isClientError } from "./errors.js";
 import { keyFromBytes, keyToBytes } from "./keys.js";
-import { bytesValues, jsonValues, stringValues } from "./values.js";
 
 const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
 

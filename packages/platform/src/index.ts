@@ -16,4 +16,21 @@ export {
   replaceFile,
   unlinkIfPresent,
 } from "./small-file.js";
+export type { StandardSchema } from "./standard-schema.js";
 export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./timers.js";
+export { utf8ToBytes } from "./utf-8.js";
+export {
+  bytesValues,
+  type Change,
+  type InputOf,
+  type JsonInput,
+  type JsonValue,
+  jsonValues,
+  REMOVE,
+  type Remove,
+  resolveValues,
+  stringValues,
+  type ValueCodec,
+  type ValueOf,
+  type ValuesOption,
+} from "./values.js";

@@ -16,8 +16,12 @@ export {
   CompareAndSetRequest,
   CompareAndSetResponse,
   DeleteOperation,
+  DeleteRangeRequest,
+  DeleteRangeResponse,
   DeleteRequest,
   DeleteResponse,
+  ExpireRequest,
+  ExpireResponse,
   GetOperation,
   GetRequest,
   GetResponse,
@@ -25,6 +29,7 @@ export {
   IncrementResponse,
   KeyRange,
   KeyValue,
+  KvExtensionServiceDefinition,
   KvServiceDefinition,
   OpenSessionRequest,
   OpenSessionResponse,
@@ -35,6 +40,8 @@ export {
   ScanRequest,
   ScanResponse,
   ShardRevision,
+  TakeRequest,
+  TakeResponse,
   TxnOperation,
   TxnRequest,
   TxnResponse,
@@ -45,7 +52,13 @@ export {
   WriteOperation,
 } from "./gen/titan/v1/codec.js";
 export { ChangeKind, CompareOperator, Consistency } from "./gen/titan/v1/kv.js";
-export type { DeepPartial, KvServiceClient, KvServiceImplementation } from "./gen/titan/v1/kv.js";
+export type {
+  DeepPartial,
+  KvExtensionServiceClient,
+  KvExtensionServiceImplementation,
+  KvServiceClient,
+  KvServiceImplementation,
+} from "./gen/titan/v1/kv.js";
 
 // Administration.
 export {

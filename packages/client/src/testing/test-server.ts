@@ -1,11 +1,12 @@
 /** A server for tests of programs that use this client: within the process, in memory, and obedient. */
+
+import type { ValueOf, ValuesOption } from "@titan/platform";
 import type { TitanClient as Client } from "../api.js";
 import type { KeyOf, KeysOption } from "../keys.js";
 import { type ClientOptions, checkInteger } from "../options.js";
 import type { ClientPorts, Clock } from "../ports.js";
 import { systemRandom } from "../system-ports.js";
 import { TitanClient } from "../titan-client.js";
-import type { ValueOf, ValuesOption } from "../values.js";
 import { FaultPlan, type TestFailure } from "./fault-plan.js";
 import { createMemoryCalls } from "./memory-calls.js";
 import { MemoryCluster } from "./memory-cluster.js";

@@ -2294,6 +2294,7 @@ function writeCompareAndSetRequest($w: WireWriter, $m: kv.DeepPartial<kv.Compare
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(58, $m.keyspace);
   if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(64, $m.ttlMs);
   if ($m.writeId != null) { const $start = $w.open(74); writeWriteId($w, $m.writeId); $w.close($start); }
+  if ($m.keepTtl != null) { $w.bool(80, $m.keepTtl); }
 }
 
 function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSetRequest {
@@ -2303,6 +2304,7 @@ function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSe
   let keyspace: kv.CompareAndSetRequest["keyspace"] = "";
   let ttlMs: kv.CompareAndSetRequest["ttlMs"] = 0;
   let writeId: kv.CompareAndSetRequest["writeId"] = undefined;
+  let keepTtl: kv.CompareAndSetRequest["keepTtl"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.uint32Strict();
     switch ($tag) {
@@ -2333,12 +2335,15 @@ function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSe
       case 74:
         writeId = readWriteId($r, $r.nestedEnd());
         break;
+      case 80:
+        keepTtl = $r.bool();
+        break;
       default:
         $r.skip($tag);
     }
   }
   $r.expectEnd($end);
-  return { key, expected, update, keyspace, ttlMs, writeId };
+  return { key, expected, update, keyspace, ttlMs, writeId, keepTtl };
 }
 
 function completeCompareAndSetRequest($m: kv.DeepPartial<kv.CompareAndSetRequest>): kv.CompareAndSetRequest {
@@ -2369,6 +2374,7 @@ function completeCompareAndSetRequest($m: kv.DeepPartial<kv.CompareAndSetRequest
     keyspace: $m.keyspace ?? "",
     ttlMs: $m.ttlMs ?? 0,
     writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
+    keepTtl: $m.keepTtl ?? undefined,
   };
 }
 
@@ -2436,6 +2442,7 @@ function writeIncrementRequest($w: WireWriter, $m: kv.DeepPartial<kv.IncrementRe
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(26, $m.keyspace);
   if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(32, $m.ttlMs);
   if ($m.writeId != null) { const $start = $w.open(42); writeWriteId($w, $m.writeId); $w.close($start); }
+  if ($m.keepTtl != null) { $w.bool(48, $m.keepTtl); }
 }
 
 function readIncrementRequest($r: WireReader, $end: number): kv.IncrementRequest {
@@ -2444,6 +2451,7 @@ function readIncrementRequest($r: WireReader, $end: number): kv.IncrementRequest
   let keyspace: kv.IncrementRequest["keyspace"] = "";
   let ttlMs: kv.IncrementRequest["ttlMs"] = 0;
   let writeId: kv.IncrementRequest["writeId"] = undefined;
+  let keepTtl: kv.IncrementRequest["keepTtl"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.uint32Strict();
     switch ($tag) {
@@ -2462,12 +2470,15 @@ function readIncrementRequest($r: WireReader, $end: number): kv.IncrementRequest
       case 42:
         writeId = readWriteId($r, $r.nestedEnd());
         break;
+      case 48:
+        keepTtl = $r.bool();
+        break;
       default:
         $r.skip($tag);
     }
   }
   $r.expectEnd($end);
-  return { key, delta, keyspace, ttlMs, writeId };
+  return { key, delta, keyspace, ttlMs, writeId, keepTtl };
 }
 
 function completeIncrementRequest($m: kv.DeepPartial<kv.IncrementRequest>): kv.IncrementRequest {
@@ -2477,6 +2488,7 @@ function completeIncrementRequest($m: kv.DeepPartial<kv.IncrementRequest>): kv.I
     keyspace: $m.keyspace ?? "",
     ttlMs: $m.ttlMs ?? 0,
     writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
+    keepTtl: $m.keepTtl ?? undefined,
   };
 }
 
@@ -3303,6 +3315,285 @@ export const CloseSessionResponse = /* @__PURE__ */ messageType<kv.CloseSessionR
   readCloseSessionResponse,
 );
 
+function writeExpireRequest($w: WireWriter, $m: kv.DeepPartial<kv.ExpireRequest>): void {
+  if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
+  if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(16, $m.ttlMs);
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(26, $m.keyspace);
+  if ($m.writeId != null) { const $start = $w.open(34); writeWriteId($w, $m.writeId); $w.close($start); }
+}
+
+function readExpireRequest($r: WireReader, $end: number): kv.ExpireRequest {
+  let key: kv.ExpireRequest["key"] = EMPTY_BYTES;
+  let ttlMs: kv.ExpireRequest["ttlMs"] = 0;
+  let keyspace: kv.ExpireRequest["keyspace"] = "";
+  let writeId: kv.ExpireRequest["writeId"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        key = $r.bytes();
+        break;
+      case 16:
+        ttlMs = $r.uint64();
+        break;
+      case 26:
+        keyspace = $r.string();
+        break;
+      case 34:
+        writeId = readWriteId($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { key, ttlMs, keyspace, writeId };
+}
+
+function completeExpireRequest($m: kv.DeepPartial<kv.ExpireRequest>): kv.ExpireRequest {
+  return {
+    key: $m.key ?? EMPTY_BYTES,
+    ttlMs: $m.ttlMs ?? 0,
+    keyspace: $m.keyspace ?? "",
+    writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
+  };
+}
+
+export type ExpireRequest = kv.ExpireRequest;
+export const ExpireRequest = /* @__PURE__ */ messageType<kv.ExpireRequest, kv.DeepPartial<kv.ExpireRequest>>(
+  completeExpireRequest,
+  writeExpireRequest,
+  readExpireRequest,
+);
+
+function writeExpireResponse($w: WireWriter, $m: kv.DeepPartial<kv.ExpireResponse>): void {
+  if ($m.existed != null && !($m.existed === false)) $w.bool(8, $m.existed);
+  if ($m.revision != null && !($m.revision === 0)) $w.uint64(16, $m.revision);
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(24, $m.shard);
+}
+
+function readExpireResponse($r: WireReader, $end: number): kv.ExpireResponse {
+  let existed: kv.ExpireResponse["existed"] = false;
+  let revision: kv.ExpireResponse["revision"] = 0;
+  let shard: kv.ExpireResponse["shard"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        existed = $r.bool();
+        break;
+      case 16:
+        revision = $r.uint64();
+        break;
+      case 24:
+        shard = $r.uint32();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { existed, revision, shard };
+}
+
+function completeExpireResponse($m: kv.DeepPartial<kv.ExpireResponse>): kv.ExpireResponse {
+  return {
+    existed: $m.existed ?? false,
+    revision: $m.revision ?? 0,
+    shard: $m.shard ?? 0,
+  };
+}
+
+export type ExpireResponse = kv.ExpireResponse;
+export const ExpireResponse = /* @__PURE__ */ messageType<kv.ExpireResponse, kv.DeepPartial<kv.ExpireResponse>>(
+  completeExpireResponse,
+  writeExpireResponse,
+  readExpireResponse,
+);
+
+function writeTakeRequest($w: WireWriter, $m: kv.DeepPartial<kv.TakeRequest>): void {
+  if ($m.range != null) { const $start = $w.open(10); writeKeyRange($w, $m.range); $w.close($start); }
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+  if ($m.reverse != null && !($m.reverse === false)) $w.bool(24, $m.reverse);
+  if ($m.limit != null && !($m.limit === 0)) $w.uint32(32, $m.limit);
+  if ($m.holdMs != null && !($m.holdMs === 0)) $w.uint64(40, $m.holdMs);
+  if ($m.writeId != null) { const $start = $w.open(50); writeWriteId($w, $m.writeId); $w.close($start); }
+}
+
+function readTakeRequest($r: WireReader, $end: number): kv.TakeRequest {
+  let range: kv.TakeRequest["range"] = undefined;
+  let keyspace: kv.TakeRequest["keyspace"] = "";
+  let reverse: kv.TakeRequest["reverse"] = false;
+  let limit: kv.TakeRequest["limit"] = 0;
+  let holdMs: kv.TakeRequest["holdMs"] = 0;
+  let writeId: kv.TakeRequest["writeId"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        range = readKeyRange($r, $r.nestedEnd());
+        break;
+      case 18:
+        keyspace = $r.string();
+        break;
+      case 24:
+        reverse = $r.bool();
+        break;
+      case 32:
+        limit = $r.uint32();
+        break;
+      case 40:
+        holdMs = $r.uint64();
+        break;
+      case 50:
+        writeId = readWriteId($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { range, keyspace, reverse, limit, holdMs, writeId };
+}
+
+function completeTakeRequest($m: kv.DeepPartial<kv.TakeRequest>): kv.TakeRequest {
+  return {
+    range: $m.range == null ? undefined : completeKeyRange($m.range),
+    keyspace: $m.keyspace ?? "",
+    reverse: $m.reverse ?? false,
+    limit: $m.limit ?? 0,
+    holdMs: $m.holdMs ?? 0,
+    writeId: $m.writeId == null ? undefined : completeWriteId($m.writeId),
+  };
+}
+
+export type TakeRequest = kv.TakeRequest;
+export const TakeRequest = /* @__PURE__ */ messageType<kv.TakeRequest, kv.DeepPartial<kv.TakeRequest>>(
+  completeTakeRequest,
+  writeTakeRequest,
+  readTakeRequest,
+);
+
+function writeTakeResponse($w: WireWriter, $m: kv.DeepPartial<kv.TakeResponse>): void {
+  if ($m.entries != null) {
+    checkCount($m.entries);
+    for (const $element of $m.entries) { const $start = $w.open(10); writeKeyValue($w, $element); $w.close($start); }
+  }
+}
+
+function readTakeResponse($r: WireReader, $end: number): kv.TakeResponse {
+  let entries: kv.TakeResponse["entries"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        append(entries, readKeyValue($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { entries };
+}
+
+function completeTakeResponse($m: kv.DeepPartial<kv.TakeResponse>): kv.TakeResponse {
+  return {
+    entries: $m.entries?.map(completeKeyValue) ?? [],
+  };
+}
+
+export type TakeResponse = kv.TakeResponse;
+export const TakeResponse = /* @__PURE__ */ messageType<kv.TakeResponse, kv.DeepPartial<kv.TakeResponse>>(
+  completeTakeResponse,
+  writeTakeResponse,
+  readTakeResponse,
+);
+
+function writeDeleteRangeRequest($w: WireWriter, $m: kv.DeepPartial<kv.DeleteRangeRequest>): void {
+  if ($m.range != null) { const $start = $w.open(10); writeKeyRange($w, $m.range); $w.close($start); }
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(26, $m.cursor);
+}
+
+function readDeleteRangeRequest($r: WireReader, $end: number): kv.DeleteRangeRequest {
+  let range: kv.DeleteRangeRequest["range"] = undefined;
+  let keyspace: kv.DeleteRangeRequest["keyspace"] = "";
+  let cursor: kv.DeleteRangeRequest["cursor"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        range = readKeyRange($r, $r.nestedEnd());
+        break;
+      case 18:
+        keyspace = $r.string();
+        break;
+      case 26:
+        cursor = $r.bytes();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { range, keyspace, cursor };
+}
+
+function completeDeleteRangeRequest($m: kv.DeepPartial<kv.DeleteRangeRequest>): kv.DeleteRangeRequest {
+  return {
+    range: $m.range == null ? undefined : completeKeyRange($m.range),
+    keyspace: $m.keyspace ?? "",
+    cursor: $m.cursor ?? EMPTY_BYTES,
+  };
+}
+
+export type DeleteRangeRequest = kv.DeleteRangeRequest;
+export const DeleteRangeRequest = /* @__PURE__ */ messageType<kv.DeleteRangeRequest, kv.DeepPartial<kv.DeleteRangeRequest>>(
+  completeDeleteRangeRequest,
+  writeDeleteRangeRequest,
+  readDeleteRangeRequest,
+);
+
+function writeDeleteRangeResponse($w: WireWriter, $m: kv.DeepPartial<kv.DeleteRangeResponse>): void {
+  if ($m.deleted != null && !($m.deleted === 0)) $w.uint64(8, $m.deleted);
+  if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
+}
+
+function readDeleteRangeResponse($r: WireReader, $end: number): kv.DeleteRangeResponse {
+  let deleted: kv.DeleteRangeResponse["deleted"] = 0;
+  let cursor: kv.DeleteRangeResponse["cursor"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        deleted = $r.uint64();
+        break;
+      case 18:
+        cursor = $r.bytes();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { deleted, cursor };
+}
+
+function completeDeleteRangeResponse($m: kv.DeepPartial<kv.DeleteRangeResponse>): kv.DeleteRangeResponse {
+  return {
+    deleted: $m.deleted ?? 0,
+    cursor: $m.cursor ?? EMPTY_BYTES,
+  };
+}
+
+export type DeleteRangeResponse = kv.DeleteRangeResponse;
+export const DeleteRangeResponse = /* @__PURE__ */ messageType<kv.DeleteRangeResponse, kv.DeepPartial<kv.DeleteRangeResponse>>(
+  completeDeleteRangeResponse,
+  writeDeleteRangeResponse,
+  readDeleteRangeResponse,
+);
+
 function writePipelineRequest($w: WireWriter, $m: pipeline.DeepPartial<pipeline.PipelineRequest>): void {
   if ($m.calls != null) {
     checkCount($m.calls);
@@ -3929,6 +4220,38 @@ export const KvServiceDefinition = {
   },
 } as const;
 export type KvServiceDefinition = typeof KvServiceDefinition;
+
+export const KvExtensionServiceDefinition = {
+  name: "KvExtensionService",
+  fullName: "titan.v1.KvExtensionService",
+  methods: {
+    expire: {
+      name: "Expire",
+      requestType: /* @__PURE__ */ onTheWire(ExpireRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ExpireResponse),
+      responseStream: false,
+      options: {},
+    },
+    take: {
+      name: "Take",
+      requestType: /* @__PURE__ */ onTheWire(TakeRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(TakeResponse),
+      responseStream: false,
+      options: {},
+    },
+    deleteRange: {
+      name: "DeleteRange",
+      requestType: /* @__PURE__ */ onTheWire(DeleteRangeRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(DeleteRangeResponse),
+      responseStream: false,
+      options: {},
+    },
+  },
+} as const;
+export type KvExtensionServiceDefinition = typeof KvExtensionServiceDefinition;
 
 export const PipelineServiceDefinition = {
   name: "PipelineService",

@@ -292,7 +292,11 @@ export interface CompareAndSetRequest {
   /** Time to live of the new value. 0: does not expire. */
   ttlMs: number;
   /** Makes a retry safe. */
-  writeId: WriteId | undefined;
+  writeId:
+    | WriteId
+    | undefined;
+  /** A key that exists keeps its expiry, or its lack of one; ttl_ms is for a key that is created. */
+  keepTtl?: boolean | undefined;
 }
 
 /** Answer to a CompareAndSetRequest. */
@@ -320,7 +324,11 @@ export interface IncrementRequest {
   /** Time to live of the result. 0: as it was before. */
   ttlMs: number;
   /** Makes a retry safe. */
-  writeId: WriteId | undefined;
+  writeId:
+    | WriteId
+    | undefined;
+  /** A key that exists keeps its expiry, or its lack of one; ttl_ms is for a key that is created. */
+  keepTtl?: boolean | undefined;
 }
 
 /** Answer to an IncrementRequest. */
@@ -531,6 +539,75 @@ export interface CloseSessionRequest {
 export interface CloseSessionResponse {
 }
 
+/** Changes when a key expires. Watches see it as a put of the same value. */
+export interface ExpireRequest {
+  /** Key to change. */
+  key: Uint8Array;
+  /** Time to live from the moment the write is applied. 0: does not expire. */
+  ttlMs: number;
+  /** Keyspace; empty means "default". */
+  keyspace: string;
+  /** Makes a retry safe. */
+  writeId: WriteId | undefined;
+}
+
+/** Answer to an ExpireRequest. */
+export interface ExpireResponse {
+  /** Whether the key has a value. If not, nothing has changed. */
+  existed: boolean;
+  /** Revision that the write got. */
+  revision: number;
+  /** Shard that holds the key. */
+  shard: number;
+}
+
+/** Takes the first keys of a range that nobody holds. */
+export interface TakeRequest {
+  /** Which keys. */
+  range:
+    | KeyRange
+    | undefined;
+  /** Keyspace; empty means "default". */
+  keyspace: string;
+  /** Take the last keys instead of the first. */
+  reverse: boolean;
+  /** Most keys to take, up to 1,000. 0: one. Answers are also bounded in bytes. */
+  limit: number;
+  /**
+   * 0: the keys are removed. Otherwise they stay, and every take passes over them for so long, or until
+   * they are written or deleted.
+   */
+  holdMs: number;
+  /** Makes a retry safe. */
+  writeId: WriteId | undefined;
+}
+
+/** Answer to a TakeRequest. */
+export interface TakeResponse {
+  /** What was taken, in the order asked for. Empty when there was nothing to take. */
+  entries: KeyValue[];
+}
+
+/** Removes keys of a range. To be repeated until the answer has no cursor. */
+export interface DeleteRangeRequest {
+  /** Which keys. */
+  range:
+    | KeyRange
+    | undefined;
+  /** Keyspace; empty means "default". */
+  keyspace: string;
+  /** The cursor of the answer before; empty in the first step. */
+  cursor: Uint8Array;
+}
+
+/** Answer to a DeleteRangeRequest. */
+export interface DeleteRangeResponse {
+  /** Keys that this step removed. */
+  deleted: number;
+  /** Where to go on. Empty when the range is done. */
+  cursor: Uint8Array;
+}
+
 export interface KvServiceImplementation<CallContextExt = {}> {
   /** Stores one value. Durable and linearizable once answered. */
   put(request: PutRequest, context: CallContext & CallContextExt): Promise<DeepPartial<PutResponse>>;
@@ -603,6 +680,30 @@ export interface KvServiceClient<CallOptionsExt = {}> {
     request: DeepPartial<CloseSessionRequest>,
     options?: CallOptions & CallOptionsExt,
   ): Promise<CloseSessionResponse>;
+}
+
+export interface KvExtensionServiceImplementation<CallContextExt = {}> {
+  /** Sets or removes the time to live of a key, and keeps its value. */
+  expire(request: ExpireRequest, context: CallContext & CallContextExt): Promise<DeepPartial<ExpireResponse>>;
+  /** Gives the first keys of a range, with their values, to this caller only. */
+  take(request: TakeRequest, context: CallContext & CallContextExt): Promise<DeepPartial<TakeResponse>>;
+  /** Removes keys of a range, as many as fit one bounded step. */
+  deleteRange(
+    request: DeleteRangeRequest,
+    context: CallContext & CallContextExt,
+  ): Promise<DeepPartial<DeleteRangeResponse>>;
+}
+
+export interface KvExtensionServiceClient<CallOptionsExt = {}> {
+  /** Sets or removes the time to live of a key, and keeps its value. */
+  expire(request: DeepPartial<ExpireRequest>, options?: CallOptions & CallOptionsExt): Promise<ExpireResponse>;
+  /** Gives the first keys of a range, with their values, to this caller only. */
+  take(request: DeepPartial<TakeRequest>, options?: CallOptions & CallOptionsExt): Promise<TakeResponse>;
+  /** Removes keys of a range, as many as fit one bounded step. */
+  deleteRange(
+    request: DeepPartial<DeleteRangeRequest>,
+    options?: CallOptions & CallOptionsExt,
+  ): Promise<DeleteRangeResponse>;
 }
 
 type Builtin = Date | Function | Uint8Array | string | number | boolean | undefined;

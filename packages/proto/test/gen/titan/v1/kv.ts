@@ -292,7 +292,11 @@ export interface CompareAndSetRequest {
   /** Time to live of the new value. 0: does not expire. */
   ttlMs: number;
   /** Makes a retry safe. */
-  writeId: WriteId | undefined;
+  writeId:
+    | WriteId
+    | undefined;
+  /** A key that exists keeps its expiry, or its lack of one; ttl_ms is for a key that is created. */
+  keepTtl?: boolean | undefined;
 }
 
 /** Answer to a CompareAndSetRequest. */
@@ -320,7 +324,11 @@ export interface IncrementRequest {
   /** Time to live of the result. 0: as it was before. */
   ttlMs: number;
   /** Makes a retry safe. */
-  writeId: WriteId | undefined;
+  writeId:
+    | WriteId
+    | undefined;
+  /** A key that exists keeps its expiry, or its lack of one; ttl_ms is for a key that is created. */
+  keepTtl?: boolean | undefined;
 }
 
 /** Answer to an IncrementRequest. */
@@ -529,6 +537,75 @@ export interface CloseSessionRequest {
 
 /** Answer to a CloseSessionRequest. */
 export interface CloseSessionResponse {
+}
+
+/** Changes when a key expires. Watches see it as a put of the same value. */
+export interface ExpireRequest {
+  /** Key to change. */
+  key: Uint8Array;
+  /** Time to live from the moment the write is applied. 0: does not expire. */
+  ttlMs: number;
+  /** Keyspace; empty means "default". */
+  keyspace: string;
+  /** Makes a retry safe. */
+  writeId: WriteId | undefined;
+}
+
+/** Answer to an ExpireRequest. */
+export interface ExpireResponse {
+  /** Whether the key has a value. If not, nothing has changed. */
+  existed: boolean;
+  /** Revision that the write got. */
+  revision: number;
+  /** Shard that holds the key. */
+  shard: number;
+}
+
+/** Takes the first keys of a range that nobody holds. */
+export interface TakeRequest {
+  /** Which keys. */
+  range:
+    | KeyRange
+    | undefined;
+  /** Keyspace; empty means "default". */
+  keyspace: string;
+  /** Take the last keys instead of the first. */
+  reverse: boolean;
+  /** Most keys to take, up to 1,000. 0: one. Answers are also bounded in bytes. */
+  limit: number;
+  /**
+   * 0: the keys are removed. Otherwise they stay, and every take passes over them for so long, or until
+   * they are written or deleted.
+   */
+  holdMs: number;
+  /** Makes a retry safe. */
+  writeId: WriteId | undefined;
+}
+
+/** Answer to a TakeRequest. */
+export interface TakeResponse {
+  /** What was taken, in the order asked for. Empty when there was nothing to take. */
+  entries: KeyValue[];
+}
+
+/** Removes keys of a range. To be repeated until the answer has no cursor. */
+export interface DeleteRangeRequest {
+  /** Which keys. */
+  range:
+    | KeyRange
+    | undefined;
+  /** Keyspace; empty means "default". */
+  keyspace: string;
+  /** The cursor of the answer before; empty in the first step. */
+  cursor: Uint8Array;
+}
+
+/** Answer to a DeleteRangeRequest. */
+export interface DeleteRangeResponse {
+  /** Keys that this step removed. */
+  deleted: number;
+  /** Where to go on. Empty when the range is done. */
+  cursor: Uint8Array;
 }
 
 function createBaseShardRevision(): ShardRevision {
@@ -1873,7 +1950,15 @@ export const BatchResponse: MessageFns<BatchResponse> = {
 };
 
 function createBaseCompareAndSetRequest(): CompareAndSetRequest {
-  return { key: new Uint8Array(0), expected: undefined, update: undefined, keyspace: "", ttlMs: 0, writeId: undefined };
+  return {
+    key: new Uint8Array(0),
+    expected: undefined,
+    update: undefined,
+    keyspace: "",
+    ttlMs: 0,
+    writeId: undefined,
+    keepTtl: undefined,
+  };
 }
 
 export const CompareAndSetRequest: MessageFns<CompareAndSetRequest> = {
@@ -1908,6 +1993,9 @@ export const CompareAndSetRequest: MessageFns<CompareAndSetRequest> = {
     }
     if (message.writeId !== undefined) {
       WriteId.encode(message.writeId, writer.uint32(74).fork()).join();
+    }
+    if (message.keepTtl !== undefined) {
+      writer.uint32(80).bool(message.keepTtl);
     }
     return writer;
   },
@@ -1997,6 +2085,14 @@ export const CompareAndSetRequest: MessageFns<CompareAndSetRequest> = {
             message.writeId = WriteId.decode(reader, reader.uint32());
             continue;
           }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.keepTtl = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2054,6 +2150,7 @@ export const CompareAndSetRequest: MessageFns<CompareAndSetRequest> = {
     message.writeId = (object.writeId !== undefined && object.writeId !== null)
       ? WriteId.fromPartial(object.writeId)
       : undefined;
+    message.keepTtl = object.keepTtl ?? undefined;
     return message;
   },
 };
@@ -2152,7 +2249,7 @@ export const CompareAndSetResponse: MessageFns<CompareAndSetResponse> = {
 };
 
 function createBaseIncrementRequest(): IncrementRequest {
-  return { key: new Uint8Array(0), delta: 0, keyspace: "", ttlMs: 0, writeId: undefined };
+  return { key: new Uint8Array(0), delta: 0, keyspace: "", ttlMs: 0, writeId: undefined, keepTtl: undefined };
 }
 
 export const IncrementRequest: MessageFns<IncrementRequest> = {
@@ -2171,6 +2268,9 @@ export const IncrementRequest: MessageFns<IncrementRequest> = {
     }
     if (message.writeId !== undefined) {
       WriteId.encode(message.writeId, writer.uint32(42).fork()).join();
+    }
+    if (message.keepTtl !== undefined) {
+      writer.uint32(48).bool(message.keepTtl);
     }
     return writer;
   },
@@ -2228,6 +2328,14 @@ export const IncrementRequest: MessageFns<IncrementRequest> = {
             message.writeId = WriteId.decode(reader, reader.uint32());
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.keepTtl = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2252,6 +2360,7 @@ export const IncrementRequest: MessageFns<IncrementRequest> = {
     message.writeId = (object.writeId !== undefined && object.writeId !== null)
       ? WriteId.fromPartial(object.writeId)
       : undefined;
+    message.keepTtl = object.keepTtl ?? undefined;
     return message;
   },
 };
@@ -3649,6 +3758,500 @@ export const CloseSessionResponse: MessageFns<CloseSessionResponse> = {
   },
   fromPartial(_: DeepPartial<CloseSessionResponse>): CloseSessionResponse {
     const message = createBaseCloseSessionResponse();
+    return message;
+  },
+};
+
+function createBaseExpireRequest(): ExpireRequest {
+  return { key: new Uint8Array(0), ttlMs: 0, keyspace: "", writeId: undefined };
+}
+
+export const ExpireRequest: MessageFns<ExpireRequest> = {
+  encode(message: ExpireRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.key.length !== 0) {
+      writer.uint32(10).bytes(message.key);
+    }
+    if (message.ttlMs !== 0) {
+      writer.uint32(16).uint64(message.ttlMs);
+    }
+    if (message.keyspace !== "") {
+      writer.uint32(26).string(message.keyspace);
+    }
+    if (message.writeId !== undefined) {
+      WriteId.encode(message.writeId, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExpireRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExpireRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.key = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.ttlMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.keyspace = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.writeId = WriteId.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExpireRequest>): ExpireRequest {
+    return ExpireRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExpireRequest>): ExpireRequest {
+    const message = createBaseExpireRequest();
+    message.key = object.key ?? new Uint8Array(0);
+    message.ttlMs = object.ttlMs ?? 0;
+    message.keyspace = object.keyspace ?? "";
+    message.writeId = (object.writeId !== undefined && object.writeId !== null)
+      ? WriteId.fromPartial(object.writeId)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseExpireResponse(): ExpireResponse {
+  return { existed: false, revision: 0, shard: 0 };
+}
+
+export const ExpireResponse: MessageFns<ExpireResponse> = {
+  encode(message: ExpireResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.existed !== false) {
+      writer.uint32(8).bool(message.existed);
+    }
+    if (message.revision !== 0) {
+      writer.uint32(16).uint64(message.revision);
+    }
+    if (message.shard !== 0) {
+      writer.uint32(24).uint32(message.shard);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ExpireResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseExpireResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.existed = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.revision = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.shard = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ExpireResponse>): ExpireResponse {
+    return ExpireResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ExpireResponse>): ExpireResponse {
+    const message = createBaseExpireResponse();
+    message.existed = object.existed ?? false;
+    message.revision = object.revision ?? 0;
+    message.shard = object.shard ?? 0;
+    return message;
+  },
+};
+
+function createBaseTakeRequest(): TakeRequest {
+  return { range: undefined, keyspace: "", reverse: false, limit: 0, holdMs: 0, writeId: undefined };
+}
+
+export const TakeRequest: MessageFns<TakeRequest> = {
+  encode(message: TakeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.range !== undefined) {
+      KeyRange.encode(message.range, writer.uint32(10).fork()).join();
+    }
+    if (message.keyspace !== "") {
+      writer.uint32(18).string(message.keyspace);
+    }
+    if (message.reverse !== false) {
+      writer.uint32(24).bool(message.reverse);
+    }
+    if (message.limit !== 0) {
+      writer.uint32(32).uint32(message.limit);
+    }
+    if (message.holdMs !== 0) {
+      writer.uint32(40).uint64(message.holdMs);
+    }
+    if (message.writeId !== undefined) {
+      WriteId.encode(message.writeId, writer.uint32(50).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TakeRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTakeRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.range = KeyRange.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.keyspace = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.reverse = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.limit = reader.uint32();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.holdMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.writeId = WriteId.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<TakeRequest>): TakeRequest {
+    return TakeRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TakeRequest>): TakeRequest {
+    const message = createBaseTakeRequest();
+    message.range = (object.range !== undefined && object.range !== null)
+      ? KeyRange.fromPartial(object.range)
+      : undefined;
+    message.keyspace = object.keyspace ?? "";
+    message.reverse = object.reverse ?? false;
+    message.limit = object.limit ?? 0;
+    message.holdMs = object.holdMs ?? 0;
+    message.writeId = (object.writeId !== undefined && object.writeId !== null)
+      ? WriteId.fromPartial(object.writeId)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseTakeResponse(): TakeResponse {
+  return { entries: [] };
+}
+
+export const TakeResponse: MessageFns<TakeResponse> = {
+  encode(message: TakeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.entries) {
+      KeyValue.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TakeResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTakeResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.entries.push(KeyValue.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<TakeResponse>): TakeResponse {
+    return TakeResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<TakeResponse>): TakeResponse {
+    const message = createBaseTakeResponse();
+    message.entries = object.entries?.map((e) => KeyValue.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseDeleteRangeRequest(): DeleteRangeRequest {
+  return { range: undefined, keyspace: "", cursor: new Uint8Array(0) };
+}
+
+export const DeleteRangeRequest: MessageFns<DeleteRangeRequest> = {
+  encode(message: DeleteRangeRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.range !== undefined) {
+      KeyRange.encode(message.range, writer.uint32(10).fork()).join();
+    }
+    if (message.keyspace !== "") {
+      writer.uint32(18).string(message.keyspace);
+    }
+    if (message.cursor.length !== 0) {
+      writer.uint32(26).bytes(message.cursor);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteRangeRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteRangeRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.range = KeyRange.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.keyspace = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.cursor = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteRangeRequest>): DeleteRangeRequest {
+    return DeleteRangeRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteRangeRequest>): DeleteRangeRequest {
+    const message = createBaseDeleteRangeRequest();
+    message.range = (object.range !== undefined && object.range !== null)
+      ? KeyRange.fromPartial(object.range)
+      : undefined;
+    message.keyspace = object.keyspace ?? "";
+    message.cursor = object.cursor ?? new Uint8Array(0);
+    return message;
+  },
+};
+
+function createBaseDeleteRangeResponse(): DeleteRangeResponse {
+  return { deleted: 0, cursor: new Uint8Array(0) };
+}
+
+export const DeleteRangeResponse: MessageFns<DeleteRangeResponse> = {
+  encode(message: DeleteRangeResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.deleted !== 0) {
+      writer.uint32(8).uint64(message.deleted);
+    }
+    if (message.cursor.length !== 0) {
+      writer.uint32(18).bytes(message.cursor);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DeleteRangeResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDeleteRangeResponse();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.deleted = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cursor = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<DeleteRangeResponse>): DeleteRangeResponse {
+    return DeleteRangeResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<DeleteRangeResponse>): DeleteRangeResponse {
+    const message = createBaseDeleteRangeResponse();
+    message.deleted = object.deleted ?? 0;
+    message.cursor = object.cursor ?? new Uint8Array(0);
     return message;
   },
 };

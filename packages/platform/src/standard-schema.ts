@@ -1,0 +1,49 @@
+/** As much of Standard Schema, version 1 (https://standardschema.dev), as checking a value takes. */
+
+/** A schema of zod, valibot, arktype or any other library that follows the standard. */
+export interface StandardSchema<Input = unknown, Output = unknown> {
+  readonly "~standard": {
+    readonly version: 1;
+    readonly vendor: string;
+    readonly types?: { readonly input: Input; readonly output: Output } | undefined;
+    validate(value: unknown): Verdict | Promise<Verdict>;
+  };
+}
+
+interface Verdict {
+  readonly value?: unknown;
+  readonly issues?: readonly Issue[] | undefined;
+}
+
+interface Issue {
+  readonly message: string;
+  readonly path?: readonly (PropertyKey | { readonly key: PropertyKey })[] | undefined;
+}
+
+const ISSUES_IN_MESSAGE = 5;
+
+export function isStandardSchema(option: unknown): option is StandardSchema {
+  return typeof (option as Partial<StandardSchema> | null)?.["~standard"]?.validate === "function";
+}
+
+/**
+ * What `schema` makes of `value`.
+ * @throws TypeError that names the fields that do not fit; its `cause` lists all issues
+ */
+export function conform(schema: StandardSchema, value: unknown): unknown {
+  const verdict = schema["~standard"].validate(value);
+  if ("then" in verdict) {
+    verdict.catch(() => undefined);
+    throw new TypeError("the schema is asynchronous, or one of its checks threw");
+  }
+  const { issues } = verdict;
+  if (issues === undefined) return verdict.value;
+  const lines = Array.from(issues, describe).slice(0, ISSUES_IN_MESSAGE);
+  if (issues.length > lines.length) lines.push(`and ${issues.length - lines.length} more`);
+  throw new TypeError(lines.join("; "), { cause: issues });
+}
+
+function describe({ message, path = [] }: Issue): string {
+  const names = Array.from(path, (step) => String(typeof step === "object" ? step.key : step));
+  return names.length === 0 ? message : `${names.join(".")}: ${message}`;
+}

@@ -1,0 +1,154 @@
+/** How values are turned into bytes and back. */
+import { TextDecoder } from "node:util";
+import { isBytes, reasonOf } from "./any-realm.js";
+import { conform, isStandardSchema, type StandardSchema } from "./standard-schema.js";
+import { utf8ToBytes } from "./utf-8.js";
+
+/**
+ * Turns values into bytes and back: `decode(encode(value))` equals `value`.
+ *
+ * `encode` throws when a value cannot be stored; the call then rejects with a `TypeError` whose
+ * `cause` is what was thrown, and nothing is written. `decode` throws when bytes are not such a
+ * value; the call then rejects with the code `…_DECODE_FAILED`. `decode` owns the bytes that it
+ * gets, `encode` gives its away.
+ */
+export interface ValueCodec<V> {
+  /** For messages: `"json"`, `"msgpack"`, … */
+  readonly name: string;
+  encode(value: V): Uint8Array;
+  decode(bytes: Uint8Array): V;
+}
+
+/** What `JSON.parse` can give. */
+export type JsonValue =
+  | string
+  | number
+  | boolean
+  | null
+  | readonly JsonValue[]
+  | { readonly [name: string]: JsonValue };
+
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+
+/** Text as UTF-8. Refuses lone surrogates when encoding, and bytes that are not UTF-8 when decoding. */
+export const stringValues: ValueCodec<string> = Object.freeze({
+  name: "string",
+  encode(value: string): Uint8Array {
+    if (typeof value !== "string") throw new TypeError(`expected a string, got ${kindOf(value)}`);
+    return utf8ToBytes(value);
+  },
+  decode: (bytes: Uint8Array): string => decoder.decode(bytes),
+});
+
+/** Bytes as they are. A `Buffer` is a `Uint8Array`. Decoded values are plain `Uint8Array`s. */
+export const bytesValues: ValueCodec<Uint8Array> = Object.freeze({
+  name: "bytes",
+  encode(value: Uint8Array): Uint8Array {
+    if (!isBytes(value)) {
+      throw new TypeError(`expected a Uint8Array, got ${kindOf(value)}`);
+    }
+    return value;
+  },
+  decode: (bytes: Uint8Array): Uint8Array => bytes,
+});
+
+/**
+ * Values as JSON text. Refuses what JSON has no word for at the top (`undefined`, functions, symbols) and
+ * what `JSON.stringify` throws on (cycles, bigint). The type is a promise of the caller, not checked:
+ * `new TitanClient({ values: jsonValues<User>() })`.
+ */
+export function jsonValues<V = JsonValue>(): ValueCodec<V> {
+  return {
+    name: "json",
+    encode(value: V): Uint8Array {
+      const text: string | undefined = JSON.stringify(value);
+      if (text === undefined) throw new TypeError(`JSON has no form for ${kindOf(value)}`);
+      return utf8ToBytes(text);
+    },
+    decode: (bytes: Uint8Array): V => JSON.parse(decoder.decode(bytes)) as V,
+  };
+}
+
+/**
+ * JSON that is checked when it is written and when it is read. The schema's output is stored, so
+ * that defaults are settled once and stripped fields never reach the disk.
+ */
+function schemaValues(schema: StandardSchema): ValueCodec<unknown> {
+  const json = jsonValues<unknown>();
+  const decode = (bytes: Uint8Array): unknown => conform(schema, json.decode(bytes));
+  const encode = (value: unknown): Uint8Array => {
+    const bytes = json.encode(conform(schema, value));
+    try {
+      // A Date that comes back as text, or a transform that applies twice, would spoil every read.
+      if (Buffer.compare(json.encode(decode(bytes)), bytes) === 0) return bytes;
+    } catch (cause) {
+      throw new TypeError(`it could not be read back from JSON: ${reasonOf(cause)}`, { cause });
+    }
+    throw new TypeError("the schema would change it again each time that it is read");
+  };
+  return { name: `JSON that fits the ${schema["~standard"].vendor} schema`, encode, decode };
+}
+
+/** A {@link ValueCodec} of whatever values. */
+export interface AnyValueCodec {
+  readonly name: string;
+  encode(value: never): Uint8Array;
+  decode(bytes: Uint8Array): unknown;
+}
+
+/** A codec's name, a codec, or a Standard Schema (zod, valibot, arktype) for JSON. */
+export type ValuesOption = "string" | "bytes" | "json" | AnyValueCodec | StandardSchema;
+
+/** What may be written as JSON. Unlike {@link JsonValue} it takes interfaces. */
+export type JsonInput = JsonValue | object;
+
+/** The type of the values that are written with a {@link ValuesOption}. */
+export type InputOf<O extends ValuesOption> =
+  O extends StandardSchema<infer Input, infer Output>
+    ? Input | Output
+    : O extends "json"
+      ? JsonInput
+      : ValueOf<O>;
+
+/** The type of the values that are read with a {@link ValuesOption}. */
+export type ValueOf<O extends ValuesOption> =
+  O extends StandardSchema<unknown, infer Output>
+    ? Output
+    : O extends { decode(bytes: Uint8Array): infer V }
+      ? V
+      : O extends "bytes"
+        ? Uint8Array
+        : O extends "json"
+          ? JsonValue
+          : string;
+
+/** The codec that `option` names. */
+export function resolveValues<O extends ValuesOption>(option: O): ValueCodec<ValueOf<O>>;
+export function resolveValues(option: ValuesOption): unknown {
+  if (option === "string") return stringValues;
+  if (option === "bytes") return bytesValues;
+  if (option === "json") return jsonValues();
+  // Before codecs, since schemas of zod have `encode` and `decode`, too.
+  if (isStandardSchema(option)) return schemaValues(option);
+  if (typeof option?.encode === "function" && typeof option.decode === "function") return option;
+  throw new TypeError(
+    `values must be "string", "bytes", "json", a schema or a codec, got ${kindOf(option)}`,
+  );
+}
+
+/** Returned by the function of an `update` to delete the key. */
+export const REMOVE = Symbol.for("titan.remove") as Remove;
+
+/** The type of {@link REMOVE}. Not a `unique symbol`, so that each package takes the other's. */
+export type Remove = symbol & { readonly "~titan": "remove" };
+
+/** The function of an `update`: gives the next value, {@link REMOVE}, or `undefined` for no change. */
+export type Change<V, W = V> = (
+  old: V | undefined,
+) => W | Remove | undefined | PromiseLike<W | Remove | undefined>;
+
+function kindOf(value: unknown): string {
+  if (value === null) return "null";
+  if (typeof value === "object") return value.constructor?.name ?? "an object";
+  return typeof value === "string" ? JSON.stringify(value.slice(0, 40)) : typeof value;
+}
