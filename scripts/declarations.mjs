@@ -5,13 +5,15 @@
  * (docs/decisions/0017-short-check.md).
  */
 import { execFileSync } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { join, relative } from "node:path";
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
 import { build } from "tsup";
 import { ROOT, TSC } from "./toolchain.mjs";
 
 // Not below node_modules: what is there, tsup takes for somebody else's and does not join.
 const PER_FILE = ".declarations";
+/** The entry point of the private package that is bundled into the published ones. */
+const PLATFORM = "packages/platform/src/index";
 
 /** "level/index" for each subpath whose types are in dist/level/index.d.ts. */
 function entryNames() {
@@ -25,9 +27,14 @@ function declareFiles(names) {
   const config = {
     extends: "../tsconfig.json",
     compilerOptions: {
-      ...{ noEmit: false, emitDeclarationOnly: true, declarationMap: false },
+      noEmit: false,
+      emitDeclarationOnly: true,
+      declarationMap: false,
       // Above the package: what is bundled into it may come from a private one beside it.
-      ...{ rootDir: ROOT, outDir: "." },
+      rootDir: ROOT,
+      outDir: ".",
+      // The compiler declares nothing that it finds through node_modules.
+      paths: { "@titan/platform": [join(ROOT, `${PLATFORM}.ts`)] },
     },
     files: names.map((name) => `../src/${name}.ts`),
     include: [],
@@ -37,9 +44,20 @@ function declareFiles(names) {
   execFileSync(process.execPath, [TSC, "-p", PER_FILE], { stdio: "inherit" });
 }
 
+/** Makes imports of @titan/platform relative, so that tsup inlines the types that they name. */
+function inlinePlatform() {
+  for (const file of readdirSync(PER_FILE, { recursive: true })) {
+    if (!file.endsWith(".d.ts")) continue;
+    const path = join(PER_FILE, file);
+    const target = relative(dirname(file), `${PLATFORM}.js`).replaceAll("\\", "/");
+    writeFileSync(path, readFileSync(path, "utf8").replaceAll('"@titan/platform"', `"${target}"`));
+  }
+}
+
 try {
   const names = entryNames();
   declareFiles(names);
+  inlinePlatform();
   await build({
     config: false,
     entry: Object.fromEntries(
