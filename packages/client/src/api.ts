@@ -1,11 +1,12 @@
 /** The client as its users see it. What stands behind it is put together in `kv-client.ts`. */
 
-import type { ValueOf, ValuesOption } from "@titan/platform";
+import type { Change, InputOf, ValueOf, ValuesOption } from "@titan/platform";
 import type { ClusterAdmin } from "./cluster-admin.js";
 import type { Election } from "./election.js";
-import type { Key } from "./keys.js";
+import type { Key, KeyOf, KeysOption } from "./keys.js";
 import type { Lease, LeaseOptions } from "./lease.js";
 import type { Lock, LockOptions } from "./lock.js";
+import type { Mirror, MirrorOptions } from "./mirror.js";
 import type {
   BatchOperation,
   BatchOptions,
@@ -14,20 +15,34 @@ import type {
   CasRequest,
   CasResult,
   DeleteOptions,
+  DeleteRangeOptions,
   Entry,
+  IncrementOptions,
   IncrementResult,
   KeyEntry,
   NodeStatus,
   PutEntry,
   PutOptions,
+  RangeOptions,
   ReadOptions,
   ScanOptions,
+  TakeOptions,
   TxnRequest,
   TxnResult,
-  WriteOptions,
+  UpdateOptions,
   WriteResult,
 } from "./requests.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch-requests.js";
+
+/** What a view sees differently from its client. */
+export interface ViewOptions<Keys extends KeysOption = KeysOption> {
+  /** A set of keys by itself, made with `admin.createKeyspace`. @default the client's */
+  readonly keyspace?: string | undefined;
+  /** How keys come back. @default as from the client */
+  readonly keys?: Keys | undefined;
+}
+
+type KeyOr<Keys extends KeysOption, K extends Key> = [Keys] extends [never] ? K : KeyOf<Keys>;
 
 /**
  * A connection to a Titan node or cluster. Connects when first used, reconnects by itself, and may be
@@ -40,13 +55,17 @@ import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch-req
  *
  * @typeParam V values
  * @typeParam K keys as they come back; calls take text and bytes alike
+ * @typeParam W values as they may be written, where that is more: interfaces for JSON, a schema's input
  */
-export interface TitanClient<V = string, K extends Key = string> extends AsyncDisposable {
+export interface TitanClient<V = string, K extends Key = string, W = V> extends AsyncDisposable {
   /** Stores `value`, replacing what was there, its time to live included. */
-  put(key: Key, value: V, options?: PutOptions): Promise<WriteResult>;
+  put(key: Key, value: W, options?: PutOptions): Promise<WriteResult>;
 
   /** The value of `key`; `undefined` when it has none. */
   get(key: Key, options?: ReadOptions): Promise<V | undefined>;
+
+  /** Whether `key` has a value. Costs as much as a `get`. */
+  has(key: Key, options?: ReadOptions): Promise<boolean>;
 
   /** As {@link TitanClient.get}, with the revision and the time left to live. */
   getEntry(key: Key, options?: ReadOptions): Promise<Entry<V, K> | undefined>;
@@ -62,7 +81,7 @@ export interface TitanClient<V = string, K extends Key = string> extends AsyncDi
    * failure once all that were begun have settled: some may have been written then. {@link TitanClient.batch} writes all or
    * nothing.
    */
-  putMany(entries: readonly PutEntry<V>[], options?: PutOptions): Promise<void>;
+  putMany(entries: readonly PutEntry<W>[], options?: PutOptions): Promise<void>;
 
   /** Removes `key`. @returns whether there was a value to remove */
   delete(key: Key, options?: DeleteOptions): Promise<boolean>;
@@ -72,21 +91,21 @@ export interface TitanClient<V = string, K extends Key = string> extends AsyncDi
    * list is fine and sends nothing. In a cluster their keys must be on one shard, as keys with the same
    * `{hash tag}` are, unless `allowNonAtomic` is set.
    */
-  batch(operations: readonly BatchOperation<V>[], options?: BatchOptions): Promise<BatchResult>;
+  batch(operations: readonly BatchOperation<W>[], options?: BatchOptions): Promise<BatchResult>;
 
   /**
    * Compare and set: changes `key` when it is as expected. A mismatch is an answer, not an error.
    * `await client.cas("lock", { expected: "absent", value: "me", ttlMs: 10_000 })`
    */
-  cas(key: Key, request: CasRequest<V>, options?: CallOptions): Promise<CasResult<V, K>>;
+  cas(key: Key, request: CasRequest<W>, options?: CallOptions): Promise<CasResult<V, K>>;
 
   /**
    * A transaction on keys of one shard, as keys with the same `{hash tag}` are: does `then` when all conditions of `if`
    * hold, and `otherwise` when one does not; all of it at one moment. Conditions that do not hold are an answer.
    * `await client.txn({ if: [{ key: "{a}x", exists: false }], then: [{ type: "put", key: "{a}x", value: "1" }] })`
-   * @throws ClientError `CLIENT_INVALID_ARGUMENT` (reason `CROSS_SHARD`) for keys of several shards
+   * @throws ClientError `CLIENT_FAILED_PRECONDITION` (reason `CROSS_SHARD`) for keys of several shards
    */
-  txn(request: TxnRequest<V>, options?: CallOptions): Promise<TxnResult<V, K>>;
+  txn(request: TxnRequest<W>, options?: CallOptions): Promise<TxnResult<V, K>>;
 
   /**
    * Adds `delta`, a safe integer, to a counter: a value that is a decimal number as text. A missing key
@@ -94,15 +113,55 @@ export interface TitanClient<V = string, K extends Key = string> extends AsyncDi
    * known whether it happened. @throws ClientError `CLIENT_FAILED_PRECONDITION` (reason
    * `NOT_A_COUNTER`) when the value is something else or would leave ±(2^53 - 1)
    */
-  increment(key: Key, delta?: number, options?: WriteOptions): Promise<IncrementResult>;
+  increment(key: Key, delta?: number, options?: IncrementOptions): Promise<IncrementResult>;
+
+  /**
+   * Replaces the value by what `change` makes of it, atomically; `undefined` leaves it as it is,
+   * `REMOVE` deletes the key. `await client.update("tags", (tags = []) => [...tags, "new"])`
+   *
+   * `change` gets a copy of its own, may be async, and runs again when somebody else wrote first, so
+   * it should do nothing else. Concurrent updates of one client may be written as one change.
+   * @returns the value afterwards
+   * @throws what `change` throws, with nothing written; ClientError `CLIENT_DECODE_FAILED` for the
+   *   old value, `CLIENT_TIMEOUT` also when `change` does not return, and those of a put
+   */
+  update(key: Key, change: Change<V, W>, options?: UpdateOptions): Promise<V | undefined>;
+
+  /** Lets `key` expire `ttlMs` from now, without sending its value. @returns whether it exists */
+  expire(key: Key, ttlMs: number, options?: CallOptions): Promise<boolean>;
+
+  /** Removes the time to live of `key`. @returns whether it exists */
+  persist(key: Key, options?: CallOptions): Promise<boolean>;
+
+  /**
+   * Removes the first keys of a range and gives them to this caller only. What a caller takes and
+   * then dies with is lost, unless it says `holdMs` and deletes each key when it is done with it.
+   * @returns no entries when there is nothing to take
+   * @throws ClientError `CLIENT_DECODE_FAILED`, whose `taken` has all that was taken, as bytes
+   */
+  take(options: TakeOptions): Promise<Entry<V, K>[]>;
+
+  /**
+   * Deletes the keys of a range, in steps: readers may see a part of them gone, and keys written
+   * meanwhile may stay. After a failure, call it again. @returns how many were deleted
+   */
+  deleteRange(options: DeleteRangeOptions): Promise<number>;
 
   /**
    * Reads a range in byte order. Each page is consistent in itself; writes during the scan may or may not
    * be seen. Pages are fetched as they are consumed, a few ahead at most. A failure that may be
    * retried is hidden: the scan goes on after the last entry it gave, skipping and repeating nothing.
-   * Leaving the loop, by whatever way, ends the scan on the server. Can be iterated more than once, each
-   * time afresh.
+   * Leaving the loop, by whatever way, ends the scan on the server.
    */
+  entries(options?: RangeOptions): AsyncIterableIterator<Entry<V, K>>;
+
+  /** As {@link TitanClient.entries}, keys only. Values do not travel. */
+  keys(options?: RangeOptions): AsyncIterableIterator<K>;
+
+  /** As {@link TitanClient.entries}, values only. */
+  values(options?: RangeOptions): AsyncIterableIterator<V>;
+
+  /** As {@link TitanClient.entries}, but can be iterated more than once, each time afresh. */
   scan(options: ScanOptions & { readonly keysOnly: true }): AsyncIterable<KeyEntry<K>>;
   scan(
     options?: ScanOptions & { readonly keysOnly?: false | undefined },
@@ -117,6 +176,12 @@ export interface TitanClient<V = string, K extends Key = string> extends AsyncDi
   watch(
     options?: WatchOptions & { readonly keysOnly?: false | undefined },
   ): Watch<WatchEvent<V, K>>;
+
+  /**
+   * A read-only `Map` of a range that follows the cluster. Resolves once it holds what is there.
+   * `await using flags = await client.mirror({ prefix: "flags/" }); flags.get("flags/dark");`
+   */
+  mirror(options?: MirrorOptions): Promise<Mirror<V>>;
 
   /**
    * Takes the lock that `key` stands for, once it is free; waits for that until its deadline. The key is the lock's alone. It is
@@ -145,7 +210,7 @@ export interface TitanClient<V = string, K extends Key = string> extends AsyncDi
    * `await using lease = client.lease(); await lease.put("workers/7", "10.0.0.7:80");`
    * Asks nothing before its first `put`. @throws TypeError, RangeError for a wrong `ttlMs`
    */
-  lease(options?: LeaseOptions): Lease<V>;
+  lease(options?: LeaseOptions): Lease<W>;
 
   /** Orders to the cluster: nodes that leave, leaders, the balancer. */
   readonly admin: ClusterAdmin;
@@ -154,17 +219,25 @@ export interface TitanClient<V = string, K extends Key = string> extends AsyncDi
   status(endpoint?: string, options?: CallOptions): Promise<NodeStatus>;
 
   /**
-   * A view with other values. It shares everything with this client; closing one closes both.
-   * `const images = client.withValues("bytes")`
+   * The same connections with other values or another keyspace. Closing a view does nothing.
+   * `const users = client.view({ values: UserSchema })`
+   * Calls reject with `CLIENT_NOT_FOUND` (reason `KEYSPACE_UNKNOWN`) where the keyspace is missing.
+   * @throws TypeError for a wrong option
    */
-  withValues<const O extends ValuesOption>(values: O): TitanClient<ValueOf<O>, K>;
+  view<const O extends ValuesOption, Keys extends KeysOption = never>(
+    options: ViewOptions<Keys> & { readonly values: O },
+  ): TitanClient<ValueOf<O>, KeyOr<Keys, K>, InputOf<O>>;
+  /** JSON of a type that you vouch for: `client.view<User>({ values: "json" })`. */
+  view<T>(options: ViewOptions<never> & { readonly values: "json" }): TitanClient<T, K>;
+  view<Keys extends KeysOption = never>(
+    options?: ViewOptions<Keys> & { readonly values?: undefined },
+  ): TitanClient<V, KeyOr<Keys, K>, W>;
 
-  /**
-   * A view of another keyspace: a set of keys by itself, made with `admin.createKeyspace`. It shares everything with this
-   * client; closing one closes both. Calls reject with `CLIENT_NOT_FOUND` (reason `KEYSPACE_UNKNOWN`) where there is none.
-   * @throws TypeError for an empty name
-   */
-  keyspace(name: string): TitanClient<V, K>;
+  /** As `view({ values })`, but closing the result closes this client, too. */
+  withValues<const O extends ValuesOption>(values: O): TitanClient<ValueOf<O>, K, InputOf<O>>;
+
+  /** As `view({ keyspace })`, but closing the result closes this client, too. */
+  keyspace(name: string): TitanClient<V, K, W>;
 
   /**
    * Ends every call under way with `CLIENT_CLOSED` and drops the connections. Later calls reject with

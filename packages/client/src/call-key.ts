@@ -1,5 +1,12 @@
 /** Which key a call is about, and by which its leader is found. */
-import { type BatchRequest, Consistency, type GetRequest, type TxnRequest } from "@titan/proto";
+import {
+  type BatchRequest,
+  Consistency,
+  type GetRequest,
+  type KeyRange,
+  type TxnRequest,
+} from "@titan/proto";
+import { hashTagOfRange } from "@titan/ring";
 import type { UnaryCalls } from "./ports.js";
 
 type KeyOf<Request> = (request: Request) => Uint8Array | undefined;
@@ -11,11 +18,26 @@ const ofBatch: KeyOf<BatchRequest> = ({ operations }) => operations[0]?.operatio
 const ofTxn: KeyOf<TxnRequest> = ({ compares, then, otherwise }) =>
   compares[0]?.key ?? (then[0] ?? otherwise[0])?.operation?.value.key;
 
-/** Calls that are about keys. */
+const ofRange: KeyOf<{ readonly range: KeyRange | undefined }> = ({ range }) =>
+  range && hashTagOfRange(range);
+
+type CallOnKeys = {
+  [M in keyof UnaryCalls]: "keyspace" extends keyof UnaryCalls[M][0] ? M : never;
+}[keyof UnaryCalls];
+
+/** Calls that are about keys. The compiler asks for each one whose request names a keyspace. */
 const KEYS: { readonly [M in keyof UnaryCalls]?: KeyOf<UnaryCalls[M][0]> } = {
-  ...{ put: ofKey, delete: ofKey, compareAndSet: ofKey, increment: ofKey },
-  ...{ get: ofKey, batch: ofBatch, txn: ofTxn },
-};
+  put: ofKey,
+  get: ofKey,
+  delete: ofKey,
+  compareAndSet: ofKey,
+  increment: ofKey,
+  expire: ofKey,
+  batch: ofBatch,
+  txn: ofTxn,
+  take: ofRange,
+  deleteRange: ofRange,
+} satisfies Record<CallOnKeys, unknown>;
 
 /** The key that a call is about, or the first of several. */
 export function keyOf<M extends keyof UnaryCalls>(

@@ -6,10 +6,14 @@ import type {
   BatchOptions,
   CallOptions,
   DeleteOptions,
+  DeleteRangeOptions,
+  IncrementOptions,
   PutEntry,
   PutOptions,
+  RangeOptions,
   ReadOptions,
   ScanOptions,
+  TakeOptions,
   TxnRequest,
   WriteOptions,
 } from "./requests.js";
@@ -27,15 +31,47 @@ export const BATCH_OPTIONS: OptionNames<BatchOptions> = { ...CALL_OPTIONS, allow
 export const LOCK_OPTIONS: OptionNames<LockOptions> = { ttlMs: true, ...CALL_OPTIONS };
 export const LEASE_OPTIONS: OptionNames<LeaseOptions> = { ttlMs: true };
 
-const RANGE = { prefix: true, start: true, end: true, keysOnly: true } as const;
-export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
-  ...RANGE,
-  ...{ reverse: true, limit: true, pageSize: true, consistency: true, maxStalenessMs: true },
+export const INCREMENT_OPTIONS: OptionNames<IncrementOptions> = {
+  ...WRITE_OPTIONS,
+  initialTtlMs: true,
+};
+export const VIEW_OPTIONS = { values: true, keys: true, keyspace: true } as const;
+
+const BOUNDS = { prefix: true, gt: true, gte: true, lt: true, lte: true } as const;
+export const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = { ...BOUNDS, ...CALL_OPTIONS };
+export const TAKE_OPTIONS: OptionNames<TakeOptions> = {
+  ...BOUNDS,
+  reverse: true,
+  limit: true,
+  holdMs: true,
   ...CALL_OPTIONS,
 };
+export const RANGE_OPTIONS: OptionNames<RangeOptions> = {
+  ...BOUNDS,
+  reverse: true,
+  limit: true,
+  pageSize: true,
+  consistency: true,
+  maxStalenessMs: true,
+  ...CALL_OPTIONS,
+};
+export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
+  ...RANGE_OPTIONS,
+  start: true,
+  end: true,
+  keysOnly: true,
+};
 export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
-  ...RANGE,
-  ...{ key: true, from: true, progressIntervalMs: true, giveUpAfterMs: true, signal: true },
+  ...BOUNDS,
+  start: true,
+  end: true,
+  keysOnly: true,
+  key: true,
+  initial: true,
+  from: true,
+  progressIntervalMs: true,
+  giveUpAfterMs: true,
+  signal: true,
 };
 
 /** What reads and watches tell beside them: what they gave may be written elsewhere as it came. */

@@ -28,10 +28,6 @@ export const REPEATABLE_WRITE: CallNature = { writes: true, retryUnknown: true }
 /** A write that the cluster recognises when it comes again, or that does no harm then. */
 const RECOGNISED_WRITE: CallNature = { writes: true, retryUnknown: true, mayOverlap: true };
 
-/** Writes that have ids. */
-const IDENTIFIED: ReadonlySet<keyof UnaryCalls> = new Set<keyof UnaryCalls>([
-  ...(["put", "delete", "batch", "compareAndSet", "increment", "txn"] as const),
-]);
 /** The cluster forgets a session that was not used on a shard for so long. */
 const SESSION_IDLE_MS = 300_000;
 /** Sessions that one write tries, each of which was forgotten. */
@@ -121,7 +117,7 @@ export class Caller {
   ): Promise<Answered<UnaryCalls[M][1]>> {
     const hedgeAfterMs = hedgeTimeOf(options);
     const scope = this.openScope(options);
-    const isOnce = this.sessions !== undefined && IDENTIFIED.has(method);
+    const isOnce = this.sessions !== undefined && "writeId" in request;
     const destination = { target, key: leaderKeyOf(method, request) };
     const safely = isOnce ? RECOGNISED_WRITE : nature;
     const attempts = new Attempts(this.context, scope, safely, destination);

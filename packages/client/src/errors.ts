@@ -46,6 +46,7 @@ export interface ClientErrorInit {
   readonly endpoint?: string | undefined;
   readonly attempts?: number | undefined;
   readonly cause?: unknown;
+  readonly taken?: ClientError["taken"] | undefined;
 }
 
 const MARK = Symbol.for("@titan/client:ClientError");
@@ -66,6 +67,8 @@ export class ClientError extends Error {
   readonly endpoint: string | undefined;
   /** How often the call was tried. 0: it was never sent. */
   readonly attempts: number;
+  /** After a `take` that failed with `CLIENT_DECODE_FAILED`: all that it took, as bytes. */
+  declare readonly taken?: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
 
   constructor(init: ClientErrorInit) {
     super(init.message, init.cause === undefined ? undefined : { cause: init.cause });
@@ -76,6 +79,7 @@ export class ClientError extends Error {
     this.retryAfterMs = init.retryAfterMs;
     this.endpoint = init.endpoint;
     this.attempts = init.attempts ?? 0;
+    if (init.taken !== undefined) this.taken = init.taken;
   }
 
   /** Marks instances for {@link isClientError}, also across two installed copies of this package. */

@@ -9,6 +9,7 @@
 import timers from "node:timers";
 import {
   ClusterServiceDefinition,
+  KvExtensionServiceDefinition,
   KvServiceDefinition,
   PipelineServiceDefinition,
   type ScanRequest,
@@ -156,21 +157,14 @@ function toGrpcTimeout(timeLeftMs: number): string {
   return `${Math.min(MAX_TIMEOUT_MS, Math.max(1, Math.ceil(timeLeftMs)))}m`;
 }
 
-/** Calls of ClusterService; all others are of KvService. */
-const CLUSTER_CALLS: ReadonlySet<keyof UnaryCalls> = new Set([
-  ...(["getStatus", "getClusterMap", "leave", "setBalancer", "transferLeader"] as const),
-  ...(["listKeyspaces", "createKeyspace", "dropKeyspace"] as const),
-]);
-
-const PIPELINED_METHODS: ReadonlySet<string> = new Set(PIPELINED);
-
 function isPipelined(method: keyof UnaryCalls): method is PipelinedMethod {
-  return PIPELINED_METHODS.has(method);
+  return method in PIPELINED;
 }
 
 class GrpcConnection implements Connection {
-  private readonly kv: Client<KvServiceDefinition>;
-  private readonly cluster: Client<ClusterServiceDefinition>;
+  private readonly rpc: Client<KvServiceDefinition> &
+    Client<KvExtensionServiceDefinition> &
+    Client<ClusterServiceDefinition>;
   private closed = false;
   private readonly stream: PipelineStream;
   private pipeline: Pipeline | undefined;
@@ -189,8 +183,11 @@ class GrpcConnection implements Connection {
     private readonly channel: Channel,
     private readonly options: Pick<GrpcTransportOptions, "pipelining"> & PipelineDeps,
   ) {
-    this.kv = createClient(KvServiceDefinition, channel);
-    this.cluster = createClient(ClusterServiceDefinition, channel);
+    this.rpc = {
+      ...createClient(KvServiceDefinition, channel),
+      ...createClient(KvExtensionServiceDefinition, channel),
+      ...createClient(ClusterServiceDefinition, channel),
+    };
     const pipelines = createClient(PipelineServiceDefinition, channel);
     this.stream = {
       open: (requests, signal) => this.frames((call) => pipelines.pipeline(requests, call), signal),
@@ -307,11 +304,11 @@ class GrpcConnection implements Connection {
   }
 
   scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
-    return this.frames((options) => this.kv.scan(request, options), signal);
+    return this.frames((options) => this.rpc.scan(request, options), signal);
   }
 
   watch(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchResponse, void> {
-    return this.frames((options) => this.kv.watch(request, options), signal, true);
+    return this.frames((options) => this.rpc.watch(request, options), signal, true);
   }
 
   isUp(): boolean {
@@ -341,7 +338,7 @@ class GrpcConnection implements Connection {
   /** Why the channel failed to connect: it only tells a call, which fails at once. */
   async explainRefusal(signal: AbortSignal): Promise<Error> {
     try {
-      await this.cluster.getStatus({}, { signal });
+      await this.rpc.getStatus({}, { signal });
       return new Error("the connection failed");
     } catch (error) {
       if (!(error instanceof GrpcError))
@@ -352,7 +349,6 @@ class GrpcConnection implements Connection {
 
   private sender<M extends keyof UnaryCalls>(method: M) {
     type Send = (request: UnaryCalls[M][0], options: CallOptions) => Promise<UnaryCalls[M][1]>;
-    const client = CLUSTER_CALLS.has(method) ? this.cluster : this.kv;
-    return (client as unknown as Readonly<Record<M, Send>>)[method];
+    return this.rpc[method] as Send;
   }
 }

@@ -1,7 +1,15 @@
 // For applications.
 
-export type { JsonValue, ValueCodec } from "@titan/platform";
-export { bytesValues, jsonValues, stringValues } from "@titan/platform";
+export type {
+  Change,
+  JsonInput,
+  JsonValue,
+  Remove,
+  StandardSchema,
+  ValueCodec,
+} from "@titan/platform";
+export { bytesValues, jsonValues, REMOVE, stringValues } from "@titan/platform";
+export type { ViewOptions } from "./api.js";
 export type { ClusterAdmin, CreateKeyspaceOptions } from "./cluster-admin.js";
 export type { ClusterNodeStatus, ClusterStatus, ShardStatus } from "./cluster-status.js";
 export type {
@@ -14,10 +22,12 @@ export type {
 export type { ClientErrorCode, Outcome } from "./errors.js";
 export { CLIENT_ERROR_CODES, ClientError, isClientError } from "./errors.js";
 export type { CallSummary, InterceptedCall, Interceptor } from "./interceptors.js";
+export type { RangeBounds } from "./key-range.js";
 export type { Key } from "./keys.js";
 export type { Lease, LeaseOptions } from "./lease.js";
 export type { Lock, LockOptions } from "./lock.js";
 export type { LogEntry, Logger } from "./log.js";
+export type { Mirror, MirrorOptions } from "./mirror.js";
 export type { ClientOptions, RetryOptions, TitanClientConstructor } from "./options.js";
 // For bring-your-own time, randomness and network.
 export type {
@@ -39,21 +49,26 @@ export type {
   CasResult,
   Comparison,
   DeleteOptions,
+  DeleteRangeOptions,
   Entry,
   Expected,
+  IncrementOptions,
   IncrementResult,
   KeyEntry,
   KeyspaceInfo,
   NodeStatus,
   PutEntry,
   PutOptions,
+  RangeOptions,
   ReadOptions,
   ScanOptions,
+  TakeOptions,
   TxnAnswer,
   TxnCompare,
   TxnOperation,
   TxnRequest,
   TxnResult,
+  UpdateOptions,
   WriteOptions,
   WriteResult,
 } from "./requests.js";

@@ -9,6 +9,11 @@ export type Key = string | Uint8Array;
 /** How keys come back from calls: as text, or as bytes for keys that are not UTF-8. */
 export type KeysOption = "string" | "bytes";
 
+export function checkKeysOption(keys: KeysOption): KeysOption {
+  if (keys === "string" || keys === "bytes") return keys;
+  throw new TypeError('keys must be "string" or "bytes"');
+}
+
 /** The type of keys that a {@link KeysOption} stands for. */
 export type KeyOf<O extends KeysOption> = O extends "bytes" ? Uint8Array : string;
 

@@ -1,22 +1,25 @@
 /** The client: arguments to messages, messages to results. How a call travels is `caller.ts`. */
 import {
+  type Change,
   checkOptions,
+  REMOVE,
   resolveValues,
   type ValueCodec,
-  type ValueOf,
   type ValuesOption,
 } from "@titan/platform";
-import type { TitanClient } from "./api.js";
+import type { TitanClient, ViewOptions } from "./api.js";
 import {
   BATCH_OPTIONS,
   CALL_OPTIONS,
   DELETE_OPTIONS,
   ENTRY_FIELDS,
+  INCREMENT_OPTIONS,
   LEASE_OPTIONS,
   LOCK_OPTIONS,
   PUT_OPTIONS,
   READ_OPTIONS,
   SCAN_OPTIONS,
+  VIEW_OPTIONS,
   WATCH_OPTIONS,
   WRITE_OPTIONS,
 } from "./call-options.js";
@@ -25,8 +28,8 @@ import { type Caller, READ, REPEATABLE_WRITE, WRITE } from "./caller.js";
 import { CallingAdmin, type ClusterAdmin } from "./cluster-admin.js";
 import { createElection, type Election } from "./election.js";
 import { parseEndpoint } from "./endpoint-address.js";
-import { EventWatch } from "./event-watch.js";
-import { type Key, keyToBytes } from "./keys.js";
+import { EventWatch, type EventWatchDeps } from "./event-watch.js";
+import { checkKeysOption, type Key, type KeysOption, keyToBytes } from "./keys.js";
 import { type Lease, type LeaseOptions, RenewedLease } from "./lease.js";
 import {
   acquire,
@@ -40,8 +43,10 @@ import {
   tryAcquire,
 } from "./lock.js";
 import { forMany, partlyDone } from "./many.js";
-import { freshness, MessageCodec, nodeStatus, scanRequest, ttlOf } from "./messages.js";
+import { freshness, MessageCodec, nodeStatus, ttlOf } from "./messages.js";
+import { type Mirror, type MirrorOptions, openMirror } from "./mirror.js";
 import { checkInteger, MAX_TIMER_MS, type ResolvedOptions } from "./options.js";
+import { RangeCalls } from "./range-calls.js";
 import type {
   BatchOperation,
   BatchOptions,
@@ -50,20 +55,25 @@ import type {
   CasRequest,
   CasResult,
   DeleteOptions,
+  DeleteRangeOptions,
   Entry,
+  IncrementOptions,
   IncrementResult,
   KeyEntry,
   NodeStatus,
   PutEntry,
   PutOptions,
+  RangeOptions,
   ReadOptions,
   ScanOptions,
+  TakeOptions,
   TxnRequest,
   TxnResult,
-  WriteOptions,
+  UpdateOptions,
   WriteResult,
 } from "./requests.js";
 import type { Scanner } from "./scanner.js";
+import type { Updater } from "./updater.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch-requests.js";
 import type { Watcher } from "./watcher.js";
 
@@ -72,22 +82,34 @@ export interface Connections {
   readonly options: ResolvedOptions;
   readonly caller: Caller;
   readonly scanner: Scanner;
+  readonly updater: Updater;
   readonly watcher: Watcher;
+}
+
+/** What each view has for itself. */
+interface ViewSettings<V> {
+  readonly values: ValueCodec<V>;
+  readonly keys: KeysOption;
+  /** "" is the default keyspace. */
+  readonly keyspace: string;
+  readonly closesConnections: boolean;
 }
 
 export class KvClient<V, K extends Key> implements TitanClient<V, K> {
   readonly admin: ClusterAdmin;
   private readonly codec: MessageCodec<V, K>;
+  private readonly ranges: RangeCalls<V, K>;
+  private readonly keyspaceName: string;
 
   constructor(
     private readonly shared: Connections,
-    private readonly values: ValueCodec<V>,
-    /** "": the default one. */
-    private readonly keyspaceName = "",
+    private readonly settings: ViewSettings<V>,
   ) {
+    const { values, keys, keyspace } = settings;
+    this.keyspaceName = keyspace;
     this.admin = new CallingAdmin(shared.caller);
-    const { keys, maxMessageBytes } = shared.options;
-    this.codec = new MessageCodec<V, K>(values, keys, maxMessageBytes, keyspaceName);
+    this.codec = new MessageCodec<V, K>(values, keys, shared.options.maxMessageBytes, keyspace);
+    this.ranges = new RangeCalls({ ...shared, codec: this.codec, keyspace });
   }
 
   async put(key: Key, value: V, options?: PutOptions): Promise<WriteResult> {
@@ -109,6 +131,11 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
     const bytes = keyToBytes(key);
     const { answer } = await this.read(bytes, options);
     return answer.found ? this.codec.decode(answer.value, bytes) : undefined;
+  }
+
+  async has(key: Key, options?: ReadOptions): Promise<boolean> {
+    checkOptions(options, READ_OPTIONS, "has()");
+    return (await this.read(keyToBytes(key), options)).answer.found;
   }
 
   getMany(keys: readonly Key[], options: ReadOptions = {}): Promise<(V | undefined)[]> {
@@ -172,18 +199,59 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
     return this.codec.txnResult(answer, message);
   }
 
-  async increment(key: Key, delta = 1, options?: WriteOptions): Promise<IncrementResult> {
-    checkOptions(options, WRITE_OPTIONS, "increment()");
-    const { MIN_SAFE_INTEGER, MAX_SAFE_INTEGER } = Number;
-    const request = {
-      key: keyToBytes(key),
-      delta: checkInteger(delta, "delta", MIN_SAFE_INTEGER, MAX_SAFE_INTEGER),
-      keyspace: this.keyspaceName,
-      ttlMs: ttlOf(options?.ttlMs),
-      writeId: undefined,
-    };
+  async increment(key: Key, delta = 1, options?: IncrementOptions): Promise<IncrementResult> {
+    checkOptions(options, INCREMENT_OPTIONS, "increment()");
+    const request = this.codec.increment(key, delta, options ?? {});
     const { answer } = await this.shared.caller.call("increment", request, WRITE, options);
     return { value: answer.value, revision: answer.revision };
+  }
+
+  async update(key: Key, change: Change<V>, options?: UpdateOptions): Promise<V | undefined> {
+    checkOptions(options, WRITE_OPTIONS, "update()");
+    if (typeof change !== "function") throw new TypeError("update() takes a function: old => next");
+    const bytes = keyToBytes(key);
+    const decode = (value: Uint8Array | undefined) => value && this.codec.decode(value, bytes);
+    const request = {
+      key: bytes,
+      keyspace: this.keyspaceName,
+      ttlMs: ttlOf(options?.ttlMs),
+      change: async (old: Uint8Array | undefined) => {
+        const next = await change(decode(old));
+        if (next === REMOVE) return REMOVE;
+        return next === undefined ? undefined : this.codec.value(next as V);
+      },
+    };
+    return decode(await this.shared.updater.update(request, options));
+  }
+
+  async expire(key: Key, ttlMs: number, options?: CallOptions): Promise<boolean> {
+    checkOptions(options, CALL_OPTIONS, "expire()");
+    return this.setTtl(key, checkInteger(ttlMs, "ttlMs", 1, Number.MAX_SAFE_INTEGER), options);
+  }
+
+  async persist(key: Key, options?: CallOptions): Promise<boolean> {
+    checkOptions(options, CALL_OPTIONS, "persist()");
+    return this.setTtl(key, 0, options);
+  }
+
+  take(options: TakeOptions): Promise<Entry<V, K>[]> {
+    return this.ranges.take(options);
+  }
+
+  deleteRange(options: DeleteRangeOptions): Promise<number> {
+    return this.ranges.delete(options);
+  }
+
+  entries(options?: RangeOptions): AsyncIterableIterator<Entry<V, K>> {
+    return this.ranges.read("entries", options, (found) => this.codec.entry(found));
+  }
+
+  keys(options?: RangeOptions): AsyncIterableIterator<K> {
+    return this.ranges.read("keys", options, ({ key }) => this.codec.key(key));
+  }
+
+  values(options?: RangeOptions): AsyncIterableIterator<V> {
+    return this.ranges.read("values", options, ({ key, value }) => this.codec.decode(value, key));
   }
 
   scan(options: ScanOptions & { readonly keysOnly: true }): AsyncIterable<KeyEntry<K>>;
@@ -192,7 +260,12 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
   ): AsyncIterable<Entry<V, K>>;
   scan(options: ScanOptions = {}): AsyncIterable<KeyEntry<K> | Entry<V, K>> {
     checkOptions(options, SCAN_OPTIONS, "scan()");
-    return { [Symbol.asyncIterator]: () => this.scanEntries(options) };
+    return {
+      [Symbol.asyncIterator]: () =>
+        this.ranges.scan(options, (found) =>
+          options.keysOnly ? this.codec.keyEntry(found) : this.codec.entry(found),
+        ),
+    };
   }
 
   watch(options: WatchOptions & { readonly keysOnly: true }): Watch<KeyWatchEvent<K>>;
@@ -201,10 +274,13 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
   ): Watch<WatchEvent<V, K>>;
   watch(options: WatchOptions = {}): Watch<KeyWatchEvent<K>> | Watch<WatchEvent<V, K>> {
     checkOptions(options, WATCH_OPTIONS, "watch()");
-    const { watcher } = this.shared;
-    const { timeoutMs } = this.shared.options;
-    const deps = { watcher, codec: this.codec, keyspace: this.keyspaceName, timeoutMs };
-    return new EventWatch<V, K>(deps, options);
+    return new EventWatch<V, K>(this.watchDeps(), options);
+  }
+
+  async mirror(options: MirrorOptions = {}): Promise<Mirror<V>> {
+    // A Map would compare keys that are bytes by their identity.
+    const view = new KvClient<V, string>(this.shared, { ...this.settings, keys: "string" });
+    return openMirror(view.watchDeps(), options);
   }
 
   async lock(key: Key, options: LockOptions = {}): Promise<Lock> {
@@ -243,16 +319,28 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
     return nodeStatus(found.endpoint, found.answer);
   }
 
-  withValues<const O extends ValuesOption>(values: O): TitanClient<ValueOf<O>, K> {
-    return new KvClient<ValueOf<O>, K>(this.shared, resolveValues(values), this.keyspaceName);
+  view(options: ViewOptions & { readonly values?: ValuesOption | undefined } = {}): never {
+    checkOptions(options, VIEW_OPTIONS, "view()");
+    const { values = this.settings.values, keys = this.settings.keys, keyspace } = options;
+    // The overloads in api.ts work out the types.
+    return new KvClient(this.shared, {
+      values: resolveValues(values),
+      keys: checkKeysOption(keys),
+      keyspace: keyspace === undefined ? this.keyspaceName : checkName(keyspace),
+      closesConnections: false,
+    }) as never;
+  }
+
+  withValues(values: ValuesOption): never {
+    return new KvClient(this.shared, { ...this.settings, values: resolveValues(values) }) as never;
   }
 
   keyspace(name: string): TitanClient<V, K> {
-    return new KvClient<V, K>(this.shared, this.values, checkName(name));
+    return new KvClient<V, K>(this.shared, { ...this.settings, keyspace: checkName(name) });
   }
 
   close(): Promise<void> {
-    return this.shared.caller.close();
+    return this.settings.closesConnections ? this.shared.caller.close() : Promise.resolve();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -299,15 +387,23 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
     return this.shared.caller.call("get", request, READ, options);
   }
 
-  private async *scanEntries(
-    options: ScanOptions,
-  ): AsyncGenerator<KeyEntry<K> | Entry<V, K>, void> {
-    const request = scanRequest(options, this.keyspaceName);
-    for await (const page of this.shared.scanner.pages(request, options)) {
-      for (const found of page) {
-        yield request.keysOnly ? this.codec.keyEntry(found) : this.codec.entry(found);
-      }
-    }
+  private async setTtl(
+    key: Key,
+    ttlMs: number,
+    options: CallOptions | undefined,
+  ): Promise<boolean> {
+    const request = {
+      key: keyToBytes(key),
+      ttlMs,
+      keyspace: this.keyspaceName,
+      writeId: undefined,
+    };
+    return (await this.shared.caller.call("expire", request, WRITE, options)).answer.existed;
+  }
+
+  private watchDeps(): EventWatchDeps<V, K> {
+    const { timeoutMs } = this.shared.options;
+    return { ...this.shared, codec: this.codec, keyspace: this.keyspaceName, timeoutMs };
   }
 
   private knownAddress(text: string): string {

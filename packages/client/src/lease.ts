@@ -22,7 +22,7 @@ export interface LeaseOptions {
 }
 
 /** A set of keys that go when this process does. */
-export interface Lease<V> extends AsyncDisposable {
+export interface Lease<V = string> extends AsyncDisposable {
   readonly ttlMs: number;
   /** Keys that it keeps, in the order in which they came. One that somebody else wrote or removed since is none of them. */
   readonly keys: readonly Key[];

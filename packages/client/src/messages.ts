@@ -10,8 +10,8 @@ import {
   CompareOperator,
   Consistency,
   type GetStatusResponse,
+  type IncrementRequest,
   type KeyValue,
-  type ScanRequest,
   type TxnRequest as TxnMessage,
   type TxnResponse,
   type ReadOptions as WireReadOptions,
@@ -19,7 +19,7 @@ import {
 import { CAS_FIELDS, OPERATION_FIELDS, TXN_FIELDS } from "./call-options.js";
 import { clusterStatus } from "./cluster-status.js";
 import { ClientError } from "./errors.js";
-import { boundToBytes, type Key, type KeysOption, keyFromBytes, keyToBytes } from "./keys.js";
+import { type Key, type KeysOption, keyFromBytes, keyToBytes } from "./keys.js";
 import { checkInteger } from "./options.js";
 import type {
   BatchOperation,
@@ -27,10 +27,10 @@ import type {
   CasResult,
   Entry,
   Expected,
+  IncrementOptions,
   KeyEntry,
   NodeStatus,
   ReadOptions,
-  ScanOptions,
   TxnAnswer,
   TxnCompare,
   TxnOperation,
@@ -87,7 +87,7 @@ export class MessageCodec<V, K extends Key> {
       throw new ClientError({
         code: "CLIENT_DECODE_FAILED",
         outcome: "not-applied",
-        message: `the value of ${printable(key)} is not ${this.values.name}; read it as "bytes"`,
+        message: `the value of ${printable(key)} is not ${this.values.name}; read it as "bytes" (${reasonOf(cause)})`,
         cause,
       });
     }
@@ -128,6 +128,19 @@ export class MessageCodec<V, K extends Key> {
       ttlMs: ttlOf(request.ttlMs),
       writeId: undefined,
     };
+  }
+
+  increment(key: Key, delta: number, { ttlMs, initialTtlMs }: IncrementOptions): IncrementRequest {
+    const request = {
+      key: keyToBytes(key),
+      delta: checkInteger(delta, "delta", Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
+      keyspace: this.keyspace,
+      ttlMs: ttlOf(ttlMs),
+      writeId: undefined,
+    };
+    if (initialTtlMs === undefined) return request;
+    if (ttlMs !== undefined) throw new TypeError("give ttlMs or initialTtlMs, not both");
+    return { ...request, ttlMs: ttlOf(initialTtlMs, "initialTtlMs"), keepTtl: true };
   }
 
   casResult({ applied, revision, current }: CompareAndSetResponse): CasResult<V, K> {
@@ -186,7 +199,7 @@ export class MessageCodec<V, K extends Key> {
     return { succeeded, answers, revision };
   }
 
-  private key(bytes: Uint8Array): K {
+  key(bytes: Uint8Array): K {
     return keyFromBytes(bytes, this.keys) as K;
   }
 
@@ -252,8 +265,8 @@ export class MessageCodec<V, K extends Key> {
 }
 
 /** A time to live as messages carry it: 0 when there is none. */
-export function ttlOf(ttlMs: number | undefined): number {
-  return ttlMs === undefined ? 0 : checkInteger(ttlMs, "ttlMs", 1, Number.MAX_SAFE_INTEGER);
+export function ttlOf(ttlMs: number | undefined, name = "ttlMs"): number {
+  return ttlMs === undefined ? 0 : checkInteger(ttlMs, name, 1, Number.MAX_SAFE_INTEGER);
 }
 
 /** The freshness that a read asks for. @throws TypeError, RangeError */
@@ -276,24 +289,6 @@ export function freshness({
         ? 0
         : checkInteger(maxStalenessMs, "maxStalenessMs", 1, MAX_SAFE_INTEGER),
     atLeast: [],
-  };
-}
-
-export function scanRequest(options: ScanOptions, keyspace: string): ScanRequest {
-  const { prefix, start, end, reverse = false, limit, keysOnly = false, pageSize } = options;
-  return {
-    range: {
-      prefix: prefix === undefined ? NO_BYTES : boundToBytes(prefix, "prefix"),
-      start: start === undefined ? NO_BYTES : boundToBytes(start, "start"),
-      end: end === undefined ? NO_BYTES : boundToBytes(end, "end"),
-    },
-    keyspace,
-    reverse,
-    limit: limit === undefined ? 0 : checkInteger(limit, "limit", 1, Number.MAX_SAFE_INTEGER),
-    keysOnly,
-    cursor: NO_BYTES,
-    pageSize: pageSize === undefined ? 0 : checkInteger(pageSize, "pageSize", 1, 2 ** 32 - 1),
-    read: freshness(options),
   };
 }
 

@@ -1,28 +1,28 @@
 /** What a client can be told when it is made, and the defaults. */
 
-import type { ValueOf, ValuesOption } from "@titan/platform";
+import type { InputOf, ValueOf, ValuesOption } from "@titan/platform";
 import { checkOptions } from "@titan/platform";
 import type { TitanClient } from "./api.js";
 import { parseEndpoint } from "./endpoint-address.js";
 import type { Interceptor } from "./interceptors.js";
-import type { KeyOf, KeysOption } from "./keys.js";
+import { checkKeysOption, type KeyOf, type KeysOption } from "./keys.js";
 import { harmless, type Logger } from "./log.js";
 import type { ClientPorts, Endpoint } from "./ports.js";
 
 /** When and how often a call is tried again. Only what is safe is: see the README. */
 export interface RetryOptions {
   /** Tries per call, the first included; at least 1. @default as many as its deadline has room for */
-  readonly maxAttempts?: number;
+  readonly maxAttempts?: number | undefined;
   /** Upper bound of the first random wait in milliseconds; doubles with each try. @default 25 */
-  readonly baseDelayMs?: number;
+  readonly baseDelayMs?: number | undefined;
   /** Most milliseconds between two tries, unless the server asks for more. @default 1_000 */
-  readonly maxDelayMs?: number;
+  readonly maxDelayMs?: number | undefined;
   /**
    * Retries that may be under way beyond one for every ten calls that succeed: a bucket of tokens. Keeps a sick cluster from
    * being buried by retries. Calls that find it empty fail. 0: no retries of calls that reached a server.
    * @default 512, which come back within a second, and for which calls wait
    */
-  readonly budget?: number;
+  readonly budget?: number | undefined;
 }
 
 /** Settings of a client. */
@@ -34,53 +34,53 @@ export interface ClientOptions<
    * Addresses of nodes, each `host:port`, `host` or `http://host:port`; IPv6 in brackets; port 7420 when
    * left out. Any node takes any request, so one is enough while it is up. @default ["127.0.0.1:7420"]
    */
-  readonly endpoints?: readonly string[];
-  /** What values are: text, bytes, JSON or what a codec of yours makes of them. @default "string" */
-  readonly values?: Values;
+  readonly endpoints?: readonly string[] | undefined;
+  /** What values are: text, bytes, JSON, JSON that fits a schema, or a codec's. @default "string" */
+  readonly values?: Values | undefined;
   /** How keys come back: as text, or as bytes when some are not UTF-8. @default "string" */
-  readonly keys?: Keys;
+  readonly keys?: Keys | undefined;
   /** Milliseconds until a call gives up, waiting and retries included. @default 5_000 */
-  readonly timeoutMs?: number;
+  readonly timeoutMs?: number | undefined;
   /** Milliseconds for one attempt to connect to one endpoint. @default 2_000 */
-  readonly connectTimeoutMs?: number;
+  readonly connectTimeoutMs?: number | undefined;
   /**
    * Calls on the wire at once; more wait in line. @default 1_024; without pipelining 256, as more calls that travel by
    * themselves make gRPC slower, not faster
    */
-  readonly maxConcurrentCalls?: number;
+  readonly maxConcurrentCalls?: number | undefined;
   /** Calls that wait in line; one more is refused with `CLIENT_OVERLOADED`. @default 65_536 */
-  readonly maxQueuedCalls?: number;
+  readonly maxQueuedCalls?: number | undefined;
   /** Scans open at once; one more is refused with `CLIENT_OVERLOADED`. @default 64 */
-  readonly maxConcurrentScans?: number;
+  readonly maxConcurrentScans?: number | undefined;
   /** Watches open at once; one more is refused with `CLIENT_OVERLOADED`. @default 256 */
-  readonly maxConcurrentWatches?: number;
+  readonly maxConcurrentWatches?: number | undefined;
   /** Largest answer taken, in bytes; must hold the server's largest value. @default 67_108_864 (64 MiB) */
-  readonly maxMessageBytes?: number;
+  readonly maxMessageBytes?: number | undefined;
   /**
    * Calls on keys that are made in the same turn travel together, over one stream: several times as fast. `false`: each
    * by itself, for proxies that do not carry long streams. So it is with `maxMessageBytes` below 8 MiB. @default true
    */
-  readonly pipelining?: boolean;
+  readonly pipelining?: boolean | undefined;
   /**
    * Learns the cluster's nodes and who leads which shard, and sends calls there: one way less for most. What nodes say is
    * their address has to be reached from here for that; what is not costs nothing but the detour. `false`: only `endpoints`
    * are used, for proxies and load balancers. @default true
    */
-  readonly discovery?: boolean;
+  readonly discovery?: boolean | undefined;
   /**
    * Gives each write an id by which the cluster recognises it when it is sent again. A write whose answer was lost is then
    * retried until its deadline, and happens once. Costs the cluster memory and a record for each write, and the first write
    * a round trip. @default false
    */
-  readonly exactlyOnce?: boolean;
+  readonly exactlyOnce?: boolean | undefined;
   /** Milliseconds without traffic after which the connection is probed. @default 10_000 */
-  readonly keepaliveMs?: number;
+  readonly keepaliveMs?: number | undefined;
   /** Retries. */
-  readonly retry?: RetryOptions;
+  readonly retry?: RetryOptions | undefined;
   /** Run around each call, the first one outermost. @default none */
-  readonly interceptors?: readonly Interceptor[];
+  readonly interceptors?: readonly Interceptor[] | undefined;
   /** Told what happens: connections, retries. Must return at once. @default none */
-  readonly logger?: Logger;
+  readonly logger?: Logger | undefined;
 }
 
 /** Makes clients; the types of keys and values follow from the options. */
@@ -93,7 +93,17 @@ export interface TitanClientConstructor {
   new <const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
     options?: ClientOptions<Values, Keys>,
     ports?: Partial<ClientPorts>,
-  ): TitanClient<ValueOf<Values>, KeyOf<Keys>>;
+  ): TitanClient<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
+  /** JSON of a type that you vouch for: `new TitanClient<User>({ values: "json" })`. */
+  new <V>(
+    options: ClientOptions<"json", "string"> & { readonly values: "json" },
+    ports?: Partial<ClientPorts>,
+  ): TitanClient<V>;
+  // Last, since `InstanceType`, `ConstructorParameters` and subclasses go by the last signature.
+  new <const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
+    options?: ClientOptions<Values, Keys>,
+    ports?: Partial<ClientPorts>,
+  ): TitanClient<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
 }
 
 /** Options that have been checked, with the defaults in place. */
@@ -111,7 +121,7 @@ export interface ResolvedOptions {
   readonly pipelining: boolean;
   readonly discovery: boolean;
   readonly exactlyOnce: boolean;
-  readonly retry: Required<RetryOptions> & {
+  readonly retry: Readonly<Record<keyof RetryOptions, number>> & {
     /** Tokens of the budget that come back without a call that succeeds. */
     readonly renewedPerSecond: number;
   };
@@ -160,10 +170,7 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   checkOptions(options, { ...DEFAULTS, ...others }, "a client");
   const given = options.retry ?? {};
   checkOptions(given, RETRY_DEFAULTS, "retry");
-  const { keys = DEFAULTS.keys } = options;
-  if (keys !== "string" && keys !== "bytes") {
-    throw new TypeError('keys must be "string" or "bytes"');
-  }
+  const keys = checkKeysOption(options.keys ?? DEFAULTS.keys);
   const flag = (name: Flag): boolean => {
     const value = options[name] ?? DEFAULTS[name];
     if (typeof value !== "boolean") throw new TypeError(`${name} is true or false`);

@@ -19,11 +19,17 @@ import type {
 import { bytesOnTheWire } from "./pipeline-bytes.js";
 import { type Clock, type OnLeader, RpcFailure } from "./ports.js";
 
-/** Calls that can be pipelined. */
-export const PIPELINED = Object.freeze([
-  ...(["put", "get", "delete", "batch", "compareAndSet", "increment", "txn"] as const),
-]);
-export type PipelinedMethod = (typeof PIPELINED)[number];
+export type PipelinedMethod = PipelinedCall["$case"];
+/** Calls that can be pipelined. The compiler asks for each one that the contract has. */
+export const PIPELINED: Readonly<Record<PipelinedMethod, true>> = {
+  put: true,
+  get: true,
+  delete: true,
+  batch: true,
+  compareAndSet: true,
+  increment: true,
+  txn: true,
+};
 /** One call, as it travels. */
 export type PipelinedCall = NonNullable<PipelineCall["call"]>;
 type Answer = NonNullable<PipelineAnswer["answer"]>;

@@ -1,5 +1,6 @@
 /** What calls take and give, as plain shapes. */
 import type { ClusterStatus } from "./cluster-status.js";
+import type { RangeBounds } from "./key-range.js";
 import type { Key } from "./keys.js";
 
 /** Bounds of one call. */
@@ -80,7 +81,7 @@ export type KeyEntry<K extends Key = string> = Omit<Entry<unknown, K>, "value">;
 export interface BatchOptions extends CallOptions {
   /**
    * Takes keys of several shards: each shard's part is applied together or not at all, but one part may be and
-   * another not. Without it such a batch is refused (`CLIENT_INVALID_ARGUMENT`, reason `CROSS_SHARD`); keys with the
+   * another not. Without it such a batch is refused (`CLIENT_FAILED_PRECONDITION`, reason `CROSS_SHARD`); keys with the
    * same `{hash tag}` are on one shard. Default: false.
    */
   readonly allowNonAtomic?: boolean | undefined;
@@ -173,20 +174,50 @@ export interface KeyspaceInfo {
   readonly defaultTtlMs: number | undefined;
 }
 
-/** Which keys a scan gives, in byte order. Nothing set: all of them. */
-export interface ScanOptions extends Pick<ReadOptions, "consistency" | "maxStalenessMs"> {
-  /** Only keys that begin with this. Can be combined with the bounds. */
-  readonly prefix?: Key | undefined;
-  /** First key, included. */
-  readonly start?: Key | undefined;
-  /** End, not included. */
-  readonly end?: Key | undefined;
-  /** From the end to the beginning. @default false */
-  readonly reverse?: boolean | undefined;
-  /** Stop after so many keys; at least 1. @default all */
+export interface UpdateOptions extends CallOptions {
+  /** Milliseconds that the new value lives; at least 1. @default the key keeps its expiry */
+  readonly ttlMs?: number | undefined;
+}
+
+export interface IncrementOptions extends UpdateOptions {
+  /** As `ttlMs`, but only when this call creates the counter: the time starts once. Not both. */
+  readonly initialTtlMs?: number | undefined;
+}
+
+/** At least one bound is needed. The deadline holds for each step of the deletion. */
+export interface DeleteRangeOptions extends RangeBounds, CallOptions {}
+
+/** At least one bound is needed. */
+export interface TakeOptions extends RangeBounds, CallOptions {
+  /** Most keys to take, 1 to 1,000. Large values or other takers may make it fewer. @default 1 */
   readonly limit?: number | undefined;
+  /** Take the last keys instead of the first. @default false */
+  readonly reverse?: boolean | undefined;
+  /**
+   * Leaves the keys stored, and has every `take` pass over them for so many milliseconds, or until
+   * they are written or deleted. @default they are removed at once
+   */
+  readonly holdMs?: number | undefined;
+}
+
+/** The options of `scan`, whose `limit` is at least 1. */
+export interface ScanOptions extends RangeOptions {
+  /** The same as `gte`. */
+  readonly start?: Key | undefined;
+  /** The same as `lt`, but an empty one is no bound. */
+  readonly end?: Key | undefined;
   /** Leave the values out. @default false */
   readonly keysOnly?: boolean | undefined;
+}
+
+/** Which keys are read, in byte order. Without bounds: all of them. */
+export interface RangeOptions
+  extends RangeBounds,
+    Pick<ReadOptions, "consistency" | "maxStalenessMs"> {
+  /** From the end to the beginning. @default false */
+  readonly reverse?: boolean | undefined;
+  /** Stop after so many keys. @default all */
+  readonly limit?: number | undefined;
   /** Keys that travel together; bounds memory with small entries. @default the server's choice */
   readonly pageSize?: number | undefined;
   /** Milliseconds to wait for each page, retries included; time spent by the consumer does not count.

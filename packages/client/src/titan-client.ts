@@ -10,10 +10,11 @@ import { type ClientOptions, resolveOptions, type TitanClientConstructor } from 
 import type { ClientPorts } from "./ports.js";
 import { Scanner } from "./scanner.js";
 import { systemClock, systemRandom } from "./system-ports.js";
+import { Updater } from "./updater.js";
 import { Watcher } from "./watcher.js";
 
 /** A client of values `V` whose keys come back as `K`. */
-export type TitanClient<V = string, K extends Key = string> = Api<V, K>;
+export type TitanClient<V = string, K extends Key = string, W = V> = Api<V, K, W>;
 
 /** Makes clients: `new TitanClient({ endpoints: ["127.0.0.1:7420"] })`. */
 export const TitanClient: TitanClientConstructor = class TitanClient extends KvClient<
@@ -21,7 +22,9 @@ export const TitanClient: TitanClientConstructor = class TitanClient extends KvC
   never
 > {
   constructor(options: ClientOptions = {}, ports: Partial<ClientPorts> = {}) {
-    super(connect(options, ports), resolveValues(options.values ?? "string") as never);
+    const shared = connect(options, ports);
+    const values = resolveValues(options.values ?? "string") as never;
+    super(shared, { values, keys: shared.options.keys, keyspace: "", closesConnections: true });
   }
 };
 
@@ -37,6 +40,7 @@ function connect(options: ClientOptions, given: Partial<ClientPorts>): Connectio
     options: resolved,
     caller,
     scanner: new Scanner(caller, resolved.maxConcurrentScans),
+    updater: new Updater(caller, resolved.maxConcurrentCalls + resolved.maxQueuedCalls),
     watcher: new Watcher(caller, resolved.maxConcurrentWatches),
   };
 }

@@ -1,0 +1,301 @@
+/**
+ * `update`: read, change, compare-and-set, and again while somebody else was faster.
+ *
+ * Updates of one key in one client do not compete. They wait in a queue, and a round applies all
+ * waiting functions one after the other and writes the last value, so that n updates cost one write
+ * instead of n² tries. Nobody is answered before that write, since a function may have seen a value
+ * that is never stored. There is no back-off: each conflict is another client's success, and its
+ * answer brings the value to try with.
+ */
+import { REMOVE, type Remove } from "@titan/platform";
+import type { KeyValue } from "@titan/proto";
+import { closedError } from "./attempts.js";
+import type { CallScope } from "./call-scope.js";
+import { type Caller, READ, WRITE } from "./caller.js";
+import { ClientError, isClientError } from "./errors.js";
+import type { CallOptions } from "./requests.js";
+
+/** A round waits this long for asynchronous functions; a slower one joins a later round. */
+const ROUND_WAIT_MS = 100;
+/** Calls end this much before their updates, so that their more telling errors come first. */
+const CALL_MARGIN_MS = 5;
+
+type Value = Uint8Array | undefined;
+type Stored = Pick<KeyValue, "value" | "revision" | "ttlMs"> | undefined;
+
+export interface UpdateRequest {
+  readonly keyspace: string;
+  readonly key: Uint8Array;
+  /** 0 keeps the expiry. */
+  readonly ttlMs: number;
+  /** Owns the bytes that it gets. */
+  change(old: Value): Promise<Value | Remove>;
+}
+
+/** What a function made of `old`. */
+type Proposal = { readonly old: Value } & (
+  | { readonly next: Value | Remove }
+  | { readonly error: unknown }
+);
+
+interface Update extends UpdateRequest {
+  readonly scope: CallScope;
+  phase: "waiting" | "changing" | "writing";
+  /** Stays valid, without another call of the function, as long as the value is the same. */
+  proposal?: Proposal;
+  /** A round was refused, and only rounds of one can tell whose value was the reason. */
+  goesAlone?: true;
+  resolve(value: Value): void;
+  reject(error: unknown): void;
+}
+
+/** The updates of one write, and what they come to. */
+interface Round {
+  readonly members: { readonly update: Update; readonly answer: () => void }[];
+  value: Value;
+  /** Undefined keeps the expiry. */
+  ttlMs: number | undefined;
+  hasChanged: boolean;
+}
+
+export class Updater {
+  readonly #queues = new Map<string, KeyQueue>();
+  #count = 0;
+
+  constructor(
+    private readonly caller: Caller,
+    private readonly maxUpdates: number,
+  ) {}
+
+  /** @returns the key's value after this update */
+  async update(request: UpdateRequest, options: CallOptions | undefined): Promise<Value> {
+    if (this.#count >= this.maxUpdates) {
+      const message = `${this.maxUpdates} updates are under way already (maxQueuedCalls)`;
+      throw new ClientError({ code: "CLIENT_OVERLOADED", outcome: "not-applied", message });
+    }
+    const scope = this.caller.openScope(options);
+    const name = `${Buffer.from(request.key).toString("base64")} ${request.keyspace}`;
+    const queue = this.#queues.get(name) ?? new KeyQueue(this.caller, request);
+    this.#queues.set(name, queue);
+    this.#count += 1;
+    queue.users += 1;
+    try {
+      return await new Promise<Value>((resolve, reject) => {
+        queue.add({ ...request, scope, phase: "waiting", resolve, reject });
+      });
+    } finally {
+      scope.finish();
+      this.#count -= 1;
+      queue.users -= 1;
+      if (queue.users === 0) {
+        this.#queues.delete(name);
+        queue.close();
+      }
+    }
+  }
+}
+
+class KeyQueue {
+  /** Updates that have not been answered. */
+  users = 0;
+  #waiting = new Set<Update>();
+  #isRunning = false;
+  readonly #closing = new AbortController();
+
+  constructor(
+    private readonly caller: Caller,
+    private readonly place: Pick<UpdateRequest, "key" | "keyspace">,
+  ) {}
+
+  add(update: Update): void {
+    const end = (): void => {
+      this.#waiting.delete(update);
+      update.reject(endError(update));
+    };
+    if (!isLive(update)) return end();
+    update.scope.signal.addEventListener("abort", end, { once: true });
+    this.#waiting.add(update);
+    void this.#run();
+  }
+
+  /** Ends a call that nobody waits for any more. */
+  close(): void {
+    if (this.#isRunning) this.#closing.abort();
+  }
+
+  #putBack(updates: readonly Update[]): void {
+    if (updates.length === 0) return;
+    for (const update of updates) update.phase = "waiting";
+    this.#waiting = new Set([...updates.filter(isLive), ...this.#waiting]);
+    void this.#run();
+  }
+
+  async #run(): Promise<void> {
+    if (this.#isRunning) return;
+    this.#isRunning = true;
+    // Lets the updates of this turn join the first round.
+    await Promise.resolve();
+    while (this.#waiting.size > 0) {
+      // Taken before the read: an update that writes nothing must not see a value older than its call.
+      const [first] = this.#waiting;
+      const updates = first?.goesAlone === true ? [first] : [...this.#waiting];
+      for (const update of updates) this.#waiting.delete(update);
+      await this.#serve(updates);
+    }
+    this.#isRunning = false;
+  }
+
+  /** Answers each of `updates`, or leaves it to a later round. Never rejects. */
+  async #serve(updates: readonly Update[]): Promise<void> {
+    let open = updates;
+    try {
+      let stored = await this.#read(open);
+      while (open.length > 0) {
+        const round = await this.#propose(open, stored?.value);
+        open = round.members.map(({ update }) => update);
+        // One that has ended meanwhile was told "not-applied", so its change must not be written.
+        if (!open.every(isLive)) continue;
+        const result = round.hasChanged ? await this.#write(round, stored) : undefined;
+        if (result?.applied !== false) {
+          for (const { answer } of round.members) answer();
+          return;
+        }
+        for (const update of open) update.phase = "waiting";
+        stored = result.current;
+      }
+    } catch (error) {
+      if (
+        open.length > 1 &&
+        isClientError(error) &&
+        error.code === "CLIENT_INVALID_ARGUMENT" &&
+        error.outcome === "not-applied"
+      ) {
+        for (const update of open) update.goesAlone = true;
+        this.#putBack(open);
+      } else {
+        for (const update of open) update.reject(error);
+      }
+    }
+  }
+
+  async #propose(updates: readonly Update[], value: Value): Promise<Round> {
+    const round: Round = { members: [], value, ttlMs: undefined, hasChanged: false };
+    let cancel: (() => void) | undefined;
+    const late = new Promise<undefined>((resolve) => {
+      cancel = this.caller.context.clock.schedule(ROUND_WAIT_MS, () => resolve(undefined));
+    });
+    for (const [at, update] of updates.entries()) {
+      if (!isLive(update)) continue;
+      const proposing = propose(update, round.value);
+      const proposal = await Promise.race([proposing, late]);
+      if (proposal === undefined) {
+        void proposing.then(() => this.#putBack([update]));
+        this.#putBack(updates.slice(at + 1));
+        break;
+      }
+      join(round, update, proposal);
+    }
+    cancel?.();
+    return round;
+  }
+
+  async #read(updates: readonly Update[]): Promise<Stored> {
+    const { key, keyspace } = this.place;
+    const request = { key, keyspace, read: undefined };
+    const { answer } = await this.caller.call("get", request, READ, this.#boundsFor(updates));
+    return answer.found ? answer : undefined;
+  }
+
+  async #write({ members, value, ttlMs }: Round, stored: Stored) {
+    const { key, keyspace } = this.place;
+    const updates = members.map(({ update }) => update);
+    for (const update of updates) update.phase = "writing";
+    const keepTtl = ttlMs === undefined && stored !== undefined;
+    // Nodes of a release without `keepTtl` go by the time that was left.
+    const leftMs = stored?.ttlMs === undefined ? 0 : Math.max(1, stored.ttlMs);
+    const { answer } = await this.caller.call(
+      "compareAndSet",
+      {
+        key,
+        keyspace,
+        expected:
+          stored === undefined
+            ? { $case: "absent", value: true }
+            : { $case: "revision", value: stored.revision },
+        update:
+          value === undefined ? { $case: "remove", value: true } : { $case: "newValue", value },
+        ttlMs: ttlMs ?? leftMs,
+        keepTtl,
+        writeId: undefined,
+      },
+      WRITE,
+      this.#boundsFor(updates),
+    );
+    return answer;
+  }
+
+  /** A call lasts as long as the most patient of its updates. */
+  #boundsFor(updates: readonly Update[]): CallOptions {
+    const leftMs = updates.reduce((most, { scope }) => Math.max(most, scope.remainingMs()), 0);
+    const timeoutMs = Math.max(1, Math.floor(leftMs) - CALL_MARGIN_MS);
+    return { timeoutMs, signal: this.#closing.signal };
+  }
+}
+
+function isLive({ scope }: Update): boolean {
+  return scope.end === undefined;
+}
+
+async function propose(update: Update, old: Value): Promise<Proposal> {
+  if (update.proposal !== undefined && isSame(update.proposal.old, old)) return update.proposal;
+  update.phase = "changing";
+  update.proposal = await update.change(copyOf(old)).then(
+    (next) => ({ old, next }),
+    (error: unknown) => ({ old, error }),
+  );
+  update.phase = "waiting";
+  return update.proposal;
+}
+
+function join(round: Round, update: Update, proposal: Proposal): void {
+  if ("error" in proposal) {
+    round.members.push({ update, answer: () => update.reject(proposal.error) });
+    return;
+  }
+  const { next } = proposal;
+  if (next === REMOVE) {
+    round.value = undefined;
+    round.ttlMs = 0;
+  } else if (next !== undefined) {
+    round.value = next as Uint8Array;
+    if (update.ttlMs > 0) round.ttlMs = update.ttlMs;
+  }
+  round.hasChanged ||= next !== undefined;
+  const { value } = round;
+  round.members.push({ update, answer: () => update.resolve(copyOf(value)) });
+}
+
+function isSame(a: Value, b: Value): boolean {
+  return a === undefined || b === undefined ? a === b : Buffer.compare(a, b) === 0;
+}
+
+function copyOf(value: Value): Value {
+  return value && new Uint8Array(value);
+}
+
+function endError({ scope: { end, timeoutMs }, phase }: Update): ClientError {
+  const init = {
+    outcome: phase === "writing" ? "unknown" : "not-applied",
+    cause: end?.cause,
+  } as const;
+  if (end?.kind === "closed") return closedError(init);
+  if (end?.kind === "aborted") {
+    return new ClientError({ ...init, code: "CLIENT_ABORTED", message: "the call was aborted" });
+  }
+  const why =
+    phase === "changing"
+      ? "its function has not returned"
+      : "no node answered, or others kept changing the key";
+  const message = `the update took more than ${timeoutMs} ms: ${why}`;
+  return new ClientError({ ...init, code: "CLIENT_TIMEOUT", message });
+}
