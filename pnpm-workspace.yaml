@@ -1,6 +1,7 @@
 packages:
   - packages/*
   - apps/*
+  - examples
 
 # One version of each dependency for the whole house; packages refer to it as "catalog:".
 catalog:
@@ -14,6 +15,7 @@ catalog:
   "@opentelemetry/api": ^1.9.0
   "@types/node": ^20.19.0
   abstract-level: ^3.1.1
+  arktype: ^2.1.0
   commander: ^14.0.3
   esbuild: ^0.27.7
   fast-check: ^4.10.2
@@ -38,6 +40,7 @@ catalog:
   # The same compiler rewritten natively. It has no JavaScript API, which tsup needs.
   typescript-native: npm:typescript@7.0.2
   unstorage: ^1.17.6
+  valibot: ^1.6.0
   vitest: 4.1.12
   xxhash-wasm: ^1.1.0
   zod: ^4.6.7

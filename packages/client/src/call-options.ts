@@ -44,6 +44,7 @@ export const TAKE_OPTIONS: OptionNames<TakeOptions> = {
   reverse: true,
   limit: true,
   holdMs: true,
+  waitMs: true,
   ...CALL_OPTIONS,
 };
 export const RANGE_OPTIONS: OptionNames<RangeOptions> = {

@@ -109,7 +109,7 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
     this.keyspaceName = keyspace;
     this.admin = new CallingAdmin(shared.caller);
     this.codec = new MessageCodec<V, K>(values, keys, shared.options.maxMessageBytes, keyspace);
-    this.ranges = new RangeCalls({ ...shared, codec: this.codec, keyspace });
+    this.ranges = new RangeCalls(this.watchDeps());
   }
 
   async put(key: Key, value: V, options?: PutOptions): Promise<WriteResult> {

@@ -98,8 +98,13 @@ export interface TitanClientConstructor {
   new <V>(
     options: ClientOptions<"json", "string"> & { readonly values: "json" },
     ports?: Partial<ClientPorts>,
-  ): TitanClient<V>;
-  // Last, since `InstanceType`, `ConstructorParameters` and subclasses go by the last signature.
+  ): TitanClient<
+    V extends ValuesOption ? ValueOf<V> : V,
+    string,
+    V extends ValuesOption ? InputOf<V> : V
+  >;
+  // The first signature again, since `InstanceType` and `ConstructorParameters` go by the last one.
+  // All three give the same type for `<"json">`, or no class could extend that.
   new <const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
     options?: ClientOptions<Values, Keys>,
     ports?: Partial<ClientPorts>,

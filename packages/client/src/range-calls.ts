@@ -2,12 +2,13 @@
 import { checkOptions } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import { DELETE_RANGE_OPTIONS, RANGE_OPTIONS, TAKE_OPTIONS } from "./call-options.js";
-import { type Caller, WRITE } from "./caller.js";
+import { WRITE } from "./caller.js";
 import { ClientError, isClientError } from "./errors.js";
+import { EventWatch, type EventWatchDeps } from "./event-watch.js";
 import { toBoundedRange, toKeyRange } from "./key-range.js";
 import type { Key } from "./keys.js";
 import { partlyDone } from "./many.js";
-import { freshness, type MessageCodec } from "./messages.js";
+import { freshness } from "./messages.js";
 import { checkInteger } from "./options.js";
 import type {
   DeleteRangeOptions,
@@ -16,22 +17,15 @@ import type {
   ScanOptions,
   TakeOptions,
 } from "./requests.js";
-import type { Scanner } from "./scanner.js";
-
-export interface RangeDeps<V, K extends Key> {
-  readonly caller: Caller;
-  readonly scanner: Scanner;
-  readonly codec: MessageCodec<V, K>;
-  /** "" is the default keyspace. */
-  readonly keyspace: string;
-}
 
 const NO_BYTES: Uint8Array = new Uint8Array(0);
 /** The contract's limit (kv.proto). */
 const MOST_TAKEN = 1_000;
+/** No watch tells of a hold that ends, so a take that waits also tries this often. */
+const RETAKE_MS = 1_000;
 
 export class RangeCalls<V, K extends Key> {
-  constructor(private readonly deps: RangeDeps<V, K>) {}
+  constructor(private readonly deps: EventWatchDeps<V, K>) {}
 
   async *scan<Row>(
     options: ScanOptions,
@@ -71,6 +65,44 @@ export class RangeCalls<V, K extends Key> {
 
   async take(options: TakeOptions): Promise<Entry<V, K>[]> {
     checkOptions(options, TAKE_OPTIONS, "take()");
+    const waitMs = checkInteger(options?.waitMs ?? 0, "waitMs", 0, Number.MAX_SAFE_INTEGER);
+    const entries = await this.takeNow(options);
+    return entries.length > 0 || waitMs === 0 ? entries : this.takeWithin(waitMs, options);
+  }
+
+  /** Tries again whenever a key was written. The end of the wait never cuts a try off. */
+  private async takeWithin(waitMs: number, options: TakeOptions): Promise<Entry<V, K>[]> {
+    const { clock } = this.deps.caller.context;
+    const { prefix, gt, gte, lt, lte, signal } = options;
+    const endMs = clock.monotonicMs() + waitMs;
+    const watch = new EventWatch(this.deps, { prefix, gt, gte, lt, lte, signal, keysOnly: true });
+    let wake: () => void;
+    const nextWake = () =>
+      new Promise<void>((resolve) => {
+        wake = resolve;
+      });
+    let woken = nextWake();
+    const listen = async (): Promise<void> => {
+      for await (const { type } of watch) if (type === "put" || type === "progress") wake();
+    };
+    // Without the watch the timer is left; the next try reports an abort or a closed client.
+    listen().catch(() => wake());
+    try {
+      for (let leftMs = waitMs; leftMs > 0; leftMs = endMs - clock.monotonicMs()) {
+        const cancel = clock.schedule(Math.min(Math.ceil(leftMs), RETAKE_MS), () => wake());
+        await woken;
+        cancel();
+        woken = nextWake();
+        const entries = await this.takeNow(options);
+        if (entries.length > 0) return entries;
+      }
+      return [];
+    } finally {
+      await watch.return();
+    }
+  }
+
+  private async takeNow(options: TakeOptions): Promise<Entry<V, K>[]> {
     const { caller, codec, keyspace } = this.deps;
     const range = toBoundedRange(options, "take()");
     const { reverse = false, limit = 1, holdMs } = options;

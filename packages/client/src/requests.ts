@@ -198,6 +198,11 @@ export interface TakeOptions extends RangeBounds, CallOptions {
    * they are written or deleted. @default they are removed at once
    */
   readonly holdMs?: number | undefined;
+  /**
+   * Milliseconds to wait when there is nothing to take, beside `timeoutMs`, which then holds for each
+   * try. A take that waits counts as a watch. @default 0
+   */
+  readonly waitMs?: number | undefined;
 }
 
 /** The options of `scan`, whose `limit` is at least 1. */

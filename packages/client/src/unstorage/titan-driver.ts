@@ -23,11 +23,14 @@ interface Item<Value> {
 
 export interface TitanDriverOptions {
   /** A client, which stays the caller's to close; or one's options. @default the default endpoint */
-  readonly client?: Pick<Api<never>, "withValues"> | Omit<ClientOptions, "keys" | "values">;
+  readonly client?:
+    | Pick<Api<never>, "withValues">
+    | Omit<ClientOptions, "keys" | "values">
+    | undefined;
   /** Goes before each key, with a colon between. @default nothing */
-  readonly base?: string;
+  readonly base?: string | undefined;
   /** Seconds that values live which say nothing else. @default they do not expire */
-  readonly ttl?: number;
+  readonly ttl?: number | undefined;
 }
 
 export interface TitanDriver {

@@ -1,0 +1,130 @@
+/** The library and the SDK mean the same by the same words. */
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Bitcask } from "@titan/bitcask";
+import { REMOVE, type StandardSchema } from "@titan/client";
+import { createTestServer } from "@titan/client/testing";
+import { type } from "arktype";
+import * as v from "valibot";
+import { describe, expect, onTestFinished, test } from "vitest";
+import { z } from "zod";
+
+/** Each gives a function that makes views of one new store. */
+const STORES = {
+  async library() {
+    const directory = await mkdtemp(join(tmpdir(), "titan-alike-"));
+    const db = await Bitcask.open(directory);
+    onTestFinished(() => db.close().then(() => rm(directory, { recursive: true })));
+    return (values: StandardSchema = z.any()) => db.view({ values });
+  },
+  async sdk() {
+    const server = createTestServer();
+    onTestFinished(() => server.close());
+    const client = server.client({ timeoutMs: 120_000 });
+    return (values: StandardSchema = z.any()) => client.view({ values });
+  },
+};
+const DECODE_FAILED = { code: expect.stringMatching(/_DECODE_FAILED$/) };
+
+describe.each(Object.entries(STORES))("in the %s", (_, open) => {
+  test.each([
+    ["zod", z.object({ age: z.number() })],
+    ["valibot", v.object({ age: v.number() })],
+    ["arktype", type({ age: "number" })],
+  ])("a schema of %s checks writes, and what an older program wrote", async (_, schema) => {
+    const view = await open();
+    const [db, older] = [view(schema), view()];
+    await db.put("a", { age: 36 });
+    await expect(db.put("a", { age: "old" })).rejects.toThrow("age: ");
+    expect(await db.get("a")).toEqual({ age: 36 });
+    await older.put("b", { born: 1815 });
+    await expect(db.get("b")).rejects.toThrow(/"b".*age: /);
+    await expect(db.update("b", () => ({ age: 1 }))).rejects.toMatchObject(DECODE_FAILED);
+    expect(await older.get("b")).toEqual({ born: 1815 });
+    const error = await db.take({ prefix: "", limit: 2 }).catch((error) => error);
+    expect(error).toMatchObject({ ...DECODE_FAILED, taken: { length: 2 } });
+    expect(Buffer.from(error.taken[1].value).toString()).toBe('{"born":1815}');
+  });
+
+  test("what a schema could not read back is not written", async () => {
+    const view = await open();
+    await expect(view(z.date()).put("k", new Date())).rejects.toThrow("read back");
+    await expect(view(z.number().transform((n) => n * 2)).put("k", 1)).rejects.toThrow("again");
+    await expect(view(z.any().refine(async () => true)).put("k", 1)).rejects.toThrow(
+      "asynchronous",
+    );
+    expect(await view().has("k")).toBe(false);
+    await view(z.coerce.date()).put("k", new Date(7));
+    expect(await view(z.coerce.date()).get("k")).toEqual(new Date(7));
+  });
+
+  test("closing a view closes nothing", async () => {
+    const view = await open();
+    await view().close();
+    await view()[Symbol.asyncDispose]();
+    expect(await view().has("k")).toBe(false);
+  });
+
+  test.each([
+    [{ gt: "a" }, "ab b c"],
+    [{ gte: "a", lt: "b" }, "a ab"],
+    [{ lte: "a" }, "a"],
+    [{ gt: "a", gte: "b", lt: "z", lte: "b" }, "b"],
+    [{ prefix: "a", reverse: true }, "ab a"],
+    [{ prefix: "a", gt: "b" }, ""],
+    [{ lt: "c", reverse: true, limit: 2 }, "b ab"],
+    [{ gt: "c", lt: "a" }, ""],
+    [{ lt: "" }, ""],
+    [{ limit: 0 }, ""],
+    [{ gt: "", lt: undefined, limit: Infinity }, "a ab b c"],
+  ])("the range %o holds '%s'", async (range, expected) => {
+    const db = (await open())();
+    await db.putMany(["a", "ab", "b", "c"].map((key) => ({ key, value: key })));
+    for (const rows of [db.keys(range), db.values(range)]) {
+      const found = [];
+      for await (const row of rows) found.push(row);
+      expect(found.join(" ")).toBe(expected);
+    }
+  });
+
+  test("a bound that is undefined, or empty, does not delete everything", async () => {
+    const db = (await open())();
+    await db.put("k", 1);
+    await expect(db.deleteRange({ prefix: undefined })).rejects.toThrow(TypeError);
+    await expect(db.take({})).rejects.toThrow(TypeError);
+    expect([await db.deleteRange({ lt: "" }), await db.deleteRange({ prefix: "" })]).toEqual([
+      0, 1,
+    ]);
+  });
+
+  test("a function that throws, hangs or changes its argument harms no other update", async () => {
+    const db = (await open())();
+    await db.put("k", [], { ttlMs: 600_000 });
+    const results = await Promise.allSettled([
+      db.update("k", () => new Promise(() => {}), { timeoutMs: 150 }),
+      db.update("k", (old) => void (old as number[]).push(1)),
+      db.update("k", () => Promise.reject(new Error("mine"))),
+      db.update("k", (old) => [...(old as number[]), 2]),
+    ]);
+    expect(results).toMatchObject([
+      { reason: { code: expect.stringMatching(/_TIMEOUT$/), outcome: "not-applied" } },
+      { status: "fulfilled" },
+      { reason: { message: "mine" } },
+      { value: [2] },
+    ]);
+    expect(await db.getEntry("k")).toMatchObject({ value: [2], ttlMs: expect.any(Number) });
+    expect([await db.update("k", () => REMOVE), await db.has("k")]).toEqual([undefined, false]);
+  });
+
+  test("a take waits for a key, for the end of a hold, for its time, or for its signal", async () => {
+    const db = (await open())();
+    const waiting = db.take({ prefix: "q", holdMs: 10, waitMs: 600_000 });
+    expect(await db.take({ prefix: "q", waitMs: 20 })).toEqual([]);
+    await db.put("q1", 1);
+    expect(await waiting).toMatchObject([{ key: "q1" }]);
+    expect(await db.take({ prefix: "q", waitMs: 600_000 })).toMatchObject([{ key: "q1" }]);
+    const aborted = db.take({ prefix: "q", waitMs: 600_000, signal: AbortSignal.timeout(20) });
+    await expect(aborted).rejects.toMatchObject({ code: expect.stringMatching(/_ABORTED$/) });
+  });
+});

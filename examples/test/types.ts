@@ -1,0 +1,56 @@
+/** Compiled, never run: what the types must take, and what they must refuse. */
+import { Bitcask, REMOVE } from "@titan/bitcask";
+import {
+  type JsonValue,
+  type Lease,
+  type Mirror,
+  TitanClient,
+  type Watch,
+  type WatchEvent,
+} from "@titan/client";
+import { z } from "zod";
+
+interface User {
+  name: string;
+  nickname?: string | undefined;
+}
+declare const ada: User;
+
+const json = new TitanClient({
+  values: "json",
+  timeoutMs: undefined,
+  retry: { budget: undefined },
+});
+await json.put("ada", ada, { ttlMs: undefined });
+await json.batch([{ type: "put", key: "ada", value: ada }]);
+await (await Bitcask.open("data", { values: "json", sync: undefined })).put("ada", ada);
+json satisfies TitanClient<JsonValue>;
+json satisfies TitanClient<unknown>;
+
+const users = new TitanClient<User>({ values: "json" });
+(await users.get("ada")) satisfies User | undefined;
+await users.update("ada", (user) => (user?.name === "" ? REMOVE : user));
+users.watch() satisfies Watch<User>;
+users.watch() satisfies Watch<WatchEvent<User>>;
+users.lease() satisfies Lease<User>;
+(await users.mirror()) satisfies Mirror<User> satisfies ReadonlyMap<string, User>;
+// @ts-expect-error: a user has a name
+await users.put("ada", {});
+// @ts-expect-error: the function must return the next value
+await users.update("ada", (user) => {
+  if (user) user.name = "Ada";
+});
+
+const Counter = z.object({ count: z.number().default(0) });
+for (const counters of [
+  json.view({ values: Counter }),
+  await Bitcask.open("data", { values: Counter }),
+]) {
+  await counters.put("visits", {});
+  (await counters.get("visits")) satisfies { count: number } | undefined;
+  // @ts-expect-error: the schema asks for a number
+  await counters.put("visits", { count: "1" });
+}
+
+export class TextClient extends TitanClient {}
+export class JsonClient extends TitanClient<"json"> {}

@@ -1,0 +1,93 @@
+import { expect, onTestFinished, test, vi } from "vitest";
+import { REMOVE } from "../src/index.js";
+import { createTestServer } from "../src/testing/index.js";
+
+function start() {
+  const server = createTestServer({ clock: "stopped", maxValueBytes: 1_024 });
+  onTestFinished(() => server.close());
+  const methods: string[] = [];
+  const client = server.client({
+    interceptors: [
+      ({ method }, next) => {
+        methods.push(method);
+        return next();
+      },
+    ],
+  });
+  return { server, client, methods };
+}
+
+const addOne = (old = "0") => String(Number(old) + 1);
+const never = () => new Promise<string>(() => {});
+
+test("a thousand updates at once cost one read and one write, and each sees the one before", async () => {
+  const { client, methods } = start();
+  const values = await Promise.all(Array.from({ length: 1_000 }, () => client.update("n", addOne)));
+  expect(values).toEqual(values.map((_, at) => String(at + 1)));
+  expect(methods).toEqual(["get", "compareAndSet"]);
+});
+
+test("clients that compete lose no update", async () => {
+  const { server, client } = start();
+  await Promise.all(Array.from({ length: 20 }, () => server.client().update("n", addOne)));
+  expect(await client.get("n")).toBe("20");
+});
+
+test("a slow function lets others pass, and runs again only if they changed the value", async () => {
+  const { server, client } = start();
+  const slow = vi.fn(async (old?: string) => {
+    await new Promise<void>((resolve) => server.ports.clock.schedule(1_000, resolve));
+    return addOne(old);
+  });
+  const updates = Promise.all([client.update("n", slow), client.update("n", addOne)]);
+  await server.advance(3_000);
+  expect(await updates).toEqual(["2", "1"]);
+  expect(slow.mock.calls).toEqual([[undefined], ["1"]]);
+});
+
+test("an update that was told not-applied is left out of its round's write", async () => {
+  const { client } = start();
+  const stop = new AbortController();
+  const aborted = client.update("k", () => "a", { signal: stop.signal });
+  const other = client.update("k", (old = "") => {
+    stop.abort();
+    return `${old}b`;
+  });
+  await expect(aborted).rejects.toMatchObject({ code: "CLIENT_ABORTED", outcome: "not-applied" });
+  expect([await other, await client.get("k")]).toEqual(["b", "b"]);
+});
+
+test("a value that is too large fails its own update only", async () => {
+  const { client } = start();
+  const results = await Promise.allSettled([
+    client.update("k", addOne),
+    client.update("k", () => "x".repeat(2_000)),
+  ]);
+  expect(results).toMatchObject([{ value: "1" }, { reason: { code: "CLIENT_INVALID_ARGUMENT" } }]);
+});
+
+test("an update whose answer is lost is unknown, and not made twice", async () => {
+  const { server, client } = start();
+  server.failNext({ method: "compareAndSet", outcome: "applied" });
+  await expect(client.update("n", addOne)).rejects.toMatchObject({ outcome: "unknown" });
+  expect(await server.client().get("n")).toBe("1");
+});
+
+test("the expiry stays, unless one is given or the key was removed in between", async () => {
+  const { server, client } = start();
+  await client.update("n", addOne, { ttlMs: 1_000 });
+  await server.advance(400);
+  await client.update("n", addOne);
+  expect(await client.getEntry("n")).toMatchObject({ value: "2", ttlMs: 600 });
+  await Promise.all([client.update("n", () => REMOVE), client.update("n", addOne)]);
+  await server.advance(1_000);
+  expect(await client.get("n")).toBe("1");
+});
+
+test("updates under way are bounded, and end with their client", async () => {
+  const client = start().server.client({ maxConcurrentCalls: 1, maxQueuedCalls: 1 });
+  const results = Promise.allSettled([1, 2, 3].map(() => client.update("k", never)));
+  await client.close();
+  const codes = ["CLIENT_CLOSED", "CLIENT_CLOSED", "CLIENT_OVERLOADED"];
+  expect(await results).toMatchObject(codes.map((code) => ({ reason: { code } })));
+});
