@@ -3,7 +3,9 @@ import { type Change, ChangeKind, type WatchRequest } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
 import { ClientError } from "./errors.js";
 import { HistoryPlaces } from "./history-places.js";
-import { boundToBytes, type Key, keyToBytes } from "./keys.js";
+import { type InitialDeps, initialChanges } from "./initial-changes.js";
+import { toKeyRange } from "./key-range.js";
+import { type Key, keyToBytes } from "./keys.js";
 import type { MessageCodec } from "./messages.js";
 import { checkInteger, checkTimeoutMs } from "./options.js";
 import { onAbort } from "./shared-abort.js";
@@ -14,10 +16,9 @@ import type {
   WatchOptions,
   WatchPosition,
 } from "./watch-requests.js";
-import type { WatchBounds, Watcher } from "./watcher.js";
+import type { WatchBounds } from "./watcher.js";
 
-export interface EventWatchDeps<V, K extends Key> {
-  readonly watcher: Watcher;
+export interface EventWatchDeps<V, K extends Key> extends InitialDeps {
   readonly codec: MessageCodec<V, K>;
   /** "": the default one. */
   readonly keyspace: string;
@@ -28,6 +29,7 @@ export interface EventWatchDeps<V, K extends Key> {
 type Event<V, K extends Key> = WatchEvent<V, K> | KeyWatchEvent<K>;
 
 const NO_BYTES = new Uint8Array(0);
+const NO_KEYS = { prefix: NO_BYTES, start: Uint8Array.of(0), end: Uint8Array.of(0) };
 const DEFAULT_PROGRESS_MS = 5_000;
 const LEAST_PROGRESS_MS = 100;
 const LONGEST_PROGRESS_MS = 3_600_000;
@@ -70,20 +72,28 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
   private async *run(): AsyncGenerator<Event<V, K>, void> {
     const request = watchRequest(this.options, this.deps.keyspace);
     const bounds = watchBounds(this.options, request, this.deps.timeoutMs);
+    const from = checkPosition(this.options.from);
+    const { initial = false } = this.options;
+    if (typeof initial !== "boolean") throw new TypeError("initial is true or false");
     const { signal } = this.end;
     const ends = new AbortController();
     const forget = [signal, bounds.signal].map(
       (one) => one && onAbort(one, () => ends.abort(one.reason)),
     );
-    const from = checkPosition(this.options.from);
-    const keys = nameOf(request);
-    const taken = new HistoryPlaces(from, keys);
-    this.taken = taken;
-    const groups = this.deps.watcher.groups(request, new HistoryPlaces(from, keys), {
-      ...bounds,
-      signal: ends.signal,
-    });
+    const places = new HistoryPlaces(from, nameOf(request));
+    const untilEnd = { ...bounds, signal: ends.signal };
+    let release: (() => void) | undefined;
     try {
+      release = this.deps.watcher.reserve();
+      if (initial && from.length === 0) {
+        for await (const changes of initialChanges(this.deps, request, places, untilEnd)) {
+          for (const change of changes) yield this.event(change, request.keysOnly);
+        }
+      }
+      // Only now is there a position: resuming from an earlier one would skip entries.
+      const taken = places.copy();
+      this.taken = taken;
+      const groups = this.deps.watcher.groups(request, places, untilEnd);
       for await (const { changes, progress, keyspace, cluster } of groups) {
         taken.keyspace = keyspace;
         taken.cluster = cluster;
@@ -98,6 +108,7 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
     } catch (error) {
       if (!signal.aborted) throw error;
     } finally {
+      release?.();
       for (const one of forget) one?.();
     }
   }
@@ -123,7 +134,7 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
 }
 
 /** @throws TypeError, RangeError */
-function watchRequest(options: WatchOptions, keyspace: string): Omit<WatchRequest, "from"> {
+export function watchRequest(options: WatchOptions, keyspace: string): Omit<WatchRequest, "from"> {
   const { keysOnly = false, progressIntervalMs = DEFAULT_PROGRESS_MS } = options;
   return {
     range: rangeOf(options),
@@ -138,7 +149,7 @@ function watchRequest(options: WatchOptions, keyspace: string): Omit<WatchReques
   };
 }
 
-function watchBounds(
+export function watchBounds(
   { giveUpAfterMs = DEFAULT_GIVE_UP_MS, signal }: WatchOptions,
   { progressIntervalMs }: Omit<WatchRequest, "from">,
   timeoutMs: number,
@@ -153,16 +164,11 @@ function watchBounds(
   };
 }
 
-function rangeOf({ key, prefix, start, end }: WatchOptions): WatchRequest["range"] {
-  if (key === undefined) {
-    return {
-      prefix: prefix === undefined ? NO_BYTES : boundToBytes(prefix, "prefix"),
-      start: start === undefined ? NO_BYTES : boundToBytes(start, "start"),
-      end: end === undefined ? NO_BYTES : boundToBytes(end, "end"),
-    };
-  }
-  if (prefix !== undefined || start !== undefined || end !== undefined) {
-    throw new TypeError("key goes without prefix, start and end");
+function rangeOf(options: WatchOptions): WatchRequest["range"] {
+  const { key, prefix, start, end, gt, gte, lt, lte } = options;
+  if (key === undefined) return toKeyRange(options) ?? NO_KEYS;
+  if ([prefix, start, end, gt, gte, lt, lte].some((bound) => bound !== undefined)) {
+    throw new TypeError("key goes without prefix, start and end, and without gt, gte, lt and lte");
   }
   const only = keyToBytes(key);
   // The next key in byte order.

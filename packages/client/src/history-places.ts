@@ -51,6 +51,25 @@ export class HistoryPlaces {
     return [...this.places].map(([shard, { revision }]) => ({ shard, revision }));
   }
 
+  /** Whether every shard has reached `target`, and none is in the middle of a revision. */
+  includes(target: readonly ShardRevision[]): boolean {
+    return target.every(({ shard, revision }) => {
+      const place = this.places.get(shard);
+      return place !== undefined && place.revision >= revision && place.changes === 0;
+    });
+  }
+
+  copy(): HistoryPlaces {
+    return new HistoryPlaces(this.position, this.keys);
+  }
+
+  /** For a watch of the same cluster and keyspace that begins now. */
+  withoutRevisions(): HistoryPlaces {
+    const places = this.copy();
+    places.places.clear();
+    return places;
+  }
+
   /** Every change up to these revisions has been told. */
   reach(progress: readonly ShardRevision[]): void {
     for (const { shard, revision } of progress) {

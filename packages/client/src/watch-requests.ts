@@ -1,4 +1,5 @@
 /** What watches take and give, as plain shapes. */
+import type { RangeBounds } from "./key-range.js";
 import type { Key } from "./keys.js";
 import type { Entry, KeyEntry } from "./requests.js";
 
@@ -21,7 +22,7 @@ export type WatchPosition = readonly {
 }[];
 
 /** Which changes a watch tells. No key, prefix or bound: those of every key of the keyspace. */
-export interface WatchOptions {
+export interface WatchOptions extends RangeBounds {
   /** Only this key. Not together with the others. */
   readonly key?: Key | undefined;
   /** Only keys that begin with this. Can be combined with the bounds. */
@@ -32,6 +33,18 @@ export interface WatchOptions {
   readonly end?: Key | undefined;
   /** Changes after this position of an earlier watch. Shards that it does not name begin now. @default from now on */
   readonly from?: WatchPosition | undefined;
+  /**
+   * Begin with the stored entries, as `put` events in key order. The events before the first
+   * `progress` add up to exactly what the range holds at its position; each later change follows
+   * once. A range of more than 10,000 keys or 4 MiB is read in parts, and changes to the parts
+   * already delivered, deletes included, come in between. A key that expired just before it would
+   * have been read can have an `expire` event without a `put`.
+   *
+   * The position is empty until all entries have been taken. With an empty `from` they all come
+   * again, so discard those you have; with any other `from` the watch only resumes.
+   * @default false
+   */
+  readonly initial?: boolean | undefined;
   /** Leave the values out. @default false */
   readonly keysOnly?: boolean | undefined;
   /** A `progress` event at least this often while nothing changes, in milliseconds; at least 100. @default 5_000 */
@@ -67,8 +80,14 @@ export type KeyWatchEvent<K extends Key = string> =
  * Each change is told once, those of one shard in their order: also when nodes fail, leaders change and shards move. A
  * reader that is slow holds the server back, without bound in time but for its memory: when the history that comes next is
  * gone by then, the watch ends with `CLIENT_COMPACTED`, and what there is has to be read anew.
+ *
+ * `Watch<User>` takes the type of the values. The type of the events may stand in its place, as in
+ * `Watch<KeyWatchEvent>`. A lone type parameter is read as an event type, so code that is generic
+ * in its values writes `Watch<WatchEvent<V, K>>`.
  */
-export interface Watch<Event> extends AsyncIterableIterator<Event>, AsyncDisposable {
+export interface Watch<V, K extends Key = never>
+  extends AsyncIterableIterator<EventOf<V, K>>,
+    AsyncDisposable {
   /**
    * Everything up to here has been told, and taken: asking for the next event takes the one before, and a `progress` is taken
    * when it comes. Give it to `from` to go on after this watch has ended. Without `from` it is empty until the first
@@ -76,3 +95,17 @@ export interface Watch<Event> extends AsyncIterableIterator<Event>, AsyncDisposa
    */
   readonly position: WatchPosition;
 }
+
+/** The events of `Watch<V, K>`. Without `K`, `V` is either the value type or the event type. */
+type EventOf<V, K extends Key> = [K] extends [never] ? Readings<V>[ReadingOf<V>] : WatchEvent<V, K>;
+
+type Readings<V> = { readonly event: V } & Readonly<Record<string, WatchEvent<V>>>;
+
+/**
+ * `any` selects the index signature of `Readings`. It is also the only branch that TypeScript
+ * ignores while `V` is a type parameter, so that a generic `Watch<E>` yields `E`.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any
+type ReadingOf<V> = IsEvent<V> extends true ? "event" : any;
+
+type IsEvent<V> = unknown extends V ? true : [V] extends [KeyWatchEvent<Key>] ? true : false;

@@ -13,6 +13,7 @@ import type { CallScope } from "./call-scope.js";
 import { type Caller, READ } from "./caller.js";
 import { ClientError, type ClientErrorCode, isClientError } from "./errors.js";
 import type { HistoryPlaces } from "./history-places.js";
+import { RetryBudget } from "./retry-budget.js";
 
 /** Changes, in order within each shard, or only how far all has been told. */
 export interface ChangeGroup {
@@ -31,6 +32,8 @@ export interface WatchBounds {
   /** Milliseconds without a word from any. */
   readonly giveUpAfterMs: number;
   readonly signal: AbortSignal | undefined;
+  /** Called when a stream has failed and another one will be tried. */
+  readonly onBreak?: (() => void) | undefined;
 }
 
 /** Of one stream; then it is seen whether the watch has to give up. */
@@ -45,6 +48,12 @@ const PASSING: ReadonlySet<ClientErrorCode> = new Set<ClientErrorCode>([
 /** Streams of a client that have been opened and not been answered. Thousands at once would only hold each other up. */
 const MOST_BEGINNING = 32;
 
+/**
+ * Short streams of a client. Each ends by being cancelled, and Node's HTTP/2 server closes a
+ * connection after a burst of 1,000 cancellations, or more than 33 per second from then on.
+ */
+const SHORT_STREAMS = { burst: 600, perSecond: 25 } as const;
+
 /** What the watches of a client share while they begin. */
 interface Beginnings {
   readonly turns: CallLimiter;
@@ -55,6 +64,7 @@ interface Beginnings {
 /** Opens at most so many watches at a time. */
 export class Watcher {
   private open = 0;
+  private readonly shortStreams: RetryBudget;
   private readonly beginnings: Beginnings = {
     turns: new CallLimiter(MOST_BEGINNING, Number.POSITIVE_INFINITY),
     heardAtMs: Number.NEGATIVE_INFINITY,
@@ -63,17 +73,16 @@ export class Watcher {
   constructor(
     private readonly caller: Caller,
     private readonly maxConcurrent: number,
-  ) {}
+  ) {
+    const { burst, perSecond } = SHORT_STREAMS;
+    this.shortStreams = new RetryBudget(burst, { perSecond, clock: caller.context.clock });
+  }
 
   /**
-   * What happens from `places` on; goes on until it is left.
-   * @param places the watch's own from now on
+   * Counts a watch or mirror as open until the returned function is called, once.
+   * @throws ClientError `CLIENT_OVERLOADED`
    */
-  async *groups(
-    request: Omit<WatchRequest, "from">,
-    places: HistoryPlaces,
-    bounds: WatchBounds,
-  ): AsyncGenerator<ChangeGroup, never> {
+  reserve(): () => void {
     if (this.open >= this.maxConcurrent) {
       throw new ClientError({
         code: "CLIENT_OVERLOADED",
@@ -82,15 +91,69 @@ export class Watcher {
       });
     }
     this.open += 1;
-    try {
-      return yield* new WatchRun(this.caller, request, places, {
-        ...bounds,
-        beginnings: this.beginnings,
-      }).groups();
-    } finally {
+    return () => {
       this.open -= 1;
+    };
+  }
+
+  /**
+   * What happens from `places` on; goes on until it is left.
+   * @param places advanced past each group before it is yielded
+   */
+  groups(
+    request: Omit<WatchRequest, "from">,
+    places: HistoryPlaces,
+    bounds: WatchBounds,
+  ): AsyncGenerator<ChangeGroup, never> {
+    const { caller, beginnings } = this;
+    return new WatchRun(caller, request, places, { ...bounds, beginnings }).groups();
+  }
+
+  /**
+   * The revision of each shard that includes every write acknowledged before the call.
+   * @param places learns the cluster and keyspace, or requires them to be the ones it knows
+   * @throws ClientError `CLIENT_COMPACTED` when they are others
+   */
+  async now(
+    request: Omit<WatchRequest, "from">,
+    places: HistoryPlaces,
+    bounds: WatchBounds,
+  ): Promise<readonly ShardRevision[]> {
+    await this.paceShortStream(bounds.signal);
+    for await (const first of this.groups(request, places.withoutRevisions(), bounds)) {
+      places.keyspace = first.keyspace;
+      places.cluster = first.cluster;
+      return first.progress;
+    }
+    throw new Error("assertion: a watch ends only by throwing");
+  }
+
+  /** Resolves when one more stream may be cancelled without endangering the connection. */
+  async paceShortStream(signal: AbortSignal | undefined): Promise<void> {
+    while (!this.shortStreams.take()) await this.sleep(1_000 / SHORT_STREAMS.perSecond, signal);
+  }
+
+  /** Waits before the next try, longer with each failure in a row. */
+  backOff(failures: number, signal: AbortSignal | undefined): Promise<void> {
+    return this.sleep(equalJitterMs(this.caller.context.random, failures, PAUSES), signal);
+  }
+
+  private async sleep(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+    const scope = this.caller.openScope({ signal });
+    scope.disarm();
+    try {
+      await scope.sleep(delayMs);
+    } catch {
+      throw new Attempts(this.caller.context, scope, READ).ended("pausing");
+    } finally {
+      scope.finish();
     }
   }
+}
+
+/** Whether the same read may succeed later, or at another node. */
+export function isTransient(error: unknown): error is ClientError {
+  return isClientError(error) && PASSING.has(error.code);
 }
 
 /** One watch, over as many streams as it takes. */
@@ -120,12 +183,13 @@ class WatchRun {
         try {
           yield* this.stream();
         } catch (error) {
-          if (!isClientError(error) || !PASSING.has(error.code)) throw error;
+          if (!isTransient(error)) throw error;
           failure = error;
         }
         if (clock.monotonicMs() - this.heardAtMs >= this.bounds.giveUpAfterMs) {
           throw failure ?? endedWell();
         }
+        this.bounds.onBreak?.();
         this.failures += 1;
         await scope.sleep(equalJitterMs(random, this.failures, PAUSES)).catch(() => {
           throw new Attempts(this.caller.context, scope, READ).ended("pausing");
@@ -166,6 +230,8 @@ class WatchRun {
           if (scope.end?.kind === "timeout") {
             route.link.broke(route.connection, `silent for ${silenceMs} ms on a watch`);
           }
+          // Recovering may wait, and the stream is already gone.
+          if (scope.end === undefined) this.bounds.onBreak?.();
           await attempts.recover(error, route);
           return;
         }

@@ -21,6 +21,8 @@ export interface ShardFollowerDeps {
 
 /** What waits to be taken may grow to this, while the feed goes on. */
 const HELD = { changes: 1_024, bytes: 256 * 1024 } as const;
+/** The first wait for a replica that has not yet applied the revision at which a watch began. */
+const LAG_WAIT_MS = 20;
 
 export class ShardFollower implements FeedMember {
   readonly shard: number;
@@ -83,7 +85,10 @@ export class ShardFollower implements FeedMember {
     let waitMs = 0;
     if (this.#at === now) this.#begin();
     while (!signal.aborted) {
-      if (this.#hasBegun && (await this.#followFeed())) {
+      // The feed wakes only for changes, so it would report a revision without any seconds late.
+      // Clients that catch up wait for progress to reach `now`.
+      const isBehind = this.at < now;
+      if (this.#hasBegun && !isBehind && (await this.#followFeed())) {
         waitMs = 0;
         continue;
       }
@@ -94,7 +99,8 @@ export class ShardFollower implements FeedMember {
         this.#hold(answer);
         return;
       }
-      waitMs = answer.progress > this.at ? 0 : POLL_MS;
+      const idleMs = isBehind ? Math.min(POLL_MS, 2 * waitMs + LAG_WAIT_MS) : POLL_MS;
+      waitMs = answer.progress > this.at ? 0 : idleMs;
       const changes = answer.changes.filter((change) => this.#deps.isMeant(change));
       if (changes.length === 0) this.#at = answer.progress;
       else this.#hold({ ...answer, changes });

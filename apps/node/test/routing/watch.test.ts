@@ -340,3 +340,18 @@ test("leaders change, replicas fail and move, watches end and resume: each chang
     }
   }
 });
+
+test("progress soon reaches the revision at which a watch began, also from a lagging replica", async () => {
+  const cluster = new FakeCluster({ shards: 1 });
+  // A revision without a change, which replicas apply late and which ends no wait for changes.
+  for (const replica of cluster.shard(0).replicas.values()) {
+    replica.changes = async (from, waitMs) => {
+      if (waitMs > 0) await new Promise<void>((resolve) => cluster.clock.schedule(waitMs, resolve));
+      return { type: "changes", changes: [], progress: from === "now" || waitMs > 0 ? 1 : from };
+    };
+  }
+  const reader = new Reader(cluster, 1, { from: new Map([[0, 0]]), progressIntervalMs: 100 });
+  await until(cluster, () => reader.events.length === 2);
+  expect(reader.position).toEqual(new Map([[0, 1]]));
+  await reader.stop();
+});

@@ -3,6 +3,9 @@
  *
  * The first progress says that the watch has begun, and comes before any change. Expiries are told when they are due: whoever
  * watches sees to that.
+ *
+ * A node sends changes as they happen, while these frames are made only when the reader asks. To
+ * keep a node's order, a later progress waits for the changes that were made before it.
  */
 import type { ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
 import type { Clock } from "../ports.js";
@@ -15,6 +18,8 @@ import { invalidField } from "./refusal.js";
 
 const DEFAULT_PROGRESS_MS = 10_000;
 const LEAST_PROGRESS_MS = 100;
+/** The id in the test server's status and cluster map. */
+const CLUSTER_ID = "test";
 
 /** Goes on until `signal` fires, or history that it needs is gone. @throws Refusal with the first frame */
 export async function* watchFrames(
@@ -27,6 +32,7 @@ export async function* watchFrames(
   const position = new Position(state, request);
   const intervalMs = Math.max(LEAST_PROGRESS_MS, request.progressIntervalMs || DEFAULT_PROGRESS_MS);
   let progressAtMs = clock.monotonicMs();
+  let hasBegun = false;
   while (!signal.aborted) {
     store.expire();
     const isSame = state.keyspaces.get(request.keyspace).number === position.keyspace;
@@ -35,18 +41,21 @@ export async function* watchFrames(
       yield { changes: [], progress: [], compacted: { oldest } };
       return;
     }
+    const frames: WatchResponse[] = hasBegun ? position.takeChanges() : [];
     if (progressAtMs <= clock.monotonicMs()) {
       progressAtMs = clock.monotonicMs() + intervalMs;
-      yield {
-        ...{ changes: [], progress: position.all(), compacted: undefined },
+      hasBegun = true;
+      position.skipOtherKeys();
+      frames.push({
+        changes: [],
+        progress: position.all(),
+        compacted: undefined,
         keyspaceNumber: position.keyspace,
-      };
-      continue;
+        clusterId: CLUSTER_ID,
+      });
     }
-    const frame = position.next();
-    if (frame !== undefined) {
-      yield frame;
-    } else {
+    for (const frame of frames) if (!signal.aborted) yield frame;
+    if (frames.length === 0) {
       // A revision is whole: whatever is done is done in one turn.
       const nextMs = Math.min(
         progressAtMs - clock.monotonicMs(),
@@ -94,8 +103,16 @@ class Position {
     });
   }
 
-  /** Changes of the next shard that has some that are meant; passes over the others. */
-  next(): WatchResponse | undefined {
+  /** Moves to the latest revision of each shard in which only other keys have changed. */
+  skipOtherKeys(): void {
+    for (const [shard, told] of this.told) {
+      if (!shard.log.after(told).some(this.isMeant)) this.told.set(shard, shard.revision);
+    }
+  }
+
+  /** One frame for each shard in which watched keys have changed. */
+  takeChanges(): WatchResponse[] {
+    const frames: WatchResponse[] = [];
     const { store } = this.state;
     for (const [shard, told] of this.told) {
       const { number, log, revision } = shard;
@@ -103,16 +120,16 @@ class Position {
       this.told.set(shard, revision);
       const changes = log.after(told).filter(this.isMeant);
       if (changes.length === 0) continue;
-      return {
+      frames.push({
         changes: changes.map((change) => {
           const entry = toKeyValue(change, store.nowMs(), this.request.keysOnly);
           return { kind: change.kind, entry, shard: number };
         }),
         progress: [{ shard: number, revision }],
         compacted: undefined,
-      };
+      });
     }
-    return undefined;
+    return frames;
   }
 }
 

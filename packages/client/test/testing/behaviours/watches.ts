@@ -133,6 +133,68 @@ export const WATCHES: readonly Behaviour[] = [
     gives: ["position", ["put a=1", "put b=2"]],
   },
   {
+    title:
+      "the first progress of a resumed watch is past other keys' changes and names the cluster",
+    async run({ client, prefix }) {
+      await using first = client.watch({ prefix: `{${prefix}}a` });
+      await begun(first);
+      const { revisions } = await client.batch([{ type: "put", key: `{${prefix}}b`, value: "1" }]);
+      await using second = client.watch({ prefix: `{${prefix}}a`, from: first.position });
+      await begun(second);
+      const { position } = second;
+      const isPast = revisions.map((one) => position[one.shard]!.revision >= one.revision);
+      return [isPast, position[0]?.cluster === (await client.status()).cluster?.clusterId];
+    },
+    gives: [[true], true],
+  },
+  {
+    title: "a slow reader gets a change before the progress that became due after it",
+    async run({ client, prefix: key, passTime }) {
+      await using watch = client.watch({ key, progressIntervalMs: 60_000 });
+      await begun(watch);
+      await client.put(key, "1");
+      await passTime(60_000);
+      return (await watch.next()).value?.type;
+    },
+    gives: "put",
+  },
+  {
+    title: "a watch with initial gives the entries within its bounds, then progress, then changes",
+    async run({ client, prefix }) {
+      for (const name of "dcba") await client.put(prefix + name, "old");
+      await using watch = client.watch({ gt: `${prefix}a`, lte: `${prefix}c`, initial: true });
+      const events = [(await watch.next()).value];
+      await client.delete(`${prefix}b`);
+      while (events.length < 3) events.push((await watch.next()).value);
+      const names = events.map((event) => event.key?.slice(prefix.length) ?? event.type);
+      return [...names, await nextOf(watch, prefix)];
+    },
+    gives: ["b", "c", "progress", "delete b"],
+  },
+  {
+    title: "a watch whose bounds leave no key gives only progress",
+    async run({ client, prefix }) {
+      await client.put(prefix, "1");
+      await using watch = client.watch({ lt: "", initial: true });
+      return (await watch.next()).value?.type;
+    },
+    gives: "progress",
+  },
+  {
+    title: "a mirror has what was stored, and after sync() what was written since",
+    async run({ client, prefix }) {
+      await client.put(`${prefix}a`, "1");
+      await using mirror = await client.mirror({ prefix });
+      const before = [...mirror.values()];
+      await client.put(`${prefix}b`, "2");
+      await client.delete(`${prefix}a`);
+      await client.delete(`${prefix}never`);
+      await mirror.sync();
+      return [before, [...mirror.values()], mirror.isCurrent];
+    },
+    gives: [["1"], ["2"], true],
+  },
+  {
     title: "a watch that stopped in the middle of a batch goes on there",
     async run({ client, prefix }) {
       const x = `{${prefix}}`;
