@@ -9,6 +9,8 @@ export interface StoredEntry {
   readonly revision: number;
   /** By the server's clock; `undefined`: never. */
   readonly expiresAtMs: number | undefined;
+  /** Takes pass over the key until this time. A write replaces the entry, and so ends the hold. */
+  readonly heldUntilMs?: number;
 }
 
 /** Keys `from <= key`, and `key < to` unless `to` is empty. */

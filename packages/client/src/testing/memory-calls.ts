@@ -4,8 +4,17 @@ import { Consistency, type ReadOptions } from "@titan/proto";
 import type { UnaryCalls } from "../ports.js";
 import { toFound } from "./key-values.js";
 import type { MemoryCluster } from "./memory-cluster.js";
+import { deleteRange, take } from "./memory-ranges.js";
 import { txn } from "./memory-txn.js";
-import { batch, compareAndSet, increment, type MemoryState, put, remove } from "./memory-writes.js";
+import {
+  batch,
+  compareAndSet,
+  expire,
+  increment,
+  type MemoryState,
+  put,
+  remove,
+} from "./memory-writes.js";
 import { invalidField } from "./refusal.js";
 import { checkKey } from "./request-limits.js";
 
@@ -28,6 +37,9 @@ export function createMemoryCalls(state: MemoryState, cluster: MemoryCluster): M
     compareAndSet: (request) => compareAndSet(state, request),
     increment: (request) => increment(state, request),
     txn: (request) => txn(state, request),
+    expire: (request) => expire(state, request),
+    take: (request) => take(state, request),
+    deleteRange: (request) => deleteRange(state, request),
     get({ key, keyspace: name, read }) {
       const { number } = keyspaces.get(name);
       checkRead(read);

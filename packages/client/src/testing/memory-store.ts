@@ -124,7 +124,11 @@ export class MemoryStore {
 
   /** Removes all keys of a keyspace. */
   drop(keyspace: number): void {
-    const entries = this.table(keyspace).all();
+    this.removeAll(keyspace, this.table(keyspace).all());
+  }
+
+  /** Deletes entries, with one new revision on each of their shards. */
+  removeAll(keyspace: number, entries: readonly StoredEntry[]): void {
     this.removeTogether(
       entries.map((entry) => ({ keyspace, entry })),
       ChangeKind.DELETE,

@@ -1,6 +1,7 @@
 /** The way from clients to a test server: the client's transport port, within the process. */
 import {
   ClusterServiceDefinition,
+  KvExtensionServiceDefinition,
   KvServiceDefinition,
   type MessageType,
   type ScanRequest,
@@ -24,7 +25,11 @@ export interface MemoryTransportDeps {
   readonly clock: Clock;
 }
 
-const METHODS = { ...KvServiceDefinition.methods, ...ClusterServiceDefinition.methods };
+const METHODS = {
+  ...KvServiceDefinition.methods,
+  ...KvExtensionServiceDefinition.methods,
+  ...ClusterServiceDefinition.methods,
+};
 
 export class MemoryTransport implements Transport {
   /** Undefined while the server is stopped; aborted when it stops. */

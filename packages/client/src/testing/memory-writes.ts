@@ -6,6 +6,8 @@ import type {
   CompareAndSetResponse,
   DeleteRequest,
   DeleteResponse,
+  ExpireRequest,
+  ExpireResponse,
   IncrementRequest,
   IncrementResponse,
   PutRequest,
@@ -99,7 +101,9 @@ export function compareAndSet(
     const current = store.table(keyspace.number).get(key);
     if (!meets(current, request.expected)) return { applied: false as const, current };
     if (value === undefined) store.remove(keyspace.number, key);
-    else store.put(keyspace.number, key, value, ttlMs);
+    else if (request.keepTtl === true && current !== undefined) {
+      store.putUntil(keyspace.number, key, value, current.expiresAtMs);
+    } else store.put(keyspace.number, key, value, ttlMs);
     return { applied: true as const, revision };
   });
   const answer = { shard: shard.number, revision: 0, current: undefined };
@@ -111,18 +115,35 @@ export function compareAndSet(
 /** Without a time to live of its own it leaves the counter's as it was. */
 export function increment(
   { store, keyspaces, limits }: MemoryState,
-  { key, delta, ttlMs, writeId, keyspace: name }: IncrementRequest,
+  { key, delta, ttlMs: askedMs, keepTtl = false, writeId, keyspace: name }: IncrementRequest,
 ): IncrementResponse {
   const keyspace = keyspaces.get(name);
   checkKey(key, limits);
+  const ttlMs = keepTtl ? askedMs || keyspace.defaultTtlMs : askedMs;
   checkTtl(ttlMs);
   const shard = store.shardOf(key);
   return shard.write(writeId, (revision) => {
     const entry = store.table(keyspace.number).get(key);
     const value = sumOf(entry?.value, delta);
-    const expiresAtMs = ttlMs > 0 ? store.nowMs() + ttlMs : entry?.expiresAtMs;
+    const isKept = ttlMs === 0 || (keepTtl && entry !== undefined);
+    const expiresAtMs = isKept ? entry?.expiresAtMs : store.nowMs() + ttlMs;
     store.putUntil(keyspace.number, key, Buffer.from(String(value)), expiresAtMs);
     return { value, revision, shard: shard.number };
+  });
+}
+
+/** A `ttlMs` of 0 removes the expiry, whatever the keyspace's default is. */
+export function expire(
+  { store, keyspaces, limits }: MemoryState,
+  { key, ttlMs, writeId, keyspace: name }: ExpireRequest,
+): ExpireResponse {
+  const keyspace = keyspaces.get(name);
+  checkPart({ key, ttlMs }, limits);
+  const shard = store.shardOf(key);
+  return shard.write(writeId, (revision) => {
+    const entry = store.table(keyspace.number).get(key);
+    if (entry !== undefined) store.put(keyspace.number, key, entry.value, ttlMs);
+    return { existed: entry !== undefined, revision, shard: shard.number };
   });
 }
 

@@ -30,9 +30,9 @@ export function checkKey(key: Uint8Array, { maxKeyBytes }: RequestLimits): void 
 }
 
 /** @throws Refusal `FIELD_INVALID` */
-export function checkTtl(ttlMs: number): void {
+export function checkTtl(ttlMs: number, field = "ttl_ms"): void {
   if (ttlMs > MAX_TTL_MS) {
-    throw invalidField("ttl_ms", `${ttlMs} is more than ${MAX_TTL_MS} (100 years)`);
+    throw invalidField(field, `${ttlMs} is more than ${MAX_TTL_MS} (100 years)`);
   }
 }
 

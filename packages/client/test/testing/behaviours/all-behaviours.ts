@@ -1,5 +1,6 @@
 import type { Behaviour } from "./behaviour.js";
 import { ONE_KEY } from "./one-key.js";
+import { ONE_STEP } from "./one-step.js";
 import { RANGES } from "./ranges.js";
 import { REFUSALS } from "./refusals.js";
 import { TOGETHER } from "./together.js";
@@ -10,6 +11,7 @@ export const BEHAVIOURS: ReadonlyMap<string, readonly Behaviour[]> = new Map([
   ["calls on one key", ONE_KEY],
   ["calls on keys together", TOGETHER],
   ["scans", RANGES],
+  ["changes in one step", ONE_STEP],
   ["refusals", REFUSALS],
   ["watches and locks", WATCHES],
 ]);
