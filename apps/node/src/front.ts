@@ -1,13 +1,14 @@
 /** What a node shows to clients and to nodes that are not yet of its cluster: the gRPC server and what it serves. */
 import { hostname } from "node:os";
 import type { GetStatusResponse } from "@titan/proto";
-import { SERVICE_NAMES } from "@titan/proto";
+import { KvExtensionServiceDefinition, KvServiceDefinition, SERVICE_NAMES } from "@titan/proto";
 import type { Cluster } from "./cluster/cluster.js";
 import { ClusterAdmin, serveTransfers } from "./cluster/cluster-admin.js";
 import type { ClusterDialer } from "./cluster/cluster-dialer.js";
 import { digestOfPeers, Introduction, type Self } from "./cluster/introduction.js";
 import type { NodeIdentity } from "./cluster/node-identity.js";
 import type { ClusterFoundation } from "./cluster/open-cluster.js";
+import { raiseFeatureLevel } from "./cluster/raise-feature-level.js";
 import { randomHex } from "./cluster/random-hex.js";
 import { type ReservedPort, reservePort } from "./cluster/reserved-port.js";
 import { advertisedAddress, raftListenAddress } from "./config/cluster-addresses.js";
@@ -23,7 +24,7 @@ import { Admission } from "./services/admission.js";
 import { Calls } from "./services/calls.js";
 import { createClusterService } from "./services/cluster-service.js";
 import { HealthState } from "./services/health-service.js";
-import { lateKvService, starting } from "./services/late-service.js";
+import { lateService, starting } from "./services/late-service.js";
 import { createPipelineService } from "./services/pipeline-service.js";
 import { RpcErrors } from "./services/rpc-error.js";
 import type { StoreFailure } from "./store-failure.js";
@@ -95,7 +96,8 @@ export async function openFront(settings: PlacedSettings, deps: FrontDeps): Prom
   const server = await listenGrpc(
     settings.grpcAddr,
     {
-      kv: lateKvService(() => opened()?.kv, calls),
+      kv: lateService(KvServiceDefinition, () => opened()?.kv, calls),
+      kvExtension: lateService(KvExtensionServiceDefinition, () => opened()?.kvExtension, calls),
       pipeline: createPipelineService(opened, calls, settings.requestTimeout),
       cluster: createClusterService(
         { status, introduction: () => there(introduction), admin: () => there(admin) },
@@ -123,7 +125,8 @@ export async function openFront(settings: PlacedSettings, deps: FrontDeps): Prom
     router: () => there(shards).router,
     serveParts: (parts) => {
       serveTransfers(parts);
-      shards = serveShards(parts, settings, { ports, calls });
+      const raiseLevel = async () => raiseFeatureLevel(there(cluster));
+      shards = serveShards(parts, settings, { ports, calls, raiseLevel });
     },
     open: (joined) => {
       cluster = joined;

@@ -3,6 +3,8 @@ import { reasonOf } from "@titan/platform";
 import {
   ClusterServiceDefinition,
   type ClusterServiceImplementation,
+  KvExtensionServiceDefinition,
+  type KvExtensionServiceImplementation,
   KvServiceDefinition,
   type KvServiceImplementation,
   PipelineServiceDefinition,
@@ -31,6 +33,7 @@ export interface GrpcLimits {
 /** What the server serves. */
 export interface Services {
   readonly kv: KvServiceImplementation;
+  readonly kvExtension: KvExtensionServiceImplementation;
   readonly pipeline: PipelineServiceImplementation;
   readonly cluster: ClusterServiceImplementation;
   readonly health: HealthState;
@@ -76,6 +79,7 @@ export async function listenGrpc(
     "grpc.enable_channelz": 0,
   });
   server.add(withMalformedRequests(KvServiceDefinition), services.kv);
+  server.add(withMalformedRequests(KvExtensionServiceDefinition), services.kvExtension);
   server.add(withMalformedRequests(PipelineServiceDefinition), services.pipeline);
   server.add(withMalformedRequests(ClusterServiceDefinition), services.cluster);
   server.add(HealthDefinition, services.health.service());

@@ -1,5 +1,5 @@
 /** The way from clients and peers to the shards. */
-import type { KvServiceImplementation } from "@titan/proto";
+import type { KvExtensionServiceImplementation, KvServiceImplementation } from "@titan/proto";
 import type { ClusterFoundation } from "./cluster/open-cluster.js";
 import type { Settings } from "./config/settings.js";
 import type { KvLimits } from "./kv/limits.js";
@@ -8,21 +8,29 @@ import { Router } from "./routing/router.js";
 import { servePeers } from "./routing/serve-peers.js";
 import type { Calls } from "./services/calls.js";
 import { createKvCalls, type KvCalls } from "./services/kv-calls.js";
+import { createKvExtensionService } from "./services/kv-extension-service.js";
 import { createKvService } from "./services/kv-service.js";
 import type { StorePorts } from "./store-ports.js";
 
 export interface ServedShards {
   readonly kv: KvServiceImplementation;
+  readonly kvExtension: KvExtensionServiceImplementation;
   /** What `kv` and pipelines serve. */
   readonly kvCalls: KvCalls;
   readonly router: Router;
+}
+
+interface ServeShardsDeps {
+  readonly ports: StorePorts;
+  readonly calls: Calls;
+  readonly raiseLevel: () => Promise<void>;
 }
 
 /** Serves peers at once, and clients by what it returns. To be called once, before the transport starts. */
 export function serveShards(
   parts: ClusterFoundation,
   settings: Settings,
-  { ports, calls }: { readonly ports: StorePorts; readonly calls: Calls },
+  { ports, calls, raiseLevel }: ServeShardsDeps,
 ): ServedShards {
   const { clock, random } = ports;
   const view: ClusterView = {
@@ -32,17 +40,20 @@ export function serveShards(
     },
     replica: (shard) => parts.replicas.replica(shard),
     peers: parts.calls,
+    raiseFeatureLevel: raiseLevel,
   };
   servePeers(parts.calls, view);
   const router = new Router({ view, clock, random }, toKvLimits(settings));
   const clusterNowMs = (): number => parts.clusterClock.nowMs();
   const kvCalls = createKvCalls(router, clusterNowMs);
-  const kv = createKvService({ router, kvCalls }, calls, {
+  const options = {
     requestTimeoutMs: settings.requestTimeout,
     watchFrameBytes: settings.scanPageBytes,
     clusterNowMs,
-  });
-  return { kv, kvCalls, router };
+  };
+  const kv = createKvService({ router, kvCalls }, calls, options);
+  const kvExtension = createKvExtensionService({ router, kvCalls }, calls, options);
+  return { kv, kvExtension, kvCalls, router };
 }
 
 function toKvLimits(settings: Settings): KvLimits {

@@ -1,6 +1,7 @@
 /** When a node that has opened its part of the cluster may say that it serves. */
 import type { Clock } from "@titan/bitcask";
 import type { Cluster } from "./cluster/cluster.js";
+import { raiseFeatureLevel } from "./cluster/raise-feature-level.js";
 import { NodeError } from "./node-error.js";
 
 const LOOK_MS = 10;
@@ -25,6 +26,8 @@ export async function whenReady(
       clock.schedule(LOOK_MS, resolve);
     });
   }
+  // Raising the level needs every node, so a new cluster does it while all founders are there.
+  if (cluster.map.current.epoch === 1 && isReady(cluster)) await raiseFeatureLevel(cluster);
 }
 
 function isAlone({ map }: Cluster): boolean {

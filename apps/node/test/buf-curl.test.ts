@@ -26,6 +26,7 @@ test(
       expect(services.sort()).toEqual([
         "grpc.health.v1.Health",
         "titan.v1.ClusterService",
+        "titan.v1.KvExtensionService",
         "titan.v1.KvService",
         "titan.v1.PipelineService",
       ]);

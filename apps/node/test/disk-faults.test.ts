@@ -1,5 +1,6 @@
 import type { ProcessTable } from "@titan/bitcask";
 import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
+import { KvExtensionServiceDefinition } from "@titan/proto";
 import { createClient } from "nice-grpc";
 import { HealthDefinition } from "nice-grpc-server-health";
 import { expect, test } from "vitest";
@@ -83,9 +84,9 @@ test("after a failed sync nothing is acknowledged any more, and the node says th
 
 test("with little room left writes are refused with a retry hint, reads and deletes go on, and space heals it", async () => {
   const disk = new MemoryFileSystem();
-  await withDisk(disk, async ({ kv }) => {
+  await withDisk(disk, async ({ kv, channel }) => {
     await kv.put({ key, value });
-    await kv.put({ key: bytes("gone"), value });
+    for (const name of ["gone", "job1", "job2"]) await kv.put({ key: bytes(name), value });
     const { revision } = await kv.get({ key });
     disk.capacityBytes = 200 * 1024 * 1024;
     // The node looks once in a while.
@@ -97,6 +98,10 @@ test("with little room left writes are refused with a retry hint, reads and dele
       });
     expect((await kv.get({ key })).revision).toBeGreaterThanOrEqual(revision);
     expect(await kv.delete({ key: bytes("gone") })).toMatchObject({ existed: true });
+    const ranges = createClient(KvExtensionServiceDefinition, channel);
+    const range = { prefix: bytes("job") };
+    expect((await ranges.take({ range })).entries).toHaveLength(1);
+    expect(await ranges.deleteRange({ range })).toMatchObject({ deleted: 1 });
     disk.capacityBytes = Number.POSITIVE_INFINITY;
     await expect.poll(() => refusalOf(kv.put({ key, value: bytes("3") }))).toBeUndefined();
     expect(Buffer.from((await kv.get({ key })).value).toString()).toBe("3");

@@ -191,7 +191,7 @@ function describeStep(step: Step): string {
 }
 
 /** The lowest of the levels that the nodes know; undefined unless all of them have answered. */
-function commonLevel(
+export function commonLevel(
   { nodes }: ClusterMap,
   reports: ReadonlyMap<number, NodeReport>,
 ): number | undefined {

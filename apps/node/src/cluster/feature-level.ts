@@ -8,12 +8,15 @@
  * |---|---|
  * | 0 | the map has no level; fields that are not known stop a node |
  * | 1 | the map has a level; fields that are not known are kept as they are |
+ * | 2 | shards know set-ttl, take with its holds, delete-range, and writes that keep an expiry |
  */
 import { NodeError } from "../node-error.js";
 import type { ClusterMap } from "./cluster-map.js";
 
 /** The highest level that this release knows. */
-export const FEATURE_LEVEL = 1;
+export const FEATURE_LEVEL = 2;
+/** The level that Expire, Take, DeleteRange and `keep_ttl` need. */
+export const EXPIRE_AND_TAKE_LEVEL = 2;
 
 /** What may be used in the cluster of this map. */
 export function featureLevelOf({ featureLevel }: Pick<ClusterMap, "featureLevel">): number {

@@ -41,12 +41,24 @@ export interface CompareAndSet {
   readonly expected: Expectation;
   readonly newValue: Uint8Array | undefined;
   readonly ttlMs: number;
+  /** A key that exists keeps its expiry, or its lack of one; `ttlMs` is for a new key. */
+  readonly keepTtl?: boolean | undefined;
 }
 
 /** Outcome of a {@link CompareAndSet}. */
 export type CompareAndSetResult =
   | { readonly applied: true; readonly revision: Revision }
   | { readonly applied: false; readonly current: Entry | undefined };
+
+/** Adds to a counter. `ttlMs` 0 leaves its expiry as it is. */
+export interface Increment {
+  readonly keyspace: number;
+  readonly key: Uint8Array;
+  readonly delta: number;
+  readonly ttlMs: number;
+  /** A key that exists keeps its expiry, or its lack of one; `ttlMs` is for a new key. */
+  readonly keepTtl?: boolean | undefined;
+}
 
 /** How stored and named relate. */
 export type CompareOperator = "equal" | "not-equal" | "less" | "greater";

@@ -11,6 +11,8 @@ export interface ClusterView {
   /** The replica of a shard on this node, if it has one that runs. */
   replica(shard: number): ShardReplica | undefined;
   readonly peers: Pick<PeerCalls, "call" | "isReachable">;
+  /** Raises the map's feature level as far as all nodes allow, if it can. Bounded in time. */
+  raiseFeatureLevel(): Promise<void>;
 }
 
 /** Time for deadlines and pauses. */

@@ -8,6 +8,7 @@ import type { ScanEntry } from "../kv/scan-request.js";
 import type { ReadEntry } from "../shard/shard-command.js";
 import type {
   Freshness,
+  PageSize,
   ShardChange,
   ShardHistory,
   ShardPage,
@@ -110,12 +111,6 @@ export function decodeReadEntries(body: Uint8Array): readonly ReadEntry[] {
 
 // ── scans ──────────────────────────────────────────────────────────────────
 
-export interface PageSize {
-  readonly maxKeys: number;
-  readonly maxBytes: number;
-  readonly keysOnly: boolean;
-}
-
 export interface ScanCall {
   readonly shard: number;
   readonly range: ShardRange;
@@ -135,6 +130,7 @@ export function encodeScan({ shard, range, page, freshness }: ScanCall): Uint8Ar
   writer.varint(page.maxBytes);
   writer.flag(page.keysOnly);
   writeFreshness(writer, freshness);
+  if (page.freeOnly === true) writer.flag(true);
   return writer.finish();
 }
 
@@ -150,8 +146,10 @@ export function decodeScan(body: Uint8Array): ScanCall {
   };
   const page = { maxKeys: reader.varint(), maxBytes: reader.varint(), keysOnly: reader.flag() };
   const freshness = readFreshness(reader);
+  const freeOnly = reader.remaining > 0;
+  if (freeOnly && !reader.flag()) throw new MalformedBytes("a byte of 0 after a scan");
   reader.expectEnd();
-  return { shard, range, page, freshness };
+  return { shard, range, page: freeOnly ? { ...page, freeOnly } : page, freshness };
 }
 
 export function encodePage({ entries, isMore, nowMs, shardRevision }: ShardPage): Uint8Array {

@@ -5,28 +5,33 @@
  * All failures are `KvError`s, whose outcome says whether a write may have been applied.
  */
 import type { MapKeyspace } from "../cluster/cluster-map.js";
+import { EXPIRE_AND_TAKE_LEVEL } from "../cluster/feature-level.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
 import { checkKey, checkTtl, type KvLimits } from "../kv/limits.js";
-import type { CompareAndSet, Txn, WriteOperation } from "../kv/requests.js";
+import type { CompareAndSet, Increment, Txn, WriteOperation } from "../kv/requests.js";
 import type { ScanRequest } from "../kv/scan-request.js";
-import type { ReadEntry, WriteId } from "../shard/shard-command.js";
+import type { ReadEntry } from "../shard/shard-command.js";
 import type { CallLimits, Freshness } from "../shard/shard-replica.js";
 import { Attempts } from "./attempts.js";
 import { crossShard, partsOf, type ShardPosition, settleParts } from "./batch-parts.js";
 import type { ClusterView, RoutingClock, RoutingRandom } from "./cluster-view.js";
+import { FeatureGate } from "./feature-gate.js";
 import { GetBatcher } from "./get-batcher.js";
 import { HistoryFeeds } from "./history-feed.js";
 import { HistoryReader } from "./history-reader.js";
 import { type MergedPage, mergeScan } from "./merged-scan.js";
+import { RangeWrites } from "./range-writes.js";
 import { checkBatch, checkCompareAndSet, checkPut, checkTxn } from "./request-limits.js";
 import { ShardAccess } from "./shard-access.js";
 import type { FetchPage } from "./shard-cursor.js";
 import { ShardReads } from "./shard-reads.js";
 import { ShardRoutes } from "./shard-routes.js";
 import { ShardTable } from "./shard-table.js";
-import { type AnswerTo, type Body, ShardWrites } from "./shard-writes.js";
+import { type AnswerTo, type Body, ShardWrites, type WriteCall } from "./shard-writes.js";
 import { endOf, type SharedEnd } from "./shared-end.js";
 import { type Watch, type WatchDeps, type WatchRequest, watchShards } from "./watch.js";
+
+export type { WriteCall };
 
 export interface RouterDeps {
   readonly view: ClusterView;
@@ -52,19 +57,15 @@ export const LINEARIZABLE: ReadLevel = {
 /** What one shard answered. */
 export type Located<Answer> = Answer & { readonly shard: number };
 
-/** A write with what all writes have. */
-export interface WriteCall {
-  readonly keyspace: MapKeyspace;
-  readonly writeId: WriteId | undefined;
-  readonly limits: CallLimits;
-}
-
 /** Bytes of pages that a scan holds for all shards together, about. */
 const SCAN_BYTES = 4 * 1024 * 1024;
 const LEAST_PAGE_BYTES = 16 * 1024;
 const LEAST_PAGE_KEYS = 16;
 
 export class Router {
+  /** Takes and range deletions. */
+  readonly ranges: RangeWrites;
+  readonly #features: FeatureGate;
   readonly #random: RoutingRandom;
   readonly #limits: KvLimits;
   readonly #table: ShardTable;
@@ -83,12 +84,17 @@ export class Router {
     const attempts = new Attempts({ view, routes: this.#routes, clock, random });
     const reads = new ShardReads({ access, attempts });
     this.#reads = reads;
-    this.#writes = new ShardWrites({
-      ...{ view, access, attempts, routes: this.#routes, clock },
+    this.#writes = new ShardWrites({ view, access, attempts, routes: this.#routes, clock });
+    this.#features = new FeatureGate(view, clock);
+    this.ranges = new RangeWrites({
+      table: this.#table,
+      reads,
+      writes: this.#writes,
+      features: this.#features,
+      clock,
+      responseBytes: limits.responseBytes,
     });
-    const reader = new HistoryReader({
-      ...{ view, access, routes: this.#routes, clock, random },
-    });
+    const reader = new HistoryReader({ view, access, routes: this.#routes, clock, random });
     this.#watches = { reader, feeds: new HistoryFeeds(reader), clock };
     this.#gets = new GetBatcher((shard, keyspace, keys, callLimits) =>
       reads.read(shard, { keyspace, keys }, { type: "linearizable" }, callLimits),
@@ -163,19 +169,44 @@ export class Router {
     const ttlMs = request.newValue === undefined ? request.ttlMs : this.#ttl(request.ttlMs, call);
     const body = { type: "compare-and-set", ...request, keyspace, ttlMs } as const;
     checkCompareAndSet(body, this.#limits);
-    return this.#write(request.key, body, call);
+    if (request.keepTtl !== true || this.#features.has(EXPIRE_AND_TAKE_LEVEL)) {
+      return this.#write(request.key, body, call);
+    }
+    const limits = await this.#features.seek(EXPIRE_AND_TAKE_LEVEL, call.limits);
+    // In a cluster with older nodes, `ttlMs` applies to an existing key as well.
+    const keepTtl = this.#features.has(EXPIRE_AND_TAKE_LEVEL);
+    return this.#write(request.key, { ...body, keepTtl }, { ...call, limits });
   }
 
   /** A `ttlMs` of 0 leaves the counter's time to live as it was. @throws KvError `NOT_A_COUNTER`, and those of put */
   async increment(
-    request: { readonly key: Uint8Array; readonly delta: number; readonly ttlMs: number },
+    request: Omit<Increment, "keyspace">,
     call: WriteCall,
   ): Promise<Located<AnswerTo<"increment">>> {
-    const { key, delta, ttlMs } = request;
+    const { key, delta, keepTtl = false } = request;
+    const ttlMs = keepTtl ? this.#ttl(request.ttlMs, call) : request.ttlMs;
     checkKey(key, this.#limits);
     checkTtl(ttlMs);
-    const keyspace = call.keyspace.number;
-    return this.#write(key, { type: "increment", keyspace, key, delta, ttlMs }, call);
+    const body = { type: "increment", keyspace: call.keyspace.number, key, delta, ttlMs } as const;
+    if (!keepTtl || ttlMs === 0) return this.#write(key, body, call);
+    // Waiting would let later writes of the same pipeline overtake this one.
+    if (this.#features.has(EXPIRE_AND_TAKE_LEVEL))
+      return this.#write(key, { ...body, keepTtl }, call);
+    const what = "an increment with an initial time to live";
+    const limits = await this.#features.require(EXPIRE_AND_TAKE_LEVEL, what, call.limits);
+    return this.#write(key, { ...body, keepTtl }, { ...call, limits });
+  }
+
+  /** A `ttlMs` of 0 removes the expiry, whatever the keyspace's default is. */
+  async expire(
+    { key, ttlMs }: { readonly key: Uint8Array; readonly ttlMs: number },
+    call: WriteCall,
+  ): Promise<Located<AnswerTo<"set-ttl">>> {
+    checkKey(key, this.#limits);
+    checkTtl(ttlMs);
+    const limits = await this.#features.require(EXPIRE_AND_TAKE_LEVEL, "expire", call.limits);
+    const body = { type: "set-ttl", keyspace: call.keyspace.number, key, ttlMs } as const;
+    return this.#write(key, body, { ...call, limits });
   }
 
   /** @throws KvError `CROSS_SHARD`, `BATCH_TOO_LARGE`, `RESPONSE_TOO_LARGE`, and those of put */
@@ -242,7 +273,8 @@ export class Router {
   }
 
   /**
-   * Pages over all shards, in key order. Each shard's part of a page is of one state of that shard.
+   * Pages over the shards of a range, in key order.
+   * Each shard's part of a page is of one state of that shard.
    * @throws KvError `FIELD_INVALID` (range, cursor) at the call; those of reads later
    */
   scan(
@@ -252,7 +284,8 @@ export class Router {
   ): AsyncGenerator<MergedPage, void, undefined> {
     const { scanPageKeys, scanPageBytes } = this.#limits;
     const pageKeys = request.pageSize > 0 ? Math.min(request.pageSize, scanPageKeys) : scanPageKeys;
-    const shards = this.#table.count;
+    const asked = this.#table.shardsOf(request);
+    const shards = asked.length;
     const most = request.limit > 0 ? Math.min(pageKeys, request.limit) : pageKeys;
     // Keys are spread evenly over shards, by their hashes: a little more than its share spares most second calls.
     const share = shards === 1 ? most : Math.ceil((most / shards) * 1.5) + LEAST_PAGE_KEYS;
@@ -264,7 +297,7 @@ export class Router {
     };
     const end = endOf(limits.signal);
     const { signal } = end;
-    const fetchers = Array.from({ length: shards }, (_, shard): FetchPage => {
+    const fetchers = asked.map((shard): FetchPage => {
       const freshness = this.#freshness(level, shard);
       return async (range) => {
         const pageLimits = { timeoutMs: limits.timeoutMs, signal };

@@ -56,7 +56,9 @@ export function isWithin({ from, to }: KeySpan, key: Uint8Array): boolean {
  * What a scan has still to read; `undefined` when nothing can be left.
  * @throws KvError `FIELD_INVALID` (range, cursor)
  */
-export function toShardRange(request: ScanRequest): ShardRange | undefined {
+export function toShardRange(
+  request: KeyBounds & Pick<ScanRequest, "keyspace" | "reverse" | "cursor">,
+): ShardRange | undefined {
   const { keyspace, reverse, cursor } = request;
   const span = toKeySpan(request);
   if (span === undefined) return undefined;

@@ -4,6 +4,7 @@ import type { ReadEntry } from "../shard/shard-command.js";
 import type {
   CallLimits,
   Freshness,
+  PageSize,
   ShardHistory,
   ShardPage,
   ShardRange,
@@ -19,7 +20,6 @@ import {
   encodeProposal,
   encodeRead,
   encodeScan,
-  type PageSize,
 } from "./peer-bodies.js";
 
 export class ShardAccess {

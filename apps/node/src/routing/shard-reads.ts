@@ -1,8 +1,13 @@
 /** Reads of shards, at whichever replica can answer. */
 import type { ReadEntry } from "../shard/shard-command.js";
-import type { CallLimits, Freshness, ShardPage, ShardRange } from "../shard/shard-replica.js";
+import type {
+  CallLimits,
+  Freshness,
+  PageSize,
+  ShardPage,
+  ShardRange,
+} from "../shard/shard-replica.js";
 import type { Attempts } from "./attempts.js";
-import type { PageSize } from "./peer-bodies.js";
 import type { ShardAccess } from "./shard-access.js";
 
 export interface ShardReadsDeps {

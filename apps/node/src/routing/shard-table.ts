@@ -1,9 +1,10 @@
 /** Which shard a key belongs to, and which keyspaces there are, by the newest map. */
-import { TokenRanges, toToken } from "@titan/ring";
+import { hashTagOfRange, TokenRanges, toToken } from "@titan/ring";
 import type { ClusterMap, MapKeyspace } from "../cluster/cluster-map.js";
 import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import type { ClusterView } from "./cluster-view.js";
+import type { KeyBounds } from "./scan-range.js";
 
 export class ShardTable {
   readonly #view: Pick<ClusterView, "map">;
@@ -28,6 +29,13 @@ export class ShardTable {
   shardOf(key: Uint8Array): number {
     this.#renew();
     return this.#ranges.rangeOf(key);
+  }
+
+  /** The shards that can hold keys of a range: one if it lies within a hash tag, otherwise all. */
+  shardsOf(bounds: KeyBounds): readonly number[] {
+    const tagged = hashTagOfRange(bounds);
+    if (tagged !== undefined) return [this.shardOf(tagged)];
+    return Array.from({ length: this.count }, (_, shard) => shard);
   }
 
   /**

@@ -1,8 +1,9 @@
 /** Takes commands to the leaders of their shards. */
+import type { MapKeyspace } from "../cluster/cluster-map.js";
 import { KvError } from "../kv/kv-error.js";
 import { encodeCommand } from "../shard/command-codec.js";
 import { decodeResult, type ShardAnswer } from "../shard/result-codec.js";
-import type { ShardUpkeep, ShardWrite, WriteId } from "../shard/shard-command.js";
+import type { ShardCommand, WriteId } from "../shard/shard-command.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import { type Attempts, type FirstAttempt, opened } from "./attempts.js";
 import type { ClusterView, RoutingClock } from "./cluster-view.js";
@@ -17,7 +18,14 @@ export interface ShardWritesDeps {
   readonly clock: RoutingClock;
 }
 
-export type Body = ShardWrite | ShardUpkeep;
+/** A write with what all writes have. */
+export interface WriteCall {
+  readonly keyspace: MapKeyspace;
+  readonly writeId: WriteId | undefined;
+  readonly limits: CallLimits;
+}
+
+export type Body = ShardCommand["body"];
 /** What comes of a command of a type. */
 export type AnswerTo<Type extends Body["type"]> = Extract<ShardAnswer, { readonly type: Type }>;
 

@@ -6,6 +6,8 @@ import type {
   CompareAndSetResponse,
   DeleteRequest,
   DeleteResponse,
+  ExpireRequest,
+  ExpireResponse,
   GetRequest,
   GetResponse,
   IncrementRequest,
@@ -37,6 +39,7 @@ export interface KvCalls {
   readonly batch: KvCall<BatchRequest, BatchResponse>;
   readonly compareAndSet: KvCall<CompareAndSetRequest, CompareAndSetResponse>;
   readonly increment: KvCall<IncrementRequest, IncrementResponse>;
+  readonly expire: KvCall<ExpireRequest, ExpireResponse>;
   readonly txn: KvCall<TxnRequest, TxnResponse>;
 }
 
@@ -96,7 +99,7 @@ function plainCalls(
 function conditionalCalls(
   router: Router,
   later: (nowMs: number) => number,
-): Pick<KvCalls, "compareAndSet" | "increment" | "txn"> {
+): Pick<KvCalls, "compareAndSet" | "increment" | "expire" | "txn"> {
   return {
     compareAndSet: {
       ...{ kind: "write", weigh: bytesOfCas },
@@ -122,6 +125,15 @@ function conditionalCalls(
         return { value, revision, shard };
       },
     },
+    expire: {
+      kind: "write",
+      weigh: bytesOfKey,
+      serve: async (request, limits) => {
+        const call = writeCall(router, request, limits);
+        const { existed, revision, shard } = await router.expire(request, call);
+        return { existed, revision, shard };
+      },
+    },
     txn: {
       ...{ kind: "write", weigh: bytesOfTxn },
       serve: async (request, limits) => {
@@ -132,7 +144,8 @@ function conditionalCalls(
   };
 }
 
-function writeCall(
+/** @throws KvError `KEYSPACE_UNKNOWN`, `FIELD_INVALID` (write_id) */
+export function writeCall(
   router: Router,
   request: { readonly keyspace: string; readonly writeId: WriteId | undefined },
   limits: CallLimits,

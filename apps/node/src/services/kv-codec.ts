@@ -57,6 +57,7 @@ export function toCompareAndSet(message: CompareAndSetRequest): Omit<CompareAndS
     expected: toExpectation(message.expected),
     newValue: update.$case === "newValue" ? update.value : undefined,
     ttlMs: message.ttlMs,
+    keepTtl: message.keepTtl,
   };
 }
 

@@ -1,17 +1,22 @@
 /** A service that is there before what it serves is: until then each of its calls is refused. */
-import type { KvServiceImplementation } from "@titan/proto";
-import { KvServiceDefinition } from "@titan/proto";
 import { KvError } from "../kv/kv-error.js";
 import type { Calls } from "./calls.js";
 
 type Method = (request: never, context: never) => unknown;
 type Methods = Readonly<Record<string, Method | undefined>>;
 
+interface Definition {
+  readonly methods: Readonly<
+    Record<string, { readonly options: object; readonly responseStream: boolean }>
+  >;
+}
+
 /** @param current the service, once it is there */
-export function lateKvService(
-  current: () => KvServiceImplementation | undefined,
+export function lateService<Service extends object>(
+  definition: Definition,
+  current: () => Service | undefined,
   calls: Calls,
-): KvServiceImplementation {
+): Service {
   const refuseRead: Method = calls.read(() => Promise.reject(starting()));
   // A client has to be told that nothing was written.
   const refuseWrite: Method = calls.write(
@@ -19,7 +24,7 @@ export function lateKvService(
     () => Promise.reject(starting()),
   );
   const refuseStream: Method = calls.refusedStream(starting);
-  const entries = Object.entries(KvServiceDefinition.methods).map(([name, method]) => {
+  const entries = Object.entries(definition.methods).map(([name, method]) => {
     const isRead = "idempotencyLevel" in method.options;
     const refuse = isRead ? refuseRead : refuseWrite;
     const refused = method.responseStream ? refuseStream : refuse;
@@ -27,7 +32,7 @@ export function lateKvService(
       ((current() as Methods | undefined)?.[name] ?? refused)(request, context);
     return [name, late] as const;
   });
-  return Object.fromEntries(entries) as unknown as KvServiceImplementation;
+  return Object.fromEntries(entries) as unknown as Service;
 }
 
 /** The refusal of a node that is not there yet. */

@@ -2,6 +2,7 @@
 import type {
   BatchRequest,
   CompareAndSetRequest,
+  KeyRange,
   PutRequest,
   TxnRequest,
   WriteOperation,
@@ -9,6 +10,10 @@ import type {
 
 export function bytesOfKey(request: { readonly key: Uint8Array }): number {
   return request.key.length;
+}
+
+export function bytesOfRange({ range }: { readonly range: KeyRange | undefined }): number {
+  return range === undefined ? 0 : range.prefix.length + range.start.length + range.end.length;
 }
 
 export function bytesOfPut(request: PutRequest): number {

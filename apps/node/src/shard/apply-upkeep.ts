@@ -11,7 +11,7 @@ import { dueOf, EXPIRY_PREFIX } from "./system-keys.js";
 /** Keys that one command removes. */
 export const REMOVED_AT_ONCE = 1000;
 /** Bytes of keys that one command removes: it stops behind the key that reaches this. */
-const REMOVED_BYTES_AT_ONCE = 1024 * 1024;
+export const REMOVED_BYTES_AT_ONCE = 1024 * 1024;
 
 /** Removes keys that have expired by the shard's clock, in the order of their expiry. @returns whether more have */
 export function expireKeys(db: Bitcask, state: ShardState): boolean {
@@ -39,9 +39,10 @@ export function expireKeys(db: Bitcask, state: ShardState): boolean {
 
 /** Ends what has been idle or has expired. @returns whether there is more */
 export function expire(db: Bitcask, state: ShardState, sessions: SessionTable): boolean {
+  const hasMoreHolds = state.holds.endLapsed(state.nowMs());
   const hasMoreKeys = expireKeys(db, state);
   const hasMoreSessions = sessions.endIdle(state);
-  return hasMoreKeys || hasMoreSessions;
+  return hasMoreHolds || hasMoreKeys || hasMoreSessions;
 }
 
 /** Removes keys of a keyspace, in byte order. @returns whether there are more */

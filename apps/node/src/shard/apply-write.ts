@@ -53,6 +53,8 @@ function apply(state: WritableState, write: ShardWrite): ShardResult {
       return compareAndSet(state, write);
     case "increment":
       return increment(state, write);
+    case "set-ttl":
+      return setTtl(state, toStoreKey(write.keyspace, write.key), write.ttlMs);
     case "txn":
       return txn(state, write);
   }
@@ -77,6 +79,14 @@ export function deleteOne(state: WritableState, storeKey: Uint8Array): ShardResu
   const existed = state.exists(storeKey);
   if (existed) state.remove(storeKey, "delete");
   return { type: "delete", existed, revision: toRevision(state.index) };
+}
+
+function setTtl(state: WritableState, storeKey: Uint8Array, ttlMs: number): ShardResult {
+  checkStoreKey(storeKey);
+  checkTtl(ttlMs);
+  const entry = state.entry(storeKey);
+  if (entry !== undefined) state.put(storeKey, entry.value, expiryAfter(state, ttlMs));
+  return { type: "set-ttl", existed: entry !== undefined, revision: toRevision(state.index) };
 }
 
 function checkStoreKey(storeKey: Uint8Array): void {
@@ -114,7 +124,9 @@ function compareAndSet(state: WritableState, request: CompareAndSet): ShardResul
   if (!meets(current, request.expected)) {
     return { type: "compare-and-set", nowMs, applied: false, current };
   }
-  if (newValue !== undefined) state.put(storeKey, newValue, expiryAfter(state, ttlMs));
+  const isKept = request.keepTtl === true && current !== undefined;
+  const expiresAtMs = isKept ? (current.expiresAtMs ?? 0) : expiryAfter(state, ttlMs);
+  if (newValue !== undefined) state.put(storeKey, newValue, expiresAtMs);
   else if (current !== undefined) state.remove(storeKey, "delete");
   return { type: "compare-and-set", nowMs, applied: true, revision: toRevision(state.index) };
 }
@@ -130,7 +142,8 @@ function increment(
   const entry = state.entry(storeKey);
   const { value, bytes } = addToCounter(entry?.value, delta);
   // Without a time to live of its own it leaves the counter's as it was.
-  const expiresAtMs = ttlMs > 0 ? expiryAfter(state, ttlMs) : (entry?.expiresAtMs ?? 0);
+  const isKept = entry !== undefined && (ttlMs === 0 || request.keepTtl === true);
+  const expiresAtMs = isKept ? (entry.expiresAtMs ?? 0) : expiryAfter(state, ttlMs);
   state.put(storeKey, bytes, expiresAtMs);
   return { type: "increment", value, revision: toRevision(state.index) };
 }

@@ -16,6 +16,9 @@
  *     compare-and-set 4    keyspace, key (sized), expectation, flag, value (sized) if it is 1, time to live
  *     increment 5          keyspace, key, delta (sign, varint), time to live
  *     txn 6                keyspace, response bytes (varint), comparisons, steps, steps
+ *     set-ttl 7            store key (sized), time to live
+ *     take 8               range, most keys, most bytes, hold (ms), phase, plan (`range-codec.ts`)
+ *     delete-range 9       range
  *     expire 16            nothing
  *     drop-keyspace 17     keyspace
  *     open-session 18      session id (sized), idle timeout (varint, ms)
@@ -26,22 +29,27 @@
  *     expectation   value 1, sized · revision 2, varint · absent 3, flag
  *     comparison    type (value 1, revision 2, exists 3), operator (0–3), key, then as an expectation
  *
+ * A compare-and-set or increment that keeps the expiry of an existing key ends in a further byte, 1.
+ *
  * Sized: a varint of the length, then the bytes. Lists begin with their count. A store key is the keyspace's number,
  * two bytes big-endian, and the key, so that the most frequent commands hold it as the store takes it.
  */
 import { KEYSPACE_PREFIX_BYTES } from "../kv/keyspace.js";
-import type {
-  Compare,
-  CompareOperator,
-  Expectation,
-  TxnOperation,
-  WriteOperation,
-} from "../kv/requests.js";
+import type { Compare, WriteOperation } from "../kv/requests.js";
 import { ByteReader, MalformedBytes } from "../wire/byte-reader.js";
 import { ByteWriter } from "../wire/byte-writer.js";
-import type { ShardCommand, ShardUpkeep, ShardWrite, WriteId } from "./shard-command.js";
+import { readKeyspace, readRange, readTake, writeRange, writeTake } from "./range-codec.js";
+import type { ShardCommand, WriteId } from "./shard-command.js";
+import {
+  readCompare,
+  readExpectation,
+  readSteps,
+  writeCompare,
+  writeExpectation,
+  writeSteps,
+} from "./step-codec.js";
 
-type Body = ShardWrite | ShardUpkeep;
+type Body = ShardCommand["body"];
 type BodyOf<Type extends Body["type"]> = Extract<Body, { readonly type: Type }>;
 
 /** Kinds of commands by their number in the log. */
@@ -52,6 +60,9 @@ export const KINDS = {
   "compare-and-set": 4,
   increment: 5,
   txn: 6,
+  "set-ttl": 7,
+  take: 8,
+  "delete-range": 9,
   expire: 16,
   "drop-keyspace": 17,
   "open-session": 18,
@@ -66,15 +77,6 @@ const TIME_AT = 2;
 export const COMMAND_HEADER_BYTES = 11;
 const TWO_TO_32 = 0x1_0000_0000;
 
-const PUT_STEP = 1;
-const DELETE_STEP = 2;
-const GET_STEP = 3;
-const BY_VALUE = 1;
-const BY_REVISION = 2;
-const BY_PRESENCE = 3;
-const OPERATORS: readonly CompareOperator[] = ["equal", "not-equal", "less", "greater"];
-/** A step takes a tag and a length at least; so a lie about a count cannot cost memory. */
-const LEAST_STEP_BYTES = 2;
 const LEAST_COMPARE_BYTES = 4;
 
 /** Encodes a command; the leader may still overwrite its time with {@link stampCommand}. */
@@ -189,7 +191,17 @@ function writeBody(writer: ByteWriter, body: Body): void {
       writer.varint(body.keyspace);
       writer.sizedBytes(body.key);
       writer.signed(body.delta);
+      writeTtl(writer, body);
+      return;
+    case "set-ttl":
+      writeStoreKey(writer, body.keyspace, body.key);
       writer.varint(body.ttlMs);
+      return;
+    case "take":
+      writeTake(writer, body);
+      return;
+    case "delete-range":
+      writeRange(writer, body.range);
       return;
     case "txn":
       writer.varint(body.keyspace);
@@ -227,44 +239,22 @@ function writeCompareAndSet(writer: ByteWriter, body: BodyOf<"compare-and-set">)
   writeExpectation(writer, body.expected);
   writer.flag(body.newValue !== undefined);
   if (body.newValue !== undefined) writer.sizedBytes(body.newValue);
-  writer.varint(body.ttlMs);
+  writeTtl(writer, body);
 }
 
-function writeExpectation(writer: ByteWriter, expected: Expectation): void {
-  switch (expected.type) {
-    case "value":
-      writer.u8(BY_VALUE);
-      writer.sizedBytes(expected.value);
-      return;
-    case "revision":
-      writer.u8(BY_REVISION);
-      writer.varint(expected.revision);
-      return;
-    case "absent":
-      writer.u8(BY_PRESENCE);
-      writer.flag(expected.absent);
-  }
+type Ttl = Pick<BodyOf<"increment">, "ttlMs" | "keepTtl">;
+
+/** Without `keepTtl` no byte is added, so that nodes below feature level 2 can read the command. */
+function writeTtl(writer: ByteWriter, { ttlMs, keepTtl }: Ttl): void {
+  writer.varint(ttlMs);
+  if (keepTtl === true) writer.flag(true);
 }
 
-function writeCompare(writer: ByteWriter, compare: Compare): void {
-  const type = { value: BY_VALUE, revision: BY_REVISION, exists: BY_PRESENCE }[compare.type];
-  writer.u8(type);
-  writer.u8(OPERATORS.indexOf(compare.operator));
-  writer.sizedBytes(compare.key);
-  if (compare.type === "value") writer.sizedBytes(compare.value);
-  else if (compare.type === "revision") writer.varint(compare.revision);
-  else writer.flag(compare.exists);
-}
-
-function writeSteps(writer: ByteWriter, steps: readonly TxnOperation[]): void {
-  writer.varint(steps.length);
-  for (const step of steps) {
-    writer.u8({ put: PUT_STEP, delete: DELETE_STEP, get: GET_STEP }[step.type]);
-    writer.sizedBytes(step.key);
-    if (step.type !== "put") continue;
-    writer.sizedBytes(step.value);
-    writer.varint(step.ttlMs);
-  }
+function readTtl(reader: ByteReader): Ttl {
+  const ttlMs = reader.varint();
+  if (reader.remaining === 0) return { ttlMs };
+  if (!reader.flag()) throw new MalformedBytes("a byte of 0 after a time to live");
+  return { ttlMs, keepTtl: true };
 }
 
 const READERS: ReadonlyMap<number, (reader: ByteReader) => Body> = new Map<
@@ -277,6 +267,9 @@ const READERS: ReadonlyMap<number, (reader: ByteReader) => Body> = new Map<
   [KINDS["compare-and-set"], readCompareAndSet],
   [KINDS.increment, readIncrement],
   [KINDS.txn, readTxn],
+  [KINDS["set-ttl"], readSetTtl],
+  [KINDS.take, readTake],
+  [KINDS["delete-range"], (reader) => ({ type: "delete-range", range: readRange(reader) })],
   [KINDS.expire, () => ({ type: "expire" })],
   [KINDS["drop-keyspace"], (reader) => ({ type: "drop-keyspace", keyspace: readKeyspace(reader) })],
   [KINDS["open-session"], readOpenSession],
@@ -295,6 +288,10 @@ function readPut(reader: ByteReader): BodyOf<"put"> {
   return { type: "put", keyspace, key, value: reader.rest(), ttlMs };
 }
 
+function readSetTtl(reader: ByteReader): BodyOf<"set-ttl"> {
+  return { type: "set-ttl", ...splitStoreKey(readStoreKey(reader)), ttlMs: reader.varint() };
+}
+
 function readBatch(reader: ByteReader): BodyOf<"batch"> {
   const keyspace = readKeyspace(reader);
   const operations = readSteps(reader);
@@ -309,14 +306,14 @@ function readCompareAndSet(reader: ByteReader): BodyOf<"compare-and-set"> {
   const key = reader.sizedBytes();
   const expected = readExpectation(reader);
   const newValue = reader.flag() ? reader.sizedBytes() : undefined;
-  return { type: "compare-and-set", keyspace, key, expected, newValue, ttlMs: reader.varint() };
+  return { type: "compare-and-set", keyspace, key, expected, newValue, ...readTtl(reader) };
 }
 
 function readIncrement(reader: ByteReader): BodyOf<"increment"> {
   const keyspace = readKeyspace(reader);
   const key = reader.sizedBytes();
   const delta = reader.signed();
-  return { type: "increment", keyspace, key, delta, ttlMs: reader.varint() };
+  return { type: "increment", keyspace, key, delta, ...readTtl(reader) };
 }
 
 function readTxn(reader: ByteReader): BodyOf<"txn"> {
@@ -332,57 +329,4 @@ function readTxn(reader: ByteReader): BodyOf<"txn"> {
 function readOpenSession(reader: ByteReader): BodyOf<"open-session"> {
   const sessionId = reader.sizedBytes();
   return { type: "open-session", sessionId, idleTimeoutMs: reader.varint() };
-}
-
-function readKeyspace(reader: ByteReader): number {
-  const keyspace = reader.varint();
-  if (keyspace > 0xffff) throw new MalformedBytes(`a keyspace of number ${keyspace}`);
-  return keyspace;
-}
-
-function readExpectation(reader: ByteReader): Expectation {
-  const type = reader.u8();
-  switch (type) {
-    case BY_VALUE:
-      return { type: "value", value: reader.sizedBytes() };
-    case BY_REVISION:
-      return { type: "revision", revision: reader.varint() };
-    case BY_PRESENCE:
-      return { type: "absent", absent: reader.flag() };
-    default:
-      throw new MalformedBytes(`an expectation of type ${type}`);
-  }
-}
-
-function readCompare(reader: ByteReader): Compare {
-  const type = reader.u8();
-  const operator = OPERATORS[reader.u8()];
-  if (operator === undefined) throw new MalformedBytes("an unknown operator");
-  const key = reader.sizedBytes();
-  switch (type) {
-    case BY_VALUE:
-      return { type: "value", operator, key, value: reader.sizedBytes() };
-    case BY_REVISION:
-      return { type: "revision", operator, key, revision: reader.varint() };
-    case BY_PRESENCE:
-      return { type: "exists", operator, key, exists: reader.flag() };
-    default:
-      throw new MalformedBytes(`a comparison of type ${type}`);
-  }
-}
-
-function readSteps(reader: ByteReader): TxnOperation[] {
-  const count = reader.count(LEAST_STEP_BYTES);
-  const steps: TxnOperation[] = [];
-  for (let at = 0; at < count; at += 1) {
-    const tag = reader.u8();
-    const key = reader.sizedBytes();
-    if (tag === PUT_STEP) {
-      const value = reader.sizedBytes();
-      steps.push({ type: "put", key, value, ttlMs: reader.varint() });
-    } else if (tag === DELETE_STEP) steps.push({ type: "delete", key });
-    else if (tag === GET_STEP) steps.push({ type: "get", key });
-    else throw new MalformedBytes(`a step of type ${tag}`);
-  }
-  return steps;
 }

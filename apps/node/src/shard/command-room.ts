@@ -7,6 +7,7 @@ const KIND_AT = 1;
 /** Those that only ever make room. */
 const FREEING: ReadonlySet<number> = new Set([
   KINDS.delete,
+  KINDS["delete-range"],
   KINDS.expire,
   KINDS["drop-keyspace"],
   KINDS["close-session"],
@@ -24,6 +25,7 @@ export function writesNothing(command: Uint8Array): boolean {
 
 /** Whether it may add a key that is not there. @param has whether the store holds a key */
 export function mayAddKeys(command: Uint8Array, has: (storeKey: Uint8Array) => boolean): boolean {
+  if (command[KIND_AT] === KINDS["set-ttl"]) return false;
   return !surelyFrees(command) && keysPut(command).some((key) => !has(key));
 }
 
@@ -33,6 +35,7 @@ function keysPut(command: Uint8Array): readonly Uint8Array[] {
   switch (body.type) {
     case "put":
     case "increment":
+    case "set-ttl":
       return [toStoreKey(body.keyspace, body.key)];
     case "compare-and-set":
       return body.newValue === undefined ? [] : [toStoreKey(body.keyspace, body.key)];
@@ -41,6 +44,8 @@ function keysPut(command: Uint8Array): readonly Uint8Array[] {
     case "txn":
       return putsOf(body.keyspace, [...body.then, ...body.otherwise]);
     case "delete":
+    case "take":
+    case "delete-range":
     case "expire":
     case "drop-keyspace":
     case "open-session":

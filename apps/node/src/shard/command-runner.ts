@@ -1,13 +1,15 @@
 /** Runs one command of a shard's log after the other on its state. */
 import type { Bitcask } from "@titan/bitcask";
 import { ByteReader, MalformedBytes } from "../wire/byte-reader.js";
+import { deleteRange, repeatTake, take } from "./apply-range.js";
 import { dropKeyspace, expire } from "./apply-upkeep.js";
 import { applyWrite, deleteOne, putOne } from "./apply-write.js";
 import { type CommandHead, KINDS, readBody, readHead, readStoreKey } from "./command-codec.js";
+import { readTake } from "./range-codec.js";
 import { refusal, toRefusal } from "./refusal.js";
-import { encodePutResult, encodeResult } from "./result-codec.js";
+import { decodeResult, encodePutResult, encodeResult, isTakeResult } from "./result-codec.js";
 import type { SessionTable } from "./session-table.js";
-import type { ShardResult, ShardUpkeep, WriteId } from "./shard-command.js";
+import type { ShardRangeWrite, ShardResult, ShardUpkeep, WriteId } from "./shard-command.js";
 import type { ShardState } from "./shard-state.js";
 
 const KIND_AT = 1;
@@ -34,7 +36,12 @@ export class CommandRunner {
   /** Whether what was gathered has to be written before the command runs: it looks at the store's order of keys. */
   needsFlush(data: Uint8Array): boolean {
     const kind = data[KIND_AT];
-    return kind === KINDS.expire || kind === KINDS["drop-keyspace"];
+    return (
+      kind === KINDS.expire ||
+      kind === KINDS["drop-keyspace"] ||
+      kind === KINDS.take ||
+      kind === KINDS["delete-range"]
+    );
   }
 
   /** Whether the last command asked for a checksum, once. */
@@ -63,12 +70,40 @@ export class CommandRunner {
   /** In a session: only the first time. */
   #runOnce(writeId: WriteId, kind: number, reader: ByteReader): Uint8Array {
     const verdict = this.#sessions.judge(this.#state, writeId);
-    if (verdict.kind === "again") return verdict.answer;
+    if (verdict.kind === "again") {
+      return kind === KINDS.take
+        ? this.#takeAgain(writeId, verdict.answer, reader)
+        : verdict.answer;
+    }
     if (verdict.kind === "refused") return encodeResult(verdict.refusal);
     const answer =
       kind === KINDS.put ? this.#runPut(reader) : encodeResult(this.#decide(kind, reader));
     this.#sessions.keep(this.#state, writeId, answer);
     return answer;
+  }
+
+  /** The phases of a take share one write id, so a known id may still have work to do. */
+  #takeAgain(writeId: WriteId, kept: Uint8Array, reader: ByteReader): Uint8Array {
+    try {
+      const before = decodeResult(kept);
+      if (before.type !== "take") return kept;
+      const command = readTake(reader);
+      reader.expectEnd();
+      const repeated = repeatTake(before, command);
+      if (repeated !== undefined) return encodeResult(repeated);
+      const answer = encodeResult(this.#writeRange({ ...command, plan: before.plan }));
+      // A refusal must not replace the plan.
+      if (isTakeResult(answer)) this.#sessions.keep(this.#state, writeId, answer);
+      return answer;
+    } catch (error) {
+      return encodeResult(unreadable(error));
+    }
+  }
+
+  #writeRange(write: ShardRangeWrite): ShardResult {
+    if (write.range.keyspace === 0) return systemKeyspace();
+    if (write.type === "take") return take(this.#state, write);
+    return deleteRange(this.#db, this.#state, write.range);
   }
 
   #runPut(reader: ByteReader): Uint8Array {
@@ -97,6 +132,7 @@ export class CommandRunner {
       }
       const body = readBody(reader, kind);
       reader.expectEnd();
+      if ("range" in body) return this.#writeRange(body);
       return isUpkeep(body) ? this.#upkeep(body) : applyWrite(this.#state, body);
     } catch (error) {
       return unreadable(error);

@@ -18,6 +18,7 @@ function mayBeginDuration(command: Uint8Array): boolean {
   try {
     const { body } = decodeCommand(command);
     if (body.type === "txn" || body.type === "open-session") return true;
+    if (body.type === "take") return body.holdMs > 0;
     const writes = body.type === "batch" ? body.operations : [body];
     return writes.some((write) => "ttlMs" in write && write.ttlMs > 0);
   } catch (error) {

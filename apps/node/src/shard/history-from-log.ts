@@ -14,6 +14,7 @@ import { applyWrite, type WritableState } from "./apply-write.js";
 import type { ChangeHistory, ChangeKind, Lookup } from "./change-history.js";
 import { decodeCommand } from "./command-codec.js";
 import { nameOf } from "./name-of.js";
+import { removalsAt } from "./removal-journal.js";
 import type { ShardWrite } from "./shard-command.js";
 import { decodeStoredRecord, encodeStoredRecord, revisionOf } from "./stored-record.js";
 
@@ -108,6 +109,7 @@ class PastState implements WritableState {
       if (body.type === "expire" || body.type === "drop-keyspace") throw new Unknowable();
       const isOfSession = body.type === "open-session" || body.type === "close-session";
       if (isOfSession || body.type === "checksum") return [];
+      if ("range" in body) return this.#findRemoved();
       // One with a write id may be the repetition of an earlier one.
       if (writeId !== undefined || !this.#apply(body)) this.#findWritten(body);
       return this.#changes;
@@ -150,6 +152,13 @@ class PastState implements WritableState {
       if (error instanceof Unknowable) return false;
       throw error;
     }
+  }
+
+  #findRemoved(): readonly Change[] {
+    const removals = removalsAt(this.index, this.#lookup);
+    if (removals === undefined) throw new Unknowable();
+    for (const { storeKey, kind } of removals) this.remove(storeKey, kind);
+    return this.#changes;
   }
 
   /** A write of one key shows in the store when it was the key's last. */

@@ -29,6 +29,7 @@ import { readKeys, readPage } from "./shard-reads.js";
 import type {
   CallLimits,
   Freshness,
+  PageSize,
   ShardHistory,
   ShardPage,
   ShardRange,
@@ -226,7 +227,7 @@ class RaftShardReplica implements OpenShardReplica {
 
   async scan(
     range: ShardRange,
-    size: { readonly maxKeys: number; readonly maxBytes: number; readonly keysOnly: boolean },
+    size: PageSize,
     freshness: Freshness,
     limits: CallLimits,
   ): Promise<ShardPage> {
@@ -241,7 +242,7 @@ class RaftShardReplica implements OpenShardReplica {
       checkLimits(limits);
     };
     try {
-      const page = await readPage(this.#machine, range, size, pause);
+      const page = await readPage(this.#machine, range, size, pause, this.#clock.nowMs());
       return { ...page, nowMs: Math.max(page.nowMs, this.#clock.nowMs()) };
     } catch (error) {
       throw this.#noted(error);

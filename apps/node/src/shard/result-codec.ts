@@ -4,10 +4,12 @@
  *     type  then
  *     refused 0            code (text), message (text), outcome (0 not applied, 1 unknown), metadata (texts)
  *     put 1, batch 3       revision
- *     delete 2             flag, revision
+ *     delete 2, set-ttl 7  flag, revision
  *     compare-and-set 4    now (ms), flag; if it is 1 revision, else an entry
  *     increment 5          value (sign, varint), revision
  *     txn 6                flag, revision, now, results: put 1 · delete 2, flag · get 3, entry
+ *     take 8               phase, plan, now, flags (unfinished, repeated), list of key and entry
+ *     delete-range 9       keys deleted, key to resume after (sized; empty: done)
  *     expire 16, drop-keyspace 17     flag
  *     open-session 18, close-session 19     nothing
  *     checksum 20          revision
@@ -24,7 +26,8 @@ import { type Revision, toRevision } from "../kv/revision.js";
 import { ByteReader, MalformedBytes } from "../wire/byte-reader.js";
 import { ByteWriter } from "../wire/byte-writer.js";
 import { KINDS } from "./command-codec.js";
-import type { ShardRefusal, ShardResult } from "./shard-command.js";
+import { readStage, writeStage } from "./range-codec.js";
+import type { ShardRefusal, ShardResult, TakeResult } from "./shard-command.js";
 
 /** What {@link decodeResult} gives: refusals are thrown. */
 export type ShardAnswer = Exclude<ShardResult, ShardRefusal>;
@@ -63,7 +66,15 @@ export function encodeResult(result: ShardResult): Uint8Array {
     case "checksum":
       writer.varint(result.revision);
       break;
+    case "take":
+      writeTaken(writer, result);
+      break;
+    case "delete-range":
+      writer.varint(result.deleted);
+      writer.sizedBytes(result.resumeAfter);
+      break;
     case "delete":
+    case "set-ttl":
       writer.flag(result.existed);
       writer.varint(result.revision);
       break;
@@ -132,6 +143,12 @@ function readResult(reader: ByteReader): ShardResult {
       return { type: "increment", value: reader.signed(), revision: readRevision(reader) };
     case KINDS.txn:
       return readTxn(reader);
+    case KINDS["set-ttl"]:
+      return { type: "set-ttl", existed: reader.flag(), revision: readRevision(reader) };
+    case KINDS.take:
+      return readTaken(reader);
+    case KINDS["delete-range"]:
+      return { type: "delete-range", deleted: reader.varint(), resumeAfter: reader.sizedBytes() };
     case KINDS.expire:
       return { type: "expire", isMore: reader.flag() };
     case KINDS["drop-keyspace"]:
@@ -143,6 +160,39 @@ function readResult(reader: ByteReader): ShardResult {
     default:
       throw new MalformedBytes(`a result of type ${type}`);
   }
+}
+
+/** Whether an encoded result is that of a take which was not refused. */
+export function isTakeResult(bytes: Uint8Array): boolean {
+  return bytes[0] === KINDS.take;
+}
+
+function writeTaken(writer: ByteWriter, result: TakeResult): void {
+  writeStage(writer, result);
+  writer.varint(result.nowMs);
+  writer.flag(result.isUnfinished);
+  writer.flag(result.isRepeated);
+  writer.varint(result.entries.length);
+  for (const entry of result.entries) {
+    writer.sizedBytes(entry.key);
+    writeEntry(writer, entry);
+  }
+}
+
+function readTaken(reader: ByteReader): TakeResult {
+  return {
+    type: "take",
+    ...readStage(reader),
+    nowMs: reader.varint(),
+    isUnfinished: reader.flag(),
+    isRepeated: reader.flag(),
+    entries: Array.from({ length: reader.count(1) }, () => {
+      const key = reader.sizedBytes();
+      const entry = readEntry(reader);
+      if (entry === undefined) throw new MalformedBytes("a taken key without an entry");
+      return { key, ...entry };
+    }),
+  };
 }
 
 function readTxn(reader: ByteReader): ShardResult {

@@ -14,12 +14,15 @@
  * A session stands as the record of its latest use says. Bounds: 256 unconfirmed answers each, of 64 KiB; 4,096 sessions,
  * 65,536 answers and 64 MiB of them in all, beyond which the sessions that were not used for longest go. They are constants,
  * as all replicas must judge alike.
+ *
+ * The answer to a take is kept whatever its size, since it may be the only copy of its entries.
  */
 import type { Bitcask } from "@titan/bitcask";
 import { ByteReader } from "../wire/byte-reader.js";
 import { ByteWriter } from "../wire/byte-writer.js";
 import { nameOf } from "./name-of.js";
 import { refusal } from "./refusal.js";
+import { isTakeResult } from "./result-codec.js";
 import type { ShardRefusal, WriteId } from "./shard-command.js";
 import type { ShardState } from "./shard-state.js";
 import {
@@ -180,7 +183,9 @@ export class SessionTable {
     const session = this.#sessions.get(nameOf(sessionId));
     if (session === undefined) throw new Error("assertion: a fresh write has a session");
     const slot = sequence % MAX_UNCONFIRMED;
-    const isKept = answer.length <= MAX_ANSWER_BYTES;
+    const isLarge = answer.length > MAX_ANSWER_BYTES;
+    const isKept = !isLarge || isTakeResult(answer);
+    if (isLarge && isKept) this.#dropAcknowledged(state, session);
     const writer = new ByteWriter(40 + (isKept ? answer.length : 0));
     writer.u8(VERSION);
     writeUsage(writer, session);
@@ -193,7 +198,7 @@ export class SessionTable {
     this.#answers += 1;
     this.#answerBytes += record.length;
     state.putRecord(answerKey(sessionId, slot), record);
-    // It is the one that was used last, and within the bounds alone.
+    // This session was used last, so it ends only if it exceeds the bounds by itself.
     while (this.#answers > MAX_ANSWERS || this.#answerBytes > MAX_ANSWERS_BYTES) this.#evict(state);
   }
 
@@ -213,6 +218,16 @@ export class SessionTable {
     const name = nameOf(session.id);
     this.#sessions.delete(name);
     this.#sessions.set(name, session);
+  }
+
+  /** Large answers would soon crowd out other sessions if they stayed until their slot is reused. */
+  #dropAcknowledged(state: ShardState, session: Session): void {
+    for (const [slot, answer] of session.slots) {
+      if (answer.sequence >= session.acknowledgedBelow) continue;
+      state.removeRecord(answerKey(session.id, slot));
+      session.slots.delete(slot);
+      this.#forget(answer);
+    }
   }
 
   #evict(state: ShardState): void {

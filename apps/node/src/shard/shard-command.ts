@@ -8,11 +8,14 @@ import type { KvErrorCode, Outcome } from "../kv/kv-error.js";
 import type {
   CompareAndSet,
   CompareAndSetResult,
+  Increment,
   Txn,
   TxnStepResult,
   WriteOperation,
 } from "../kv/requests.js";
 import type { Revision } from "../kv/revision.js";
+import type { ScanEntry } from "../kv/scan-request.js";
+import type { ShardRange } from "./shard-replica.js";
 
 /** What a user asks of one shard. */
 export type ShardWrite =
@@ -30,11 +33,12 @@ export type ShardWrite =
       readonly operations: readonly WriteOperation[];
     }
   | ({ readonly type: "compare-and-set" } & CompareAndSet)
+  | ({ readonly type: "increment" } & Increment)
+  /** Writes a key's value again with another expiry. `ttlMs` 0 removes the expiry. */
   | {
-      readonly type: "increment";
+      readonly type: "set-ttl";
       readonly keyspace: number;
       readonly key: Uint8Array;
-      readonly delta: number;
       readonly ttlMs: number;
     }
   | ({
@@ -42,6 +46,48 @@ export type ShardWrite =
       /** Most bytes of values that it may read together; with more it is refused. */
       readonly responseBytes: number;
     } & Txn);
+
+/** The phases of a take, in order; see `routing/range-writes.ts`. */
+export const TAKE_PHASES = ["plan", "share", "whole"] as const;
+
+/** What one shard is to give to a take over several. */
+export interface TakeShare {
+  readonly shard: number;
+  readonly limit: number;
+  readonly maxBytes: number;
+}
+
+export interface TakeStage {
+  readonly phase: (typeof TAKE_PHASES)[number];
+  /** The shard keeps the first plan of a write id, and returns it with every answer to that id. */
+  readonly plan: readonly TakeShare[];
+}
+
+/** Removes or holds the first keys of a range that are not held. */
+export interface ShardTake extends TakeStage {
+  readonly type: "take";
+  readonly range: ShardRange;
+  readonly limit: number;
+  /** Only the first entry of the phase "whole" may exceed it. */
+  readonly maxBytes: number;
+  /** 0 removes the keys. */
+  readonly holdMs: number;
+}
+
+export interface TakeResult extends TakeStage {
+  readonly type: "take";
+  readonly entries: readonly ScanEntry[];
+  readonly nowMs: number;
+  /** The command met only expired keys within its bound, and has to be proposed again. */
+  readonly isUnfinished: boolean;
+  /** The answer comes from the session's memory. */
+  readonly isRepeated: boolean;
+}
+
+/** A user's write to a range of one shard's keys. */
+export type ShardRangeWrite =
+  | ShardTake
+  | { readonly type: "delete-range"; readonly range: ShardRange };
 
 /** What the shard's leader asks of it for the sake of order. */
 export type ShardUpkeep =
@@ -66,7 +112,7 @@ export interface WriteId {
 }
 
 export interface ShardCommand {
-  readonly body: ShardWrite | ShardUpkeep;
+  readonly body: ShardWrite | ShardRangeWrite | ShardUpkeep;
   /** Time of the proposing leader, ms since the Unix epoch. The shard's clock never goes back for it. */
   readonly atMs: number;
   readonly writeId: WriteId | undefined;
@@ -76,6 +122,10 @@ export interface ShardCommand {
 export type ShardResult =
   | { readonly type: "put"; readonly revision: Revision }
   | { readonly type: "delete"; readonly existed: boolean; readonly revision: Revision }
+  | { readonly type: "set-ttl"; readonly existed: boolean; readonly revision: Revision }
+  | TakeResult
+  /** `resumeAfter` is the last key removed, or empty when the range has no more. */
+  | { readonly type: "delete-range"; readonly deleted: number; readonly resumeAfter: Uint8Array }
   | { readonly type: "batch"; readonly revision: Revision }
   | ({ readonly type: "compare-and-set"; readonly nowMs: number } & CompareAndSetResult)
   | { readonly type: "increment"; readonly value: number; readonly revision: Revision }

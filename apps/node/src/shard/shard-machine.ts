@@ -110,6 +110,11 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#require().db;
   }
 
+  /** The keys on hold. @throws KvError `NOT_SERVING` when the machine is not open */
+  get holds(): ShardState["holds"] {
+    return this.#require().state.holds;
+  }
+
   /** Every command up to here shows in reads, and none after. */
   get appliedIndex(): number {
     return this.#appliedIndex;
@@ -125,16 +130,17 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#opened?.state.earliestExpiryMs ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Before this time of the shard's clock neither key nor session ends. */
+  /** Before this time of the shard's clock no key, hold or session ends. */
   get earliestDueMs(): number {
     const opened = this.#opened;
     if (opened === undefined) return Number.POSITIVE_INFINITY;
-    return Math.min(opened.state.earliestExpiryMs, this.#sessions.earliestIdleMs);
+    const { earliestExpiryMs, holds } = opened.state;
+    return Math.min(earliestExpiryMs, holds.earliestEndMs, this.#sessions.earliestIdleMs);
   }
 
   /** Records of the shard's own among the keys of the store. */
   get ownRecords(): number {
-    return 1 + this.#sessions.records + (this.#opened?.state.expiring ?? 0);
+    return 1 + this.#sessions.records + (this.#opened?.state.ownRecords ?? 0);
   }
 
   /** Changes behind `from`, up to what shows in reads. @throws what reading the store throws */

@@ -2,9 +2,9 @@
 import type { BitcaskOptions, BitcaskPorts } from "@titan/bitcask";
 import { KEYSPACE_PREFIX_BYTES } from "../kv/keyspace.js";
 import { MAX_KEY_BYTES } from "../kv/limits.js";
+import { MAX_TAKE_BYTES } from "../kv/take.js";
 import type { HistoryLimits } from "./change-history.js";
 import { RecentValues } from "./recent-values.js";
-import { STORED_RECORD_HEADER_BYTES } from "./stored-record.js";
 import { EXPIRY_KEY_OVERHEAD_BYTES } from "./system-keys.js";
 
 const MIB = 1024 * 1024;
@@ -52,7 +52,8 @@ export function storeOptions(options: ResolvedShardOptions, ports: BitcaskPorts)
   return {
     sync: "never",
     maxKeyBytes: MAX_KEY_BYTES + KEYSPACE_PREFIX_BYTES + EXPIRY_KEY_OVERHEAD_BYTES,
-    maxValueBytes: options.maxValueBytes + STORED_RECORD_HEADER_BYTES,
+    // The largest record is the answer to a take that a session keeps, with its keys and plan.
+    maxValueBytes: options.maxValueBytes + 2 * MAX_TAKE_BYTES,
     maxBatchBytes: MAX_STORE_BATCH_BYTES,
     dataFileMaxBytes: options.dataFileMaxBytes,
     valueCacheBytes: options.valueCacheBytes,

@@ -7,7 +7,8 @@ import type { ScanEntry } from "../kv/scan-request.js";
 import { isDamage, namingKey } from "./damaged-value.js";
 import type { ReadEntry } from "./shard-command.js";
 import type { ShardMachine } from "./shard-machine.js";
-import type { ShardPage, ShardRange } from "./shard-replica.js";
+import type { PageSize, ShardPage, ShardRange } from "./shard-replica.js";
+import { storeRange } from "./store-range.js";
 import { decodeStoredRecord } from "./stored-record.js";
 
 const NOTHING = new Uint8Array(0);
@@ -47,23 +48,27 @@ function storedUnder(db: Bitcask, storeKey: Uint8Array): Uint8Array | undefined 
 /**
  * A page of a range, from one state of the shard.
  * @param pause between two slices of a long page
+ * @param atMs the shard's clock, for the ends of holds
  * @throws KvError `OVERLOADED` when the state was replaced, or overwritten too fast, meanwhile
  */
 export async function readPage(
   machine: ShardMachine,
   range: ShardRange,
-  page: { readonly maxKeys: number; readonly maxBytes: number; readonly keysOnly: boolean },
+  page: PageSize,
   pause: () => Promise<void>,
+  atMs: number = machine.nowMs,
 ): Promise<ShardPage> {
   const { db, nowMs } = machine;
   const shardRevision = toRevision(machine.appliedIndex);
   const entries: ScanEntry[] = [];
   let bytes = 0;
   let slice = { entries: 0, bytes: 0 };
-  const options = scanOptions(range);
+  const options = storeRange(range);
   let last: Uint8Array | undefined;
   try {
-    for (const { key: storeKey, value: stored } of db.entriesSync(options)) {
+    const records =
+      page.freeOnly === true ? freeRecords(machine, range, atMs) : db.entriesSync(options);
+    for (const { key: storeKey, value: stored } of records) {
       last = storeKey;
       slice.entries += 1;
       slice.bytes += stored.length;
@@ -89,11 +94,12 @@ export async function readPage(
   return { entries, isMore: false, nowMs, shardRevision };
 }
 
-function scanOptions({ keyspace, from, afterFrom, to, reverse }: ShardRange): ScanOptions {
-  const first = toStoreKey(keyspace, from);
-  const lower = afterFrom ? { gt: first } : { gte: first };
-  const end = to.length > 0 ? toStoreKey(keyspace, to) : toStoreKey(keyspace + 1, NOTHING);
-  return { ...lower, lt: end, reverse };
+/** The records that are not held. Each is read when it is reached, so they are not of one state. */
+function* freeRecords(machine: ShardMachine, range: ShardRange, atMs: number) {
+  for (const key of machine.holds.freeKeys(range, Math.max(machine.nowMs, atMs), "read")) {
+    const value = storedUnder(machine.db, key);
+    if (value !== undefined) yield { key, value };
+  }
 }
 
 /** The key at which a scan came to a stop. */

@@ -31,6 +31,14 @@ export interface ShardRange {
   readonly reverse: boolean;
 }
 
+export interface PageSize {
+  readonly maxKeys: number;
+  readonly maxBytes: number;
+  readonly keysOnly: boolean;
+  /** Leaves out the keys that a take holds. Needs feature level 2. */
+  readonly freeOnly?: boolean;
+}
+
 export interface ShardPage {
   readonly entries: readonly ScanEntry[];
   /** Whether the range holds more behind the last entry. */
@@ -107,7 +115,7 @@ export interface ShardReplica {
   /** A page of at most `maxKeys` entries, ended when `maxBytes` are reached. From one state of the shard. */
   scan(
     range: ShardRange,
-    page: { readonly maxKeys: number; readonly maxBytes: number; readonly keysOnly: boolean },
+    page: PageSize,
     freshness: Freshness,
     limits: CallLimits,
   ): Promise<ShardPage>;

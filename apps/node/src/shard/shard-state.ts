@@ -10,7 +10,9 @@ import type { Entry } from "../kv/entry.js";
 import { type Revision, toRevision } from "../kv/revision.js";
 import type { ChangeHistory } from "./change-history.js";
 import { isDamage, namingKey } from "./damaged-value.js";
+import { HoldTable } from "./hold-table.js";
 import { nameOf } from "./name-of.js";
+import { RemovalJournal } from "./removal-journal.js";
 import type { ShardHead } from "./shard-head.js";
 import { isLoss } from "./store-failure.js";
 import { decodeStoredRecord, encodeStoredRecord, expiryOf } from "./stored-record.js";
@@ -22,6 +24,8 @@ const NO_EXPIRY = Number.POSITIVE_INFINITY;
 const OPERATION_OVERHEAD_BYTES = 32;
 
 export class ShardState {
+  readonly holds: HoldTable;
+  readonly removals: RemovalJournal;
   readonly #db: Bitcask;
   readonly #history: ChangeHistory;
   #operations: BatchOperation[] = [];
@@ -47,6 +51,8 @@ export class ShardState {
     isAlone: () => boolean = () => false,
   ) {
     this.#db = db;
+    this.holds = new HoldTable(db, this);
+    this.removals = new RemovalJournal(db, this);
     this.#isAlone = isAlone;
     this.#history = history;
     this.#index = head.index;
@@ -70,9 +76,9 @@ export class ShardState {
     return this.#nowMs;
   }
 
-  /** Keys that have an expiry. */
-  get expiring(): number {
-    return this.#expiring;
+  /** The number of records for expiries, holds and recent removals. */
+  get ownRecords(): number {
+    return this.#expiring + this.holds.size + this.removals.size;
   }
 
   /** No key expires before this; Infinity when none does. */
@@ -149,6 +155,7 @@ export class ShardState {
   /** Stores a user's value. `expiresAtMs` 0: never. */
   put(storeKey: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
     if (this.#expiring > 0) this.#dropExpiry(storeKey);
+    this.holds.noteWrite(storeKey);
     const stored = encodeStoredRecord(this.#index, expiresAtMs, value);
     this.putRecord(storeKey, stored);
     if (expiresAtMs > 0) {
@@ -162,6 +169,7 @@ export class ShardState {
   /** Removes a user's key that is there. */
   remove(storeKey: Uint8Array, kind: "delete" | "expire"): void {
     if (this.#expiring > 0) this.#dropExpiry(storeKey);
+    this.holds.release(storeKey);
     this.removeRecord(storeKey);
     this.#history.add(kind, this.#index, storeKey);
   }

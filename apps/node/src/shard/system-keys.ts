@@ -5,6 +5,8 @@
  *     2  session            its id
  *     3  answer             length of the session's id (1 byte), the id, slot (1 byte)
  *     4  expiry             when, in ms (8 bytes, big-endian), and the store key of what expires; no value
+ *     5  hold               when it ends, and the store key of what is held, as in an expiry
+ *     6  removals           slot (1 byte); see `removal-journal.ts`
  */
 import { SYSTEM_KEYSPACE } from "../kv/keyspace.js";
 
@@ -12,6 +14,8 @@ const HEAD = 1;
 const SESSION = 2;
 const ANSWER = 3;
 const EXPIRY = 4;
+const HOLD = 5;
+const REMOVALS = 6;
 const PREFIX_BYTES = 3;
 const TIME_BYTES = 8;
 const TWO_TO_32 = 0x1_0000_0000;
@@ -23,6 +27,14 @@ export const HEAD_KEY = prefixOf(HEAD);
 export const SESSION_PREFIX = prefixOf(SESSION);
 export const ANSWER_PREFIX = prefixOf(ANSWER);
 export const EXPIRY_PREFIX = prefixOf(EXPIRY);
+export const HOLD_PREFIX = prefixOf(HOLD);
+export const REMOVALS_PREFIX = prefixOf(REMOVALS);
+
+/** Gathers writes of such records for the store's next batch. */
+export interface RecordWriter {
+  putRecord(key: Uint8Array, value: Uint8Array): void;
+  removeRecord(key: Uint8Array): void;
+}
 
 export function sessionKey(sessionId: Uint8Array): Buffer {
   return Buffer.concat([SESSION_PREFIX, sessionId]);
@@ -60,7 +72,17 @@ export function expiryKey(expiresAtMs: number, storeKey: Uint8Array): Buffer {
   return key;
 }
 
-/** The parts of a key of {@link expiryKey}. */
+export function holdKey(untilMs: number, storeKey: Uint8Array): Buffer {
+  const key = expiryKey(untilMs, storeKey);
+  key.set(HOLD_PREFIX);
+  return key;
+}
+
+export function removalsKey(slot: number): Buffer {
+  return Buffer.concat([REMOVALS_PREFIX, Uint8Array.of(slot)]);
+}
+
+/** The parts of a key of {@link expiryKey} or {@link holdKey}. */
 export function dueOf(key: Uint8Array): {
   readonly expiresAtMs: number;
   readonly storeKey: Buffer;

@@ -31,6 +31,7 @@ describe.each(["e77ed7d"])("a node with the data of release %s", (release) => {
       for (const start of ["first", "second"]) {
         const node = await nodes.start({ nodeId: "n1" });
         const client = new TitanClient({ endpoints: [node.address], timeoutMs: 30_000 });
+        expect(await client.expire("key-2", 3_600_000)).toBe(true);
         const values = Array.from({ length: 300 }, (_, at): string | undefined => `value ${at}`);
         values[1] = start === "first" ? one : "written today";
         values[7] = undefined;

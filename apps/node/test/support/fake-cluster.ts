@@ -107,6 +107,9 @@ export class FakeShard {
       case "compare-and-set":
       case "increment":
       case "txn":
+      case "set-ttl":
+      case "take":
+      case "delete-range":
       case "expire":
       case "drop-keyspace":
       case "checksum":
@@ -347,6 +350,7 @@ export class FakeCluster {
         return currentMap();
       },
       replica: find,
+      raiseFeatureLevel: () => Promise.resolve(),
       peers: {
         isReachable: (to) => !this.cuts.has(`${node}>${to}`),
         call: (to, method, body, limits) => this.#call(node, to, { method, body, limits }),

@@ -80,6 +80,9 @@ export class ModelShard {
           }
         }
         return { type: "drop-keyspace", isMore: false };
+      case "set-ttl":
+      case "take":
+      case "delete-range":
       case "open-session":
       case "close-session":
       case "checksum":

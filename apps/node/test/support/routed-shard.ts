@@ -30,6 +30,7 @@ export class RoutedShard {
     const { map } = new FakeCluster({ nodes: 1, shards: 1 });
     const view = {
       ...{ nodeNumber: leader.leader ?? 1, map, replica: () => leader },
+      raiseFeatureLevel: () => Promise.resolve(),
       peers: {
         isReachable: () => false,
         call: () => Promise.reject(new Error("there is no other node")),

@@ -1,0 +1,29 @@
+/** Raises the cluster's feature level at once, rather than at the balancer's next look. */
+import { commonLevel } from "../balancer/cluster-balancer.js";
+import { KvError } from "../kv/kv-error.js";
+import type { ClusterParts } from "./cluster.js";
+import { featureLevelOf } from "./feature-level.js";
+
+const LIMITS = { timeoutMs: 2_000 };
+const ATTEMPTS = 3;
+
+/**
+ * Raises it to the level that all nodes know. It stays as it is while the balancer is paused, a node
+ * does not answer, or the map cannot be changed: callers read the result from the map.
+ */
+export async function raiseFeatureLevel({ map, meta, reports }: ClusterParts): Promise<void> {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+    try {
+      // Another node may have raised it already.
+      await meta.refresh(LIMITS);
+      const { current } = map;
+      if (current.isBalancerPaused) return;
+      const level = commonLevel(current, await reports.all());
+      if (level === undefined || level <= featureLevelOf(map.current)) return;
+      await meta.change({ type: "raise-feature-level", level, ifEpoch: current.epoch }, LIMITS);
+      return;
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+    }
+  }
+}

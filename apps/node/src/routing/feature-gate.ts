@@ -1,0 +1,55 @@
+/** Keeps a command out of the shards' logs until every node of the cluster can apply it. */
+import { featureLevelOf } from "../cluster/feature-level.js";
+import { KvError } from "../kv/kv-error.js";
+import { waitFor } from "../shard/call-limits.js";
+import type { CallLimits } from "../shard/shard-replica.js";
+import type { ClusterView, RoutingClock } from "./cluster-view.js";
+import { Deadline } from "./deadline.js";
+
+/** After an attempt to raise the level, calls go by its result for this long. */
+const RAISE_EVERY_MS = 3_000;
+
+export class FeatureGate {
+  readonly #view: ClusterView;
+  readonly #clock: RoutingClock;
+  #raising: Promise<void> | undefined;
+  #nextRaiseMs = Number.NEGATIVE_INFINITY;
+
+  constructor(view: ClusterView, clock: RoutingClock) {
+    this.#view = view;
+    this.#clock = clock;
+  }
+
+  has(level: number): boolean {
+    return featureLevelOf(this.#view.map) >= level;
+  }
+
+  /** Spends up to half of a call's time on reaching a level. @returns what is left of `limits` */
+  async seek(level: number, limits: CallLimits): Promise<CallLimits> {
+    if (this.has(level) || this.#clock.monotonicMs() < this.#nextRaiseMs) return limits;
+    const deadline = new Deadline(this.#clock, limits);
+    this.#raising ??= this.#view.raiseFeatureLevel().finally(() => {
+      this.#raising = undefined;
+      this.#nextRaiseMs = this.#clock.monotonicMs() + RAISE_EVERY_MS;
+    });
+    const raising = this.#raising;
+    await waitFor(this.#clock, limits.timeoutMs / 2, limits.signal, (wake) => {
+      raising.then(wake, wake);
+      return () => undefined;
+    });
+    return deadline.limits();
+  }
+
+  /** As {@link FeatureGate.seek}. @throws KvError `CLUSTER_STATE` if the level is not reached */
+  async require(level: number, what: string, limits: CallLimits): Promise<CallLimits> {
+    const left = await this.seek(level, limits);
+    if (this.has(level)) return left;
+    throw new KvError({
+      code: "CLUSTER_STATE",
+      message:
+        `${what} needs feature level ${level}, and the cluster is at level ` +
+        `${featureLevelOf(this.#view.map)}: upgrade and start every node, and resume the ` +
+        "balancer if it is paused",
+    });
+  }
+}

@@ -1,0 +1,191 @@
+/**
+ * Routes takes and range deletions. Within one hash tag each is a single command on one shard.
+ *
+ * A take over several shards has up to three phases:
+ *
+ * 1. plan: read the first free keys of all shards, and give each shard its share of the limit. With
+ *    a write id, one shard records the plan, and every retry follows the plan recorded first.
+ * 2. share: the shards take their shares in parallel. A share is a number of keys, not a list, so a
+ *    taker that comes second gets the next keys of that shard.
+ * 3. whole: if that gave nothing, the shards that had free keys are asked in turn until one has some.
+ *
+ * Shards remember their answers to a write id, so a retry takes the same path to the same entries.
+ */
+import { EXPIRE_AND_TAKE_LEVEL } from "../cluster/feature-level.js";
+import { KvError } from "../kv/kv-error.js";
+import { checkTake, MAX_TAKE_BYTES } from "../kv/take.js";
+import type { ShardTake, TakeResult, TakeShare, WriteId } from "../shard/shard-command.js";
+import { opened } from "./attempts.js";
+import type { RoutingClock } from "./cluster-view.js";
+import { Deadline } from "./deadline.js";
+import type { FeatureGate } from "./feature-gate.js";
+import type { MergedEntry } from "./merged-scan.js";
+import { encodeCursor, type KeyBounds, toShardRange } from "./scan-range.js";
+import type { ShardReads } from "./shard-reads.js";
+import type { ShardTable } from "./shard-table.js";
+import type { ShardWrites, WriteCall } from "./shard-writes.js";
+import { planTake } from "./take-plan.js";
+
+interface RangeWritesDeps {
+  readonly table: ShardTable;
+  readonly reads: ShardReads;
+  readonly writes: ShardWrites;
+  readonly features: FeatureGate;
+  readonly clock: RoutingClock;
+  readonly responseBytes: number;
+}
+
+interface TakeRequest extends KeyBounds {
+  readonly reverse: boolean;
+  /** 0 means one key. */
+  readonly limit: number;
+  /** 0 removes the keys. */
+  readonly holdMs: number;
+}
+
+interface TakeCall {
+  readonly writeId: WriteId | undefined;
+  readonly deadline: Deadline;
+}
+
+interface Plan {
+  readonly plan: readonly TakeShare[];
+  /** Whether an earlier attempt with the same write id may have followed it. */
+  readonly isRepeated: boolean;
+}
+
+const NOTHING = new Uint8Array(0);
+/** The shares get this much of the time, so that a partial answer still reaches the caller. */
+const SHARE_OF_TIME = 0.8;
+
+export class RangeWrites {
+  readonly #deps: RangeWritesDeps;
+
+  constructor(deps: RangeWritesDeps) {
+    this.#deps = deps;
+  }
+
+  /** @throws KvError `FIELD_INVALID`, `INDEX_FULL`, `CLUSTER_STATE`, and those of routing */
+  async take(request: TakeRequest, call: WriteCall): Promise<readonly MergedEntry[]> {
+    const { table, features, clock, responseBytes } = this.#deps;
+    checkTake(request);
+    const range = toShardRange({ ...request, keyspace: call.keyspace.number, cursor: NOTHING });
+    const limits = await features.require(EXPIRE_AND_TAKE_LEVEL, "take", call.limits);
+    if (range === undefined) return [];
+    const take: ShardTake = {
+      type: "take",
+      range,
+      limit: Math.max(1, request.limit),
+      maxBytes: Math.min(MAX_TAKE_BYTES, responseBytes),
+      holdMs: request.holdMs,
+      phase: "whole",
+      plan: [],
+    };
+    const takeCall = { writeId: call.writeId, deadline: new Deadline(clock, limits) };
+    let shards = table.shardsOf(request);
+    if (shards.length > 1) {
+      const planned = await this.#plan(take, shards, takeCall);
+      const entries = await this.#takeShares(take, planned, takeCall);
+      if (entries.length > 0) return entries;
+      shards = planned.plan.map(({ shard }) => shard);
+    }
+    for (const shard of shards) {
+      const entries = entriesOf(await this.#takeFrom(shard, take, takeCall));
+      if (entries.length > 0) return entries;
+    }
+    return [];
+  }
+
+  /**
+   * Deletes a bounded number of keys on each shard of the range.
+   * @returns an empty cursor when the range is done
+   * @throws KvError `FIELD_INVALID`, `CLUSTER_STATE`, and those of routing
+   */
+  async deleteRange(
+    request: KeyBounds & { readonly cursor: Uint8Array },
+    call: WriteCall,
+  ): Promise<{ readonly deleted: number; readonly cursor: Uint8Array }> {
+    const { table, features, writes } = this.#deps;
+    const range = toShardRange({ ...request, keyspace: call.keyspace.number, reverse: false });
+    const limits = await features.require(EXPIRE_AND_TAKE_LEVEL, "deleteRange", call.limits);
+    if (range === undefined) return { deleted: 0, cursor: NOTHING };
+    const body = { type: "delete-range", range } as const;
+    const { answers, failures } = await settle(
+      table.shardsOf(request).map((shard) => writes.write(shard, body, undefined, limits)),
+    );
+    const deleted = answers.reduce((sum, answer) => sum + answer.deleted, 0);
+    const [failure] = failures;
+    if (failure !== undefined) throw deleted > 0 ? opened(failure) : failure;
+    const [least] = answers
+      .map(({ resumeAfter }) => resumeAfter)
+      .filter((key) => key.length > 0)
+      .sort((a, b) => Buffer.compare(a, b));
+    return { deleted, cursor: least === undefined ? NOTHING : encodeCursor(least, false) };
+  }
+
+  async #plan(take: ShardTake, shards: readonly number[], call: TakeCall): Promise<Plan> {
+    const { reads } = this.#deps;
+    const plan = await planTake(take, shards, (shard, range, page) =>
+      reads.scan(shard, { range, page }, { type: "linearizable" }, call.deadline.limits()),
+    ).catch((error: unknown) => {
+      throw notApplied(error);
+    });
+    if (call.writeId === undefined) return { plan, isRepeated: false };
+    const recorder = call.writeId.sequence % shards.length;
+    return this.#takeFrom(recorder, { ...take, phase: "plan", limit: 0, plan }, call);
+  }
+
+  async #takeShares(take: ShardTake, { plan, isRepeated }: Plan, call: TakeCall) {
+    const limits = call.deadline.limits(Math.max(0, call.deadline.leftMs) * SHARE_OF_TIME);
+    const shareCall = { ...call, deadline: new Deadline(this.#deps.clock, limits) };
+    const { answers, failures } = await settle(
+      plan
+        .filter(({ limit }) => limit > 0)
+        .map(({ shard, limit, maxBytes }) =>
+          this.#takeFrom(shard, { ...take, phase: "share", limit, maxBytes }, shareCall),
+        ),
+    );
+    const entries = answers.flatMap(entriesOf);
+    // A failed shard may remember entries from the earlier attempt, which another retry can fetch.
+    const pending = failures.find(({ code }) => code !== "SESSION_EXPIRED");
+    if (isRepeated && take.holdMs === 0 && pending !== undefined) throw opened(pending);
+    const [failure] = failures;
+    if (entries.length === 0 && failure !== undefined) throw failure;
+    const direction = take.range.reverse ? -1 : 1;
+    return entries.sort((a, b) => Buffer.compare(a.key, b.key) * direction);
+  }
+
+  /** Needs a further command only when one has used up its step on expired keys. */
+  async #takeFrom(shard: number, take: ShardTake, call: TakeCall): Promise<TakeResult> {
+    const { writeId, deadline } = call;
+    while (deadline.leftMs > 0) {
+      const result = await this.#deps.writes.write(shard, take, writeId, deadline.limits());
+      if (!result.isUnfinished) return result;
+    }
+    throw deadline.timedOut(`nothing was taken from shard ${shard}`);
+  }
+}
+
+function entriesOf({ entries, nowMs }: TakeResult): MergedEntry[] {
+  return entries.map((entry) => ({ ...entry, nowMs }));
+}
+
+/** A failed read has changed nothing, even if its error says that the outcome is unknown. */
+function notApplied(error: unknown): unknown {
+  if (!(error instanceof KvError) || error.outcome === "not-applied") return error;
+  const { code, message, metadata } = error;
+  return new KvError({ code, message, metadata }, { cause: error });
+}
+
+/** Waits for all parts. The failures whose outcome is unknown come first. */
+async function settle<Answer>(parts: readonly Promise<Answer>[]) {
+  const answers: Answer[] = [];
+  const failures: KvError[] = [];
+  for (const end of await Promise.allSettled(parts)) {
+    if (end.status === "fulfilled") answers.push(end.value);
+    else if (!(end.reason instanceof KvError)) throw end.reason;
+    else if (end.reason.outcome === "unknown") failures.unshift(end.reason);
+    else failures.push(end.reason);
+  }
+  return { answers, failures };
+}

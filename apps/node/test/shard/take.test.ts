@@ -1,0 +1,153 @@
+import fc from "fast-check";
+import { expect, test, vi } from "vitest";
+import { decodeCommand, encodeCommand } from "../../src/shard/command-codec.js";
+import { mayAddKeys, writesNothing } from "../../src/shard/command-room.js";
+import { HoldTable, MAX_HOLDS } from "../../src/shard/hold-table.js";
+import { decodeResult, type ShardAnswer } from "../../src/shard/result-codec.js";
+import type { ShardCommand, ShardTake } from "../../src/shard/shard-command.js";
+import { MachineBench } from "../support/shard-machine.js";
+
+type Body = ShardCommand["body"];
+
+const NOTHING = Buffer.alloc(0);
+const ALL = { keyspace: 1, from: NOTHING, afterFrom: false, to: NOTHING, reverse: false };
+const DELETE_ALL: Body = { type: "delete-range", range: ALL };
+const SET_TTL: Body = { type: "set-ttl", keyspace: 1, key: Buffer.from("c"), ttlMs: 500 };
+const ROOMY = { dataFileMaxBytes: 1 << 24 };
+
+function take(limit: number, holdMs = 0, reverse = false): ShardTake {
+  const range = { ...ALL, reverse };
+  return { type: "take", range, limit, holdMs, maxBytes: 1 << 20, phase: "whole", plan: [] };
+}
+
+function putAll(keys: readonly string[], value = NOTHING): Body {
+  const put = (key: string) => ({ type: "put" as const, key: Buffer.from(key), value, ttlMs: 0 });
+  return { type: "batch", keyspace: 1, operations: keys.map(put) };
+}
+
+const command = (body: Body, atMs = 0): ShardCommand => ({ body, atMs, writeId: undefined });
+const keysOf = (answer: ShardAnswer): string[] =>
+  answer.type === "take" ? answer.entries.map(({ key }) => String(Buffer.from(key))) : [];
+
+async function filled(keys: readonly string[]): Promise<MachineBench> {
+  const bench = await MachineBench.open(undefined, ROOMY);
+  await bench.run(putAll(keys));
+  return bench;
+}
+
+test("holds survive a restart and a snapshot, and end by the shard's clock", async () => {
+  const bench = await filled(["a", "b"]);
+  await bench.run(take(1, 100), 1000);
+  const { index, bytes } = await bench.snapshot();
+  const restored = await MachineBench.open();
+  await restored.restore(index, bytes);
+  for (const replica of [restored, await bench.reopen()]) {
+    expect(replica.machine.earliestDueMs).toBe(1100);
+    expect(keysOf(await replica.run(take(9), 1099))).toEqual(["b"]);
+    expect(keysOf(await replica.run(take(9), 1100))).toEqual(["a"]);
+    expect(replica.machine.ownRecords).toBe(replica.records().length + 1);
+  }
+});
+
+test("lapsed holds are removed in bounded steps, and leave no record and no change", async () => {
+  const bench = await filled(Array.from({ length: 1001 }, (_, at) => `k${at}`));
+  const before = bench.records();
+  await bench.runAll([command(take(1000, 10)), command(take(1000, 10))]);
+  expect(await bench.run({ type: "expire" }, 10)).toMatchObject({ isMore: true });
+  expect(await bench.run({ type: "expire" }, 10)).toMatchObject({ isMore: false });
+  expect(bench.records()).toEqual(before);
+  expect(bench.machine).toMatchObject({ earliestDueMs: Infinity, latestChange: 1 });
+});
+
+test("a shard at its limit of holds refuses further ones, and still removes keys", async () => {
+  const bench = await filled(["a"]);
+  using size = vi.spyOn(HoldTable.prototype, "size", "get");
+  size.mockReturnValue(MAX_HOLDS);
+  await expect(bench.run(take(1, 10))).rejects.toMatchObject({ code: "INDEX_FULL" });
+  expect(keysOf(await bench.run(take(1)))).toEqual(["a"]);
+});
+
+test("takes among other writes of one batch give what a plain map gives", async () => {
+  const step = fc.record({
+    kind: fc.constantFrom("put", "delete", "take", "take", "expire"),
+    key: fc.integer({ min: 100, max: 499 }).map(String),
+    limit: fc.constantFrom(1, 2, 40),
+    holdMs: fc.constantFrom(0, 5, 20, 1000),
+    reverse: fc.boolean(),
+  });
+  const property = fc.asyncProperty(
+    fc.array(step, { minLength: 40, maxLength: 60 }),
+    async (steps) => {
+      const heldUntil = new Map(Array.from({ length: 200 }, (_, at) => [String(100 + 2 * at), 0]));
+      const bench = await filled([...heldUntil.keys()]);
+      const expected: string[][] = steps.map(() => []);
+      const bodies = steps.map(({ kind, key, limit, holdMs, reverse }, nowMs): Body => {
+        if (kind === "expire") return { type: "expire" };
+        if (kind === "put") {
+          heldUntil.set(key, 0);
+          return putAll([key]);
+        }
+        if (kind === "delete") {
+          heldUntil.delete(key);
+          return { type: "delete", keyspace: 1, key: Buffer.from(key) };
+        }
+        const free = [...heldUntil.keys()].filter((one) => heldUntil.get(one)! <= nowMs).sort();
+        expected[nowMs] = (reverse ? free.reverse() : free).slice(0, limit);
+        for (const one of expected[nowMs]) {
+          if (holdMs > 0) heldUntil.set(one, nowMs + holdMs);
+          else heldUntil.delete(one);
+        }
+        return take(limit, holdMs, reverse);
+      });
+      const answers = await bench.runAll(bodies.map((body, nowMs) => command(body, nowMs)));
+      expect(answers.map((answer) => keysOf(decodeResult(answer)))).toEqual(expected);
+    },
+  );
+  const { TITAN_SEED: seed, TITAN_RUNS: runs = 15 } = process.env;
+  await fc.assert(property, { numRuns: Number(runs), ...(seed && { seed: Number(seed) }) });
+});
+
+test("the history rebuilt after a crash has removals and expiry changes, also of old keys", async () => {
+  const bench = await filled(["a", "b", "c"]);
+  const deleteB: Body = { type: "delete-range", range: { ...ALL, to: Buffer.from("c") } };
+  await bench.runAll([take(1), take(1, 50), SET_TTL, deleteB].map((body) => command(body)));
+  const { machine } = await MachineBench.open(bench.fileSystem, ROOMY, bench.log.slice(1));
+  expect(machine.changes(1, { changes: 100, bytes: 10_000 })).toMatchObject({
+    changes: [
+      { kind: "delete", key: Buffer.from("a"), revision: 2 },
+      { kind: "put", key: Buffer.from("c"), revision: 4, expiresAtMs: 500 },
+      { kind: "delete", key: Buffer.from("b"), revision: 5 },
+    ],
+  });
+});
+
+test("the rebuilt history begins after a removal that was too large to record", async () => {
+  const bench = await filled(["k".repeat(20_000)]);
+  await bench.run(DELETE_ALL);
+  expect((await bench.reopen()).machine.history.floor).toBe(2);
+});
+
+test("large answers do not pile up in a session that acknowledges them", async () => {
+  const bench = await MachineBench.open(undefined, ROOMY);
+  const sessionId = Buffer.from("s");
+  await bench.run({ type: "open-session", sessionId, idleTimeoutMs: 1000 });
+  await bench.run(putAll(["a", "b", "c"], Buffer.alloc(70_000)));
+  for (const sequence of [1, 2, 3]) {
+    await bench.run(take(1), 0, { sessionId, sequence, acknowledgedBelow: sequence });
+  }
+  expect(bench.records().filter((record) => record.length > 70_000)).toHaveLength(1);
+});
+
+test("a range in the server's own keyspace is refused", async () => {
+  const bench = await filled(["a"]);
+  const deleting = bench.run({ type: "delete-range", range: { ...ALL, keyspace: 0 } });
+  await expect(deleting).rejects.toMatchObject({ code: "FIELD_INVALID" });
+});
+
+test("takes and range deletions are admitted on a full disk, and none of them adds a key", () => {
+  const commands = [take(1), take(1, 10), DELETE_ALL, SET_TTL].map((body) => command(body));
+  const encoded = commands.map((one) => Buffer.from(encodeCommand(one)));
+  expect(encoded.map(decodeCommand)).toEqual(commands);
+  expect(encoded.map(writesNothing)).toEqual([true, true, true, false]);
+  expect(encoded.some((bytes) => mayAddKeys(bytes, () => false))).toBe(false);
+});

@@ -1,0 +1,76 @@
+/** A router over real shard states without Raft, whose proposals a test can count and fail. */
+import { SeededRandom } from "@titan/bitcask/testing";
+import { FEATURE_LEVEL } from "../../src/cluster/feature-level.js";
+import { KvError } from "../../src/kv/kv-error.js";
+import { Router, type WriteCall } from "../../src/routing/router.js";
+import { stampCommand } from "../../src/shard/command-codec.js";
+import { readPage } from "../../src/shard/shard-reads.js";
+import type { ShardReplica } from "../../src/shard/shard-replica.js";
+import { FakeCluster } from "./fake-cluster.js";
+import { KV_LIMITS } from "./kv-limits.js";
+import { MachineBench } from "./shard-machine.js";
+
+interface Controls {
+  /** What the shards were asked, such as "propose 2" and "scan 0". */
+  asked: string[];
+  /** The shard that refuses proposals. */
+  failing?: number | undefined;
+  nowMs: number;
+  level: number;
+  /** The level that an attempt to raise it reaches. */
+  commonLevel: number;
+}
+
+export async function openMachineRouter() {
+  const { map, clock } = new FakeCluster({ nodes: 1, shards: 4 });
+  const controls: Controls = {
+    asked: [],
+    nowMs: 0,
+    level: FEATURE_LEVEL,
+    commonLevel: FEATURE_LEVEL,
+  };
+  const replicas = await Promise.all(map.shards.map(({ shard }) => openReplica(shard, controls)));
+  const view = {
+    nodeNumber: 1,
+    get map() {
+      return { ...map, featureLevel: controls.level };
+    },
+    replica: (shard: number) => replicas[shard],
+    peers: { isReachable: () => false, call: unused },
+    raiseFeatureLevel: async () => {
+      controls.level = controls.commonLevel;
+    },
+  };
+  const router = new Router({ view, clock, random: new SeededRandom(1) }, KV_LIMITS);
+  const limits = { timeoutMs: 5_000 };
+  const call: WriteCall = { keyspace: router.keyspace(""), writeId: undefined, limits };
+  return { router, call, controls, clock };
+}
+
+async function openReplica(shard: number, controls: Controls): Promise<ShardReplica> {
+  const bench = await MachineBench.open(undefined, { dataFileMaxBytes: 1 << 24 });
+  let applied = Promise.resolve<Uint8Array[]>([]);
+  return {
+    shard,
+    isLeader: true,
+    leader: 1,
+    async propose(command) {
+      controls.asked.push(`propose ${shard}`);
+      if (controls.failing === shard) throw new KvError({ code: "OVERLOADED", message: "busy" });
+      stampCommand(command, controls.nowMs);
+      applied = applied.then(() => bench.runBytes([command]));
+      return (await applied)[0]!;
+    },
+    scan(range, page) {
+      controls.asked.push(`scan ${shard}`);
+      return readPage(bench.machine, range, page, () => Promise.resolve(), controls.nowMs);
+    },
+    read: unused,
+    changes: unused,
+    status: unused,
+  };
+}
+
+function unused(): never {
+  throw new Error("this router only writes and scans");
+}
