@@ -271,8 +271,8 @@ class LiveMirror<V> implements Mirror<V> {
     }
   }
 
-  #report(error: unknown): void {
-    callAsync(this.#onError, error).catch(warn);
+  #report(problem: unknown): void {
+    callAsync(this.#onError, problem).catch(warn);
   }
 }
 

@@ -52,7 +52,7 @@ test("writes, deletes and expiry during the scan are merged into the entries", a
 });
 
 test("a range of several parts adds up to the store, with no change repeated or missed", async () => {
-  const keys = [..."abcdefghijkl"];
+  const keys = "abcdefghijkl".split("");
   const write = fc.record({ key: fc.constantFrom(...keys), isDelete: fc.boolean() });
   const writes = fc.array(write, { minLength: 12, maxLength: 20 });
   const property = fc.asyncProperty(writes, async (planned) => {
