@@ -4,13 +4,16 @@
  * `merge.ts`, put together by `store.ts`.
  */
 import { checkOptions } from "@titan/platform";
+import { AtomicCalls } from "./atomic/atomic-calls.js";
+import { Changes } from "./atomic/changes.js";
+import { batchRecords } from "./batch-records.js";
 import { checkKey, checkValue } from "./bytes.js";
 import {
   MERGE_OPTIONS,
-  OPERATION_FIELDS,
   PUT_OPTIONS,
   toExpiry,
   toOnDamage,
+  toSyncMode,
   WRITE_OPTIONS,
 } from "./call-options.js";
 import { streamBackup } from "./care/backup.js";
@@ -23,20 +26,19 @@ import type {
   PutOptions,
   ReadOptions,
   ScanOptions,
-  SyncMode,
   WriteOptions,
 } from "./options.js";
-import { checkSyncMode, resolveOptions } from "./options.js";
+import { resolveOptions } from "./options.js";
 import { openReadOnlyStore } from "./read-only-store.js";
-import { mostBytes, plainBytes } from "./record-buffer.js";
-import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "./record-format.js";
 import type { RecordReader } from "./record-reader.js";
 import { rejection } from "./rejection.js";
 import { scanEntries, scanEntriesSync, scanKeys, scanKeysSync, scanValues } from "./scan.js";
 import { Snapshot } from "./snapshot.js";
 import type { BitcaskStats } from "./stats.js";
 import { openStore, type Store } from "./store.js";
-import type { QueuedRecord } from "./write-segment.js";
+import { createCoding, RAW_CODING, type ViewOptions } from "./typed/coding.js";
+import type { CreateView, OpenBitcask } from "./typed/signatures.js";
+import { TypedBitcask, viewsOf } from "./typed/typed-bitcask.js";
 
 /** A value with what else is known of its key. */
 export interface Entry {
@@ -63,30 +65,33 @@ export interface KeyedEntry extends Entry {
  * Buffers passed in must not change until the promise has settled; buffers handed out are the caller's.
  * A small value's `buffer` is shared with other values and cannot be transferred: copy it (`slice()`) first.
  */
-export class Bitcask {
+export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | string> {
   /** The directory, as given to {@link Bitcask.open}. */
   readonly directory: string;
   readonly #store: Store;
+  readonly #changes: Changes;
   #closing: Promise<void> | undefined;
   /** Checkpoints under way: closing waits for them. */
   readonly #copies = new Set<Promise<unknown>>();
 
   private constructor(directory: string, store: Store) {
+    const changes = new Changes(store, () => void this.#writable());
+    super(changes, RAW_CODING);
+    this.#changes = changes;
     this.directory = directory;
     this.#store = store;
   }
 
   /**
-   * Opens the store in `directory`, creating it unless `createIfMissing` is off.
+   * Opens the store in `directory`, creating it unless `createIfMissing` is off. With `values` or
+   * `keys` it is a {@link TypedBitcask}; without them, a store of bytes.
    * @throws BitcaskError `BITCASK_LOCKED`, `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`,
-   *   `BITCASK_NOT_FOUND`, `BITCASK_ACCESS_DENIED`, `BITCASK_DISK_FULL`, …
+   *   `BITCASK_NOT_FOUND`, `BITCASK_ACCESS_DENIED`, `BITCASK_DISK_FULL`, `BITCASK_INDEX_FULL`,
+   *   `BITCASK_INCOMPLETE_COPY`, `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`,
+   *   `BITCASK_TOO_MANY_FILES`, `BITCASK_READ_FAILED`, `BITCASK_WRITE_FAILED`, `BITCASK_SYNC_FAILED`
    */
-  static async open(directory: string, options?: BitcaskOptions): Promise<Bitcask> {
-    checkDirectory(directory);
-    const resolved = resolveOptions(options);
-    const open = resolved.readOnly ? openReadOnlyStore : openStore;
-    return new Bitcask(directory, await open(directory, resolved));
-  }
+  static open = ((directory: string, options?: BitcaskOptions & ViewOptions) =>
+    Bitcask.#open(directory, options)) as OpenBitcask;
 
   /**
    * Opens the store for reading, also while another process writes to it. Shows it as it was at one
@@ -95,15 +100,37 @@ export class Bitcask {
    * descriptor per data file, and keeps the space of files that merges remove meanwhile.
    * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_CORRUPT`, `BITCASK_TOO_MANY_FILES`, …
    */
-  static openReadOnly(directory: string, options?: BitcaskOptions): Promise<Bitcask> {
-    return Bitcask.open(directory, { ...options, readOnly: true });
+  static openReadOnly = ((directory: string, options?: BitcaskOptions) =>
+    Bitcask.open(directory, { ...options, readOnly: true })) as OpenBitcask;
+
+  static async #open(
+    directory: string,
+    options: BitcaskOptions & ViewOptions = {},
+  ): Promise<unknown> {
+    checkDirectory(directory);
+    const { values, keys, ...ofStore } = options;
+    const coding = values === undefined && keys === undefined ? undefined : createCoding(options);
+    const resolved = resolveOptions(coding === undefined ? options : ofStore);
+    const open = resolved.readOnly ? openReadOnlyStore : openStore;
+    const db = new Bitcask(directory, await open(directory, resolved));
+    return coding === undefined ? db : new TypedBitcask(db, db.#changes, coding, "owner");
+  }
+
+  /**
+   * The same store with typed keys and values: `db.view({ values: "json" })`. Both are strings
+   * unless the options say otherwise. Closing a view does nothing.
+   */
+  get view(): CreateView<string, string, string> {
+    return viewsOf(this, this.#changes, RAW_CODING.options);
   }
 
   /**
    * Stores `value` under `key`. An empty value is a value. Calls that are answered together may get
    * the same promise.
    * @throws BitcaskError `BITCASK_KEY_EMPTY`, `BITCASK_KEY_TOO_LARGE`, `BITCASK_VALUE_TOO_LARGE`,
-   *   `BITCASK_INVALID_STRING`, `BITCASK_DISK_FULL`, `BITCASK_OVERLOADED`, …
+   *   `BITCASK_INVALID_STRING`, `BITCASK_DISK_FULL`, `BITCASK_OVERLOADED`, `BITCASK_INDEX_FULL`,
+   *   `BITCASK_TOO_MANY_FILES`, `BITCASK_READ_ONLY`, `BITCASK_CLOSED`, `BITCASK_WRITE_FAILED`,
+   *   `BITCASK_SYNC_FAILED`
    */
   put(key: Uint8Array | string, value: Uint8Array | string, options?: PutOptions): Promise<void> {
     try {
@@ -112,7 +139,7 @@ export class Bitcask {
       checkValue(value, store.options.maxValueBytes);
       checkOptions(options, PUT_OPTIONS, "put()");
       const expiresAt = options === undefined ? 0 : toExpiry(options, store.now);
-      return store.queue.put(key, value, expiresAt, this.#syncMode(options));
+      return store.queue.put(key, value, expiresAt, toSyncMode(options, store.options.sync));
     } catch (error) {
       return rejection(error);
     }
@@ -127,7 +154,7 @@ export class Bitcask {
       const store = this.#writable();
       checkKey(key, store.options.maxKeyBytes);
       checkOptions(options, WRITE_OPTIONS, "delete()");
-      return store.queue.delete(key, this.#syncMode(options));
+      return store.queue.delete(key, toSyncMode(options, store.options.sync));
     } catch (error) {
       return rejection(error);
     }
@@ -142,15 +169,20 @@ export class Bitcask {
     try {
       const store = this.#writable();
       checkOptions(options, WRITE_OPTIONS, "batch()");
-      const records = this.#batchRecords(operations);
-      const sync = this.#syncMode(options);
+      const records = batchRecords(store, operations);
+      const sync = toSyncMode(options, store.options.sync);
       return records.length === 0 ? Promise.resolve() : store.queue.batch(records, sync);
     } catch (error) {
       return rejection(error);
     }
   }
 
-  /** The value of `key`, or `undefined`. Blocks for one read of the disk. */
+  /**
+   * The value of `key`, or `undefined`. Blocks for one read of the disk.
+   * @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_READ_FAILED`, `BITCASK_UNKNOWN_CODEC`,
+   *   `BITCASK_TOO_MANY_FILES`, `BITCASK_KEY_EMPTY`, `BITCASK_KEY_TOO_LARGE`,
+   *   `BITCASK_INVALID_STRING`, `BITCASK_CLOSED`
+   */
   getSync(key: Uint8Array | string): Uint8Array | undefined {
     return this.#readerFor(key).getSync(key);
   }
@@ -200,6 +232,8 @@ export class Bitcask {
    * Entries in byte order of their keys, as of the first `next()`: later writes don't show, merges
    * don't disturb. The view ends with the last row, or when the loop is left. One that is abandoned without
    * `return()` ends when the collector finds it, or when another scan needs its place.
+   * @throws BitcaskError `BITCASK_UNORDERED`, `BITCASK_SNAPSHOT_GONE`,
+   *   `BITCASK_TOO_MANY_SNAPSHOTS` and those of {@link Bitcask.getSync}
    */
   entries(options?: ScanOptions): AsyncIterableIterator<KeyedEntry> {
     return scanEntries(this.#readable(), options);
@@ -287,10 +321,12 @@ export class Bitcask {
 
   /**
    * Completes queued writes, syncs, records the clean end and releases the directory. Idempotent.
-   * @throws BitcaskError the poisoning error, when there is one; everything is released all the same
+   * It waits for each `deleteRange` under way, and for each `update` up to its `timeoutMs`.
+   * @throws BitcaskError the error that stopped the store, such as `BITCASK_WRITE_FAILED` or
+   *   `BITCASK_SYNC_FAILED`; everything is released all the same
    */
   close(): Promise<void> {
-    this.#closing ??= this.#closeAfterCopies();
+    this.#closing ??= this.#closeAfterCalls();
     return this.#closing;
   }
 
@@ -298,8 +334,9 @@ export class Bitcask {
     return this.close();
   }
 
-  async #closeAfterCopies(): Promise<void> {
-    if (this.#copies.size > 0) await Promise.allSettled(this.#copies);
+  async #closeAfterCalls(): Promise<void> {
+    const calls = [...this.#copies, ...this.#changes.running];
+    if (calls.length > 0) await Promise.allSettled(calls);
     await this.#store.close();
   }
 
@@ -334,47 +371,6 @@ export class Bitcask {
     }
     this.#store.health.assertSound();
     return this.#store;
-  }
-
-  #syncMode(options: WriteOptions | undefined): SyncMode {
-    const mode = options?.sync;
-    if (mode === undefined) return this.#store.options.sync;
-    checkSyncMode(mode);
-    return mode;
-  }
-
-  #batchRecords(operations: readonly BatchOperation[]): QueuedRecord[] {
-    const { now, options } = this.#store;
-    const { maxKeyBytes, maxValueBytes, maxBatchBytes } = options;
-    const records: QueuedRecord[] = [];
-    let bytes = 0;
-    for (const operation of operations) {
-      checkOptions(operation, OPERATION_FIELDS, "an operation of batch()");
-      const { key } = operation;
-      checkKey(key, maxKeyBytes);
-      let record: QueuedRecord;
-      if (operation.type === "put") {
-        const { value } = operation;
-        checkValue(value, maxValueBytes);
-        record = { key, value, expiresAt: toExpiry(operation, now) };
-      } else if (operation.type === "delete") {
-        record = { key, value: undefined, expiresAt: 0 };
-      } else {
-        throw new TypeError(`a batch operation is a "put" or a "delete"`);
-      }
-      records.push(record);
-      bytes += mostBytes(record.key) + mostBytes(record.value);
-    }
-    // A string may take up to three bytes for each of its units: counted exactly when that matters.
-    const overhead = records.length * (RECORD_HEADER_BYTES + EXPIRY_BYTES);
-    if (bytes + overhead > maxBatchBytes && plainBytes(records) > maxBatchBytes) {
-      throw new BitcaskError({
-        code: "BITCASK_BATCH_TOO_LARGE",
-        message: `the batch exceeds maxBatchBytes (${maxBatchBytes}); split it or raise the option`,
-        outcome: "not-applied",
-      });
-    }
-    return records;
   }
 }
 

@@ -7,7 +7,7 @@ import { BitcaskError } from "./errors.js";
  * @throws TypeError for another type; BitcaskError `BITCASK_KEY_EMPTY`, `BITCASK_KEY_TOO_LARGE`,
  *   `BITCASK_INVALID_STRING`
  */
-function keyBytes(key: Uint8Array | string, maxKeyBytes: number): Uint8Array {
+export function keyBytes(key: Uint8Array | string, maxKeyBytes: number): Uint8Array {
   const bytes = toBytes(key, "key");
   if (bytes.length === 0) {
     throw new BitcaskError({
@@ -30,7 +30,7 @@ function keyBytes(key: Uint8Array | string, maxKeyBytes: number): Uint8Array {
  * The bytes of a value; none at all is fine.
  * @throws TypeError for another type; BitcaskError `BITCASK_VALUE_TOO_LARGE`, `BITCASK_INVALID_STRING`
  */
-function valueBytes(value: Uint8Array | string, maxValueBytes: number): Uint8Array {
+export function valueBytes(value: Uint8Array | string, maxValueBytes: number): Uint8Array {
   const bytes = toBytes(value, "value");
   if (bytes.length > maxValueBytes) {
     throw new BitcaskError({

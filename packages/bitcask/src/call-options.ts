@@ -4,9 +4,11 @@ import type { MergeOptions } from "./merge.js";
 import {
   type BatchOperation,
   checkOnDamage,
+  checkSyncMode,
   type PutOptions,
   type ReadOptions,
   type ScanOptions,
+  type SyncMode,
   type WriteOptions,
 } from "./options.js";
 import type { StoreTime } from "./store-time.js";
@@ -28,6 +30,14 @@ export const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly ty
 export function toOnDamage(options: ReadOptions): ReadOptions["onDamage"] {
   checkOptions(options, READ_OPTIONS, "getMany");
   return checkOnDamage(options);
+}
+
+/** The durability that a write asks for. @throws TypeError */
+export function toSyncMode(options: WriteOptions | undefined, otherwise: SyncMode): SyncMode {
+  const mode = options?.sync;
+  if (mode === undefined) return otherwise;
+  checkSyncMode(mode);
+  return mode;
 }
 
 /**

@@ -36,7 +36,10 @@ export type BitcaskErrorCode =
   | "BITCASK_SYNC_FAILED"
   /** A read failed in the operating system. Nothing is known to be damaged. */
   | "BITCASK_READ_FAILED"
-  /** The write queue holds `maxQueuedWrites` or `maxWaitingBytes`. Nothing happened; await earlier writes. */
+  /**
+   * The write queue holds `maxQueuedWrites` or `maxWaitingBytes`, or `take` holds 100,000 keys.
+   * Nothing happened; await earlier writes, or delete the keys that are done.
+   */
   | "BITCASK_OVERLOADED"
   /** The store was opened for reading only. Nothing happened. */
   | "BITCASK_READ_ONLY"
@@ -58,6 +61,14 @@ export type BitcaskErrorCode =
   | "BITCASK_VALUE_TOO_LARGE"
   /** The batch is larger than `maxBatchBytes`. */
   | "BITCASK_BATCH_TOO_LARGE"
+  /** A stored key or value does not fit the option `keys` or `values`; `key` says which. */
+  | "BITCASK_DECODE_FAILED"
+  /** `increment` found no decimal integer, or the sum is beyond ±(2^53 - 1). Nothing happened. */
+  | "BITCASK_NOT_A_COUNTER"
+  /** `update` did not get to write within `timeoutMs`. Nothing happened. */
+  | "BITCASK_TIMEOUT"
+  /** The `signal` of an `update` fired before it wrote. Nothing happened. */
+  | "BITCASK_ABORTED"
   /** The index of keys needs more memory than `maxKeydirBytes`. A refused write did not happen. */
   | "BITCASK_INDEX_FULL"
   /** A scan, on a store opened with `ordered: false`. */
@@ -75,6 +86,12 @@ export type WriteOutcome = "applied" | "not-applied" | "unknown";
 
 const ADVICE = "Once the store is closed, repairing it keeps all that is sound";
 
+/** An entry that `take` has taken, as it was stored. */
+export interface TakenBytes {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
 /** What a {@link BitcaskError} is made of beside its message. */
 export interface BitcaskErrorInit {
   readonly code: BitcaskErrorCode;
@@ -84,6 +101,7 @@ export interface BitcaskErrorInit {
   readonly offset?: number | undefined;
   readonly key?: Uint8Array | undefined;
   readonly keyId?: number | undefined;
+  readonly taken?: readonly TakenBytes[] | undefined;
   readonly cause?: unknown;
 }
 
@@ -100,6 +118,8 @@ export class BitcaskError extends Error {
   readonly key: Uint8Array | undefined;
   /** Id of the encryption key concerned, where there is one. */
   readonly keyId: number | undefined;
+  /** All entries of a `take` that happened although one of them does not decode. */
+  declare readonly taken?: readonly TakenBytes[];
 
   constructor(init: BitcaskErrorInit) {
     super(withAdvice(init), init.cause === undefined ? undefined : { cause: init.cause });
@@ -109,7 +129,13 @@ export class BitcaskError extends Error {
     this.offset = init.offset;
     this.key = init.key;
     this.keyId = init.keyId;
+    if (init.taken !== undefined) this.taken = init.taken;
   }
+}
+
+/** The error of a write that changed nothing. */
+export function notApplied(code: BitcaskErrorCode, message: string, cause?: unknown): BitcaskError {
+  return new BitcaskError({ code, message, cause, outcome: "not-applied" });
 }
 
 /** Whoever hears of damage hears what to do about it. */

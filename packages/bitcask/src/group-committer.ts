@@ -322,8 +322,9 @@ export class GroupCommitter {
 
   private reject(group: Group, error: unknown): void {
     for (const cohort of group.cohorts) {
-      this.onAnswered?.(cohort);
+      // Rejected first, so that the listener sees `isRefused`.
       cohort.reject(error);
+      this.onAnswered?.(cohort);
     }
     if (!this.health.isPoisoned) this.onRefused?.(error);
   }

@@ -1,3 +1,36 @@
+export {
+  type Change,
+  type InputOf,
+  type JsonInput,
+  type JsonValue,
+  jsonValues,
+  REMOVE,
+  type Remove,
+  type StandardSchema,
+  type ValueCodec,
+  type ValueOf,
+  type ValuesOption,
+} from "@titan/platform";
+export type {
+  CasRequest,
+  CasResult,
+  Comparison,
+  DeleteRangeOptions,
+  Expected,
+  IncrementOptions,
+  IncrementResult,
+  Key,
+  PutEntry,
+  StoredEntry,
+  TakeOptions,
+  TxnAnswer,
+  TxnCompare,
+  TxnOperation,
+  TxnRequest,
+  TxnResult,
+  UpdateOptions,
+  WriteOperation,
+} from "./atomic/requests.js";
 export { Bitcask } from "./bitcask.js"; // For applications.
 export type { ByteSource } from "./care/backup-reader.js";
 export type { CheckpointReport } from "./care/checkpoint.js";
@@ -54,3 +87,6 @@ export type {
 } from "./stats.js";
 export { SystemClock } from "./system-clock.js";
 export { SystemRandom } from "./system-random.js";
+export type { KeysOption, ViewOptions } from "./typed/coding.js";
+export type { TypedBitcask } from "./typed/typed-bitcask.js";
+export type { TypedSnapshot } from "./typed/typed-reads.js";

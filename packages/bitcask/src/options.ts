@@ -37,6 +37,11 @@ export interface BitcaskPorts {
   readonly processes: ProcessTable;
 }
 
+/** Replacements for some of the ports. */
+export type OptionalPorts = {
+  readonly [Name in keyof BitcaskPorts]?: BitcaskPorts[Name] | undefined;
+};
+
 export interface BitcaskOptions {
   /** When writes are acknowledged, unless a write says otherwise. @default "always" */
   readonly sync?: SyncMode | undefined;
@@ -109,7 +114,7 @@ export interface BitcaskOptions {
    *  and the one in `compression` need not be named. @default none */
   readonly codecs?: readonly Codec[] | undefined;
   /** Replacements for disk, clock, dice and process table. @default the real ones */
-  readonly ports?: Partial<BitcaskPorts> | undefined;
+  readonly ports?: OptionalPorts | undefined;
 }
 
 /** Settings that only this package's own tests change. */
@@ -119,6 +124,8 @@ export interface InternalOptions extends BitcaskOptions {
   readonly minImagedKeys?: number | undefined;
   /** Bytes that are kept for a full disk, at least. @default 65_536 (64 KiB) */
   readonly minSpareBytes?: number | undefined;
+  /** Most keys that `take` holds at once. @default 100_000 */
+  readonly maxHolds?: number | undefined;
 }
 
 /** Options of one write. */
@@ -196,6 +203,7 @@ export interface ResolvedOptions extends BitcaskPorts {
   readonly indexImage: boolean;
   readonly minImagedKeys: number;
   readonly minSpareBytes: number;
+  readonly maxHolds: number;
   readonly onOpenProgress: (progress: OpenProgress) => void;
   readonly verifyChecksums: boolean;
   readonly autoMerge: boolean;
@@ -231,6 +239,7 @@ const DEFAULTS = {
   indexImage: true,
   minImagedKeys: 16_384,
   minSpareBytes: 65_536,
+  maxHolds: 100_000,
   onOpenProgress: () => undefined,
   verifyChecksums: true,
   autoMerge: true,
@@ -255,6 +264,7 @@ const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
   maxOpenFiles: [1, 1_000_000],
   minImagedKeys: [0, 2 ** 31],
   minSpareBytes: [0, 2 ** 31],
+  maxHolds: [1, 1_000_000],
   valueCacheBytes: [0, 4096 * MIB],
   mergeDeadBytes: [1, 2 ** 50],
   mergeSmallFileBytes: [0, 2 ** 40],
@@ -330,7 +340,7 @@ export function checkSyncMode(mode: unknown): asserts mode is SyncMode {
   }
 }
 
-function resolvePorts(ports: Partial<BitcaskPorts> = {}): BitcaskPorts {
+function resolvePorts(ports: OptionalPorts = {}): BitcaskPorts {
   return {
     fileSystem: ports.fileSystem ?? new NodeFileSystem(),
     clock: ports.clock ?? new SystemClock(),

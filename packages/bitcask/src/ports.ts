@@ -144,10 +144,10 @@ export interface Clock {
   uptime?(): Uptime | undefined;
   /**
    * Calls `callback` once, `delayMs` or more from now. A real clock's timer must not keep the
-   * process alive.
+   * process alive, unless `keepsAlive` says that a caller is waiting for it.
    * @returns a function that cancels the call; idempotent
    */
-  schedule(delayMs: number, callback: () => void): () => void;
+  schedule(delayMs: number, callback: () => void, keepsAlive?: boolean): () => void;
 }
 
 /** Uniform integers in `[0, bound)`, `1 <= bound <= 2^32`; seeded in tests so a failing run replays. */

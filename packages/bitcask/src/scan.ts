@@ -21,7 +21,7 @@ export interface ScannedEntry {
 const MAX_KEY_BYTES = 131_071;
 const NO_KEY = new Uint8Array(0);
 const END = Symbol("end of the scan");
-const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
+export const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
 type BoundName = (typeof BOUND_NAMES)[number];
 
 /**
@@ -267,7 +267,7 @@ class Walk {
 }
 
 /** @returns `undefined` for a range that no key can be in */
-function toRange(options: ScanOptions): CursorOptions | undefined {
+export function toRange(options: ScanOptions): CursorOptions | undefined {
   const { reverse } = options;
   if (reverse !== undefined && typeof reverse !== "boolean") {
     throw new TypeError("reverse must be a boolean");

@@ -5,7 +5,7 @@ import type { Clock, Uptime } from "./ports.js";
 /** What this process's clock has to add for the time since the machine was started, sleep not included. */
 const RUNNING_OFFSET_MS = Number(process.hrtime.bigint() / 1_000_000n) - monotonicMs();
 
-/** The machine's clocks and timers. Timers do not keep the process alive. */
+/** The machine's clocks and timers. Timers keep the process alive only when asked to. */
 export class SystemClock implements Clock {
   monotonicMs(): number {
     return monotonicMs();
@@ -23,7 +23,7 @@ export class SystemClock implements Clock {
     return { start, ms };
   }
 
-  schedule(delayMs: number, callback: () => void): () => void {
-    return schedule(delayMs, callback, false);
+  schedule(delayMs: number, callback: () => void, keepsAlive = false): () => void {
+    return schedule(delayMs, callback, keepsAlive);
   }
 }

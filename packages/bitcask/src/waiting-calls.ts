@@ -25,6 +25,8 @@ export interface WaitingCall {
   readonly sync: SyncMode;
   readonly records: readonly QueuedRecord[];
   readonly size: WriteSize;
+  /** Of a call that reads before it writes: runs on admission and queues its own records. */
+  readonly step?: () => unknown;
   readonly answer: Promise<unknown>;
   readonly resolve: (answer: unknown) => void;
   readonly reject: (error: unknown) => void;
@@ -59,14 +61,24 @@ export class WaitingCalls {
     if (kind === "sync" && last?.kind === "sync") return last.answer;
     const encoded = records.map(toEncoded);
     const { bytes } = sizeOf(encoded);
+    return this.push({ kind, sync, records: encoded, size: { ...size, bytes } });
+  }
+
+  /** As {@link WaitingCalls.add}, for a call whose records are not known until it is admitted. */
+  addStep(bytes: number, step: () => unknown): Promise<unknown> {
+    const size = { bytes, keys: 0, keyBytes: 0 };
+    return this.push({ kind: "write", sync: "never", records: [], size, step });
+  }
+
+  private push(call: Omit<WaitingCall, "answer" | "resolve" | "reject">): Promise<unknown> {
+    const { bytes } = call.size;
     if (bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.maxBytes) throw this.overloaded();
     let resolve!: WaitingCall["resolve"];
     let reject!: WaitingCall["reject"];
     const answer = new Promise<unknown>((...settlers) => {
       [resolve, reject] = settlers;
     });
-    const call = { kind, sync, records: encoded, size: { ...size, bytes }, answer };
-    this.calls.push({ ...call, resolve, reject });
+    this.calls.push({ ...call, answer, resolve, reject });
     this.bytes += bytes;
     return answer;
   }

@@ -5,7 +5,7 @@
 import { DATA_HEADER_BYTES } from "./data-file-header.js";
 import { encodeTimeFloor } from "./file-loader.js";
 import type { ResolvedOptions, SyncMode } from "./options.js";
-import type { RecordEncoding } from "./record-buffer.js";
+import type { RecordBuffer, RecordEncoding } from "./record-buffer.js";
 import { CONTROL } from "./record-format.js";
 import { type CohortKind, WriteCohort } from "./write-cohort.js";
 import { type QueuedRecord, WriteSegment } from "./write-segment.js";
@@ -26,6 +26,8 @@ export class WriteBacklog {
   /** Calls, and bytes of their records, those of the group under way included. */
   calls = 0;
   bytes = 0;
+  /** Told of each cohort that leaves, while its records can still be read. */
+  onLeaving: ((cohort: WriteCohort, isApplied: boolean) => void) | undefined;
 
   /** @param log of which `file` is the one that takes the next record */
   constructor(
@@ -40,6 +42,21 @@ export class WriteBacklog {
   /** The segment that holds what is to be written next. */
   get next(): WriteSegment | undefined {
     return this.segments.find(({ isTaken }) => !isTaken);
+  }
+
+  /** The cohort of the latest call, unless all calls have been answered. */
+  get lastCohort(): WriteCohort | undefined {
+    return this.newestFirst().next().value?.cohort;
+  }
+
+  /** The unanswered cohorts, each with the buffer that holds its records. */
+  *newestFirst(): Generator<{ cohort: WriteCohort; records: RecordBuffer }, undefined> {
+    for (const { cohorts, answered, records } of this.segments.toReversed()) {
+      for (let index = cohorts.length - 1; index >= answered; index--) {
+        yield { cohort: cohorts[index] as WriteCohort, records };
+      }
+    }
+    return undefined;
   }
 
   /**
@@ -125,6 +142,7 @@ export class WriteBacklog {
   /** Forgets the first cohort, which is being answered; and its segment, if it was the last there. */
   answered(cohort: WriteCohort): void {
     this.discount(cohort);
+    this.onLeaving?.(cohort, !cohort.isRefused);
     const segment = this.segments[0] as WriteSegment;
     segment.answered += 1;
     if (segment.answered < segment.cohorts.length) return;
@@ -137,7 +155,10 @@ export class WriteBacklog {
   drain(): WriteCohort[] {
     const left = this.segments.flatMap(({ cohorts, taken }) => cohorts.slice(taken));
     this.segments = [];
-    for (const cohort of left) this.discount(cohort);
+    for (const cohort of left) {
+      this.discount(cohort);
+      this.onLeaving?.(cohort, false);
+    }
     return left;
   }
 

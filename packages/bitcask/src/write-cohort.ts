@@ -24,6 +24,7 @@ export class WriteCohort {
   keyBytes = 0;
   /** Of a delete that has been applied: whether the key was there. */
   existed = false;
+  isRefused = false;
   readonly promise: Promise<unknown>;
   private resolve!: (answer: boolean | undefined) => void;
   private refuse!: (error: unknown) => void;
@@ -68,6 +69,7 @@ export class WriteCohort {
   }
 
   reject(error: unknown): void {
+    this.isRefused = true;
     this.refuse(error);
   }
 }

@@ -10,9 +10,10 @@
  * Syncs are not, and need not be: those that no write comes between are one.
  */
 import type { ActiveLog } from "./active-log.js";
-import { BitcaskError } from "./errors.js";
+import { type BitcaskError, notApplied } from "./errors.js";
 import { GroupCommitter } from "./group-committer.js";
 import type { Health } from "./health.js";
+import { IndexRoom } from "./index-room.js";
 import type { Keydir } from "./keydir/keydir.js";
 import type { ResolvedOptions, SyncMode } from "./options.js";
 import { mostBytes } from "./record-buffer.js";
@@ -51,7 +52,7 @@ export class WriteQueue {
   private readonly time: StoreTime;
   private readonly health: Health;
   private readonly options: ResolvedOptions;
-  private readonly backlog: WriteBacklog;
+  readonly backlog: WriteBacklog;
   /** Calls kept outside by `maxQueuedBytes`, in order. */
   private readonly waiting: WaitingCalls;
   private isPumping = false;
@@ -62,9 +63,7 @@ export class WriteQueue {
     void this.pump();
   };
 
-  /** Keys of puts, and their bytes, that have been accepted and not been answered. */
-  private pendingKeys = 0;
-  private pendingKeyBytes = 0;
+  private readonly indexRoom: IndexRoom;
   /** Those who wait for the log to be free. */
   private idleWaiters: (() => void)[] = [];
 
@@ -77,6 +76,7 @@ export class WriteQueue {
     this.time = dependencies.time;
     this.health = dependencies.health;
     this.options = dependencies.options;
+    this.indexRoom = new IndexRoom(this.keydir);
     this.backlog = new WriteBacklog(this.log, this.options);
     this.waiting = new WaitingCalls(this.options.maxWaitingBytes);
     this.timers = new WriteTimers(this.options.clock, this.options.syncIntervalMs);
@@ -120,8 +120,7 @@ export class WriteQueue {
     } catch (error) {
       return rejection(error);
     }
-    this.pendingKeys += 1;
-    this.pendingKeyBytes += keyBytes;
+    this.indexRoom.reserve(1, keyBytes);
     this.startPump();
     return answer as Promise<void>;
   }
@@ -139,6 +138,33 @@ export class WriteQueue {
 
   batch(records: readonly QueuedRecord[], sync: SyncMode): Promise<void> {
     return this.submit("write", records, sync) as Promise<void>;
+  }
+
+  /**
+   * Runs `step` when every earlier write is in the backlog or answered, and no later one is. That
+   * is at once, unless the queue is full. `bytes` is the size of the arguments that it keeps.
+   */
+  inTurn<T>(bytes: number, step: () => T): T | Promise<Awaited<T>> {
+    const refusal = this.refusalOf("write");
+    if (refusal !== undefined) throw refusal;
+    if (this.waiting.count === 0 && this.fits(bytes)) return step();
+    return this.waiting.addStep(bytes, step) as Promise<Awaited<T>>;
+  }
+
+  /**
+   * Queues the records of a running step as one batch. Even without records, the answer comes after
+   * those of earlier writes and is a rejection if one of them is refused.
+   */
+  append(records: readonly QueuedRecord[], sync: SyncMode): Promise<unknown> {
+    const isDurable = sync !== "always" || !this.log.hasUnsynced;
+    if (records.length === 0 && this.backlog.calls === 0 && isDurable) return SETTLED;
+    const size = sizeOf(records);
+    const refusal = this.indexRoom.refusalOf(records, size);
+    if (refusal !== undefined) throw refusal;
+    const answer = this.enqueue("write", records, size, sync);
+    this.indexRoom.reserve(size.keys, size.keyBytes);
+    this.startPump();
+    return answer;
   }
 
   /** Resolves when everything submitted before is durable. */
@@ -188,7 +214,7 @@ export class WriteQueue {
     sync: SyncMode,
   ): Promise<unknown> {
     const size = sizeOf(records);
-    const refusal = this.refusalOf(kind, records, size);
+    const refusal = this.refusalOf(kind) ?? this.indexRoom.refusalOf(records, size);
     if (refusal !== undefined) return Promise.reject(refusal);
     let answer: Promise<unknown>;
     try {
@@ -200,8 +226,7 @@ export class WriteQueue {
       // A string that UTF-8 cannot express, a codec that throws, too much outside: nothing was queued.
       return rejection(error);
     }
-    this.pendingKeys += size.keys;
-    this.pendingKeyBytes += size.keyBytes;
+    this.indexRoom.reserve(size.keys, size.keyBytes);
     this.startPump();
     return answer;
   }
@@ -214,32 +239,15 @@ export class WriteQueue {
       this.backlog.calls < this.options.maxQueuedWrites &&
       this.fits(bytes) &&
       !this.time.wantsFloor &&
-      this.keydir.hasRoomFor(this.pendingKeys + 1, this.pendingKeyBytes + keyBytes)
+      this.indexRoom.fits(1, keyBytes)
     );
   }
 
-  private refusalOf(
-    kind: CohortKind,
-    records: readonly QueuedRecord[],
-    { keys, keyBytes }: WriteSize,
-  ): BitcaskError | undefined {
-    if (this.isStopped) {
-      const message = "the store is closed";
-      return new BitcaskError({ code: "BITCASK_CLOSED", message, outcome: "not-applied" });
-    }
-    if (this.queuedWrites >= this.options.maxQueuedWrites && kind !== "sync") {
-      return new BitcaskError({
-        code: "BITCASK_OVERLOADED",
-        message: `${this.queuedWrites} writes are waiting (maxQueuedWrites); await earlier ones`,
-        outcome: "not-applied",
-      });
-    }
-    if (this.keydir.hasRoomFor(this.pendingKeys + keys, this.pendingKeyBytes + keyBytes)) {
-      return undefined;
-    }
-    // Overwriting and deleting go on: they take no room.
-    const isFresh = ({ key, value }: QueuedRecord) => value !== undefined && !this.keydir.has(key);
-    return records.some(isFresh) ? indexFull() : undefined;
+  private refusalOf(kind: CohortKind): BitcaskError | undefined {
+    if (this.isStopped) return notApplied("BITCASK_CLOSED", "the store is closed");
+    if (this.queuedWrites < this.options.maxQueuedWrites || kind === "sync") return undefined;
+    const message = `${this.queuedWrites} writes are waiting (maxQueuedWrites); await earlier ones`;
+    return notApplied("BITCASK_OVERLOADED", message);
   }
 
   private fits(bytes: number): boolean {
@@ -272,12 +280,7 @@ export class WriteQueue {
 
   private answered(cohort: WriteCohort): void {
     this.backlog.answered(cohort);
-    this.forgetKeys(cohort);
-  }
-
-  private forgetKeys({ keys, keyBytes }: WriteSize): void {
-    this.pendingKeys -= keys;
-    this.pendingKeyBytes -= keyBytes;
+    this.indexRoom.release(cohort);
   }
 
   private startPump(): void {
@@ -332,11 +335,12 @@ export class WriteQueue {
   }
 
   /** A call that cannot be encoded, as its codec throws say, is refused as it would be without a wait. */
-  private admit({ kind, records, size, sync, resolve, reject }: WaitingCall): void {
+  private admit({ kind, records, size, sync, step, resolve, reject }: WaitingCall): void {
     try {
-      this.enqueue(kind, records, size, sync).then(resolve, reject);
+      if (step !== undefined) resolve(step());
+      else this.enqueue(kind, records, size, sync).then(resolve, reject);
     } catch (error) {
-      this.forgetKeys(size);
+      this.indexRoom.release(size);
       reject(error);
     }
   }
@@ -349,12 +353,12 @@ export class WriteQueue {
     const left = this.backlog.drain();
     const waiting = this.waiting.drain();
     for (const cohort of left) {
-      this.forgetKeys(cohort);
+      this.indexRoom.release(cohort);
       if (cohort.kind === "sync") this.backlog.addAgain(cohort);
       else cohort.reject(error);
     }
     for (const call of waiting) {
-      this.forgetKeys(call.size);
+      this.indexRoom.release(call.size);
       if (call.kind === "sync") this.admit(call);
       else call.reject(error);
     }
@@ -365,11 +369,11 @@ export class WriteQueue {
     const refusal = this.health.refusal("not-applied");
     const waiting = this.waiting.drain();
     for (const cohort of this.backlog.drain()) {
-      this.forgetKeys(cohort);
+      this.indexRoom.release(cohort);
       cohort.reject(refusal);
     }
     for (const call of waiting) {
-      this.forgetKeys(call.size);
+      this.indexRoom.release(call.size);
       call.reject(refusal);
     }
   }
@@ -389,12 +393,4 @@ export class WriteQueue {
       this.startPump();
     });
   }
-}
-
-function indexFull(): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_INDEX_FULL",
-    message: "the index has no room for another key; delete some or raise maxKeydirBytes",
-    outcome: "not-applied",
-  });
 }

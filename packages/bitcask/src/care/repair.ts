@@ -17,7 +17,7 @@ import { toBitcaskError } from "../io-errors.js";
 import { StoreLock } from "../lock-file.js";
 import { MANIFEST_NAME, type Manifest, type ManifestFile } from "../manifest.js";
 import { ManifestStore } from "../manifest-store.js";
-import { type BitcaskPorts, type ResolvedOptions, resolveOptions } from "../options.js";
+import { type OptionalPorts, type ResolvedOptions, resolveOptions } from "../options.js";
 import { Quarantine } from "./quarantine.js";
 import { type SalvagedFile, salvageFile } from "./salvage.js";
 import { type CareProgress, examineStore, type StoreExamination } from "./store-examination.js";
@@ -28,7 +28,7 @@ export interface RepairOptions {
   /** The keys of an encrypted store, as for opening it. */
   readonly encryption?: EncryptionOptions | undefined;
   /** @default the real ones */
-  readonly ports?: Partial<BitcaskPorts> | undefined;
+  readonly ports?: OptionalPorts | undefined;
   /** Called about once per megabyte examined. */
   readonly onProgress?: ((progress: CareProgress) => void) | undefined;
 }

@@ -4,7 +4,7 @@ import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../data-file-header.js"
 import { absolutePath } from "../directory.js";
 import { toBitcaskError } from "../io-errors.js";
 import type { ManifestFile } from "../manifest.js";
-import { type BitcaskPorts, resolveOptions } from "../options.js";
+import { type OptionalPorts, resolveOptions } from "../options.js";
 import type { FileHandle } from "../ports.js";
 import { recordOf } from "../time-record.js";
 import {
@@ -23,7 +23,7 @@ import { CopyTarget } from "./copy-target.js";
 
 export interface RestoreOptions {
   /** @default the real ones */
-  readonly ports?: Partial<BitcaskPorts> | undefined;
+  readonly ports?: OptionalPorts | undefined;
 }
 
 export interface RestoreReport {

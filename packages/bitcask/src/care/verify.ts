@@ -5,7 +5,7 @@ import type { EncryptionOptions } from "../encryption/encryption-options.js";
 import { KeyRing } from "../encryption/key-ring.js";
 import { toBitcaskError } from "../io-errors.js";
 import { decodeManifest, MANIFEST_NAME, type ManifestFile } from "../manifest.js";
-import { type BitcaskPorts, resolveOptions } from "../options.js";
+import { type OptionalPorts, resolveOptions } from "../options.js";
 import type { TornTail } from "../stats.js";
 import type { Damage } from "./damage.js";
 import { type CareProgress, examineStore, type StoreExamination } from "./store-examination.js";
@@ -14,7 +14,7 @@ export interface VerifyOptions {
   /** The keys of an encrypted store, as for opening it. */
   readonly encryption?: EncryptionOptions | undefined;
   /** @default the real ones */
-  readonly ports?: Partial<BitcaskPorts> | undefined;
+  readonly ports?: OptionalPorts | undefined;
   /** Called about once per megabyte read. */
   readonly onProgress?: ((progress: CareProgress) => void) | undefined;
 }

@@ -1,5 +1,5 @@
 /** What the command asks of the process around it. */
-import type { BitcaskPorts } from "../options.js";
+import type { OptionalPorts } from "../options.js";
 
 /** The one who reads our output has gone: nothing is left to do, and nothing is wrong. */
 export class OutputClosed extends Error {
@@ -17,5 +17,5 @@ export interface CliPorts {
   /** Variables of the process. */
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** For tests. @default the real ones */
-  readonly store?: Partial<BitcaskPorts> | undefined;
+  readonly store?: OptionalPorts | undefined;
 }

@@ -8,6 +8,7 @@ import { asBuffer } from "../bytes.js";
 import { BitcaskError } from "../errors.js";
 import { deleteRange } from "../level/delete-range.js";
 import type { BatchOperation, BitcaskOptions, PutOptions } from "../options.js";
+import type { ViewOptions } from "../typed/coding.js";
 
 /** One entry of {@link KeyvBitcask.setMany}. */
 export interface KeyvBitcaskEntry {
@@ -56,6 +57,14 @@ export class KeyvBitcask extends EventEmitter {
       throw new TypeError("give a directory or an open Bitcask");
     } else if (options !== undefined) {
       throw new TypeError("an open store has its options already");
+    }
+    const { values, keys } = (options ?? {}) as ViewOptions;
+    if (
+      values !== undefined ||
+      keys !== undefined ||
+      (typeof store !== "string" && "raw" in store)
+    ) {
+      throw new TypeError("Keyv needs a store of bytes: leave out values and keys, or give db.raw");
     }
     this.#ownsStore = typeof store === "string";
     this.#options = options;

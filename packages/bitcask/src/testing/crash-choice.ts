@@ -19,11 +19,11 @@ export type CrashChoice = readonly number[];
 /** How many choices {@link crashChoices} may yield. */
 export interface CrashBounds {
   /** All combinations are tried when there are at most so many. @default 64 */
-  readonly exhaustive?: number;
+  readonly exhaustive?: number | undefined;
   /** Beyond that: so many random choices after the extremes. @default 32 */
-  readonly samples?: number;
+  readonly samples?: number | undefined;
   /** Beyond that: at most so many of the extremes, evenly picked. @default 64 */
-  readonly extremes?: number;
+  readonly extremes?: number | undefined;
 }
 
 /** Combinations of answers, `Infinity` when they are too many to count. */

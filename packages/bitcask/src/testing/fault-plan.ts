@@ -12,8 +12,8 @@ export type Fault =
   | {
       readonly type: "error";
       readonly code: string;
-      readonly writtenBytes?: number;
-      readonly pages?: FailedSyncPages;
+      readonly writtenBytes?: number | undefined;
+      readonly pages?: FailedSyncPages | undefined;
     }
   /** A sync of a file or directory answers with success and does nothing: a disk that lies. */
   | { readonly type: "lying-sync" }
@@ -29,15 +29,15 @@ export type Fault =
 export interface FaultRule {
   readonly fault: Fault;
   /** Only these operations. @default all */
-  readonly kind?: OperationKind | readonly OperationKind[];
+  readonly kind?: OperationKind | readonly OperationKind[] | undefined;
   /** Only paths that match. @default all */
-  readonly path?: RegExp;
+  readonly path?: RegExp | undefined;
   /** Only the operation of this number. */
-  readonly number?: number;
+  readonly number?: number | undefined;
   /** Matching operations to let through first. @default 0 */
-  readonly skip?: number;
+  readonly skip?: number | undefined;
   /** Strikes before the rule is spent. @default 1 */
-  readonly times?: number;
+  readonly times?: number | undefined;
 }
 
 /** The rules in force; the first that matches an operation decides. */

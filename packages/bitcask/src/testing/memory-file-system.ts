@@ -28,27 +28,27 @@ export interface MovableClock extends Clock {
 /** How a {@link MemoryFileSystem} behaves; all can be left out. */
 export interface MemoryFileSystemOptions {
   /** Bytes that files may take in all; a write past it is cut short with `ENOSPC`. @default Infinity */
-  readonly capacityBytes?: number;
+  readonly capacityBytes?: number | undefined;
   /** What a write fails with that finds no room; `"EDQUOT"` plays a quota. @default "ENOSPC" */
-  readonly fullCode?: string;
+  readonly fullCode?: string | undefined;
   /** Bytes that one file may have; beyond, `EFBIG`: 4 GiB on FAT32, or `ulimit -f`. @default Infinity */
-  readonly maxFileBytes?: number;
+  readonly maxFileBytes?: number | undefined;
   /**
    * Calls that this kind of file system never takes, and what it answers: `{ link: "EPERM" }` is exFAT,
    * `{ "sync-directory": "EINVAL" }` many a network share. @default it takes all
    */
-  readonly refuses?: Readonly<Partial<Record<OperationKind, string>>>;
+  readonly refuses?: Readonly<Partial<Record<OperationKind, string>>> | undefined;
   /** Files that somebody has open are neither removed nor replaced (`EBUSY`), as on Windows. @default false */
-  readonly keepsOpenFiles?: boolean;
+  readonly keepsOpenFiles?: boolean | undefined;
   /** Handles that may be open at once; one more fails with `EMFILE`. @default Infinity */
-  readonly maxOpenHandles?: number;
+  readonly maxOpenHandles?: number | undefined;
   /** The clock that faults of type `"delay"` wait for. @default none: such a fault is refused */
-  readonly clock?: MovableClock;
+  readonly clock?: MovableClock | undefined;
   /**
    * Awaited by each asynchronous call between its start and its effect, to shuffle the order in which
    * concurrent calls take effect. @default none: the effect comes with the call
    */
-  readonly defer?: (operation: Operation) => Promise<void>;
+  readonly defer?: ((operation: Operation) => Promise<void>) | undefined;
 }
 
 export class MemoryFileSystem implements FileSystem {

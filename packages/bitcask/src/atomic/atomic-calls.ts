@@ -1,0 +1,161 @@
+import { type Change, checkOptions, type OptionNames } from "@titan/platform";
+import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../call-options.js";
+import type { PutOptions, WriteOptions } from "../options.js";
+import { type Coding, decodeEntry } from "../typed/coding.js";
+import type { Changes } from "./changes.js";
+import { deleteRange } from "./delete-range.js";
+import { setExpiry } from "./expire.js";
+import { increment } from "./increment.js";
+import type {
+  CasRequest,
+  CasResult,
+  DeleteRangeOptions,
+  IncrementOptions,
+  IncrementResult,
+  Key,
+  PutEntry,
+  StoredEntry,
+  TakeOptions,
+  TxnRequest,
+  TxnResult,
+  UpdateOptions,
+  WriteOperation,
+} from "./requests.js";
+import { casTransaction, transact } from "./transaction.js";
+import { Update } from "./update.js";
+
+const ENTRY_FIELDS: OptionNames<PutEntry<unknown>> = {
+  key: true,
+  value: true,
+  ttlMs: true,
+  expiresAtMs: true,
+};
+
+/**
+ * The calls that read and write in one step, for stores of bytes and typed stores alike. Each sees
+ * the writes that were called before it, awaited or not, and fails if one of them is refused by the
+ * disk. They block while they read a value. Besides the codes that they name, all can fail with
+ * those of `put` and `get`.
+ */
+export abstract class AtomicCalls<V, K extends Key, W> {
+  readonly #changes: Changes;
+  readonly #coding: Coding<V, K, W>;
+
+  protected constructor(changes: Changes, coding: Coding<V, K, W>) {
+    this.#changes = changes;
+    this.#coding = coding;
+  }
+
+  abstract batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void>;
+
+  /**
+   * Stores all entries as one batch. The call's expiry applies to entries without their own.
+   * @throws BitcaskError `BITCASK_BATCH_TOO_LARGE`
+   */
+  async putMany(entries: readonly PutEntry<W>[], options: PutOptions = {}): Promise<void> {
+    checkOptions(options, PUT_OPTIONS, "putMany()");
+    const puts = entries.map((entry): WriteOperation<W> => {
+      checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
+      const hasExpiry = entry.ttlMs !== undefined || entry.expiresAtMs !== undefined;
+      const { ttlMs, expiresAtMs } = hasExpiry ? entry : options;
+      return { type: "put", key: entry.key, value: entry.value, ttlMs, expiresAtMs };
+    });
+    await this.batch(puts, { sync: options.sync });
+  }
+
+  /**
+   * Replaces the value of `key` with what `change` makes of it, losing no concurrent write.
+   * `change` gets its own copy and may be async. It is called again if the key changes meanwhile,
+   * so later calls may overtake this one. Returning `undefined` leaves the key as it is, and
+   * `REMOVE` deletes it.
+   * @returns the value afterwards
+   * @throws what `change` throws; BitcaskError `BITCASK_TIMEOUT`, `BITCASK_ABORTED`,
+   *   `BITCASK_DECODE_FAILED`. Nothing is written in these cases.
+   */
+  update(key: Key, change: Change<V, W>, options?: UpdateOptions): Promise<V | undefined> {
+    return this.#changes.run(({ state, turns }) =>
+      new Update(state, this.#coding, key, change, options).run(turns),
+    );
+  }
+
+  /**
+   * Stores a value or removes the key, if the key is as expected. As with `put`, a value stored
+   * without `ttlMs` does not expire.
+   * @throws BitcaskError `BITCASK_DECODE_FAILED` when the value found instead does not decode
+   */
+  async cas(key: Key, request: CasRequest<W>, options?: WriteOptions): Promise<CasResult<V, K>> {
+    checkOptions(options, WRITE_OPTIONS, "cas()");
+    const { answers } = await this.txn(casTransaction(key, request), options);
+    const [answer] = answers;
+    return answer?.type === "get" ? { applied: false, current: answer.entry } : { applied: true };
+  }
+
+  /**
+   * Does the operations of `then` if all conditions hold, and those of `otherwise` if not. Their
+   * writes are one batch, also across a crash.
+   * @throws BitcaskError `BITCASK_BATCH_TOO_LARGE`; `BITCASK_DECODE_FAILED` for the answer of a
+   *   "get", with outcome "applied" if the transaction has written
+   */
+  async txn(request: TxnRequest<W>, options?: WriteOptions): Promise<TxnResult<V, K>> {
+    const { state } = this.#changes.begin();
+    const coding = this.#coding;
+    checkOptions(options, WRITE_OPTIONS, "txn()");
+    const sync = toSyncMode(options, state.store.options.sync);
+    const result = await transact(state, request, (value) => coding.encode(value), sync);
+    const outcome = result.answers.some(({ type }) => type !== "get") ? "applied" : "not-applied";
+    const answers = result.answers.map((answer) =>
+      answer.type === "get"
+        ? { ...answer, entry: answer.entry && decodeEntry(coding, answer.entry, { outcome }) }
+        : answer,
+    );
+    return { succeeded: result.succeeded, answers };
+  }
+
+  /**
+   * Adds the integer `delta` to a counter, which is stored as decimal text. An absent key counts
+   * as 0.
+   * @throws BitcaskError `BITCASK_NOT_A_COUNTER`
+   */
+  async increment(key: Key, delta = 1, options?: IncrementOptions): Promise<IncrementResult> {
+    return increment(this.#changes.begin().state, key, delta, options);
+  }
+
+  /**
+   * Makes `key` expire in `ttlMs` milliseconds. It costs as much as a put of the key's value.
+   * @returns whether the key exists
+   */
+  async expire(key: Key, ttlMs: number, options?: WriteOptions): Promise<boolean> {
+    if (typeof ttlMs !== "number") throw new TypeError("expire() takes a number of milliseconds");
+    return setExpiry(this.#changes.begin().state, key, ttlMs, options);
+  }
+
+  /** Removes the expiry of `key`, at the cost of a put. @returns whether the key exists */
+  async persist(key: Key, options?: WriteOptions): Promise<boolean> {
+    return setExpiry(this.#changes.begin().state, key, undefined, options);
+  }
+
+  /**
+   * Deletes the keys of a range, in batches. It is not atomic as a whole: keys that are written
+   * meanwhile may stay or go, and a failure after the first batch has the outcome "unknown".
+   * @returns how many keys it deleted
+   * @throws TypeError without any bound; BitcaskError `BITCASK_UNORDERED`,
+   *   `BITCASK_TOO_MANY_SNAPSHOTS`
+   */
+  deleteRange(options: DeleteRangeOptions): Promise<number> {
+    return this.#changes.run(({ state }) => deleteRange(state, options));
+  }
+
+  /**
+   * Gives the first entries of a range to this caller only, and removes them, or holds them for
+   * `holdMs`. The result is empty only if there is nothing to take.
+   * @throws TypeError without any bound; BitcaskError `BITCASK_UNORDERED`,
+   *   `BITCASK_TOO_MANY_SNAPSHOTS`, `BITCASK_OVERLOADED` beyond 100,000 holds;
+   *   `BITCASK_DECODE_FAILED` with outcome "applied" and all entries as bytes in `taken`
+   */
+  async take(options: TakeOptions): Promise<StoredEntry<V, K>[]> {
+    const entries = await this.#changes.begin().takes.take(options);
+    // Copies, because a codec may change the bytes that it decodes.
+    const taken = entries.map(({ key, value }) => ({ key, value: new Uint8Array(value) }));
+    return entries.map((entry) => decodeEntry(this.#coding, entry, { outcome: "applied", taken }));
+  }
+}

@@ -1,0 +1,49 @@
+/** Counters are decimal integers stored as text, as in a Titan cluster. */
+import { checkOptions, type OptionNames } from "@titan/platform";
+import { asBuffer, keyBytes, valueBytes } from "../bytes.js";
+import { toExpiry, toSyncMode } from "../call-options.js";
+import { notApplied } from "../errors.js";
+import { checkDuration } from "./arguments.js";
+import type { LatestState } from "./latest-state.js";
+import type { IncrementOptions, IncrementResult, Key } from "./requests.js";
+
+const OPTIONS: OptionNames<IncrementOptions> = { ttlMs: true, initialTtlMs: true, sync: true };
+const LONGEST_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
+const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
+
+export function increment(
+  state: LatestState,
+  givenKey: Key,
+  delta: number,
+  options: IncrementOptions = {},
+): Promise<IncrementResult> {
+  const { now, options: settings } = state.store;
+  const key = keyBytes(givenKey, settings.maxKeyBytes);
+  if (typeof delta !== "number") throw new TypeError(`delta must be a number, got ${typeof delta}`);
+  if (!Number.isSafeInteger(delta)) throw new RangeError(`delta must be a safe integer: ${delta}`);
+  checkOptions(options, OPTIONS, "increment()");
+  const { ttlMs, initialTtlMs } = options;
+  if (ttlMs !== undefined && initialTtlMs !== undefined) {
+    throw new TypeError("give ttlMs or initialTtlMs, not both");
+  }
+  checkDuration(initialTtlMs, "initialTtlMs");
+  const newExpiry = toExpiry({ ttlMs: ttlMs ?? initialTtlMs }, now);
+  return state.change(key.length, toSyncMode(options, settings.sync), () => {
+    const old = state.find(key);
+    const sum = (old === undefined ? 0 : parseCounter(old.read())) + delta;
+    if (!Number.isSafeInteger(sum)) {
+      const message = `adding ${delta} would take the counter beyond ±(2^53 - 1)`;
+      throw notApplied("BITCASK_NOT_A_COUNTER", message);
+    }
+    const value = valueBytes(String(sum), settings.maxValueBytes);
+    const expiresAt = old !== undefined && ttlMs === undefined ? old.expiresAt : newExpiry;
+    return { records: [{ key, value, expiresAt }], result: { value: sum } };
+  });
+}
+
+function parseCounter(stored: Uint8Array): number {
+  const text = stored.length <= LONGEST_COUNTER_BYTES ? asBuffer(stored).toString("latin1") : "";
+  if (DECIMAL.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
+  const message = "the stored value is not a decimal integer within ±(2^53 - 1)";
+  throw notApplied("BITCASK_NOT_A_COUNTER", message);
+}

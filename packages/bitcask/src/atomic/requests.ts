@@ -1,0 +1,114 @@
+/** Arguments and results of atomic changes. They are those of `@titan/client` without revisions. */
+import type { PutOptions, ScanOptions, WriteOptions } from "../options.js";
+
+/** A key as calls take it: bytes, or text that stands for its UTF-8 form. */
+export type Key = string | Uint8Array;
+
+/** A key with what is stored under it. */
+export interface StoredEntry<V, K extends Key = string> {
+  readonly key: K;
+  readonly value: V;
+  /** Milliseconds left to live; absent when the key does not expire. */
+  readonly ttlMs?: number;
+}
+
+/** One of many puts. */
+export interface PutEntry<W> extends Pick<PutOptions, "ttlMs" | "expiresAtMs"> {
+  readonly key: Key;
+  readonly value: W;
+}
+
+/** One write of a batch or a transaction. */
+export type WriteOperation<W> =
+  | ({ readonly type: "put" } & PutEntry<W>)
+  | { readonly type: "delete"; readonly key: Key };
+
+/** The state that `cas` expects: this value (compared as bytes), no value, or any value. */
+export type Expected<W> = { readonly value: W } | "absent" | "present";
+
+/** What `cas` does on a match: store `value` (for `ttlMs` milliseconds), or remove the key. */
+export type CasRequest<W> = { readonly expected: Expected<W> } & (
+  | { readonly value: W; readonly ttlMs?: number | undefined; readonly remove?: undefined | false }
+  | { readonly remove: true; readonly value?: undefined; readonly ttlMs?: undefined }
+);
+
+/** Whether the key was as expected; when it was not, what it held instead. */
+export type CasResult<V, K extends Key = string> =
+  | { readonly applied: true }
+  | { readonly applied: false; readonly current: StoredEntry<V, K> | undefined };
+
+/** How the stored value relates to the given one, in byte order. */
+export type Comparison = "equal" | "not-equal" | "less" | "greater";
+
+/**
+ * A condition on one key: whether it exists, or how its value compares (`is` defaults to "equal").
+ * For an absent key, "not-equal" is the only comparison that holds.
+ */
+export type TxnCompare<W> = { readonly key: Key } & (
+  | { readonly value: W; readonly is?: Comparison | undefined }
+  | { readonly exists: boolean }
+);
+
+export type TxnOperation<W> = WriteOperation<W> | { readonly type: "get"; readonly key: Key };
+
+export interface TxnRequest<W> {
+  /** The conditions. A transaction without any succeeds. */
+  readonly if?: readonly TxnCompare<W>[] | undefined;
+  /** Done in order when all conditions hold. */
+  readonly then?: readonly TxnOperation<W>[] | undefined;
+  /** Done in order when a condition does not hold. */
+  readonly otherwise?: readonly TxnOperation<W>[] | undefined;
+}
+
+/** The result of one operation of a transaction. */
+export type TxnAnswer<V, K extends Key = string> =
+  | { readonly type: "put" }
+  | { readonly type: "delete"; readonly existed: boolean }
+  | { readonly type: "get"; readonly entry: StoredEntry<V, K> | undefined };
+
+export interface TxnResult<V, K extends Key = string> {
+  /** Whether all conditions held. */
+  readonly succeeded: boolean;
+  /** One for each operation of the list that was done. */
+  readonly answers: readonly TxnAnswer<V, K>[];
+}
+
+export interface UpdateOptions extends WriteOptions {
+  /** Milliseconds that the new value lives. @default the key keeps its expiry */
+  readonly ttlMs?: number | undefined;
+  /** Milliseconds until the call gives up, unless its write is queued by then. @default 5000 */
+  readonly timeoutMs?: number | undefined;
+  /** Ends the call with `BITCASK_ABORTED`, unless its write is queued by then. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface IncrementOptions extends WriteOptions {
+  /** Milliseconds that the counter lives from this call on. @default it keeps its expiry */
+  readonly ttlMs?: number | undefined;
+  /** As `ttlMs`, but only if this call creates the key. Give at most one of the two. */
+  readonly initialTtlMs?: number | undefined;
+}
+
+export interface IncrementResult {
+  /** The counter after the change, within ±(2^53 - 1). */
+  readonly value: number;
+}
+
+/** At least one bound is required; `prefix: ""` means all keys. */
+export interface DeleteRangeOptions
+  extends WriteOptions,
+    Pick<ScanOptions, "prefix" | "gt" | "gte" | "lt" | "lte"> {}
+
+/** At least one bound is required; `prefix: ""` means all keys. */
+export interface TakeOptions extends DeleteRangeOptions {
+  /** Takes the last keys of the range instead of the first. @default false */
+  readonly reverse?: boolean | undefined;
+  /** Most entries taken, 1 to 1,000; fewer if they would exceed `maxBatchBytes`. @default 1 */
+  readonly limit?: number | undefined;
+  /**
+   * Leaves the entries stored and readable, but makes every `take` pass over them for this many
+   * milliseconds, or until they are written or deleted. Holds are kept in memory, 100,000 at most,
+   * and end when the store is closed or the process dies. @default the entries are removed
+   */
+  readonly holdMs?: number | undefined;
+}

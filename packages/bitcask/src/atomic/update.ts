@@ -1,0 +1,156 @@
+/**
+ * `update`, by optimistic concurrency control: read the latest value, call the function, and queue
+ * the result if the value is still the same; otherwise try again until the deadline. No lock is
+ * held while the function runs. With a synchronous function and room in the queue, all of that
+ * happens before the call returns, which is why nothing here is awaited unless it is a promise.
+ */
+import {
+  type Change,
+  checkOptions,
+  type OptionNames,
+  REMOVE,
+  turnOfEventLoop,
+} from "@titan/platform";
+import { keyBytes, valueBytes } from "../bytes.js";
+import { toExpiry, toSyncMode } from "../call-options.js";
+import type { SyncMode } from "../options.js";
+import type { Coding } from "../typed/coding.js";
+import { checkDuration } from "./arguments.js";
+import { Deadline } from "./deadline.js";
+import { toKeyText } from "./key-text.js";
+import type { KeyTurns } from "./key-turns.js";
+import { deletionOf, type LatestState } from "./latest-state.js";
+import type { Key, UpdateOptions } from "./requests.js";
+
+const OPTIONS: OptionNames<UpdateOptions> = {
+  ttlMs: true,
+  timeoutMs: true,
+  signal: true,
+  sync: true,
+};
+const DEFAULT_TIMEOUT_MS = 5000;
+/** A turn lasts this long plus twice what the function took the last time. */
+const TURN_MS = 50;
+
+/** An attempt that needs no retry. Its answer is given once `stored` has resolved. */
+interface Finished<V> {
+  readonly stored: Promise<unknown> | undefined;
+  answer(): V | undefined;
+}
+
+export class Update<V, W> {
+  private readonly state: LatestState;
+  private readonly coding: Coding<V, Key, W>;
+  private readonly key: Uint8Array;
+  private readonly keyText: string;
+  private readonly change: Change<V, W>;
+  private readonly ttlMs: number | undefined;
+  private readonly sync: SyncMode;
+  private readonly deadline: Deadline;
+
+  constructor(
+    state: LatestState,
+    coding: Coding<V, Key, W>,
+    key: Key,
+    change: Change<V, W>,
+    options: UpdateOptions = {},
+  ) {
+    const settings = state.store.options;
+    if (typeof change !== "function") throw new TypeError("update() takes a function: old => next");
+    checkOptions(options, OPTIONS, "update()");
+    const { ttlMs, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
+    checkDuration(ttlMs, "ttlMs");
+    checkDuration(timeoutMs, "timeoutMs");
+    if (signal !== undefined && typeof signal?.addEventListener !== "function") {
+      throw new TypeError("signal must be an AbortSignal");
+    }
+    this.state = state;
+    this.coding = coding;
+    this.key = keyBytes(key, settings.maxKeyBytes);
+    this.keyText = toKeyText(this.key);
+    this.change = change;
+    this.ttlMs = ttlMs;
+    this.sync = toSyncMode(options, settings.sync);
+    this.deadline = new Deadline(settings.clock, timeoutMs, signal);
+  }
+
+  async run(turns: KeyTurns): Promise<V | undefined> {
+    const { clock } = this.state.store.options;
+    let finished: Finished<V> | undefined;
+    let tookMs = 0;
+    for (let conflicts = 0; finished === undefined; conflicts++) {
+      // Repeated conflicts must not keep timers and I/O from running.
+      if (conflicts > 1) await turnOfEventLoop();
+      const isContended = conflicts > 0 || turns.isContended(this.keyText);
+      const turn = isContended ? turns.join(this.keyText, TURN_MS + 2 * tookMs) : undefined;
+      try {
+        if (turn !== undefined) await this.deadline.race(turn.begun);
+        const startMs = clock.monotonicMs();
+        finished = await this.attempt();
+        tookMs = clock.monotonicMs() - startMs;
+      } finally {
+        turn?.end();
+      }
+    }
+    await finished.stored;
+    return finished.answer();
+  }
+
+  /** @returns `undefined` when another write changed the key meanwhile */
+  private async attempt(): Promise<Finished<V> | undefined> {
+    const { state, deadline, key } = this;
+    deadline.check();
+    const reading = state.inTurn(0, () => ({
+      old: state.find(key, this.keyText)?.read(),
+      stored: state.queued.newest.get(this.keyText)?.cohort.promise,
+    }));
+    const { old, stored } = isThenable(reading) ? await deadline.race(reading) : reading;
+    let value: Uint8Array | undefined;
+    let result: V | undefined;
+    try {
+      const returned = this.change(this.decode(old));
+      const next = isThenable(returned) ? await deadline.race(returned) : returned;
+      if (next === undefined) return { stored, answer: () => this.decode(old) };
+      if (next !== REMOVE) {
+        value = valueBytes(this.coding.encode(next as W), state.store.options.maxValueBytes);
+        result = this.decode(value);
+      }
+    } catch (error) {
+      deadline.check();
+      // The error may be about a queued value, so it stands only if that value is stored.
+      const answer = (): never => {
+        throw error;
+      };
+      return { stored, answer };
+    }
+    const writing = state.inTurn(value?.length ?? 0, () => this.commit(old, value, result));
+    return isThenable(writing) ? deadline.race(writing) : writing;
+  }
+
+  private commit(
+    old: Uint8Array | undefined,
+    value: Uint8Array | undefined,
+    result: V | undefined,
+  ): Finished<V> | undefined {
+    const { state, key, ttlMs } = this;
+    const { now, queue } = state.store;
+    this.deadline.check();
+    const current = state.find(key, this.keyText);
+    const isSame = current && old ? Buffer.compare(current.read(), old) === 0 : !current && !old;
+    if (!isSame) return undefined;
+    const expiresAt = ttlMs === undefined ? (current?.expiresAt ?? 0) : toExpiry({ ttlMs }, now);
+    const record = value === undefined ? deletionOf(key) : { key, value, expiresAt };
+    const stored = queue.append([record], this.sync);
+    this.deadline.lift();
+    return { stored, answer: () => result };
+  }
+
+  /** Decodes a copy, which the caller's function may change. */
+  private decode(bytes: Uint8Array | undefined): V | undefined {
+    return bytes && this.coding.value(new Uint8Array(bytes), this.key, { outcome: "not-applied" });
+  }
+}
+
+function isThenable<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
+  return typeof (value as Partial<PromiseLike<T>> | undefined)?.then === "function";
+}

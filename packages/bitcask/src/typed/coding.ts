@@ -1,0 +1,96 @@
+/** How a store or a view converts keys and values, and how it reports those that do not fit. */
+import {
+  reasonOf,
+  resolveValues,
+  stringValues,
+  type ValueCodec,
+  type ValuesOption,
+} from "@titan/platform";
+import type { Key, StoredEntry } from "../atomic/requests.js";
+import { asBuffer, toBytes } from "../bytes.js";
+import { BitcaskError, type BitcaskErrorInit } from "../errors.js";
+
+/** How keys come back from calls: as text, or as bytes for keys that are not UTF-8. */
+export type KeysOption = "string" | "bytes";
+
+/** The type of keys that a {@link KeysOption} stands for. */
+export type KeyOf<O extends KeysOption> = O extends "bytes" ? Uint8Array : string;
+
+/** The types of a store's keys and values. */
+export interface ViewOptions {
+  /** `"string"`, `"bytes"`, `"json"`, a Standard Schema or a codec. @default "string" */
+  readonly values?: ValuesOption | undefined;
+  /** How keys come back. Calls take both strings and bytes. @default "string" */
+  readonly keys?: KeysOption | undefined;
+}
+
+/** What a decoding error says about the write during which it happened. */
+type WriteDetails = Pick<BitcaskErrorInit, "outcome" | "taken">;
+
+/** Reads values as `V` and keys as `K`, and writes values of `W`. */
+export interface Coding<V, K extends Key, W> {
+  /** What views inherit. */
+  readonly options: ViewOptions;
+  encode(value: W): Uint8Array;
+  value(bytes: Uint8Array, key: Key, write?: WriteDetails): V;
+  key(bytes: Uint8Array, write?: WriteDetails): K;
+}
+
+/** The coding of a store that was opened without `values` and `keys`. */
+export const RAW_CODING: Coding<Uint8Array, Uint8Array, Uint8Array | string> = {
+  options: {},
+  encode: (value) => toBytes(value, "value"),
+  value: (bytes) => bytes,
+  key: (bytes) => bytes,
+};
+
+/** @throws TypeError for a wrong option */
+export function createCoding(options: ViewOptions): Coding<unknown, Key, unknown> {
+  const { values = "string", keys = "string" } = options;
+  if (keys !== "string" && keys !== "bytes") {
+    throw new TypeError(`keys must be "string" or "bytes": ${String(keys)}`);
+  }
+  const codec: ValueCodec<unknown> = resolveValues(values);
+  return {
+    options: { values, keys },
+    encode(value) {
+      try {
+        return toBytes(codec.encode(value), "value");
+      } catch (cause) {
+        const message = `the value cannot be stored as ${codec.name}: ${reasonOf(cause)}`;
+        throw new TypeError(message, { cause });
+      }
+    },
+    value(bytes, key, write) {
+      try {
+        return codec.decode(bytes);
+      } catch (cause) {
+        const problem = `has a value that cannot be read as ${codec.name}: ${reasonOf(cause)}`;
+        throw decodeFailure(key, problem, cause, write);
+      }
+    },
+    key(bytes, write) {
+      try {
+        return keys === "bytes" ? bytes : stringValues.decode(bytes);
+      } catch (cause) {
+        throw decodeFailure(bytes, 'is not UTF-8; use { keys: "bytes" }', cause, write);
+      }
+    },
+  };
+}
+
+/** @throws BitcaskError `BITCASK_DECODE_FAILED` */
+export function decodeEntry<V, K extends Key>(
+  coding: Coding<V, K, never>,
+  entry: StoredEntry<Uint8Array, Uint8Array>,
+  write?: WriteDetails,
+): StoredEntry<V, K> {
+  const { key, value } = entry;
+  return { ...entry, key: coding.key(key, write), value: coding.value(value, key, write) };
+}
+
+function decodeFailure(given: Key, problem: string, cause: unknown, write?: WriteDetails): Error {
+  const key = new Uint8Array(toBytes(given, "key"));
+  const message = `the key ${JSON.stringify(asBuffer(key).toString("utf8", 0, 64))} ${problem}`;
+  return new BitcaskError({ ...write, code: "BITCASK_DECODE_FAILED", message, key, cause });
+}

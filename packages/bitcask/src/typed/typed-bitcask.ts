@@ -1,0 +1,187 @@
+import { checkOptions, type OptionNames } from "@titan/platform";
+import { AtomicCalls } from "../atomic/atomic-calls.js";
+import type { Changes } from "../atomic/changes.js";
+import type { Key, StoredEntry, WriteOperation } from "../atomic/requests.js";
+import type { Bitcask, Entry } from "../bitcask.js";
+import { toBytes } from "../bytes.js";
+import type { CheckpointReport } from "../care/checkpoint.js";
+import type { MergeOptions, MergeResult } from "../merge.js";
+import type { PutOptions, ReadOptions, ScanOptions, WriteOptions } from "../options.js";
+import { rejection } from "../rejection.js";
+import type { BitcaskStats } from "../stats.js";
+import { type Coding, createCoding, type ViewOptions } from "./coding.js";
+import type { CreateView } from "./signatures.js";
+import { TypedReads, TypedSnapshot, toStoredEntry } from "./typed-reads.js";
+
+const VIEW_OPTIONS: OptionNames<ViewOptions> = { values: true, keys: true };
+
+/**
+ * A store that reads values as `V` and keys as `K`, and writes values of `W`. It is made by
+ * `Bitcask.open(directory, { values })` or by `view`. Order, durability and errors are those of
+ * {@link Bitcask}. In addition, writing a value that does not fit is a `TypeError`, and reading one
+ * fails with `BITCASK_DECODE_FAILED`.
+ */
+export class TypedBitcask<V = string, K extends Key = string, W = V> extends AtomicCalls<V, K, W> {
+  /** The store of bytes underneath, for the Keyv adapter, say. Closing it closes the store. */
+  readonly raw: Bitcask;
+  /** The directory, as given to `Bitcask.open`. */
+  readonly directory: string;
+  /** The same store with other types. Options that are left out stay as they are here. */
+  readonly view: CreateView<V, K, W>;
+  readonly #changes: Changes;
+  readonly #coding: Coding<V, K, W>;
+  readonly #reads: TypedReads<V, K>;
+  readonly #isView: boolean;
+
+  constructor(raw: Bitcask, changes: Changes, coding: Coding<V, K, W>, role: "owner" | "view") {
+    super(changes, coding);
+    this.raw = raw;
+    this.directory = raw.directory;
+    this.view = viewsOf(raw, changes, coding.options);
+    this.#changes = changes;
+    this.#coding = coding;
+    this.#reads = new TypedReads(raw, coding, changes.store.now);
+    this.#isView = role === "view";
+  }
+
+  /** The value of `key`, or `undefined`. */
+  get(key: Key): Promise<V | undefined> {
+    return this.#reads.get(key);
+  }
+
+  /** As `get`, blocking for one read of the disk. */
+  getSync(key: Key): V | undefined {
+    return this.#reads.getSync(key);
+  }
+
+  /** The values of `keys` in their order, all as of the call. */
+  getMany(keys: readonly Key[], options?: ReadOptions): Promise<(V | undefined)[]> {
+    return this.#reads.getMany(keys, options);
+  }
+
+  /** As `get`, with the key and its time to live. */
+  async getEntry(key: Key): Promise<StoredEntry<V, K> | undefined> {
+    return this.#toEntry(key, await this.raw.getEntry(key));
+  }
+
+  /** As `getEntry`, blocking for one read of the disk. */
+  getEntrySync(key: Key): StoredEntry<V, K> | undefined {
+    return this.#toEntry(key, this.raw.getEntrySync(key));
+  }
+
+  /** Whether `key` exists. Reads no disk; the answer is a promise, as in `@titan/client`. */
+  has(key: Key): Promise<boolean> {
+    return this.#reads.has(key);
+  }
+
+  /** As `has`, without a promise. */
+  hasSync(key: Key): boolean {
+    return this.#reads.hasSync(key);
+  }
+
+  /** The entries of a range in byte order of their keys, as of the first `next()`. */
+  entries(options?: ScanOptions): AsyncIterableIterator<StoredEntry<V, K>> {
+    return this.#reads.entries(options);
+  }
+
+  /** As `entries`, keys only. Reads no disk. */
+  keys(options?: ScanOptions): AsyncIterableIterator<K> {
+    return this.#reads.keys(options);
+  }
+
+  /** As `entries`, values only. */
+  values(options?: ScanOptions): AsyncIterableIterator<V> {
+    return this.#reads.values(options);
+  }
+
+  /** As `entries`, blocking for each read of the disk. */
+  entriesSync(options?: ScanOptions): IterableIterator<StoredEntry<V, K>> {
+    return this.#reads.entriesSync(options);
+  }
+
+  /** As `keys`, without promises. */
+  keysSync(options?: ScanOptions): IterableIterator<K> {
+    return this.#reads.keysSync(options);
+  }
+
+  /** The store as it is now, for reads that must fit together. It has to be released. */
+  snapshot(): TypedSnapshot<V, K> {
+    return new TypedSnapshot(this.raw.snapshot(), this.#coding, this.#changes.store.now);
+  }
+
+  /** Stores `value` under `key`; see {@link Bitcask.put}. */
+  put(key: Key, value: W, options?: PutOptions): Promise<void> {
+    try {
+      return this.raw.put(key, this.#coding.encode(value), options);
+    } catch (error) {
+      return rejection(error);
+    }
+  }
+
+  /** Removes `key`. @returns whether it existed */
+  delete(key: Key, options?: WriteOptions): Promise<boolean> {
+    return this.raw.delete(key, options);
+  }
+
+  /** Applies all operations in order, or none; see {@link Bitcask.batch}. */
+  async batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void> {
+    const encoded = operations.map((one) =>
+      one.type === "put" ? { ...one, value: this.#coding.encode(one.value) } : one,
+    );
+    await this.raw.batch(encoded, options);
+  }
+
+  /** As {@link Bitcask.sync}. */
+  sync(): Promise<void> {
+    return this.raw.sync();
+  }
+
+  /** As {@link Bitcask.merge}. */
+  merge(options?: MergeOptions): Promise<MergeResult> {
+    return this.raw.merge(options);
+  }
+
+  /** As {@link Bitcask.checkpoint}. */
+  checkpoint(directory: string): Promise<CheckpointReport> {
+    return this.raw.checkpoint(directory);
+  }
+
+  /** As {@link Bitcask.backup}. */
+  backup(): AsyncIterableIterator<Uint8Array> {
+    return this.raw.backup();
+  }
+
+  /** As {@link Bitcask.stats}. */
+  stats(): BitcaskStats {
+    return this.raw.stats();
+  }
+
+  /** As {@link Bitcask.close}. On a view it does nothing. */
+  close(): Promise<void> {
+    return this.#isView ? Promise.resolve() : this.raw.close();
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  #toEntry(key: Key, found: Entry | undefined): StoredEntry<V, K> | undefined {
+    if (found === undefined) return undefined;
+    const entry = { ...found, key: new Uint8Array(toBytes(key, "key")) };
+    return toStoredEntry(entry, this.#coding, this.#changes.store.now);
+  }
+}
+
+/** The function `view` of a store whose own options are `inherited`. */
+export function viewsOf<V, K extends Key, W>(
+  raw: Bitcask,
+  changes: Changes,
+  inherited: ViewOptions,
+): CreateView<V, K, W> {
+  return (options?: ViewOptions) => {
+    checkOptions(options, VIEW_OPTIONS, "view()");
+    const { values = inherited.values, keys = inherited.keys } = options ?? {};
+    // The overloads of `CreateView` work out the types.
+    return new TypedBitcask(raw, changes, createCoding({ values, keys }), "view") as never;
+  };
+}
