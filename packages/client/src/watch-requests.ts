@@ -97,15 +97,19 @@ export interface Watch<V, K extends Key = never>
 }
 
 /** The events of `Watch<V, K>`. Without `K`, `V` is either the value type or the event type. */
-type EventOf<V, K extends Key> = [K] extends [never] ? Readings<V>[ReadingOf<V>] : WatchEvent<V, K>;
+type EventOf<V, K extends Key> = Readings<V, K>[ReadingOf<V, K>];
 
-type Readings<V> = { readonly event: V } & Readonly<Record<string, WatchEvent<V>>>;
+type Readings<V, K extends Key> = {
+  /** Never selected. `Required` makes TypeScript 5 compare watches by their events, not by `V`. */
+  readonly structural: [Required<V>, Required<K>];
+  readonly event: V;
+} & Readonly<Record<string, WatchEvent<V, [K] extends [never] ? string : K>>>;
 
 /**
  * `any` selects the index signature of `Readings`. It is also the only branch that TypeScript
  * ignores while `V` is a type parameter, so that a generic `Watch<E>` yields `E`.
  */
 // oxlint-disable-next-line typescript/no-explicit-any
-type ReadingOf<V> = IsEvent<V> extends true ? "event" : any;
+type ReadingOf<V, K> = ([K] extends [never] ? IsEvent<V> : false) extends true ? "event" : any;
 
 type IsEvent<V> = unknown extends V ? true : [V] extends [KeyWatchEvent<Key>] ? true : false;
