@@ -13,7 +13,7 @@ import { randomHex } from "./cluster/random-hex.js";
 import { type ReservedPort, reservePort } from "./cluster/reserved-port.js";
 import { advertisedAddress, raftListenAddress } from "./config/cluster-addresses.js";
 import type { PlacedSettings, Settings } from "./config/settings.js";
-import { type GrpcServer, listenGrpc } from "./grpc-server.js";
+import { type GrpcLimits, type GrpcServer, listenGrpc } from "./grpc-server.js";
 import { KvError } from "./kv/kv-error.js";
 import type { Logger } from "./logger.js";
 import { maxMessageBytes } from "./message-sizes.js";
@@ -105,11 +105,7 @@ export async function openFront(settings: PlacedSettings, deps: FrontDeps): Prom
       ),
       health,
     },
-    {
-      messageBytes: maxMessageBytes(settings),
-      halfReceivedBytes: Math.max(maxMessageBytes(settings), settings.maxRequestBytes / 2),
-      streamsPerConnection: settings.maxStreamsPerConnection,
-    },
+    grpcLimitsOf(settings),
   ).catch(async (error: unknown) => {
     await raftPort.release();
     throw error;
@@ -165,5 +161,13 @@ function selfOf(
     raftAddr: advertisedAddress(bound.raft, given.raft, hostname()),
     zone: settings.zone,
     weight: settings.weight,
+  };
+}
+
+function grpcLimitsOf(settings: Settings): GrpcLimits {
+  return {
+    messageBytes: maxMessageBytes(settings),
+    halfReceivedBytes: Math.max(maxMessageBytes(settings), settings.maxRequestBytes / 2),
+    streamsPerConnection: settings.maxStreamsPerConnection,
   };
 }

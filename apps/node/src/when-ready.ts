@@ -27,7 +27,9 @@ export async function whenReady(
     });
   }
   // Raising the level needs every node, so a new cluster does it while all founders are there.
-  if (cluster.map.current.epoch === 1 && isReady(cluster)) await raiseFeatureLevel(cluster);
+  const { epoch, featureLevel } = cluster.map.current;
+  if (epoch === 1 && featureLevel === undefined && isReady(cluster))
+    await raiseFeatureLevel(cluster);
 }
 
 function isAlone({ map }: Cluster): boolean {

@@ -14,6 +14,7 @@ import type { Logger } from "../logger.js";
 import { NodeError } from "../node-error.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "./cluster-dialer.js";
 import type { ClusterMap } from "./cluster-map.js";
+import { FEATURE_LEVEL } from "./feature-level.js";
 import { type ClusterShape, type Founder, genesisMap } from "./genesis.js";
 import { digestOfPeers, joinRequest, type Self } from "./introduction.js";
 import { decodeMap } from "./map-schema.js";
@@ -43,7 +44,10 @@ const REPORT_MS = 10_000;
 export async function foundAlone(deps: MembershipDeps): Promise<ClusterMap> {
   const { self, shape, random, formerCaller } = deps;
   const caller = await formerCaller();
-  if (caller === undefined) return genesisMap(randomHex(random, CLUSTER_ID_DIGITS), shape, [self]);
+  if (caller === undefined) {
+    const map = genesisMap(randomHex(random, CLUSTER_ID_DIGITS), shape, [self]);
+    return { ...map, featureLevel: FEATURE_LEVEL };
+  }
   throw refused(
     `a node at ${caller} calls this address, ${self.raftAddr}, as that of a member of its cluster: founding another one here ` +
       "would hide the data of that one. If this node was the member and has lost its disk, take it out first (titan leave at " +

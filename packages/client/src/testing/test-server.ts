@@ -1,6 +1,6 @@
 /** A server for tests of programs that use this client: within the process, in memory, and obedient. */
 
-import type { ValueOf, ValuesOption } from "@titan/platform";
+import type { InputOf, ValueOf, ValuesOption } from "@titan/platform";
 import type { TitanClient as Client } from "../api.js";
 import type { KeyOf, KeysOption } from "../keys.js";
 import { type ClientOptions, checkInteger } from "../options.js";
@@ -49,7 +49,13 @@ export interface TestServer extends AsyncDisposable {
   /** Makes a client of this server: the real one, with its retries and deadlines. Closed with the server. */
   client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
     options?: ClientOptions<Values, Keys>,
-  ): Client<ValueOf<Values>, KeyOf<Keys>>;
+  ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
+  /** JSON of a type that you vouch for: `server.client<User>({ values: "json" })`. */
+  client<V>(options: ClientOptions<"json", "string"> & { readonly values: "json" }): Client<V>;
+  // The first signature again, since `ReturnType` and `Parameters` go by the last one.
+  client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
+    options?: ClientOptions<Values, Keys>,
+  ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
   /**
    * Lets time pass at once, for the server and all its clients: what expires expires, locks are renewed, and what is due
    * happens in its order. @param ms whole milliseconds, 0 or more
@@ -122,7 +128,7 @@ class MemoryServer implements TestServer {
 
   client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
     options?: ClientOptions<Values, Keys>,
-  ): Client<ValueOf<Values>, KeyOf<Keys>> {
+  ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>> {
     const client = new TitanClient({ endpoints: [ENDPOINT], ...options }, this.ports);
     this.clients.add(client);
     return client;
