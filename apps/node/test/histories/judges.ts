@@ -1,0 +1,117 @@
+/** Judges what clients recorded. Each judge returns its findings; none means a good history. */
+
+export type Outcome = "applied" | "not-applied" | "unknown";
+
+/** An update that appends its unique id to a list. */
+export interface Append {
+  readonly id: number;
+  readonly outcome: Outcome;
+  /** The length of the list that it returned. */
+  readonly length?: number | undefined;
+}
+
+/** Times are of one monotonic clock. The take happened somewhere between them. */
+export interface Take {
+  readonly startMs: number;
+  readonly endMs: number;
+  readonly limit: number;
+  readonly outcome: Outcome;
+  readonly keys: readonly string[];
+}
+
+export interface QueueHistory {
+  readonly holdMs: number | undefined;
+  /** Each key is put once. */
+  readonly puts: Map<string, Outcome>;
+  readonly takes: Take[];
+  readonly deletes: { readonly key: string; readonly endMs: number; readonly outcome: Outcome }[];
+}
+
+export interface MirrorHistory {
+  readonly contents: ReadonlyMap<string, string>;
+  /** What its listener was told, applied to an empty map. */
+  readonly heard: ReadonlyMap<string, string>;
+  /** Reads of a growing list after `sync()`, with the length acknowledged before that call. */
+  readonly reads: readonly { readonly acknowledged: number; readonly length: number }[];
+}
+
+/** Shards count whole milliseconds, each node on a clock of its own. */
+const CLOCK_ERROR_MS = 10;
+
+export function judgeUpdates(appends: readonly Append[], stored: readonly number[]): string[] {
+  const findings: string[] = [];
+  const possible = new Set(appends.filter(mayHaveHappened).map(({ id }) => id));
+  for (const [at, id] of stored.entries()) {
+    if (!possible.has(id)) findings.push(`update ${id} is stored although it was not applied`);
+    if (stored.indexOf(id) < at) findings.push(`update ${id} was applied twice`);
+  }
+  for (const { id, outcome, length } of appends) {
+    if (outcome !== "applied") continue;
+    const at = stored.indexOf(id);
+    if (at < 0) findings.push(`update ${id} is lost`);
+    else if (at + 1 !== length) findings.push(`update ${id} returned a wrong value`);
+  }
+  return findings;
+}
+
+/** @param left the keys that are still stored after the queue was drained */
+export function judgeQueue(history: QueueHistory, left: readonly string[]): string[] {
+  const takesByKey = new Map<string, Take[]>();
+  const findings = left.map((key) => `${key} is stored but cannot be taken`);
+  for (const take of history.takes) {
+    if (take.keys.length > take.limit) findings.push(`a take exceeded its limit of ${take.limit}`);
+    for (const key of take.keys) takesByKey.set(key, [...(takesByKey.get(key) ?? []), take]);
+  }
+  for (const [key, takes] of takesByKey) findings.push(...judgeTakesOf(key, takes, history));
+  return [...findings, ...judgeLosses(history, left)];
+}
+
+function judgeTakesOf(key: string, takes: readonly Take[], history: QueueHistory): string[] {
+  const { holdMs = Number.POSITIVE_INFINITY, puts, deletes } = history;
+  const findings: string[] = [];
+  if ((puts.get(key) ?? "not-applied") === "not-applied") findings.push(`${key} was never put`);
+  const deleted = deletes.filter((one) => one.key === key && one.outcome === "applied");
+  for (const [at, take] of takes.entries()) {
+    if (deleted.some(({ endMs }) => endMs < take.startMs)) {
+      findings.push(`${key} was taken after it was deleted`);
+    }
+    for (const other of takes.slice(0, at)) {
+      const apartMs = Math.max(take.endMs - other.startMs, other.endMs - take.startMs);
+      if (apartMs + CLOCK_ERROR_MS >= holdMs) continue;
+      findings.push(`${key} was taken twice within ${Math.ceil(apartMs)} ms`);
+    }
+  }
+  return findings;
+}
+
+/** A held key goes only by a delete. A removing take without an answer may lose `limit` keys. */
+function judgeLosses(history: QueueHistory, left: readonly string[]): string[] {
+  const { holdMs, puts, takes, deletes } = history;
+  const isHeld = holdMs !== undefined;
+  const taken = new Set(takes.flatMap(({ keys }) => keys));
+  const removed = isHeld ? new Set(deletes.filter(mayHaveHappened).map(({ key }) => key)) : taken;
+  const lost = [...puts.keys()]
+    .filter((key) => puts.get(key) === "applied" || taken.has(key))
+    .filter((key) => !removed.has(key) && !left.includes(key));
+  const unanswered = isHeld ? [] : takes.filter(({ outcome }) => outcome === "unknown");
+  const excused = unanswered.reduce((sum, { limit }) => sum + limit, 0);
+  return lost.length > excused ? [`lost: ${lost.join(", ")} (${excused} may be)`] : [];
+}
+
+export function judgeMirror(history: MirrorHistory, stored: ReadonlyMap<string, string>): string[] {
+  const { contents, heard, reads } = history;
+  const findings: string[] = [];
+  for (const key of new Set([...stored.keys(), ...contents.keys(), ...heard.keys()])) {
+    if (contents.get(key) !== stored.get(key)) findings.push(`${key} differs from the store`);
+    if (contents.get(key) !== heard.get(key)) findings.push(`${key} changed unannounced`);
+  }
+  for (const [at, { acknowledged, length }] of reads.entries()) {
+    if (length < acknowledged) findings.push("sync() missed an acknowledged write");
+    if (length < (reads[at - 1]?.length ?? 0)) findings.push("it went back in time");
+  }
+  return findings;
+}
+
+function mayHaveHappened({ outcome }: { readonly outcome: Outcome }): boolean {
+  return outcome !== "not-applied";
+}
