@@ -335,7 +335,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   async #closeAfterCalls(): Promise<void> {
-    const calls = [...this.#copies, ...this.#changes.running];
+    const calls = [...this.#copies, ...this.#changes.stop()];
     if (calls.length > 0) await Promise.allSettled(calls);
     await this.#store.close();
   }

@@ -67,7 +67,7 @@ export type BitcaskErrorCode =
   | "BITCASK_NOT_A_COUNTER"
   /** `update` did not get to write within `timeoutMs`. Nothing happened. */
   | "BITCASK_TIMEOUT"
-  /** The `signal` of an `update` fired before it wrote. Nothing happened. */
+  /** The `signal` of an `update` or a `take` fired. Nothing happened. */
   | "BITCASK_ABORTED"
   /** The index of keys needs more memory than `maxKeydirBytes`. A refused write did not happen. */
   | "BITCASK_INDEX_FULL"

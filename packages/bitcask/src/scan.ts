@@ -291,7 +291,7 @@ export function toRange(options: ScanOptions): CursorOptions | undefined {
 }
 
 function toLimit({ limit }: ScanOptions): number {
-  if (limit === undefined) return Number.POSITIVE_INFINITY;
+  if (limit === undefined || limit === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY;
   if (!Number.isSafeInteger(limit) || limit < 0) {
     throw new RangeError(`limit must be an integer of 0 or more: ${limit}`);
   }

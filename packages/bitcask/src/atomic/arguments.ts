@@ -12,3 +12,9 @@ export function toList<T>(list: readonly T[] | undefined, name: string): readonl
   if (Array.isArray(list)) return list;
   throw new TypeError(`${name} must be an array`);
 }
+
+/** @throws TypeError unless `signal` is left out or an AbortSignal */
+export function checkSignal(signal: AbortSignal | undefined): void {
+  if (signal === undefined || typeof signal?.addEventListener === "function") return;
+  throw new TypeError("signal must be an AbortSignal");
+}

@@ -149,11 +149,11 @@ export abstract class AtomicCalls<V, K extends Key, W> {
    * Gives the first entries of a range to this caller only, and removes them, or holds them for
    * `holdMs`. The result is empty only if there is nothing to take.
    * @throws TypeError without any bound; BitcaskError `BITCASK_UNORDERED`,
-   *   `BITCASK_TOO_MANY_SNAPSHOTS`, `BITCASK_OVERLOADED` beyond 100,000 holds;
+   *   `BITCASK_TOO_MANY_SNAPSHOTS`, `BITCASK_OVERLOADED` beyond 100,000 holds, `BITCASK_ABORTED`;
    *   `BITCASK_DECODE_FAILED` with outcome "applied" and all entries as bytes in `taken`
    */
   async take(options: TakeOptions): Promise<StoredEntry<V, K>[]> {
-    const entries = await this.#changes.begin().takes.take(options);
+    const entries = await this.#changes.run(({ takes }) => takes.take(options));
     // Copies, because a codec may change the bytes that it decodes.
     const taken = entries.map(({ key, value }) => ({ key, value: new Uint8Array(value) }));
     return entries.map((entry) => decodeEntry(this.#coding, entry, { outcome: "applied", taken }));

@@ -14,7 +14,7 @@ interface Parts {
 export class Changes {
   readonly store: Store;
   /** Calls of several steps that are under way. Closing the store waits for them. */
-  readonly running = new Set<Promise<unknown>>();
+  private readonly running = new Set<Promise<unknown>>();
   private readonly assertWritable: () => void;
   /** Made on first use, so that a store without atomic changes pays nothing for them. */
   private parts: Parts | undefined;
@@ -33,6 +33,12 @@ export class Changes {
       this.parts = { state, takes: new Takes(state), turns };
     }
     return this.parts;
+  }
+
+  /** Ends the waiting of takes. @returns the calls that closing has to wait for */
+  stop(): Iterable<Promise<unknown>> {
+    this.parts?.takes.waiting.stop();
+    return this.running;
   }
 
   /** Admits and runs a call of several steps. */

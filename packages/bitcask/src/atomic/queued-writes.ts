@@ -32,6 +32,8 @@ export class QueuedWrites {
   generation = 0;
   /** Told the sequence number of each indexed write that has become visible. */
   onApplied: ((write: QueuedWrite, sequence: number) => void) | undefined;
+  /** Told of every put that becomes visible. While it is set, all writes are indexed. */
+  onPut: ((keyText: string) => void) | undefined;
 
   constructor(backlog: WriteBacklog, unpacker: ValueUnpacker) {
     this.backlog = backlog;
@@ -80,6 +82,7 @@ export class QueuedWrites {
   }
 
   private forget(cohort: WriteCohort, isApplied: boolean): void {
+    if (isApplied && this.onPut !== undefined) this.catchUp();
     this.generation += 1;
     const known = this.indexed.get(cohort);
     if (known === undefined) return;
@@ -89,6 +92,7 @@ export class QueuedWrites {
       if (!isApplied) continue;
       write.records.readHeader(write.offset, this.header);
       this.onApplied?.(write, this.header.sequence);
+      if (!write.isDelete) this.onPut?.(write.keyText);
     }
   }
 }

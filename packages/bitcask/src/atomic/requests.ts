@@ -111,4 +111,11 @@ export interface TakeOptions extends DeleteRangeOptions {
    * and end when the store is closed or the process dies. @default the entries are removed
    */
   readonly holdMs?: number | undefined;
+  /**
+   * Milliseconds to wait when there is nothing to take. Closing the store ends the wait with
+   * `BITCASK_CLOSED`. @default 0
+   */
+  readonly waitMs?: number | undefined;
+  /** Ends the call with `BITCASK_ABORTED`, unless it has taken something by then. */
+  readonly signal?: AbortSignal | undefined;
 }

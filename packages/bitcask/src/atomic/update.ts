@@ -15,7 +15,7 @@ import { keyBytes, valueBytes } from "../bytes.js";
 import { toExpiry, toSyncMode } from "../call-options.js";
 import type { SyncMode } from "../options.js";
 import type { Coding } from "../typed/coding.js";
-import { checkDuration } from "./arguments.js";
+import { checkDuration, checkSignal } from "./arguments.js";
 import { Deadline } from "./deadline.js";
 import { toKeyText } from "./key-text.js";
 import type { KeyTurns } from "./key-turns.js";
@@ -61,9 +61,7 @@ export class Update<V, W> {
     const { ttlMs, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
     checkDuration(ttlMs, "ttlMs");
     checkDuration(timeoutMs, "timeoutMs");
-    if (signal !== undefined && typeof signal?.addEventListener !== "function") {
-      throw new TypeError("signal must be an AbortSignal");
-    }
+    checkSignal(signal);
     this.state = state;
     this.coding = coding;
     this.key = keyBytes(key, settings.maxKeyBytes);
