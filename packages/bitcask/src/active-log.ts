@@ -259,7 +259,7 @@ export class ActiveLog {
     file.size += bytes;
     this.nextSequence += recordCount;
     if (file.size >= this.nextLookAt) {
-      this.nextLookAt = file.size + Math.max(LEAST_LOOK_BYTES, file.size / 8);
+      this.nextLookAt = file.size + Math.max(LEAST_LOOK_BYTES, this.disk.bytesUntilLook);
       void this.disk.look();
     }
     if (this.onFirstAppend === undefined) return;

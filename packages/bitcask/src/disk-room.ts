@@ -8,6 +8,8 @@ import { mergeableFileBytes } from "./spare-space.js";
 
 /** Smaller files are not worth a file of their own. */
 const LEAST_CROWDED_BYTES = 512 * 1024;
+/** On a disk with plenty of room the steps between two looks double, up to this size. */
+const ROOMY_STEP_BYTES = 16 * 1024 * 1024;
 
 export interface DiskRoomDependencies {
   readonly fileSystem: FileSystem;
@@ -71,6 +73,14 @@ export class DiskRoom {
   /** Resolves when nothing goes on in the background. */
   settle(): Promise<void> {
     return this.looking;
+  }
+
+  /** How much the active file may grow before the next look, which costs writers system calls. */
+  get bytesUntilLook(): number {
+    const bytes = this.activeBytes();
+    const isRoomy =
+      this.crowdedAt >= Math.max(ROOMY_STEP_BYTES, this.dependencies.dataFileMaxBytes);
+    return Math.max(bytes / 8, isRoomy ? Math.min(bytes, ROOMY_STEP_BYTES) : 0);
   }
 
   /** Whether files are kept smaller still for want of space. */

@@ -5,6 +5,8 @@ import type { Clock } from "./ports.js";
 
 /** Of one read: small pieces are read together. */
 const RUN_BYTES = 512 * 1024;
+/** The event loop turns after so many runs; a turn after each one slows opening down. */
+const RUNS_PER_TURN = 4;
 /** As long as durable writes may hold up the event loop. From the page cache a run takes 1 ms at the most. */
 const SLOW_READ_MS = 5;
 
@@ -35,7 +37,7 @@ export async function checkPieces(
   let isCached = true;
   let checked = 0;
   let piece = 0;
-  while (piece < sizes.length) {
+  for (let runs = 0; piece < sizes.length; runs++) {
     const run = runFrom(sizes, piece);
     const bytes = buffer.subarray(0, run.bytes);
     const startedAt = clock.monotonicMs();
@@ -54,7 +56,7 @@ export async function checkPieces(
     }
     checked += bytes.length;
     onProgress(checked);
-    await turnOfEventLoop();
+    if (!isCached || runs % RUNS_PER_TURN === 0) await turnOfEventLoop();
   }
   return undefined;
 }

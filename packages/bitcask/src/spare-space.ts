@@ -14,7 +14,7 @@ export const SPARE_NAME = "spare";
 
 /** Part of the store's bytes that is kept, up to a bound. */
 const SHARE = 1 / 16;
-const MOST_BYTES = 8 * 1024 * 1024;
+const MOST_BYTES = 2 * 1024 * 1024;
 /** Once the disk has room for fewer data files than that, the bound is half as many of them. */
 const FEW_FILES = 4;
 /** Part of what is kept that a data file takes when the store has filled its disk; more, if hints are large. */
