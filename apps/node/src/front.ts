@@ -1,7 +1,7 @@
 /** What a node shows to clients and to nodes that are not yet of its cluster: the gRPC server and what it serves. */
 import { hostname } from "node:os";
 import type { GetStatusResponse } from "@titan/proto";
-import { KvExtensionServiceDefinition, KvServiceDefinition, SERVICE_NAMES } from "@titan/proto";
+import { KvExtensionServiceDefinition, KvServiceDefinition } from "@titan/proto";
 import type { Cluster } from "./cluster/cluster.js";
 import { ClusterAdmin, serveTransfers } from "./cluster/cluster-admin.js";
 import type { ClusterDialer } from "./cluster/cluster-dialer.js";
@@ -26,6 +26,7 @@ import { createClusterService } from "./services/cluster-service.js";
 import { HealthState } from "./services/health-service.js";
 import { lateService, starting } from "./services/late-service.js";
 import { createPipelineService } from "./services/pipeline-service.js";
+import { SERVED_NAMES } from "./services/reflection-service.js";
 import { RpcErrors } from "./services/rpc-error.js";
 import type { StoreFailure } from "./store-failure.js";
 import type { StorePorts } from "./store-ports.js";
@@ -67,7 +68,7 @@ const INCIDENT_DIGITS = 16;
 /** @throws NodeError `NODE_ADDRESS` */
 export async function openFront(settings: PlacedSettings, deps: FrontDeps): Promise<Front> {
   const { ports, logger, failure, identity, dialer } = deps;
-  const health = new HealthState(SERVICE_NAMES, MAX_HEALTH_WATCHERS);
+  const health = new HealthState(SERVED_NAMES, MAX_HEALTH_WATCHERS);
   const admission = new Admission({
     concurrentRequests: settings.maxConcurrentRequests,
     concurrentScans: settings.maxConcurrentScans,

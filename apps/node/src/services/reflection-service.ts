@@ -2,12 +2,18 @@
 import {
   describeFile,
   describeSymbol,
+  KvExtensionServiceDefinition,
   SERVICE_NAMES,
   type ServerReflectionRequest,
   type ServerReflectionResponse,
   type ServerReflectionServiceImplementation,
 } from "@titan/proto";
 import { Status } from "nice-grpc";
+
+/** The services that a node lists by reflection and reports the health of. */
+export const SERVED_NAMES: readonly string[] = [
+  ...new Set([...SERVICE_NAMES, KvExtensionServiceDefinition.fullName]),
+];
 
 type Question = ServerReflectionRequest["messageRequest"];
 type Answer = NonNullable<ServerReflectionResponse["messageResponse"]>;
@@ -24,7 +30,7 @@ export const reflectionService: ServerReflectionServiceImplementation = {
 function answer(question: Question): Answer {
   switch (question?.$case) {
     case "listServices": {
-      const service = SERVICE_NAMES.map((name) => ({ name }));
+      const service = SERVED_NAMES.map((name) => ({ name }));
       return { $case: "listServicesResponse", value: { service } };
     }
     case "fileByFilename":

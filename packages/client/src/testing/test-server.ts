@@ -126,6 +126,10 @@ class MemoryServer implements TestServer {
     this.ports = { clock: this.clock, random: systemRandom, transport: this.transport };
   }
 
+  client<V>(options: ClientOptions<"json", "string"> & { readonly values: "json" }): Client<V>;
+  client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
+    options?: ClientOptions<Values, Keys>,
+  ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
   client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
     options?: ClientOptions<Values, Keys>,
   ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>> {
