@@ -22,7 +22,7 @@ const ofRange: KeyOf<{ readonly range: KeyRange | undefined }> = ({ range }) =>
   range && hashTagOfRange(range);
 
 type CallOnKeys = {
-  [M in keyof UnaryCalls]: "keyspace" extends keyof UnaryCalls[M][0] ? M : never;
+  [M in keyof UnaryCalls]: UnaryCalls[M][0] extends { keyspace: string } ? M : never;
 }[keyof UnaryCalls];
 
 /** Calls that are about keys. The compiler asks for each one whose request names a keyspace. */
