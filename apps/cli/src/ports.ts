@@ -8,7 +8,7 @@ export type Environment = Readonly<Record<string, string | undefined>>;
 export interface Clock {
   /** Milliseconds with fractions from an arbitrary origin; never goes back. For durations only. */
   monotonicMs(): number;
-  /** Milliseconds since the Unix epoch; may jump. For showing only. */
+  /** Milliseconds since the Unix epoch; may jump. For times that users give and see. */
   wallMs(): number;
   /**
    * Calls `callback` soon after `delayMs` have passed, never before this call has returned; at most

@@ -50,8 +50,11 @@ function answerJson(answer: StatusAnswer): object {
     : { available: false, endpoint: answer.endpoint, error: answer.failure };
 }
 
-function importJson({ entries, bytes, isDryRun }: Extract<Report, { kind: "imported" }>): object {
-  return { imported: isDryRun ? 0 : entries, checked: entries, bytes, dryRun: isDryRun };
+function importJson(report: Extract<Report, { kind: "imported" }>): object {
+  const { entries, expired, bytes, isDryRun } = report;
+  const imported = isDryRun ? 0 : entries - expired;
+  const json = { imported, checked: entries, bytes, dryRun: isDryRun };
+  return expired === 0 ? json : { ...json, expired };
 }
 
 function toJson(report: Exclude<Report, StatusLook>): object | undefined {
@@ -77,9 +80,12 @@ function toJson(report: Exclude<Report, StatusLook>): object | undefined {
     }
     case "counter":
       return { key: jsonBytes(report.key), value: report.value, revision: report.revision };
+    case "expiry-set":
+      return { found: true, key: jsonBytes(report.key), ttlMs: report.ttlMs };
     case "entry":
       return jsonEntry(report.entry);
     case "scanned":
+    case "nothing-taken":
     case "progress":
     case "export-line":
     case "lock-awaited":
@@ -92,10 +98,8 @@ function toJson(report: Exclude<Report, StatusLook>): object | undefined {
       return { exported: report.entries, bytes: report.bytes, file: report.file ?? null };
     case "imported":
       return importJson(report);
-    case "change": {
-      const { type, shard } = report.event;
-      return { type, ...jsonEntry(report.event), shard };
-    }
+    case "change":
+      return { type: report.event.type, ...jsonEntry(report.event), shard: report.event.shard };
     case "watched-to":
       return { type: "progress", position: report.position };
     case "status":

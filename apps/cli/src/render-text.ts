@@ -1,4 +1,5 @@
 /** Answers as people read them, and as scripts that want plain bytes do. */
+import { formatDuration } from "./duration.js";
 import { printable, terminalText } from "./printable.js";
 import { renderBenchReport } from "./render-bench.js";
 import { renderLock } from "./render-lock.js";
@@ -31,11 +32,8 @@ function renderReport(report: Report, style: TextStyle): Rendering {
     case "missing-in-txn":
       return remark(`Key ${name(report.key)} not found`);
     case "deleted":
-      return ok(
-        report.existed
-          ? `Deleted key ${name(report.key)}`
-          : `Key ${name(report.key)} was not there`,
-      );
+      if (report.existed) return ok(`Deleted key ${name(report.key)}`);
+      return ok(`Key ${name(report.key)} was not there`);
     case "not-deleted":
       return remark(`Key ${name(report.key)} not found; nothing was deleted`);
     case "batch-applied":
@@ -43,11 +41,13 @@ function renderReport(report: Report, style: TextStyle): Rendering {
     case "swapped":
       return ok(`Changed key ${name(report.key)}`);
     case "not-swapped":
-      return remark(
-        `Key ${name(report.key)} ${currentText(report.current, style)}; nothing was changed`,
-      );
+      return remark(notSwappedText(name(report.key), report.current, style));
     case "counter":
       return { out: style.audience === "shell" ? `Value: ${report.value}\n` : `${report.value}\n` };
+    case "expiry-set":
+      return ok(`Key ${name(report.key)} ${expiryText(report.ttlMs)}`);
+    case "nothing-taken":
+      return remark("Nothing to take");
     case "entry":
       return { out: `${entryLine(report.entry, style)}\n` };
     case "change":
@@ -96,6 +96,10 @@ function txnText({ succeeded, operationCount }: Extract<Report, { kind: "transac
     : `A condition does not hold; did ${done} of "otherwise"`;
 }
 
+function expiryText(ttlMs: number | undefined): string {
+  return ttlMs === undefined ? "does not expire" : `expires in ${formatDuration(ttlMs)}`;
+}
+
 function counted(count: number, what: string): string {
   return `${count} ${what}${count === 1 ? "" : "s"}`;
 }
@@ -119,6 +123,10 @@ function commandValue(value: Uint8Array, raw: boolean, style: TextStyle): Render
     out,
     note: "titan: shown with \\ escapes; pipe it, or use --raw, for the bytes themselves\n",
   };
+}
+
+function notSwappedText(key: string, current: ByteEntry | undefined, style: TextStyle): string {
+  return `Key ${key} ${currentText(current, style)}; nothing was changed`;
 }
 
 function currentText(current: ByteEntry | undefined, style: TextStyle): string {

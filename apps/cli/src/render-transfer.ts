@@ -28,8 +28,11 @@ export function renderTransfer(report: TransferReport, style: TextStyle): Render
       return style.isNoteTerminal && !style.isTerminal ? { note: `titan: ${text}\n` } : {};
     }
     case "imported": {
-      const keys = keyCount(report.entries);
-      return ok(report.isDryRun ? `Checked ${keys}; nothing was written` : `Imported ${keys}`);
+      const { entries, expired, isDryRun } = report;
+      const done = isDryRun
+        ? `Checked ${keyCount(entries)}; nothing was written`
+        : `Imported ${keyCount(entries - expired)}`;
+      return ok(expired === 0 ? done : `${done}; skipped ${keyCount(expired)} that had expired`);
     }
   }
 }

@@ -15,7 +15,20 @@ import { exitCodeOfServerReport, type ServerReport } from "./server-report.js";
 /** What the commands use of a client that takes and gives bytes. */
 export type ByteClient = Omit<
   TitanClient<Uint8Array, Uint8Array>,
-  "election" | "getMany" | "keyspace" | "lease" | "putMany" | "withValues"
+  | "deleteRange"
+  | "election"
+  | "entries"
+  | "getMany"
+  | "has"
+  | "keys"
+  | "keyspace"
+  | "lease"
+  | "mirror"
+  | "putMany"
+  | "update"
+  | "values"
+  | "view"
+  | "withValues"
 > & {
   keyspace(name: string): ByteClient;
 };
@@ -59,6 +72,8 @@ export type Report =
       readonly revision: number;
     }
   | { readonly kind: "entry"; readonly entry: ByteEntry | ByteKeyEntry }
+  | { readonly kind: "expiry-set"; readonly key: Uint8Array; readonly ttlMs: number | undefined }
+  | { readonly kind: "nothing-taken" }
   | { readonly kind: "scanned"; readonly count: number }
   /** How far work of many steps is. */
   | { readonly kind: "progress"; readonly progress: Progress }
@@ -75,6 +90,8 @@ export type Report =
       readonly kind: "imported";
       readonly entries: number;
       readonly bytes: number;
+      /** How many of the entries were skipped because their time had passed. */
+      readonly expired: number;
       /** The entries were checked, not written. */
       readonly isDryRun: boolean;
     }
@@ -111,6 +128,7 @@ export function exitCodeOf(report: Report): ExitCode {
   switch (report.kind) {
     case "missing":
     case "not-deleted":
+    case "nothing-taken":
       return EXIT.notFound;
     case "not-swapped":
       return EXIT.conditionNotMet;
@@ -124,6 +142,7 @@ export function exitCodeOf(report: Report): ExitCode {
     case "batch-applied":
     case "swapped":
     case "counter":
+    case "expiry-set":
     case "entry":
     case "scanned":
     case "progress":

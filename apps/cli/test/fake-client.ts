@@ -26,6 +26,7 @@ import type { ByteClient, ByteEntry, ByteKeyEntry } from "../src/report.js";
 export type ClientErrorInit = ConstructorParameters<typeof ClientError>[0];
 type Bytes = Uint8Array | string;
 const hex = (key: Bytes): string => Buffer.from(key).toString("hex");
+const notPlayed = (): Promise<never> => Promise.reject(new Error("use a real server"));
 
 export class FakeClient implements ByteClient {
   readonly stored = new Map<string, ByteEntry>();
@@ -106,6 +107,11 @@ export class FakeClient implements ByteClient {
     const value = Number(this.valueOf(key)?.toString() ?? 0) + delta;
     return { value, ...this.set(key, String(value)) };
   }
+
+  /** The commands that use these three are tested against a real server. */
+  readonly expire = notPlayed;
+  readonly persist = notPlayed;
+  readonly take = notPlayed;
 
   readonly scan = ((options?: ScanOptions) => this.entries(options)) as ByteClient["scan"];
 

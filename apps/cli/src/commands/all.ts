@@ -14,6 +14,7 @@ import type { Register } from "./command.js";
 import { registerCompletion } from "./completion.js";
 import { registerDelete } from "./delete.js";
 import { registerDoctor } from "./doctor.js";
+import { registerExpire, registerPersist } from "./expire.js";
 import { registerExport } from "./export.js";
 import { registerGet } from "./get.js";
 import { registerImport } from "./import.js";
@@ -23,6 +24,7 @@ import { registerLock } from "./lock.js";
 import { registerPut } from "./put.js";
 import { registerScan } from "./scan.js";
 import { registerStatus } from "./status.js";
+import { registerTake } from "./take.js";
 import { registerTxn } from "./txn.js";
 import { registerWatch } from "./watch.js";
 
@@ -37,6 +39,9 @@ export const COMMANDS: readonly Register[] = Object.freeze([
   registerImport,
   registerCas,
   registerIncrement,
+  registerExpire,
+  registerPersist,
+  registerTake,
   registerTxn,
   registerLock,
   registerStatus,

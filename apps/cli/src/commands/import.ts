@@ -2,7 +2,7 @@ import type { Command } from "commander";
 import { formatCount } from "../format.js";
 import { readChunks } from "../input.js";
 import { linesOf } from "../lines.js";
-import { parseOperationLine } from "../operation-line.js";
+import { parseImportLine } from "../operation-line.js";
 import { ProgressMeter } from "../progress-meter.js";
 import { type LineFailure, PutWindow, unknownAmong } from "../put-window.js";
 import type { Report } from "../report.js";
@@ -43,11 +43,13 @@ async function* importEntries(
   const meter = new ProgressMeter(ports.clock, { totalBytes, isBesideAnswer: false });
   const window = new PutWindow(client, call);
   let lastLine = 0;
+  let expired = 0;
   try {
     for await (const line of linesOf(meter.counted(readChunks(inputs, file, call.signal)))) {
       if (line.text.trim() !== "") {
-        const put = parseOperationLine(line, ["put"]);
-        if (!isDryRun) await window.add(line.number, put);
+        const put = parseImportLine(line, ports.clock.wallMs());
+        if (put === "expired") expired += 1;
+        else if (!isDryRun) await window.add(line.number, put);
         meter.entries += 1;
       }
       if (window.hasFailed) break;
@@ -67,7 +69,7 @@ async function* importEntries(
     throw stopped(call.signal.aborted ? call.signal.reason : undefined, window, lastLine);
   }
   const { entries, bytes } = meter;
-  yield { kind: "imported", entries, bytes, isDryRun };
+  yield { kind: "imported", entries, expired, bytes, isDryRun };
 }
 
 /** @param cause why it was stopped; when left out, that a put failed */
@@ -98,6 +100,7 @@ Each line of the file is a JSON object: {"key":"user:1","value":"Ada","ttlMs":60
 are not text are {"base64":"…"} or {"hex":"…"}; "ttlMs" counts from now. Empty lines are skipped, and of two
 lines with one key the later one stays. A line that is wrong is named and ends the import; what stood before
 it may be stored by then: --dry-run finds it first. Lines of 'titan scan --json' do as well.
+So do those of 'bitcask dump'; a line whose "expiresAtMs" has passed is skipped and counted.
 `;
 
 const EXAMPLES = `

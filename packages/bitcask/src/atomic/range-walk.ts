@@ -1,4 +1,4 @@
-/** Walks a range of the latest state in order: the index's keys merged with those of queued puts. */
+/** Walks a range of the latest state in order, merging the index with the queued puts. */
 import { toBytes } from "../bytes.js";
 import type { CursorOptions } from "../keydir/key-cursor.js";
 import { BOUND_NAMES, toRange } from "../scan.js";

@@ -74,6 +74,6 @@ function parsed(text: string, refusal: (error: unknown) => LoadError): LineEntry
   }
 }
 
-function toOperation({ key, value, expiresAtMs }: LineEntry): BatchOperation {
-  return { type: "put", key, value, expiresAtMs };
+function toOperation({ key, value, expiresAtMs, ttlMs }: LineEntry): BatchOperation {
+  return { type: "put", key, value, expiresAtMs, ttlMs };
 }

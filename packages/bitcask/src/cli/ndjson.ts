@@ -1,15 +1,20 @@
-/** Entries as lines of JSON. Text stays text; bytes that are not UTF-8 travel as base64. */
+/**
+ * Entries as lines of JSON. Text stays text; bytes that are not UTF-8 travel as base64. Lines of
+ * `titan export` and `titan scan --json` are read too: they have `ttlMs`, and perhaps a `revision`.
+ */
 import { isUtf8 } from "node:buffer";
 import { asBuffer } from "../bytes.js";
 
-/** Bytes of a longest line: a value of 64 MiB in base64, its key, and room. */
-const MAX_LINE_BYTES = 96 * 1024 * 1024;
+/** Bytes of the longest line, the same as for `titan export` and `titan import`. */
+const MAX_LINE_BYTES = 256 * 1024 * 1024;
 const NEWLINE = 10;
 
 export interface LineEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly expiresAtMs: number | undefined;
+  /** Counts from the moment of loading. */
+  readonly ttlMs?: number | undefined;
 }
 
 /** What is wrong with a line, without its number. */
@@ -25,7 +30,11 @@ export function toJsonBytes(bytes: Uint8Array): string | { readonly base64: stri
 
 export function formatLine({ key, value, expiresAtMs }: LineEntry): string {
   const entry = { key: toJsonBytes(key), value: toJsonBytes(value), expiresAtMs };
-  return `${JSON.stringify(entry)}\n`;
+  const line = `${JSON.stringify(entry)}\n`;
+  if (Buffer.byteLength(line) <= MAX_LINE_BYTES) return line;
+  // JSON takes six bytes for a control character, which can make text too long to be read back.
+  const base64 = asBuffer(value).toString("base64");
+  return `${JSON.stringify({ ...entry, value: { base64 } })}\n`;
 }
 
 /** @throws LineError */
@@ -34,25 +43,37 @@ export function parseLine(line: string): LineEntry {
   try {
     parsed = JSON.parse(line);
   } catch (error) {
-    throw new LineError("it is not JSON", { cause: error });
+    throw new LineError("it is not JSON (a dump has one object per line)", { cause: error });
   }
   if (typeof parsed !== "object" || parsed === null || Array.isArray(parsed)) {
     throw new LineError("it is no object");
   }
-  const { key, value, expiresAtMs, ...others } = parsed as Record<string, unknown>;
-  const [unknown] = Object.keys(others);
+  const {
+    key,
+    value,
+    expiresAtMs,
+    ttlMs,
+    type = "put",
+    ...others
+  } = parsed as Record<string, unknown>;
+  const unknown = Object.keys(others).find((name) => name !== "revision");
   if (unknown !== undefined) throw new LineError(`it has an unknown field "${unknown}"`);
-  if (
-    expiresAtMs !== undefined &&
-    !(Number.isSafeInteger(expiresAtMs) && Number(expiresAtMs) >= 1)
-  ) {
-    throw new LineError("expiresAtMs is no positive integer");
+  if (type !== "put") throw new LineError('its type is not "put"');
+  if (expiresAtMs !== undefined && ttlMs !== undefined) {
+    throw new LineError("it has both ttlMs and expiresAtMs");
   }
   return {
     key: fromJsonBytes(key, "key"),
     value: fromJsonBytes(value, "value"),
-    expiresAtMs: expiresAtMs as number | undefined,
+    expiresAtMs: toMilliseconds(expiresAtMs, "expiresAtMs"),
+    ttlMs: toMilliseconds(ttlMs, "ttlMs"),
   };
+}
+
+function toMilliseconds(json: unknown, field: string): number | undefined {
+  if (json === undefined) return undefined;
+  if (typeof json === "number" && Number.isSafeInteger(json) && json >= 1) return json;
+  throw new LineError(`${field} is no positive integer`);
 }
 
 function fromJsonBytes(json: unknown, field: string): Uint8Array {
@@ -63,7 +84,12 @@ function fromJsonBytes(json: unknown, field: string): Uint8Array {
     return bytes;
   }
   if (typeof json === "object" && json !== null && Object.keys(json).length === 1) {
-    const { base64 } = json as { readonly base64?: unknown };
+    const { base64, hex } = json as { readonly base64?: unknown; readonly hex?: unknown };
+    if (typeof hex === "string") {
+      const bytes = Buffer.from(hex, "hex");
+      if (bytes.toString("hex") === hex.toLowerCase()) return bytes;
+      throw new LineError(`its ${field} is not hexadecimal`);
+    }
     if (typeof base64 === "string") {
       const bytes = Buffer.from(base64, "base64");
       if (bytes.toString("base64") === base64) return bytes;
@@ -84,7 +110,11 @@ export async function* linesOf(
     parts = [];
     bytes = 0;
     if (!isUtf8(line)) throw new LineError("it is not UTF-8");
-    return line.toString("utf8").replace(/\r$/, "");
+    // Windows programs write a byte order mark and CRLF.
+    return line
+      .toString("utf8")
+      .replace(/^\uFEFF/, "")
+      .replace(/\r$/, "");
   };
   for await (const chunk of source) {
     let start = 0;

@@ -27,7 +27,8 @@ export const HELP = `Usage: bitcask <command> <directory> [arguments] [--json]
   --help, --version        this text, the version of the package
 
 A line of JSON is {"key": …, "value": …, "expiresAtMs": …}; keys and values are strings,
-or {"base64": "…"} for bytes that are not UTF-8; expiresAtMs may be left out.
+or {"base64": "…"} for bytes that are not UTF-8; expiresAtMs may be left out, or be "ttlMs",
+which counts from the load. "titan import" reads a dump, and load reads a "titan export".
 
 Exit codes: 0 done, 1 failed, 2 wrong command line, 3 damage found, 4 store in use.
 `;

@@ -1,4 +1,4 @@
-/** Costs, bounds and refusals of atomic changes. `test/model/atomic.test.ts` checks their answers. */
+/** Costs, bounds and refusals of atomic changes. The model test checks their answers. */
 import { expect, test } from "vitest";
 import type { Bitcask } from "../../src/index.js";
 import { Bench, text } from "../behaviour/bench-store.js";

@@ -1,0 +1,60 @@
+/** Dumps travel between `titan` and the built `bitcask` command, in both directions. */
+import { Buffer } from "node:buffer";
+import { execFileSync } from "node:child_process";
+import { mkdtempSync, rmSync } from "node:fs";
+import { createRequire } from "node:module";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { expect, onTestFinished, test } from "vitest";
+import { FakeClient } from "./fake-client.js";
+import { titan } from "./rig.js";
+import { VirtualClock } from "./virtual-clock.js";
+
+const HOUR_MS = 3_600_000;
+
+function bitcask(words: readonly string[], input = ""): string {
+  const server = createRequire(import.meta.url).resolve("@titan/node/package.json");
+  const root = dirname(createRequire(server).resolve("@titan/bitcask/package.json"));
+  const command = [join(root, "bin", "bitcask.js"), ...words];
+  return execFileSync(process.execPath, command, { input, encoding: "utf8" });
+}
+
+function at(wallMs: number): { clock: VirtualClock } {
+  return { clock: Object.assign(new VirtualClock(), { wallMs: () => wallMs }) };
+}
+
+test("an export loads into a store, whose dump imports with the same bytes and expiry", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "titan-dumps-"));
+  onTestFinished(() => rmSync(directory, { recursive: true }));
+  const source = new FakeClient();
+  source.set("empty", "");
+  source.set("grüße", "\uFEFFtwo\r\nlines\0");
+  source.set(Buffer.from([255, 0]), Buffer.from([254, 10]), HOUR_MS);
+  const exported = (await titan(["export"], { client: source })).stdout;
+
+  const beforeMs = Date.now();
+  bitcask(["load", directory, "--create"], exported);
+  const dump = bitcask(["dump", directory]);
+  const loadedAtMs = Number(/"expiresAtMs":(\d+)/.exec(dump)?.[1]) - HOUR_MS;
+  expect(loadedAtMs).toBeGreaterThanOrEqual(beforeMs);
+  expect(loadedAtMs).toBeLessThanOrEqual(Date.now());
+
+  const { client } = await titan(["import"], { stdin: dump, ports: at(loadedAtMs) });
+  expect((await titan(["export"], { client })).stdout).toBe(exported);
+});
+
+test("lines of a dump that have expired are skipped and counted", async () => {
+  const stdin = '{"key":"a","value":"","expiresAtMs":50}\n{"key":"b","value":"","expiresAtMs":51}';
+  const { stdout, client } = await titan(["import"], { stdin, ports: at(50) });
+  expect(stdout).toBe("OK: Imported 1 key; skipped 1 key that had expired\n");
+  expect([...client.stored.values()]).toMatchObject([{ key: Buffer.from("b"), ttlMs: 1 }]);
+  const json = await titan(["import", "--json"], { stdin, ports: at(50) });
+  expect(JSON.parse(json.stdout)).toMatchObject({ imported: 1, checked: 2, expired: 1 });
+});
+
+test.each(['"5"', "0", "1.5", '5,"ttlMs":5'])("expiresAtMs %s is refused", async (expiry) => {
+  const stdin = `{"key":"a","value":"","expiresAtMs":${expiry}}`;
+  const { code, stderr } = await titan(["import"], { stdin });
+  expect(code).toBe(2);
+  expect(stderr).toMatch(/line 1: .*"expiresAtMs"/);
+});

@@ -1,0 +1,39 @@
+/** `expire`, `persist` and `take`, in process against a real titan-node. */
+import { TitanClient } from "@titan/client";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { Server } from "./process.js";
+import { titan } from "./rig.js";
+
+let server: Server;
+beforeAll(async () => {
+  server = await Server.start();
+});
+afterAll(() => server.stop());
+
+async function run(line: string): Promise<[code: number, stdout: string]> {
+  const openClient = async () =>
+    new TitanClient({ endpoints: [server.endpoint], keys: "bytes", values: "bytes" });
+  const words = [...line.split(" "), "--timeout", "2m"];
+  const { code, stdout } = await titan(words, { ports: { openClient } });
+  return [code, stdout];
+}
+
+test("expire sets a time to live, and persist removes it", async () => {
+  await run("put k v");
+  expect(await run("expire k 1h")).toEqual([0, "OK: Key 'k' expires in 1h\n"]);
+  expect((await run("get k --json"))[1]).toContain("ttlMs");
+  expect(await run("persist k --json")).toEqual([0, '{"found":true,"key":"k"}\n']);
+  expect((await run("get k --json"))[1]).not.toContain("ttlMs");
+  expect(await run("expire nobody 1h")).toEqual([3, ""]);
+  expect(await run("expire k 60")).toEqual([2, ""]);
+});
+
+test("take removes or holds keys, and ends with 3 when none is left", async () => {
+  for (const id of [1, 2, 3]) await run(`put {q}${id} v`);
+  expect(await run("take {q} --hold 1h")).toEqual([0, "{q}1\tv\n"]);
+  expect(await run("take {q} -n 5 --reverse")).toEqual([0, "{q}3\tv\n{q}2\tv\n"]);
+  expect(await run("take {q}")).toEqual([3, ""]);
+  expect(await run("scan {q}")).toEqual([0, "{q}1\tv\n"]);
+  expect(await run("take")).toEqual([2, ""]);
+  expect(await run("take {q} -n 1001")).toEqual([2, ""]);
+});
