@@ -109,7 +109,7 @@ describe.each(Object.entries(STORES))("in the %s", (_, open) => {
     ]);
     expect(results).toMatchObject([
       { reason: { code: expect.stringMatching(/_TIMEOUT$/), outcome: "not-applied" } },
-      { status: "fulfilled" },
+      { reason: { message: expect.stringContaining("did not return") } },
       { reason: { message: "mine" } },
       { value: [2] },
     ]);

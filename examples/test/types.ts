@@ -36,10 +36,6 @@ users.lease() satisfies Lease<User>;
 (await users.mirror()) satisfies Mirror<User> satisfies ReadonlyMap<string, User>;
 // @ts-expect-error: a user has a name
 await users.put("ada", {});
-// @ts-expect-error: the function must return the next value
-await users.update("ada", (user) => {
-  if (user) user.name = "Ada";
-});
 
 const Counter = z.object({ count: z.number().default(0) });
 for (const counters of [

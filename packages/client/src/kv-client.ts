@@ -2,6 +2,7 @@
 import {
   type Change,
   checkOptions,
+  checkUntouched,
   REMOVE,
   resolveValues,
   type ValueCodec,
@@ -210,13 +211,17 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
     checkOptions(options, WRITE_OPTIONS, "update()");
     if (typeof change !== "function") throw new TypeError("update() takes a function: old => next");
     const bytes = keyToBytes(key);
-    const decode = (value: Uint8Array | undefined) => value && this.codec.decode(value, bytes);
+    // From a copy, since the updates of a round share their bytes.
+    const decode = (value: Uint8Array | undefined) =>
+      value && this.codec.decode(new Uint8Array(value), bytes);
     const request = {
       key: bytes,
       keyspace: this.keyspaceName,
       ttlMs: ttlOf(options?.ttlMs),
       change: async (old: Uint8Array | undefined) => {
-        const next = await change(decode(old));
+        const argument = decode(old);
+        const next = await change(argument);
+        if (next === undefined) checkUntouched(argument, () => decode(old));
         if (next === REMOVE) return REMOVE;
         return next === undefined ? undefined : this.codec.value(next as V);
       },

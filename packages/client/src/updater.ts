@@ -28,7 +28,7 @@ export interface UpdateRequest {
   readonly key: Uint8Array;
   /** 0 keeps the expiry. */
   readonly ttlMs: number;
-  /** Owns the bytes that it gets. */
+  /** Must not modify the bytes that it gets. */
   change(old: Value): Promise<Value | Remove>;
 }
 
@@ -249,7 +249,7 @@ function isLive({ scope }: Update): boolean {
 async function propose(update: Update, old: Value): Promise<Proposal> {
   if (update.proposal !== undefined && isSame(update.proposal.old, old)) return update.proposal;
   update.phase = "changing";
-  update.proposal = await update.change(copyOf(old)).then(
+  update.proposal = await update.change(old).then(
     (next) => ({ old, next }),
     (error: unknown) => ({ old, error }),
   );
@@ -272,15 +272,11 @@ function join(round: Round, update: Update, proposal: Proposal): void {
   }
   round.hasChanged ||= next !== undefined;
   const { value } = round;
-  round.members.push({ update, answer: () => update.resolve(copyOf(value)) });
+  round.members.push({ update, answer: () => update.resolve(value) });
 }
 
 function isSame(a: Value, b: Value): boolean {
   return a === undefined || b === undefined ? a === b : Buffer.compare(a, b) === 0;
-}
-
-function copyOf(value: Value): Value {
-  return value && new Uint8Array(value);
 }
 
 function endError({ scope: { end, timeoutMs }, phase }: Update): ClientError {

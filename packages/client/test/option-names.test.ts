@@ -20,7 +20,7 @@ test("options by the names that other stores have are refused, with the right on
   await expect(titan.get("k", other({ timeout: 5 }))).rejects.toThrow(/use timeoutMs/);
   await expect(titan.lock("k", other({ ttl: 5 }))).rejects.toThrow(/use ttlMs/);
   expect(() => titan.scan("sess:" as never)).toThrow(/such as { prefix }/);
-  expect(() => titan.scan(other({ gte: "a" }))).toThrow(/"gte": use start/);
+  expect(() => titan.scan(other({ min: "a" }))).toThrow(/"min": use gte/);
   expect(() => titan.watch(other({ match: "a*" }))).toThrow(/"match": use prefix/);
   expect(() => new TitanClient(other({ hosts: [] }))).toThrow(/"hosts": use endpoints/);
   expect(await titan.get("k")).toBeUndefined();

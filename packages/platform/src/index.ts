@@ -22,6 +22,7 @@ export { utf8ToBytes } from "./utf-8.js";
 export {
   bytesValues,
   type Change,
+  checkUntouched,
   type InputOf,
   type JsonInput,
   type JsonValue,

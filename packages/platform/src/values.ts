@@ -1,5 +1,5 @@
 /** How values are turned into bytes and back. */
-import { TextDecoder } from "node:util";
+import { isDeepStrictEqual, TextDecoder } from "node:util";
 import { isBytes, reasonOf } from "./any-realm.js";
 import { conform, isStandardSchema, type StandardSchema } from "./standard-schema.js";
 import { utf8ToBytes } from "./utf-8.js";
@@ -146,6 +146,17 @@ export type Remove = symbol & { readonly "~titan": "remove" };
 export type Change<V, W = V> = (
   old: V | undefined,
 ) => W | Remove | undefined | PromiseLike<W | Remove | undefined>;
+
+/**
+ * Catches the function of an `update` that changed its argument and forgot to return it, which would
+ * lose the change in silence. @param decode makes the argument anew
+ */
+export function checkUntouched(argument: unknown, decode: () => unknown): void {
+  const fresh = decode();
+  // A codec whose results never equal each other tells nothing.
+  if (isDeepStrictEqual(argument, fresh) || !isDeepStrictEqual(fresh, decode())) return;
+  throw new TypeError("the function of update() changed its argument but did not return it");
+}
 
 function kindOf(value: unknown): string {
   if (value === null) return "null";

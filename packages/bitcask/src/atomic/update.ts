@@ -7,6 +7,7 @@
 import {
   type Change,
   checkOptions,
+  checkUntouched,
   type OptionNames,
   REMOVE,
   turnOfEventLoop,
@@ -106,9 +107,13 @@ export class Update<V, W> {
     let value: Uint8Array | undefined;
     let result: V | undefined;
     try {
-      const returned = this.change(this.decode(old));
+      const argument = this.decode(old);
+      const returned = this.change(argument);
       const next = isThenable(returned) ? await deadline.race(returned) : returned;
-      if (next === undefined) return { stored, answer: () => this.decode(old) };
+      if (next === undefined) {
+        checkUntouched(argument, () => this.decode(old));
+        return { stored, answer: () => this.decode(old) };
+      }
       if (next !== REMOVE) {
         value = valueBytes(this.coding.encode(next as W), state.store.options.maxValueBytes);
         result = this.decode(value);

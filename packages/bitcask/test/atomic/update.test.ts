@@ -44,10 +44,11 @@ test("a plain put while the function runs makes it run again", async () => {
   expect(value).toBe(6);
 });
 
-test("undefined leaves the key, even if the function changed its argument", async () => {
+test("undefined leaves the key, and is refused if the function changed its argument", async () => {
   const { raw } = await open();
   const put = raw.put("k", "abc");
-  expect(text(await raw.update("k", (old) => void old?.fill(0)))).toBe("abc");
+  await expect(raw.update("k", (old) => void old?.fill(0))).rejects.toThrow("did not return");
+  expect(text(await raw.update("k", () => undefined))).toBe("abc");
   await put;
   expect(text(raw.getSync("k"))).toBe("abc");
   expect(text(await raw.update("k", (old) => old?.reverse()))).toBe("cba");
