@@ -11,7 +11,7 @@ import { promisify } from "node:util";
 import { gunzipSync } from "node:zlib";
 import { describe, expect, test } from "vitest";
 import { commandsOf, contractOf } from "./released/outside.mjs";
-import { FOLDERS, publicDeclarations } from "./released/public-declarations.mjs";
+import { FOLDERS, publicDeclarations, withoutNewCalls } from "./released/public-declarations.mjs";
 
 const ROOT = dirname(import.meta.dirname);
 const TSC = join(ROOT, "node_modules", "typescript-native", "bin", "tsc");
@@ -97,7 +97,7 @@ describe.each(["e77ed7d"])("what relies on release %s goes on:", (release) => {
     try {
       await linkPackages(folder);
       await writeAll(join(folder, "released"), files);
-      await writeAll(join(folder, "today"), publicDeclarations(ROOT));
+      await writeAll(join(folder, "today"), withoutNewCalls(publicDeclarations(ROOT), files));
       for (const [at, entry] of Object.values(entries).entries()) {
         await writeFile(join(folder, `compare-${at}.ts`), comparison(entry));
       }

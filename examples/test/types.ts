@@ -5,6 +5,7 @@ import {
   type Lease,
   type Mirror,
   TitanClient,
+  type ValueCodec,
   type Watch,
   type WatchEvent,
 } from "@titan/client";
@@ -50,3 +51,7 @@ for (const counters of [
 
 export class TextClient extends TitanClient {}
 export class JsonClient extends TitanClient<"json"> {}
+
+export function open<V>(values: ValueCodec<V>): TitanClient<V>[] {
+  return [new TitanClient({ values }), json.withValues(values), json.view({ values })];
+}

@@ -26,6 +26,28 @@ export function publicDeclarations(checkout) {
   return files;
 }
 
+/**
+ * Interfaces that list the SDK's calls. More calls may come, and a program compiles against one
+ * version only, so its client and its ports always have the same list.
+ */
+const CALL_LISTS = /^(interface (TitanClient|UnaryCalls)\b[^\n]*\{\n)([^]*?)^\}/gm;
+const MEMBER = /^ {4}(?:readonly )?(\w+).*\n(?: {4}\W.*\n)*/gm;
+
+/** Leaves out the calls that `released` did not have; those that it had are compared in full. */
+export function withoutNewCalls(today, released) {
+  const lists = [...Object.values(released).join("\n").matchAll(CALL_LISTS)];
+  const known = new Set(
+    lists.flatMap(([, , list, body]) =>
+      [...body.matchAll(MEMBER)].map(([, name]) => `${list}.${name}`),
+    ),
+  );
+  const narrow = (_, head, list, body) =>
+    `${head}${body.replace(MEMBER, (text, name) => (known.has(`${list}.${name}`) ? text : ""))}}`;
+  return Object.fromEntries(
+    Object.entries(today).map(([path, text]) => [path, text.replace(CALL_LISTS, narrow)]),
+  );
+}
+
 function isHidden(member) {
   const { name, modifiers = [] } = member;
   if (modifiers.some(({ kind }) => kind === ts.SyntaxKind.PrivateKeyword)) return true;

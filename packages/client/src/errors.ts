@@ -82,9 +82,10 @@ export class ClientError extends Error {
     if (init.taken !== undefined) this.taken = init.taken;
   }
 
-  /** Marks instances for {@link isClientError}, also across two installed copies of this package. */
-  get [MARK](): true {
-    return true;
+  static {
+    // Marks instances for `isClientError`, also across two installed copies of this package. A
+    // declared member would make the types of those copies incompatible.
+    Object.defineProperty(ClientError.prototype, MARK, { value: true });
   }
 }
 

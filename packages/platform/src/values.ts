@@ -104,11 +104,8 @@ export type JsonInput = JsonValue | object;
 
 /** The type of the values that are written with a {@link ValuesOption}. */
 export type InputOf<O extends ValuesOption> =
-  O extends StandardSchema<infer Input, infer Output>
-    ? Input | Output
-    : O extends "json"
-      ? JsonInput
-      : ValueOf<O>;
+  | ValueOf<O>
+  | (O extends StandardSchema<infer Input> ? Input : O extends "json" ? JsonInput : never);
 
 /** The type of the values that are read with a {@link ValuesOption}. */
 export type ValueOf<O extends ValuesOption> =

@@ -1,7 +1,10 @@
 /** What a server needs to answer reflection, so that grpcurl and its like work without a .proto at hand. */
 import { DESCRIPTORS_BASE64, FILES, SYMBOLS } from "./gen/descriptors.js";
 
-/** Full names of the services of the contract, and of gRPC's health service. For allow-lists. */
+/**
+ * Full names of the services that every release serves, gRPC's health service among them. An
+ * allow-list also needs `KvExtensionServiceDefinition.fullName`.
+ */
 export const SERVICE_NAMES = Object.freeze([
   "titan.v1.KvService",
   "titan.v1.PipelineService",

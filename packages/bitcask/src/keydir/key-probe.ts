@@ -23,7 +23,7 @@ export type KeyInput = string | Uint8Array | KeySlice;
  */
 export class KeyProbe implements KeyWords {
   /** Valid up to `wordCount`, and zero from there up to word 3. */
-  readonly words = new Int32Array(MAX_KEY_WORDS);
+  readonly words: Int32Array = new Int32Array(MAX_KEY_WORDS);
   /** Length of the key in bytes. */
   length = 0;
   wordCount = 0;
