@@ -1,4 +1,5 @@
 export {
+  bytesValues,
   type Change,
   type InputOf,
   type JsonInput,
@@ -7,6 +8,7 @@ export {
   REMOVE,
   type Remove,
   type StandardSchema,
+  stringValues,
   type ValueCodec,
   type ValueOf,
   type ValuesOption,

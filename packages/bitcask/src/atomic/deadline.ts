@@ -1,5 +1,6 @@
 import { type BitcaskError, notApplied } from "../errors.js";
 import type { Clock } from "../ports.js";
+import { onAbort } from "./on-abort.js";
 
 /** The `timeoutMs` and `signal` of one `update`. It has a timer only while the call waits. */
 export class Deadline {
@@ -38,13 +39,13 @@ export class Deadline {
       };
     });
     const cancel = clock.schedule(Math.max(0, this.endMs - clock.monotonicMs()), end, true);
+    const stopListening = signal && onAbort(signal, end);
     try {
-      signal?.addEventListener("abort", end);
       if (signal?.aborted) end();
       return await Promise.race([work, ended]);
     } finally {
       cancel();
-      signal?.removeEventListener("abort", end);
+      stopListening?.();
     }
   }
 

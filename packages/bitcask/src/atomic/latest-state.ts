@@ -7,6 +7,7 @@
  * everything behind a refused write, and a crash leaves a prefix of the log. A step that writes
  * nothing waits in the queue too, so its answer never rests on a write that did not happen.
  */
+import { turnOfEventLoop } from "@titan/platform";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { createLocation } from "../keydir/location.js";
 import type { SyncMode } from "../options.js";
@@ -15,6 +16,8 @@ import type { QueuedRecord } from "../write-segment.js";
 import { toKeyText } from "./key-text.js";
 import { type QueuedWrite, QueuedWrites } from "./queued-writes.js";
 import type { StoredEntry } from "./requests.js";
+
+const IDLE_ANSWERS_PER_TURN = 256;
 
 export type ByteEntry = StoredEntry<Uint8Array, Uint8Array>;
 
@@ -43,6 +46,7 @@ export interface Decision<T> {
 export class LatestState {
   readonly store: Store;
   readonly queued: QueuedWrites;
+  private idleAnswers = 0;
 
   constructor(store: Store) {
     this.store = store;
@@ -61,14 +65,24 @@ export class LatestState {
         decision = decide();
       } catch (error) {
         await queue.append([], "never");
+        await this.pause();
         throw asNotApplied(error);
       }
       const { records, result, onQueued } = decision;
       const stored = queue.append(records, sync);
       onQueued?.();
       await stored;
+      if (records.length === 0) await this.pause();
       return result;
     });
+  }
+
+  /**
+   * Awaited before the answer of a call that wrote nothing. It gives the event loop a turn now and
+   * then, or a loop that retries a `cas` would starve the code that it is waiting for.
+   */
+  pause(): Promise<void> | undefined {
+    return ++this.idleAnswers % IDLE_ANSWERS_PER_TURN === 0 ? turnOfEventLoop() : undefined;
   }
 
   /** Runs `step` at the call's place in the order of writes. Only a step may call `find`. */

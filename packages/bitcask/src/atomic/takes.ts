@@ -28,11 +28,14 @@ const OPTIONS: OptionNames<TakeOptions> = {
 const MAX_LIMIT = 1000;
 /** Keys that seemed expired come back without a write when a wrong wall clock is corrected. */
 const MAX_RESUME_MS = 250;
+/** Takes of further ranges begin at the start of their range. */
+const MAX_RESUMED_RANGES = 1024;
 
 /** A walk that has left nothing to take behind it, until the first hold there ends. */
 interface Progress {
   readonly walk: RangeWalk;
-  readonly startMs: number;
+  /** Counts from the end of the first take, so that a long walk is not repeated at once. */
+  resumeUntilMs?: number;
   holdEndMs: number;
 }
 
@@ -40,8 +43,8 @@ export class Takes {
   private readonly state: LatestState;
   private readonly holds: Holds;
   readonly waiting: WaitingTakes;
-  /** Where the last take stopped, so that a burst of takes passes over each key only once. */
-  private last: Progress | undefined;
+  /** Where the last take of each range stopped, so that a burst passes over each key only once. */
+  private readonly stops = new Map<string, Progress>();
 
   constructor(state: LatestState) {
     this.state = state;
@@ -95,7 +98,8 @@ export class Takes {
     if (holdMs !== undefined) this.holds.makeRoom(versions.length, nowMs);
     const records = holdMs === undefined ? versions.map(({ key }) => deletionOf(key)) : [];
     const onQueued = (): void => {
-      this.last = progress;
+      progress.resumeUntilMs ??= clock.monotonicMs() + MAX_RESUME_MS;
+      if (this.stops.size < MAX_RESUMED_RANGES) this.stops.set(range.name, progress);
       if (holdMs === undefined) return;
       this.holds.add(versions, nowMs + holdMs);
       progress.holdEndMs = Math.min(progress.holdEndMs, nowMs + holdMs);
@@ -104,16 +108,13 @@ export class Takes {
   }
 
   private resume(range: BoundedRange, nowMs: number): Progress {
-    const { last } = this;
+    // All walks are of one generation, so they go out of date together.
+    const [oldest] = this.stops.values();
+    if (oldest?.walk.isCurrent === false) this.stops.clear();
+    const last = this.stops.get(range.name);
     // A take that fails has passed keys which it did not take.
-    this.last = undefined;
-    if (last?.walk.isCurrent && last.walk.range.name === range.name) {
-      if (nowMs < Math.min(last.holdEndMs, last.startMs + MAX_RESUME_MS)) return last;
-    }
-    return {
-      walk: new RangeWalk(this.state, range),
-      startMs: nowMs,
-      holdEndMs: Number.POSITIVE_INFINITY,
-    };
+    this.stops.delete(range.name);
+    if (last && nowMs < Math.min(last.holdEndMs, last.resumeUntilMs ?? nowMs)) return last;
+    return { walk: new RangeWalk(this.state, range), holdEndMs: Number.POSITIVE_INFINITY };
   }
 }

@@ -91,7 +91,7 @@ export class Update<V, W> {
         turn?.end();
       }
     }
-    await finished.stored;
+    await (finished.stored ?? this.state.pause());
     return finished.answer();
   }
 

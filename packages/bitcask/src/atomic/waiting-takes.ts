@@ -4,6 +4,7 @@
  */
 import { notApplied } from "../errors.js";
 import type { ByteEntry, LatestState } from "./latest-state.js";
+import { onAbort } from "./on-abort.js";
 import type { BoundedRange } from "./range-walk.js";
 
 export interface TakeAttempt {
@@ -79,12 +80,12 @@ export class WaitingTakes {
     if (waiter.isWoken || signal?.aborted) return;
     const end = (): void => wake(waiter);
     const cancel = this.state.store.options.clock.schedule(Math.max(0, ms), end, true);
-    signal?.addEventListener("abort", end);
+    const stopListening = signal && onAbort(signal, end);
     await new Promise<void>((resolve) => {
       waiter.endSleep = resolve;
     });
     cancel();
-    signal?.removeEventListener("abort", end);
+    stopListening?.();
   }
 }
 

@@ -1,0 +1,49 @@
+import { getEventListeners } from "node:events";
+import { setImmediate as idle } from "node:timers/promises";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { LatestState } from "../../src/atomic/latest-state.js";
+import type { Bitcask } from "../../src/index.js";
+import { Bench } from "../behaviour/bench-store.js";
+
+const POLLS = Object.entries<(db: Bitcask) => Promise<unknown>>({
+  cas: (db) => db.cas("k", { expected: "present", value: "" }),
+  take: (db) => db.take({ prefix: "k" }),
+  update: (db) => db.update("k", () => undefined),
+});
+
+test.each(POLLS)("a loop of %s that writes nothing lets the event loop turn", async (_, poll) => {
+  await using db = await new Bench().open();
+  let hasTurned = false;
+  setImmediate(() => {
+    hasTurned = true;
+  });
+  for (let count = 0; count < 300; count++) await poll(db);
+  expect(hasTurned).toBe(true);
+});
+
+test("calls that share a signal share one listener, which goes with the last of them", async () => {
+  const bench = new Bench();
+  await using db = await bench.open();
+  const { signal } = new AbortController();
+  const calls = ["a", "b"].flatMap((key) => [
+    db.take({ prefix: key, waitMs: 10, signal }),
+    db.update(key, () => new Promise<never>(() => {}), { timeoutMs: 10, signal }),
+  ]);
+  await idle();
+  const listeners = getEventListeners(signal, "abort");
+  bench.clock.advance(10);
+  await Promise.allSettled(calls);
+  expect(listeners).toHaveLength(1);
+  expect(getEventListeners(signal, "abort")).toEqual([]);
+});
+
+test("a burst of takes from several ranges does not pass the taken keys again", async () => {
+  await using db = await new Bench().open();
+  const prefixes = Array.from({ length: 90 }, (_, index) => `${index % 3}:`);
+  await db.putMany(prefixes.map((prefix, index) => ({ key: prefix + index, value: "" })));
+  const find = vi.spyOn(LatestState.prototype, "find");
+  onTestFinished(() => find.mockRestore());
+  const taken = await Promise.all(prefixes.map((prefix) => db.view().take({ prefix })));
+  expect(new Set(taken.flat().map(({ key }) => key)).size).toBe(90);
+  expect(find.mock.calls.length).toBeLessThanOrEqual(2 * 90);
+});
