@@ -37,3 +37,9 @@ test("take removes or holds keys, and ends with 3 when none is left", async () =
   expect(await run("take")).toEqual([2, ""]);
   expect(await run("take {q} -n 1001")).toEqual([2, ""]);
 });
+
+test("take --wait gets a key when its hold ends", async () => {
+  await run("put {w}1 v");
+  await run("take {w} --hold 300ms");
+  expect(await run("take {w} --wait 2m")).toEqual([0, "{w}1\tv\n"]);
+});

@@ -12,6 +12,7 @@ interface TakeFlags extends RangeFlags {
   readonly limit?: number;
   readonly reverse?: true;
   readonly hold?: number;
+  readonly wait?: number;
 }
 
 export function registerTake(parent: Command, grammar: Grammar): void {
@@ -32,6 +33,9 @@ export function registerTake(parent: Command, grammar: Grammar): void {
     .option("--hold <duration>", "keep the keys, but hide them from takes for so long", (text) =>
       parseDuration(text, "--hold"),
     )
+    .option("--wait <duration>", "wait so long when there is nothing to take", (text) =>
+      parseDuration(text, "--wait"),
+    )
     .action((prefix: string | undefined, flags: TakeFlags) => {
       grammar.submit((context) => take(prefix, flags, context));
     });
@@ -43,13 +47,13 @@ async function* take(
   context: CommandContext,
 ): AsyncGenerator<Report> {
   const { prefix, start: gte, end: lt } = toRange(argument, flags, context);
-  const { limit = 1, reverse, hold: holdMs } = flags;
+  const { limit = 1, reverse, hold: holdMs, wait: waitMs } = flags;
   if (prefix === undefined && gte === undefined && lt === undefined) {
     throw new UsageError('give a prefix, --start or --end; the prefix "" means all keys');
   }
   if (limit > MAX_LIMIT) throw new UsageError(`--limit must be at most ${MAX_LIMIT}`);
   const { client, call } = context;
-  const entries = await client.take({ ...call, prefix, gte, lt, limit, reverse, holdMs });
+  const entries = await client.take({ ...call, prefix, gte, lt, limit, reverse, holdMs, waitMs });
   for (const entry of entries) yield { kind: "entry", entry };
   if (entries.length === 0) yield { kind: "nothing-taken" };
 }
