@@ -10,6 +10,7 @@
  * 3. whole: if that gave nothing, the shards that had free keys are asked in turn until one has some.
  *
  * Shards remember their answers to a write id, so a retry takes the same path to the same entries.
+ * A take that removes keys succeeds only if its answer has every entry that it can have removed.
  */
 import { EXPIRE_AND_TAKE_LEVEL } from "../cluster/feature-level.js";
 import { KvError } from "../kv/kv-error.js";
@@ -146,11 +147,11 @@ export class RangeWrites {
         ),
     );
     const entries = answers.flatMap(entriesOf);
-    // A failed shard may remember entries from the earlier attempt, which another retry can fetch.
-    const pending = failures.find(({ code }) => code !== "SESSION_EXPIRED");
-    if (isRepeated && take.holdMs === 0 && pending !== undefined) throw opened(pending);
     const [failure] = failures;
-    if (entries.length === 0 && failure !== undefined) throw failure;
+    if (entries.length === 0 && failure !== undefined) throw isRepeated ? opened(failure) : failure;
+    // A partial answer must not hide removed entries. Held ones come back by themselves.
+    const doubtful = failures.find((one) => isRepeated || mayTakeShare(one, call));
+    if (take.holdMs === 0 && doubtful !== undefined) throw opened(doubtful);
     const direction = take.range.reverse ? -1 : 1;
     return entries.sort((a, b) => Buffer.compare(a.key, b.key) * direction);
   }
@@ -168,6 +169,14 @@ export class RangeWrites {
 
 function entriesOf({ entries, nowMs }: TakeResult): MergedEntry[] {
   return entries.map((entry) => ({ ...entry, nowMs }));
+}
+
+/**
+ * Whether a shard may take its share although the first attempt failed there. A client may send a
+ * write id to two nodes at once and keep the first answer, so only an ended session rules it out.
+ */
+function mayTakeShare({ code, outcome }: KvError, { writeId }: TakeCall): boolean {
+  return outcome === "unknown" || (writeId !== undefined && code !== "SESSION_EXPIRED");
 }
 
 /** A failed read has changed nothing, even if its error says that the outcome is unknown. */

@@ -101,6 +101,35 @@ describe("a take over several shards", () => {
     await expect(take("q", 30)).rejects.toMatchObject({ outcome: "not-applied" });
   });
 
+  test("fails when a shard's answer is lost, unless it only holds the keys", async () => {
+    await fill("q", 30);
+    const keys = await fill("r", 30);
+    rig.controls.losing = 2;
+    await expect(take("q", 30)).rejects.toMatchObject({ outcome: "unknown" });
+    expect(await take("r", 30, rig.call, 100)).toEqual(keys.filter((key) => shardOf(key) !== 2));
+  });
+
+  test.each(["losing", "failing"] as const)(
+    "with a write id fails at a %s shard, and gives all entries to the retry",
+    async (fault) => {
+      const keys = await fill("q", 30);
+      const call = await withWriteId();
+      rig.controls[fault] = 2;
+      await expect(take("q", 30, call)).rejects.toMatchObject({ outcome: "unknown" });
+      rig.controls[fault] = undefined;
+      expect(await take("q", 30, call)).toEqual(keys);
+    },
+  );
+
+  test("passes over a shard that has forgotten the session, but not in a retry", async () => {
+    const keys = await fill("q", 30);
+    const call = await withWriteId();
+    rig.controls.failing = 2;
+    rig.controls.refusal = "SESSION_EXPIRED";
+    expect(await take("q", 30, call)).toEqual(keys.filter((key) => shardOf(key) !== 2));
+    await expect(take("q", 30, call)).rejects.toMatchObject({ outcome: "unknown" });
+  });
+
   test("is not answered in part when it is a retry", async () => {
     const keys = await fill("q", 30);
     const call = await withWriteId();

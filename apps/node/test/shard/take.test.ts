@@ -151,3 +151,15 @@ test("takes and range deletions are admitted on a full disk, and none of them ad
   expect(encoded.map(writesNothing)).toEqual([true, true, true, false]);
   expect(encoded.some((bytes) => mayAddKeys(bytes, () => false))).toBe(false);
 });
+
+test("a range that lies within a cached run of held keys has nothing to take", async () => {
+  const bench = await filled(["a", "z", ...Array.from({ length: 40 }, (_, at) => `k${at}`)]);
+  const within = (from: string, to: string, reverse = false): Body => ({
+    ...take(99, 10),
+    range: { ...ALL, from: Buffer.from(from), to: Buffer.from(to), reverse },
+  });
+  expect(keysOf(await bench.run(within("k", "l")))).toHaveLength(40);
+  for (const body of [within("k", "l"), within("k1", "k2"), within("k1", "k2", true)]) {
+    expect(keysOf(await bench.run(body))).toEqual([]);
+  }
+});

@@ -1,7 +1,7 @@
 /** A router over real shard states without Raft, whose proposals a test can count and fail. */
 import { SeededRandom } from "@titan/bitcask/testing";
 import { FEATURE_LEVEL } from "../../src/cluster/feature-level.js";
-import { KvError } from "../../src/kv/kv-error.js";
+import { KvError, type KvErrorCode } from "../../src/kv/kv-error.js";
 import { Router, type WriteCall } from "../../src/routing/router.js";
 import { stampCommand } from "../../src/shard/command-codec.js";
 import { readPage } from "../../src/shard/shard-reads.js";
@@ -15,6 +15,10 @@ interface Controls {
   asked: string[];
   /** The shard that refuses proposals. */
   failing?: number | undefined;
+  /** The code that it refuses them with. @default "OVERLOADED" */
+  refusal?: KvErrorCode;
+  /** The shard that applies proposals and loses their answers. */
+  losing?: number | undefined;
   nowMs: number;
   level: number;
   /** The level that an attempt to raise it reaches. */
@@ -56,10 +60,13 @@ async function openReplica(shard: number, controls: Controls): Promise<ShardRepl
     leader: 1,
     async propose(command) {
       controls.asked.push(`propose ${shard}`);
-      if (controls.failing === shard) throw new KvError({ code: "OVERLOADED", message: "busy" });
+      const code = controls.refusal ?? "OVERLOADED";
+      if (controls.failing === shard) throw new KvError({ code, message: "refused" });
       stampCommand(command, controls.nowMs);
       applied = applied.then(() => bench.runBytes([command]));
-      return (await applied)[0]!;
+      const [answer] = await applied;
+      if (controls.losing !== shard) return answer!;
+      throw new KvError({ code, message: "the answer was lost", outcome: "unknown" });
     },
     scan(range, page) {
       controls.asked.push(`scan ${shard}`);
