@@ -7,6 +7,7 @@
  * that is never stored. There is no back-off: each conflict is another client's success, and its
  * answer brings the value to try with.
  */
+import { AsyncResource } from "node:async_hooks";
 import { REMOVE, type Remove } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import { closedError } from "./attempts.js";
@@ -29,7 +30,7 @@ export interface UpdateRequest {
   /** 0 keeps the expiry. */
   readonly ttlMs: number;
   /** Must not modify the bytes that it gets. */
-  change(old: Value): Promise<Value | Remove>;
+  readonly change: (old: Value) => Promise<Value | Remove>;
 }
 
 /** What a function made of `old`. */
@@ -81,7 +82,9 @@ export class Updater {
     queue.users += 1;
     try {
       return await new Promise<Value>((resolve, reject) => {
-        queue.add({ ...request, scope, phase: "waiting", resolve, reject });
+        // Otherwise it would see the AsyncLocalStorage of the caller who started the queue.
+        const change = AsyncResource.bind(request.change);
+        queue.add({ ...request, change, scope, phase: "waiting", resolve, reject });
       });
     } finally {
       scope.finish();
@@ -100,6 +103,8 @@ class KeyQueue {
   users = 0;
   #waiting = new Set<Update>();
   #isRunning = false;
+  /** Halved by each round that waited in vain, so that the waits for hung functions stay short. */
+  #roundWaitMs = ROUND_WAIT_MS;
   readonly #closing = new AbortController();
 
   constructor(
@@ -182,7 +187,7 @@ class KeyQueue {
     const round: Round = { members: [], value, ttlMs: undefined, hasChanged: false };
     let cancel: (() => void) | undefined;
     const late = new Promise<undefined>((resolve) => {
-      cancel = this.caller.context.clock.schedule(ROUND_WAIT_MS, () => resolve(undefined));
+      cancel = this.caller.context.clock.schedule(this.#roundWaitMs, () => resolve(undefined));
     });
     for (const [at, update] of updates.entries()) {
       if (!isLive(update)) continue;
@@ -196,6 +201,7 @@ class KeyQueue {
       join(round, update, proposal);
     }
     cancel?.();
+    this.#roundWaitMs = round.members.length > 0 ? ROUND_WAIT_MS : Math.ceil(this.#roundWaitMs / 2);
     return round;
   }
 
@@ -242,8 +248,9 @@ class KeyQueue {
   }
 }
 
+/** The deadline's timer may be due and not have fired, as after a function that blocked. */
 function isLive({ scope }: Update): boolean {
-  return scope.end === undefined;
+  return scope.end === undefined && scope.remainingMs() > 0;
 }
 
 async function propose(update: Update, old: Value): Promise<Proposal> {

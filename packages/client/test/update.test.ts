@@ -1,5 +1,6 @@
+import { AsyncLocalStorage } from "node:async_hooks";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { REMOVE } from "../src/index.js";
+import { REMOVE, TitanClient } from "../src/index.js";
 import { createTestServer } from "../src/testing/index.js";
 
 function start() {
@@ -43,6 +44,43 @@ test("a slow function lets others pass, and runs again only if they changed the 
   await server.advance(3_000);
   expect(await updates).toEqual(["2", "1"]);
   expect(slow.mock.calls).toEqual([[undefined], ["1"]]);
+});
+
+test("a hundred functions that hang do not use up the time of the update behind them", async () => {
+  const { server, client } = start();
+  const changes = [...Array.from({ length: 100 }, () => never), addOne];
+  const results = Promise.allSettled(changes.map((change) => client.update("n", change)));
+  await server.advance(5_000);
+  expect((await results).at(-1)).toMatchObject({ value: "1" });
+});
+
+test("each function runs in the asynchronous context of its own caller", async () => {
+  const { client } = start();
+  const user = new AsyncLocalStorage<string>();
+  const sign = () => client.update("k", (old = "") => `${old}${user.getStore()};`);
+  await Promise.all([user.run("ada", sign), user.run("grace", sign)]);
+  expect(await client.get("k")).toBe("ada;grace;");
+});
+
+test("nothing is written for a function that blocks beyond its deadline", async () => {
+  const { server } = start();
+  let blockedMs = 0;
+  const clock: typeof server.ports.clock = {
+    monotonicMs: () => server.ports.clock.monotonicMs() + blockedMs,
+    schedule: (delayMs, run) => server.ports.clock.schedule(delayMs, run),
+  };
+  await using client = new TitanClient(
+    { endpoints: [server.endpoint] },
+    { ...server.ports, clock },
+  );
+  const block = () => {
+    blockedMs = 6_000;
+    return "late";
+  };
+  const result = client.update("k", block).catch((error: unknown) => error);
+  await server.advance(5_000);
+  expect(await result).toMatchObject({ code: "CLIENT_TIMEOUT", outcome: "not-applied" });
+  expect(await client.has("k")).toBe(false);
 });
 
 test("an update that was told not-applied is left out of its round's write", async () => {
