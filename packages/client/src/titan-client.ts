@@ -13,8 +13,11 @@ import { systemClock, systemRandom } from "./system-ports.js";
 import { Updater } from "./updater.js";
 import { Watcher } from "./watcher.js";
 
-/** A client of values `V` whose keys come back as `K`. */
-export type TitanClient<V = string, K extends Key = string, W = V> = Api<V, K, W>;
+/**
+ * A client of values `V` whose keys come back as `K`. A generic function that takes a
+ * `TitanClient<V>` infers `V` from what the client reads, not from the wider `W` that it writes.
+ */
+export type TitanClient<V = string, K extends Key = string, W = NoInfer<V>> = Api<V, K, W>;
 
 /** Makes clients: `new TitanClient({ endpoints: ["127.0.0.1:7420"] })`. */
 export const TitanClient: TitanClientConstructor = class TitanClient extends KvClient<
