@@ -47,7 +47,6 @@ export async function* initialChanges(
     const part = await retrying(deps, bounds, () => scanPart(deps, request, start, bounds));
     const afterScan = await watcher.now(request, places, bounds);
     if (!places.includes(afterScan)) {
-      await watcher.paceShortStream(bounds.signal);
       for await (const { changes } of watcher.groups(request, places, bounds)) {
         yield part.merge(changes);
         if (places.includes(afterScan)) break;

@@ -134,10 +134,7 @@ export class MirrorFollower<V> {
       this.applied = places.copy();
       notify(notices);
       this.wake();
-      if (isUrgent && this.target === undefined && changes.length === 0) {
-        await watcher.paceShortStream(signal);
-        return;
-      }
+      if (isUrgent && this.target === undefined && changes.length === 0) return;
     }
   }
 
@@ -157,8 +154,7 @@ export class MirrorFollower<V> {
   }
 
   private async catchUp(target: readonly ShardRevision[], signal: AbortSignal): Promise<void> {
-    const { watcher, caller, bounds } = this.deps;
-    await watcher.paceShortStream(signal);
+    const { caller, bounds } = this.deps;
     this.target = target;
     // Writes to other keys show only in progress, which a new stream reports at once.
     this.stream.abort();

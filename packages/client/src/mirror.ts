@@ -59,8 +59,7 @@ export interface Mirror<V> extends ReadonlyMap<string, V>, AsyncDisposable {
   readonly invalid: ReadonlyMap<string, ClientError>;
   /**
    * Resolves when it has every write that was acknowledged before the call. This asks all shards.
-   * Concurrent calls share the work; after a burst of some hundreds, a client is paced to between
-   * 8 and 25 rounds per second.
+   * Concurrent calls share the work.
    * @throws ClientError `CLIENT_TIMEOUT`, `CLIENT_ABORTED`, `CLIENT_CLOSED`, or what it failed with
    */
   sync(options?: CallOptions): Promise<void>;

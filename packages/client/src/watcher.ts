@@ -13,7 +13,6 @@ import type { CallScope } from "./call-scope.js";
 import { type Caller, READ } from "./caller.js";
 import { ClientError, type ClientErrorCode, isClientError } from "./errors.js";
 import type { HistoryPlaces } from "./history-places.js";
-import { RetryBudget } from "./retry-budget.js";
 
 /** Changes, in order within each shard, or only how far all has been told. */
 export interface ChangeGroup {
@@ -48,12 +47,6 @@ const PASSING: ReadonlySet<ClientErrorCode> = new Set<ClientErrorCode>([
 /** Streams of a client that have been opened and not been answered. Thousands at once would only hold each other up. */
 const MOST_BEGINNING = 32;
 
-/**
- * Short streams of a client. Each ends by being cancelled, and Node's HTTP/2 server closes a
- * connection after a burst of 1,000 cancellations, or more than 33 per second from then on.
- */
-const SHORT_STREAMS = { burst: 600, perSecond: 25 } as const;
-
 /** What the watches of a client share while they begin. */
 interface Beginnings {
   readonly turns: CallLimiter;
@@ -64,7 +57,6 @@ interface Beginnings {
 /** Opens at most so many watches at a time. */
 export class Watcher {
   private open = 0;
-  private readonly shortStreams: RetryBudget;
   private readonly beginnings: Beginnings = {
     turns: new CallLimiter(MOST_BEGINNING, Number.POSITIVE_INFINITY),
     heardAtMs: Number.NEGATIVE_INFINITY,
@@ -73,10 +65,7 @@ export class Watcher {
   constructor(
     private readonly caller: Caller,
     private readonly maxConcurrent: number,
-  ) {
-    const { burst, perSecond } = SHORT_STREAMS;
-    this.shortStreams = new RetryBudget(burst, { perSecond, clock: caller.context.clock });
-  }
+  ) {}
 
   /**
    * Counts a watch or mirror as open until the returned function is called, once.
@@ -119,7 +108,6 @@ export class Watcher {
     places: HistoryPlaces,
     bounds: WatchBounds,
   ): Promise<readonly ShardRevision[]> {
-    await this.paceShortStream(bounds.signal);
     for await (const first of this.groups(request, places.withoutRevisions(), bounds)) {
       places.keyspace = first.keyspace;
       places.cluster = first.cluster;
@@ -128,17 +116,9 @@ export class Watcher {
     throw new Error("assertion: a watch ends only by throwing");
   }
 
-  /** Resolves when one more stream may be cancelled without endangering the connection. */
-  async paceShortStream(signal: AbortSignal | undefined): Promise<void> {
-    while (!this.shortStreams.take()) await this.sleep(1_000 / SHORT_STREAMS.perSecond, signal);
-  }
-
   /** Waits before the next try, longer with each failure in a row. */
-  backOff(failures: number, signal: AbortSignal | undefined): Promise<void> {
-    return this.sleep(equalJitterMs(this.caller.context.random, failures, PAUSES), signal);
-  }
-
-  private async sleep(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async backOff(failures: number, signal: AbortSignal | undefined): Promise<void> {
+    const delayMs = equalJitterMs(this.caller.context.random, failures, PAUSES);
     const scope = this.caller.openScope({ signal });
     scope.disarm();
     try {

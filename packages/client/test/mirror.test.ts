@@ -40,6 +40,12 @@ test("a mirror follows puts, deletes and expiry, and tells its listeners", async
   expect([mirror.size, mirror.isCurrent, seen]).toEqual([0, true, ["put f/b", "delete f/a"]]);
 });
 
+test("sync() waits for no timer, however often it is called", async () => {
+  const mirror = await start({ shards: 1 }).client.mirror({});
+  for (let count = 0; count < 700; count += 1) await mirror.sync();
+  expect(mirror.isCurrent).toBe(true);
+});
+
 test("neither a mirror nor its values can be modified", async () => {
   const { client } = start();
   await client.put("a", '{"list":[1]}');
