@@ -14,9 +14,12 @@ export function jobQueue<Job>(client: TitanClient, name: string, holdMs = 30_000
     /** Waits up to `waitMs` for a job and runs it; rejects when the job does. Call it in a loop. */
     async runNext(run: (job: Job) => unknown, waitMs = 1_000): Promise<void> {
       // Like BLPOP, but the job comes back unless it is deleted within `holdMs`.
+      // `lt` (less than) leaves out the keys of jobs that are not due yet.
       for (const { key, value } of await jobs.take({ prefix, lt: due(1), holdMs, waitMs })) {
         const tried = await jobs.increment(`tries:${key}`);
-        await (tried.value > tries ? jobs.put(`dead:${key}`, value) : run(value));
+        if (tried.value > tries) await jobs.put(`dead:${key}`, value);
+        else await run(value);
+        // Like MULTI with two DELs. It is not reached when the job throws.
         await jobs.batch([key, `tries:${key}`].map((key) => ({ type: "delete", key })));
       }
     },

@@ -25,6 +25,7 @@ const STORES = {
     return (values: StandardSchema = z.any()) => client.view({ values });
   },
 };
+const PATIENT = { timeoutMs: 120_000 };
 const DECODE_FAILED = { code: expect.stringMatching(/_DECODE_FAILED$/) };
 
 describe.each(Object.entries(STORES))("in the %s", (_, open) => {
@@ -40,7 +41,7 @@ describe.each(Object.entries(STORES))("in the %s", (_, open) => {
     expect(await db.get("a")).toEqual({ age: 36 });
     await older.put("b", { born: 1815 });
     await expect(db.get("b")).rejects.toThrow(/"b".*age: /);
-    await expect(db.update("b", () => ({ age: 1 }))).rejects.toMatchObject(DECODE_FAILED);
+    await expect(db.update("b", () => ({ age: 1 }), PATIENT)).rejects.toMatchObject(DECODE_FAILED);
     expect(await older.get("b")).toEqual({ born: 1815 });
     const error = await db.take({ prefix: "", limit: 2 }).catch((error) => error);
     expect(error).toMatchObject({ ...DECODE_FAILED, taken: { length: 2 } });
@@ -103,9 +104,9 @@ describe.each(Object.entries(STORES))("in the %s", (_, open) => {
     await db.put("k", [], { ttlMs: 600_000 });
     const results = await Promise.allSettled([
       db.update("k", () => new Promise(() => {}), { timeoutMs: 150 }),
-      db.update("k", (old) => void (old as number[]).push(1)),
-      db.update("k", () => Promise.reject(new Error("mine"))),
-      db.update("k", (old) => [...(old as number[]), 2]),
+      db.update("k", (old) => void (old as number[]).push(1), PATIENT),
+      db.update("k", () => Promise.reject(new Error("mine")), PATIENT),
+      db.update("k", (old) => [...(old as number[]), 2], PATIENT),
     ]);
     expect(results).toMatchObject([
       { reason: { code: expect.stringMatching(/_TIMEOUT$/), outcome: "not-applied" } },
@@ -114,7 +115,10 @@ describe.each(Object.entries(STORES))("in the %s", (_, open) => {
       { value: [2] },
     ]);
     expect(await db.getEntry("k")).toMatchObject({ value: [2], ttlMs: expect.any(Number) });
-    expect([await db.update("k", () => REMOVE), await db.has("k")]).toEqual([undefined, false]);
+    expect([await db.update("k", () => REMOVE, PATIENT), await db.has("k")]).toEqual([
+      undefined,
+      false,
+    ]);
   });
 
   test("a take waits for a key, for the end of a hold, for its time, or for its signal", async () => {

@@ -45,7 +45,8 @@ export function jobQueue<Job>(client: TitanClient, name: string, holdMs = 30_000
       if (entry === undefined) return;
       const { key, value } = entry;
       const tried = await jobs.increment(`tries:${key}`);
-      await (tried.value > tries ? jobs.put(`dead:${key}`, value) : run(value));
+      if (tried.value > tries) await jobs.put(`dead:${key}`, value);
+      else await run(value);
       await jobs.batch([key, `tries:${key}`].map((key) => ({ type: "delete", key })));
     },
   };

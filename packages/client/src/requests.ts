@@ -200,7 +200,8 @@ export interface TakeOptions extends RangeBounds, CallOptions {
   readonly holdMs?: number | undefined;
   /**
    * Milliseconds to wait when there is nothing to take, beside `timeoutMs`, which then holds for each
-   * try. A take that waits counts as a watch. @default 0
+   * try. A take that waits counts as a watch; beyond `maxConcurrentWatches` it tries once a second.
+   * @default 0
    */
   readonly waitMs?: number | undefined;
 }

@@ -90,7 +90,7 @@ test("a range of several parts adds up to the store, with no change repeated or 
 }, 120_000);
 
 test("a watch that stopped among the entries gives all of them again", async () => {
-  await using server = createTestServer();
+  await using server = createTestServer({ clock: "stopped" });
   const client = server.client({ maxConcurrentWatches: 1 });
   for (const key of "abc") await client.put(key, "1");
   const first = client.watch({ initial: true });
@@ -127,7 +127,7 @@ test("a part that changes make too large leaves its last keys to the next one", 
 });
 
 test.each([{ key: "a", gt: "a" }, { initial: "yes" }])("%j is refused", async (options) => {
-  await using server = createTestServer();
+  await using server = createTestServer({ clock: "stopped" });
   await expect(
     server
       .client()
