@@ -1,7 +1,7 @@
 /**
  * Writes src/gen and test/gen from the contract in proto/, but only what differs, so that an unchanged
- * contract touches no file. With CI=true (or --check) it writes nothing and fails when something differs
- * or is left over: generated code is committed and must be what the contract says.
+ * contract touches no file. src/gen is committed: with CI=true (or --check) a difference there is a
+ * failure. test/gen is not committed, and is written in either case.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
@@ -27,9 +27,11 @@ const differing = [...wanted].filter(
 const leftOver = [...present].filter((path) => !wanted.has(path));
 
 const checkOnly = process.argv.includes("--check") || isTrue(process.env.CI);
-if (checkOnly && differing.length + leftOver.length > 0) {
-  for (const [path] of differing) console.error(`${path}: not what proto/ says`);
-  for (const path of leftOver) console.error(`${path}: generated from nothing in proto/`);
+const stale = [...differing.map(([path]) => path), ...leftOver].filter((path) =>
+  path.startsWith("src/"),
+);
+if (checkOnly && stale.length > 0) {
+  for (const path of stale) console.error(`${path}: not what proto/ says`);
   console.error("Run `pnpm --filter @titan/proto generate` without CI set, and commit the result.");
   process.exit(1);
 }
