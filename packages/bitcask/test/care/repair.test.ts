@@ -114,7 +114,7 @@ describe("repair", () => {
 
   test("makes a damaged deletion again that the hint knows of", async () => {
     const machine = portsOver((await damagedStore()).disk);
-    await repair(DIRECTORY, machine);
+    await repair(DIRECTORY, { ports: machine.ports });
     const db = await Bitcask.open(DIRECTORY, { ...SAMPLE_OPTIONS, ports: machine.ports });
     await db.put("victim", "v".repeat(400));
     await db.delete("victim");
@@ -132,7 +132,7 @@ describe("repair", () => {
     expect(holder).toBeDefined();
     const bytes = Buffer.from(fileSystem.contents(holder ?? ""));
     fileSystem.flipBit(holder ?? "", bytes.lastIndexOf("victim"), 0);
-    const report = await repair(DIRECTORY, machine);
+    const report = await repair(DIRECTORY, { ports: machine.ports });
     expect(report.found.damages[0]?.lost[0]).toMatchObject({ isDeletion: true, source: "hint" });
     expect((await read(fileSystem.snapshot())).has("victim")).toBe(false);
   });
@@ -187,7 +187,7 @@ describe("repair", () => {
     const { disk, path } = await damagedStore();
     const damaged = bytesAt(disk, path);
     const done = portsOver(disk.clone());
-    await repair(DIRECTORY, done);
+    await repair(DIRECTORY, { ports: done.ports });
     const expected = await read(done.fileSystem.snapshot());
     expect(expected.size).toBeGreaterThan(10);
     const images = await crashImages(disk, async ({ ports }) => {
@@ -211,7 +211,7 @@ describe("repair", () => {
   test("that fails at any operation says so in a typed error and can be repeated", async () => {
     const { disk } = await damagedStore();
     const done = portsOver(disk.clone());
-    await repair(DIRECTORY, done);
+    await repair(DIRECTORY, { ports: done.ports });
     const expected = await read(done.fileSystem.snapshot());
     const operations = await failEach(
       disk,
