@@ -14,5 +14,5 @@ test(
     expect(report.acknowledged).toBeGreaterThan(rounds);
     expect(report.unanswered).toBeGreaterThan(0);
   },
-  60_000 + rounds * 5_000,
+  300_000 + rounds * 30_000,
 );

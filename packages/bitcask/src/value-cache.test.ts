@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { expect, test, vi } from "vitest";
 import { CacheEntries } from "./cache-entries.js";
 import { KeyProbe } from "./keydir/key-probe.js";
@@ -46,7 +47,7 @@ test("a value comes back, as a copy, until it is pushed out; the bound holds", (
   expect(get(cache, 7)).toEqual(Uint8Array.of(1, 2, 3));
   for (let record = 100; record < 10_000; record++) {
     read(cache, record);
-    expect(cache.bytes).toBeLessThanOrEqual(100 * EACH);
+    assert.ok(cache.bytes <= 100 * EACH, "cache.bytes <= 100 * EACH");
   }
   expect(get(cache, 100)).toBeUndefined();
   expect(cache.bytes).toBeGreaterThan(80 * EACH);
@@ -173,13 +174,13 @@ test.each([20_000, 200_000])("within %i bytes it never tells anything but the ne
     const address = cache.find(key);
     const version = newest.get(number);
     if (address !== 0) {
-      expect(cache.expiresAt(address)).toBe(version?.expiresAt);
-      expect(Buffer.compare(cache.read(address, slab), version?.value ?? VALUE)).toBe(0);
+      assert.equal(cache.expiresAt(address), version?.expiresAt);
+      assert.equal(Buffer.compare(cache.read(address, slab), version?.value ?? VALUE), 0);
     } else if (version !== undefined) {
       if (chance < 10) cache.add(key, version);
       else cache.addToFreeRoom(key, version);
     }
-    expect(cache.bytes).toBeLessThanOrEqual(bound);
+    assert.ok(cache.bytes <= bound, "cache.bytes <= bound");
   }
   expect(cache.hits).toBeGreaterThan(10_000);
 });

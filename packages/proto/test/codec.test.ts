@@ -1,4 +1,5 @@
 /** The generated codec against an independent twin: ts-proto's own, generated from the same contract. */
+import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import * as reflection from "../src/gen/grpc/reflection/v1/codec.js";
@@ -44,11 +45,11 @@ describe.each(cases)("$name", ({ type, mine, reference }) => {
     check(
       fc.property(message, (fields) => {
         const encoded = Uint8Array.from(mine.encode(fields).finish());
-        expect(hex(encoded)).toBe(hex(reference.encode(fields).finish()));
+        assert.equal(hex(encoded), hex(reference.encode(fields).finish()));
         const decoded = mine.decode(encoded);
-        expect(decoded).toStrictEqual(fields);
-        expect(decoded).toStrictEqual(reference.decode(encoded));
-        expect(Object.keys(decoded)).toEqual(Object.keys(reference.decode(encoded)));
+        assert.deepEqual(decoded, fields);
+        assert.deepEqual(decoded, reference.decode(encoded));
+        assert.deepEqual(Object.keys(decoded), Object.keys(reference.decode(encoded)));
       }),
     );
   });
@@ -59,9 +60,9 @@ describe.each(cases)("$name", ({ type, mine, reference }) => {
     );
     check(
       fc.property(part, (fields) => {
-        expect(mine.fromPartial(fields)).toStrictEqual(reference.fromPartial(fields));
+        assert.deepEqual(mine.fromPartial(fields), reference.fromPartial(fields));
         const completed = mine.encode(mine.fromPartial(fields)).finish();
-        expect(hex(mine.encode(fields).finish())).toBe(hex(completed));
+        assert.equal(hex(mine.encode(fields).finish()), hex(completed));
       }),
     );
   });

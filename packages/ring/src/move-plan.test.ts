@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { nodes } from "../test/arbitrary-nodes.js";
@@ -35,12 +36,12 @@ describe("a plan of ranges", () => {
       fc.property(rings, rings, (from, to) => {
         const plan = planRangeMoves(from, to);
         for (const [at, move] of plan.entries()) {
-          expect(move.start).toBeLessThan(move.end);
+          assert.ok(move.start < move.end, "move.start < move.end");
           const next = plan[at + 1];
           if (next === undefined) continue;
-          expect(move.end).toBeLessThanOrEqual(next.start);
+          assert.ok(move.end <= next.start, "move.end <= next.start");
           const isOne = move.end === next.start && move.from === next.from && move.to === next.to;
-          expect(isOne).toBe(false);
+          assert.equal(isOne, false);
         }
       }),
     );

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { nodes } from "../test/arbitrary-nodes.js";
@@ -36,7 +37,7 @@ function expectEvenZones(placement: Placement, ring: Ring): void {
     });
     const most = Math.max(...used.map(({ chosen }) => chosen));
     for (const { chosen, left } of used) {
-      if (left > 0) expect(chosen).toBeGreaterThanOrEqual(most - 1);
+      if (left > 0) assert.ok(chosen >= most - 1, "chosen >= most - 1");
     }
   }
 }
@@ -49,8 +50,8 @@ describe("a placement", () => {
         const placement = placeShards(ring, { shards, replicas });
         expect(placement.length).toBe(shards);
         for (const ids of placement) {
-          expect(ids.length).toBe(Math.min(replicas, given.length));
-          expect(new Set(ids).size).toBe(ids.length);
+          assert.equal(ids.length, Math.min(replicas, given.length));
+          assert.equal(new Set(ids).size, ids.length);
         }
         expectEvenZones(placement, ring);
       }),
@@ -171,7 +172,7 @@ describe("a placement after another", () => {
           const ring = new Ring(given, OPTIONS);
           previous = placeShards(ring, { ...size, previous });
           for (const ids of previous) {
-            expect(new Set(ids).size).toBe(Math.min(size.replicas, given.length));
+            assert.equal(new Set(ids).size, Math.min(size.replicas, given.length));
             for (const id of ids) expect(ring.node(id)).toBeDefined();
           }
           expectEvenZones(previous, ring);

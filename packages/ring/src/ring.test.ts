@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { ids, nodes } from "../test/arbitrary-nodes.js";
@@ -36,14 +37,12 @@ describe("shares", () => {
   });
 
   test("follow the weights", () => {
-    fc.assert(
-      fc.property(fc.integer({ min: 2, max: 8 }), (weight) => {
-        const ring = new Ring([{ id: "heavy", weight }, { id: "a" }, { id: "b" }]);
-        const share = sharesOf(ring).get("heavy") ?? 0;
-        expect(share / (weight / (weight + 2))).toBeGreaterThan(0.85);
-        expect(share / (weight / (weight + 2))).toBeLessThan(1.15);
-      }),
-    );
+    for (let weight = 2; weight <= 8; weight++) {
+      const ring = new Ring([{ id: "heavy", weight }, { id: "a" }, { id: "b" }]);
+      const share = sharesOf(ring).get("heavy") ?? 0;
+      expect(share / (weight / (weight + 2))).toBeGreaterThan(0.85);
+      expect(share / (weight / (weight + 2))).toBeLessThan(1.15);
+    }
   });
 });
 
@@ -55,7 +54,7 @@ describe("a node that", () => {
       fc.property(some, ([given, weight]) => {
         const before = new Ring(given, { virtualNodes: 20 });
         const after = before.withNode({ id: "the new one", weight });
-        for (const move of planRangeMoves(before, after)) expect(move.to).toBe("the new one");
+        for (const move of planRangeMoves(before, after)) assert.equal(move.to, "the new one");
       }),
       { numRuns: 20 },
     );
@@ -67,7 +66,7 @@ describe("a node that", () => {
         const before = new Ring(given, { virtualNodes: 20 });
         const leaving = before.nodes[0]?.id ?? "";
         for (const move of planRangeMoves(before, before.withoutNode(leaving))) {
-          expect(move.from).toBe(leaving);
+          assert.equal(move.from, leaving);
         }
       }),
       { numRuns: 20 },
@@ -80,7 +79,7 @@ describe("a node that", () => {
         const before = new Ring([...given, { id: "it", weight: 4 }], { virtualNodes: 20 });
         const after = before.withNode({ id: "it", weight });
         for (const { from, to } of planRangeMoves(before, after)) {
-          expect(weight > 4 ? to : from).toBe("it");
+          assert.equal(weight > 4 ? to : from, "it");
         }
       }),
       { numRuns: 20 },
@@ -98,7 +97,7 @@ describe("a ring", () => {
           .toReversed()
           .reduce((ring, node) => ring.withNode(node), new Ring([{ id: "gone" }], options))
           .withoutNode("gone");
-        expect([...oneByOne.points()]).toEqual([...together.points()]);
+        assert.deepEqual([...oneByOne.points()], [...together.points()]);
         for (const key of keys) expect(oneByOne.ownerOf(key)).toBe(together.ownerOf(key));
       }),
       { numRuns: 20 },
@@ -114,7 +113,7 @@ describe("a ring", () => {
         const tokens = [value, 0n, TOKEN_SPACE - 1n, ...around.slice(0, 60), ...around.slice(-6)];
         for (const token of tokens.filter((one) => one >= 0n && one < TOKEN_SPACE)) {
           const expected = (points.find((point) => point.token >= token) ?? points[0])?.owner;
-          expect(ring.ownerOfToken(toToken(token))).toBe(expected);
+          assert.equal(ring.ownerOfToken(toToken(token)), expected);
         }
       }),
     );

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { TOKEN_SPACE, type Token, tokenOf, toToken } from "./token.js";
@@ -17,7 +18,7 @@ describe("ranges", () => {
         for (const one of [value, ...near]) {
           if (one < 0n || one >= TOKEN_SPACE) continue;
           const expected = given.findLastIndex((start) => start <= one);
-          expect(ranges.rangeOfToken(toToken(one))).toBe(expected);
+          assert.equal(ranges.rangeOfToken(toToken(one)), expected);
         }
       }),
     );
@@ -30,7 +31,7 @@ describe("ranges", () => {
         expect(starts.length).toBe(count);
         const sizes = starts.map((start, at) => (starts[at + 1] ?? TOKEN_SPACE) - start);
         const size = TOKEN_SPACE / BigInt(count);
-        for (const one of sizes) expect(one === size || one === size + 1n).toBe(true);
+        for (const one of sizes) assert.equal(one === size || one === size + 1n, true);
       }),
       { numRuns: 30 },
     );

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { describe, expect, test, vi } from "vitest";
 import { isBitcaskError } from "../errors.js";
 import { SeededRandom } from "../testing/seeded-random.js";
@@ -74,9 +75,9 @@ class Run {
     const location = randomLocation(this.random, this.sequence);
     const was = this.keydir.set(this.asKey(key), location, this.out);
     const old = this.model.get(key);
-    expect(was).toBe(old === undefined ? "none" : "location");
+    assert.equal(was, old === undefined ? "none" : "location");
     if (old !== undefined)
-      expect({ ...this.out, isNewest: false }).toEqual({ ...old, isNewest: false });
+      assert.deepEqual({ ...this.out, isNewest: false }, { ...old, isNewest: false });
     this.model.set(key, location);
   }
 
@@ -85,9 +86,9 @@ class Run {
     this.sequence++;
     const was = this.keydir.delete(this.asKey(key), this.sequence, this.out);
     const old = this.model.get(key);
-    expect(was).toBe(old === undefined ? "none" : "location");
+    assert.equal(was, old === undefined ? "none" : "location");
     if (old !== undefined)
-      expect({ ...this.out, isNewest: false }).toEqual({ ...old, isNewest: false });
+      assert.deepEqual({ ...this.out, isNewest: false }, { ...old, isNewest: false });
     this.model.delete(key);
   }
 
@@ -96,10 +97,10 @@ class Run {
     const view = this.views[this.random.nextInt(this.views.length + 1)];
     const model = view?.model ?? this.model;
     const found = this.keydir.get(this.asKey(key), this.out, view?.snapshot);
-    expect(found).toBe(model.has(key));
+    assert.equal(found, model.has(key));
     if (found)
-      expect({ ...this.out, isNewest: false }).toEqual({ ...model.get(key), isNewest: false });
-    expect(this.keydir.has(key === "" ? "" : toBytes(key))).toBe(this.model.has(key));
+      assert.deepEqual({ ...this.out, isNewest: false }, { ...model.get(key), isNewest: false });
+    assert.equal(this.keydir.has(key === "" ? "" : toBytes(key)), this.model.has(key));
   }
 
   /** A merge takes out a key that has expired; open views go on seeing it. */
@@ -108,9 +109,9 @@ class Run {
     const location = this.model.get(key);
     if (location === undefined) return;
     const elsewhere = { fileId: location.fileId, position: location.position + 1 };
-    expect(this.keydir.forget(this.asKey(key), elsewhere, this.out)).toBe(false);
-    expect(this.keydir.forget(this.asKey(key), location, this.out)).toBe(true);
-    expect({ ...this.out, isNewest: false }).toEqual({ ...location, isNewest: false });
+    assert.equal(this.keydir.forget(this.asKey(key), elsewhere, this.out), false);
+    assert.equal(this.keydir.forget(this.asKey(key), location, this.out), true);
+    assert.deepEqual({ ...this.out, isNewest: false }, { ...location, isNewest: false });
     this.model.delete(key);
     // Views opened before the next write may still see the key: there are none.
     this.set();
@@ -127,8 +128,8 @@ class Run {
       position: this.random.nextInt(2 ** 32),
       size: this.random.nextInt(2 ** 32),
     };
-    expect(this.keydir.relocate(this.asKey(key), { fileId: 1, position: 0.5 }, to)).toBe(false);
-    expect(this.keydir.relocate(this.asKey(key), from, to)).toBe(true);
+    assert.equal(this.keydir.relocate(this.asKey(key), { fileId: 1, position: 0.5 }, to), false);
+    assert.equal(this.keydir.relocate(this.asKey(key), from, to), true);
     for (const model of [this.model, ...this.views.map((other) => other.model)]) {
       const location = model.get(key);
       if (location?.sequence === from.sequence) model.set(key, { ...location, ...to });
@@ -189,9 +190,9 @@ class Run {
       seen.push(key);
       if (random.nextInt(8) === 0) this.write();
       cursor.location(this.out);
-      expect({ ...this.out, isNewest: false }).toEqual({ ...model.get(key), isNewest: false });
+      assert.deepEqual({ ...this.out, isNewest: false }, { ...model.get(key), isNewest: false });
     }
-    expect(seen).toEqual(expected);
+    assert.deepEqual(seen, expected);
   }
 
   write(): void {
@@ -210,7 +211,7 @@ class Run {
     else if (dice < 96) this.closeView();
     else if (dice < 97) this.keydir.trim(this.random.nextInt(20));
     else if (this.random.nextInt(10) === 0) this.scan();
-    expect(this.keydir.size).toBe(this.model.size);
+    assert.equal(this.keydir.size, this.model.size);
   }
 }
 

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { describe, expect, test, vi } from "vitest";
 import { SeededRandom } from "../testing/seeded-random.js";
 import { Keydir } from "./keydir.js";
@@ -48,20 +49,20 @@ describe("a keydir of many leaves", () => {
     };
     const check = (): void => {
       const expected = [...live.keys()].sort();
-      expect(keydir.size).toBe(live.size);
-      expect(keysOf(keydir)).toEqual(expected);
-      expect(keysOf(keydir, true)).toEqual(expected.reverse());
+      assert.equal(keydir.size, live.size);
+      assert.deepEqual(keysOf(keydir), expected);
+      assert.deepEqual(keysOf(keydir, true), expected.reverse());
       const out = createLocation();
       const wrong: string[] = [];
       for (const [key, location] of live) {
         if (!keydir.get(key, out) || out.position !== location.position) wrong.push(key);
       }
-      expect(wrong).toEqual([]);
+      assert.deepEqual(wrong, []);
     };
     for (const key of keys) set(key);
     check();
     for (const key of keys.slice(0, 55_000)) {
-      expect(keydir.delete(key, ++sequence)).toBe("location");
+      assert.equal(keydir.delete(key, ++sequence), "location");
       live.delete(key);
     }
     check();
@@ -105,8 +106,8 @@ describe("a keydir of many leaves", () => {
       }
     }
     const out = createLocation();
-    for (const [key, at] of live) expect(keydir.get(key, out) && out.sequence).toBe(at);
-    expect(keysOf(keydir)).toEqual([...live.keys()].sort());
+    for (const [key, at] of live) assert.equal(keydir.get(key, out) && out.sequence, at);
+    assert.deepEqual(keysOf(keydir), [...live.keys()].sort());
     // Half as much again as the live keys, and the fixed first allocations of all tables.
     expect(keydir.stats().bytes).toBeLessThan(1.6 * liveBytes + 8 * 1024 * 1024);
   });
@@ -116,7 +117,7 @@ describe("a keydir of many leaves", () => {
     const count = 100_000;
     const keys = Array.from({ length: count }, (_, i) => i.toString().padStart(8, "0"));
     for (const [i, key] of keys.entries()) keydir.set(key, locationOf(i + 1));
-    expect(keysOf(keydir)).toEqual(keys);
+    assert.deepEqual(keysOf(keydir), keys);
     expect(keydir.stats().bytes / count).toBeLessThan(75);
   });
 
@@ -183,11 +184,11 @@ describe("a bulk load", () => {
       const live = [...newest].filter(([, { gone }]) => !gone);
       expect(keydir.size).toBe(live.length);
       expect(dead).toBe(puts - live.length);
-      expect(keysOf(keydir)).toEqual(live.map(([key]) => key).sort());
+      assert.deepEqual(keysOf(keydir), live.map(([key]) => key).sort());
       const out = createLocation();
       for (const [key, { location, gone }] of newest) {
-        expect(keydir.get(key, out)).toBe(!gone);
-        if (!gone) expect({ ...out, isNewest: false }).toEqual({ ...location, isNewest: false });
+        assert.equal(keydir.get(key, out), !gone);
+        if (!gone) assert.deepEqual({ ...out, isNewest: false }, { ...location, isNewest: false });
       }
       // And goes on as a keydir like any other.
       let sequence = 1_000_000;

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { describe, expect, test } from "vitest";
@@ -144,7 +145,7 @@ describe("limits", () => {
     for (const cursor = keydir.cursor(); cursor.next(); ) rows++;
     expect(rows).toBe(full);
     for (let i = 0; i < full; i++) {
-      expect(keydir.delete(`key ${i} ${"z".repeat(i % 90)}`, ++sequence)).toBe("location");
+      assert.equal(keydir.delete(`key ${i} ${"z".repeat(i % 90)}`, ++sequence), "location");
     }
     expect(keydir.size).toBe(0);
     fill();

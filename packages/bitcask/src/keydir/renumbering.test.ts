@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { describe, expect, test } from "vitest";
 import { SeededRandom } from "../testing/seeded-random.js";
 import { Keydir } from "./keydir.js";
@@ -52,7 +53,7 @@ class Subject {
 
   delete(key: string): void {
     const was = this.keydir.delete(toBytes(key), ++this.sequence);
-    expect(was).toBe(this.model.delete(key) ? "location" : "none");
+    assert.equal(was, this.model.delete(key) ? "location" : "none");
   }
 
   /** Closes the keydir and opens it again, without a file between. */
@@ -77,15 +78,15 @@ class Subject {
 
   check(): void {
     const { keydir, model } = this;
-    expect(keydir.size).toBe(model.size);
+    assert.equal(keydir.size, model.size);
     const out = createLocation();
     for (const [key, location] of model) {
-      expect(keydir.get(toBytes(key), out)).toBe(true);
-      expect(out).toEqual({ ...location, isNewest: true });
+      assert.equal(keydir.get(toBytes(key), out), true);
+      assert.deepEqual(out, { ...location, isNewest: true });
     }
     for (let miss = 0; miss < 500; miss++) {
       const key = randomKey(this.random);
-      expect(keydir.has(toBytes(key))).toBe(model.has(key));
+      assert.equal(keydir.has(toBytes(key)), model.has(key));
     }
   }
 
@@ -95,7 +96,7 @@ class Subject {
       const seen: string[] = [];
       const cursor = this.keydir.cursor({ reverse });
       while (cursor.next()) seen.push(Buffer.from(cursor.key()).toString("latin1"));
-      expect(seen).toEqual(reverse ? [...keys].reverse() : keys);
+      assert.deepEqual(seen, reverse ? [...keys].reverse() : keys);
     }
   }
 }

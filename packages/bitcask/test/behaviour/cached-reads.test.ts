@@ -2,6 +2,7 @@
  * Every way to read, through a cache that is always too small, beside a map: whatever was overwritten,
  * deleted, merged or has expired since, no read tells of it. `TITAN_SEED` replays a run.
  */
+import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import type { BatchOperation, Bitcask, Snapshot } from "../../src/index.js";
 import { SeededRandom, seedFrom } from "../../src/testing/index.js";
@@ -114,9 +115,9 @@ class Twins {
     };
     const keys = Array.from({ length: 3 }, () => this.key());
     const [first = "", second = ""] = keys;
-    expect(text(db.getSync(first)), first).toBe(expected(first));
-    expect(text(await db.get(second)), second).toBe(expected(second));
-    expect((await db.getMany(keys)).map(text), keys.join()).toEqual(keys.map(expected));
+    assert.equal(text(db.getSync(first)), expected(first), first);
+    assert.equal(text(await db.get(second)), expected(second), second);
+    assert.deepEqual((await db.getMany(keys)).map(text), keys.map(expected), keys.join());
     if (!this.isOneIn(10)) return;
     const rows = [...db.entriesSync({ gte: first, limit: 20 })];
     const sorted = [...contents.keys()].filter((key) => key >= first && expected(key)).sort();
