@@ -6,21 +6,12 @@ settings:
 
 catalogs:
   default:
-    '@arethetypeswrong/core':
-      specifier: 0.18.5
-      version: 0.18.5
-    '@biomejs/biome':
-      specifier: 2.6.8
-      version: 2.6.8
     '@bufbuild/buf':
       specifier: 1.75.0
       version: 1.75.0
     '@bufbuild/protobuf':
       specifier: ^2.17.0
       version: 2.17.0
-    '@changesets/cli':
-      specifier: 2.31.1
-      version: 2.31.1
     '@grpc/grpc-js':
       specifier: ^1.14.7
       version: 1.14.7
@@ -51,9 +42,6 @@ catalogs:
     keyv:
       specifier: ^5.6.0
       version: 5.6.0
-    knip:
-      specifier: 6.44.2
-      version: 6.44.2
     nice-grpc:
       specifier: ^2.1.18
       version: 2.1.18
@@ -66,12 +54,6 @@ catalogs:
     nice-grpc-server-health:
       specifier: ^2.0.20
       version: 2.0.20
-    oxlint:
-      specifier: 1.94.0
-      version: 1.94.0
-    oxlint-tsgolint:
-      specifier: 7.0.2007
-      version: 7.0.2007
     picocolors:
       specifier: ^1.1.1
       version: 1.1.1
@@ -84,9 +66,6 @@ catalogs:
     protobufjs-cli:
       specifier: ^2.7.1
       version: 2.7.1
-    publint:
-      specifier: 0.3.25
-      version: 0.3.25
     tape:
       specifier: ^5.10.2
       version: 5.10.2
@@ -96,15 +75,9 @@ catalogs:
     tsup:
       specifier: 8.5.1
       version: 8.5.1
-    turbo:
-      specifier: 2.11.11
-      version: 2.11.11
     typescript:
       specifier: 5.9.3
       version: 5.9.3
-    typescript-native:
-      specifier: npm:typescript@7.0.2
-      version: 7.0.2
     unstorage:
       specifier: ^1.17.6
       version: 1.17.6
@@ -121,57 +94,60 @@ catalogs:
       specifier: ^4.6.7
       version: 4.6.7
 
+packageExtensionsChecksum: sha256-jI6RFLvy2cBGsua19cWedpUvZ/gLxVeetsFury835n0=
+
 importers:
 
   .:
-    devDependencies:
-      '@arethetypeswrong/core':
-        specifier: 'catalog:'
-        version: 0.18.5
-      '@biomejs/biome':
-        specifier: 'catalog:'
-        version: 2.6.8
-      '@changesets/cli':
-        specifier: 'catalog:'
-        version: 2.31.1(@types/node@20.19.43)
+    dependencies:
       '@titan/bitcask':
         specifier: workspace:*
         version: link:packages/bitcask
+      '@titan/cli':
+        specifier: workspace:*
+        version: link:apps/cli
       '@titan/node':
         specifier: workspace:*
         version: link:apps/node
+    devDependencies:
+      '@arethetypeswrong/core':
+        specifier: 0.18.5
+        version: 0.18.5
+      '@biomejs/biome':
+        specifier: 2.6.8
+        version: 2.6.8
+      '@changesets/cli':
+        specifier: 2.31.1
+        version: 2.31.1(@types/node@20.19.43)
       '@types/node':
-        specifier: 'catalog:'
+        specifier: ^20.19.0
         version: 20.19.43
       knip:
-        specifier: 'catalog:'
+        specifier: 6.44.2
         version: 6.44.2
       oxlint:
-        specifier: 'catalog:'
+        specifier: 1.94.0
         version: 1.94.0(oxlint-tsgolint@7.0.2007)
       oxlint-tsgolint:
-        specifier: 'catalog:'
+        specifier: 7.0.2007
         version: 7.0.2007
       publint:
-        specifier: 'catalog:'
+        specifier: 0.3.25
         version: 0.3.25
-      titan:
-        specifier: workspace:*
-        version: link:apps/cli
       tsup:
-        specifier: 'catalog:'
+        specifier: 8.5.1
         version: 8.5.1(jiti@2.7.0)(postcss@8.5.33)(typescript@5.9.3)(yaml@2.9.1)
       turbo:
-        specifier: 'catalog:'
+        specifier: 2.11.11
         version: 2.11.11
       typescript:
-        specifier: 'catalog:'
+        specifier: 5.9.3
         version: 5.9.3
       typescript-native:
-        specifier: 'catalog:'
+        specifier: npm:typescript@7.0.2
         version: typescript@7.0.2
       vitest:
-        specifier: 'catalog:'
+        specifier: 4.1.12
         version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
 
   apps/bench:

@@ -5,11 +5,8 @@ packages:
 
 # One version of each dependency for the whole house; packages refer to it as "catalog:".
 catalog:
-  "@arethetypeswrong/core": 0.18.5
-  "@biomejs/biome": 2.6.8
   "@bufbuild/buf": 1.75.0
   "@bufbuild/protobuf": ^2.17.0
-  "@changesets/cli": 2.31.1
   "@grpc/grpc-js": ^1.14.7
   "@keyv/test-suite": 2.1.2
   "@opentelemetry/api": ^1.9.0
@@ -20,30 +17,32 @@ catalog:
   esbuild: ^0.27.7
   fast-check: ^4.10.2
   keyv: ^5.6.0
-  knip: 6.44.2
   nice-grpc: ^2.1.18
   nice-grpc-common: ^2.0.4
   nice-grpc-error-details: ^0.2.12
   nice-grpc-server-health: ^2.0.20
-  oxlint: 1.94.0
-  oxlint-tsgolint: 7.0.2007
   picocolors: ^1.1.1
   pino: ^10.4.0
   protobufjs: ^8.8.1
   protobufjs-cli: ^2.7.1
-  publint: 0.3.25
   tape: ^5.10.2
   ts-proto: 2.18.0
   tsup: 8.5.1
-  turbo: 2.11.11
   typescript: 5.9.3
-  # The same compiler rewritten natively. It has no JavaScript API, which tsup needs.
-  typescript-native: npm:typescript@7.0.2
   unstorage: ^1.17.6
   valibot: ^1.6.0
   vitest: 4.1.12
   xxhash-wasm: ^1.1.0
   zod: ^4.6.7
+
+# npm reads the root's package.json when it installs from a git URL, and knows neither "catalog:"
+# nor "workspace:". So that file names its tools' versions itself, and gets the commands from here.
+packageExtensions:
+  "@titan/kv":
+    dependencies:
+      "@titan/bitcask": workspace:*
+      "@titan/cli": workspace:*
+      "@titan/node": workspace:*
 
 # Nothing is built from source at install: binaries come inside registry packages.
 onlyBuiltDependencies: []

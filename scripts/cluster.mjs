@@ -152,7 +152,7 @@ switch (verb) {
     await untilServing(nodes);
     printStates(nodes);
     console.log(`\n  export TITAN_ENDPOINTS=${nodes.map(({ grpcAddr }) => grpcAddr).join(",")}`);
-    console.log('  npx titan put greeting "hello, world"');
+    console.log('  npx @titan/cli put greeting "hello, world"');
     break;
   }
   case "stop": {

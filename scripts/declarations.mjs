@@ -18,7 +18,7 @@ const PLATFORM = "packages/platform/src/index";
 /** "level/index" for each subpath whose types are in dist/level/index.d.ts. */
 function entryNames() {
   const { exports } = JSON.parse(readFileSync("package.json", "utf8"));
-  const types = Object.values(exports).flatMap((target) => target.import?.types ?? []);
+  const types = Object.values(exports).flatMap((target) => (target.import ?? target).types ?? []);
   return types.map((file) => file.replace(/^\.\/dist\/(.*)\.d\.ts$/, "$1"));
 }
 

@@ -33,7 +33,7 @@ function printedCommands(server) {
       printed += chunk;
       hasStopped ||= printed.includes(STOPPED);
       if (!printed.includes("Ctrl-C")) return;
-      resolve([...printed.matchAll(/^ {2}(npx titan .+)$/gm)].map((match) => match[1]));
+      resolve([...printed.matchAll(/^ {2}(npx .+)$/gm)].map((match) => match[1]));
     });
     server.once("exit", (code) => reject(new Error(`npm start ended with ${code}`)));
   });
@@ -66,7 +66,7 @@ try {
       throw new Error(`get printed ${JSON.stringify(printed)}`);
     }
   }
-  process.kill(-server.pid, "SIGINT");
+  process.kill(-Number(server.pid), "SIGINT");
   // npm itself reports a Ctrl-C as the signal or as 0; what counts is what the server did.
   await within(STOP_TIMEOUT_MS, "stopping", ended);
   if (!hasStopped) throw new Error("Ctrl-C did not stop the server cleanly");
@@ -75,7 +75,8 @@ try {
   console.error(`First steps failed: ${error.message}`);
   process.exitCode = 1;
 } finally {
-  if (server.exitCode === null && server.signalCode === null) process.kill(-server.pid, "SIGKILL");
+  if (server.exitCode === null && server.signalCode === null)
+    process.kill(-Number(server.pid), "SIGKILL");
   // The node is in a session of its own and ends when its parent is gone.
   await within(STOP_TIMEOUT_MS, "ending", ended).catch((error) => console.error(error.message));
   rmSync(dataDir, { recursive: true, force: true, maxRetries: 5 });

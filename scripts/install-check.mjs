@@ -1,24 +1,53 @@
 /**
- * Packs every published package, installs the tarballs with npm in an empty folder, and runs there the
- * first program of each library's README as an ES module and as CommonJS, and type-checks it. Needs the
- * registry for third-party dependencies.
+ * Installs Titan into empty folders, from tarballs and from a git URL, with npm and with pnpm. In
+ * each it starts the server and runs the first program of each library's README, as an ES module
+ * and as CommonJS. Needs a build, and the registry for third-party dependencies. The git URL is
+ * this checkout's last commit.
+ *
+ *   node scripts/install-check.mjs [npm-tarballs] [pnpm-tarballs] [npm-git] [pnpm-git]
  */
+import { strictEqual } from "node:assert";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join } from "node:path";
-import { pnpm, ROOT } from "./toolchain.mjs";
+import { basename, join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { pack } from "./published.mjs";
+import { PNPM, ROOT, TSC } from "./toolchain.mjs";
 
-const START_TIMEOUT_MS = 60_000;
+const START_TIMEOUT_MS = 240_000;
 const STOP_TIMEOUT_MS = 20_000;
-const PROGRAM_TIMEOUT_MS = 60_000;
+const COMMAND_TIMEOUT_MS = 1_200_000;
 const LIBRARIES = ["bitcask", "raft", "ring", "proto", "client"];
-const scratch = mkdtempSync(join(tmpdir(), "titan-install-"));
-const tarballs = join(scratch, "tarballs");
-const inScratch = { cwd: scratch, stdio: "inherit" };
-// The compiler that users of the packages have, not the native one.
-const tsc = join(ROOT, "node_modules", "typescript", "bin", "tsc");
+/** The compiler that most users have. It is slow, so it checks one of the installations. */
+const USERS_TSC = join(ROOT, "node_modules", "typescript", "bin", "tsc");
+const GIT_URL = `git+${pathToFileURL(ROOT).href}`;
+const env = {
+  ...process.env,
+  // The clones take their builds from this checkout's cache.
+  TURBO_CACHE_DIR: join(ROOT, ".turbo", "cache"),
+  npm_config_prefer_offline: "true",
+};
+
+function run(cwd, command, ...args) {
+  try {
+    const timeout = COMMAND_TIMEOUT_MS;
+    return execFileSync(command, args, { cwd, env, timeout, encoding: "utf8" }).trim();
+  } catch (error) {
+    console.error(error.stdout);
+    throw error;
+  }
+}
+
+function npmInstall(folder, ...specifiers) {
+  run(folder, "npm", "install", "--no-audit", "--no-fund", ...specifiers);
+}
+
+function pnpmAdd(folder, settings, ...specifiers) {
+  writeFileSync(join(folder, "pnpm-workspace.yaml"), JSON.stringify(settings));
+  run(folder, "npx", ...PNPM, "add", ...specifiers);
+}
 
 function firstProgram(library) {
   const readme = readFileSync(join(ROOT, "packages", library, "README.md"), "utf8");
@@ -27,29 +56,23 @@ function firstProgram(library) {
   return fence[1];
 }
 
-/** The program as a reader of an ES module or of a CommonJS project would have it. */
-function compile(library, program, moduleKind, endpoint) {
-  const extension = moduleKind === "esm" ? "mts" : "cts";
-  const body = program.replaceAll(/\b(127\.0\.0\.1|localhost):7420\b/g, endpoint);
-  // CommonJS has no top-level await: there the same statements stand in an async function.
-  const [imports, rest] = [/^import .*$/gm, body.replaceAll(/^import .*$/gm, "")];
-  const text =
-    moduleKind === "esm"
-      ? body
-      : `${body.match(imports).join("\n")}\nasync function main(): Promise<void> {\n${rest}\n}\n` +
-        "main().catch((error: unknown) => { console.error(error); process.exit(1); });\n";
-  const file = join(scratch, `${library}-${moduleKind}.${extension}`);
-  writeFileSync(file, text);
-  const flags = ["--strict", "--module", "NodeNext", "--target", "ES2022"];
-  const libs = ["--lib", "ES2023,ESNext.Disposable", "--types", "node"];
-  execFileSync(process.execPath, [tsc, ...flags, ...libs, file], inScratch);
-  return file.replace(/ts$/, "js");
+/** Writes a program as an ES module and as CommonJS. Returns the names of the two files. */
+function writeProgram(folder, name, program) {
+  const imports = /^import [^;]*;$/gm;
+  writeFileSync(join(folder, `${name}.mts`), program);
+  // CommonJS has no top-level await, so there the statements stand in an async function.
+  writeFileSync(
+    join(folder, `${name}.cts`),
+    `${program.match(imports).join("\n")}\n` +
+      `void (async () => {\n${program.replaceAll(imports, "")}\n})();\n`,
+  );
+  return [`${name}.mts`, `${name}.cts`];
 }
 
-async function startNode() {
+async function startNode(folder) {
   const server = spawn(
-    join(scratch, "node_modules", ".bin", "titan-node"),
-    ["--grpc-addr", "127.0.0.1:0", "--data-dir", join(scratch, "data")],
+    join(folder, "node_modules", ".bin", "titan-node"),
+    ["--grpc-addr", "127.0.0.1:0", "--data-dir", join(folder, "data")],
     { stdio: ["ignore", "ignore", "inherit", "ipc"] },
   );
   const late = setTimeout(() => server.kill("SIGKILL"), START_TIMEOUT_MS);
@@ -72,33 +95,79 @@ async function stopNode(server) {
   clearTimeout(late);
 }
 
-let server;
+/** Uses what is installed. `cli` is what npx is given to run the command line. */
+async function use(folder, { libraries, cli, prefix = "@titan/", tsc = TSC }) {
+  const { server, address } = await startNode(folder);
+  try {
+    const files = libraries.flatMap((library) => {
+      const program = firstProgram(library)
+        .replaceAll(/\b(127\.0\.0\.1|localhost):7420\b/g, address)
+        .replaceAll('"@titan/', `"${prefix}`);
+      return writeProgram(folder, library, program);
+    });
+    const compilerOptions = {
+      strict: true,
+      module: "NodeNext",
+      target: "ES2022",
+      lib: ["ES2023", "ESNext.Disposable"],
+      types: ["node"],
+      typeRoots: [join(ROOT, "node_modules", "@types")],
+      skipLibCheck: tsc !== USERS_TSC,
+    };
+    writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
+    run(folder, process.execPath, tsc);
+    for (const file of files) run(folder, process.execPath, file.replace(/ts$/, "js"));
+    if (cli === undefined) return;
+    const titan = ["--offline", "--yes=false", cli, "--endpoint", address, "--timeout", "2m"];
+    run(folder, "npx", ...titan, "put", "installed", "yes");
+    strictEqual(run(folder, "npx", ...titan, "get", "installed"), "yes");
+  } finally {
+    await stopNode(server);
+  }
+}
+
+const WAYS = {
+  "npm-tarballs"(folder, tarballs) {
+    npmInstall(folder, ...tarballs);
+    run(folder, "npx", "--offline", "--yes=false", "@titan/node", "--version");
+    return use(folder, { libraries: LIBRARIES, cli: "@titan/cli", tsc: USERS_TSC });
+  },
+  "pnpm-tarballs"(folder, tarballs) {
+    // Without overrides pnpm would ask the registry for the packages that these depend on.
+    const overrides = Object.fromEntries(
+      tarballs.map((file) => [`@titan/${basename(file).split("-")[1]}`, `file:${file}`]),
+    );
+    pnpmAdd(folder, { overrides }, ...tarballs);
+    return use(folder, { libraries: ["bitcask", "client"], cli: "titan" });
+  },
+  "npm-git"(folder) {
+    npmInstall(folder, GIT_URL);
+    return use(folder, { libraries: ["bitcask", "client"], cli: "titan", prefix: "@titan/kv/" });
+  },
+  "pnpm-git"(folder) {
+    const commit = run(ROOT, "git", "rev-parse", "HEAD");
+    const urls = ["packages/bitcask", "apps/node"].map(
+      (path) => `${GIT_URL}#${commit}&path:${path}`,
+    );
+    const onlyBuiltDependencies = urls.map((url) => `@titan/${basename(url)}@${url}`);
+    pnpmAdd(folder, { onlyBuiltDependencies }, ...urls);
+    return use(folder, { libraries: ["bitcask"] });
+  },
+};
+
+const scratch = mkdtempSync(join(tmpdir(), "titan-install-"));
 try {
-  const names = [...LIBRARIES.map((name) => `./packages/${name}`), "./apps/node", "./apps/cli"];
-  for (const name of names) {
-    if ((await pnpm("--dir", name, "pack", "--pack-destination", tarballs)) !== 0) {
-      throw new Error(`${name} could not be packed`);
-    }
+  const tarballs = pack(scratch);
+  for (const way of process.argv.length > 2 ? process.argv.slice(2) : Object.keys(WAYS)) {
+    const startMs = performance.now();
+    const folder = join(scratch, way);
+    mkdirSync(folder);
+    writeFileSync(join(folder, "package.json"), '{ "private": true }\n');
+    await WAYS[way](folder, tarballs);
+    console.log(
+      `${way}: installs and runs (${Math.round((performance.now() - startMs) / 1000)} s)`,
+    );
   }
-  writeFileSync(join(scratch, "package.json"), '{ "private": true }\n');
-  const files = readdirSync(tarballs).map((name) => join(tarballs, name));
-  const types = `@types/node@${JSON.parse(readFileSync(join(ROOT, "node_modules/@types/node/package.json"), "utf8")).version}`;
-  execFileSync(
-    "npm",
-    ["install", "--no-audit", "--no-fund", "--prefer-offline", ...files, types],
-    inScratch,
-  );
-  const started = await startNode();
-  server = started.server;
-  for (const library of LIBRARIES) {
-    for (const moduleKind of ["esm", "cjs"]) {
-      const file = compile(library, firstProgram(library), moduleKind, started.address);
-      console.log(`$ node ${library} (${moduleKind})`);
-      execFileSync(process.execPath, [file], { ...inScratch, timeout: PROGRAM_TIMEOUT_MS });
-    }
-  }
-  console.log("Packed tarballs install and run in an empty folder.");
 } finally {
-  await stopNode(server);
   rmSync(scratch, { recursive: true, force: true });
 }

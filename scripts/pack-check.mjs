@@ -2,40 +2,24 @@
  * Packs every published package as npm would publish it, then asks publint and are-the-types-wrong about
  * the tarballs. Offline. All in one process: loading the latter's compiler is most of its time.
  */
-import { execFileSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { gunzipSync } from "node:zlib";
 import { checkPackage, createPackageFromTarballData } from "@arethetypeswrong/core";
 import { publint } from "publint";
 import { formatMessage } from "publint/utils";
-import { ROOT } from "./toolchain.mjs";
+import { pack } from "./published.mjs";
 
-// It predates `exports` and is not supported.
-const IGNORED_RESOLUTION = "node10";
+/** The most bytes that a package may unpack to, tar's headers included. */
+const BUDGETS = { "@titan/bitcask": 2_000_000 };
 const PRIVATE = /\b(from|require|import)\s*\(?\s*["']@titan\/(platform|testkit)\b/;
-
-/** Packs all packages but the root. Returns the tarballs. */
-function packAll(destination) {
-  const args = [
-    "--recursive",
-    "--filter",
-    "!{.}",
-    "pack",
-    "--pack-destination",
-    destination,
-    "--json",
-  ];
-  const options = { cwd: ROOT, encoding: "utf8", maxBuffer: 64 * 1024 * 1024 };
-  const packed = JSON.parse(execFileSync("pnpm", args, options));
-  return packed.map(({ filename }) => readFileSync(filename));
-}
 
 /** What publint finds, warnings and suggestions too, one sentence each. */
 async function lint(tarball) {
   const { buffer, byteOffset, byteLength } = tarball;
-  const pack = { tarball: buffer.slice(byteOffset, byteOffset + byteLength) };
-  const { messages, pkg } = await publint({ pack, strict: true });
+  const packed = { tarball: buffer.slice(byteOffset, byteOffset + byteLength) };
+  const { messages, pkg } = await publint({ pack: packed, strict: true });
   return messages.map((message) => `publint: ${formatMessage(message, pkg)}`);
 }
 
@@ -43,9 +27,7 @@ async function lint(tarball) {
 async function checkTypes(contents) {
   const analysis = await checkPackage(contents);
   if (analysis.types === false) return ["are-the-types-wrong: there are no types"];
-  return analysis.problems
-    .filter((problem) => problem.resolutionKind !== IGNORED_RESOLUTION)
-    .map((problem) => `are-the-types-wrong: ${JSON.stringify(problem)}`);
+  return analysis.problems.map((problem) => `are-the-types-wrong: ${JSON.stringify(problem)}`);
 }
 
 /** Code and declarations that import a private package, which is bundled: nobody could install it. */
@@ -58,15 +40,17 @@ function findPrivateImports(contents) {
 
 const scratch = mkdtempSync(join(tmpdir(), "titan-pack-"));
 try {
-  for (const tarball of packAll(scratch)) {
+  for (const file of pack(scratch)) {
+    const tarball = readFileSync(file);
     const contents = createPackageFromTarballData(tarball);
     const name = contents.packageName;
     const manifest = JSON.parse(contents.readFile(`/node_modules/${name}/package.json`));
-    if (manifest.private === true) continue;
     const problems = [...(await lint(tarball)), ...findPrivateImports(contents)];
+    const bytes = gunzipSync(tarball).length;
+    if (bytes > (BUDGETS[name] ?? Infinity)) problems.push(`its budget is ${BUDGETS[name]} bytes`);
     // A package of commands only has no types to get wrong.
     if (manifest.exports !== undefined) problems.push(...(await checkTypes(contents)));
-    console.log(`${name}: ${problems.length === 0 ? "good" : "not good"}`);
+    console.log(`${name}, ${bytes} bytes: ${problems.length === 0 ? "good" : "not good"}`);
     for (const problem of problems) console.error(`  ${problem}`);
     if (problems.length > 0) process.exitCode = 1;
   }

@@ -13,7 +13,10 @@ onStopRequest((signal) => stop(signal));
 
 await ensureInstalled();
 const built = await turbo(
-  ...["build", "--filter=@titan/node", "--filter=titan", "--output-logs=errors-only"],
+  "build",
+  "--filter=@titan/node",
+  "--filter=@titan/cli",
+  "--output-logs=errors-only",
 );
 if (built !== 0) process.exit(built);
 

@@ -1,13 +1,23 @@
-/** `npm test`: installs, builds, lints, type-checks, tests and checks the packages. */
+/** `npm test`: installs, builds, type-checks, lints and runs the quick tests. */
+import { availableParallelism } from "node:os";
 import { ensureInstalled, turbo } from "./toolchain.mjs";
 
 await ensureInstalled();
 process.exit(
   await turbo(
-    ...["build", "typecheck", "lint", "test"],
-    ...["//#format-check", "//#lint:root", "//#typecheck:root", "//#knip"],
-    ...["//#pack-check", "//#test:docs"],
-    ...["--output-logs=new-only", "--log-order=grouped"],
+    "build",
+    "typecheck",
+    "lint",
+    "test",
+    "//#format-check",
+    "//#lint:root",
+    "//#typecheck:root",
+    "//#knip",
+    "//#test:docs",
+    // One task more than there are cores fills the gaps in which tests wait.
+    `--concurrency=${availableParallelism() + 1}`,
+    "--output-logs=new-only",
+    "--log-order=grouped",
     ...process.argv.slice(2),
   ),
 );

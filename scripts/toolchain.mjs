@@ -20,6 +20,9 @@ function pinnedPnpm() {
   return JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")).packageManager;
 }
 
+/** The arguments with which npx runs the pinned pnpm. */
+export const PNPM = ["--yes", "--prefer-offline", pinnedPnpm()];
+
 /** Runs a command in the root with this terminal. Resolves with its exit code. */
 function run(command, args) {
   return new Promise((resolve, reject) => {
@@ -40,7 +43,7 @@ function run(command, args) {
 
 /** Runs the pinned pnpm. npx keeps it in npm's own cache, so later runs are offline. */
 export function pnpm(...args) {
-  return run("npx", ["--yes", "--prefer-offline", pinnedPnpm(), ...args]);
+  return run("npx", [...PNPM, ...args]);
 }
 
 /** Runs tasks of turbo.json; turbo skips those whose inputs are unchanged. */
@@ -51,7 +54,12 @@ export function turbo(...args) {
 /** Changes when the lockfile or any manifest does. */
 function manifestHash() {
   const hash = createHash("sha256").update(process.version);
-  for (const file of ["package.json", "pnpm-lock.yaml", "pnpm-workspace.yaml"]) {
+  for (const file of [
+    "package.json",
+    "pnpm-lock.yaml",
+    "pnpm-workspace.yaml",
+    "examples/package.json",
+  ]) {
     hash.update(readFileSync(join(ROOT, file)));
   }
   for (const folder of ["packages", "apps"]) {

@@ -94,6 +94,8 @@ export class Workshop {
       code,
     )
       .replaceAll(DOCUMENTED_ENDPOINT, this.endpoint)
+      .replaceAll("npx @titan/cli", "titan")
+      .replaceAll("npx @titan/node", "titan-node")
       .replaceAll(/\bnpx (titan[\w-]*)/g, "$1");
   }
 

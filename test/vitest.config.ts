@@ -1,10 +1,15 @@
 import { defineConfig } from "vitest/config";
 
-export default defineConfig({
+/** It starts a process for each program and command of the docs, so `test:thorough` runs it. */
+const LONG = ["readme.test.ts"];
+
+export default defineConfig(({ mode }) => ({
   test: {
     root: import.meta.dirname,
-    include: ["*.test.ts"],
+    include: mode === "long" ? LONG : ["*.test.ts"],
+    exclude: mode === "quick" ? LONG : [],
+    isolate: false,
     testTimeout: 300_000,
     hookTimeout: 300_000,
   },
-});
+}));

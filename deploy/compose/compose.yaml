@@ -1,7 +1,7 @@
 # A cluster of three on one machine:
 #
 #   docker compose -f deploy/compose/compose.yaml up --build
-#   npx titan put greeting "hello, world"        (from the host; 127.0.0.1:7420 is node1)
+#   npx @titan/cli put greeting "hello, world"        (from the host; 127.0.0.1:7420 is node1)
 #
 # The three found a cluster once all of them run with empty volumes. None does so alone: one that comes back without its
 # volume is refused by the others, and says how to replace it. Starting again with the same volumes goes on where it

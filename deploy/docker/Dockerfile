@@ -9,9 +9,9 @@ COPY . .
 # The version of pnpm that package.json pins; the lockfile decides the rest.
 RUN pnpm="npx --yes $(node -p 'JSON.parse(require("node:fs").readFileSync("package.json")).packageManager')" \
   && $pnpm install --frozen-lockfile \
-  && $pnpm exec turbo run build --filter=@titan/node --filter=titan \
+  && $pnpm exec turbo run build --filter=@titan/node --filter=@titan/cli \
   && $pnpm --filter=@titan/node --prod --legacy deploy /out/node \
-  && $pnpm --filter=titan --prod --legacy deploy /out/cli \
+  && $pnpm --filter=@titan/cli --prod --legacy deploy /out/cli \
   # Type declarations, maps and sources are for those who build.
   && find /out -type f \( -name '*.map' -o -name '*.d.ts' -o -name '*.d.cts' -o -name '*.d.mts' \) -delete
 

@@ -1,14 +1,12 @@
 import { defineConfig } from "tsup";
 
-export default defineConfig({
-  entry: [
-    "src/index.ts",
-    "src/level/index.ts",
-    "src/keyv/index.ts",
-    "src/testing/index.ts",
-    "src/cli/main.ts",
-  ],
-  format: ["esm", "cjs"],
-  sourcemap: true,
-  clean: true,
-});
+const entry = ["src/index.ts", "src/level/index.ts", "src/keyv/index.ts", "src/testing/index.ts"];
+
+// The package has a size budget (scripts/pack-check.mjs), so it ships readable code without maps.
+// The two builds run at once; each leaves the other's files alone when it cleans.
+export default defineConfig([
+  { entry: [...entry, "src/cli/main.ts"], format: "esm", clean: ["!**/*.cjs"] },
+  // Entry points share one copy of the store. With `treeshake`, Rollup converts the chunks to
+  // CommonJS; tsup's other converter also rewrites class fields and `?.` into slower code.
+  { entry, format: "cjs", splitting: true, treeshake: "safest", clean: ["!**/*.js"] },
+]);

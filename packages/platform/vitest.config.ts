@@ -1,11 +1,3 @@
-import { defineConfig } from "vitest/config";
+import { preset } from "../../scripts/vitest-preset.js";
 
-export default defineConfig({
-  test: {
-    include: ["src/**/*.test.ts"],
-    isolate: false,
-    testTimeout: 300_000,
-    hookTimeout: 300_000,
-    expect: { poll: { timeout: 120_000 } },
-  },
-});
+export default preset();

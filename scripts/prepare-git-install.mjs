@@ -1,0 +1,93 @@
+/**
+ * Makes the package in the current folder usable when it is installed from a git URL: builds it and
+ * installs its dependencies into dist/node_modules, since `workspace:` and `catalog:` mean nothing
+ * outside this repository. The root package becomes all published packages in one.
+ *
+ * It rewrites files, so it does nothing except in the temporary clone that npm or pnpm has made.
+ */
+import { execFileSync } from "node:child_process";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
+import { dirname, join, posix } from "node:path";
+import { PUBLISHED, pack, readManifest } from "./published.mjs";
+import { pnpm, ROOT, turbo } from "./toolchain.mjs";
+
+/** Where the clone is, by lifecycle script: npm runs `prepare` in it, and pnpm runs `prepack`. */
+const CLONES = {
+  prepare: /[\\/]_cacache[\\/]tmp[\\/]git-clone[^\\/]+$/,
+  prepack: /[\\/]tmp[\\/]_tmp_[^\\/]+$/,
+};
+
+/** The package and all Titan packages that it needs at run time. */
+function withDependencies(name) {
+  const needed = Object.keys(PUBLISHED.get(name).dependencies ?? {});
+  return [name, ...needed.filter((one) => PUBLISHED.has(one)).flatMap(withDependencies)];
+}
+
+function exitOnFailure(code) {
+  if (code !== 0) process.exit(code);
+}
+
+function write(file, text) {
+  mkdirSync(dirname(file), { recursive: true });
+  writeFileSync(file, `${text}\n`);
+}
+
+function installIntoDist(names) {
+  const tarballs = pack(join(ROOT, "node_modules", ".tarballs"), names);
+  const place = ["--prefix=dist", "--global=false", "--no-save", "--no-bin-links"];
+  const flags = ["--ignore-scripts", "--no-audit", "--no-fund", "--prefer-offline"];
+  mkdirSync("dist", { recursive: true });
+  execFileSync("npm", ["install", ...place, ...flags, ...tarballs], {
+    stdio: "inherit",
+    shell: process.platform === "win32",
+  });
+}
+
+/** Writes modules that re-export an entry point. Returns their entry for `exports`. */
+function forwardEntry(specifier) {
+  const file = specifier.replace("@titan", "./dist");
+  for (const extension of ["js", "d.ts", "d.cts"]) {
+    write(`${file}.${extension}`, `export * from "${specifier}";`);
+  }
+  write(`${file}.cjs`, `module.exports = require("${specifier}");`);
+  return { import: `${file}.js`, require: `${file}.cjs` };
+}
+
+/** Offers each entry point "@titan/x" as the subpath "./x" of the root, and each command. */
+function forwardAll(root) {
+  root.exports = { "./package.json": "./package.json" };
+  root.files = ["dist"];
+  for (const { name, exports = {}, bin = {} } of PUBLISHED.values()) {
+    for (const subpath of Object.keys(exports).filter((one) => one !== "./package.json")) {
+      const specifier = posix.join(name, subpath);
+      root.exports[specifier.replace("@titan", ".")] = forwardEntry(specifier);
+    }
+    for (const [command, file] of Object.entries(bin)) {
+      const entry = root.bin[command];
+      const target = posix.relative(dirname(entry), posix.join("dist/node_modules", name, file));
+      write(entry, `#!/usr/bin/env node\nimport "${target}";`);
+    }
+  }
+  root.exports["."] = root.exports["./bitcask"];
+}
+
+async function prepare(event) {
+  const manifest = readManifest(".");
+  const isRoot = !PUBLISHED.has(manifest.name);
+  const names = [...new Set(isRoot ? PUBLISHED.keys() : withDependencies(manifest.name))];
+  if (event === "prepare") {
+    // npm has installed the root's tools only, and not by the lockfile.
+    rmSync(join(ROOT, "node_modules"), { recursive: true, force: true });
+    const flags = ["--frozen-lockfile", "--prefer-offline", "--ignore-scripts", "--prod=false"];
+    exitOnFailure(await pnpm("install", "--force=false", ...flags));
+  }
+  exitOnFailure(await turbo("build", ...names.map((name) => `--filter=${name}`)));
+  if (isRoot || manifest.dependencies !== undefined) installIntoDist(names);
+  if (isRoot) forwardAll(manifest);
+  else rmSync(join("dist", "node_modules", manifest.name), { recursive: true, force: true });
+  for (const field of ["dependencies", "devDependencies", "scripts"]) delete manifest[field];
+  write("package.json", JSON.stringify(manifest, undefined, 2));
+}
+
+const event = process.env.npm_lifecycle_event;
+if (CLONES[event]?.test(ROOT)) await prepare(event);

@@ -1,0 +1,32 @@
+/** The packages that are published, and their tarballs. */
+import { execFileSync } from "node:child_process";
+import { existsSync, readdirSync, readFileSync } from "node:fs";
+import { join } from "node:path";
+import { PNPM, ROOT } from "./toolchain.mjs";
+
+export function readManifest(folder) {
+  return JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+}
+
+/** The manifest of each published package by its name. */
+export const PUBLISHED = new Map(
+  ["packages", "apps"]
+    .flatMap((group) => readdirSync(join(ROOT, group)).map((name) => join(ROOT, group, name)))
+    .filter((folder) => existsSync(join(folder, "package.json")))
+    .map(readManifest)
+    .filter((manifest) => manifest.private !== true)
+    .map((manifest) => [manifest.name, manifest]),
+);
+
+/** Packs built packages as they would be published. Returns the paths of the tarballs. */
+export function pack(destination, names = [...PUBLISHED.keys()]) {
+  const filters = names.map((name) => `--filter=${name}`);
+  const flags = ["--config.ignore-scripts=true", "--pack-destination", destination, "--json"];
+  const printed = execFileSync("npx", [...PNPM, ...filters, "pack", ...flags], {
+    cwd: ROOT,
+    encoding: "utf8",
+    maxBuffer: 64 * 1024 * 1024,
+    shell: process.platform === "win32",
+  });
+  return [JSON.parse(printed)].flat().map(({ filename }) => filename);
+}

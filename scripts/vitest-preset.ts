@@ -1,0 +1,41 @@
+/**
+ * The Vitest configuration that the packages share. `vitest run` runs every file or the named ones,
+ * `--mode quick` leaves out the long files, and `--mode long` runs only those.
+ */
+import { defineConfig, type TestUserConfig } from "vitest/config";
+
+interface PresetOptions extends TestUserConfig {
+  /** Files that `npm run test:thorough` runs and `npm test` does not. */
+  readonly long?: string[];
+  /** Quick files that inspect or change their process, and so need one of their own. */
+  readonly isolated?: string[];
+}
+
+const ALL = ["src/**/*.test.ts", "test/**/*.test.ts"];
+
+export function preset({ long = [], isolated = [], ...overrides }: PresetOptions = {}) {
+  return defineConfig(({ mode }) => ({
+    test: {
+      projects: [
+        {
+          extends: true,
+          // These share a process, since loading the sources takes longer than most tests do.
+          test: {
+            name: "shared",
+            include: mode === "long" ? long : ALL,
+            exclude: mode === "quick" ? [...isolated, ...long] : isolated,
+            isolate: false,
+          },
+        },
+        { extends: true, test: { name: "isolated", include: mode === "long" ? [] : isolated } },
+      ],
+      // Node loads built packages itself. Vite would transform them, which is slow to load and run.
+      server: { deps: { external: [/\/(packages|apps)\/[^/]+\/dist\//] } },
+      // Machines that run tests are busy, and no test measures time.
+      testTimeout: mode === "long" ? 900_000 : 300_000,
+      hookTimeout: 300_000,
+      expect: { poll: { timeout: 120_000 } },
+      ...overrides,
+    },
+  }));
+}
