@@ -1,6 +1,6 @@
 /** The client as its users see it. What stands behind it is put together in `kv-client.ts`. */
 
-import type { Change, InputOf, JsonInput, JsonValue, ValueOf, ValuesOption } from "@titan/platform";
+import type { Change, InputOf, ValueOf, ValuesOption } from "@titan/platform";
 import type { ClusterAdmin } from "./cluster-admin.js";
 import type { Election } from "./election.js";
 import type { Key, KeyOf, KeysOption } from "./keys.js";
@@ -234,7 +234,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   ): TitanClient<V, KeyOr<Keys, K>, W>;
 
   /** As `view({ values })`, but closing the result closes this client, too. */
-  withValues(values: "json"): TitanClient<JsonValue, K, JsonInput>;
+  withValues<O extends "json">(values: O): TitanClient<ValueOf<O>, K, InputOf<O>>;
   withValues<const O extends ValuesOption>(values: O): TitanClient<ValueOf<O>, K>;
 
   /** As `view({ keyspace })`, but closing the result closes this client, too. */
