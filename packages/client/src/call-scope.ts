@@ -1,6 +1,7 @@
 /** The life of one call: its deadline, the caller's signal and the client's close, as one signal. */
+
+import { onAbort } from "@titan/platform";
 import type { Clock } from "./ports.js";
-import { onAbort } from "./shared-abort.js";
 
 /** Why a call was ended from this side. `"answered"`: by another try, which was made beside it. */
 export type ScopeEndKind = "timeout" | "aborted" | "closed" | "answered";

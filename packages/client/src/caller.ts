@@ -1,5 +1,6 @@
 /** Makes calls: bounded in number and time, retried where safe, each settled with a typed error. */
 
+import { isAbortSignal } from "@titan/platform";
 import { Attempts, type CallContext, closedError } from "./attempts.js";
 import { keyOf, leaderKeyOf } from "./call-key.js";
 import { CallLimiter } from "./call-limiter.js";
@@ -17,7 +18,6 @@ import type { ClientPorts, UnaryCalls } from "./ports.js";
 import type { CallOptions, ReadOptions } from "./requests.js";
 import { RetryBudget } from "./retry-budget.js";
 import { SessionPool, type WriteTicket } from "./session-pool.js";
-import { isAbortSignal } from "./shared-abort.js";
 
 /** A call that changes nothing. */
 export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };

@@ -1,4 +1,6 @@
 /** Events for people out of groups of changes, and the position up to which they have been taken. */
+
+import { onAbort } from "@titan/platform";
 import { type Change, ChangeKind, type WatchRequest } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
 import { ClientError } from "./errors.js";
@@ -8,7 +10,6 @@ import { toKeyRange } from "./key-range.js";
 import { type Key, keyToBytes } from "./keys.js";
 import type { MessageCodec } from "./messages.js";
 import { checkInteger, checkTimeoutMs } from "./options.js";
-import { onAbort } from "./shared-abort.js";
 import type {
   KeyWatchEvent,
   Watch,

@@ -7,6 +7,7 @@
  * connection be told from a lost answer without reading messages.
  */
 import timers from "node:timers";
+import { onAbort } from "@titan/platform";
 import {
   ClusterServiceDefinition,
   KvExtensionServiceDefinition,
@@ -37,7 +38,6 @@ import {
   type PipelineStream,
 } from "./pipeline.js";
 import type { Clock, Connection, Endpoint, OnLeader, Transport, UnaryCalls } from "./ports.js";
-import { onAbort } from "./shared-abort.js";
 
 /** Bounds of the real transport, in bytes and milliseconds. */
 export interface GrpcTransportOptions {

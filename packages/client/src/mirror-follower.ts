@@ -6,12 +6,13 @@
  * present revisions and passes when the contents have reached them. There is one after a broken
  * stream, one for each `sync()`, and one at regular intervals. Concurrent requests share a check.
  */
+
+import { onAbort } from "@titan/platform";
 import type { Change, ShardRevision, WatchRequest } from "@titan/proto";
 import { isClientError } from "./errors.js";
 import { HistoryPlaces } from "./history-places.js";
 import { CATCH_UP_PROGRESS_MS, type InitialDeps, initialChanges } from "./initial-changes.js";
 import type { MirrorContents, MirrorNotice } from "./mirror-contents.js";
-import { onAbort } from "./shared-abort.js";
 import type { WatchBounds } from "./watcher.js";
 
 export interface MirrorFollowerDeps<V> extends InitialDeps {

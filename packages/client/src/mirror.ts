@@ -1,6 +1,6 @@
 /** A read-only map in memory that follows a range of keys. */
 import { inspect } from "node:util";
-import { checkOptions, type OptionNames, reasonOf } from "@titan/platform";
+import { checkOptions, type OptionNames, onAbort, reasonOf } from "@titan/platform";
 import { Attempts } from "./attempts.js";
 import { CALL_OPTIONS } from "./call-options.js";
 import type { CallScope } from "./call-scope.js";
@@ -12,7 +12,6 @@ import { type MirrorChange, MirrorContents, type MirrorNotice } from "./mirror-c
 import { MirrorFollower } from "./mirror-follower.js";
 import { checkInteger } from "./options.js";
 import type { CallOptions } from "./requests.js";
-import { onAbort } from "./shared-abort.js";
 
 export type { MirrorChange };
 

@@ -1,10 +1,10 @@
 /** What calls, scans and watches leave behind: nothing, on the user's signal, on the connection and in the process. */
 import { getEventListeners } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
+import { onAbort } from "@titan/platform";
 import { WatchRequest } from "@titan/proto";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { createGrpcTransport } from "../src/grpc-transport.js";
-import { onAbort } from "../src/shared-abort.js";
 import { systemClock } from "../src/system-ports.js";
 import { clientOf, gate, startNode } from "./fakes/harness.js";
 

@@ -10,6 +10,7 @@ export {
   unknownOption,
 } from "./option-names.js";
 export { MachineProcesses } from "./process-table.js";
+export { isAbortSignal, onAbort } from "./shared-abort.js";
 export {
   createSyncedFile,
   readSmallFile,

@@ -1,5 +1,5 @@
 /** How values are turned into bytes and back. */
-import { isDeepStrictEqual, TextDecoder } from "node:util";
+import { isDeepStrictEqual, TextDecoder, types } from "node:util";
 import { isBytes, reasonOf } from "./any-realm.js";
 import { conform, isStandardSchema, type StandardSchema } from "./standard-schema.js";
 import { utf8ToBytes } from "./utf-8.js";
@@ -53,8 +53,8 @@ export const bytesValues: ValueCodec<Uint8Array> = Object.freeze({
 });
 
 /**
- * Values as JSON text. Refuses what JSON has no word for at the top (`undefined`, functions, symbols) and
- * what `JSON.stringify` throws on (cycles, bigint). The type is a promise of the caller, not checked:
+ * Values as JSON text. Refuses what JSON has no word for at the top (`undefined`, functions, symbols,
+ * promises, maps, sets) and what `JSON.stringify` throws on (cycles, bigint). The type is a promise of the caller, not checked:
  * `new TitanClient({ values: jsonValues<User>() })`.
  */
 export function jsonValues<V = JsonValue>(): ValueCodec<V> {
@@ -62,7 +62,8 @@ export function jsonValues<V = JsonValue>(): ValueCodec<V> {
     name: "json",
     encode(value: V): Uint8Array {
       const text: string | undefined = JSON.stringify(value);
-      if (text === undefined) throw new TypeError(`JSON has no form for ${kindOf(value)}`);
+      if (text === undefined || (text === "{}" && hidesContent(value)))
+        throw new TypeError(`JSON has no form for ${kindOf(value)}`);
       return utf8ToBytes(text);
     },
     decode: (bytes: Uint8Array): V => JSON.parse(decoder.decode(bytes)) as V,
@@ -153,6 +154,11 @@ export function checkUntouched(argument: unknown, decode: () => unknown): void {
   // A codec whose results never equal each other tells nothing.
   if (isDeepStrictEqual(argument, fresh) || !isDeepStrictEqual(fresh, decode())) return;
   throw new TypeError("the function of update() changed its argument but did not return it");
+}
+
+/** `JSON.stringify` makes `{}` of these, whatever they hold. */
+function hidesContent(value: unknown): boolean {
+  return types.isPromise(value) || ((types.isMap(value) || types.isSet(value)) && value.size > 0);
 }
 
 function kindOf(value: unknown): string {

@@ -1,6 +1,6 @@
+import { onAbort } from "@titan/platform";
 import { type BitcaskError, notApplied } from "../errors.js";
 import type { Clock } from "../ports.js";
-import { onAbort } from "./on-abort.js";
 
 /** The `timeoutMs` and `signal` of one `update`. It has a timer only while the call waits. */
 export class Deadline {

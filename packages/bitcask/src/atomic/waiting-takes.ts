@@ -2,9 +2,10 @@
  * Takes with `waitMs`. Those of one range form a line. Only the first in line is woken by a put or
  * by the end of a hold, and it wakes the next when it leaves, so a put does not wake every worker.
  */
+
+import { onAbort } from "@titan/platform";
 import { notApplied } from "../errors.js";
 import type { ByteEntry, LatestState } from "./latest-state.js";
-import { onAbort } from "./on-abort.js";
 import type { BoundedRange } from "./range-walk.js";
 
 export interface TakeAttempt {
