@@ -44,20 +44,24 @@ function declareFiles(names) {
   execFileSync(process.execPath, [TSC, "-p", PER_FILE], { stdio: "inherit" });
 }
 
-/** Makes imports of @titan/platform relative, so that tsup inlines the types that they name. */
-function inlinePlatform() {
+/**
+ * Makes imports of @titan/platform relative, so that tsup inlines the types that they name, and
+ * drops the default type argument of typed arrays, which TypeScript before 5.7 cannot read.
+ */
+function makePortable() {
   for (const file of readdirSync(PER_FILE, { recursive: true })) {
     if (!file.endsWith(".d.ts")) continue;
     const path = join(PER_FILE, file);
     const target = relative(dirname(file), `${PLATFORM}.js`).replaceAll("\\", "/");
-    writeFileSync(path, readFileSync(path, "utf8").replaceAll('"@titan/platform"', `"${target}"`));
+    const text = readFileSync(path, "utf8").replaceAll("Array<ArrayBufferLike>", "Array");
+    writeFileSync(path, text.replaceAll('"@titan/platform"', `"${target}"`));
   }
 }
 
 try {
   const names = entryNames();
   declareFiles(names);
-  inlinePlatform();
+  makePortable();
   await build({
     config: false,
     entry: Object.fromEntries(

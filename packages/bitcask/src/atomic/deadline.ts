@@ -41,7 +41,6 @@ export class Deadline {
     const cancel = clock.schedule(Math.max(0, this.endMs - clock.monotonicMs()), end, true);
     const stopListening = signal && onAbort(signal, end);
     try {
-      if (signal?.aborted) end();
       return await Promise.race([work, ended]);
     } finally {
       cancel();
