@@ -1,17 +1,17 @@
 /** The composition root: makes every part of a node, in order, and takes them down again. */
 
-import { readClockFile } from "./cluster/clock-file.js";
-import { type ClusterDialer, grpcDialer } from "./cluster/cluster-dialer.js";
-import { enterCluster, knowSelf } from "./cluster/enter-cluster.js";
-import { callerFromFormerCluster } from "./cluster/former-cluster.js";
+import { type ClusterDialer, grpcDialer } from "./cluster/join/cluster-dialer.js";
+import { enterCluster, knowSelf } from "./cluster/join/enter-cluster.js";
+import { callerFromFormerCluster } from "./cluster/join/former-cluster.js";
+import type { NodeDirectory } from "./cluster/join/node-identity.js";
 import { usualKeyMemory } from "./cluster/key-memory.js";
-import type { NodeDirectory } from "./cluster/node-identity.js";
 import { openCluster } from "./cluster/open-cluster.js";
 import { openData } from "./cluster/open-data.js";
+import { readClockFile } from "./cluster/time/clock-file.js";
 import { withLogSync } from "./cluster/wal-sync.js";
 import { withReachableAddress } from "./config/reachable-address.js";
 import type { Settings } from "./config/settings.js";
-import { type Front, openFront } from "./front.js";
+import { type GrpcFrontEnd, openGrpcFrontEnd } from "./grpc-front-end.js";
 import { holdProcess } from "./hold-process.js";
 import type { Logger } from "./logger.js";
 import { maxEntryBytes } from "./message-sizes.js";
@@ -77,7 +77,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const others = await directory.addressesOfOthers(identity);
   const settings = await withReachableAddress({ ...given, dataDir }, others);
   const failure = new StoreFailure(logger);
-  const front = await openFront(settings, { ports, logger, failure, identity, dialer });
+  const front = await openGrpcFrontEnd(settings, { ports, logger, failure, identity, dialer });
   opened.add(() => front.server.close(0));
   opened.add(() => front.raftPort.release());
   const { self } = front;
@@ -137,7 +137,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
 }
 
 /** Notes that the node has left before it ends: else it would have to be told again at its next start. */
-function leaveOnce(directory: NodeDirectory, front: Front, logger: Logger): () => void {
+function leaveOnce(directory: NodeDirectory, front: GrpcFrontEnd, logger: Logger): () => void {
   let leaving: Promise<void> | undefined;
   return () => {
     leaving ??= directory

@@ -3,7 +3,7 @@ import type { Clock } from "@titan/bitcask";
 import type { GetStatusResponse } from "@titan/proto";
 import type { Cluster } from "./cluster/cluster.js";
 import type { Settings } from "./config/settings.js";
-import type { Front } from "./front.js";
+import type { GrpcFrontEnd } from "./grpc-front-end.js";
 import { holdProcess } from "./hold-process.js";
 import type { Logger } from "./logger.js";
 import type { NodeError } from "./node-error.js";
@@ -15,7 +15,7 @@ export interface RunningNodeParts {
   readonly logger: Logger;
   readonly clock: Clock;
   readonly cluster: Cluster;
-  readonly front: Front;
+  readonly front: GrpcFrontEnd;
   readonly failure: StoreFailure;
   readonly closeLog: () => Promise<void>;
 }

@@ -2,11 +2,11 @@ import { checkOptions } from "@titan/platform";
 import { checkKey, checkValue } from "./bytes.js";
 import { OPERATION_FIELDS, toExpiry } from "./call-options.js";
 import { BitcaskError } from "./errors.js";
+import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "./format/record-format.js";
 import type { BatchOperation } from "./options.js";
-import { mostBytes, plainBytes } from "./record-buffer.js";
-import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "./record-format.js";
 import type { Store } from "./store.js";
-import type { QueuedRecord } from "./write-segment.js";
+import { mostBytes, plainBytes } from "./write/record-buffer.js";
+import type { QueuedRecord } from "./write/write-segment.js";
 
 /** Checks the operations of a batch against the store's limits and turns them into records. */
 export function batchRecords(

@@ -16,10 +16,11 @@ import {
   toSyncMode,
   WRITE_OPTIONS,
 } from "./call-options.js";
-import { streamBackup } from "./care/backup.js";
-import { type CheckpointReport, makeCheckpoint } from "./care/checkpoint.js";
 import { BitcaskError } from "./errors.js";
-import type { MergeOptions, MergeResult } from "./merge.js";
+import { streamBackup } from "./maintenance/backup.js";
+import { type CheckpointReport, makeCheckpoint } from "./maintenance/checkpoint.js";
+import type { MergeOptions, MergeResult } from "./merge/merge.js";
+import { openReadOnlyStore } from "./open/read-only-store.js";
 import type {
   BatchOperation,
   BitcaskOptions,
@@ -29,11 +30,10 @@ import type {
   WriteOptions,
 } from "./options.js";
 import { resolveOptions } from "./options.js";
-import { openReadOnlyStore } from "./read-only-store.js";
-import type { RecordReader } from "./record-reader.js";
+import type { RecordReader } from "./read/record-reader.js";
+import { scanEntries, scanEntriesSync, scanKeys, scanKeysSync, scanValues } from "./read/scan.js";
+import { Snapshot } from "./read/snapshot.js";
 import { rejection } from "./rejection.js";
-import { scanEntries, scanEntriesSync, scanKeys, scanKeysSync, scanValues } from "./scan.js";
-import { Snapshot } from "./snapshot.js";
 import type { BitcaskStats } from "./stats.js";
 import { openStore, type Store } from "./store.js";
 import { createCoding, RAW_CODING, type ViewOptions } from "./typed/coding.js";

@@ -1,6 +1,6 @@
 /** The options that calls of a store take; all others are refused, see `checkOptions`. */
 import { checkOptions, type OptionNames } from "@titan/platform";
-import type { MergeOptions } from "./merge.js";
+import type { MergeOptions } from "./merge/merge.js";
 import {
   type BatchOperation,
   checkOnDamage,
@@ -11,7 +11,7 @@ import {
   type SyncMode,
   type WriteOptions,
 } from "./options.js";
-import type { StoreTime } from "./store-time.js";
+import type { StoreTime } from "./time/store-time.js";
 
 export const WRITE_OPTIONS: OptionNames<WriteOptions> = { sync: true };
 export const PUT_OPTIONS: OptionNames<PutOptions> = { ttlMs: true, expiresAtMs: true, sync: true };

@@ -1,7 +1,7 @@
 import { type BitcaskError, notApplied } from "./errors.js";
 import type { Keydir } from "./keydir/keydir.js";
-import type { WriteSize } from "./waiting-calls.js";
-import type { QueuedRecord } from "./write-segment.js";
+import type { WriteSize } from "./write/waiting-calls.js";
+import type { QueuedRecord } from "./write/write-segment.js";
 
 /** Reserves room in the index for the keys of puts that have been accepted and not yet answered. */
 export class IndexRoom {

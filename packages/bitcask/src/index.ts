@@ -34,13 +34,6 @@ export type {
   WriteOperation,
 } from "./atomic/requests.js";
 export { Bitcask } from "./bitcask.js"; // For applications.
-export type { ByteSource } from "./care/backup-reader.js";
-export type { CheckpointReport } from "./care/checkpoint.js";
-export type { Damage, DamageKind, LostRecord } from "./care/damage.js"; // For looking after a store.
-export { type RepairOptions, type RepairReport, repair } from "./care/repair.js";
-export { type RestoreOptions, type RestoreReport, restore } from "./care/restore.js";
-export type { CareProgress } from "./care/store-examination.js";
-export { type VerifiedFile, type VerifyOptions, type VerifyReport, verify } from "./care/verify.js";
 export { brotliCodec, type Codec, deflateCodec } from "./compression/codec.js";
 export type { CompressionOptions } from "./compression/value-packer.js";
 export type { EncryptionKeySource, EncryptionOptions } from "./encryption/encryption-options.js";
@@ -51,9 +44,19 @@ export {
   type WriteOutcome,
 } from "./errors.js";
 export type { BitcaskEvent, BitcaskObserver } from "./events.js";
-export type { MergeOptions, MergeResult } from "./merge.js";
-export { NodeFileSystem } from "./node-file-system.js";
-export { NodeProcessTable } from "./node-process-table.js";
+export type { ByteSource } from "./maintenance/backup-reader.js";
+export type { CheckpointReport } from "./maintenance/checkpoint.js";
+export type { Damage, DamageKind, LostRecord } from "./maintenance/damage.js"; // For looking after a store.
+export { type RepairOptions, type RepairReport, repair } from "./maintenance/repair.js";
+export { type RestoreOptions, type RestoreReport, restore } from "./maintenance/restore.js";
+export type { CareProgress } from "./maintenance/store-examination.js";
+export {
+  type VerifiedFile,
+  type VerifyOptions,
+  type VerifyReport,
+  verify,
+} from "./maintenance/verify.js";
+export type { MergeOptions, MergeResult } from "./merge/merge.js";
 export type {
   BatchOperation,
   BitcaskOptions,
@@ -75,7 +78,7 @@ export type {
   Random,
   Uptime,
 } from "./ports.js"; // For bring-your-own I/O.
-export { Snapshot } from "./snapshot.js";
+export { Snapshot } from "./read/snapshot.js";
 export type {
   BitcaskStats,
   CacheStats,
@@ -87,8 +90,10 @@ export type {
   TornTail,
   WriteStats,
 } from "./stats.js";
-export { SystemClock } from "./system-clock.js";
-export { SystemRandom } from "./system-random.js";
+export { NodeFileSystem } from "./system/node-file-system.js";
+export { NodeProcessTable } from "./system/node-process-table.js";
+export { SystemClock } from "./system/system-clock.js";
+export { SystemRandom } from "./system/system-random.js";
 export type { KeysOption, ViewOptions } from "./typed/coding.js";
 export type { TypedBitcask } from "./typed/typed-bitcask.js";
 export type { TypedSnapshot } from "./typed/typed-reads.js";

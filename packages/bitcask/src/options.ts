@@ -13,13 +13,13 @@ import {
 import { checkEncryption, type EncryptionOptions } from "./encryption/encryption-options.js";
 import type { BitcaskError } from "./errors.js";
 import type { BitcaskObserver } from "./events.js";
-import { NodeFileSystem } from "./node-file-system.js";
-import { NodeProcessTable } from "./node-process-table.js";
 import type { Clock, FileSystem, ProcessTable, Random } from "./ports.js";
-import type { RecordEncoding } from "./record-buffer.js";
 import type { OpenProgress } from "./stats.js";
-import { SystemClock } from "./system-clock.js";
-import { SystemRandom } from "./system-random.js";
+import { NodeFileSystem } from "./system/node-file-system.js";
+import { NodeProcessTable } from "./system/node-process-table.js";
+import { SystemClock } from "./system/system-clock.js";
+import { SystemRandom } from "./system/system-random.js";
+import type { RecordEncoding } from "./write/record-buffer.js";
 
 /**
  * When a write is acknowledged.

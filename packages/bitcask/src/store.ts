@@ -1,40 +1,41 @@
 /**
  * Puts the parts of a store together: opens, recovers, wires, and takes them apart again in order.
  */
-import { ActiveLog } from "./active-log.js";
+
+import { KeyRing } from "./encryption/key-ring.js";
+import { BitcaskError, isBitcaskError } from "./errors.js";
+import { tell } from "./events.js";
+import { FileSet } from "./files/file-set.js";
+import { type FrozenFiles, freeze, freezeFiles } from "./files/frozen-files.js";
+import { ManifestStore } from "./files/manifest-store.js";
+import { SpareSpace } from "./files/spare-space.js";
+import { withFiles, withTime } from "./files/store-files.js";
+import type { Manifest } from "./format/manifest.js";
+import { Health } from "./health.js";
+import { Keydir } from "./keydir/keydir.js";
+import { Merger } from "./merge/merge.js";
 import {
   absolutePath,
   createDirectory,
   findLeftovers,
   prepareDirectory,
   removeLeftovers,
-} from "./directory.js";
-import { KeyRing } from "./encryption/key-ring.js";
-import { BitcaskError, isBitcaskError } from "./errors.js";
-import { tell } from "./events.js";
-import { FileSet } from "./file-set.js";
-import { type FrozenFiles, freeze, freezeFiles } from "./frozen-files.js";
-import { Health } from "./health.js";
-import { ImageKeeper } from "./image-keeper.js";
-import { isOutOfSpace, toBitcaskError } from "./io-errors.js";
-import { Keydir } from "./keydir/keydir.js";
-import { StoreLock } from "./lock-file.js";
-import type { Manifest } from "./manifest.js";
-import { ManifestStore } from "./manifest-store.js";
-import { Merger } from "./merge.js";
+} from "./open/directory.js";
+import { IndexImageFile } from "./open/index-image-file.js";
+import { StoreLock } from "./open/lock-file.js";
+import { recoverFiles } from "./open/recovery.js";
 import type { ResolvedOptions } from "./options.js";
-import { ReadSlab } from "./read-slab.js";
-import { RecordReader } from "./record-reader.js";
-import { recoverFiles } from "./recovery.js";
-import { SpareSpace } from "./spare-space.js";
+import { ReadSlab } from "./read/read-slab.js";
+import { RecordReader } from "./read/record-reader.js";
+import { ValueCache } from "./read/value-cache.js";
 import type { BitcaskStats, OpenReport } from "./stats.js";
-import { withFiles, withTime } from "./store-files.js";
-import type { StoreTime } from "./store-time.js";
-import { withCorrection } from "./time-record.js";
-import { recoverTime } from "./time-recovery.js";
-import { ValueCache } from "./value-cache.js";
-import { WriteApplier } from "./write-applier.js";
-import { WriteQueue } from "./write-queue.js";
+import { isOutOfSpace, toBitcaskError } from "./system/io-errors.js";
+import type { StoreTime } from "./time/store-time.js";
+import { withCorrection } from "./time/time-record.js";
+import { recoverTime } from "./time/time-recovery.js";
+import { ActiveLog } from "./write/active-log.js";
+import { WriteApplier } from "./write/write-applier.js";
+import { WriteQueue } from "./write/write-queue.js";
 
 interface StoreParts {
   readonly directory: string;
@@ -48,7 +49,7 @@ interface StoreParts {
   readonly keys: KeyRing;
   /** `undefined`: the store is open for reading only. */
   readonly lock: StoreLock | undefined;
-  readonly image: ImageKeeper;
+  readonly image: IndexImageFile;
   readonly report: OpenReport;
 }
 
@@ -68,7 +69,7 @@ export class Store {
   private readonly log: ActiveLog;
   private readonly keys: KeyRing;
   private readonly lock: StoreLock | undefined;
-  private readonly image: ImageKeeper;
+  private readonly image: IndexImageFile;
   private readonly report: OpenReport;
   /** Of the first record that was written since the store was opened. */
   private readonly firstSequence: number;
@@ -340,7 +341,7 @@ async function openLocked(
   }));
   if (!manifest.hasDurableNames) tell(options.onEvent, { type: "names-not-durable", directory });
   await removeLeftovers(context, manifest, leftovers.removed);
-  const image = new ImageKeeper(fileSystem, directory, keydir, state.image);
+  const image = new IndexImageFile(fileSystem, directory, keydir, state.image);
   state.image?.reportTo(health);
   if (!options.indexImage || state.image === undefined || hasHealed) await image.remove();
   log.onFirstAppend = () => void image.remove();

@@ -29,13 +29,13 @@ import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-
 import { toRpcFailure } from "./grpc-failure.js";
 import {
   isSmall,
-  MakeApart,
   PIPELINED,
   Pipeline,
   type PipelineDeps,
   type PipelinedCall,
   type PipelinedMethod,
   type PipelineStream,
+  UseUnaryCall,
 } from "./pipeline.js";
 import type { Clock, Connection, Endpoint, OnLeader, Transport, UnaryCalls } from "./ports.js";
 
@@ -207,7 +207,7 @@ class GrpcConnection implements Connection {
     return this.currentPipeline()
       .call(call, signal, timeLeftMs)
       .catch((error: unknown) => {
-        if (!(error instanceof MakeApart)) throw error;
+        if (!(error instanceof UseUnaryCall)) throw error;
         if (error.why === "not-supported") this.isUnaryOnly = true;
         return this.callAlone(method, request, signal, timeLeftMs);
       }) as Promise<UnaryCalls[M][1]>;

@@ -35,8 +35,8 @@ export type PipelinedCall = NonNullable<PipelineCall["call"]>;
 type Answer = NonNullable<PipelineAnswer["answer"]>;
 
 /** The call has to be made by itself: its answer is too large, or the server knows no pipelines. */
-export class MakeApart extends Error {
-  override readonly name: string = "MakeApart";
+export class UseUnaryCall extends Error {
+  override readonly name: string = "UseUnaryCall";
 
   constructor(readonly why: "too-large" | "not-supported") {
     super(why);
@@ -126,7 +126,7 @@ export class Pipeline {
   /** Whether the server has said that it is stopping. */
   isServerStopping = false;
 
-  /** @throws RpcFailure, {@link MakeApart}; the reason of `signal` when that fires */
+  /** @throws RpcFailure, {@link UseUnaryCall}; the reason of `signal` when that fires */
   call(call: PipelinedCall, signal: AbortSignal, timeLeftMs: number): Promise<unknown> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
@@ -250,7 +250,7 @@ export class Pipeline {
       return;
     }
     if (answer?.$case === "failure") waiting.reject(failureOf(answer.value));
-    else if (answer?.$case === "tooLarge") waiting.reject(new MakeApart("too-large"));
+    else if (answer?.$case === "tooLarge") waiting.reject(new UseUnaryCall("too-large"));
     else if (answer?.$case === waiting.call.$case) waiting.resolve(answer.value);
     else waiting.reject(new Error("the answer is not of the kind of the call"));
   }
@@ -272,7 +272,7 @@ export class Pipeline {
       error instanceof RpcFailure && error.status === UNIMPLEMENTED && !this.hasHeard;
     const failure = this.failureOfSent(error);
     for (const waiting of this.waiting.values()) {
-      if (isUnknown) waiting.reject(new MakeApart("not-supported"));
+      if (isUnknown) waiting.reject(new UseUnaryCall("not-supported"));
       else waiting.reject(waiting.isSent ? failure : neverSent("the stream has ended"));
     }
     this.wakeSoon();

@@ -5,7 +5,7 @@ import {
   type PipelineResponse,
 } from "@titan/proto";
 import { describe, expect, test, vi } from "vitest";
-import { MakeApart, Pipeline } from "../src/pipeline.js";
+import { Pipeline, UseUnaryCall } from "../src/pipeline.js";
 import { RpcFailure } from "../src/ports.js";
 import { FakeNode } from "./fakes/fake-node.js";
 import { afterTest, clientOf, failureOf, startNode } from "./fakes/harness.js";
@@ -193,7 +193,7 @@ describe("the stream", () => {
     await settle();
     const status = { status: 12, message: "no such method" };
     await say(new RpcFailure({ ...status, info: undefined, retryAfterMs: undefined }));
-    await expect(call).rejects.toBeInstanceOf(MakeApart);
+    await expect(call).rejects.toBeInstanceOf(UseUnaryCall);
   });
 
   test("is ended when nothing has been asked for a while", async () => {

@@ -1,9 +1,9 @@
 /** The balancer in a cluster: what it sees are the nodes' reports, what it does are calls to the shards' leaders. */
 import type { Clock } from "@titan/bitcask";
 import { encodeTransfer } from "../cluster/cluster-admin.js";
-import type { ClusterMap } from "../cluster/cluster-map.js";
-import type { MapCommand } from "../cluster/map-command.js";
-import type { MapView } from "../cluster/map-source.js";
+import type { ClusterMap } from "../cluster/map/cluster-map.js";
+import type { MapCommand } from "../cluster/map/map-command.js";
+import type { MapView } from "../cluster/map/map-source.js";
 import type { NodeReport } from "../cluster/node-report.js";
 import { KvError, type KvErrorCode } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";

@@ -1,5 +1,5 @@
 /** What the balancer decides on, and what it may decide. */
-import type { ClusterMap } from "../cluster/cluster-map.js";
+import type { ClusterMap } from "../cluster/map/cluster-map.js";
 
 /** A shard's group, as its leader sees it. */
 export interface ShardFacts {

@@ -2,7 +2,7 @@
  * The way of a move: learner → caught up → one joint change → map. What has been done is read off the group's own
  * configuration, never remembered, so a balancer that takes over in the middle goes on where the last one stopped.
  */
-import type { MapShard, ShardMove } from "../cluster/cluster-map.js";
+import type { MapShard, ShardMove } from "../cluster/map/cluster-map.js";
 import type { ClusterFacts, Plan, PlanOptions, ShardFacts } from "./facts.js";
 
 /** The next step of a shard's move. */

@@ -6,8 +6,8 @@
  * more; even the leaders.
  */
 import { planReplicaMoves } from "@titan/ring";
-import type { ClusterMap, MapNode } from "../cluster/cluster-map.js";
-import { featureLevelOf } from "../cluster/feature-level.js";
+import type { ClusterMap, MapNode } from "../cluster/map/cluster-map.js";
+import { featureLevelOf } from "../cluster/map/feature-level.js";
 import type { ClusterFacts, Plan, PlanOptions, Step } from "./facts.js";
 import { keepsMajority, moveStep } from "./move-step.js";
 import { type Target, targetReplicas } from "./target.js";

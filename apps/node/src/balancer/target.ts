@@ -1,6 +1,6 @@
 /** Where the replicas of all shards should be. */
 import { type Placement, placeShards, Ring } from "@titan/ring";
-import type { ClusterMap, MapNode } from "../cluster/cluster-map.js";
+import type { ClusterMap, MapNode } from "../cluster/map/cluster-map.js";
 
 /** Replicas by shard, as node numbers. */
 export type Target = readonly (readonly number[])[];

@@ -3,11 +3,11 @@ import { KvError } from "../kv/kv-error.js";
 import { checkTtl } from "../kv/limits.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import type { ClusterParts } from "./cluster.js";
-import { type ClusterDialer, DialFailure, raftUnreachable } from "./cluster-dialer.js";
-import { type ClusterMap, holdersOf, type MapNode, nodeById, nodeOf } from "./cluster-map.js";
-import { featureLevelOf } from "./feature-level.js";
-import type { Self } from "./introduction.js";
-import { encodeMap } from "./map-schema.js";
+import { type ClusterDialer, DialFailure, raftUnreachable } from "./join/cluster-dialer.js";
+import type { Self } from "./join/introduction.js";
+import { type ClusterMap, holdersOf, type MapNode, nodeById, nodeOf } from "./map/cluster-map.js";
+import { featureLevelOf } from "./map/feature-level.js";
+import { encodeMap } from "./map/map-schema.js";
 
 /** Changes of the map take a round of its group; what takes longer has no majority. */
 const CHANGE: CallLimits = { timeoutMs: 10_000 };

@@ -2,14 +2,14 @@
 import type { RaftHost } from "@titan/raft";
 import type { Logger } from "../logger.js";
 import type { PeerNetwork } from "../peer/peer-network.js";
-import type { ClusterClock } from "./cluster-clock.js";
+import type { PeerAddresses } from "./join/peer-addresses.js";
 import type { KeyMemory } from "./key-memory.js";
-import type { MapView } from "./map-source.js";
-import type { MetaGroup } from "./meta-group.js";
+import type { MapView } from "./map/map-source.js";
+import type { MetaGroup } from "./meta/meta-group.js";
 import type { NodeReports } from "./node-reports.js";
-import type { PeerAddresses } from "./peer-addresses.js";
-import type { ReplicaKeeper } from "./replica-keeper.js";
-import type { WallClocks } from "./wall-clocks.js";
+import type { ReplicaReconciler } from "./replica-reconciler.js";
+import type { ClusterClock } from "./time/cluster-clock.js";
+import type { WallClocks } from "./time/wall-clocks.js";
 
 export interface ClusterParts {
   /** Number of this node. */
@@ -18,7 +18,7 @@ export interface ClusterParts {
   /** Changes of the map. */
   readonly meta: MetaGroup;
   /** The replicas that this node keeps. */
-  readonly replicas: ReplicaKeeper;
+  readonly replicas: ReplicaReconciler;
   /** How the nodes are. */
   readonly reports: NodeReports;
   readonly clusterClock: ClusterClock;
@@ -39,7 +39,7 @@ export class Cluster implements ClusterParts {
   readonly self: number;
   readonly map: MapView;
   readonly meta: MetaGroup;
-  readonly replicas: ReplicaKeeper;
+  readonly replicas: ReplicaReconciler;
   readonly reports: NodeReports;
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;

@@ -5,7 +5,7 @@
 import type { Clock } from "@titan/bitcask";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
-import type { MapView } from "./map-source.js";
+import type { MapView } from "./map/map-source.js";
 
 const LOOK_MS = 50;
 /** By then somebody's election timeout has passed anyway. */

@@ -1,7 +1,7 @@
 /** What nodes tell each other of how they are, in JSON: for clocks, for status, for balancing. */
 import { z } from "zod";
 import type { ShardStatus } from "../shard/shard-replica.js";
-import type { ToldTime } from "./cluster-clock.js";
+import type { ToldTime } from "./time/cluster-clock.js";
 
 export interface DivergentReplica {
   readonly shard: number;

@@ -1,8 +1,8 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { ClusterClock } from "./cluster-clock.js";
 import { encodeReport } from "./node-report.js";
 import { NodeReports, type NodeReportsDeps } from "./node-reports.js";
+import { ClusterClock } from "./time/cluster-clock.js";
 
 const HOUR = 3_600_000;
 

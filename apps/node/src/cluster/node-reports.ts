@@ -4,10 +4,9 @@ import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { sharedController } from "../routing/shared-end.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
-import type { ClusterClock } from "./cluster-clock.js";
-import { holdersOf, nodeOf } from "./cluster-map.js";
-import { FEATURE_LEVEL } from "./feature-level.js";
-import type { MapView } from "./map-source.js";
+import { holdersOf, nodeOf } from "./map/cluster-map.js";
+import { FEATURE_LEVEL } from "./map/feature-level.js";
+import type { MapView } from "./map/map-source.js";
 import {
   decodeReport,
   decodeReportRequest,
@@ -16,7 +15,8 @@ import {
   type NodeReport,
   type ReportKind,
 } from "./node-report.js";
-import type { WallClocks } from "./wall-clocks.js";
+import type { ClusterClock } from "./time/cluster-clock.js";
+import type { WallClocks } from "./time/wall-clocks.js";
 
 export interface NodeReportsDeps {
   readonly self: number;

@@ -24,30 +24,30 @@ import { RecentValues } from "../shard/recent-values.js";
 import type { ShardOptions } from "../shard/shard-options.js";
 import type { StorePorts } from "../store-ports.js";
 import { VERSION } from "../version.js";
-import { AddressKeeper } from "./address-keeper.js";
-import { type ClockReading, writeClockFile } from "./clock-file.js";
 import { Cluster } from "./cluster.js";
-import { ClusterClock } from "./cluster-clock.js";
-import type { ClusterDialer } from "./cluster-dialer.js";
-import { type ClusterMap, groupOfShard, META_GROUP, nodeOf } from "./cluster-map.js";
-import { DroppedKeyspaces } from "./dropped-keyspaces.js";
 import { leadWhenPreferred } from "./first-leader.js";
-import type { Self } from "./introduction.js";
+import { AddressReconciler } from "./join/address-reconciler.js";
+import type { ClusterDialer } from "./join/cluster-dialer.js";
+import type { Self } from "./join/introduction.js";
+import type { Membership, NodeDirectory } from "./join/node-identity.js";
+import { PeerAddresses } from "./join/peer-addresses.js";
+import { PeerFinder } from "./join/peer-finder.js";
+import { cannotListen, type ReservedPort } from "./join/reserved-port.js";
 import { KeyMemory } from "./key-memory.js";
-import { MapSource } from "./map-source.js";
-import { MetaGroup } from "./meta-group.js";
-import { MetaKeeper } from "./meta-keeper.js";
-import { MetaMachine } from "./meta-machine.js";
-import { metaFounders } from "./meta-members.js";
-import type { Membership, NodeDirectory } from "./node-identity.js";
+import { type ClusterMap, groupOfShard, META_GROUP, nodeOf } from "./map/cluster-map.js";
+import { MapSource } from "./map/map-source.js";
+import { DroppedKeyspaces } from "./meta/dropped-keyspaces.js";
+import { MetaGroup } from "./meta/meta-group.js";
+import { MetaMachine } from "./meta/meta-machine.js";
+import { metaFounders } from "./meta/meta-members.js";
+import { MetaReconciler } from "./meta/meta-reconciler.js";
 import { NodeReports } from "./node-reports.js";
-import { PeerAddresses } from "./peer-addresses.js";
-import { PeerFinder } from "./peer-finder.js";
 import { hostObserver, transportObserver } from "./raft-observers.js";
-import { ReplicaKeeper } from "./replica-keeper.js";
-import { cannotListen, type ReservedPort } from "./reserved-port.js";
+import { ReplicaReconciler } from "./replica-reconciler.js";
+import { type ClockReading, writeClockFile } from "./time/clock-file.js";
+import { ClusterClock } from "./time/cluster-clock.js";
+import { WallClocks } from "./time/wall-clocks.js";
 import { troublesOf } from "./troubles.js";
-import { WallClocks } from "./wall-clocks.js";
 
 export interface OpenClusterInit {
   readonly self: Self;
@@ -156,7 +156,7 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
   const clusterClock = openClock(init, deps);
   const wallClocks = new WallClocks(logger);
   const recentValues = new RecentValues();
-  const replicas: ReplicaKeeper = new ReplicaKeeper({
+  const replicas: ReplicaReconciler = new ReplicaReconciler({
     ...{ self, map, clock, random, logger },
     open: (shard, founders) =>
       openShardReplica(started(late.host), {
@@ -260,10 +260,10 @@ async function startWork(
   late.meta = meta;
   // Alone there is nobody to wait for.
   if (map.current.nodes.length === 1) group.campaign();
-  const keeper = new MetaKeeper({ group, machine, meta, map, clock, logger });
+  const keeper = new MetaReconciler({ group, machine, meta, map, clock, logger });
   replicas.start(presentShards(log, map.current));
   reports.start();
-  const announcer = new AddressKeeper({
+  const announcer = new AddressReconciler({
     ...{ self: init.self, number: self, clusterId: member.clusterId },
     ...{ map, meta, finder, dialer: deps.dialer, clock, logger },
   });

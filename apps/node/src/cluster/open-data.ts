@@ -3,7 +3,7 @@ import { HeldDirectory, syncNames } from "@titan/platform";
 import type { RaftWal } from "@titan/raft/wal";
 import type { Logger } from "../logger.js";
 import type { StorePorts } from "../store-ports.js";
-import { NodeDirectory } from "./node-identity.js";
+import { NodeDirectory } from "./join/node-identity.js";
 import { openLog } from "./open-log.js";
 
 export interface NodeData {

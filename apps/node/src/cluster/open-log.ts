@@ -2,7 +2,7 @@
 import { RaftWal } from "@titan/raft/wal";
 import type { Logger } from "../logger.js";
 import type { StorePorts } from "../store-ports.js";
-import type { NodeDirectory } from "./node-identity.js";
+import type { NodeDirectory } from "./join/node-identity.js";
 
 const MIB = 1024 * 1024;
 /** A segment takes four batches, and a batch the largest entry with room to spare. */

@@ -4,7 +4,7 @@ import type { Clock } from "@titan/bitcask";
 import type { HostObserver } from "@titan/raft";
 import type { TcpFault, TcpTransportObserver } from "@titan/raft/transport";
 import type { Logger } from "../logger.js";
-import { META_GROUP } from "./cluster-map.js";
+import { META_GROUP } from "./map/cluster-map.js";
 
 const QUIET_MS = 10_000;
 /** What peers may cause by coming and going. */

@@ -2,7 +2,7 @@
 import { commonLevel } from "../balancer/cluster-balancer.js";
 import { KvError } from "../kv/kv-error.js";
 import type { ClusterParts } from "./cluster.js";
-import { featureLevelOf } from "./feature-level.js";
+import { featureLevelOf } from "./map/feature-level.js";
 
 const LIMITS = { timeoutMs: 2_000 };
 const ATTEMPTS = 3;

@@ -2,12 +2,12 @@
 import { reasonOf } from "@titan/platform";
 import type { HostStatus } from "@titan/raft";
 import type { KeyMemory } from "./key-memory.js";
-import type { ReplicaKeeper } from "./replica-keeper.js";
+import type { ReplicaReconciler } from "./replica-reconciler.js";
 
 /** Those of a replica, and no others, begin with `shard N `: `titan doctor --wait` waits for them to go. */
 export function troublesOf(
   host: HostStatus | undefined,
-  replicas: Pick<ReplicaKeeper, "replicas" | "unopened">,
+  replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,
   keyMemory: Pick<KeyMemory, "isFull">,
 ): readonly string[] {
   const troubles: string[] = [];

@@ -1,5 +1,5 @@
 /** Ports for nodes that are started later, and again. */
-import { reservePort } from "../cluster/reserved-port.js";
+import { reservePort } from "../cluster/join/reserved-port.js";
 
 /**
  * Different addresses of a host where nothing listens now.

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { MapCommand } from "../cluster/map-command.js";
+import type { MapCommand } from "../cluster/map/map-command.js";
 import { KvError } from "../kv/kv-error.js";
 import { toRevision } from "../kv/revision.js";
 import { encodeResult } from "../shard/result-codec.js";

@@ -9,8 +9,8 @@
  */
 import type { Clock } from "@titan/bitcask";
 import { z } from "zod";
-import type { MapCommand } from "../cluster/map-command.js";
-import type { MapView } from "../cluster/map-source.js";
+import type { MapCommand } from "../cluster/map/map-command.js";
+import type { MapView } from "../cluster/map/map-source.js";
 import type { DivergentReplica } from "../cluster/node-report.js";
 import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";

@@ -5,7 +5,7 @@
  * Bound: a disk that damages what it was given anew is not asked to take it for ever.
  */
 import type { Clock } from "@titan/bitcask";
-import type { MapView } from "../cluster/map-source.js";
+import type { MapView } from "../cluster/map/map-source.js";
 import type { Logger } from "../logger.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { isDamage } from "../shard/damaged-value.js";

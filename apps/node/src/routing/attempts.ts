@@ -20,7 +20,7 @@ export interface AttemptsDeps {
 }
 
 /** One thing to be done about one shard. */
-export interface Errand<Answer> {
+export interface ShardRequest<Answer> {
   readonly shard: number;
   /** What is asked for. */
   readonly kind: "write" | "read" | "stale-read";
@@ -79,17 +79,17 @@ export class Attempts {
    * @throws KvError what the last attempt ended with
    */
   async run<Answer>(
-    errand: Errand<Answer>,
+    shardRequest: ShardRequest<Answer>,
     limits: CallLimits,
     first?: FirstAttempt,
   ): Promise<Answer> {
     const { routes, clock } = this.#deps;
-    const { shard, kind } = errand;
+    const { shard, kind } = shardRequest;
     const deadline = new Deadline(clock, limits, first?.startedMs);
     const tried: Tried = { nodes: new Set(), hint: undefined };
     const fate: Fate = { mayBeApplied: false, last: undefined, stale: undefined };
     const state = { deadline, tried, fate };
-    if (first !== undefined) this.#judge(errand, first.node, first.error, state);
+    if (first !== undefined) this.#judge(shardRequest, first.node, first.error, state);
     let attemptMs = kind === "write" ? FIRST_WRITE_MS : FIRST_READ_MS;
     for (let round = 0; ; ) {
       deadline.throwIfAborted();
@@ -98,21 +98,22 @@ export class Attempts {
         // A read that no replica can serve, or not freshly enough: waiting does not make it so.
         if (fate.stale !== undefined) throw fate.stale;
         if (isDamage(fate.last)) throw fate.last;
-        if (!(await deadline.pause(this.#pauseMs(round)))) throw this.#over(errand, deadline, fate);
+        if (!(await deadline.pause(this.#pauseMs(round))))
+          throw this.#over(shardRequest, deadline, fate);
         round += 1;
         tried.nodes.clear();
         tried.hint = undefined;
         continue;
       }
-      if (deadline.leftMs <= 0) throw this.#over(errand, deadline, fate);
+      if (deadline.leftMs <= 0) throw this.#over(shardRequest, deadline, fate);
       try {
-        const isFinal = kind === "write" && !errand.isRepeatable;
+        const isFinal = kind === "write" && !shardRequest.isRepeatable;
         const most = isFinal ? Number.POSITIVE_INFINITY : attemptMs;
-        const answer = await errand.attempt(node, deadline.limits(most));
+        const answer = await shardRequest.attempt(node, deadline.limits(most));
         if (kind === "write") routes.learn(shard, node);
         return answer;
       } catch (error) {
-        this.#judge(errand, node, error, state);
+        this.#judge(shardRequest, node, error, state);
         if (error instanceof KvError && error.code === "TIMED_OUT") attemptMs *= SLACK;
       }
     }
@@ -120,7 +121,7 @@ export class Attempts {
 
   /** Takes in the failure of an attempt. @throws KvError when it is final */
   #judge(
-    errand: Errand<unknown>,
+    shardRequest: ShardRequest<unknown>,
     node: number,
     error: unknown,
     state: {
@@ -131,22 +132,22 @@ export class Attempts {
   ): void {
     if (!(error instanceof KvError)) throw error;
     const { tried, fate } = state;
-    const isOpen = errand.kind === "write" && error.outcome === "unknown";
-    const mayGoOn = isOpen ? errand.isRepeatable : true;
+    const isOpen = shardRequest.kind === "write" && error.outcome === "unknown";
+    const mayGoOn = isOpen ? shardRequest.isRepeatable : true;
     const isPassing =
       PASSING.has(error.code) ||
       (error.code === "TIMED_OUT" && state.deadline.leftMs > 0) ||
-      (errand.kind === "stale-read" && error.code === "TOO_STALE") ||
-      (errand.kind !== "write" && isDamage(error));
+      (shardRequest.kind === "stale-read" && error.code === "TOO_STALE") ||
+      (shardRequest.kind !== "write" && isDamage(error));
     if (isOpen) {
       fate.mayBeApplied = true;
-      errand.onOpen?.();
+      shardRequest.onOpen?.();
     }
     if (!mayGoOn || !isPassing) throw fate.mayBeApplied ? opened(error) : error;
     fate.last = error;
     if (error.code === "TOO_STALE") fate.stale = error;
     tried.nodes.add(node);
-    this.#deps.routes.forget(errand.shard, node);
+    this.#deps.routes.forget(shardRequest.shard, node);
     const named = Number(error.metadata["leader"] ?? 0);
     // A node that was asked before has changed its mind since, perhaps: the next round asks it again.
     tried.hint = Number.isSafeInteger(named) && named > 0 ? named : undefined;
@@ -158,7 +159,7 @@ export class Attempts {
     return most / 2 + this.#deps.random.nextInt(Math.ceil(most / 2) + 1);
   }
 
-  #over({ shard }: Errand<unknown>, deadline: Deadline, fate: Readonly<Fate>): KvError {
+  #over({ shard }: ShardRequest<unknown>, deadline: Deadline, fate: Readonly<Fate>): KvError {
     if (fate.stale !== undefined) return fate.stale;
     const what = `no leader of shard ${shard} was found`;
     const error =

@@ -1,5 +1,5 @@
 /** What routing sees of the cluster. */
-import type { ClusterMap } from "../cluster/cluster-map.js";
+import type { ClusterMap } from "../cluster/map/cluster-map.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import type { ShardReplica } from "../shard/shard-replica.js";
 

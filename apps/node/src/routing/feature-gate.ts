@@ -1,5 +1,5 @@
 /** Keeps a command out of the shards' logs until every node of the cluster can apply it. */
-import { featureLevelOf } from "../cluster/feature-level.js";
+import { featureLevelOf } from "../cluster/map/feature-level.js";
 import { KvError } from "../kv/kv-error.js";
 import { waitFor } from "../shard/call-limits.js";
 import type { CallLimits } from "../shard/shard-replica.js";

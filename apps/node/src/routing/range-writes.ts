@@ -12,7 +12,7 @@
  * Shards remember their answers to a write id, so a retry takes the same path to the same entries.
  * A take that removes keys succeeds only if its answer has every entry that it can have removed.
  */
-import { EXPIRE_AND_TAKE_LEVEL } from "../cluster/feature-level.js";
+import { EXPIRE_AND_TAKE_LEVEL } from "../cluster/map/feature-level.js";
 import { KvError } from "../kv/kv-error.js";
 import { checkTake, MAX_TAKE_BYTES } from "../kv/take.js";
 import type { ShardTake, TakeResult, TakeShare, WriteId } from "../shard/shard-command.js";

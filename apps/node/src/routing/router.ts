@@ -4,8 +4,8 @@
  *
  * All failures are `KvError`s, whose outcome says whether a write may have been applied.
  */
-import type { MapKeyspace } from "../cluster/cluster-map.js";
-import { EXPIRE_AND_TAKE_LEVEL } from "../cluster/feature-level.js";
+import type { MapKeyspace } from "../cluster/map/cluster-map.js";
+import { EXPIRE_AND_TAKE_LEVEL } from "../cluster/map/feature-level.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
 import { checkKey, checkTtl, type KvLimits } from "../kv/limits.js";
 import type { CompareAndSet, Increment, Txn, WriteOperation } from "../kv/requests.js";

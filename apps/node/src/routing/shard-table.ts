@@ -1,6 +1,6 @@
 /** Which shard a key belongs to, and which keyspaces there are, by the newest map. */
 import { hashTagOfRange, TokenRanges, toToken } from "@titan/ring";
-import type { ClusterMap, MapKeyspace } from "../cluster/cluster-map.js";
+import type { ClusterMap, MapKeyspace } from "../cluster/map/cluster-map.js";
 import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import type { ClusterView } from "./cluster-view.js";

@@ -1,5 +1,5 @@
 /** Takes commands to the leaders of their shards. */
-import type { MapKeyspace } from "../cluster/cluster-map.js";
+import type { MapKeyspace } from "../cluster/map/cluster-map.js";
 import { KvError } from "../kv/kv-error.js";
 import { encodeCommand } from "../shard/command-codec.js";
 import { decodeResult, type ShardAnswer } from "../shard/result-codec.js";

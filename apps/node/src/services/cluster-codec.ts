@@ -7,8 +7,13 @@ import {
   type ReplicaStatus,
   type ShardStatus as WireShardStatus,
 } from "@titan/proto";
-import { type ClusterMap, holdersOf, type MapNode, type MapShard } from "../cluster/cluster-map.js";
-import type { Self } from "../cluster/introduction.js";
+import type { Self } from "../cluster/join/introduction.js";
+import {
+  type ClusterMap,
+  holdersOf,
+  type MapNode,
+  type MapShard,
+} from "../cluster/map/cluster-map.js";
 import type { NodeReport } from "../cluster/node-report.js";
 import {
   addressList,

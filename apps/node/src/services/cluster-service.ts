@@ -5,7 +5,7 @@ import type {
   GetStatusResponse,
 } from "@titan/proto";
 import type { ClusterAdmin } from "../cluster/cluster-admin.js";
-import type { Introduction } from "../cluster/introduction.js";
+import type { Introduction } from "../cluster/join/introduction.js";
 import type { Calls } from "./calls.js";
 import { fromClusterNode, toMapResponse } from "./cluster-codec.js";
 

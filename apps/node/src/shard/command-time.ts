@@ -2,7 +2,7 @@
  * When a leader may put its time on a command. Until nodes have confirmed the cluster's time, a shard's clock lacks the
  * time for which it was closed, and will leap by that: a duration that began before would end too early.
  */
-import type { ClusterTime } from "../cluster/cluster-clock.js";
+import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 import { MalformedBytes } from "../wire/byte-reader.js";
 import { decodeCommand } from "./command-codec.js";
 

@@ -7,8 +7,8 @@ import {
   type RaftGroup,
   type RaftHost,
 } from "@titan/raft";
-import type { ClusterTime } from "../cluster/cluster-clock.js";
-import { groupOfShard } from "../cluster/cluster-map.js";
+import { groupOfShard } from "../cluster/map/cluster-map.js";
+import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 import type { KvError } from "../kv/kv-error.js";
 import { holdsKeyspace } from "./apply-upkeep.js";
 import { checkLimits, limitsRefusal, unlessCancelled, waitFor } from "./call-limits.js";

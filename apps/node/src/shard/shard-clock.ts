@@ -6,7 +6,7 @@
  *
  * How long a replica was closed, its log does not say. That it takes from the cluster's time, once nodes agree on it.
  */
-import type { ClusterTime } from "../cluster/cluster-clock.js";
+import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 
 export class ShardClock {
   readonly #time: ClusterTime;

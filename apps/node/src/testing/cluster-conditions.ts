@@ -1,5 +1,5 @@
 /** What a wait looks at: the nodes of one process, from the inside. */
-import { holdersOf } from "../cluster/cluster-map.js";
+import { holdersOf } from "../cluster/map/cluster-map.js";
 import type { RunningNodeParts } from "../running-node.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 

@@ -4,7 +4,7 @@
  */
 import { SeededRandom, VirtualClock } from "@titan/raft/testing";
 import { TokenRanges } from "@titan/ring";
-import type { ClusterMap } from "../../src/cluster/cluster-map.js";
+import type { ClusterMap } from "../../src/cluster/map/cluster-map.js";
 import type { Entry } from "../../src/kv/entry.js";
 import { KvError } from "../../src/kv/kv-error.js";
 import { toRevision } from "../../src/kv/revision.js";

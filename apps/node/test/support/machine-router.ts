@@ -1,6 +1,6 @@
 /** A router over real shard states without Raft, whose proposals a test can count and fail. */
 import { SeededRandom } from "@titan/bitcask/testing";
-import { FEATURE_LEVEL } from "../../src/cluster/feature-level.js";
+import { FEATURE_LEVEL } from "../../src/cluster/map/feature-level.js";
 import { KvError, type KvErrorCode } from "../../src/kv/kv-error.js";
 import { Router, type WriteCall } from "../../src/routing/router.js";
 import { stampCommand } from "../../src/shard/command-codec.js";

@@ -2,7 +2,7 @@
 import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import { MemoryGroupLogs, RaftHost, type RaftHostOptions, toNodeId } from "@titan/raft";
 import { LossyTransport, MemoryNetwork } from "@titan/raft/transport";
-import { ClusterClock, type ClusterTime } from "../../src/cluster/cluster-clock.js";
+import { ClusterClock, type ClusterTime } from "../../src/cluster/time/cluster-clock.js";
 import { encodeCommand } from "../../src/shard/command-codec.js";
 import { type OpenShardReplica, openShardReplica } from "../../src/shard/open-shard-replica.js";
 import { decodeResult, type ShardAnswer } from "../../src/shard/result-codec.js";

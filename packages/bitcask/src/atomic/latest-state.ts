@@ -12,7 +12,7 @@ import { BitcaskError, isBitcaskError } from "../errors.js";
 import { createLocation } from "../keydir/location.js";
 import type { SyncMode } from "../options.js";
 import type { Store } from "../store.js";
-import type { QueuedRecord } from "../write-segment.js";
+import type { QueuedRecord } from "../write/write-segment.js";
 import { toKeyText } from "./key-text.js";
 import { type QueuedWrite, QueuedWrites } from "./queued-writes.js";
 import type { StoredEntry } from "./requests.js";

@@ -5,10 +5,10 @@
  */
 import type { ValueUnpacker } from "../compression/value-packer.js";
 import { notApplied } from "../errors.js";
-import type { RecordBuffer } from "../record-buffer.js";
-import { COMPRESSED, CONTROL, createRecordHeader, TOMBSTONE } from "../record-format.js";
-import type { WriteBacklog } from "../write-backlog.js";
-import type { WriteCohort } from "../write-cohort.js";
+import { COMPRESSED, CONTROL, createRecordHeader, TOMBSTONE } from "../format/record-format.js";
+import type { RecordBuffer } from "../write/record-buffer.js";
+import type { WriteBacklog } from "../write/write-backlog.js";
+import type { WriteCohort } from "../write/write-cohort.js";
 
 export interface QueuedWrite {
   readonly keyText: string;

@@ -1,7 +1,7 @@
 /** Walks a range of the latest state in order, merging the index with the queued puts. */
 import { toBytes } from "../bytes.js";
 import type { CursorOptions } from "../keydir/key-cursor.js";
-import { BOUND_NAMES, toRange } from "../scan.js";
+import { BOUND_NAMES, toRange } from "../read/scan.js";
 import { fromKeyText, toKeyText } from "./key-text.js";
 import type { FoundVersion, LatestState } from "./latest-state.js";
 import type { TakeOptions } from "./requests.js";

@@ -2,7 +2,7 @@
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { toSyncMode } from "../call-options.js";
 import { notApplied } from "../errors.js";
-import { RECORD_HEADER_BYTES } from "../record-format.js";
+import { RECORD_HEADER_BYTES } from "../format/record-format.js";
 import { checkDuration, checkSignal } from "./arguments.js";
 import { RANGE_OPTIONS } from "./delete-range.js";
 import { Holds } from "./holds.js";

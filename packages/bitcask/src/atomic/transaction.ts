@@ -4,7 +4,7 @@ import { batchRecords } from "../batch-records.js";
 import { keyBytes, toBytes } from "../bytes.js";
 import type { SyncMode } from "../options.js";
 import type { Store } from "../store.js";
-import type { QueuedRecord } from "../write-segment.js";
+import type { QueuedRecord } from "../write/write-segment.js";
 import { toList } from "./arguments.js";
 import { toKeyText } from "./key-text.js";
 import type { Decision, LatestState, Version } from "./latest-state.js";

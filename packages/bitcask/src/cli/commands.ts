@@ -1,8 +1,8 @@
 /** What each command does. Commands that only read work beside a process that has the store open. */
 import { Bitcask } from "../bitcask.js";
-import { repair } from "../care/repair.js";
-import { restore } from "../care/restore.js";
-import { verify } from "../care/verify.js";
+import { repair } from "../maintenance/repair.js";
+import { restore } from "../maintenance/restore.js";
+import { verify } from "../maintenance/verify.js";
 import type { BitcaskOptions } from "../options.js";
 import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";

@@ -1,8 +1,8 @@
 /** Results in words, for people. With `--json` none of this is used. */
 import { isBytes } from "@titan/platform";
-import type { Damage, LostRecord } from "../care/damage.js";
-import type { RepairReport } from "../care/repair.js";
-import type { VerifyReport } from "../care/verify.js";
+import type { Damage, LostRecord } from "../maintenance/damage.js";
+import type { RepairReport } from "../maintenance/repair.js";
+import type { VerifyReport } from "../maintenance/verify.js";
 import type { BitcaskStats } from "../stats.js";
 import { toJsonBytes } from "./ndjson.js";
 

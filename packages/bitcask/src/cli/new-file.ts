@@ -1,8 +1,8 @@
 /** A file that appears whole: written under another name, synced, then given its own. */
 import { type FileHandle, link, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
-import { isUnableToLink } from "../file-system-limits.js";
-import { NodeFileSystem } from "../node-file-system.js";
+import { isUnableToLink } from "../system/file-system-limits.js";
+import { NodeFileSystem } from "../system/node-file-system.js";
 
 /** For its owner's eyes. @throws Error when there is such a file; it stays as it was */
 export async function writeNewFile(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {

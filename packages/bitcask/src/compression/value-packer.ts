@@ -11,7 +11,7 @@
  */
 import { asBuffer } from "../bytes.js";
 import { BitcaskError } from "../errors.js";
-import { COMPRESSED_PREFIX_BYTES } from "../record-format.js";
+import { COMPRESSED_PREFIX_BYTES } from "../format/record-format.js";
 import { brotliCodec, type Codec, deflateCodec } from "./codec.js";
 
 /** No value is larger; a size beyond it is damage. */

@@ -7,7 +7,7 @@ import {
   recordBytes,
   sealRecord,
   writeRecord,
-} from "../record-format.js";
+} from "../format/record-format.js";
 import { SeededRandom } from "../testing/index.js";
 import { FileCipher } from "./file-cipher.js";
 

@@ -23,7 +23,6 @@ import {
   hkdfSync,
   type KeyObject,
 } from "node:crypto";
-import type { Random } from "../ports.js";
 import {
   EXPIRY_BYTES,
   HAS_EXPIRY,
@@ -31,7 +30,8 @@ import {
   RECORD_HEADER_BYTES,
   type RecordHeader,
   TAG_BYTES,
-} from "../record-format.js";
+} from "../format/record-format.js";
+import type { Random } from "../ports.js";
 
 const ALGORITHM = "aes-256-gcm";
 const GCM = { authTagLength: TAG_BYTES };

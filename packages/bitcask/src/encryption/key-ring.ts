@@ -2,8 +2,8 @@
 
 import { createSecretKey, type KeyObject, timingSafeEqual } from "node:crypto";
 import { isBytes, isError } from "@titan/platform";
-import type { DataFileHeader } from "../data-file-header.js";
 import { BitcaskError } from "../errors.js";
+import type { DataFileHeader } from "../format/data-file-header.js";
 import type { Random } from "../ports.js";
 import { ENCRYPTION_KEY_BYTES, type EncryptionOptions } from "./encryption-options.js";
 import { type CipherIdentity, FileCipher } from "./file-cipher.js";

@@ -19,8 +19,8 @@
  */
 import { createCipheriv, createDecipheriv, type KeyObject } from "node:crypto";
 import { crc32 } from "node:zlib";
+import { NONCE_BYTES, readUint64, TAG_BYTES, writeUint64 } from "../format/record-format.js";
 import type { FileHandle } from "../ports.js";
-import { NONCE_BYTES, readUint64, TAG_BYTES, writeUint64 } from "../record-format.js";
 import type { FileCipher } from "./file-cipher.js";
 
 const SEALED_HEADER_BYTES = 64;

@@ -1,5 +1,5 @@
 /** Keys by their expiry: those that have run out leave the keydir, and expiries can be put right. */
-import { correctedExpiry, type ExpiryCorrection } from "../time-record.js";
+import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
 import type { HashIndex } from "./hash-index.js";
 import type { KeyProbe } from "./key-probe.js";
 import { createLocation, type Location } from "./location.js";

@@ -1,8 +1,8 @@
 import { type AbstractChainedBatch, AbstractLevel } from "abstract-level";
 import type { Bitcask } from "../bitcask.js";
-import type { MergeResult } from "../merge.js";
+import type { MergeResult } from "../merge/merge.js";
 import type { BatchOperation } from "../options.js";
-import { ofScan } from "../snapshot.js";
+import { ofScan } from "../read/snapshot.js";
 import type { BitcaskStats } from "../stats.js";
 import { deleteRange } from "./delete-range.js";
 import {

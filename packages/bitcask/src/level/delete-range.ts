@@ -1,7 +1,7 @@
 /** Removes many keys in batches of bounded size. */
 import type { Bitcask } from "../bitcask.js";
-import { isOutOfSpace } from "../io-errors.js";
 import type { BatchOperation, SyncMode } from "../options.js";
+import { isOutOfSpace } from "../system/io-errors.js";
 
 export interface DeleteRangeOptions {
   /** @default the store's */

@@ -1,6 +1,6 @@
 import { AbstractSnapshot } from "abstract-level";
 import type { Bitcask } from "../bitcask.js";
-import type { Snapshot } from "../snapshot.js";
+import type { Snapshot } from "../read/snapshot.js";
 
 /** abstract-level's class, with the constructor that its types leave out. */
 const ResourceSnapshot = AbstractSnapshot as unknown as new (options: object) => AbstractSnapshot;

@@ -1,6 +1,6 @@
 /** A range of a database as it was at one moment, that can be walked, and sought in both directions. */
 import type { ScanOptions } from "../options.js";
-import type { Snapshot } from "../snapshot.js";
+import type { Snapshot } from "../read/snapshot.js";
 import type { KeyBounds } from "./key-bounds.js";
 
 export interface Row {

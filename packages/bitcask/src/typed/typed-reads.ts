@@ -1,8 +1,8 @@
 import type { Key, StoredEntry } from "../atomic/requests.js";
 import type { Bitcask, KeyedEntry } from "../bitcask.js";
 import type { ReadOptions, ScanOptions } from "../options.js";
-import type { Snapshot } from "../snapshot.js";
-import type { StoreTime } from "../store-time.js";
+import type { Snapshot } from "../read/snapshot.js";
+import type { StoreTime } from "../time/store-time.js";
 import type { Coding } from "./coding.js";
 import { mapScan, mapScanSync } from "./mapped-scan.js";
 

@@ -2,9 +2,9 @@
 import { setImmediate as turnOfEventLoop } from "node:timers/promises";
 import { crc32 } from "node:zlib";
 import { expect, test, vi } from "vitest";
+import { decodeManifest } from "../../src/format/manifest.js";
 import type { BatchOperation, Bitcask } from "../../src/index.js";
 import { HashIndex } from "../../src/keydir/hash-index.js";
-import { decodeManifest } from "../../src/manifest.js";
 import type { InternalOptions } from "../../src/options.js";
 import { type OperationKind, SeededRandom } from "../../src/testing/index.js";
 import { Bench, text } from "./bench-store.js";

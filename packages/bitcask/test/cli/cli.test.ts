@@ -11,7 +11,7 @@ import {
   read,
   SAMPLE_OPTIONS,
   sampleStore,
-} from "../care/stores.js";
+} from "../maintenance/stores.js";
 
 interface Ran {
   readonly code: number;

@@ -4,7 +4,7 @@
  * opened by the image of their index, and without one by hints and records.
  */
 import { describe, expect, test } from "vitest";
-import { IMAGE_NAME } from "../../src/image-format.js";
+import { IMAGE_NAME } from "../../src/format/image-format.js";
 import type { InternalOptions } from "../../src/options.js";
 import { type Fault, isChange, type Operation } from "../../src/testing/index.js";
 import { FORMS, type FormName } from "../crash/forms.js";

@@ -1,6 +1,6 @@
 /** A cluster of groups that do at once what they are told, or do not: what the balancer is tested on. */
 import type { ClusterFacts, ShardFacts, Step } from "../../../src/balancer/facts.js";
-import type { ClusterMap, MapNode } from "../../../src/cluster/cluster-map.js";
+import type { ClusterMap, MapNode } from "../../../src/cluster/map/cluster-map.js";
 
 interface ToyShard {
   leader: number;

@@ -1,7 +1,7 @@
 /** Nodes in this process, each with a data directory of its own, on free ports. */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { reservePort } from "../../../src/cluster/reserved-port.js";
+import { reservePort } from "../../../src/cluster/join/reserved-port.js";
 import type { StaticPeer } from "../../../src/config/peer-list.js";
 import type { RunningNode } from "../../../src/running-node.js";
 import { type NodeOptions, startNode } from "../../../src/start-node.js";

@@ -1,0 +1,122 @@
+/**
+ * Brings the map up to date with what this node says of itself: a node that was started with other addresses,
+ * another zone or weight. By the meta group if that can be reached; else by gRPC, as peers that look for this node at
+ * its old address may not find it otherwise.
+ */
+import type { Clock } from "@titan/bitcask";
+import { KvError } from "../../kv/kv-error.js";
+import type { Logger } from "../../logger.js";
+import { sharedController } from "../../routing/shared-end.js";
+import { nodeOf } from "../map/cluster-map.js";
+import type { MapView } from "../map/map-source.js";
+import type { MetaGroup } from "../meta/meta-group.js";
+import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
+import { joinRequest, type Self } from "./introduction.js";
+import type { PeerFinder } from "./peer-finder.js";
+
+export interface AddressReconcilerDeps {
+  readonly self: Self;
+  readonly number: number;
+  readonly clusterId: string;
+  readonly map: MapView;
+  readonly meta: MetaGroup;
+  readonly finder: Pick<PeerFinder, "candidates" | "look">;
+  readonly dialer: ClusterDialer;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const RETRY_MS = 1_000;
+const CALL = { timeoutMs: 3_000 };
+
+export class AddressReconciler {
+  readonly #deps: AddressReconcilerDeps;
+  #cancel: () => void = () => undefined;
+  #turn: Promise<void> | undefined;
+  readonly #stopping = sharedController();
+
+  constructor(deps: AddressReconcilerDeps) {
+    this.#deps = deps;
+    if (!this.#isKnown()) this.#lookIn(0);
+  }
+
+  /** Waits for no other node: that may be stopping, too, and wait for this one. */
+  async stop(): Promise<void> {
+    this.#stopping.abort();
+    this.#cancel();
+    await this.#turn;
+  }
+
+  #lookIn(delayMs: number): void {
+    this.#cancel = this.#deps.clock.schedule(delayMs, () => {
+      this.#turn = this.#announce().then((isSettled) => {
+        this.#turn = undefined;
+        if (!isSettled && !this.#stopping.signal.aborted) this.#lookIn(RETRY_MS);
+      });
+    });
+  }
+
+  /** @returns whether there is nothing more to do */
+  async #announce(): Promise<boolean> {
+    if (this.#isKnown()) return true;
+    const { self, number, meta, logger } = this.#deps;
+    // Without a leader it would be in vain.
+    if (meta.leader === undefined && (await this.#announceByGrpc())) return true;
+    const { grpcAddr, raftAddr, zone, weight } = self;
+    const facts = { grpcAddr, raftAddr, zone, weight };
+    try {
+      await meta.change({ type: "update-node", node: number, ...facts }, CALL);
+      return true;
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+      if (error.code === "CLUSTER_STATE") {
+        logger.error(
+          { reason: error.message },
+          "the cluster does not take this node's new addresses",
+        );
+        return true;
+      }
+    }
+    return this.#announceByGrpc();
+  }
+
+  /**
+   * Tells all that can be found. Where all nodes have new addresses none of them can change the map yet, but whoever is told
+   * of one can reach it, and so they elect a leader.
+   */
+  async #announceByGrpc(): Promise<boolean> {
+    const { finder } = this.#deps;
+    if (this.#stopping.signal.aborted) return true;
+    await finder.look();
+    if (this.#stopping.signal.aborted) return true;
+    const told = await Promise.all(finder.candidates.map((address) => this.#tell(address)));
+    return told.includes(true);
+  }
+
+  /** @returns whether that settles it */
+  async #tell(address: string): Promise<boolean> {
+    const { self, clusterId, dialer, logger } = this.#deps;
+    try {
+      await dialer.join(address, joinRequest(self, clusterId), this.#stopping.signal);
+      return true;
+    } catch (error) {
+      if (!(error instanceof DialFailure) || !error.isFinal) return false;
+      logger.error(
+        { reason: error.message },
+        "the cluster does not take this node's new addresses",
+      );
+      return true;
+    }
+  }
+
+  #isKnown(): boolean {
+    const { self, number, map } = this.#deps;
+    const known = nodeOf(map.current, number);
+    return (
+      known?.grpcAddr === self.grpcAddr &&
+      known.raftAddr === self.raftAddr &&
+      known.zone === self.zone &&
+      known.weight === self.weight
+    );
+  }
+}

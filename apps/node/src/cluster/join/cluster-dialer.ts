@@ -1,0 +1,109 @@
+/** Calls to nodes that do not share a cluster with this one yet: over gRPC, as there is no other way to them. */
+import { connect } from "node:net";
+import {
+  ClusterServiceDefinition,
+  type DeepPartial,
+  type HelloRequest,
+  type HelloResponse,
+  type JoinRequest,
+  type JoinResponse,
+} from "@titan/proto";
+import { ClientError, createChannel, createClient, Status, waitForChannelReady } from "nice-grpc";
+import { splitAddress } from "../../config/cluster-addresses.js";
+import { NODE_CHANNEL_OPTIONS } from "../../node-channel.js";
+import { endOf } from "../../routing/shared-end.js";
+
+/** Why a node could not be asked, or said no. */
+export class DialFailure extends Error {
+  override readonly name: string = "DialFailure";
+  /** It will say so again, as long as nobody changes something. */
+  readonly isFinal: boolean;
+
+  constructor(message: string, isFinal: boolean, options?: ErrorOptions) {
+    super(message, options);
+    this.isFinal = isFinal;
+  }
+}
+
+/** With a signal nobody waits for the answer of a node any longer than that. */
+export interface ClusterDialer {
+  /** @throws DialFailure */
+  hello(
+    address: string,
+    request: DeepPartial<HelloRequest>,
+    signal?: AbortSignal,
+  ): Promise<HelloResponse>;
+  /** @throws DialFailure */
+  join(
+    address: string,
+    request: DeepPartial<JoinRequest>,
+    signal?: AbortSignal,
+  ): Promise<JoinResponse>;
+  /** Whether a Raft address takes connections, as that of a node does before it belongs to a cluster. Sends nothing. */
+  reaches(address: string): Promise<boolean>;
+}
+
+/** What to tell of a node whose Raft address takes no connections. */
+export function raftUnreachable(id: string, raftAddr: string): string {
+  return (
+    `node ${id} says that other nodes reach it at ${raftAddr}, but no connection comes about: open that port, ` +
+    "or tell it with --raft-addr or --advertise-raft-addr where they do"
+  );
+}
+
+const CONNECT_MS = 1_500;
+const TIMEOUT_MS = 5_000;
+const FINAL: ReadonlySet<Status> = new Set([
+  Status.ALREADY_EXISTS,
+  Status.FAILED_PRECONDITION,
+  Status.INVALID_ARGUMENT,
+  Status.UNIMPLEMENTED,
+]);
+
+/** Over the network. Each call has a connection of its own: there are few. */
+export const grpcDialer: ClusterDialer = {
+  hello: (address, request, stopping) =>
+    call(address, stopping, (client, signal) => client.hello(request, { signal })),
+  join: (address, request, stopping) =>
+    call(address, stopping, (client, signal) => client.join(request, { signal })),
+  reaches,
+};
+
+function reaches(address: string): Promise<boolean> {
+  const { host, port } = splitAddress(address);
+  const socket = connect({ host: host.replace(/^\[|\]$/g, ""), port, timeout: CONNECT_MS });
+  return new Promise<boolean>((resolve) => {
+    socket.on("connect", () => resolve(true));
+    socket.on("error", () => resolve(false));
+    socket.on("timeout", () => resolve(false));
+  }).finally(() => socket.destroy());
+}
+
+type Client = ReturnType<typeof createClient<typeof ClusterServiceDefinition>>;
+
+async function call<Response>(
+  address: string,
+  stopping: AbortSignal | undefined,
+  ask: (client: Client, signal: AbortSignal) => Promise<Response>,
+): Promise<Response> {
+  const end = endOf(stopping);
+  let timer: NodeJS.Timeout | undefined;
+  // Where nobody listens a channel goes on trying: who calls tries again anyway.
+  const channel = createChannel(address, undefined, NODE_CHANNEL_OPTIONS);
+  try {
+    const deadline = new Date(Date.now() + CONNECT_MS);
+    await waitForChannelReady(channel, deadline);
+    const client = createClient(ClusterServiceDefinition, channel);
+    timer = setTimeout(() => end.abort(), TIMEOUT_MS);
+    return await ask(client, end.signal);
+  } catch (error) {
+    if (error instanceof ClientError) {
+      throw new DialFailure(error.details, FINAL.has(error.code), { cause: error });
+    }
+    throw new DialFailure("it does not answer", false, { cause: error });
+  } finally {
+    clearTimeout(timer);
+    end.abort();
+    channel.close();
+  }
+}

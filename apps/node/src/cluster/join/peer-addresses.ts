@@ -1,0 +1,59 @@
+/** Tells the transport where the peers are: as the map says, or as they have said themselves since. */
+import { toNodeId } from "@titan/raft";
+import type { Transport } from "@titan/raft/transport";
+import type { Logger } from "../../logger.js";
+import type { ClusterMap } from "../map/cluster-map.js";
+
+/** What a node has said of its address while the map could not be changed. */
+interface Told {
+  readonly raftAddr: string;
+  /** It counts for as long as the map says this. */
+  readonly insteadOf: string;
+}
+
+export class PeerAddresses {
+  readonly #self: number;
+  readonly #transport: Pick<Transport, "setPeer" | "removePeer">;
+  readonly #logger: Logger;
+  readonly #known = new Map<number, string>();
+  readonly #mapped = new Map<number, string>();
+  readonly #told = new Map<number, Told>();
+
+  constructor(self: number, transport: Pick<Transport, "setPeer" | "removePeer">, logger: Logger) {
+    this.#self = self;
+    this.#transport = transport;
+    this.#logger = logger;
+  }
+
+  take(map: ClusterMap): void {
+    for (const { number, raftAddr, state } of map.nodes) {
+      if (number === this.#self) continue;
+      if (state === "left") {
+        this.#mapped.delete(number);
+        if (this.#known.delete(number)) this.#transport.removePeer(toNodeId(number));
+        continue;
+      }
+      this.#mapped.set(number, raftAddr);
+      const told = this.#told.get(number);
+      this.#use(number, told?.insteadOf === raftAddr ? told.raftAddr : raftAddr);
+    }
+  }
+
+  /** A node of the cluster says where it is. */
+  hear(number: number, raftAddr: string): void {
+    const insteadOf = this.#mapped.get(number);
+    if (insteadOf === undefined) return;
+    this.#told.set(number, { raftAddr, insteadOf });
+    this.#use(number, raftAddr);
+  }
+
+  #use(number: number, raftAddr: string): void {
+    if (this.#known.get(number) === raftAddr) return;
+    try {
+      this.#transport.setPeer(toNodeId(number), raftAddr);
+      this.#known.set(number, raftAddr);
+    } catch (error) {
+      this.#logger.error({ error, number, raftAddr }, "a node's address is not usable");
+    }
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * Looks for the other nodes by gRPC when they do not answer over the peers' own connections: where the map says that clients
+ * reach them, and at the addresses of `--join` and `--peers`. So nodes find each other again that all got new addresses, and
+ * one that was taken out while it was down hears of it. What answers and is of another cluster is named.
+ */
+import type { Clock } from "@titan/bitcask";
+import type { HelloResponse } from "@titan/proto";
+import type { Logger } from "../../logger.js";
+import { sharedController } from "../../routing/shared-end.js";
+import { nodeOf } from "../map/cluster-map.js";
+import { decodeMap } from "../map/map-schema.js";
+import type { MapSource } from "../map/map-source.js";
+import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
+import type { Self } from "./introduction.js";
+import type { PeerAddresses } from "./peer-addresses.js";
+
+export interface PeerFinderDeps {
+  readonly self: Self;
+  readonly number: number;
+  readonly map: MapSource;
+  readonly addresses: Pick<PeerAddresses, "hear">;
+  /** gRPC addresses that the command line names. */
+  readonly seeds: readonly string[];
+  readonly dialer: ClusterDialer;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Nodes that are started together do not know their cluster at once: they are asked again, at intervals that double. */
+const FIRST_LOOK_MS = 500;
+const LAST_LOOK_MS = 32_000;
+
+export class PeerFinder {
+  readonly #deps: PeerFinderDeps;
+  /** Addresses where another cluster was found. */
+  readonly #strange = new Set<string>();
+  readonly #stopping = sharedController();
+  #cancel: () => void = () => undefined;
+
+  constructor(deps: PeerFinderDeps) {
+    this.#deps = deps;
+  }
+
+  /** Asks whoever the command line names: nobody else would notice that it means another cluster. */
+  start(): void {
+    const { seeds, self } = this.#deps;
+    this.#askIn(
+      FIRST_LOOK_MS,
+      seeds.filter((address) => address !== self.grpcAddr),
+    );
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#cancel();
+  }
+
+  /** gRPC addresses at which other nodes may be; not those where another cluster was found. */
+  get candidates(): readonly string[] {
+    const { seeds, map, number, self } = this.#deps;
+    const known = map.current.nodes.filter(
+      (node) => node.state !== "left" && node.number !== number,
+    );
+    const all = new Set([...known.map(({ grpcAddr }) => grpcAddr), ...seeds]);
+    all.delete(self.grpcAddr);
+    return [...all].filter((address) => !this.#strange.has(address));
+  }
+
+  /** Asks all candidates where they are, and for a newer map. Never rejects. */
+  async look(): Promise<void> {
+    // What was another cluster may be this one by now.
+    const strange = [...this.#strange];
+    await this.#ask([...this.candidates, ...strange]);
+  }
+
+  #askIn(delayMs: number, addresses: readonly string[]): void {
+    if (addresses.length === 0 || delayMs > LAST_LOOK_MS || this.#stopping.signal.aborted) return;
+    this.#cancel = this.#deps.clock.schedule(delayMs, () => {
+      void this.#ask(addresses).then((silent) => this.#askIn(2 * delayMs, silent));
+    });
+  }
+
+  /** @returns those that did not say what they belong to. Never rejects. */
+  async #ask(addresses: readonly string[]): Promise<readonly string[]> {
+    const { self, dialer, logger } = this.#deps;
+    const { id: nodeId, joinToken } = self;
+    const silent = new Set(addresses);
+    const asked = addresses.map(async (address) => {
+      try {
+        const { signal } = this.#stopping;
+        const request = { nodeId, joinToken, peersDigest: "" };
+        const answer = await dialer.hello(address, request, signal);
+        if (answer.clusterId === "" || signal.aborted) return;
+        silent.delete(address);
+        this.#take(address, answer);
+      } catch (error) {
+        // Another one may answer, and sense.
+        if (error instanceof DialFailure) return;
+        logger.warn({ error, address }, "a node gave a cluster map that cannot be read");
+      }
+    });
+    await Promise.all(asked);
+    return [...silent];
+  }
+
+  #take(address: string, { clusterId, nodeId, map: bytes, self: there }: HelloResponse): void {
+    const { map, number, addresses, logger } = this.#deps;
+    const known = map.current;
+    if (clusterId !== known.clusterId) {
+      if (this.#strange.has(address)) return;
+      this.#strange.add(address);
+      logger.error(
+        { address, itsCluster: clusterId, clusterId: known.clusterId },
+        "a node of another cluster answers at an address of this one's, or of --join or --peers: this node stays with the " +
+          "cluster of its data directory. To join the other one, start with an empty --data-dir",
+      );
+      return;
+    }
+    this.#strange.delete(address);
+    const node = known.nodes.find(({ id, state }) => id === nodeId && state !== "left");
+    if (node !== undefined && there !== undefined) addresses.hear(node.number, there.raftAddr);
+    if (bytes.length === 0) return;
+    const newer = decodeMap(bytes);
+    if (newer.epoch <= known.epoch) return;
+    const hasLeft = nodeOf(newer, number)?.state === "left";
+    logger.info(
+      { from: nodeId, epoch: newer.epoch, hasLeft },
+      "no peer answers this node, but by gRPC it got a newer cluster map",
+    );
+    map.offer(newer);
+  }
+}

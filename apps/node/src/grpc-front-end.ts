@@ -1,0 +1,177 @@
+/** What a node shows to clients and to nodes that are not yet of its cluster: the gRPC server and what it serves. */
+import { hostname } from "node:os";
+import type { GetStatusResponse } from "@titan/proto";
+import { KvExtensionServiceDefinition, KvServiceDefinition } from "@titan/proto";
+import type { Cluster } from "./cluster/cluster.js";
+import { ClusterAdmin, serveTransfers } from "./cluster/cluster-admin.js";
+import type { ClusterDialer } from "./cluster/join/cluster-dialer.js";
+import { digestOfPeers, Introduction, type Self } from "./cluster/join/introduction.js";
+import type { NodeIdentity } from "./cluster/join/node-identity.js";
+import { type ReservedPort, reservePort } from "./cluster/join/reserved-port.js";
+import type { ClusterFoundation } from "./cluster/open-cluster.js";
+import { raiseFeatureLevel } from "./cluster/raise-feature-level.js";
+import { randomHex } from "./cluster/random-hex.js";
+import { advertisedAddress, raftListenAddress } from "./config/cluster-addresses.js";
+import type { PlacedSettings, Settings } from "./config/settings.js";
+import { type GrpcLimits, type GrpcServer, listenGrpc } from "./grpc-server.js";
+import { KvError } from "./kv/kv-error.js";
+import type { Logger } from "./logger.js";
+import { maxMessageBytes } from "./message-sizes.js";
+import { statusOf } from "./node-status.js";
+import type { Router } from "./routing/router.js";
+import { type ServedShards, serveShards } from "./serve-shards.js";
+import { Admission } from "./services/admission.js";
+import { Calls } from "./services/calls.js";
+import { createClusterService } from "./services/cluster-service.js";
+import { HealthState } from "./services/health-service.js";
+import { lateService, starting } from "./services/late-service.js";
+import { createPipelineService } from "./services/pipeline-service.js";
+import { SERVED_NAMES } from "./services/reflection-service.js";
+import { RpcErrors } from "./services/rpc-error.js";
+import type { StoreFailure } from "./store-failure.js";
+import type { StorePorts } from "./store-ports.js";
+
+export interface GrpcFrontEndDeps {
+  readonly ports: StorePorts;
+  readonly logger: Logger;
+  readonly failure: StoreFailure;
+  readonly identity: NodeIdentity;
+  readonly dialer: ClusterDialer;
+}
+
+/** Listens, though it serves nothing on keys before {@link GrpcFrontEnd.open}. */
+export interface GrpcFrontEnd {
+  readonly server: GrpcServer;
+  /** Where to listen for other nodes. */
+  readonly raftPort: ReservedPort;
+  /** This node, as others should know it. */
+  readonly self: Self;
+  readonly health: HealthState;
+  readonly status: () => Promise<GetStatusResponse>;
+  /** Resolves when the node has left its cluster for good. */
+  readonly left: Promise<"left">;
+  leave(): void;
+  /** The way to the shards for this process itself. @throws KvError `NOT_SERVING` before {@link GrpcFrontEnd.open} */
+  router(): Router;
+  /** Serves calls of peers from these parts, and clients once it is open. */
+  serveParts(parts: ClusterFoundation): void;
+  open(cluster: Cluster): void;
+  /** Takes no new calls. */
+  stop(): void;
+}
+
+const MAX_HEALTH_WATCHERS = 1024;
+/** Calls of ClusterService, apart from those on keys, so that neither starves the other. */
+const CLUSTER_LIMITS = { concurrentRequests: 1024, concurrentScans: 1, requestBytes: 16_777_216 };
+const INCIDENT_DIGITS = 16;
+
+/** @throws NodeError `NODE_ADDRESS` */
+export async function openGrpcFrontEnd(
+  settings: PlacedSettings,
+  deps: GrpcFrontEndDeps,
+): Promise<GrpcFrontEnd> {
+  const { ports, logger, failure, identity, dialer } = deps;
+  const health = new HealthState(SERVED_NAMES, MAX_HEALTH_WATCHERS);
+  const admission = new Admission({
+    concurrentRequests: settings.maxConcurrentRequests,
+    concurrentScans: settings.maxConcurrentScans,
+    requestBytes: settings.maxRequestBytes,
+  });
+  const clusterAdmission = new Admission(CLUSTER_LIMITS);
+  failure.guard(health, [admission, clusterAdmission]);
+  const errors = new RpcErrors({
+    logger,
+    nextIncident: () => randomHex(ports.random, INCIDENT_DIGITS),
+    // A disk of this node that fails says so itself; the word of another node says nothing of ours.
+    onStoreFailed: () => undefined,
+  });
+  const calls = new Calls(admission, errors);
+
+  let cluster: Cluster | undefined;
+  let admin: ClusterAdmin | undefined;
+  let introduction: Introduction | undefined;
+  let shards: ServedShards | undefined;
+  /** Clients are served once the node is part of a cluster. */
+  const opened = (): ServedShards | undefined => (cluster === undefined ? undefined : shards);
+  const stopping = new AbortController();
+  const { nodeId } = identity;
+  const status = statusOf({ nodeId, settings, admission, ports, cluster: () => cluster });
+  const raftPort = await reservePort(raftListenAddress(settings));
+  const server = await listenGrpc(
+    settings.grpcAddr,
+    {
+      kv: lateService(KvServiceDefinition, () => opened()?.kv, calls),
+      kvExtension: lateService(KvExtensionServiceDefinition, () => opened()?.kvExtension, calls),
+      pipeline: createPipelineService(opened, calls, settings.requestTimeout),
+      cluster: createClusterService(
+        { status, introduction: () => there(introduction), admin: () => there(admin) },
+        new Calls(clusterAdmission, errors),
+      ),
+      health,
+    },
+    grpcLimitsOf(settings),
+  ).catch(async (error: unknown) => {
+    await raftPort.release();
+    throw error;
+  });
+  const self = selfOf(settings, identity, { grpc: server.address, raft: raftPort.address });
+  introduction = new Introduction(self, digestOfPeers(settings.peers), () => cluster?.map.current);
+  let leave: () => void = () => undefined;
+  const left = new Promise<"left">((resolve) => {
+    leave = () => resolve("left");
+  });
+  return {
+    ...{ server, raftPort, self, health, status, left, leave },
+    router: () => there(shards).router,
+    serveParts: (parts) => {
+      serveTransfers(parts);
+      const raiseLevel = async () => raiseFeatureLevel(there(cluster));
+      shards = serveShards(parts, settings, { ports, calls, raiseLevel });
+    },
+    open: (joined) => {
+      cluster = joined;
+      admin = new ClusterAdmin(joined, stopping.signal, dialer);
+    },
+    stop: () => {
+      stopping.abort();
+      const refusal = new KvError({ code: "NOT_SERVING", message: "the node is stopping" });
+      admission.stop(refusal);
+      clusterAdmission.stop(refusal);
+    },
+  };
+}
+
+/** @throws KvError `NOT_SERVING` */
+function there<Part>(part: Part | undefined): Part {
+  if (part === undefined) throw starting();
+  return part;
+}
+
+function selfOf(
+  settings: Settings,
+  { nodeId, joinToken }: NodeIdentity,
+  bound: { readonly grpc: string; readonly raft: string },
+): Self {
+  // What all founders were told about this one is where they look for it.
+  const listed = settings.peers.find(({ id }) => id === nodeId);
+  const given = {
+    grpc: settings.advertiseGrpcAddr ?? listed?.grpcAddr,
+    raft: settings.advertiseRaftAddr ?? listed?.raftAddr,
+  };
+  return {
+    id: nodeId,
+    joinToken,
+    grpcAddr: advertisedAddress(bound.grpc, given.grpc, hostname()),
+    raftAddr: advertisedAddress(bound.raft, given.raft, hostname()),
+    zone: settings.zone,
+    weight: settings.weight,
+  };
+}
+
+function grpcLimitsOf(settings: Settings): GrpcLimits {
+  return {
+    messageBytes: maxMessageBytes(settings),
+    halfReceivedBytes: Math.max(maxMessageBytes(settings), settings.maxRequestBytes / 2),
+    streamsPerConnection: settings.maxStreamsPerConnection,
+  };
+}

@@ -1,0 +1,37 @@
+/**
+ * Which format versions of each kind of file this release reads; it writes the newest. Every kind has a
+ * version of its own, so that a new form of one leaves the others as they are. The oldest never rises:
+ * stores live longer than releases.
+ */
+import { BitcaskError } from "../errors.js";
+
+export interface FormatVersions {
+  readonly oldest: number;
+  readonly newest: number;
+}
+
+/** Data files: header and records. */
+export const FORMAT_VERSION = 1;
+export const DATA_FILE_VERSIONS: FormatVersions = { oldest: 1, newest: FORMAT_VERSION };
+export const MANIFEST_VERSIONS: FormatVersions = { oldest: 1, newest: 1 };
+/** A backup is of version 1 unless it has to say more of time than that can. */
+export const BACKUP_VERSIONS: FormatVersions = { oldest: 1, newest: 2 };
+
+export function isReadable(version: number, { oldest, newest }: FormatVersions): boolean {
+  return version >= oldest && version <= newest;
+}
+
+/** @param file undefined for a stream */
+export function newerFormat(
+  version: number,
+  { newest }: FormatVersions,
+  file: string | undefined,
+): BitcaskError {
+  return new BitcaskError({
+    code: "BITCASK_NEWER_FORMAT",
+    message:
+      `${file ?? "the backup"} has format version ${version} or uses a feature unknown to this ` +
+      `release, which reads up to version ${newest}; use a newer release of @titan/bitcask`,
+    file,
+  });
+}

@@ -1,0 +1,118 @@
+/**
+ * The image of the index as bytes: header, and contents up to the numbers of the tables. Format version 3;
+ * described byte by byte in docs/formats/index-image.md.
+ */
+import { crc32 } from "node:zlib";
+import type { DataFile } from "../files/data-file.js";
+import { bytesOf } from "../keydir/table-image.js";
+import { readUint64, writeUint64 } from "./record-format.js";
+
+export const IMAGE_NAME = "keydir.image";
+export const IMAGE_HEADER_BYTES = 64;
+const MAGIC = Buffer.from("TITANBKI", "latin1");
+/** In version 2 freed records kept their flags, and expiries may be those of a time that stood still. */
+const IMAGE_VERSION = 3;
+/** Read as another number where words lie the other way round. */
+const WORD_ORDER = 0x0102_0304;
+const FILE_FIELDS = 6;
+
+export interface ImageHeader {
+  readonly storeId: string;
+  /** Of the manifest that the image goes with. */
+  readonly generation: number;
+  /** Where the blocks end. */
+  readonly contentsAt: number;
+  readonly contentsBytes: number;
+  readonly contentsCrc: number;
+}
+
+/** What an image says of a data file. */
+export interface ImagedFile {
+  readonly id: number;
+  readonly size: number;
+  readonly salt: number;
+  readonly liveBytes: number;
+  readonly minSequence: number;
+  readonly hintedBytes: number;
+}
+
+/** The contents, taken apart. */
+export interface ImageContents {
+  readonly files: readonly ImagedFile[];
+  /** CRC-32 of each piece of a block, in the order of the file. */
+  readonly sums: Float64Array;
+  /** Index of the first number that is the tables'. */
+  readonly tablesFrom: number;
+}
+
+/** @param sums see {@link ImageContents}; @param numbers of the tables */
+export function encodeContents(
+  files: readonly DataFile[],
+  sums: readonly number[],
+  numbers: readonly number[],
+): Uint8Array {
+  const tables = 2 + FILE_FIELDS * files.length + sums.length;
+  const contents = new Float64Array(tables + numbers.length);
+  let at = 0;
+  contents[at++] = files.length;
+  for (const { id, size, salt, liveBytes, minSequence, hintedBytes } of files) {
+    contents.set([id, size, salt, liveBytes, minSequence, hintedBytes], at);
+    at += FILE_FIELDS;
+  }
+  contents[at] = sums.length;
+  contents.set(sums, at + 1);
+  contents.set(numbers, tables);
+  return bytesOf(contents);
+}
+
+/** @throws RangeError when the contents make no sense */
+export function decodeContents(contents: Float64Array): ImageContents {
+  const fileCount = countAt(contents, 0);
+  const sumsAt = 1 + FILE_FIELDS * fileCount;
+  const tablesFrom = sumsAt + 1 + countAt(contents, sumsAt);
+  const files = Array.from({ length: fileCount }, (_, index): ImagedFile => {
+    const fields = contents.subarray(1 + FILE_FIELDS * index);
+    const [id = 0, size = 0, salt = 0, liveBytes = 0, minSequence = 0, hintedBytes = 0] = fields;
+    return { id, size, salt, liveBytes, minSequence, hintedBytes };
+  });
+  return { files, sums: contents.subarray(sumsAt + 1, tablesFrom), tablesFrom };
+}
+
+function countAt(contents: Float64Array, at: number): number {
+  const count = contents[at] ?? -1;
+  if (Number.isInteger(count) && count >= 0 && at + count < contents.length) return count;
+  throw new RangeError("its contents make no sense");
+}
+
+export function encodeImageHeader(header: ImageHeader): Buffer {
+  const bytes = Buffer.alloc(IMAGE_HEADER_BYTES);
+  MAGIC.copy(bytes, 0);
+  bytes.writeUInt16LE(IMAGE_VERSION, 8);
+  bytes.set(bytesOf(Int32Array.of(WORD_ORDER)), 12);
+  bytes.write(header.storeId, 16, "hex");
+  writeUint64(bytes, header.generation, 32);
+  writeUint64(bytes, header.contentsAt, 40);
+  writeUint64(bytes, header.contentsBytes, 48);
+  bytes.writeUInt32LE(header.contentsCrc, 56);
+  bytes.writeUInt32LE(crc32(bytes.subarray(0, 60)), 60);
+  return bytes;
+}
+
+/** @returns the header, or in words why it cannot be used */
+export function decodeImageHeader(bytes: Buffer): ImageHeader | string {
+  if (bytes.length < IMAGE_HEADER_BYTES) return "header is cut short";
+  if (!bytes.subarray(0, 8).equals(MAGIC)) return "not an image of an index";
+  if (bytes.readUInt32LE(60) !== crc32(bytes.subarray(0, 60))) return "header checksum";
+  if (bytes.readUInt16LE(8) !== IMAGE_VERSION) return "another format version";
+  if (bytes.readUInt16LE(10) !== 0) return "unknown flags";
+  if (!bytes.subarray(12, 16).equals(bytesOf(Int32Array.of(WORD_ORDER)))) {
+    return "made on a machine with another order of bytes";
+  }
+  return {
+    storeId: bytes.toString("hex", 16, 32),
+    generation: readUint64(bytes, 32),
+    contentsAt: readUint64(bytes, 40),
+    contentsBytes: readUint64(bytes, 48),
+    contentsCrc: bytes.readUInt32LE(56),
+  };
+}

@@ -1,0 +1,58 @@
+/**
+ * Looks for garbage for a while after a write has found no room: whoever deletes then has made room, without a
+ * call for it, although nothing is written that would ask for a merge.
+ */
+import type { FileSet } from "../files/file-set.js";
+import type { Clock } from "../ports.js";
+import { reclaimableBytes } from "./merge-policy.js";
+
+const LOOK_MS = 250;
+const LOOKS = 240;
+
+export class FullDiskWatch {
+  private readonly clock: Clock;
+  private readonly files: FileSet;
+  /** Merges what pays. Never rejects: there is no room yet, or the store has stopped and says so. */
+  private readonly merge: () => Promise<void>;
+  private looksLeft = 0;
+  /** What the last merge could not reclaim. */
+  private garbageLeft = 0;
+  private cancel: (() => void) | undefined;
+  private isStopped = false;
+
+  constructor(clock: Clock, files: FileSet, merge: () => Promise<void>) {
+    this.clock = clock;
+    this.files = files;
+    this.merge = merge;
+  }
+
+  /** Something found no room. */
+  begin(): void {
+    this.looksLeft = LOOKS;
+    if (this.cancel === undefined) this.lookLater();
+  }
+
+  stop(): void {
+    this.isStopped = true;
+    this.cancel?.();
+  }
+
+  private lookLater(): void {
+    if (this.isStopped) return;
+    this.cancel = this.clock.schedule(LOOK_MS, () => void this.look());
+  }
+
+  private async look(): Promise<void> {
+    if (this.garbage() > this.garbageLeft) {
+      await this.merge();
+      this.garbageLeft = this.garbage();
+    }
+    this.cancel = undefined;
+    this.looksLeft -= 1;
+    if (this.looksLeft > 0) this.lookLater();
+  }
+
+  private garbage(): number {
+    return this.files.list().reduce((sum, file) => sum + reclaimableBytes(file), 0);
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * The index of keys as a file: its tables as they lay in memory when the store was closed, so that
+ * opening need not build them from hints. docs/formats/index-image.md describes it byte by byte.
+ *
+ * Opening reads it through once and checks every piece; memory is only taken, and filled by a second read,
+ * for the pieces that somebody needs. That is what makes opening fast: the tables of a million keys take
+ * 60 MB, and having the system provide so much memory takes longer than to read and sum it up in one buffer.
+ *
+ * It is only ever a shortcut. It goes with one generation of the manifest, written after that by the
+ * same closing (or given its number, when nothing has changed since it was written); whoever opens the
+ * store for writing puts the next generation in its place before anything changes. So an image that is
+ * left over from any other moment is told by its number alone, and neither its bytes nor its absence
+ * need to survive a power cut: it is not synced.
+ */
+
+import { crc32 } from "node:zlib";
+import { isRangeError } from "@titan/platform";
+import type { FileCipher } from "../encryption/file-cipher.js";
+import { openContents, type ReadableFile } from "../encryption/sealed-file.js";
+import { BitcaskError, isBitcaskError } from "../errors.js";
+import type { DataFile } from "../files/data-file.js";
+import {
+  decodeContents,
+  decodeImageHeader,
+  IMAGE_HEADER_BYTES,
+  type ImageContents,
+  type ImagedFile,
+} from "../format/image-format.js";
+import type { Health } from "../health.js";
+import type { PieceSource } from "../keydir/image-block.js";
+import type { Keydir } from "../keydir/keydir.js";
+import { bytesOf, TableReader } from "../keydir/table-image.js";
+import type { Clock, FileHandle, FileSystem } from "../ports.js";
+import { readFault } from "../system/io-errors.js";
+import { checkPieces } from "./image-check.js";
+
+/** Far more than the tables of two thousand million keys need. */
+const MAX_CONTENTS_BYTES = 1024 * 1024 * 1024;
+
+/** An image whose header and contents are sound and of this moment. To be closed by who opened it. */
+export class IndexImage implements PieceSource {
+  private readonly path: string;
+  private health: Health | undefined;
+  private readonly handle: ReadableFile;
+  private readonly numbers: Float64Array;
+  private readonly contents: ImageContents;
+  private readonly blockBytes: number;
+
+  constructor(path: string, handle: ReadableFile, numbers: Float64Array, contentsAt: number) {
+    this.path = path;
+    this.handle = handle;
+    this.numbers = numbers;
+    this.contents = decodeContents(numbers);
+    this.blockBytes = contentsAt - IMAGE_HEADER_BYTES;
+  }
+
+  get files(): readonly ImagedFile[] {
+    return this.contents.files;
+  }
+
+  /**
+   * Whether the files of the store are those that the image was made beside, and ended cleanly: their
+   * sizes are those of the image and of the manifest. Behind any other end a tail has to be mended.
+   */
+  fits(files: readonly DataFile[]): boolean {
+    const known = new Map(this.files.map((file) => [file.id, file]));
+    return (
+      files.length === known.size &&
+      files.every(({ id, size, durableSize, salt }) => {
+        const file = known.get(id);
+        const isWhole = size === durableSize && size === file?.size;
+        return isWhole && file.salt === salt;
+      })
+    );
+  }
+
+  /**
+   * Fills a fresh keydir, which goes on reading from here: the image must stay open while it is used, or
+   * until its tables have read the rest. After anything but `undefined` it is to be thrown away.
+   * @param how.onProgress told the bytes checked so far, and of how many
+   * @returns a string saying why the image is of no use; it may also take more memory than hints would
+   */
+  async load(
+    keydir: Keydir,
+    how: {
+      readonly clock: Clock;
+      readonly onProgress: (loadedBytes: number, totalBytes: number) => void;
+    },
+  ): Promise<string | undefined> {
+    const { handle, blockBytes } = this;
+    const { sums, tablesFrom } = this.contents;
+    const reader = new TableReader(this.numbers, tablesFrom, this);
+    try {
+      if (!keydir.restore(reader)) return "made with another value of `ordered`";
+    } catch (error) {
+      if (isRangeError(error) || isBitcaskError(error)) return error.message;
+      throw error;
+    }
+    const sizes = reader.pieceSizes();
+    const isWhole = sizes.length === sums.length && reader.blockBytes === blockBytes;
+    if (!reader.isAtEnd || !isWhole) return "its blocks are not those of its tables";
+    const pieces = { handle, position: IMAGE_HEADER_BYTES, sizes, sums };
+    return checkPieces(pieces, how.clock, (checked) => how.onProgress(checked, blockBytes)).catch(
+      readFault,
+    );
+  }
+
+  /**
+   * From now on the tables are in use, and cannot do without a piece: if one that was sound cannot be
+   * read any more, the store stops. Opened again, it does without the image.
+   * @param health `undefined`: the store is closing, and has no further use for them
+   */
+  reportTo(health: Health | undefined): void {
+    this.health = health;
+  }
+
+  /** @throws BitcaskError `BITCASK_CORRUPT` */
+  read(into: Uint8Array, position: number, piece: number): void {
+    const reason = this.faultOf(into, position, piece);
+    if (reason === undefined) return;
+    const failure = new BitcaskError({
+      code: "BITCASK_CORRUPT",
+      message: `${this.path} was sound when the store was opened and is not any more: ${reason}. Nothing is lost: open the store again`,
+      file: this.path,
+    });
+    throw this.health?.poison(failure) ?? failure;
+  }
+
+  close(): Promise<void> {
+    return this.handle.close();
+  }
+
+  private faultOf(into: Uint8Array, position: number, piece: number): string | undefined {
+    try {
+      const count = this.handle.readSync(into, IMAGE_HEADER_BYTES + position);
+      if (count < into.length) return "it is cut short";
+      return crc32(into) === this.contents.sums[piece] ? undefined : "a block's checksum";
+    } catch (error) {
+      return readFault(error);
+    }
+  }
+}
+
+/**
+ * Opens the image that goes with this generation of the manifest.
+ * @param cipher of the store: the image must be encrypted as that is
+ * @returns the image, to be closed; a string saying why it is of no use; `undefined` when there is none,
+ *   or one of an earlier moment only
+ */
+export async function openIndexImage(
+  fileSystem: FileSystem,
+  path: string,
+  about: { readonly storeId: string; readonly generation: number },
+  cipher: FileCipher | undefined,
+): Promise<IndexImage | string | undefined> {
+  try {
+    if ((await fileSystem.stat(path)) === undefined) return undefined;
+    return await readHead(path, await fileSystem.open(path, "read"), about, cipher);
+  } catch (error) {
+    return readFault(error);
+  }
+}
+
+/** Closes the handle unless it returns an image, which has it from then on. */
+async function readHead(
+  path: string,
+  handle: FileHandle,
+  about: { readonly storeId: string; readonly generation: number },
+  cipher: FileCipher | undefined,
+): Promise<IndexImage | string | undefined> {
+  let image: IndexImage | string | undefined = "its contents make no sense";
+  try {
+    const file = await openContents(handle, cipher);
+    image = typeof file === "string" ? file : await readContents(path, file, about);
+  } catch (error) {
+    if (!isRangeError(error)) throw error;
+  } finally {
+    if (!(image instanceof IndexImage)) await handle.close();
+  }
+  return image;
+}
+
+/** @returns `undefined` for an image of an earlier moment, as a crash leaves it: that is no damage */
+async function readContents(
+  path: string,
+  handle: ReadableFile,
+  about: { readonly storeId: string; readonly generation: number },
+): Promise<IndexImage | string | undefined> {
+  const bytes = Buffer.alloc(IMAGE_HEADER_BYTES);
+  const count = await handle.read(bytes, 0);
+  const header = decodeImageHeader(bytes.subarray(0, count));
+  if (typeof header === "string") return header;
+  if (header.storeId !== about.storeId) return "of another store";
+  if (header.generation < about.generation) return undefined;
+  if (header.generation !== about.generation) return "of another moment";
+  if (header.contentsBytes > MAX_CONTENTS_BYTES) return "its contents are too large";
+  const numbers = new Float64Array(header.contentsBytes / 8);
+  const view = bytesOf(numbers);
+  if ((await handle.read(view, header.contentsAt)) !== view.length) return "it is cut short";
+  if (crc32(view) !== header.contentsCrc) return "checksum of its contents";
+  return new IndexImage(path, handle, numbers, header.contentsAt);
+}

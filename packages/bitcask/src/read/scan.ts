@@ -1,0 +1,299 @@
+/** Ordered walks over a frozen view of the store. */
+import { checkOptions, isError } from "@titan/platform";
+import { toBytes } from "../bytes.js";
+import { SCAN_OPTIONS } from "../call-options.js";
+import type { DataFile } from "../files/data-file.js";
+import type { CursorOptions, KeyCursor } from "../keydir/key-cursor.js";
+import { createLocation } from "../keydir/location.js";
+import { checkOnDamage, type ScanOptions } from "../options.js";
+import type { Store } from "../store.js";
+import { FrozenView } from "./frozen-view.js";
+import { isLostValue } from "./record-reader.js";
+
+/** What a walk yields. */
+export interface ScannedEntry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly expiresAtMs: number | undefined;
+}
+
+/** No key is longer, so bounds are cut there. */
+const MAX_KEY_BYTES = 131_071;
+const NO_KEY = new Uint8Array(0);
+const END = Symbol("end of the scan");
+export const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
+type BoundName = (typeof BOUND_NAMES)[number];
+
+/**
+ * Entries of the range in order, as of the first `next()`. Reads the disk once per entry.
+ * @throws TypeError, RangeError for bad options, BitcaskError `BITCASK_UNORDERED`, at the call
+ */
+export function scanEntries(
+  store: Store,
+  options: ScanOptions = {},
+  view?: FrozenView,
+): AsyncIterableIterator<ScannedEntry> {
+  return walkAsync(
+    new Walk(store, options, { hasValues: true, view }),
+    ({ key, location, file }) => {
+      const expiresAtMs = store.now.shown(location.expiresAt);
+      const value = store.reader.readSoon(key, location, file);
+      if (value instanceof Promise)
+        return value.then((bytes) => ({ key, value: bytes, expiresAtMs }));
+      return { key, value, expiresAtMs };
+    },
+  );
+}
+
+/** Values of the range, as {@link scanEntries}. */
+export function scanValues(
+  store: Store,
+  options: ScanOptions = {},
+  view?: FrozenView,
+): AsyncIterableIterator<Uint8Array> {
+  const walk = new Walk(store, options, { hasValues: true, view });
+  return walkAsync(walk, ({ key, location, file }) => store.reader.readSoon(key, location, file));
+}
+
+/** Keys of the range, as {@link scanEntries}. Reads no disk. */
+export function scanKeys(
+  store: Store,
+  options: ScanOptions = {},
+  view?: FrozenView,
+): AsyncIterableIterator<Uint8Array> {
+  return walkAsync(new Walk(store, options, { hasValues: false, view }), ({ key }) => key);
+}
+
+/** As {@link scanEntries}, blocking for each read. */
+export function scanEntriesSync(
+  store: Store,
+  options: ScanOptions = {},
+  view?: FrozenView,
+): IterableIterator<ScannedEntry> {
+  return walkSync(
+    new Walk(store, options, { hasValues: true, view }),
+    ({ key, location, file }) => ({
+      key,
+      value: store.reader.readSync(key, location, file),
+      expiresAtMs: store.now.shown(location.expiresAt),
+    }),
+  );
+}
+
+/** As {@link scanKeys}. */
+export function scanKeysSync(
+  store: Store,
+  options: ScanOptions = {},
+  view?: FrozenView,
+): IterableIterator<Uint8Array> {
+  return walkSync(new Walk(store, options, { hasValues: false, view }), ({ key }) => key);
+}
+
+/** Not a generator: that would cost each row two promises more. */
+function walkAsync<T>(
+  walk: Walk,
+  toResult: (walk: Walk) => T | Promise<T>,
+): AsyncIterableIterator<T> {
+  const takeRow = (): Promise<IteratorResult<T>> => {
+    try {
+      const value = walk.step(toResult);
+      if (value === END) return Promise.resolve({ done: true, value: undefined });
+      if (!(value instanceof Promise)) {
+        walk.endIfLast();
+        return Promise.resolve({ done: false, value });
+      }
+      return value.then(
+        (result) => {
+          walk.endIfLast();
+          return { done: false, value: result };
+        },
+        (error: unknown) => {
+          if (walk.leavesOut(error)) return takeRow();
+          walk.end();
+          throw error;
+        },
+      );
+    } catch (error) {
+      walk.end();
+      return Promise.reject(isError(error) ? error : new Error(String(error)));
+    }
+  };
+  return {
+    next: takeRow,
+    return() {
+      walk.end();
+      return Promise.resolve({ done: true, value: undefined });
+    },
+    [Symbol.asyncIterator]() {
+      return this;
+    },
+  };
+}
+
+function walkSync<T>(walk: Walk, toResult: (walk: Walk) => T): IterableIterator<T> {
+  return {
+    next() {
+      try {
+        const value = walk.step(toResult);
+        if (value === END) return { done: true, value: undefined };
+        walk.endIfLast();
+        return { done: false, value };
+      } catch (error) {
+        walk.end();
+        throw error;
+      }
+    },
+    return() {
+      walk.end();
+      return { done: true, value: undefined };
+    },
+    [Symbol.iterator]() {
+      return this;
+    },
+  };
+}
+
+/** A cursor over a frozen view, which is taken at the first step unless the caller brings one. */
+class Walk {
+  private readonly store: Store;
+  private readonly range: CursorOptions | undefined;
+  private readonly hasValues: boolean;
+  private remaining: number;
+  private cursor: KeyCursor | undefined;
+  /** The caller's, or the walk's own from its first step on. */
+  private view: FrozenView | undefined;
+  private readonly ownsView: boolean;
+  private readonly onDamage: ScanOptions["onDamage"];
+  private hasEnded = false;
+  readonly location = createLocation();
+  key: Uint8Array = NO_KEY;
+
+  constructor(
+    store: Store,
+    options: ScanOptions,
+    how: { readonly hasValues: boolean; readonly view: FrozenView | undefined },
+  ) {
+    this.store = store;
+    this.hasValues = how.hasValues;
+    this.view = how.view;
+    this.ownsView = how.view === undefined;
+    checkOptions(options, SCAN_OPTIONS, "a scan");
+    this.onDamage = checkOnDamage(options);
+    this.range = toRange(options);
+    this.remaining = toLimit(options);
+    store.keydir.assertOrdered();
+  }
+
+  /** The file of the row at hand. */
+  get file(): DataFile {
+    if (this.view === undefined) throw new Error("assertion: the walk is at no row");
+    return this.view.file(this.location.fileId);
+  }
+
+  /** What `toResult` makes of the next row that it can read; {@link END} behind the last. */
+  step<T>(toResult: (walk: Walk) => T): T | typeof END {
+    while (this.next()) {
+      if (this.onDamage === undefined) return toResult(this);
+      try {
+        return toResult(this);
+      } catch (error) {
+        if (!this.leavesOut(error)) throw error;
+      }
+    }
+    return END;
+  }
+
+  /** Goes to the next row. @returns false at the end; the walk is then released */
+  private next(): boolean {
+    if (this.hasEnded) return false;
+    this.store.assertReadable();
+    if (this.remaining === 0 || this.range === undefined) return this.end();
+    this.view ??= this.freeze();
+    const cursor = this.cursor ?? this.open(this.range, this.view);
+    while (cursor.next()) {
+      cursor.location(this.location);
+      if (this.view.hasExpired(this.location.expiresAt)) continue;
+      this.key = cursor.key();
+      this.remaining -= 1;
+      return true;
+    }
+    return this.end();
+  }
+
+  /**
+   * Releases everything when no other row can follow: who asked for one takes one step, and never comes
+   * back. The row's value has been read by then, or its read keeps the file.
+   */
+  endIfLast(): void {
+    if (this.remaining === 0) this.end();
+  }
+
+  /** Whether the scan goes on without the row at hand, of which its caller has been told. */
+  leavesOut(error: unknown): boolean {
+    if (this.onDamage === undefined || !isLostValue(error)) return false;
+    try {
+      this.onDamage(error);
+    } catch (thrown) {
+      this.end();
+      throw thrown;
+    }
+    this.remaining += 1;
+    return true;
+  }
+
+  /** Releases everything. Idempotent. */
+  end(): false {
+    this.hasEnded = true;
+    this.cursor?.close();
+    if (this.ownsView) this.view?.release();
+    this.cursor = undefined;
+    this.view = undefined;
+    return false;
+  }
+
+  private freeze(): FrozenView {
+    const view = new FrozenView(this.store);
+    view.snapshot.isOfScan = true;
+    if (!this.hasValues) view.releaseFiles();
+    return view;
+  }
+
+  private open(range: CursorOptions, { snapshot }: FrozenView): KeyCursor {
+    const { keydir, reader } = this.store;
+    const onAhead = this.hasValues ? reader.lookAheadAt : undefined;
+    this.cursor = keydir.cursor({ ...range, snapshot, expected: this.remaining, onAhead });
+    return this.cursor;
+  }
+}
+
+/** @returns `undefined` for a range that no key can be in */
+export function toRange(options: ScanOptions): CursorOptions | undefined {
+  const { reverse } = options;
+  if (reverse !== undefined && typeof reverse !== "boolean") {
+    throw new TypeError("reverse must be a boolean");
+  }
+  const range: { -readonly [Bound in BoundName]?: Uint8Array } = {};
+  for (const name of BOUND_NAMES) {
+    const given = options[name];
+    if (given === undefined) continue;
+    const bytes = toBytes(given, name);
+    const isReachable = bytes.length <= MAX_KEY_BYTES;
+    if (!isReachable && name === "prefix") return undefined;
+    // The keys on either side of a bound that no key reaches are those beside its beginning.
+    const side = isReachable ? name : name.startsWith("g") ? "gt" : "lte";
+    // A copy: the bound must stay as it is while the walk waits for its first step.
+    const bound = Uint8Array.from(bytes.subarray(0, MAX_KEY_BYTES));
+    const other = range[side];
+    const direction = side.startsWith("g") ? 1 : -1;
+    if (other === undefined || Buffer.compare(bound, other) * direction > 0) range[side] = bound;
+  }
+  return { ...range, reverse: reverse ?? false };
+}
+
+function toLimit({ limit }: ScanOptions): number {
+  if (limit === undefined || limit === Number.POSITIVE_INFINITY) return Number.POSITIVE_INFINITY;
+  if (!Number.isSafeInteger(limit) || limit < 0) {
+    throw new RangeError(`limit must be an integer of 0 or more: ${limit}`);
+  }
+  return limit;
+}

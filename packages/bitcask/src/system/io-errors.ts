@@ -1,0 +1,91 @@
+/** Errors of the operating system, told in the store's own codes with the original as `cause`. */
+import { posixCode, reasonOf } from "@titan/platform";
+import {
+  BitcaskError,
+  type BitcaskErrorCode,
+  isBitcaskError,
+  type WriteOutcome,
+} from "../errors.js";
+
+const KNOWN: Readonly<Record<string, { code: BitcaskErrorCode; advice: string }>> = {
+  ENOSPC: { code: "BITCASK_DISK_FULL", advice: "free some space" },
+  EDQUOT: { code: "BITCASK_DISK_FULL", advice: "the quota is used up" },
+  EFBIG: {
+    code: "BITCASK_DISK_FULL",
+    advice: "files may not grow so large here (FAT32, `ulimit -f`): lower dataFileMaxBytes",
+  },
+  EMFILE: { code: "BITCASK_TOO_MANY_FILES", advice: "raise `ulimit -n` or lower maxOpenFiles" },
+  ENFILE: { code: "BITCASK_TOO_MANY_FILES", advice: "the machine is out of file descriptors" },
+  EACCES: { code: "BITCASK_ACCESS_DENIED", advice: "check owner and permissions" },
+  EPERM: { code: "BITCASK_ACCESS_DENIED", advice: "check owner and permissions" },
+  EROFS: { code: "BITCASK_ACCESS_DENIED", advice: "the file system is mounted read-only" },
+};
+
+/** Whether a write that failed with `error` failed for want of space or descriptors. */
+export function isShortage(error: unknown): boolean {
+  return isOutOfSpace(error) || isOutOfDescriptors(error);
+}
+
+/** Whether the disk, a quota or a file has no room for more, also when the store has said so already. */
+export function isOutOfSpace(error: unknown): boolean {
+  if (isBitcaskError(error)) return error.code === "BITCASK_DISK_FULL";
+  const code = posixCode(error);
+  return code === "ENOSPC" || code === "EDQUOT" || code === "EFBIG";
+}
+
+/** Whether a file may not grow although the disk has room. */
+export function isFileTooLarge(error: unknown): boolean {
+  return posixCode(isBitcaskError(error) ? error.cause : error) === "EFBIG";
+}
+
+/** Whether a call failed before it began, because no file can be opened. */
+export function isOutOfDescriptors(error: unknown): boolean {
+  const code = posixCode(error);
+  return code === "EMFILE" || code === "ENFILE";
+}
+
+/**
+ * Why a file that is only a shortcut cannot be read: the store is then opened without it.
+ * @throws what was caught when it is not of that file: descriptors or memory are short, say
+ */
+export function readFault(error: unknown): string {
+  const code = posixCode(error) ?? "";
+  const isOfTheFile = /^E[A-Z0-9]+$/.test(code) && code !== "ENOMEM" && !isOutOfDescriptors(error);
+  if (!isOfTheFile) throw error;
+  return `it cannot be read (${code})`;
+}
+
+/** `error` as a {@link BitcaskError}; one that already is comes back as it is. */
+export function toBitcaskError(
+  error: unknown,
+  context: {
+    /** What failed, as in "cannot …". */
+    readonly action: string;
+    readonly file: string;
+    /** Code of anything but full disk, lack of descriptors or permission. */
+    readonly otherwise: BitcaskErrorCode;
+    readonly outcome?: WriteOutcome;
+    readonly offset?: number;
+    /** The key whose value was to be read. */
+    readonly key?: Uint8Array;
+  },
+): BitcaskError {
+  if (isBitcaskError(error)) return error;
+  const known = KNOWN[posixCode(error) ?? ""];
+  const reason = reasonOf(error);
+  return new BitcaskError({
+    code: known?.code ?? context.otherwise,
+    message: `cannot ${context.action} ${context.file}: ${reason}${known ? `; ${known.advice}` : ""}`,
+    outcome: context.outcome,
+    file: context.file,
+    offset: context.offset,
+    key: context.key,
+    cause: error,
+  });
+}
+
+/** Bytes of a file are wrong, or cannot be read: a bad sector. */
+export function isDamage(error: unknown): error is BitcaskError {
+  if (!isBitcaskError(error)) return false;
+  return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";
+}

@@ -1,0 +1,150 @@
+/** Makes written records visible: moves the keydir and the account of live bytes to them. */
+
+import type { DataFile } from "../files/data-file.js";
+import type { FileSet } from "../files/file-set.js";
+import {
+  COMPRESSED,
+  CONTROL,
+  createRecordHeader,
+  ENCRYPTED,
+  readUint64,
+  TOMBSTONE,
+} from "../format/record-format.js";
+import { KeySlice } from "../keydir/key-probe.js";
+import type { Keydir } from "../keydir/keydir.js";
+import { createLocation } from "../keydir/location.js";
+import { LOOK_AHEAD_KEYS } from "../keydir/look-ahead.js";
+import type { ValueCache } from "../read/value-cache.js";
+import type { StoreTime } from "../time/store-time.js";
+import { correctedExpiry, type ExpiryCorrection, withCorrection } from "../time/time-record.js";
+import type { RecordBuffer } from "./record-buffer.js";
+
+/** Fewer have little to overlap. */
+const LEAST_AHEAD = 8;
+
+export class WriteApplier {
+  private readonly keydir: Keydir;
+  private readonly files: FileSet;
+  private readonly time: StoreTime;
+  private readonly cache: ValueCache | undefined;
+  private readonly header = createRecordHeader();
+  private readonly location = createLocation();
+  private readonly displaced = createLocation();
+  private readonly key = new KeySlice();
+  private readonly ahead = Array.from({ length: LOOK_AHEAD_KEYS }, () => new KeySlice());
+
+  /** Since the store was opened; for records that were on their way to disk then. */
+  private corrections: readonly ExpiryCorrection[] = [];
+
+  /** Told of each record that is to expire. */
+  onExpiring: ((expiresAt: number) => void) | undefined;
+  /** Told of each record that is deleted or overwritten. */
+  onDisplaced: (() => void) | undefined;
+
+  constructor(keydir: Keydir, files: FileSet, time: StoreTime, cache?: ValueCache) {
+    this.keydir = keydir;
+    this.files = files;
+    this.time = time;
+    this.cache = cache;
+  }
+
+  /** Puts the expiries right that are in the keydir, and those that are still to come there. */
+  correctExpiries(correction: ExpiryCorrection): void {
+    const { keydir, cache } = this;
+    for (const _ of keydir.expiries.correct(correction, (probe) => cache?.drop(probe)));
+    this.corrections = withCorrection(this.corrections, correction);
+  }
+
+  /**
+   * Applies the sealed records in `[from, to)`, which lie in `file` from `position` on.
+   * @returns whether the last record was a tombstone that removed a key
+   */
+  apply(
+    records: RecordBuffer,
+    from: number,
+    to: number,
+    file: DataFile,
+    position: number,
+  ): boolean {
+    const { header, location, key } = this;
+    key.bytes = records.bytes;
+    let existed = false;
+    let fetchedUpTo = from;
+    for (let at = from; at < to; at += header.recordSize) {
+      if (at === fetchedUpTo) fetchedUpTo = this.fetchAhead(records, at, to);
+      records.readHeader(at, header);
+      const keyStart = at + header.keyStart;
+      if (header.flags & CONTROL) {
+        this.time.markRecorded(readUint64(records.bytes, keyStart + 1));
+        continue;
+      }
+      key.start = keyStart;
+      key.length = header.keySize;
+      if (header.flags & TOMBSTONE) {
+        existed = this.remove(key, header.sequence);
+        continue;
+      }
+      if (this.corrections.length > 0) {
+        header.expiresAt = correctedExpiry(this.corrections, header.sequence, header.expiresAt);
+      }
+      location.fileId = file.id;
+      location.position = position + (at - from);
+      location.size = header.recordSize;
+      location.sequence = header.sequence;
+      location.expiresAt = header.expiresAt;
+      if (this.keydir.set(key, location, this.displaced) === "location") this.discount();
+      if (header.expiresAt !== 0) this.onExpiring?.(header.expiresAt);
+      file.liveBytes += header.recordSize;
+      if (this.cache !== undefined) this.refresh(this.cache, records.bytes, at);
+    }
+    return existed;
+  }
+
+  /**
+   * Has the index fetched from memory where the keys of the next records are, side by side: setting them
+   * one by one would wait for each.
+   * @returns where the records end that were looked at
+   */
+  private fetchAhead(records: RecordBuffer, from: number, to: number): number {
+    const { header, ahead } = this;
+    let count = 0;
+    let at = from;
+    while (at < to && count < ahead.length) {
+      records.readHeader(at, header);
+      const key = ahead[count] as KeySlice;
+      key.bytes = records.bytes;
+      key.start = at + header.keyStart;
+      key.length = header.keySize;
+      count += 1;
+      at += header.recordSize;
+    }
+    if (count >= LEAST_AHEAD) {
+      const hashes = this.keydir.ahead.fetch(ahead, 0, count);
+      this.cache?.touch(hashes, count);
+    }
+    return at;
+  }
+
+  /** Keeps the cache true to the key that was just set. A value that is read often stays there. */
+  private refresh(cache: ValueCache, bytes: Uint8Array, at: number): void {
+    const { probe } = this.keydir;
+    if (cache.find(probe) === 0) return;
+    const { flags, keyStart, keySize, valueSize, expiresAt } = this.header;
+    const from = at + keyStart + keySize;
+    if (flags & (COMPRESSED | ENCRYPTED)) cache.drop(probe);
+    else cache.replace(probe, { value: bytes.subarray(from, from + valueSize), expiresAt });
+  }
+
+  private remove(key: KeySlice, sequence: number): boolean {
+    const was = this.keydir.delete(key, sequence, this.displaced);
+    this.cache?.drop(this.keydir.probe);
+    if (was === "none") return false;
+    this.discount();
+    return !this.time.hasExpired(this.displaced.expiresAt);
+  }
+
+  private discount(): void {
+    this.files.get(this.displaced.fileId).liveBytes -= this.displaced.size;
+    this.onDisplaced?.();
+  }
+}

@@ -1,0 +1,397 @@
+/**
+ * Group commit. Writes take their place at the call; those that are waiting when the log is free go to
+ * disk in one contiguous write and share one fdatasync; of very many, each half does. A group becomes
+ * visible, and its promises settle, once it is as durable as its most demanding member asked. What is
+ * applied is always a prefix of what was called: when a group is refused, everything called after it is
+ * refused as well.
+ *
+ * Bounds: bytes waiting (`maxQueuedBytes`; further writes wait outside, in order), bytes outside
+ * (`maxWaitingBytes`) and writes waiting, inside and outside (`maxQueuedWrites`); beyond, they are refused.
+ * Syncs are not, and need not be: those that no write comes between are one.
+ */
+
+import { type BitcaskError, notApplied } from "../errors.js";
+import type { Health } from "../health.js";
+import { IndexRoom } from "../index-room.js";
+import type { Keydir } from "../keydir/keydir.js";
+import type { ResolvedOptions, SyncMode } from "../options.js";
+import { rejection } from "../rejection.js";
+import type { StoreTime } from "../time/store-time.js";
+import type { ActiveLog } from "./active-log.js";
+import { GroupCommitter } from "./group-committer.js";
+import { mostBytes } from "./record-buffer.js";
+import {
+  mostRecordBytes,
+  sizeOf,
+  type WaitingCall,
+  WaitingCalls,
+  type WriteSize,
+} from "./waiting-calls.js";
+import type { WriteApplier } from "./write-applier.js";
+import { WriteBacklog } from "./write-backlog.js";
+import type { CohortKind, WriteCohort } from "./write-cohort.js";
+import type { WriteBrake } from "./write-pace.js";
+import type { QueuedRecord, WriteSegment } from "./write-segment.js";
+import { WriteTimers } from "./write-timers.js";
+
+export interface WriteQueueDependencies {
+  readonly log: ActiveLog;
+  readonly applier: WriteApplier;
+  readonly keydir: Keydir;
+  readonly time: StoreTime;
+  readonly health: Health;
+  readonly options: ResolvedOptions;
+}
+
+const NO_RECORDS: readonly QueuedRecord[] = [];
+const SETTLED = Promise.resolve();
+
+export class WriteQueue {
+  private readonly log: ActiveLog;
+  private readonly committer: GroupCommitter;
+  private readonly keydir: Keydir;
+  private readonly time: StoreTime;
+  private readonly health: Health;
+  private readonly options: ResolvedOptions;
+  readonly backlog: WriteBacklog;
+  /** Calls kept outside by `maxQueuedBytes`, in order. */
+  private readonly waiting: WaitingCalls;
+  private isPumping = false;
+  private isStopped = false;
+  private readonly timers: WriteTimers;
+  /** Returns nothing: waiting for a promise that it returned would take three more. */
+  private readonly begin = (): void => {
+    void this.pump();
+  };
+
+  private readonly indexRoom: IndexRoom;
+  /** Those who wait for the log to be free. */
+  private idleWaiters: (() => void)[] = [];
+
+  /** Slows writers down. */
+  brake: WriteBrake | undefined;
+
+  constructor(dependencies: WriteQueueDependencies) {
+    this.log = dependencies.log;
+    this.keydir = dependencies.keydir;
+    this.time = dependencies.time;
+    this.health = dependencies.health;
+    this.options = dependencies.options;
+    this.indexRoom = new IndexRoom(this.keydir);
+    this.backlog = new WriteBacklog(this.log, this.options);
+    this.waiting = new WaitingCalls(this.options.maxWaitingBytes);
+    this.timers = new WriteTimers(this.options.clock, this.options.syncIntervalMs);
+    const { log, applier, health, options } = dependencies;
+    this.committer = new GroupCommitter(log, applier, health, options.clock);
+    this.committer.nextSegment = () => (this.brake?.isOn ? undefined : this.nextSegment());
+    this.committer.onAnswered = (cohort) => this.answered(cohort);
+    this.committer.onRefused = (error) => this.refuseFollowers(error);
+    this.committer.onTimedWrite = () => this.scheduleSync();
+    this.time.onFloorWanted = () => this.scheduleFloor();
+  }
+
+  get queuedWrites(): number {
+    return this.backlog.calls + this.waiting.count;
+  }
+
+  get queuedBytes(): number {
+    return this.backlog.bytes + this.waiting.bytes;
+  }
+
+  /** Records, groups and bytes written since opening. */
+  get written(): Pick<GroupCommitter, "recordCount" | "groupCount" | "writtenBytes"> {
+    return this.committer;
+  }
+
+  /** The promise is shared by puts that are answered together. */
+  put(
+    key: Uint8Array | string,
+    value: Uint8Array | string,
+    expiresAt: number,
+    sync: SyncMode,
+  ): Promise<void> {
+    const keyBytes = mostBytes(key);
+    if (!this.takesAtOnce(mostRecordBytes(keyBytes, value), keyBytes)) {
+      return this.submit("write", [{ key, value, expiresAt }], sync) as Promise<void>;
+    }
+    // As `submit` does it, but for many puts at once what it makes for each would take as long as the rest.
+    let answer: Promise<unknown>;
+    try {
+      answer = this.backlog.addPut(key, value, expiresAt, sync, keyBytes);
+    } catch (error) {
+      return rejection(error);
+    }
+    this.indexRoom.reserve(1, keyBytes);
+    this.startPump();
+    return answer as Promise<void>;
+  }
+
+  /** @returns whether the key was there, at the delete's place in the order */
+  delete(key: Uint8Array | string, sync: SyncMode): Promise<boolean> {
+    if (this.queuedWrites === 0 && !this.keydir.has(key)) {
+      // Nothing to remove. The absence may be the work of an unsynced delete, though.
+      const isDurable = sync !== "always" || !this.log.hasUnsynced;
+      return isDurable ? Promise.resolve(false) : this.sync().then(() => false);
+    }
+    const records = [{ key, value: undefined, expiresAt: 0 }];
+    return this.submit("delete", records, sync) as Promise<boolean>;
+  }
+
+  batch(records: readonly QueuedRecord[], sync: SyncMode): Promise<void> {
+    return this.submit("write", records, sync) as Promise<void>;
+  }
+
+  /**
+   * Runs `step` when every earlier write is in the backlog or answered, and no later one is. That
+   * is at once, unless the queue is full. `bytes` is the size of the arguments that it keeps.
+   */
+  inTurn<T>(bytes: number, step: () => T): T | Promise<Awaited<T>> {
+    const refusal = this.refusalOf("write");
+    if (refusal !== undefined) throw refusal;
+    if (this.waiting.count === 0 && this.fits(bytes)) return step();
+    return this.waiting.addStep(bytes, step) as Promise<Awaited<T>>;
+  }
+
+  /**
+   * Queues the records of a running step as one batch. Even without records, the answer comes after
+   * those of earlier writes and is a rejection if one of them is refused.
+   */
+  append(records: readonly QueuedRecord[], sync: SyncMode): Promise<unknown> {
+    const isDurable = sync !== "always" || !this.log.hasUnsynced;
+    if (records.length === 0 && this.backlog.calls === 0 && isDurable) return SETTLED;
+    const size = sizeOf(records);
+    const refusal = this.indexRoom.refusalOf(records, size);
+    if (refusal !== undefined) throw refusal;
+    const answer = this.enqueue("write", records, size, sync);
+    this.indexRoom.reserve(size.keys, size.keyBytes);
+    this.startPump();
+    return answer;
+  }
+
+  /** Resolves when everything submitted before is durable. */
+  sync(): Promise<void> {
+    if (this.queuedWrites === 0 && !this.log.hasUnsynced) return Promise.resolve();
+    return this.submit("sync", NO_RECORDS, "always") as Promise<void>;
+  }
+
+  /** Writes the time floor if one is wanted, and syncs everything. For closing and merging. */
+  async settle(): Promise<void> {
+    if (this.time.wantsFloor) this.enqueueFloor();
+    await this.submit("sync", NO_RECORDS, "always");
+  }
+
+  /** Settles, then takes nothing more: no timer and no call can add a record. For closing. */
+  async settleForGood(): Promise<void> {
+    try {
+      await this.settle();
+      // A delete that was under way may have judged an expiry; nobody else is left who could.
+      if (this.time.wantsFloor) await this.settle();
+    } finally {
+      this.stop();
+    }
+  }
+
+  /** Runs `work` between two groups, with no write under way; also when writes never pause. */
+  async exclusively<T>(work: () => Promise<T>): Promise<T> {
+    if (this.isPumping) await new Promise<void>((resolve) => this.idleWaiters.push(resolve));
+    this.isPumping = true;
+    try {
+      return await work();
+    } finally {
+      this.passOn();
+    }
+  }
+
+  /** Cancels timers and refuses every further call; queued writes must have settled. */
+  stop(): void {
+    this.isStopped = true;
+    this.timers.stop();
+    this.time.onFloorWanted = undefined;
+  }
+
+  private submit(
+    kind: CohortKind,
+    records: readonly QueuedRecord[],
+    sync: SyncMode,
+  ): Promise<unknown> {
+    const size = sizeOf(records);
+    const refusal = this.refusalOf(kind) ?? this.indexRoom.refusalOf(records, size);
+    if (refusal !== undefined) return Promise.reject(refusal);
+    let answer: Promise<unknown>;
+    try {
+      answer =
+        this.waiting.count > 0 || !this.fits(size.bytes)
+          ? this.waiting.add(kind, records, size, sync)
+          : this.enqueue(kind, records, size, sync);
+    } catch (error) {
+      // A string that UTF-8 cannot express, a codec that throws, too much outside: nothing was queued.
+      return rejection(error);
+    }
+    this.indexRoom.reserve(size.keys, size.keyBytes);
+    this.startPump();
+    return answer;
+  }
+
+  /** Whether a put need neither wait nor be refused, and nothing has to go ahead of it. */
+  private takesAtOnce(bytes: number, keyBytes: number): boolean {
+    return (
+      !this.isStopped &&
+      this.waiting.count === 0 &&
+      this.backlog.calls < this.options.maxQueuedWrites &&
+      this.fits(bytes) &&
+      !this.time.wantsFloor &&
+      this.indexRoom.fits(1, keyBytes)
+    );
+  }
+
+  private refusalOf(kind: CohortKind): BitcaskError | undefined {
+    if (this.isStopped) return notApplied("BITCASK_CLOSED", "the store is closed");
+    if (this.queuedWrites < this.options.maxQueuedWrites || kind === "sync") return undefined;
+    const message = `${this.queuedWrites} writes are waiting (maxQueuedWrites); await earlier ones`;
+    return notApplied("BITCASK_OVERLOADED", message);
+  }
+
+  private fits(bytes: number): boolean {
+    const { bytes: queued } = this.backlog;
+    return queued === 0 || queued + bytes <= this.options.maxQueuedBytes;
+  }
+
+  /**
+   * @returns the answer, shared by the calls of a cohort
+   * @throws BitcaskError `BITCASK_INVALID_STRING` with nothing queued
+   */
+  private enqueue(
+    kind: CohortKind,
+    records: readonly QueuedRecord[],
+    size: WriteSize,
+    sync: SyncMode,
+  ): Promise<unknown> {
+    if (this.time.wantsFloor && kind !== "sync") this.enqueueFloor();
+    return this.backlog.add(kind, sync, records, size);
+  }
+
+  /** A time floor travels ahead of the next write; see `store-time.ts`. */
+  private enqueueFloor(): void {
+    const { floor } = this.time;
+    this.time.markRecorded(floor);
+    this.timers.cancelFloor();
+    const sync = this.options.sync === "interval" ? "interval" : "never";
+    this.backlog.addFloor(floor, sync).catch(() => this.time.markRefused());
+  }
+
+  private answered(cohort: WriteCohort): void {
+    this.backlog.answered(cohort);
+    this.indexRoom.release(cohort);
+  }
+
+  private startPump(): void {
+    if (this.isPumping || (this.backlog.next === undefined && this.waiting.count === 0)) return;
+    this.isPumping = true;
+    // A microtask later, so that all writes of this turn share the group.
+    // Not by `queueMicrotask`, which fake timers of test runners hold back.
+    void SETTLED.then(this.begin);
+  }
+
+  /** One function: a put of a caller on its own pays for each promise. */
+  private async pump(): Promise<void> {
+    try {
+      for (let segment = this.nextSegment(); segment !== undefined; segment = this.nextSegment()) {
+        const before = this.committer.writtenBytes;
+        const pause = this.committer.commit(segment);
+        if (pause !== undefined) await pause;
+        const rest = this.brake?.wrote(this.committer.writtenBytes - before);
+        if (rest !== undefined) await rest;
+      }
+    } catch (error) {
+      this.health.poisonUnexpected(error);
+    }
+    if (this.health.isPoisoned) this.rejectAll();
+    this.passOn();
+  }
+
+  /** What is to be written next, unless the store has stopped or somebody waits for the log. */
+  private nextSegment(): WriteSegment | undefined {
+    if (this.health.isPoisoned || this.idleWaiters.length > 0) return undefined;
+    this.admitWaiting();
+    return this.backlog.next;
+  }
+
+  /** Hands the log to whoever waits for it, first come first served; writes come last. */
+  private passOn(): void {
+    const next = this.idleWaiters.shift();
+    if (next !== undefined) {
+      next(); // The log stays taken.
+      return;
+    }
+    this.isPumping = false;
+    this.startPump();
+  }
+
+  private admitWaiting(): void {
+    if (this.waiting.count === 0) return;
+    this.waiting.admitWhile(
+      (bytes) => this.fits(bytes),
+      (call) => this.admit(call),
+    );
+  }
+
+  /** A call that cannot be encoded, as its codec throws say, is refused as it would be without a wait. */
+  private admit({ kind, records, size, sync, step, resolve, reject }: WaitingCall): void {
+    try {
+      if (step !== undefined) resolve(step());
+      else this.enqueue(kind, records, size, sync).then(resolve, reject);
+    } catch (error) {
+      this.indexRoom.release(size);
+      reject(error);
+    }
+  }
+
+  /**
+   * A group was refused, for lack of space say. Writes called after it may build on it, so they are
+   * refused as well: what is applied is always a prefix of what was called. Syncs stay.
+   */
+  private refuseFollowers(error: unknown): void {
+    const left = this.backlog.drain();
+    const waiting = this.waiting.drain();
+    for (const cohort of left) {
+      this.indexRoom.release(cohort);
+      if (cohort.kind === "sync") this.backlog.addAgain(cohort);
+      else cohort.reject(error);
+    }
+    for (const call of waiting) {
+      this.indexRoom.release(call.size);
+      if (call.kind === "sync") this.admit(call);
+      else call.reject(error);
+    }
+  }
+
+  /** The store is poisoned: what has not been written will not be. */
+  private rejectAll(): void {
+    const refusal = this.health.refusal("not-applied");
+    const waiting = this.waiting.drain();
+    for (const cohort of this.backlog.drain()) {
+      this.indexRoom.release(cohort);
+      cohort.reject(refusal);
+    }
+    for (const call of waiting) {
+      this.indexRoom.release(call.size);
+      call.reject(refusal);
+    }
+  }
+
+  private scheduleSync(): void {
+    this.timers.syncSoon(() => {
+      // A failure poisons the store, so that every later call reports it.
+      if (!this.health.isPoisoned) this.sync().catch(() => undefined);
+    });
+  }
+
+  /** Nothing was written since an expiry was judged: the floor goes on its own after a while. */
+  private scheduleFloor(): void {
+    this.timers.floorSoon(() => {
+      if (this.health.isPoisoned || !this.time.wantsFloor) return;
+      this.enqueueFloor();
+      this.startPump();
+    });
+  }
+}
