@@ -80,7 +80,8 @@ function launch({ id, args }) {
   if (pidOf(id) !== undefined) return;
   const log = openSync(logFile(id), "a");
   const child = spawn(process.execPath, [BIN, ...args], {
-    ...{ cwd: ROOT, detached: true },
+    cwd: ROOT,
+    detached: true,
     stdio: ["ignore", log, log],
   });
   child.unref();

@@ -102,7 +102,11 @@ describe.each(["e77ed7d"])("what relies on release %s goes on:", (release) => {
         await writeFile(join(folder, `compare-${at}.ts`), comparison(entry));
       }
       const compilerOptions = {
-        ...{ module: "nodenext", target: "esnext", strict: true, noEmit: true, skipLibCheck: true },
+        module: "nodenext",
+        target: "esnext",
+        strict: true,
+        noEmit: true,
+        skipLibCheck: true,
         types: ["node"],
       };
       await writeFile(join(folder, "package.json"), JSON.stringify({ type: "module" }));

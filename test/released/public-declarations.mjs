@@ -8,7 +8,11 @@ import ts from "typescript";
 
 /** Folders of the published packages. */
 export const FOLDERS = [
-  ...["packages/bitcask", "packages/raft", "packages/ring", "packages/proto", "packages/client"],
+  "packages/bitcask",
+  "packages/raft",
+  "packages/ring",
+  "packages/proto",
+  "packages/client",
   "apps/node",
 ];
 
@@ -73,7 +77,12 @@ function publicPart(text, packageName) {
     });
     const { modifiers, name, typeParameters, heritageClauses } = node;
     return factory.updateClassDeclaration(
-      ...[node, modifiers, name, typeParameters, heritageClauses, members],
+      node,
+      modifiers,
+      name,
+      typeParameters,
+      heritageClauses,
+      members,
     );
   };
   const publicAlias = (node) => {

@@ -45,7 +45,9 @@ for (const folder of FOLDERS) {
   }
 }
 const content = {
-  ...{ entries, files: publicDeclarations(checkout) },
-  ...{ contract: contractOf(checkout), commands: commandsOf(checkout) },
+  entries,
+  files: publicDeclarations(checkout),
+  contract: contractOf(checkout),
+  commands: commandsOf(checkout),
 };
 writeFileSync(target, gzipSync(JSON.stringify(content), { level: 9 }));

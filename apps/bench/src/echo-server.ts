@@ -9,8 +9,12 @@ import { createServer, type ServiceImplementation } from "nice-grpc";
 import { VALUE_BYTES } from "./echo-servers.js";
 
 const found = {
-  ...{ found: true, value: Buffer.alloc(VALUE_BYTES, "v"), revision: 123_456 },
-  ...{ ttlMs: undefined, shard: 0, shardRevision: 123_456 },
+  found: true,
+  value: Buffer.alloc(VALUE_BYTES, "v"),
+  revision: 123_456,
+  ttlMs: undefined,
+  shard: 0,
+  shardRevision: 123_456,
 };
 const written = { revision: 123_456, shard: 0 };
 
@@ -20,8 +24,15 @@ const none = () => {
 const service: ServiceImplementation<typeof KvServiceDefinition> = {
   put: () => Promise.resolve(written),
   get: () => Promise.resolve(found),
-  ...{ delete: none, batch: none, compareAndSet: none, increment: none, txn: none },
-  ...{ scan: none, watch: none, openSession: none, closeSession: none },
+  delete: none,
+  batch: none,
+  compareAndSet: none,
+  increment: none,
+  txn: none,
+  scan: none,
+  watch: none,
+  openSession: none,
+  closeSession: none,
 };
 
 const server = createServer({

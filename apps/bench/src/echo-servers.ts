@@ -21,8 +21,14 @@ export const ECHO_SERVER = join(import.meta.dirname, "echo-server.js");
 /** The command line of titan-node. */
 export function titanArguments(sync: "never" | "always", directory: string): string[] {
   return [
-    ...["--grpc-addr", "127.0.0.1:0", "--log-level", "warn"],
-    ...["--sync", sync, "--data-dir", directory],
+    "--grpc-addr",
+    "127.0.0.1:0",
+    "--log-level",
+    "warn",
+    "--sync",
+    sync,
+    "--data-dir",
+    directory,
   ];
 }
 

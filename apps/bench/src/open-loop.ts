@@ -53,7 +53,11 @@ export async function measureOpen(
   const at = (share: number): number =>
     latencies[Math.max(0, Math.ceil(latencies.length * share) - 1)] ?? 0;
   return {
-    ...{ calls: total, failed },
-    ...{ p50Ms: at(0.5), p99Ms: at(0.99), p999Ms: at(0.999), maxMs: at(1) },
+    calls: total,
+    failed,
+    p50Ms: at(0.5),
+    p99Ms: at(0.99),
+    p999Ms: at(0.999),
+    maxMs: at(1),
   };
 }

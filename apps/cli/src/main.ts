@@ -25,7 +25,10 @@ async function openClient({ endpoints, timeoutMs }: ClientSettings): Promise<Byt
     // Someone waits: a server that is down is reported after a few tries, not after many.
     const retry = { maxAttempts: 4 };
     return new TitanClient({
-      ...{ endpoints, timeoutMs, retry, maxMessageBytes: MAX_MESSAGE_BYTES },
+      endpoints,
+      timeoutMs,
+      retry,
+      maxMessageBytes: MAX_MESSAGE_BYTES,
       keys: "bytes",
       values: "bytes",
     });

@@ -54,7 +54,9 @@ function resultText(result: BenchResult, colors: Pick<TextStyle["colors"], "dim"
     "FAILED",
   ];
   const rows = operations.map((one) => [
-    ...[one.operation, formatCount(one.count), formatRate(one.perSecond)],
+    one.operation,
+    formatCount(one.count),
+    formatRate(one.perSecond),
     ...latencyCells(one),
     failedText(one, colors),
   ]);

@@ -72,7 +72,11 @@ export function membersText({ nodes }: ClusterStatus, colors: Pick<Colors, "dim"
     "STATE",
   ];
   const rows = nodes.map((node) => [
-    ...[node.nodeId, node.grpcAddr, node.raftAddr, node.zone || "-", `${node.weight}`],
+    node.nodeId,
+    node.grpcAddr,
+    node.raftAddr,
+    node.zone || "-",
+    `${node.weight}`,
     ...(node.reachable
       ? [`${node.replicas}`, `${node.leads}`, `${signed(node.clockOffsetMs)} ms`]
       : ["?", "?", "?"]),
@@ -96,8 +100,12 @@ function signed(number: number): string {
 export function shardsText({ shards }: ClusterStatus, colors: Pick<Colors, "dim" | "red">): string {
   const head = ["SHARD", "LEADER", "REPLICAS", "KEYS", "DATA", "REVISION", "MOVE"];
   const rows = shards.map((shard) => [
-    ...[`${shard.shard}`, shard.leader ?? colors.red("none"), replicasText(shard, colors)],
-    ...[formatCount(shard.keys), formatSize(shard.liveBytes), `${shard.commitIndex}`],
+    `${shard.shard}`,
+    shard.leader ?? colors.red("none"),
+    replicasText(shard, colors),
+    formatCount(shard.keys),
+    formatSize(shard.liveBytes),
+    `${shard.commitIndex}`,
     moveText(shard),
   ]);
   return table(head, rows, colors);

@@ -2,7 +2,11 @@ import { expect, test } from "vitest";
 import { progressText } from "./render-progress.js";
 
 const HALF = {
-  ...{ entries: 1_200, bytes: 512, totalBytes: 1_024, elapsedMs: 3_000, isBesideAnswer: false },
+  entries: 1_200,
+  bytes: 512,
+  totalBytes: 1_024,
+  elapsedMs: 3_000,
+  isBesideAnswer: false,
 };
 
 test.each([

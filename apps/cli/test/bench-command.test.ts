@@ -6,10 +6,14 @@ import { passTime, turn, VirtualClock } from "./virtual-clock.js";
 
 const OPEN = ["--rate", "10", "--duration", "1s"];
 const TIMEOUT: ClientErrorInit = {
-  ...{ code: "CLIENT_TIMEOUT", outcome: "unknown", message: "no answer within 5000 ms" },
+  code: "CLIENT_TIMEOUT",
+  outcome: "unknown",
+  message: "no answer within 5000 ms",
 };
 const OVERLOADED: ClientErrorInit = {
-  ...{ code: "CLIENT_OVERLOADED", outcome: "not-applied", message: "too much at once" },
+  code: "CLIENT_OVERLOADED",
+  outcome: "not-applied",
+  message: "too much at once",
 };
 
 /** Runs `titan bench ...words` while time passes as fast as it can. */
@@ -43,10 +47,20 @@ describe("bench", () => {
     const { operations, ...result } = JSON.parse(stdout) as { operations: { count: number }[] };
     expect(result).toEqual({
       plan: {
-        ...{ ratePerSecond: 10, maxInFlight: 256, durationMs: 1_000, mix: { get: 1, put: 3 } },
-        ...{ prefix: "titan-bench/", keyCount: 10_000, valueBytes: 100, distribution: "zipf" },
+        ratePerSecond: 10,
+        maxInFlight: 256,
+        durationMs: 1_000,
+        mix: { get: 1, put: 3 },
+        prefix: "titan-bench/",
+        keyCount: 10_000,
+        valueBytes: 100,
+        distribution: "zipf",
       },
-      ...{ elapsedMs: 1_000, perSecond: 10, notSent: 0, unanswered: 0, isInterrupted: false },
+      elapsedMs: 1_000,
+      perSecond: 10,
+      notSent: 0,
+      unanswered: 0,
+      isInterrupted: false,
     });
     expect(operations).toMatchObject([
       { operation: "get", latencyMs: { p50: 0, p90: 0, p99: 0, p999: 0, max: 0 }, errors: {} },

@@ -5,17 +5,35 @@ import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
 
 const node = (nodeId: string): ClusterStatus["nodes"][number] => ({
-  ...{ nodeId, grpcAddr: `${nodeId}:7420`, raftAddr: `${nodeId}:7421`, zone: "", weight: 1 },
-  ...{ state: "active", reachable: true, clockOffsetMs: 0, leads: 1, replicas: 2, version: "1" },
+  nodeId,
+  grpcAddr: `${nodeId}:7420`,
+  raftAddr: `${nodeId}:7421`,
+  zone: "",
+  weight: 1,
+  state: "active",
+  reachable: true,
+  clockOffsetMs: 0,
+  leads: 1,
+  replicas: 2,
+  version: "1",
 });
 
 const CLUSTER: ClusterStatus = {
-  ...{ clusterId: "c1", epoch: 12, replicationFactor: 2, metaLeader: "n1", clockCorrectionMs: 0 },
+  clusterId: "c1",
+  epoch: 12,
+  replicationFactor: 2,
+  metaLeader: "n1",
+  clockCorrectionMs: 0,
   balancer: { paused: false, activity: "nothing to do" },
   nodes: [node("n1"), { ...node("n2"), state: "draining", zone: "east", clockOffsetMs: 3 }],
   shards: [
     {
-      ...{ shard: 0, leader: "n1", term: 3, commitIndex: 40, keys: 1200, liveBytes: 2048 },
+      shard: 0,
+      leader: "n1",
+      term: 3,
+      commitIndex: 40,
+      keys: 1200,
+      liveBytes: 2048,
       replicas: [
         { nodeId: "n1", voter: true, lag: 0, reachable: true },
         { nodeId: "n2", voter: false, lag: 7, reachable: true },
@@ -23,7 +41,12 @@ const CLUSTER: ClusterStatus = {
       move: { from: undefined, to: "n2" },
     },
     {
-      ...{ shard: 1, leader: undefined, term: 3, commitIndex: 5, keys: 1, liveBytes: 10 },
+      shard: 1,
+      leader: undefined,
+      term: 3,
+      commitIndex: 5,
+      keys: 1,
+      liveBytes: 10,
       replicas: [{ nodeId: "n2", voter: true, lag: 0, reachable: false }],
       move: undefined,
     },
@@ -118,7 +141,8 @@ describe("join", () => {
     const words = ["join", "n3", "--grpc-addr", "10.0.0.3:7420", "--data-dir", "/d", "--json"];
     const { stdout } = await titan(words, { client: clientOf() });
     expect(JSON.parse(stdout)).toEqual({
-      ...{ node: "n3", command: `${JOIN} 10.0.0.3:7420 --data-dir /d` },
+      node: "n3",
+      command: `${JOIN} 10.0.0.3:7420 --data-dir /d`,
     });
   });
 
@@ -169,7 +193,8 @@ describe("orders", () => {
   test("a refusal of the cluster is told", async () => {
     const client = clientOf();
     client.failures.push({
-      ...{ code: "CLIENT_FAILED_PRECONDITION", outcome: "not-applied" },
+      code: "CLIENT_FAILED_PRECONDITION",
+      outcome: "not-applied",
       message: "n9 is no node of this cluster",
     });
     const { code, stderr } = await titan(["leave", "n9"], { client });

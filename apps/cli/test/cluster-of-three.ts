@@ -6,8 +6,16 @@ const NODE_IDS = ["n1", "n2", "n3"] as const;
 
 function node(nodeId: string): ClusterNodeStatus {
   return {
-    ...{ nodeId, grpcAddr: `${nodeId}:7420`, raftAddr: `${nodeId}:7421`, zone: "", weight: 1 },
-    ...{ state: "active", reachable: true, clockOffsetMs: 0, leads: 2, replicas: 6 },
+    nodeId,
+    grpcAddr: `${nodeId}:7420`,
+    raftAddr: `${nodeId}:7421`,
+    zone: "",
+    weight: 1,
+    state: "active",
+    reachable: true,
+    clockOffsetMs: 0,
+    leads: 2,
+    replicas: 6,
     version: "1.2.3",
   };
 }
@@ -15,13 +23,23 @@ function node(nodeId: string): ClusterNodeStatus {
 function shard(number: number): ShardStatus {
   const replicas = NODE_IDS.map((nodeId) => ({ nodeId, voter: true, lag: 0, reachable: true }));
   return {
-    ...{ shard: number, leader: NODE_IDS[number % 3], term: 3, commitIndex: 40, keys: 5 },
-    ...{ liveBytes: 500, replicas, move: undefined },
+    shard: number,
+    leader: NODE_IDS[number % 3],
+    term: 3,
+    commitIndex: 40,
+    keys: 5,
+    liveBytes: 500,
+    replicas,
+    move: undefined,
   };
 }
 
 export const THREE: ClusterStatus = {
-  ...{ clusterId: "c1", epoch: 12, replicationFactor: 3, metaLeader: "n1", clockCorrectionMs: 0 },
+  clusterId: "c1",
+  epoch: 12,
+  replicationFactor: 3,
+  metaLeader: "n1",
+  clockCorrectionMs: 0,
   balancer: { paused: false, activity: "everything is in its place" },
   nodes: NODE_IDS.map(node),
   shards: [0, 1, 2, 3, 4, 5].map(shard),
@@ -39,8 +57,13 @@ export function answerOf(
   return {
     kind: "status",
     status: {
-      ...{ endpoint: `${nodeId}:7420`, nodeId, version: "1.2.3", uptimeMs: 61_000, cluster },
-      ...{ requestsInFlight: 0, limits: { ...limits, concurrentRequests: 100 } },
+      endpoint: `${nodeId}:7420`,
+      nodeId,
+      version: "1.2.3",
+      uptimeMs: 61_000,
+      cluster,
+      requestsInFlight: 0,
+      limits: { ...limits, concurrentRequests: 100 },
       store: { ...store, diskFreeBytes: 50 * 1024 ** 3 },
       ...own,
     },
@@ -49,10 +72,15 @@ export function answerOf(
 
 export function noAnswerOf(endpoint: string): Extract<StatusAnswer, { kind: "no-status" }> {
   return {
-    ...{ kind: "no-status", endpoint },
+    kind: "no-status",
+    endpoint,
     failure: {
-      ...{ code: "CLIENT_UNAVAILABLE", message: "connection refused", advice: "Is it running?" },
-      ...{ outcome: "not-applied", reason: undefined, exitCode: 4 },
+      code: "CLIENT_UNAVAILABLE",
+      message: "connection refused",
+      advice: "Is it running?",
+      outcome: "not-applied",
+      reason: undefined,
+      exitCode: 4,
     },
   };
 }

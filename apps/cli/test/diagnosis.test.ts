@@ -164,7 +164,8 @@ describe("nodes", () => {
     const cluster = withNodes({ n3: { reachable: false, state: "draining" } });
     const { findings } = diagnose([answerOf("n1", cluster)]);
     expect(findings.find(({ check }) => check === "nodes")).toMatchObject({
-      ...{ severity: "ok", meaning: "All 2 nodes that stay are up, as n1 sees it." },
+      severity: "ok",
+      meaning: "All 2 nodes that stay are up, as n1 sees it.",
     });
   });
 

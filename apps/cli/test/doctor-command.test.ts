@@ -85,7 +85,9 @@ test("--json gives one object", async () => {
     counts: { problem: 1, warning: 0 },
     findings: expect.arrayContaining([
       {
-        ...{ severity: "problem", check: "nodes", meaning: expect.any(String) },
+        severity: "problem",
+        check: "nodes",
+        meaning: expect.any(String),
         advice: expect.stringContaining("Start it again"),
       },
     ]),

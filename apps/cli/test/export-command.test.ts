@@ -92,7 +92,9 @@ describe("export", () => {
       async *scan(options: Parameters<typeof scan>[0]) {
         yield* scan({ ...options, limit: 2 });
         client.failures.push({
-          ...{ code: "CLIENT_UNAVAILABLE", outcome: "not-applied", message: "gone" },
+          code: "CLIENT_UNAVAILABLE",
+          outcome: "not-applied",
+          message: "gone",
         });
         yield* scan(options);
       },

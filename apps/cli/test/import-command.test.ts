@@ -100,7 +100,10 @@ describe("import", () => {
     const { client, stdout } = await titan(words, { stdin });
     expect(client.keyspaces.get("copy")?.stored.size).toBe(3);
     expect(JSON.parse(stdout)).toEqual({
-      ...{ imported: 3, checked: 3, bytes: stdin.length, dryRun: false },
+      imported: 3,
+      checked: 3,
+      bytes: stdin.length,
+      dryRun: false,
     });
   });
 

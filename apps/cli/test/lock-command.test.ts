@@ -107,7 +107,8 @@ describe("lock", () => {
     lock.failure = failure;
     system.end({ code: 5 });
     expect(await ended).toMatchObject({
-      ...{ code: 5, stdout: "" },
+      code: 5,
+      stdout: "",
       stderr:
         "titan: the lock 'k' could not be freed (gone (127.0.0.1:7420)); it is free in 10s at the latest\n",
     });
@@ -163,7 +164,8 @@ describe("a lock that somebody else holds", () => {
     expect(client.locks[0]?.asked).toEqual({ timeoutMs: 600_000, ttlMs: 10_000 });
     system.end({ code: 0 });
     expect(await ended).toMatchObject({
-      ...{ code: 0, stdout: "" },
+      code: 0,
+      stdout: "",
       stderr: "\r\u001b[Kwaiting for the lock 'k', which somebody else holds\r\u001b[K",
     });
   });
@@ -197,7 +199,9 @@ describe("a lock that somebody else holds", () => {
       error: {
         code: "LOCK_NOT_FREE",
         message: "the lock was not free within 1m 30s",
-        ...{ advice: "The command was not run.", outcome: "unknown", exitCode: 121 },
+        advice: "The command was not run.",
+        outcome: "unknown",
+        exitCode: 121,
       },
     });
     expect(system.started).toEqual([]);

@@ -22,7 +22,8 @@ describe("txn", () => {
     const client = new FakeClient();
     const entry = { key: Buffer.from("b"), value: Buffer.from("0"), revision: 7 };
     client.txnResults.push({
-      ...{ succeeded: true, revision: 9 },
+      succeeded: true,
+      revision: 9,
       answers: [{ type: "put" }, { type: "get", entry }, { type: "get", entry: undefined }],
     });
     const { code, stdout, stderr } = await titan(["txn"], { client, stdin: FILE });

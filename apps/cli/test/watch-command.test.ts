@@ -99,7 +99,9 @@ describe("watch", () => {
     const client = new FakeClient();
     client.changes.push(...changing().changes);
     client.failures.push({
-      ...{ code: "CLIENT_COMPACTED", outcome: "not-applied", message: "gone" },
+      code: "CLIENT_COMPACTED",
+      outcome: "not-applied",
+      message: "gone",
     });
     const { code, stderr } = await titan(["watch"], { client });
     expect(code).toBe(1);

@@ -11,8 +11,12 @@ export async function runCluster(name) {
   const { build } = await import("tsup");
   const out = join("node_modules", ".cache", name);
   await build({
-    ...{ config: false, silent: true, clean: true },
-    ...{ entry: [`test/${name}/*.ts`], format: ["esm"], outDir: out },
+    config: false,
+    silent: true,
+    clean: true,
+    entry: [`test/${name}/*.ts`],
+    format: ["esm"],
+    outDir: out,
   });
   const program = join(PACKAGE, out, "main.js");
   const { status } = spawnSync(process.execPath, [program, ...process.argv.slice(2)], {

@@ -121,7 +121,13 @@ export async function openGrpcFrontEnd(
     leave = () => resolve("left");
   });
   return {
-    ...{ server, raftPort, self, health, status, left, leave },
+    server,
+    raftPort,
+    self,
+    health,
+    status,
+    left,
+    leave,
     router: () => there(shards).router,
     serveParts: (parts) => {
       serveTransfers(parts);

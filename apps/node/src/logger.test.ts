@@ -13,7 +13,9 @@ test("json lines are objects with level, time, message and fields", () => {
   logger.info({ address: "127.0.0.1:1" }, "serving");
   expect(lines).toHaveLength(1);
   expect(JSON.parse(lines[0] ?? "")).toEqual({
-    ...{ level: "info", msg: "serving", address: "127.0.0.1:1" },
+    level: "info",
+    msg: "serving",
+    address: "127.0.0.1:1",
     time: expect.stringMatching(/^\d{4}-\d\d-\d\dT/),
   });
 });

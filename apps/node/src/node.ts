@@ -94,7 +94,11 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   opened.add(() => sync.close());
   const cluster = await openCluster(
     {
-      ...{ self, directory, ...entered, log: sync.logs, maxEntryBytes: entryBytes },
+      self,
+      directory,
+      ...entered,
+      log: sync.logs,
+      maxEntryBytes: entryBytes,
       seeds: [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)],
       clockReading: await readClockFile(ports.fileSystem, directory.path),
       listen: front.raftPort,
@@ -109,7 +113,9 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
       },
     },
     {
-      ...{ ports, logger, dialer },
+      ports,
+      logger,
+      dialer,
       onParts: (parts) => front.serveParts(parts),
       onLogFailed: (error) => failure.fail(error),
       onGroupFailed: (error) => failure.failBy(error),

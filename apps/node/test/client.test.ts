@@ -29,7 +29,9 @@ describe("values", () => {
       await views.json.put("json", json);
 
       expect(await client.getEntry("ключ 🗝")).toEqual({
-        ...{ key: "ключ 🗝", value: "значение\u0000", revision },
+        key: "ключ 🗝",
+        value: "значение\u0000",
+        revision,
       });
       expect(await client.get("empty")).toBe("");
       expect([...((await views.bytes.get("every/byte")) ?? [])]).toEqual([...everyByte]);
@@ -63,15 +65,20 @@ describe("values", () => {
     withTitan(async ({ client }) => {
       const overLimit = client.put("k", "v".repeat(1_048_577));
       await expect(overLimit).rejects.toMatchObject({
-        ...{ code: "CLIENT_INVALID_ARGUMENT", outcome: "not-applied", reason: "VALUE_TOO_LARGE" },
+        code: "CLIENT_INVALID_ARGUMENT",
+        outcome: "not-applied",
+        reason: "VALUE_TOO_LARGE",
         metadata: { limit: "1048576", actual: "1048577" },
       });
       // So large that the server does not even read it.
       for (const size of [5_000_000, 40_000_000]) {
         const unread = client.put("k", "v".repeat(size));
         await expect(unread).rejects.toMatchObject({
-          ...{ code: "CLIENT_INVALID_ARGUMENT", outcome: "not-applied", attempts: 1 },
-          ...{ reason: "REQUEST_TOO_LARGE", metadata: { limit: expect.stringMatching(/^\d+$/) } },
+          code: "CLIENT_INVALID_ARGUMENT",
+          outcome: "not-applied",
+          attempts: 1,
+          reason: "REQUEST_TOO_LARGE",
+          metadata: { limit: expect.stringMatching(/^\d+$/) },
         });
       }
       expect(await client.get("k")).toBeUndefined();
@@ -139,7 +146,8 @@ describe("transactions, keyspaces and stale reads", () => {
       const first = await client.txn(claim);
       const { revision } = first;
       expect(first).toMatchObject({
-        ...{ succeeded: true, answers: [{ type: "put" }, { existed: false }] },
+        succeeded: true,
+        answers: [{ type: "put" }, { existed: false }],
       });
       const again = await client.txn(claim);
       expect(again.succeeded).toBe(false);
@@ -176,7 +184,8 @@ describe("transactions, keyspaces and stale reads", () => {
     withTitan(async ({ client }) => {
       await client.admin.createKeyspace("sessions", { defaultTtlMs: 60_000 });
       await expect(client.admin.createKeyspace("sessions")).rejects.toMatchObject({
-        ...{ code: "CLIENT_FAILED_PRECONDITION", reason: "KEYSPACE_EXISTS" },
+        code: "CLIENT_FAILED_PRECONDITION",
+        reason: "KEYSPACE_EXISTS",
       });
       expect(await client.admin.listKeyspaces()).toEqual([
         { name: "default", defaultTtlMs: undefined },
@@ -192,7 +201,8 @@ describe("transactions, keyspaces and stale reads", () => {
       expect(await keysOf(client)).toEqual(["k"]);
       await client.admin.dropKeyspace("sessions");
       await expect(sessions.get("k")).rejects.toMatchObject({
-        ...{ code: "CLIENT_NOT_FOUND", reason: "KEYSPACE_UNKNOWN" },
+        code: "CLIENT_NOT_FOUND",
+        reason: "KEYSPACE_UNKNOWN",
       });
       expect(() => client.keyspace("")).toThrow("name is missing");
     }));

@@ -17,7 +17,9 @@ async function withDisk(
   processes: ProcessTable = nodePorts().processes,
 ): Promise<void> {
   const node = await startNode({
-    ...{ grpcAddr: "127.0.0.1:0", dataDir: "/data", shutdownTimeout: "2s" },
+    grpcAddr: "127.0.0.1:0",
+    dataDir: "/data",
+    shutdownTimeout: "2s",
     ports: { fileSystem, processes },
   });
   const client = connect(node.address);
@@ -68,12 +70,14 @@ test("after a failed sync nothing is acknowledged any more, and the node says th
     await kv.put({ key, value });
     disk.faults.add({ kind: "sync", fault: { type: "error", code: "EIO" } });
     expect(await failureOf(kv.put({ key, value: bytes("2") }))).toMatchObject({
-      ...{ status: "UNAVAILABLE", reason: "STORE_FAILED" },
+      status: "UNAVAILABLE",
+      reason: "STORE_FAILED",
       metadata: { outcome: "unknown" },
     });
     // Later syncs of this disk would succeed, but nobody asks for one.
     expect(await failureOf(kv.put({ key, value: bytes("3") }))).toMatchObject({
-      ...{ reason: "STORE_FAILED", metadata: { outcome: "not-applied" } },
+      reason: "STORE_FAILED",
+      metadata: { outcome: "not-applied" },
     });
     expect(await failureOf(kv.get({ key }))).toMatchObject({ reason: "STORE_FAILED" });
     const health = createClient(HealthDefinition, channel);
@@ -93,7 +97,9 @@ test("with little room left writes are refused with a retry hint, reads and dele
     await expect
       .poll(() => refusalOf(kv.put({ key, value })))
       .toMatchObject({
-        ...{ status: "RESOURCE_EXHAUSTED", reason: "DISK_FULL", retryMs: 5000 },
+        status: "RESOURCE_EXHAUSTED",
+        reason: "DISK_FULL",
+        retryMs: 5000,
         metadata: { outcome: "not-applied" },
       });
     expect((await kv.get({ key })).revision).toBeGreaterThanOrEqual(revision);
@@ -145,7 +151,8 @@ test("a damaged record is named, and the others are served", async () => {
       if (at >= 0) disk.flipBit(path, at, 0);
     }
     expect(await failureOf(kv.get({ key: bytes("bad") }))).toMatchObject({
-      ...{ status: "DATA_LOSS", reason: "CORRUPT" },
+      status: "DATA_LOSS",
+      reason: "CORRUPT",
       metadata: { file: expect.stringMatching(/^[^/]+$/), offset: expect.stringMatching(/^\d+$/) },
     });
     expect(await kv.get({ key })).toMatchObject({ found: true });
@@ -158,7 +165,9 @@ test("a failed read is told as such, and the next one may succeed", async () => 
     await kv.put({ key, value });
     disk.faults.add({ kind: "read", fault: { type: "error", code: "EIO" } });
     expect(await failureOf(kv.get({ key }))).toMatchObject({
-      ...{ status: "UNAVAILABLE", reason: "READ_FAILED", retryMs: 1000 },
+      status: "UNAVAILABLE",
+      reason: "READ_FAILED",
+      retryMs: 1000,
     });
     expect(await kv.get({ key })).toMatchObject({ found: true });
   });
@@ -188,7 +197,8 @@ test("where the names of files cannot be made durable a node serves, and says so
   const nothing = () => undefined;
   const warn = (_fields: object, message: string) => void warnings.push(message);
   const node = await startNode({
-    ...{ grpcAddr: "127.0.0.1:0", dataDir: "/data" },
+    grpcAddr: "127.0.0.1:0",
+    dataDir: "/data",
     ports: { fileSystem: new MemoryFileSystem({ refuses: { "sync-directory": "EINVAL" } }) },
     logger: { debug: nothing, info: nothing, warn, error: nothing },
   });

@@ -60,7 +60,9 @@ test("random bytes never stop the server and are never its fault", () =>
         const error = await callRaw(client.node.address, path, Buffer.from(request));
         expect([
           undefined,
-          ...[status.INVALID_ARGUMENT, status.NOT_FOUND, status.UNIMPLEMENTED],
+          status.INVALID_ARGUMENT,
+          status.NOT_FOUND,
+          status.UNIMPLEMENTED,
           status.FAILED_PRECONDITION,
         ]).toContain(error?.code);
       },
@@ -74,7 +76,9 @@ test("a message beyond what the server reads is refused with a reason, and the c
     const value = Buffer.alloc(16 * 1024 * 1024);
     const put = await failureOf(client.kv.put({ key: bytes("k"), value }));
     expect(put).toMatchObject({
-      ...{ status: "INVALID_ARGUMENT", reason: "REQUEST_TOO_LARGE", domain: "titan.v1" },
+      status: "INVALID_ARGUMENT",
+      reason: "REQUEST_TOO_LARGE",
+      domain: "titan.v1",
       metadata: { limit: expect.stringMatching(/^\d+$/), outcome: "not-applied" },
       message: expect.stringContaining("--max-value-bytes"),
     });

@@ -129,7 +129,9 @@ test("what is wrong with a request is told with a stable reason and that nothing
     ] as const;
     for (const [reason, call] of writes) {
       expect(await failureOf(call())).toMatchObject({
-        ...{ status: "INVALID_ARGUMENT", reason, domain: "titan.v1" },
+        status: "INVALID_ARGUMENT",
+        reason,
+        domain: "titan.v1",
         metadata: { outcome: "not-applied" },
         retryMs: undefined,
       });
@@ -158,7 +160,8 @@ test("an unknown keyspace is NOT_FOUND, in every call", () =>
     ];
     for (const call of calls) {
       expect(await failureOf(call())).toMatchObject({
-        ...{ status: "NOT_FOUND", reason: "KEYSPACE_UNKNOWN" },
+        status: "NOT_FOUND",
+        reason: "KEYSPACE_UNKNOWN",
         metadata: { keyspace: "nowhere" },
       });
     }
@@ -171,7 +174,8 @@ test("a batch over several shards is refused, unless its parts may be applied ap
     const operations = Array.from({ length: 20 }, (_, at) => put(bytes(`k${at}`)));
     const refused = await failureOf(kv.batch({ operations }));
     expect(refused).toMatchObject({
-      ...{ status: "FAILED_PRECONDITION", reason: "CROSS_SHARD" },
+      status: "FAILED_PRECONDITION",
+      reason: "CROSS_SHARD",
       metadata: { outcome: "not-applied", shards: "0, 1, 2, 3" },
     });
     expect(refused.message).toContain("{hash tag}");
@@ -198,11 +202,13 @@ test("in a session a repeated write is applied once; outside of it, or behind it
     expect(await write(1)).toEqual(first);
     expect(await write(2, 2)).toMatchObject({ value: 2 });
     expect(await failureOf(write(1))).toMatchObject({
-      ...{ status: "FAILED_PRECONDITION", reason: "ALREADY_ANSWERED" },
+      status: "FAILED_PRECONDITION",
+      reason: "ALREADY_ANSWERED",
     });
     await kv.closeSession({ sessionId });
     expect(await failureOf(write(3))).toMatchObject({
-      ...{ status: "FAILED_PRECONDITION", reason: "SESSION_EXPIRED" },
+      status: "FAILED_PRECONDITION",
+      reason: "SESSION_EXPIRED",
     });
     expect(Buffer.from((await kv.get({ key })).value).toString()).toBe("2");
   }));
@@ -218,7 +224,8 @@ test("a write id that cannot be one is refused", () =>
     for (const [field, writeIds] of Object.entries(ids)) {
       for (const writeId of writeIds) {
         expect(await failureOf(kv.put({ key: bytes("k"), writeId }))).toMatchObject({
-          ...{ reason: "FIELD_INVALID", metadata: { field, outcome: "not-applied" } },
+          reason: "FIELD_INVALID",
+          metadata: { field, outcome: "not-applied" },
         });
       }
     }
@@ -263,7 +270,8 @@ test("a read may ask for a revision that it must include", () =>
       kv.get({ key, read: { atLeast: [{ shard: number, revision: wanted }] } });
     expect(await read(shard, revision)).toMatchObject({ found: true });
     expect(await failureOf(read(shard, revision + 1_000))).toMatchObject({
-      ...{ status: "FAILED_PRECONDITION", reason: "TOO_STALE" },
+      status: "FAILED_PRECONDITION",
+      reason: "TOO_STALE",
     });
     expect(await failureOf(read(7, 1))).toMatchObject({ reason: "FIELD_INVALID" });
     const unknown = { consistency: 9 as Consistency };
@@ -281,12 +289,14 @@ test("not a counter, and an answer too large, are told apart from bad arguments"
       const key = bytes("k");
       await kv.put({ key, value: Buffer.alloc(1000, "x") });
       expect(await failureOf(kv.increment({ key, delta: 1 }))).toMatchObject({
-        ...{ status: "FAILED_PRECONDITION", reason: "NOT_A_COUNTER" },
+        status: "FAILED_PRECONDITION",
+        reason: "NOT_A_COUNTER",
         metadata: { outcome: "not-applied" },
       });
       const get = { operation: { $case: "get" as const, value: { key } } };
       expect(await failureOf(kv.txn({ then: [get, get] }))).toMatchObject({
-        ...{ status: "RESOURCE_EXHAUSTED", reason: "RESPONSE_TOO_LARGE" },
+        status: "RESOURCE_EXHAUSTED",
+        reason: "RESPONSE_TOO_LARGE",
         metadata: { outcome: "not-applied" },
       });
     },

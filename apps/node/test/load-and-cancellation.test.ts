@@ -33,7 +33,9 @@ test("requests beyond the bound are refused with a retry hint, and nothing was d
       expect(results.some(({ status }) => status === "fulfilled")).toBe(true);
       expect(refused).toBeGreaterThanOrEqual(0);
       expect(await failureOf(puts[refused] ?? Promise.resolve())).toMatchObject({
-        ...{ status: "RESOURCE_EXHAUSTED", reason: "OVERLOADED", retryMs: 50 },
+        status: "RESOURCE_EXHAUSTED",
+        reason: "OVERLOADED",
+        retryMs: 50,
         metadata: { outcome: "not-applied" },
       });
       for (const [i, { status }] of results.entries()) {

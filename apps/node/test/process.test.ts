@@ -208,12 +208,18 @@ test("data of the server that had one node ends with 5 and is not touched", () =
 
 test.each([
   {
-    ...{ what: "of a newer format", exitCode: 5, advice: "run a newer titan-node" },
-    ...{ pattern: /^(TITAN-BITCASK) \d+/u, replacement: "$1 9999" },
+    what: "of a newer format",
+    exitCode: 5,
+    advice: "run a newer titan-node",
+    pattern: /^(TITAN-BITCASK) \d+/u,
+    replacement: "$1 9999",
   },
   {
-    ...{ what: "that is damaged", exitCode: 4, advice: "restore the directory from a copy" },
-    ...{ pattern: /storeId/u, replacement: "st0reId" },
+    what: "that is damaged",
+    exitCode: 4,
+    advice: "restore the directory from a copy",
+    pattern: /storeId/u,
+    replacement: "st0reId",
   },
 ])("a shard's store $what ends a node that is alone with $exitCode", (row) =>
   withDirectory(async (directory) => {

@@ -12,8 +12,10 @@ test("a stop cuts off who began a call and never ended it, and leaves no connect
     session.on("error", () => undefined);
     await once(session, "connect");
     const call = session.request({
-      ...{ ":method": "POST", ":path": "/grpc.health.v1.Health/Check" },
-      ...{ "content-type": "application/grpc", te: "trailers" },
+      ":method": "POST",
+      ":path": "/grpc.health.v1.Health/Check",
+      "content-type": "application/grpc",
+      te: "trailers",
     });
     call.on("error", () => undefined);
     // An answer to a ping says that the server has seen the call.

@@ -17,13 +17,23 @@ export const WRITE_OPTIONS: OptionNames<WriteOptions> = { sync: true };
 export const PUT_OPTIONS: OptionNames<PutOptions> = { ttlMs: true, expiresAtMs: true, sync: true };
 export const MERGE_OPTIONS: OptionNames<MergeOptions> = { all: true };
 export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
-  ...{ prefix: true, gte: true, gt: true, lt: true, lte: true, reverse: true, limit: true },
+  prefix: true,
+  gte: true,
+  gt: true,
+  lt: true,
+  lte: true,
+  reverse: true,
+  limit: true,
   onDamage: true,
 };
 const READ_OPTIONS: OptionNames<ReadOptions> = { onDamage: true };
 /** Those of a put: a deletion may be written with the same fields. */
 export const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly type: "put" }>> = {
-  ...{ type: true, key: true, value: true, ttlMs: true, expiresAtMs: true },
+  type: true,
+  key: true,
+  value: true,
+  ttlMs: true,
+  expiresAtMs: true,
 };
 
 /** @throws TypeError for other options of `getMany`, or a wrong type */

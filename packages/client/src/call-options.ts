@@ -22,7 +22,9 @@ import type { WatchOptions } from "./watch-requests.js";
 export const CALL_OPTIONS: OptionNames<CallOptions> = { timeoutMs: true, signal: true };
 export const READ_OPTIONS: OptionNames<ReadOptions> = {
   ...CALL_OPTIONS,
-  ...{ consistency: true, maxStalenessMs: true, hedgeAfterMs: true },
+  consistency: true,
+  maxStalenessMs: true,
+  hedgeAfterMs: true,
 };
 export const WRITE_OPTIONS: OptionNames<WriteOptions> = { ttlMs: true, ...CALL_OPTIONS };
 export const PUT_OPTIONS: OptionNames<PutOptions> = { ...WRITE_OPTIONS, retryUnknown: true };
@@ -85,5 +87,7 @@ export const ENTRY_FIELDS = {
 export const OPERATION_FIELDS = { type: true, ...ENTRY_FIELDS } as const;
 export const CAS_FIELDS = { expected: true, value: true, remove: true, ttlMs: true } as const;
 export const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = {
-  ...{ if: true, then: true, otherwise: true },
+  if: true,
+  then: true,
+  otherwise: true,
 };

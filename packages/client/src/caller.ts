@@ -343,7 +343,13 @@ function keyspaceOf(request: object): string | undefined {
 function withoutSession(cause: ClientError): ClientError {
   const { code, message, reason, metadata, retryAfterMs, endpoint, attempts } = cause;
   return new ClientError({
-    ...{ code, reason, metadata, retryAfterMs, endpoint, attempts, cause },
+    code,
+    reason,
+    metadata,
+    retryAfterMs,
+    endpoint,
+    attempts,
+    cause,
     outcome: "not-applied",
     message: `no session for the write: ${message}`,
   });

@@ -102,7 +102,10 @@ async function campaign(
 function leadershipOf(lock: OwnedLock, name: string): Leadership {
   const { owner, token, signal } = lock;
   return {
-    ...{ name, token, signal, id: owner.slice(0, OWNER_DIGITS) },
+    name,
+    token,
+    signal,
+    id: owner.slice(0, OWNER_DIGITS),
     resign: () => lock.release(),
     [Symbol.asyncDispose]: () => lock.release(),
   };

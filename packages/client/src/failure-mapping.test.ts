@@ -57,8 +57,11 @@ describe("outcomes", () => {
 
   const oversized = (message: string, neverSent: boolean) =>
     new RpcFailure({
-      ...{ status: RESOURCE_EXHAUSTED, message, neverSent },
-      ...{ info: undefined, retryAfterMs: undefined },
+      status: RESOURCE_EXHAUSTED,
+      message,
+      neverSent,
+      info: undefined,
+      retryAfterMs: undefined,
     });
 
   test("a request over the limit of this side is not applied, a write whose answer is over it may be", () => {

@@ -39,7 +39,8 @@ export class HistoryPlaces {
   get position(): WatchPosition {
     const { keys, keyspace, cluster } = this;
     return [...this.places].map(([shard, { revision, changes }], at) => ({
-      ...{ shard, revision },
+      shard,
+      revision,
       ...(changes > 0 && { changes, keys }),
       ...(keyspace !== undefined && { keyspace }),
       ...(cluster !== undefined && at === 0 && { cluster }),

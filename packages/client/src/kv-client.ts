@@ -302,7 +302,11 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
     const { clock, random } = caller.context;
     const { holdings } = caller;
     return createElection(key, {
-      ...{ clock, random, holdings, ttlMs: leaseTtlOf, calls: this.withValues("string") },
+      clock,
+      random,
+      holdings,
+      ttlMs: leaseTtlOf,
+      calls: this.withValues("string"),
       openScope: ({ timeoutMs = MAX_TIMER_MS, signal }) => caller.openScope({ timeoutMs, signal }),
     });
   }

@@ -78,7 +78,12 @@ export function partlyDone(error: unknown): unknown {
   if (!isClientError(error) || error.outcome === "unknown") return error;
   const { code, message, reason, metadata, retryAfterMs, endpoint, attempts } = error;
   return new ClientError({
-    ...{ code, reason, metadata, retryAfterMs, endpoint, attempts },
+    code,
+    reason,
+    metadata,
+    retryAfterMs,
+    endpoint,
+    attempts,
     outcome: "unknown",
     message: `${message} (others of the same call may have been written)`,
     cause: error,

@@ -17,8 +17,11 @@ test("nothing set gives the defaults that the documentation names", () => {
     discovery: true,
     exactlyOnce: false,
     retry: {
-      ...{ maxAttempts: Number.POSITIVE_INFINITY, baseDelayMs: 25, maxDelayMs: 1_000 },
-      ...{ budget: 512, renewedPerSecond: 512 },
+      maxAttempts: Number.POSITIVE_INFINITY,
+      baseDelayMs: 25,
+      maxDelayMs: 1_000,
+      budget: 512,
+      renewedPerSecond: 512,
     },
     interceptors: [],
     logger: expect.any(Function),

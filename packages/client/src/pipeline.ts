@@ -145,7 +145,11 @@ export class Pipeline {
       const bytes = bytesOnTheWire(call);
       const timeoutMs = Math.min(LONGEST_MS, Math.max(1, Math.ceil(timeLeftMs)));
       const waiting: Waiting = {
-        ...{ id, call, bytes, timeoutMs, isSent: false },
+        id,
+        call,
+        bytes,
+        timeoutMs,
+        isSent: false,
         resolve: (answer) => {
           done();
           resolve(answer);
@@ -311,7 +315,8 @@ function failureOf(failure: Extract<Answer, { $case: "failure" }>["value"]): Rpc
   const { status, message, reason, metadata, retryAfterMs } = failure;
   const details = Object.fromEntries(metadata.map(({ name, value }) => [name, value]));
   return new RpcFailure({
-    ...{ status, message },
+    status,
+    message,
     info: reason === "" ? undefined : { reason, metadata: details },
     retryAfterMs: retryAfterMs === 0 ? undefined : retryAfterMs,
   });

@@ -16,7 +16,8 @@ describe("a session", () => {
     session.settle(1);
     expect(session.hasRoom).toBe(true);
     expect(session.writeId(session.take())).toMatchObject({
-      ...{ sequence: WINDOW + 1, acknowledgedBelow: WINDOW + 1 },
+      sequence: WINDOW + 1,
+      acknowledgedBelow: WINDOW + 1,
     });
   });
 });
@@ -64,7 +65,8 @@ describe("a write", () => {
       throw new ServerError(Status.UNAVAILABLE, "cut");
     };
     expect(await failureOf(client.increment("n"))).toMatchObject({
-      ...{ reason: "SESSION_EXPIRED", outcome: "unknown" },
+      reason: "SESSION_EXPIRED",
+      outcome: "unknown",
     });
     node.misbehaveAfter = () => {};
     expect(await client.increment("n")).toMatchObject({ value: 3 });
@@ -98,7 +100,8 @@ describe("a write", () => {
       if (method === "openSession") throw titanError(Status.INTERNAL, "INTERNAL");
     };
     expect(await failureOf(client.put("k", "v"))).toMatchObject({
-      ...{ code: "CLIENT_INTERNAL", outcome: "not-applied" },
+      code: "CLIENT_INTERNAL",
+      outcome: "not-applied",
       message: expect.stringContaining("no session for the write"),
     });
     expect(node.count("put")).toBe(0);

@@ -8,7 +8,9 @@ import { failureOf } from "./fakes/harness.js";
 import { settle, VirtualClock } from "./fakes/virtual-clock.js";
 
 const WRONG = {
-  ...{ code: "CLIENT_FAILED_PRECONDITION", reason: "WRONG_CLUSTER", outcome: "not-applied" },
+  code: "CLIENT_FAILED_PRECONDITION",
+  reason: "WRONG_CLUSTER",
+  outcome: "not-applied",
 };
 
 let clock: VirtualClock;

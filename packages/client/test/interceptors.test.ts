@@ -146,7 +146,10 @@ function recorder() {
   const tracer = {
     startSpan(name: string, options?: SpanOptions) {
       const span: RecordedSpan = {
-        ...{ name, options, status: undefined, isEnded: false },
+        name,
+        options,
+        status: undefined,
+        isEnded: false,
         attributes: { ...options?.attributes },
       };
       spans.push(span);
@@ -179,7 +182,9 @@ describe("OpenTelemetry", () => {
       .put("secret", "v");
     const server = { "server.address": "a", "server.port": 7420 };
     const call = {
-      ...{ "db.system.name": "titan", "db.operation.name": "put", "db.namespace": "users" },
+      "db.system.name": "titan",
+      "db.operation.name": "put",
+      "db.namespace": "users",
     };
     expect(spans).toMatchObject([{ name: "put users", status: undefined, isEnded: true }]);
     expect(spans[0]?.attributes).toEqual({ ...call, ...server, "titan.attempts": 1 });
@@ -192,7 +197,9 @@ describe("OpenTelemetry", () => {
     await failureOf(clientOf({ interceptors: [interceptor] }).put("key", "v"));
     expect(spans[0]?.status).toMatchObject({ code: SpanStatusCode.ERROR });
     expect(spans[0]?.attributes).toMatchObject({
-      ...{ "error.type": "CLIENT_PERMISSION_DENIED", "server.address": "a", "titan.attempts": 1 },
+      "error.type": "CLIENT_PERMISSION_DENIED",
+      "server.address": "a",
+      "titan.attempts": 1,
     });
     expect(durations[0]?.[1]).toMatchObject({ "error.type": "CLIENT_PERMISSION_DENIED" });
   });

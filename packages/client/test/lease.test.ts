@@ -285,7 +285,8 @@ describe("a lease", () => {
     expect([store.valueOf("a"), store.valueOf("b")]).toEqual([undefined, undefined]);
     expect(store.clock.pending).toBe(0);
     await expect(lease.put("a", "1")).rejects.toMatchObject({
-      ...{ code: "CLIENT_CLOSED", outcome: "not-applied" },
+      code: "CLIENT_CLOSED",
+      outcome: "not-applied",
     });
   });
 
@@ -307,7 +308,8 @@ describe("a lease", () => {
     const waiting = Array.from({ length: MOST_LEASE_PUTS }, () => lease.put("a", "v"));
     for (const put of waiting) put.catch(() => undefined);
     await expect(lease.put("a", "v")).rejects.toMatchObject({
-      ...{ code: "CLIENT_OVERLOADED", outcome: "not-applied" },
+      code: "CLIENT_OVERLOADED",
+      outcome: "not-applied",
     });
     await lease.put("b", "v");
     store.fates.push("refused");

@@ -38,7 +38,9 @@ test("a failure ends it, and says that others may have been written", async () =
     throw titanError(Status.INVALID_ARGUMENT, "VALUE_TOO_LARGE", { outcome: "not-applied" });
   };
   expect(await failureOf(client.putMany(entries))).toMatchObject({
-    ...{ code: "CLIENT_INVALID_ARGUMENT", outcome: "unknown", reason: "VALUE_TOO_LARGE" },
+    code: "CLIENT_INVALID_ARGUMENT",
+    outcome: "unknown",
+    reason: "VALUE_TOO_LARGE",
     message: expect.stringContaining("others of the same call"),
   });
   expect(node.count("put")).toBeLessThan(20);

@@ -19,10 +19,22 @@ const random = seeded(SEED);
 
 /** Without a reason they are of gRPC's libraries, or of proxies that dislike what they are to pass on. */
 const BARE: readonly Status[] = [
-  ...[Status.CANCELLED, Status.UNKNOWN, Status.INVALID_ARGUMENT, Status.DEADLINE_EXCEEDED],
-  ...[Status.NOT_FOUND, Status.ALREADY_EXISTS, Status.PERMISSION_DENIED, Status.RESOURCE_EXHAUSTED],
-  ...[Status.FAILED_PRECONDITION, Status.ABORTED, Status.OUT_OF_RANGE, Status.UNIMPLEMENTED],
-  ...[Status.INTERNAL, Status.UNAVAILABLE, Status.DATA_LOSS, Status.UNAUTHENTICATED],
+  Status.CANCELLED,
+  Status.UNKNOWN,
+  Status.INVALID_ARGUMENT,
+  Status.DEADLINE_EXCEEDED,
+  Status.NOT_FOUND,
+  Status.ALREADY_EXISTS,
+  Status.PERMISSION_DENIED,
+  Status.RESOURCE_EXHAUSTED,
+  Status.FAILED_PRECONDITION,
+  Status.ABORTED,
+  Status.OUT_OF_RANGE,
+  Status.UNIMPLEMENTED,
+  Status.INTERNAL,
+  Status.UNAVAILABLE,
+  Status.DATA_LOSS,
+  Status.UNAUTHENTICATED,
 ];
 
 /** What happens to a call, before it is done or behind it. */
@@ -84,7 +96,9 @@ describe(`with TITAN_SEED=${SEED}`, () => {
       );
     };
     const client = clientOf([node.endpoint], {
-      ...{ exactlyOnce: true, timeoutMs: 60_000, retry: { baseDelayMs: 1, maxDelayMs: 5 } },
+      exactlyOnce: true,
+      timeoutMs: 60_000,
+      retry: { baseDelayMs: 1, maxDelayMs: 5 },
     });
     await client.increment("n", 1);
     node.misbehave = lose;

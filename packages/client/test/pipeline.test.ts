@@ -122,12 +122,19 @@ describe("calls", () => {
     await settle();
     const metadata = [{ name: "leader", value: "2" }];
     const value = {
-      ...{ status: 14, message: "not here", reason: "NOT_LEADER", metadata, retryAfterMs: 50 },
+      status: 14,
+      message: "not here",
+      reason: "NOT_LEADER",
+      metadata,
+      retryAfterMs: 50,
     };
     const failed = PipelineAnswer.fromPartial({ id: 1, answer: { $case: "failure", value } });
     await say({ answers: [failed], stopping: false, leaders: [] });
     await expect(call).rejects.toMatchObject({
-      ...{ name: "RpcFailure", status: 14, message: "not here", retryAfterMs: 50 },
+      name: "RpcFailure",
+      status: 14,
+      message: "not here",
+      retryAfterMs: 50,
       info: { reason: "NOT_LEADER", metadata: { leader: "2" } },
     });
   });
@@ -155,7 +162,10 @@ describe("the stream", () => {
     await settle();
     const unsent = ask("b");
     const failure = new RpcFailure({
-      ...{ status: 14, message: "cut", info: undefined, retryAfterMs: undefined },
+      status: 14,
+      message: "cut",
+      info: undefined,
+      retryAfterMs: undefined,
     });
     const said = say(failure);
     await expect(sent).rejects.toBe(failure);
@@ -166,7 +176,9 @@ describe("the stream", () => {
   test("that is refused is refused for its first frame, and says nothing of frames before the last", async () => {
     const refusal = () =>
       new RpcFailure({
-        ...{ status: 3, message: "too large", retryAfterMs: undefined },
+        status: 3,
+        message: "too large",
+        retryAfterMs: undefined,
         info: { reason: "REQUEST_TOO_LARGE", metadata: { outcome: "not-applied" } },
       });
     const one = rig();

@@ -10,8 +10,21 @@ export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
 /** What different stores call the same thing: whoever uses one of a list means the one that the call knows. */
 const SYNONYMS: readonly (readonly string[])[] = [
   [
-    ...["ttlMs", "expiresAtMs", "ttl", "ttlSeconds", "expire", "expires", "expiresIn", "expiry"],
-    ...["ex", "px", "exat", "pxat", "maxAge", "lifetime", "expiresAt"],
+    "ttlMs",
+    "expiresAtMs",
+    "ttl",
+    "ttlSeconds",
+    "expire",
+    "expires",
+    "expiresIn",
+    "expiry",
+    "ex",
+    "px",
+    "exat",
+    "pxat",
+    "maxAge",
+    "lifetime",
+    "expiresAt",
   ],
   ["gte", "start", "gt", "from", "min", "begin", "after", "startKey"],
   ["lt", "end", "lte", "to", "max", "stop", "until", "before", "endKey"],

@@ -16,7 +16,9 @@ import {
 
 const registry = createFileRegistry(fromBinary(FileDescriptorSetSchema, fileDescriptorSet()));
 const definitions = [
-  ...[KvServiceDefinition, PipelineServiceDefinition, ClusterServiceDefinition],
+  KvServiceDefinition,
+  PipelineServiceDefinition,
+  ClusterServiceDefinition,
   HealthDefinition,
 ];
 

@@ -87,7 +87,12 @@ test("calls that change nothing say so, for whoever retries", () => {
     .filter(({ options }) => "idempotencyLevel" in options)
     .map(({ name }) => name);
   expect(harmless).toEqual([
-    ...["Get", "Scan", "Watch"],
-    ...["GetStatus", "ListKeyspaces", "GetClusterMap", "Hello"],
+    "Get",
+    "Scan",
+    "Watch",
+    "GetStatus",
+    "ListKeyspaces",
+    "GetClusterMap",
+    "Hello",
   ]);
 });

@@ -48,7 +48,11 @@ const aHistory: fc.Arbitrary<Operation[]> = fc
   .array(fc.tuple(aStep, fc.nat(30), fc.nat(12)), { maxLength: 7 })
   .map((steps) =>
     steps.map(([{ action, answer }, begin, length], id) => ({
-      ...{ id, process: `p${id}`, key: "k", action, answer },
+      id,
+      process: `p${id}`,
+      key: "k",
+      action,
+      answer,
       invokedAt: begin * 100 + id,
       returnedAt:
         answer === undefined ? Number.POSITIVE_INFINITY : (begin + length) * 100 + 50 + id,

@@ -59,7 +59,10 @@ export function simulate(options: SimulationOptions): readonly Operation[] {
       begun += 1;
       const action = actionOf(begun, options.isCounter, register.state, nextInt);
       running[client] = {
-        ...{ action, phase: "to-apply", answer: {}, fate: "answered" },
+        action,
+        phase: "to-apply",
+        answer: {},
+        fate: "answered",
         call: history.invoke(`client-${client}`, KEY, action),
       };
     } else if (current.phase !== "to-answer") {

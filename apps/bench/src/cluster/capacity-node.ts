@@ -31,7 +31,10 @@ function callOf({ router }: RunningNode, { kind, batch }: CapacityJob) {
         // Keys with one tag are on one shard.
         const tag = `{${sequence % KEYS}}`;
         const operations = Array.from({ length: batch }, (_, i) => ({
-          ...{ type: "put" as const, key: Buffer.from(`${tag}${i}`), value: VALUE, ttlMs: 0 },
+          type: "put" as const,
+          key: Buffer.from(`${tag}${i}`),
+          value: VALUE,
+          ttlMs: 0,
         }));
         return router.batch(operations, false, write);
       };

@@ -32,7 +32,8 @@ async function startNodes(directory: string): Promise<readonly ChildProcess[]> {
   const addresses = await freeAddresses(2 * NODES);
   const places = Array.from({ length: NODES }, (_, at) => ({
     nodeId: `n${at + 1}`,
-    ...{ grpcAddr: addresses[2 * at] ?? "", raftAddr: addresses[2 * at + 1] ?? "" },
+    grpcAddr: addresses[2 * at] ?? "",
+    raftAddr: addresses[2 * at + 1] ?? "",
   }));
   const peers = places.map((one) => `${one.nodeId}@${one.grpcAddr}@${one.raftAddr}`).join(",");
   const children = places.map((place) => {
@@ -115,8 +116,10 @@ export const capacityPart: Part = async ({ directory, rounds, seconds, log }) =>
         const isBest = of("opsPerSecond") === best;
         rows.push([
           kind === "batch" ? `put, in batches of ${BATCH} on one shard` : kind,
-          ...[String(callers), Math.round(of("opsPerSecond")).toLocaleString("en")],
-          ...[`${of("p50Ms").toFixed(2)} / ${of("p99Ms").toFixed(1)}`, of("cores").toFixed(2)],
+          String(callers),
+          Math.round(of("opsPerSecond")).toLocaleString("en"),
+          `${of("p50Ms").toFixed(2)} / ${of("p99Ms").toFixed(1)}`,
+          of("cores").toFixed(2),
           isBest
             ? `≥ ${TARGETS[kind].toLocaleString("en")}: ${verdict(best >= TARGETS[kind])}`
             : "",

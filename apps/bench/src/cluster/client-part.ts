@@ -133,7 +133,8 @@ function render(
       const best = Math.max(...fromNode.filter((rate) => !Number.isNaN(rate)));
       const targets = TARGETS[cell];
       return [
-        ...[work, String(callers)],
+        work,
+        String(callers),
         ...names.map((name) => (of(cell, name).length === 0 ? "–" : figures(of(cell, name)))),
         ratio(titan / best, targets?.node),
         ratio(titan / rateOf(of(cell, ETCD_GO)), targets?.go),

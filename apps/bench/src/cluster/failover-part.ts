@@ -68,7 +68,8 @@ export const failoverPart: Part = async ({ directory, trials, hasEtcd, log }) =>
       log(`failover: trial ${trial} of ${trials}: ${ours.at(-1)?.toFixed(0)} ms`);
     }
     const row = (name: string, all: readonly number[], target: string): string[] => [
-      ...[name, String(all.length)],
+      name,
+      String(all.length),
       ...[median(all), Math.max(...all)].map((ms) => ms.toFixed(0)),
       target,
     ];

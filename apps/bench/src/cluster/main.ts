@@ -57,8 +57,11 @@ for (const name of flags.parts.split(",")) {
   const directory = await mkdtemp(join(flags.directory, "titan-bench-cluster-"));
   try {
     const figures = await part({
-      ...{ directory, rounds: Number(flags.rounds), seconds: Number(flags.seconds) },
-      ...{ trials: Number(flags.trials), hasEtcd: version !== undefined },
+      directory,
+      rounds: Number(flags.rounds),
+      seconds: Number(flags.seconds),
+      trials: Number(flags.trials),
+      hasEtcd: version !== undefined,
       log: (text) => console.error(text),
     });
     const beside = version === undefined ? "" : `, etcd ${version}`;

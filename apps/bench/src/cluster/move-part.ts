@@ -68,9 +68,7 @@ export const movePart: Part = async ({ directory, log }) => {
       name: string,
       { calls, failures, p99Ms, longestGapMs }: Observed,
       target: string,
-    ) => [
-      ...[name, String(calls), String(failures), p99Ms.toFixed(1), longestGapMs.toFixed(0), target],
-    ];
+    ) => [name, String(calls), String(failures), p99Ms.toFixed(1), longestGapMs.toFixed(0), target];
     const rows = [
       row(`before, ${BASELINE_MS / 1_000} s`, before, "–"),
       row(`meanwhile, ${seconds.toFixed(1)} s`, meanwhile, verdict(isMet)),

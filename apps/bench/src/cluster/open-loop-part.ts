@@ -21,8 +21,12 @@ type Put = (sequence: number) => Promise<unknown>;
 function medians(all: readonly OpenMeasurement[]): OpenMeasurement {
   const of = (field: keyof OpenMeasurement): number => median(all.map((one) => one[field]));
   return {
-    ...{ calls: of("calls"), failed: of("failed"), p50Ms: of("p50Ms") },
-    ...{ p99Ms: of("p99Ms"), p999Ms: of("p999Ms"), maxMs: of("maxMs") },
+    calls: of("calls"),
+    failed: of("failed"),
+    p50Ms: of("p50Ms"),
+    p99Ms: of("p99Ms"),
+    p999Ms: of("p999Ms"),
+    maxMs: of("maxMs"),
   };
 }
 
@@ -90,7 +94,10 @@ async function bytesPerQueuedCall(): Promise<number> {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
   const client = new TitanClient({
-    ...{ endpoints: ["127.0.0.1:1"], values: "bytes", maxConcurrentCalls: 1, timeoutMs: 60_000 },
+    endpoints: ["127.0.0.1:1"],
+    values: "bytes",
+    maxConcurrentCalls: 1,
+    timeoutMs: 60_000,
   });
   const held = (): number => {
     collect();
@@ -115,8 +122,14 @@ function render(
     const one = results[at];
     const of = (ms: number | undefined): string => (ms ?? Number.NaN).toFixed(2);
     return [
-      ...[store, what, String(perSecond), of(one?.p50Ms), of(one?.p99Ms), of(one?.p999Ms)],
-      ...[of(one?.maxMs), String(one?.failed ?? "–")],
+      store,
+      what,
+      String(perSecond),
+      of(one?.p50Ms),
+      of(one?.p99Ms),
+      of(one?.p999Ms),
+      of(one?.maxMs),
+      String(one?.failed ?? "–"),
     ];
   });
   const p99Of = (store: string, what: (load: Load) => boolean): number =>

@@ -32,7 +32,9 @@ export class TitanNodes {
 
   static async start(directory: string, args: readonly string[]): Promise<TitanNodes> {
     const cluster = await ProcessCluster.start({
-      ...{ script: SCRIPT, directory, nodes: 3 },
+      script: SCRIPT,
+      directory,
+      nodes: 3,
       args: ["--log-level", "info", ...args],
     });
     const nodes = new TitanNodes(cluster);

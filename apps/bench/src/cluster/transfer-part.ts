@@ -77,8 +77,12 @@ export const transferPart: Part = async ({ directory, trials, hasEtcd, log }) =>
       const worst = Math.max(...all.map(({ longestGapMs }) => longestGapMs));
       const isMet = sum("failures") === 0 && worst <= GAP_TARGET_MS;
       return [
-        ...[name, String(all.length), String(sum("calls")), String(sum("failures"))],
-        ...[worst.toFixed(0), hasTarget ? verdict(isMet) : "–"],
+        name,
+        String(all.length),
+        String(sum("calls")),
+        String(sum("failures")),
+        worst.toFixed(0),
+        hasTarget ? verdict(isMet) : "–",
       ];
     };
     const rows = [row("Titan", ours, true), ...(etcd ? [row("etcd", theirs, false)] : [])];

@@ -138,7 +138,8 @@ function render(
       const beside = (value: number, target: number): string =>
         Number.isNaN(value) ? "–" : `${value.toFixed(2)}, ${verdict(value >= target)}`;
       return [
-        ...[operation, String(callers)],
+        operation,
+        String(callers),
         ...names.map((name) => figures(of(operation, callers, name))),
         beside(ratio("titan, leaders", "etcd, leader"), 1),
         beside(ratio("titan, any node", "titan, leaders"), 0.8),
@@ -147,9 +148,12 @@ function render(
     }),
   );
   const head = [
-    ...["call", "callers"],
+    "call",
+    "callers",
     ...names,
-    ...["Titan by etcd, ≥ 1", "any node by leaders, ≥ 0.8", "one leader by echo, ≥ 0.8"],
+    "Titan by etcd, ≥ 1",
+    "any node by leaders, ≥ 0.8",
+    "one leader by echo, ≥ 0.8",
   ];
   return `Unary calls, calls per second (p50 / p99 ms); 16-byte keys, ${VALUE.length}-byte values, one client process.
 "leaders": each call goes to the leader of its key's shard; "one leader": only keys whose shard one node leads.

@@ -54,7 +54,9 @@ export const watchesPart: Part = async ({ directory, rounds, seconds, log }) => 
   const of = (costs: readonly Cost[], field: keyof Cost) => median(costs.map((one) => one[field]));
   const ratio = of(beside, "cpuMicros") / of(without, "cpuMicros");
   const row = (name: string, costs: readonly Cost[]) => [
-    ...[name, of(costs, "putsPerSecond").toFixed(0), of(costs, "cpuMicros").toFixed(0)],
+    name,
+    of(costs, "putsPerSecond").toFixed(0),
+    of(costs, "cpuMicros").toFixed(0),
   ];
   return `${CALLERS} callers put values of 1 kB, in each round first alone and then beside ${WATCHES} watches of single keys and of prefixes that
 nobody writes. CPU time is that of the three nodes together: it tells what a write costs also where the machine has other things to do.

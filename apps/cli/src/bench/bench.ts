@@ -66,7 +66,9 @@ export async function runBench(plan: BenchPlan, port: BenchPort): Promise<BenchR
   const measurements = new Measurements(plan.mix.keys());
   const end = await runLoad<CallOutcome>(
     {
-      ...{ clock, arrivals, signal: call.signal },
+      clock,
+      arrivals,
+      signal: call.signal,
       call: callerOf(plan, port),
       onAnswer: (outcome, latencyMs) => measurements.record(outcome, latencyMs),
     },

@@ -27,7 +27,11 @@ interface BenchFlags {
 }
 
 const DEFAULTS = {
-  ...{ callers: 16, maxInFlight: 256, durationMs: 10_000, keyCount: 10_000, valueBytes: 100 },
+  callers: 16,
+  maxInFlight: 256,
+  durationMs: 10_000,
+  keyCount: 10_000,
+  valueBytes: 100,
   prefix: "titan-bench/",
 };
 const MAX_RATE = 1_000_000;

@@ -120,7 +120,9 @@ function noAnswer(timeoutMs: number, ttlMs: number, endpoints: readonly string[]
   const within = `no server answered within ${formatDuration(timeoutMs)}`;
   const end = `should the lock be ours, it is free in ${formatDuration(ttlMs)}`;
   return new LockFailure({
-    ...{ code: "CLIENT_TIMEOUT", outcome: "unknown", exitCode: EXIT.unavailable },
+    code: "CLIENT_TIMEOUT",
+    outcome: "unknown",
+    exitCode: EXIT.unavailable,
     message: `${within} (${endpoints.join(", ")}); ${end}`,
     advice: "The command was not run. Try again, or give it longer with --timeout 30s.",
   });
@@ -129,7 +131,9 @@ function noAnswer(timeoutMs: number, ttlMs: number, endpoints: readonly string[]
 function notFree(message: string, outcome: "not-applied" | "unknown"): LockFailure {
   const advice = "The command was not run.";
   return new LockFailure({
-    ...{ code: "LOCK_NOT_FREE", advice, outcome },
+    code: "LOCK_NOT_FREE",
+    advice,
+    outcome,
     message,
     exitCode: EXIT.lockNotFree,
   });

@@ -20,12 +20,25 @@ test("a node that has slept does not take its peers' times to be ahead by that",
   const timeMs = (): number => HOUR + upMs() - startedMs;
   const answer = () =>
     encodeReport({
-      ...{ version: "1.0.0", wallMs: 0, featureLevel: 1, epoch: 1, hasAskerLeft: false },
-      ...{ time: { nowMs: timeMs(), isAgreed: true }, silent: new Map(), shards: [] },
-      ...{ balancer: "", divergent: [], fullKeyspaces: [], troubles: [], isFit: true },
+      version: "1.0.0",
+      wallMs: 0,
+      featureLevel: 1,
+      epoch: 1,
+      hasAskerLeft: false,
+      time: { nowMs: timeMs(), isAgreed: true },
+      silent: new Map(),
+      shards: [],
+      balancer: "",
+      divergent: [],
+      fullKeyspaces: [],
+      troubles: [],
+      isFit: true,
     });
   const reports = new NodeReports({
-    ...{ self: 1, clock, clusterClock, wallClocks: { take: () => undefined } },
+    self: 1,
+    clock,
+    clusterClock,
+    wallClocks: { take: () => undefined },
     calls: { serve: () => undefined, call: async () => answer() },
   } as unknown as NodeReportsDeps);
 

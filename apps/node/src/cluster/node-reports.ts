@@ -40,8 +40,11 @@ export interface NodeReportsDeps {
 }
 
 const NOTHING = {
-  ...{ balancer: "", divergent: [], fullKeyspaces: [] },
-  ...{ troubles: [], isFit: true },
+  balancer: "",
+  divergent: [],
+  fullKeyspaces: [],
+  troubles: [],
+  isFit: true,
 } satisfies Partial<NodeReport>;
 const ASK = { timeoutMs: 1_000 };
 /**

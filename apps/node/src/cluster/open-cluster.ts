@@ -117,7 +117,10 @@ type Foundation = ReturnType<typeof layFoundation>;
 /** @throws NodeError `NODE_ADDRESS`; what the transport, the log and the store throw */
 export async function openCluster(init: OpenClusterInit, deps: OpenClusterDeps): Promise<Cluster> {
   const late: Late = {
-    ...{ host: undefined, meta: undefined, balancer: undefined, auditor: undefined },
+    host: undefined,
+    meta: undefined,
+    balancer: undefined,
+    auditor: undefined,
   };
   const foundation = layFoundation(init, deps, late);
   const { network, replicas, map, self } = foundation;
@@ -143,24 +146,39 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
   const self = init.member.number;
   const map = new MapSource(init.map);
   const network = new PeerNetwork({
-    ...{ nodeNumber: self, clock, random, logger },
+    nodeNumber: self,
+    clock,
+    random,
+    logger,
     transport: deps.transport?.(self) ?? tcpTransport(init, deps),
   });
   const addresses = new PeerAddresses(self, network.transport, logger);
   addresses.take(map.current);
   map.onChange((next) => addresses.take(next));
   const finder = new PeerFinder({
-    ...{ self: init.self, number: self, map, addresses, seeds: init.seeds },
-    ...{ dialer: deps.dialer, clock, logger },
+    self: init.self,
+    number: self,
+    map,
+    addresses,
+    seeds: init.seeds,
+    dialer: deps.dialer,
+    clock,
+    logger,
   });
   const clusterClock = openClock(init, deps);
   const wallClocks = new WallClocks(logger);
   const recentValues = new RecentValues();
   const replicas: ReplicaReconciler = new ReplicaReconciler({
-    ...{ self, map, clock, random, logger },
+    self,
+    map,
+    clock,
+    random,
+    logger,
     open: (shard, founders) =>
       openShardReplica(started(late.host), {
-        ...{ shard, ports, ...(founders && { founders }) },
+        shard,
+        ports,
+        ...(founders && { founders }),
         directory: ports.fileSystem.join(init.directory.shardsPath, String(shard)),
         time: clusterClock,
         droppedKeyspaces: () => map.current.droppedKeyspaces,
@@ -177,7 +195,13 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
   });
   const keyMemory: KeyMemory = new KeyMemory(clock, () => replicas.replicas(), init.maxKeyMemory);
   const reports: NodeReports = new NodeReports({
-    ...{ self, version: VERSION, calls: network, map, clock, clusterClock, wallClocks },
+    self,
+    version: VERSION,
+    calls: network,
+    map,
+    clock,
+    clusterClock,
+    wallClocks,
     shards: () => replicas.replicas().map((replica) => replica.status()),
     isMemoryFull: () => keyMemory.isFull,
     findings: () => ({
@@ -204,7 +228,9 @@ function openClock(
 ): ClusterClock {
   const { clock, machineTime, fileSystem } = ports;
   return new ClusterClock({
-    ...{ clock, machine: machineTime, kept: clockReading },
+    clock,
+    machine: machineTime,
+    kept: clockReading,
     keep: (reading) => {
       writeClockFile(fileSystem, directory.path, reading).catch((error: unknown) => {
         // Only how long a stop of this machine takes rests on it, and other nodes know that, too.
@@ -224,7 +250,10 @@ async function startHost(
   try {
     return await RaftHost.start(
       {
-        ...{ nodeId: member.number, log, transport, ports: nodeHostPorts() },
+        nodeId: member.number,
+        log,
+        transport,
+        ports: nodeHostPorts(),
         freeBytes: () => fileSystem.freeBytes(directory.path),
         snapshots: { fileSystem, directory: directory.snapshotPath },
       },
@@ -264,8 +293,15 @@ async function startWork(
   replicas.start(presentShards(log, map.current));
   reports.start();
   const announcer = new AddressReconciler({
-    ...{ self: init.self, number: self, clusterId: member.clusterId },
-    ...{ map, meta, finder, dialer: deps.dialer, clock, logger },
+    self: init.self,
+    number: self,
+    clusterId: member.clusterId,
+    map,
+    meta,
+    finder,
+    dialer: deps.dialer,
+    clock,
+    logger,
   });
   finder.start();
   map.onChange((next) => {
@@ -294,8 +330,17 @@ async function startWork(
   const { clusterClock, wallClocks, keyMemory, addresses } = parts;
   return new Cluster(
     {
-      ...{ self, map, meta, replicas, reports, clusterClock, wallClocks, keyMemory },
-      ...{ addresses, calls: network, host },
+      self,
+      map,
+      meta,
+      replicas,
+      reports,
+      clusterClock,
+      wallClocks,
+      keyMemory,
+      addresses,
+      calls: network,
+      host,
     },
     [finder, announcer, reports, keeper, balancer, auditor, mender, dropped],
     logger,

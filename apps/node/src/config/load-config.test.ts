@@ -33,7 +33,10 @@ test("a flag wins over the environment, the environment over the file, the file 
   const environment = { TITAN_SYNC: "interval", TITAN_MAX_KEY_BYTES: "2", TITAN_CONFIG: "f" };
   const found = settings(["--sync=always", "--max-concurrent-scans", "3"], { files, environment });
   expect(found).toMatchObject({
-    ...{ sync: "always", maxKeyBytes: 2, maxValueBytes: 1, dataDir: "from-file" },
+    sync: "always",
+    maxKeyBytes: 2,
+    maxValueBytes: 1,
+    dataDir: "from-file",
     maxConcurrentScans: 3,
   });
 });

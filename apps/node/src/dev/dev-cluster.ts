@@ -29,8 +29,10 @@ export class DevCluster {
     this.#bin = bin;
     this.#screen = screen;
     this.#members = nodes.map((node, at) => ({
-      ...{ node, print: screen.log(node.id, at) },
-      ...{ process: undefined, timer: undefined },
+      node,
+      print: screen.log(node.id, at),
+      process: undefined,
+      timer: undefined,
     }));
     this.ended = new Promise((resolve) => {
       this.#end = resolve;

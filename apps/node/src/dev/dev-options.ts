@@ -51,7 +51,8 @@ export function parseDevOptions(args: readonly string[]): DevOptions {
     nodes: nodes === undefined ? undefined : Number(nodes),
     dataDir: own.get("--data-dir") ?? DEFAULT_DATA_DIR,
     grpcAddr: own.get("--grpc-addr"),
-    ...{ forAll, isPlanOnly },
+    forAll,
+    isPlanOnly,
   };
 }
 

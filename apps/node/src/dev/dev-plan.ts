@@ -56,8 +56,14 @@ export async function planDevCluster(options: DevOptions): Promise<readonly DevN
     return {
       ...node,
       args: [
-        ...["--node-id", node.id, "--data-dir", join(dataDir, node.id)],
-        ...["--grpc-addr", node.grpcAddr, "--raft-addr", node.raftAddr],
+        "--node-id",
+        node.id,
+        "--data-dir",
+        join(dataDir, node.id),
+        "--grpc-addr",
+        node.grpcAddr,
+        "--raft-addr",
+        node.raftAddr,
         ...(isAlone ? ["--bootstrap"] : entry),
         ...forAll,
       ],

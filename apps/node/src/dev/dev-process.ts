@@ -26,7 +26,8 @@ export class DevProcess {
     // In a session of its own: a Ctrl-C of the terminal reaches it through us alone, and once. The IPC channel tells
     // it when we are gone, however that came.
     const child = spawn(process.execPath, [bin, ...node.args], {
-      ...{ detached: true, env },
+      detached: true,
+      env,
       stdio: ["ignore", "pipe", "pipe", "ipc"],
     });
     this.#child = child;

@@ -15,7 +15,9 @@ async function changesFor(
 ): Promise<readonly MapCommand[]> {
   const changes: MapCommand[] = [];
   const replica = {
-    ...{ shard: 0, isLeader: true, damage: undefined },
+    shard: 0,
+    isLeader: true,
+    damage: undefined,
     propose: async () => encodeResult({ type: "checksum", revision: toRevision(7) }),
     status: () => ({ voters: replicas, learners: [] }),
     checksum: async () => ({ sha256: "same" }),
@@ -49,7 +51,9 @@ async function changesFor(
 }
 
 const move = (add: number | undefined) => ({
-  ...{ type: "begin-move", shard: 0, move: { add, remove: DAMAGED } },
+  type: "begin-move",
+  shard: 0,
+  move: { add, remove: DAMAGED },
 });
 
 test("a damaged replica goes once a node that has none has taken its place", async () => {

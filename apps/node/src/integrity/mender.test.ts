@@ -6,7 +6,9 @@ import { Mender, type MenderDeps } from "./mender.js";
 test("a leader that has lost its state asks the others to lead, in turn, for as long as it leads", async () => {
   const asked: number[] = [];
   const replica = {
-    ...{ shard: 0, isLeader: true, hasState: false },
+    shard: 0,
+    isLeader: true,
+    hasState: false,
     damage: new KvError({ code: "CORRUPT", message: "its disk has lost something" }),
     group: { transferLeadership: (node: number) => void asked.push(node) },
   };

@@ -161,7 +161,12 @@ export class IncomingCalls {
     onGone: () => void,
   ): void {
     this.#deps.queue.push({
-      ...{ kind, epoch, sequence, method: 0, timeoutMs: 0, body },
+      kind,
+      epoch,
+      sequence,
+      method: 0,
+      timeoutMs: 0,
+      body,
       onSent: onGone,
       onLost: onGone,
     });

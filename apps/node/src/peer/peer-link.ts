@@ -45,7 +45,12 @@ export class PeerLink {
     this.#deps = deps;
     const { peer, transport, clock, random, limits, stats } = deps;
     this.#queue = new SendQueue({
-      ...{ peer, transport, clock, random, limits, stats },
+      peer,
+      transport,
+      clock,
+      random,
+      limits,
+      stats,
       onCut: (why) => {
         this.#onLastCall?.();
         this.#loseSent(why);
@@ -70,7 +75,13 @@ export class PeerLink {
       limits.signal?.throwIfAborted();
       this.#sequence = this.#sequence >= MAX_U32 ? 1 : this.#sequence + 1;
       const call = new OutgoingCall({
-        ...{ epoch, sequence: this.#sequence, method, body, limits, resolve, reject },
+        epoch,
+        sequence: this.#sequence,
+        method,
+        body,
+        limits,
+        resolve,
+        reject,
         deadlineMs: clock.monotonicMs() + limits.timeoutMs,
         onOver: (over) => this.#calls.delete(over.sequence),
         onGivenUp: (given) => this.#sendCancel(given),
@@ -204,7 +215,12 @@ export class PeerLink {
   #signal(kind: typeof RECORD.stop | typeof RECORD.stopped, onLost?: () => void): void {
     const { epoch } = this.#deps;
     this.#queue.push({
-      ...{ kind, epoch, sequence: 0, method: 0, timeoutMs: 0, body: NOTHING },
+      kind,
+      epoch,
+      sequence: 0,
+      method: 0,
+      timeoutMs: 0,
+      body: NOTHING,
       ...(onLost && { onLost }),
     });
   }
@@ -213,7 +229,11 @@ export class PeerLink {
     if (!this.#queue.isOpen) return;
     this.#queue.push({
       kind: RECORD.cancel,
-      ...{ epoch, sequence, method: 0, timeoutMs: 0, body: NOTHING },
+      epoch,
+      sequence,
+      method: 0,
+      timeoutMs: 0,
+      body: NOTHING,
     });
   }
 

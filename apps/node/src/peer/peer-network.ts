@@ -111,8 +111,15 @@ export class PeerNetwork implements PeerCalls {
     if (known !== undefined) return known;
     const { transport, clock, random, logger } = this.#deps;
     const link = new PeerLink({
-      ...{ peer, epoch: this.#epoch, transport, clock, random, logger },
-      ...{ limits: this.#limits, stats: this.stats, handlers: this.#handlers },
+      peer,
+      epoch: this.#epoch,
+      transport,
+      clock,
+      random,
+      logger,
+      limits: this.#limits,
+      stats: this.stats,
+      handlers: this.#handlers,
     });
     // Bounded by the peers that the transport lets in.
     this.#links.set(peer, link);

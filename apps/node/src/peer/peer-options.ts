@@ -58,7 +58,11 @@ export interface PeerStats {
 
 export function newPeerStats(): PeerStats {
   return {
-    ...{ callsSent: 0, callsServed: 0, callsRefused: 0 },
-    ...{ streamsOpened: 0, malformedStreams: 0, strayAnswers: 0 },
+    callsSent: 0,
+    callsServed: 0,
+    callsRefused: 0,
+    streamsOpened: 0,
+    malformedStreams: 0,
+    strayAnswers: 0,
   };
 }

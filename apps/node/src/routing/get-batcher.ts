@@ -99,7 +99,8 @@ function halvesOf(group: Group): readonly Group[] {
   const middle = Math.ceil(group.keys.length / 2);
   const part = (from: number, to: number): Group => ({
     ...group,
-    ...{ keys: group.keys.slice(from, to), waiting: group.waiting.slice(from, to) },
+    keys: group.keys.slice(from, to),
+    waiting: group.waiting.slice(from, to),
   });
   return [part(0, middle), part(middle, group.keys.length)];
 }

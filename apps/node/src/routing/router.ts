@@ -226,7 +226,8 @@ export class Router {
       shard,
       {
         ...body,
-        ...{ then: body.then.map(withTtl), otherwise: body.otherwise.map(withTtl) },
+        then: body.then.map(withTtl),
+        otherwise: body.otherwise.map(withTtl),
         responseBytes: this.#limits.responseBytes,
       },
       call.writeId,

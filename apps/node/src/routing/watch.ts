@@ -79,7 +79,9 @@ class ShardWatch {
     this.#deps = deps;
     this.#intervalMs = asked === 0 ? DEFAULT_PROGRESS_MS : Math.max(LEAST_PROGRESS_MS, asked);
     const each = {
-      ...{ reader: deps.reader, feeds: deps.feeds, keysOnly },
+      reader: deps.reader,
+      feeds: deps.feeds,
+      keysOnly,
       isMeant: (change: ShardChange) =>
         change.keyspace === keyspace && span !== undefined && isWithin(span, change.key),
       onNews: (follower: ShardFollower) => {

@@ -8,7 +8,9 @@ import { RpcErrors } from "./rpc-error.js";
 function newStream() {
   const incidents: string[] = [];
   const admission = new Admission({
-    ...{ concurrentRequests: 4, concurrentScans: 4, requestBytes: 1_000 },
+    concurrentRequests: 4,
+    concurrentScans: 4,
+    requestBytes: 1_000,
   });
   const nextIncident = () => {
     incidents.push("incident");

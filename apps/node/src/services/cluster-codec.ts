@@ -44,10 +44,13 @@ export interface ClusterFindings extends MapAndLeaders {
 export function toMapResponse({ map, leaderOf }: MapAndLeaders): GetClusterMapResponse {
   const { clusterId, epoch } = map;
   return {
-    ...{ clusterId, epoch },
+    clusterId,
+    epoch,
     nodes: present(map).map(toNode),
     shards: map.shards.map(({ shard, start, replicas }) => ({
-      ...{ shard, start, leader: leaderOf(shard) ?? 0 },
+      shard,
+      start,
+      leader: leaderOf(shard) ?? 0,
       replicas: replicas.map((nodeNumber) => ({ nodeNumber })),
     })),
     keyspaces: map.keyspaces
@@ -60,7 +63,10 @@ export function toClusterStatus(findings: ClusterFindings): ClusterStatus {
   const { map, self, metaLeader, reports, clockOffsetOf, clockCorrectionMs } = findings;
   const { clusterId, epoch, isBalancerPaused, replicationFactor } = map;
   return {
-    ...{ clusterId, epoch, replicationFactor, balancerPaused: isBalancerPaused },
+    clusterId,
+    epoch,
+    replicationFactor,
+    balancerPaused: isBalancerPaused,
     nodeNumber: self,
     metaLeader: metaLeader ?? 0,
     clockCorrectionMs: Math.round(clockCorrectionMs),

@@ -59,14 +59,16 @@ function plainCalls(
 ): Pick<KvCalls, "put" | "get" | "delete" | "batch"> {
   return {
     put: {
-      ...{ kind: "write", weigh: bytesOfPut },
+      kind: "write",
+      weigh: bytesOfPut,
       serve: async (request, limits) => {
         const { revision, shard } = await router.put(request, writeCall(router, request, limits));
         return { revision, shard };
       },
     },
     get: {
-      ...{ kind: "read", weigh: () => 0 },
+      kind: "read",
+      weigh: () => 0,
       serve: async (request, limits) => {
         const keyspace = router.keyspace(request.keyspace);
         const level = toReadLevel(request.read, router);
@@ -76,7 +78,8 @@ function plainCalls(
       },
     },
     delete: {
-      ...{ kind: "write", weigh: bytesOfKey },
+      kind: "write",
+      weigh: bytesOfKey,
       serve: async (request, limits) => {
         const answer = await router.delete(request.key, writeCall(router, request, limits));
         const { existed, revision, shard } = answer;
@@ -84,7 +87,8 @@ function plainCalls(
       },
     },
     batch: {
-      ...{ kind: "write", weigh: bytesOfBatch },
+      kind: "write",
+      weigh: bytesOfBatch,
       serve: async (request, limits) => {
         const operations = request.operations.map(codec.toWriteOperation);
         const call = writeCall(router, request, limits);
@@ -102,7 +106,8 @@ function conditionalCalls(
 ): Pick<KvCalls, "compareAndSet" | "increment" | "expire" | "txn"> {
   return {
     compareAndSet: {
-      ...{ kind: "write", weigh: bytesOfCas },
+      kind: "write",
+      weigh: bytesOfCas,
       serve: async (request, limits) => {
         const call = writeCall(router, request, limits);
         const result = await router.compareAndSet(codec.toCompareAndSet(request), call);
@@ -116,7 +121,8 @@ function conditionalCalls(
       },
     },
     increment: {
-      ...{ kind: "write", weigh: bytesOfKey },
+      kind: "write",
+      weigh: bytesOfKey,
       serve: async (request, limits) => {
         const { value, revision, shard } = await router.increment(
           request,
@@ -135,7 +141,8 @@ function conditionalCalls(
       },
     },
     txn: {
-      ...{ kind: "write", weigh: bytesOfTxn },
+      kind: "write",
+      weigh: bytesOfTxn,
       serve: async (request, limits) => {
         const result = await router.txn(codec.toTxn(request), writeCall(router, request, limits));
         return codec.fromTxnResult(result, result.shard, later(result.nowMs));

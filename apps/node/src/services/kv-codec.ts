@@ -139,7 +139,11 @@ export function toScan(message: ScanMessage, keyspace: number): ScanRequest {
   return {
     keyspace,
     ...toBounds(message.range),
-    ...{ reverse, limit, keysOnly, cursor, pageSize },
+    reverse,
+    limit,
+    keysOnly,
+    cursor,
+    pageSize,
   };
 }
 

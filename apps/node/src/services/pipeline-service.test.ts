@@ -21,12 +21,15 @@ const LIMITS = { concurrentRequests: 100_000, concurrentScans: 1, requestBytes: 
 function rig(get: (key: string) => Promise<Uint8Array> = async () => new Uint8Array(0)) {
   const admission = new Admission(LIMITS);
   const errors = new RpcErrors({
-    ...{ logger: silentLogger, nextIncident: () => "incident", onStoreFailed: () => undefined },
+    logger: silentLogger,
+    nextIncident: () => "incident",
+    onStoreFailed: () => undefined,
   });
   const state = { begun: 0, isOpen: true, leader: undefined as number | undefined };
   const kvCalls = {
     get: {
-      ...{ kind: "read", weigh: () => 0 },
+      kind: "read",
+      weigh: () => 0,
       serve: async ({ key }: { key: Uint8Array }) => {
         state.begun += 1;
         return { found: true, shard: 4, value: await get(Buffer.from(key).toString()) };
@@ -130,7 +133,8 @@ describe("a pipeline", () => {
     send(ask(1, String(200_000)));
     const { value } = await frames.next();
     expect((value as PipelineResponse).answers[0]?.answer).toEqual({
-      ...{ $case: "tooLarge", value: true },
+      $case: "tooLarge",
+      value: true,
     });
     for (let id = 2; id < 1_002; id += 1) send(ask(id, String(100_000)));
     await turns(1_200);

@@ -62,7 +62,9 @@ export async function* watchResponses(
       case "progress":
         told = event.progress;
         yield {
-          ...{ changes: [], progress: toRevisions(told), compacted: undefined },
+          changes: [],
+          progress: toRevisions(told),
+          compacted: undefined,
           keyspaceNumber,
           clusterId: router.clusterId,
         };

@@ -239,7 +239,12 @@ export class TestCluster implements AsyncDisposable {
     const id = `n${this.#members.length + 1}`;
     const { storage = "memory" } = this.#options;
     const member: Member = {
-      ...{ id, join, grpcAddr, raftAddr, running: undefined, clock: new SettableClock() },
+      id,
+      join,
+      grpcAddr,
+      raftAddr,
+      running: undefined,
+      clock: new SettableClock(),
       disk: storage === "memory" ? memoryDisk() : await temporaryDisk(id),
     };
     this.#members.push(member);
@@ -260,14 +265,22 @@ export class TestCluster implements AsyncDisposable {
     const { id, grpcAddr, raftAddr, disk, clock, join } = member;
     const founders = this.#members.filter((one) => one.join === undefined);
     const peers = founders.map((one) => ({
-      ...{ id: one.id, grpcAddr: one.grpcAddr, raftAddr: one.raftAddr },
+      id: one.id,
+      grpcAddr: one.grpcAddr,
+      raftAddr: one.raftAddr,
     }));
     const isAlone = peers.length === 1;
     const entry =
       join !== undefined ? { join: [...join] } : isAlone ? { bootstrap: true } : { peers };
     member.running = await startNode({
-      ...{ shards: 4, shutdownTimeout: 2_000, ...settings, ...entry },
-      ...{ nodeId: id, grpcAddr, raftAddr, dataDir: disk.dataDir },
+      shards: 4,
+      shutdownTimeout: 2_000,
+      ...settings,
+      ...entry,
+      nodeId: id,
+      grpcAddr,
+      raftAddr,
+      dataDir: disk.dataDir,
       ports: { ...disk.ports(), clock, machineTime: systemMachineTime() },
     });
   }

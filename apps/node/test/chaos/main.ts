@@ -96,7 +96,11 @@ async function run(directory: string): Promise<Report> {
     ? staleReader(addresses, new SeededRandom(seed, 2))
     : undefined;
   const clients = new Clients({
-    ...{ addresses, clients: Number(flags.clients), keys: Number(flags.keys), random, history },
+    addresses,
+    clients: Number(flags.clients),
+    keys: Number(flags.keys),
+    random,
+    history,
     ...(stale !== undefined && { read: stale }),
   });
   try {

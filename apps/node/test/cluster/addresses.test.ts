@@ -45,7 +45,9 @@ test("nodes that all moved find each other by --join, though the first one names
     await Promise.all(before.map((node) => node.close()));
     const [ada, bob, cleo] = await nodes.peers(IDS);
     const at = (peer: typeof ada) => ({
-      ...{ nodeId: peer?.id, grpcAddr: peer?.grpcAddr, raftAddr: peer?.raftAddr },
+      nodeId: peer?.id,
+      grpcAddr: peer?.grpcAddr,
+      raftAddr: peer?.raftAddr,
     });
     const join = [ada?.grpcAddr ?? ""];
     const after = await Promise.all([

@@ -78,7 +78,9 @@ test("what is written through one node is read, scanned and watched through ever
       // Without a majority nothing is written, and that is said in the time that the client gives.
       await started[1]?.close();
       const client = new TitanClient({
-        ...{ endpoints: [started[2]?.address ?? ""], discovery: false, timeoutMs: 3_000 },
+        endpoints: [started[2]?.address ?? ""],
+        discovery: false,
+        timeoutMs: 3_000,
       });
       try {
         await expect(client.put("k", "-", { retryUnknown: false })).rejects.toMatchObject({

@@ -79,7 +79,9 @@ test("two that were each founded alone do not become one by being told of each o
     const client = connect(ada.address);
     try {
       const node = {
-        ...{ nodeId: "bob", grpcAddr: second.grpcAddr, raftAddr: second.raftAddr },
+        nodeId: "bob",
+        grpcAddr: second.grpcAddr,
+        raftAddr: second.raftAddr,
         weightPercent: 100,
       };
       const joinToken = "0123456789abcdef";
@@ -117,7 +119,9 @@ test("peers with different lists wait for each other, and a start that waits can
     const starts = peers.map(({ id }, at) =>
       refusalOf(
         nodes.start({
-          ...{ nodeId: id, signal: stop.signal, shards: 1 },
+          nodeId: id,
+          signal: stop.signal,
+          shards: 1,
           peers: at === 0 ? [...peers] : [...peers, ...strangers],
         }),
       ),

@@ -63,7 +63,9 @@ export class Load {
     const wrong: string[] = [];
     for (const address of addresses) {
       await using client = new TitanClient({
-        ...{ endpoints: [address], discovery: false, timeoutMs: CALL_TIMEOUT_MS },
+        endpoints: [address],
+        discovery: false,
+        timeoutMs: CALL_TIMEOUT_MS,
       });
       for (const [key, value] of this.#written) {
         const found = await client.get(key);

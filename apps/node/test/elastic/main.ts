@@ -90,7 +90,9 @@ class Trial {
     const addresses = cluster.nodes.map(({ address }) => address);
     this.#admin = new TitanClient({ endpoints: addresses });
     this.#load = new Load({
-      ...{ addresses, callers: Number(flags.callers), keys: Number(flags.keys) },
+      addresses,
+      callers: Number(flags.callers),
+      keys: Number(flags.keys),
     });
   }
 

@@ -43,7 +43,9 @@ export class Callers {
   constructor(options: CallersOptions) {
     this.#options = options;
     this.#ledgers = Array.from({ length: options.callers }, () => ({
-      ...{ counted: 0, open: 0, possible: new Set<string | undefined>([undefined]) },
+      counted: 0,
+      open: 0,
+      possible: new Set<string | undefined>([undefined]),
       lastSuccessMs: performance.now(),
     }));
   }

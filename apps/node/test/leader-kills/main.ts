@@ -43,7 +43,8 @@ function median(values: readonly number[]): number {
 async function run(directory: string): Promise<readonly string[]> {
   const cluster = await ProcessCluster.start({
     script: join(import.meta.dirname, "..", "..", "..", "bin", "titan-node.js"),
-    ...{ directory, nodes: 3 },
+    directory,
+    nodes: 3,
     args: ["--shards", flags.shards, "--log-level", flags.verbose ? "info" : "error"],
   });
   const endpoints = cluster.nodes.map(({ address }) => address);
@@ -54,7 +55,10 @@ async function run(directory: string): Promise<readonly string[]> {
   ];
   const random = new SeededRandom(Number(flags.seed));
   const callers = new Callers({
-    ...{ clients, random, callers: Number(flags.callers), timeoutMs: CALL_TIMEOUT_MS },
+    clients,
+    random,
+    callers: Number(flags.callers),
+    timeoutMs: CALL_TIMEOUT_MS,
   });
   try {
     await cluster.listening();

@@ -94,8 +94,9 @@ export class Host {
         stdio: ["ignore", "pipe", "pipe"],
         env: {
           PATH: `${binFolder}:${process.env["PATH"] ?? ""}`,
-          ...{ TITAN_DATA_DIR: dataDir, TITAN_GRPC_ADDR: addresses.grpc },
-          ...{ TITAN_RAFT_ADDR: addresses.raft },
+          TITAN_DATA_DIR: dataDir,
+          TITAN_GRPC_ADDR: addresses.grpc,
+          TITAN_RAFT_ADDR: addresses.raft,
         },
       });
     }

@@ -113,7 +113,11 @@ class Trial {
     this.#made += 1;
     const id = `n${this.#made}`;
     const host = new Host({
-      ...{ id, grpcPort, raftPort, entry, dataDir: join(this.#directory, id) },
+      id,
+      grpcPort,
+      raftPort,
+      entry,
+      dataDir: join(this.#directory, id),
       hostsFile: flags.containers ? join(this.#directory, "hosts") : undefined,
       binFolder: this.#directory,
     });
@@ -182,7 +186,8 @@ class Trial {
         ending = ended;
       });
       await waitUntil(async () => host.serves || host.hasLeft || ending !== undefined, {
-        ...{ what, timeoutMs: PATIENCE_MS },
+        what,
+        timeoutMs: PATIENCE_MS,
       });
       if (ending !== undefined && !host.hasLeft)
         throw new Error(`${host.id} ended with ${ending.status}: ${ending.last}`);

@@ -134,7 +134,8 @@ class Trial {
 async function run(directory: string): Promise<readonly string[]> {
   const cluster = await ProcessCluster.start({
     script: join(import.meta.dirname, "..", "..", "..", "bin", "titan-node.js"),
-    ...{ directory, nodes: 3 },
+    directory,
+    nodes: 3,
     // One shard: its leader is the one that leads the lock.
     args: ["--shards", "1", "--log-level", flags.verbose ? "info" : "error"],
   });

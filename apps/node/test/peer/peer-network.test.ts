@@ -129,7 +129,9 @@ test("a known error comes out with code, outcome, words and metadata; a defect o
   });
   const call = (method: "scan" | "meta") => first.peers.call(2, method, Buffer.of(), LIMITS);
   await expect(call("scan")).rejects.toMatchObject({
-    ...{ code: "NOT_LEADER", outcome: "unknown", message: "ask another" },
+    code: "NOT_LEADER",
+    outcome: "unknown",
+    message: "ask another",
     metadata: { leader: "3" },
   });
   const defect = await call("scan").catch((error: unknown) => error);
@@ -142,7 +144,8 @@ test("a known error comes out with code, outcome, words and metadata; a defect o
 test("a method that the peer does not serve is refused", async () => {
   const { first } = await startNodes(2);
   await expect(first.peers.call(2, "checksum", Buffer.of(), LIMITS)).rejects.toMatchObject({
-    ...{ code: "NOT_IMPLEMENTED", outcome: "not-applied" },
+    code: "NOT_IMPLEMENTED",
+    outcome: "not-applied",
   });
 });
 
@@ -181,7 +184,8 @@ test("a call that is taken back fails with the reason of its signal", async () =
 test("a call to a node that cannot be reached is certainly not applied", async () => {
   const { first } = await startNodes(2);
   await expect(first.peers.call(9, "read", Buffer.of(), LIMITS)).rejects.toMatchObject({
-    ...{ code: "PEER_UNREACHABLE", outcome: "not-applied" },
+    code: "PEER_UNREACHABLE",
+    outcome: "not-applied",
   });
 });
 
@@ -191,7 +195,8 @@ test("a peer lost under a call leaves its outcome open; back again, it is called
   const call = first.peers.call(2, "scan", Buffer.of(), LIMITS);
   await vi.waitFor(() => expect(second.peers.stats.callsServed).toBe(1), 120_000);
   const lost = expect(call).rejects.toMatchObject({
-    ...{ code: "PEER_UNREACHABLE", outcome: "unknown" },
+    code: "PEER_UNREACHABLE",
+    outcome: "unknown",
   });
   await second.peers.transport.close();
   await lost;
@@ -213,7 +218,8 @@ test("a node that stops answers what it was asked, and is asked no more", async 
   const drained = second.peers.drain(LIMITS.timeoutMs);
   await vi.waitFor(() => expect(first.peers.isReachable(2)).toBe(false), 120_000);
   await expect(first.peers.call(2, "read", Buffer.of(), LIMITS)).rejects.toMatchObject({
-    ...{ code: "PEER_UNREACHABLE", outcome: "not-applied" },
+    code: "PEER_UNREACHABLE",
+    outcome: "not-applied",
   });
   waiting[0]?.();
   expect(await drained).toBe(true);
@@ -267,7 +273,8 @@ test("answers that cannot be sent back fail the call with an open outcome", asyn
   const call = first.peers.call(2, "scan", Buffer.of(), LIMITS);
   await vi.waitFor(() => expect(second.peers.stats.callsServed).toBe(2), 120_000);
   const lost = expect(call).rejects.toMatchObject({
-    ...{ code: "PEER_UNREACHABLE", outcome: "unknown" },
+    code: "PEER_UNREACHABLE",
+    outcome: "unknown",
   });
   second.lossy.cut(toNodeId(1));
   answer();

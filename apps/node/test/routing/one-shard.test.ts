@@ -112,7 +112,9 @@ describe("compare and set", () => {
         store.settled(
           store.router.compareAndSet(
             {
-              ...{ key: bytes("k"), newValue: undefined, ttlMs: 0 },
+              key: bytes("k"),
+              newValue: undefined,
+              ttlMs: 0,
               expected: { type: "revision", revision: expectedRevision },
             },
             store.call,
@@ -209,7 +211,10 @@ describe("batches and transactions", () => {
         metadata: { unit: "bytes" },
       });
       const compares = Array.from({ length: 11 }, () => ({
-        ...{ type: "exists" as const, key: bytes("k"), operator: "equal" as const, exists: true },
+        type: "exists" as const,
+        key: bytes("k"),
+        operator: "equal" as const,
+        exists: true,
       }));
       await expect(txn(store, { compares })).rejects.toMatchObject({ code: "BATCH_TOO_LARGE" });
       expect(await store.get("k")).toBeUndefined();
@@ -287,7 +292,8 @@ describe("batches and transactions", () => {
       const read: TxnOperation = { type: "get", key: bytes("big") };
       const write: TxnOperation = { type: "put", key: bytes("w"), value: bytes("1"), ttlMs: 0 };
       await expect(txn(store, { then: [write, read, read, read, read] })).rejects.toMatchObject({
-        ...{ code: "RESPONSE_TOO_LARGE", outcome: "not-applied" },
+        code: "RESPONSE_TOO_LARGE",
+        outcome: "not-applied",
       });
       expect(await store.get("w")).toBeUndefined();
     }));

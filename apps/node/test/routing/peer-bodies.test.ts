@@ -11,7 +11,8 @@ const natural = fc.maxSafeNat();
 const small = fc.nat(70_000);
 const revision = natural.map(toRevision);
 const entry = fc.record({
-  ...{ value: bytes, revision },
+  value: bytes,
+  revision,
   expiresAtMs: fc.option(fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }), { nil: undefined }),
 });
 const freshness = fc.oneof(
@@ -41,7 +42,8 @@ const CODECS = [
     values: fc.array(
       fc.record({
         entry: fc.option(entry, { nil: undefined }),
-        ...{ nowMs: natural, shardRevision: revision },
+        nowMs: natural,
+        shardRevision: revision,
       }),
       { minLength: 1 },
     ),
@@ -53,7 +55,10 @@ const CODECS = [
     values: fc.record({
       shard: small,
       range: fc.record({
-        ...{ keyspace: small, from: bytes, afterFrom: fc.boolean(), to: bytes },
+        keyspace: small,
+        from: bytes,
+        afterFrom: fc.boolean(),
+        to: bytes,
         reverse: fc.boolean(),
       }),
       page: fc.record({ maxKeys: small, maxBytes: small, keysOnly: fc.boolean() }),
@@ -65,7 +70,9 @@ const CODECS = [
   {
     name: "page",
     values: fc.record({
-      ...{ nowMs: natural, shardRevision: revision, isMore: fc.boolean() },
+      nowMs: natural,
+      shardRevision: revision,
+      isMore: fc.boolean(),
       entries: fc.array(fc.tuple(bytes, entry).map(([key, one]) => ({ key, ...one }))),
     }),
     encode: bodies.encodePage,
@@ -74,7 +81,8 @@ const CODECS = [
   {
     name: "question for changes",
     values: fc.record({
-      ...{ shard: small, waitMs: small },
+      shard: small,
+      waitMs: small,
       from: fc.oneof(natural, fc.constant("now" as const)),
     }),
     encode: bodies.encodeChangesCall,
@@ -132,7 +140,8 @@ test("values that are too large for one answer come in several", () => {
   const value = new Uint8Array(3 * 1024 * 1024);
   const one = {
     entry: { value, revision: toRevision(1), expiresAtMs: undefined },
-    ...{ nowMs: 1, shardRevision: toRevision(1) },
+    nowMs: 1,
+    shardRevision: toRevision(1),
   };
   expect(bodies.decodeReadEntries(bodies.encodeReadEntries([one, one, one, one]))).toHaveLength(2);
   const large = { ...one, entry: { ...one.entry, value: new Uint8Array(9 * 1024 * 1024) } };
@@ -158,7 +167,9 @@ test("errors keep code, outcome, words and metadata; a code of a later version i
   );
   const later = { code: "LATER", outcome: "unknown", message: "words" } as unknown as KvError;
   expect(decodeError(encodeError(new KvError(later)))).toMatchObject({
-    ...{ code: "INTERNAL", outcome: "unknown", message: "LATER: words" },
+    code: "INTERNAL",
+    outcome: "unknown",
+    message: "LATER: words",
   });
 });
 

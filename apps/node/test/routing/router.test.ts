@@ -94,7 +94,8 @@ describe("writes", () => {
     cluster.shard(0).leader = undefined;
     const writing = put(cluster.router(2), "a", "1", undefined, 500);
     await expect(cluster.settled(writing)).rejects.toMatchObject({
-      ...{ code: "NO_LEADER", outcome: "not-applied" },
+      code: "NO_LEADER",
+      outcome: "not-applied",
     });
     expect(cluster.clock.monotonicMs()).toBeLessThan(1_000);
     expect(cluster.shard(0).applied).toBe(0);
@@ -128,7 +129,8 @@ describe("writes", () => {
     shard.fates.push("unknown-before", ...Array.from({ length: 1_000 }, () => "refused" as const));
     const writing = put(cluster.router(1), "a", "1", ID, 800);
     await expect(cluster.settled(writing)).rejects.toMatchObject({
-      ...{ code: "NO_LEADER", outcome: "unknown" },
+      code: "NO_LEADER",
+      outcome: "unknown",
     });
   });
 
@@ -157,7 +159,8 @@ describe("writes", () => {
     const cluster = new FakeCluster({ shards: 1 });
     cluster.cuts.add("1>2");
     await expect(cluster.settled(put(cluster.router(2), "a", "1"))).rejects.toMatchObject({
-      ...{ code: "PEER_UNREACHABLE", outcome: "unknown" },
+      code: "PEER_UNREACHABLE",
+      outcome: "unknown",
     });
     expect(cluster.shard(0).applied).toBe(1);
   });
@@ -183,7 +186,8 @@ describe("writes", () => {
       { keyspace: router.keyspace(""), writeId: undefined, limits: LIMITS },
     );
     await expect(cluster.settled(counting)).rejects.toMatchObject({
-      ...{ code: "NOT_A_COUNTER", outcome: "not-applied" },
+      code: "NOT_A_COUNTER",
+      outcome: "not-applied",
     });
   });
 
@@ -210,7 +214,10 @@ describe("writes", () => {
 describe("batches", () => {
   function batch(router: Router, keys: readonly string[], allowNonAtomic = false) {
     const operations = keys.map((key) => ({
-      ...{ type: "put" as const, key: bytes(key), value: bytes("b"), ttlMs: 0 },
+      type: "put" as const,
+      key: bytes(key),
+      value: bytes("b"),
+      ttlMs: 0,
     }));
     const call = { keyspace: router.keyspace(""), writeId: undefined, limits: LIMITS };
     return router.batch(operations, allowNonAtomic, call);
@@ -231,7 +238,9 @@ describe("batches", () => {
     const keys = [keyOf(router, 3), keyOf(router, 5)];
     const failure = await batch(router, keys).catch((error: unknown) => error);
     expect(failure).toMatchObject({
-      ...{ code: "CROSS_SHARD", outcome: "not-applied", metadata: { shards: "3, 5" } },
+      code: "CROSS_SHARD",
+      outcome: "not-applied",
+      metadata: { shards: "3, 5" },
     });
     expect(String(failure)).toContain("hash tag");
     expect(cluster.shards.every(({ applied }) => applied === 0)).toBe(true);
@@ -253,7 +262,8 @@ describe("batches", () => {
     cluster.shard(9).fates.push("unknown-before");
     const keys = [keyOf(router, 9), keyOf(router, 2)];
     await expect(cluster.settled(batch(router, keys, true))).rejects.toMatchObject({
-      ...{ outcome: "unknown", metadata: { applied: "2:1", failed: "9" } },
+      outcome: "unknown",
+      metadata: { applied: "2:1", failed: "9" },
     });
   });
 
@@ -263,7 +273,8 @@ describe("batches", () => {
     const router = cluster.router(1);
     const keys = [keyOf(router, 9), keyOf(router, 2)];
     await expect(cluster.settled(batch(router, keys, true))).rejects.toMatchObject({
-      ...{ outcome: "not-applied", metadata: { applied: "", failed: "9,2" } },
+      outcome: "not-applied",
+      metadata: { applied: "", failed: "9,2" },
     });
   });
 
@@ -290,7 +301,9 @@ describe("batches", () => {
 
 describe("reads", () => {
   const stale = (maxStalenessMs: number, atLeast: [number, number][] = []): ReadLevel => ({
-    ...{ consistency: "stale", maxStalenessMs, atLeast: new Map(atLeast) },
+    consistency: "stale",
+    maxStalenessMs,
+    atLeast: new Map(atLeast),
   });
 
   test("gets of one turn share a read for each shard", async () => {
@@ -358,7 +371,9 @@ describe("reads", () => {
     const replica = cluster.replica(0, 2);
     expect(await get(cluster.router(2), "a", stale(50, [[0, 1]]))).toBe("1");
     expect(replica.reads.at(-1)?.freshness).toEqual({
-      ...{ type: "stale", maxStalenessMs: 50, atLeast: 1 },
+      type: "stale",
+      maxStalenessMs: 50,
+      atLeast: 1,
     });
     replica.readFailure = new KvError({ code: "TOO_STALE", message: "old" });
     expect(await cluster.settled(get(cluster.router(2), "a", stale(50)))).toBe("1");

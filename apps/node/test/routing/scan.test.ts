@@ -9,8 +9,15 @@ import { FakeCluster } from "../support/fake-cluster.js";
 const LIMITS = { timeoutMs: 5_000 };
 const NOTHING = new Uint8Array(0);
 const ALL: ScanRequest = {
-  ...{ keyspace: 1, prefix: NOTHING, start: NOTHING, end: NOTHING },
-  ...{ reverse: false, limit: 0, keysOnly: false, cursor: NOTHING, pageSize: 0 },
+  keyspace: 1,
+  prefix: NOTHING,
+  start: NOTHING,
+  end: NOTHING,
+  reverse: false,
+  limit: 0,
+  keysOnly: false,
+  cursor: NOTHING,
+  pageSize: 0,
 };
 
 function fill(cluster: FakeCluster, keys: readonly Uint8Array[]): void {
@@ -44,8 +51,13 @@ test("pages over all shards are what one sorted list would give, in both directi
     fc.asyncProperty(
       fc.array(key, { maxLength: 40 }),
       fc.record({
-        ...{ prefix: bound, start: bound, end: bound, reverse: fc.boolean() },
-        ...{ limit: fc.nat(12), pageSize: fc.nat(5), keysOnly: fc.boolean() },
+        prefix: bound,
+        start: bound,
+        end: bound,
+        reverse: fc.boolean(),
+        limit: fc.nat(12),
+        pageSize: fc.nat(5),
+        keysOnly: fc.boolean(),
       }),
       fc.integer({ min: 1, max: 6 }),
       async (keys, request, shards) => {

@@ -6,8 +6,12 @@ import { FakeCluster, nextTurn } from "../support/fake-cluster.js";
 
 const NOTHING = new Uint8Array(0);
 const ALL: WatchRequest = {
-  ...{ keyspace: 1, prefix: NOTHING, start: NOTHING, end: NOTHING },
-  ...{ from: new Map(), progressIntervalMs: 60_000 },
+  keyspace: 1,
+  prefix: NOTHING,
+  start: NOTHING,
+  end: NOTHING,
+  from: new Map(),
+  progressIntervalMs: 60_000,
 };
 
 function apply(cluster: FakeCluster, key: string, value: string | undefined, keyspace = 1): void {

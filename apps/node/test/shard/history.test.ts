@@ -216,7 +216,10 @@ describe("large values", () => {
   test("take no room from other changes, and are told from where they are stored", async () => {
     for (const key of ["a", "b", "c", "d"]) await bench.put(key, large(key));
     expect(words(read(0))).toEqual([
-      ...["put a=a.. @1", "put b=b.. @2", "put c=c.. @3", "put d=d.. @4"],
+      "put a=a.. @1",
+      "put b=b.. @2",
+      "put c=c.. @3",
+      "put d=d.. @4",
       "to 4",
     ]);
     expect(words(read(0, { changes: 100, bytes: 150_000 }))).toHaveLength(3);

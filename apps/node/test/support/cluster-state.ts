@@ -18,7 +18,8 @@ export async function healed(admin: TitanClient): Promise<void> {
     return shards.length > 0 && isWhole;
   };
   await waitUntil(() => isHealed().catch(() => false), {
-    ...{ what: "the cluster to heal", timeoutMs: HEAL_TIMEOUT_MS },
+    what: "the cluster to heal",
+    timeoutMs: HEAL_TIMEOUT_MS,
   });
 }
 

@@ -136,8 +136,12 @@ export class FakeShard {
     const existed = this.entries.delete(nameOf(keyspace, key));
     if (existed) {
       this.changes.push({
-        ...{ kind: "delete", keyspace, key: Uint8Array.from(key), value: new Uint8Array(0) },
-        ...{ revision: toRevision(this.revision), expiresAtMs: undefined },
+        kind: "delete",
+        keyspace,
+        key: Uint8Array.from(key),
+        value: new Uint8Array(0),
+        revision: toRevision(this.revision),
+        expiresAtMs: undefined,
       });
     }
     return existed;

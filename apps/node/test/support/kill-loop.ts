@@ -57,8 +57,11 @@ export async function runKillLoop(options: KillLoopOptions): Promise<KillLoopRep
   const random = seededRandom(seed);
   const writers = Array.from({ length: options.writers ?? 64 }, (_, i) => newWriter(i));
   const report = {
-    ...{ acknowledged: 0, unanswered: 0, unansweredApplied: 0 },
-    ...{ killsInStart: 0, slowestStartMs: 0 },
+    acknowledged: 0,
+    unanswered: 0,
+    unansweredApplied: 0,
+    killsInStart: 0,
+    slowestStartMs: 0,
   };
   for (let round = 0; round < rounds; round += 1) {
     const sync = SYNC_MODES[Math.floor(random() * SYNC_MODES.length)] ?? "always";

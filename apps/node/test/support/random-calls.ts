@@ -50,7 +50,8 @@ const revision = () => fc.constantFrom<Revision>("its own", "none", "later than 
 export function calls(): fc.Arbitrary<readonly Call[]> {
   const step = fc.record({
     type: fc.constantFrom("put" as const, "delete" as const, "get" as const),
-    ...{ key: key(), value: value() },
+    key: key(),
+    value: value(),
   });
   const condition = fc.record({
     key: key(),
@@ -71,7 +72,8 @@ export function calls(): fc.Arbitrary<readonly Call[]> {
       delta: fc.integer({ min: -9, max: 9 }),
     }),
     fc.record({
-      ...{ call: fc.constant("cas"), key: key() },
+      call: fc.constant("cas"),
+      key: key(),
       expected: fc.oneof(
         fc.constantFrom("absent", "present"),
         revision(),
@@ -87,7 +89,9 @@ export function calls(): fc.Arbitrary<readonly Call[]> {
     }),
     fc.record({
       call: fc.constant("scan"),
-      ...{ start: key(), end: key(), reverse: fc.boolean() },
+      start: key(),
+      end: key(),
+      reverse: fc.boolean(),
       pageSize: fc.integer({ min: 1, max: KEYS }),
       limit: fc.option(fc.integer({ min: 1, max: KEYS }), { nil: undefined }),
     }),

@@ -29,7 +29,9 @@ export class RoutedShard {
     const leader = await world.leader();
     const { map } = new FakeCluster({ nodes: 1, shards: 1 });
     const view = {
-      ...{ nodeNumber: leader.leader ?? 1, map, replica: () => leader },
+      nodeNumber: leader.leader ?? 1,
+      map,
+      replica: () => leader,
       raiseFeatureLevel: () => Promise.resolve(),
       peers: {
         isReachable: () => false,

@@ -54,8 +54,12 @@ export async function withNode(
 ): Promise<void> {
   await withDirectory(async (directory) => {
     const node = await startNode({
-      ...{ grpcAddr: "127.0.0.1:0", dataDir: directory, sync: "never", shutdownTimeout: "2s" },
-      ...{ shards: 4, ...options },
+      grpcAddr: "127.0.0.1:0",
+      dataDir: directory,
+      sync: "never",
+      shutdownTimeout: "2s",
+      shards: 4,
+      ...options,
     });
     const client = connect(node.address);
     try {

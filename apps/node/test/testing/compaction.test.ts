@@ -15,7 +15,11 @@ const LIMITS = { timeoutMs: 30_000 };
 
 test("a node that joins after the log was cut has every key", async () => {
   await using cluster = await TestCluster.start({
-    ...{ nodes: 2, shards: 1, sync: "never", storage: "temporary", waitTimeoutMs: 60_000 },
+    nodes: 2,
+    shards: 1,
+    sync: "never",
+    storage: "temporary",
+    waitTimeoutMs: 60_000,
   });
   const keys = keysOf(KEYS);
   const valueOf = (key: string, at: number) =>

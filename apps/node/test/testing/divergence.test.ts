@@ -8,9 +8,13 @@ import { firstStoreOf } from "./support/first-store.js";
 test("a replica whose data was changed is found by the audit, and gets the majority's", async () => {
   const found: string[] = [];
   await using cluster = await TestCluster.start({
-    ...{ shards: 1, storage: "temporary", auditInterval: "200ms" },
+    shards: 1,
+    storage: "temporary",
+    auditInterval: "200ms",
     logger: {
-      ...{ debug: () => undefined, info: () => undefined, warn: () => undefined },
+      debug: () => undefined,
+      info: () => undefined,
+      warn: () => undefined,
       error: (_fields, message) => void found.push(message),
     },
   });

@@ -10,7 +10,8 @@ const KEYS = keysOf(16);
 test("with exactlyOnce no increment fails or counts twice when leaders crash under it", async () => {
   await using cluster = await TestCluster.start();
   await using client = new TitanClient({
-    ...{ endpoints: cluster.nodes.map((id) => cluster.endpoint(id)), timeoutMs: 30_000 },
+    endpoints: cluster.nodes.map((id) => cluster.endpoint(id)),
+    timeoutMs: 30_000,
     exactlyOnce: true,
   });
   const state = { isOver: false };

@@ -37,7 +37,8 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): Interceptor {
   const tracer = options.tracer ?? trace.getTracer(NAME);
   const meter = options.meter ?? metrics.getMeter(NAME);
   const duration = meter.createHistogram("db.client.operation.duration", {
-    ...{ unit: "s", description: "Duration of calls, retries included" },
+    unit: "s",
+    description: "Duration of calls, retries included",
     advice: { explicitBucketBoundaries: BOUNDARIES },
   });
   return async (call, next) => {

@@ -46,8 +46,11 @@ export class MemoryCluster {
       },
       store: {
         ...sum([...this.countsByShard().values()]),
-        ...{ deadBytes: 0, dataFiles: 0, diskFreeBytes: Number.MAX_SAFE_INTEGER },
-        ...{ keyMemoryBytes: 0, maxKeyMemoryBytes: Number.MAX_SAFE_INTEGER },
+        deadBytes: 0,
+        dataFiles: 0,
+        diskFreeBytes: Number.MAX_SAFE_INTEGER,
+        keyMemoryBytes: 0,
+        maxKeyMemoryBytes: Number.MAX_SAFE_INTEGER,
       },
       cluster: this.clusterStatus(),
     };
@@ -58,10 +61,14 @@ export class MemoryCluster {
     const { clusterId, epoch, nodes } = this.clusterStatus();
     const size = 2n ** 64n / BigInt(shards.length);
     return {
-      ...{ clusterId, epoch, keyspaces: [] },
+      clusterId,
+      epoch,
+      keyspaces: [],
       nodes: nodes.flatMap(({ node }) => (node === undefined ? [] : [node])),
       shards: shards.map(({ number: shard }) => ({
-        ...{ shard, leader: NODE_NUMBER, replicas: [{ nodeNumber: NODE_NUMBER }] },
+        shard,
+        leader: NODE_NUMBER,
+        replicas: [{ nodeNumber: NODE_NUMBER }],
         start: (size * BigInt(shard)).toString(16).padStart(16, "0"),
       })),
     };
@@ -97,19 +104,34 @@ export class MemoryCluster {
   private clusterStatus(): ClusterStatus {
     const counts = this.countsByShard();
     const shards = this.state.store.shards.map(({ number: shard, revision }) => ({
-      ...{ shard, leader: NODE_NUMBER, term: 1, commitIndex: revision },
+      shard,
+      leader: NODE_NUMBER,
+      term: 1,
+      commitIndex: revision,
       ...(counts.get(shard) ?? NOTHING),
       replicas: [{ nodeNumber: NODE_NUMBER, voter: true, lag: 0, reachable: true }],
-      ...{ movingTo: 0, movingFrom: 0 },
+      movingTo: 0,
+      movingFrom: 0,
     }));
     const node = {
-      ...{ number: NODE_NUMBER, nodeId: NODE_ID, grpcAddr: this.address, raftAddr: "" },
-      ...{ zone: "", weightPercent: 100, state: NodeState.ACTIVE },
+      number: NODE_NUMBER,
+      nodeId: NODE_ID,
+      grpcAddr: this.address,
+      raftAddr: "",
+      zone: "",
+      weightPercent: 100,
+      state: NodeState.ACTIVE,
     };
     const seen = { reachable: true, clockOffsetMs: 0, troubles: [], version: "0.0.0" };
     return {
-      ...{ clusterId: "test", epoch: 1, replicationFactor: 1, balancer: "", divergent: [] },
-      ...{ nodeNumber: NODE_NUMBER, metaLeader: NODE_NUMBER, clockCorrectionMs: 0 },
+      clusterId: "test",
+      epoch: 1,
+      replicationFactor: 1,
+      balancer: "",
+      divergent: [],
+      nodeNumber: NODE_NUMBER,
+      metaLeader: NODE_NUMBER,
+      clockCorrectionMs: 0,
       balancerPaused: this.isBalancerPaused,
       nodes: [{ node, ...seen, leads: shards.length, replicas: shards.length }],
       shards,

@@ -20,7 +20,10 @@ export class MemorySessions {
   open(sessionId: Uint8Array, idleTimeoutMs: number): void {
     const usedAtMs = this.nowMs();
     this.sessions.set(nameOf(sessionId), {
-      ...{ idleTimeoutMs, usedAtMs, acknowledgedBelow: 0, results: new Map() },
+      idleTimeoutMs,
+      usedAtMs,
+      acknowledgedBelow: 0,
+      results: new Map(),
     });
   }
 

@@ -49,7 +49,9 @@ export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
   const from = { shard: shard.number, shardRevision: revision };
   const nowMs = store.nowMs();
   return {
-    ...{ succeeded, revision, shard: shard.number },
+    succeeded,
+    revision,
+    shard: shard.number,
     results: results.map((result) => toResult(result, from, nowMs)),
   };
 }

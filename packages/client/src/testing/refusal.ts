@@ -71,6 +71,10 @@ export function failureOf(refusal: Refusal, writes: boolean): RpcFailure {
 export function connectionLost(neverSent: boolean): RpcFailure {
   const message = "the connection to the test server broke";
   return new RpcFailure({
-    ...{ status: UNAVAILABLE, message, info: undefined, retryAfterMs: undefined, neverSent },
+    status: UNAVAILABLE,
+    message,
+    info: undefined,
+    retryAfterMs: undefined,
+    neverSent,
   });
 }

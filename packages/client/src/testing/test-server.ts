@@ -120,7 +120,9 @@ class MemoryServer implements TestServer {
     const store = new MemoryStore({ shards, historyChanges }, nowMs);
     this.state = { store, keyspaces: new MemoryKeyspaces(), limits };
     this.transport = new MemoryTransport({
-      ...{ state: this.state, faults: this.faults, clock: this.clock },
+      state: this.state,
+      faults: this.faults,
+      clock: this.clock,
       calls: createMemoryCalls(this.state, new MemoryCluster(this.state, ENDPOINT)),
     });
     this.ports = { clock: this.clock, random: systemRandom, transport: this.transport };

@@ -165,7 +165,9 @@ class Driver implements TitanDriver {
     const { signal } = stop;
     const begin = () =>
       this.text.watch({
-        ...{ prefix: this.prefix, keysOnly: true, signal },
+        prefix: this.prefix,
+        keysOnly: true,
+        signal,
         giveUpAfterMs: Number.POSITIVE_INFINITY,
       });
     const first = begin();

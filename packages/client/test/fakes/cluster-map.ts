@@ -15,13 +15,22 @@ export function clusterMap({
 }): GetClusterMapResponse {
   const size = 2n ** 64n / BigInt(leaders.length);
   return {
-    ...{ clusterId, epoch, keyspaces: [] },
+    clusterId,
+    epoch,
+    keyspaces: [],
     nodes: nodes.map((number) => ({
-      ...{ number, nodeId: `n${number}`, grpcAddr: `n${number}:7420`, raftAddr: `n${number}:7421` },
-      ...{ zone: "", weightPercent: 100, state: NodeState.ACTIVE },
+      number,
+      nodeId: `n${number}`,
+      grpcAddr: `n${number}:7420`,
+      raftAddr: `n${number}:7421`,
+      zone: "",
+      weightPercent: 100,
+      state: NodeState.ACTIVE,
     })),
     shards: leaders.map((leader, shard) => ({
-      ...{ shard, leader, start: (size * BigInt(shard)).toString(16).padStart(16, "0") },
+      shard,
+      leader,
+      start: (size * BigInt(shard)).toString(16).padStart(16, "0"),
       replicas: [],
     })),
   };

@@ -73,7 +73,8 @@ describe("a server", () => {
     await using small = createTestServer({ maxValueBytes: 3, shards: 1, maxBatchOperations: 1 });
     const of = small.client();
     expect(await failureOf(of.put("k", "1234"))).toMatchObject({
-      ...{ reason: "VALUE_TOO_LARGE", metadata: { limit: "3", actual: "4" } },
+      reason: "VALUE_TOO_LARGE",
+      metadata: { limit: "3", actual: "4" },
     });
     const puts = ["a", "b"].map((key) => ({ type: "put", key, value: "" }) as const);
     expect(await failureOf(of.batch(puts))).toMatchObject({ reason: "BATCH_TOO_LARGE" });
@@ -200,7 +201,9 @@ describe("a failure", () => {
   test("has the code and the outcome that its reason has", async () => {
     server.failNext({ reason: "DISK_FULL", method: "increment" });
     expect(await failureOf(server.client(ONCE).increment("k"))).toMatchObject({
-      ...{ code: "CLIENT_RESOURCE_EXHAUSTED", reason: "DISK_FULL", outcome: "not-applied" },
+      code: "CLIENT_RESOURCE_EXHAUSTED",
+      reason: "DISK_FULL",
+      outcome: "not-applied",
       retryAfterMs: 5_000,
     });
     server.failNext({ reason: "TIMED_OUT", outcome: "applied" });
@@ -265,7 +268,8 @@ describe("a server that is slow or gone", () => {
     server.stop();
     server.stop();
     expect(await failureOf(server.client(ONCE).put("k", "2"))).toMatchObject({
-      ...{ code: "CLIENT_UNAVAILABLE", outcome: "not-applied" },
+      code: "CLIENT_UNAVAILABLE",
+      outcome: "not-applied",
     });
     const patient = client.get("k");
     server.start();

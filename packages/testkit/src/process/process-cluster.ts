@@ -97,10 +97,18 @@ export class ProcessCluster {
     const { script, directory, args = [], nodeFlags = [] } = this.#options;
     const id = idOf(this.#nodes.length);
     const process = new ManagedProcess({
-      ...{ name: id, script, nodeFlags },
+      name: id,
+      script,
+      nodeFlags,
       args: [
-        ...["--node-id", id, "--data-dir", join(directory, id)],
-        ...["--grpc-addr", addresses.grpc, "--raft-addr", addresses.raft],
+        "--node-id",
+        id,
+        "--data-dir",
+        join(directory, id),
+        "--grpc-addr",
+        addresses.grpc,
+        "--raft-addr",
+        addresses.raft,
         ...(advertised === undefined ? [] : ["--advertise-raft-addr", advertised]),
         ...membership,
         ...args,

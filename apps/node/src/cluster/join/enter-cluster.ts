@@ -96,7 +96,9 @@ function tellOfUnknownPeers(
   const unknown = peers.filter(({ id }) => !nodes.some((node) => node.id === id));
   if (unknown.length === 0) return;
   const fields = {
-    ...{ clusterId, unknown: unknown.map(({ id }) => id), nodes: nodes.map(({ id }) => id) },
+    clusterId,
+    unknown: unknown.map(({ id }) => id),
+    nodes: nodes.map(({ id }) => id),
   };
   const message =
     "--peers names nodes that the cluster of this data directory does not know. It founds clusters and changes none: start " +

@@ -31,7 +31,12 @@ export function joinRequest(self: Self, clusterId: string) {
 /** `self` as it goes over the wire; number and state are left to the cluster. */
 export function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
   return {
-    ...{ number: 0, nodeId: id, grpcAddr, raftAddr, zone, state: STATE_UNSPECIFIED },
+    number: 0,
+    nodeId: id,
+    grpcAddr,
+    raftAddr,
+    zone,
+    state: STATE_UNSPECIFIED,
     weightPercent: Math.round(weight * 100),
   };
 }

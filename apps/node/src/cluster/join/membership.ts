@@ -83,7 +83,8 @@ export async function foundWithPeers(
     }
     waiting.report(
       missing.map(({ peer, answer, problem }) => ({
-        ...{ node: peer.id, address: peer.grpcAddr },
+        node: peer.id,
+        address: peer.grpcAddr,
         problem: answer === undefined ? problem : "it was started with another list of --peers",
       })),
     );

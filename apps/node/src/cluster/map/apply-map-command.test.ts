@@ -12,8 +12,12 @@ const SHAPE: ClusterShape = { shards: 4, replicationFactor: 3, virtualNodes: 20 
 
 function founder(id: string) {
   return {
-    ...{ id, joinToken: `token-of-${id}-0123456789`, zone: "", weight: 1 },
-    ...{ grpcAddr: `${id}:7420`, raftAddr: `${id}:7421` },
+    id,
+    joinToken: `token-of-${id}-0123456789`,
+    zone: "",
+    weight: 1,
+    grpcAddr: `${id}:7420`,
+    raftAddr: `${id}:7421`,
   };
 }
 
@@ -38,7 +42,9 @@ function refusal(map: ClusterMap, command: MapCommand): string {
 
 const add = (id: string) => ({ type: "add-node" as const, ...founder(id) });
 const setState = (node: number, state: "active" | "draining" | "left"): MapCommand => ({
-  ...{ type: "set-node-state", node, state },
+  type: "set-node-state",
+  node,
+  state,
 });
 
 describe("nodes", () => {
@@ -51,7 +57,7 @@ describe("nodes", () => {
     ]);
     const left = after(map, setState(3, "left"), {
       ...add("cleo"),
-      ...{ joinToken: "x".repeat(20) },
+      joinToken: "x".repeat(20),
     });
     expect(left.nodes.at(-1)).toMatchObject({ id: "cleo", number: 4 });
     expect(left.nextNodeNumber).toBe(5);
@@ -95,7 +101,10 @@ describe("nodes", () => {
     expect(refusal(mapOf("ada"), setState(1, "draining"))).toBe("CLUSTER_STATE");
     expect(refusal(map, setState(9, "draining"))).toBe("NODE_UNKNOWN");
     const guarded: MapCommand = {
-      ...{ type: "set-node-state", node: 1, state: "active", ifState: "draining" },
+      type: "set-node-state",
+      node: 1,
+      state: "active",
+      ifState: "draining",
     };
     expect(applyMapCommand(map, guarded).map).toBe(map);
     expect(refusal(map, { ...guarded, state: "draining", ifState: "left" })).toBe("CLUSTER_STATE");
@@ -163,7 +172,10 @@ describe("replicas", () => {
   test("are led by another when they are put in another order, if the map is the expected one", () => {
     const map = mapOf("ada", "bob", "cleo");
     const reorder = (replicas: readonly number[], ifEpoch?: number): MapCommand => ({
-      ...{ type: "set-replica-order", shard: 1, replicas, ifEpoch },
+      type: "set-replica-order",
+      shard: 1,
+      replicas,
+      ifEpoch,
     });
     expect(after(map, reorder([3, 1, 2], 1)).shards[1]?.replicas).toEqual([3, 1, 2]);
     expect(refusal(map, reorder([3, 1, 2], 2))).toBe("CLUSTER_STATE");
@@ -204,7 +216,9 @@ function arbitraryCommand(): fc.Arbitrary<MapCommand> {
   return fc.oneof(
     fc.record({ id, suffix: fc.constantFrom("", "2") }).map(
       ({ id, suffix }): MapCommand => ({
-        ...{ type: "add-node", ...founder(id), joinToken: `token-of-${id}${suffix}-0123456789` },
+        type: "add-node",
+        ...founder(id),
+        joinToken: `token-of-${id}${suffix}-0123456789`,
       }),
     ),
     fc.record({ node, id }).map(({ node, id }): MapCommand => {
@@ -266,7 +280,9 @@ test("bytes that are no map and no command are refused", () => {
 
 describe("the feature level", () => {
   const raise = (level: number, ifEpoch: number): MapCommand => ({
-    ...{ type: "raise-feature-level", level, ifEpoch },
+    type: "raise-feature-level",
+    level,
+    ifEpoch,
   });
 
   test("is raised for the nodes that were asked, and never lowered", () => {

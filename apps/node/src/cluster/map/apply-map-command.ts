@@ -131,8 +131,14 @@ function addNode(
   const number = map.nextNodeNumber;
   const { grpcAddr, raftAddr, zone, weight } = facts;
   const node: MapNode = {
-    ...{ number, id, grpcAddr, raftAddr, zone, weight },
-    ...{ state: "active", joinToken },
+    number,
+    id,
+    grpcAddr,
+    raftAddr,
+    zone,
+    weight,
+    state: "active",
+    joinToken,
   };
   return changed(map, { nodes: [...map.nodes, node], nextNodeNumber: number + 1 }, number);
 }

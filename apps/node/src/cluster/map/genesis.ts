@@ -36,7 +36,10 @@ export function genesisMap(
   return {
     clusterId,
     epoch: 1,
-    ...{ replicationFactor, virtualNodes, nodes, shards },
+    replicationFactor,
+    virtualNodes,
+    nodes,
+    shards,
     keyspaces: [{ name: DEFAULT_KEYSPACE, number: DEFAULT_KEYSPACE_NUMBER, defaultTtlMs: 0 }],
     droppedKeyspaces: [],
     nextNodeNumber: nodes.length + 1,

@@ -71,7 +71,10 @@ const movesShard = { shard: z.int().min(0), move: moveSchema, ifEpoch };
 const commandSchema = z.discriminatedUnion("type", [
   z.looseObject({ type: z.literal("found"), map: mapSchema }),
   z.looseObject({
-    ...{ type: z.literal("add-node"), id: text, joinToken: text, ...nodeFacts },
+    type: z.literal("add-node"),
+    id: text,
+    joinToken: text,
+    ...nodeFacts,
     // 0 for a node of a release that has no levels.
     featureLevel: z.int().min(0).optional(),
   }),

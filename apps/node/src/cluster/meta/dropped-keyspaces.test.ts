@@ -12,28 +12,53 @@ import { DroppedKeyspaces, emptyKeyspaces } from "./dropped-keyspaces.js";
 const DROPPED = 7;
 const founder = { weight: 1, zone: "" };
 const founders = ["a", "b"].map((id, at) => ({
-  ...{ ...founder, id, joinToken: `token-${id}`, grpcAddr: `h:${at}1`, raftAddr: `h:${at}2` },
+  ...founder,
+  id,
+  joinToken: `token-${id}`,
+  grpcAddr: `h:${at}1`,
+  raftAddr: `h:${at}2`,
 }));
 const shape = { shards: 2, replicationFactor: 2, virtualNodes: 16 };
 const map: ClusterMap = {
   ...genesisMap("0".repeat(32), shape, founders),
-  ...{ epoch: 5, droppedKeyspaces: [DROPPED], nextKeyspaceNumber: DROPPED + 1 },
+  epoch: 5,
+  droppedKeyspaces: [DROPPED],
+  nextKeyspaceNumber: DROPPED + 1,
 };
 
 function leading(shard: number): ShardStatus {
   return {
-    ...{ shard, role: "leader", leader: 1, term: 1, commitIndex: 1, appliedIndex: 1, keys: 0 },
-    ...{ liveBytes: 0, deadBytes: 0, dataFiles: 0, voters: [], votersOutgoing: [], learners: [] },
+    shard,
+    role: "leader",
+    leader: 1,
+    term: 1,
+    commitIndex: 1,
+    appliedIndex: 1,
+    keys: 0,
+    liveBytes: 0,
+    deadBytes: 0,
+    dataFiles: 0,
+    voters: [],
+    votersOutgoing: [],
+    learners: [],
     lag: new Map(),
   };
 }
 
 function report(facts: Partial<NodeReport>): NodeReport {
   return {
-    ...{ version: "1", wallMs: 0, epoch: map.epoch, hasAskerLeft: false, balancer: "" },
+    version: "1",
+    wallMs: 0,
+    epoch: map.epoch,
+    hasAskerLeft: false,
+    balancer: "",
     featureLevel: 0,
-    ...{ divergent: [], fullKeyspaces: [], shards: [] },
-    ...{ troubles: [], isFit: true, silent: new Map<number, number>() },
+    divergent: [],
+    fullKeyspaces: [],
+    shards: [],
+    troubles: [],
+    isFit: true,
+    silent: new Map<number, number>(),
     ...facts,
   };
 }
@@ -76,7 +101,10 @@ test("it is struck off behind two looks that found it empty, and only by the lea
     },
   };
   const worker = new DroppedKeyspaces({
-    ...{ map: new MapSource(map), meta, clock, logger: silentLogger },
+    map: new MapSource(map),
+    meta,
+    clock,
+    logger: silentLogger,
     reports: {
       all: async () => {
         looks += 1;

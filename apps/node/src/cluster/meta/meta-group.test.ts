@@ -16,7 +16,8 @@ test("a change that waits for a leader is given up when the node stops, and says
       },
     },
     clock: {
-      ...{ monotonicMs: () => 0, wallMs: () => 0 },
+      monotonicMs: () => 0,
+      wallMs: () => 0,
       schedule: (_delayMs: number, callback: () => void) => {
         const soon = setImmediate(callback);
         return () => clearImmediate(soon);
@@ -27,7 +28,8 @@ test("a change that waits for a leader is given up when the node stops, and says
   const meta = new MetaGroup(deps);
   const change = meta.change({ type: "pause-balancer", isPaused: true }, { timeoutMs: 3_600_000 });
   const refused = expect(change).rejects.toMatchObject({
-    ...{ code: "NO_LEADER", outcome: "not-applied" },
+    code: "NO_LEADER",
+    outcome: "not-applied",
   });
   await expect.poll(() => looks).toBeGreaterThan(3);
   meta.close();
@@ -59,8 +61,12 @@ function leadingMeta() {
 
 const LIMITS = { timeoutMs: 1_000 };
 const node = (id: string) => ({
-  ...{ id, joinToken: `token-of-${id}-0123456789`, zone: "", weight: 1 },
-  ...{ grpcAddr: `${id}:7420`, raftAddr: `${id}:7421` },
+  id,
+  joinToken: `token-of-${id}-0123456789`,
+  zone: "",
+  weight: 1,
+  grpcAddr: `${id}:7420`,
+  raftAddr: `${id}:7421`,
 });
 
 async function foundedMeta() {
@@ -77,7 +83,8 @@ test("a node of a release without feature levels is refused, and the group goes 
   // Such a node does not say its level, which then reads as 0.
   const join = meta.change({ type: "add-node", ...node("bob"), featureLevel: 0 }, LIMITS);
   await expect(join).rejects.toMatchObject({
-    ...{ code: "CLUSTER_STATE", message: expect.stringContaining("earlier release") },
+    code: "CLUSTER_STATE",
+    message: expect.stringContaining("earlier release"),
   });
   await meta.change({ type: "add-node", ...node("cleo"), featureLevel: 1 }, LIMITS);
   expect(machine.map?.nodes.map(({ id }) => id)).toEqual(["ada", "cleo"]);

@@ -7,8 +7,12 @@ import { metaFounders, metaVoterCount, nextMetaChange } from "./meta-members.js"
 /** Nodes numbered from 1, in these states. */
 function mapOf(...states: readonly NodeState[]): ClusterMap {
   const founders = states.map((_, at) => ({
-    ...{ id: `n${at + 1}`, joinToken: `token-${at}-0123456789`, zone: "", weight: 1 },
-    ...{ grpcAddr: `h:${at + 1}`, raftAddr: `h:${at + 101}` },
+    id: `n${at + 1}`,
+    joinToken: `token-${at}-0123456789`,
+    zone: "",
+    weight: 1,
+    grpcAddr: `h:${at + 1}`,
+    raftAddr: `h:${at + 101}`,
   }));
   const shape = { shards: 1, replicationFactor: 1, virtualNodes: 1 };
   const map = genesisMap("cluster", shape, founders);

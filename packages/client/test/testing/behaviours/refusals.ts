@@ -31,7 +31,9 @@ const LIMITS: readonly Behaviour[] = [
       return endOf(client.batch(values.map((value) => ({ type: "put", key: "k", value }))));
     },
     gives: refused(INVALID, "BATCH_TOO_LARGE", {
-      ...{ limit: "2097152", actual: "2097153", unit: "bytes" },
+      limit: "2097152",
+      actual: "2097153",
+      unit: "bytes",
     }),
   },
   {
@@ -43,10 +45,14 @@ const LIMITS: readonly Behaviour[] = [
     },
     gives: [
       refused(INVALID, "BATCH_TOO_LARGE", {
-        ...{ limit: "10000", actual: "10001", unit: "operations" },
+        limit: "10000",
+        actual: "10001",
+        unit: "operations",
       }),
       refused(INVALID, "BATCH_TOO_LARGE", {
-        ...{ limit: "10000", actual: "10001", unit: "operations" },
+        limit: "10000",
+        actual: "10001",
+        unit: "operations",
       }),
     ],
   },
