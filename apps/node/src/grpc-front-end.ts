@@ -70,21 +70,12 @@ export async function openGrpcFrontEnd(
   settings: PlacedSettings,
   deps: GrpcFrontEndDeps,
 ): Promise<GrpcFrontEnd> {
-  const { ports, logger, failure, identity, dialer } = deps;
+  const { ports, failure, identity, dialer } = deps;
   const health = new HealthState(SERVED_NAMES, MAX_HEALTH_WATCHERS);
-  const admission = new Admission({
-    concurrentRequests: settings.maxConcurrentRequests,
-    concurrentScans: settings.maxConcurrentScans,
-    requestBytes: settings.maxRequestBytes,
-  });
+  const admission = admissionOf(settings);
   const clusterAdmission = new Admission(CLUSTER_LIMITS);
   failure.guard(health, [admission, clusterAdmission]);
-  const errors = new RpcErrors({
-    logger,
-    nextIncident: () => randomHex(ports.random, INCIDENT_DIGITS),
-    // A disk of this node that fails says so itself; the word of another node says nothing of ours.
-    onStoreFailed: () => undefined,
-  });
+  const errors = rpcErrorsOf(deps);
   const calls = new Calls(admission, errors);
 
   let cluster: Cluster | undefined;
@@ -180,4 +171,21 @@ function grpcLimitsOf(settings: Settings): GrpcLimits {
     halfReceivedBytes: Math.max(maxMessageBytes(settings), settings.maxRequestBytes / 2),
     streamsPerConnection: settings.maxStreamsPerConnection,
   };
+}
+
+function admissionOf(settings: Settings): Admission {
+  return new Admission({
+    concurrentRequests: settings.maxConcurrentRequests,
+    concurrentScans: settings.maxConcurrentScans,
+    requestBytes: settings.maxRequestBytes,
+  });
+}
+
+function rpcErrorsOf({ logger, ports }: GrpcFrontEndDeps): RpcErrors {
+  return new RpcErrors({
+    logger,
+    nextIncident: () => randomHex(ports.random, INCIDENT_DIGITS),
+    // A disk of this node that fails says so itself; the word of another node says nothing of ours.
+    onStoreFailed: () => undefined,
+  });
 }

@@ -99,18 +99,9 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
       ...entered,
       log: sync.logs,
       maxEntryBytes: entryBytes,
-      seeds: [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)],
       clockReading: await readClockFile(ports.fileSystem, directory.path),
       listen: front.raftPort,
-      replaceAfterMs: settings.replaceAfter,
-      auditEveryMs: settings.auditInterval,
-      longestCallMs: settings.requestTimeout,
-      maxKeyMemory: settings.maxKeyMemory ?? usualKeyMemory(),
-      host: {
-        ...RAFT_TICKS,
-        leaderLease: settings.leaderLease,
-        minFreeBytes: settings.minFreeBytes,
-      },
+      ...clusterSettings(settings),
     },
     {
       ports,
@@ -140,6 +131,21 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
     "serving",
   );
   return node;
+}
+
+function clusterSettings(settings: Settings) {
+  return {
+    seeds: [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)],
+    replaceAfterMs: settings.replaceAfter,
+    auditEveryMs: settings.auditInterval,
+    longestCallMs: settings.requestTimeout,
+    maxKeyMemory: settings.maxKeyMemory ?? usualKeyMemory(),
+    host: {
+      ...RAFT_TICKS,
+      leaderLease: settings.leaderLease,
+      minFreeBytes: settings.minFreeBytes,
+    },
+  };
 }
 
 /** Notes that the node has left before it ends: else it would have to be told again at its next start. */

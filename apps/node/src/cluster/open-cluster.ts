@@ -141,7 +141,7 @@ export async function openCluster(init: OpenClusterInit, deps: OpenClusterDeps):
 
 /** All that needs no host yet. */
 function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late) {
-  const { ports, logger } = deps;
+  const { ports, logger, dialer } = deps;
   const { clock, random } = ports;
   const self = init.member.number;
   const map = new MapSource(init.map);
@@ -155,16 +155,8 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
   const addresses = new PeerAddresses(self, network.transport, logger);
   addresses.take(map.current);
   map.onChange((next) => addresses.take(next));
-  const finder = new PeerFinder({
-    self: init.self,
-    number: self,
-    map,
-    addresses,
-    seeds: init.seeds,
-    dialer: deps.dialer,
-    clock,
-    logger,
-  });
+  const search = { self: init.self, number: self, seeds: init.seeds };
+  const finder = new PeerFinder({ ...search, map, addresses, dialer, clock, logger });
   const clusterClock = openClock(init, deps);
   const wallClocks = new WallClocks(logger);
   const recentValues = new RecentValues();
@@ -204,22 +196,26 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
     wallClocks,
     shards: () => replicas.replicas().map((replica) => replica.status()),
     isMemoryFull: () => keyMemory.isFull,
-    findings: () => ({
-      balancer: late.balancer === undefined ? "" : describeBalancer(late.balancer.status()),
-      troubles: troublesOf(late.host?.status(), replicas, keyMemory),
-      // A replica without state can lead, but not write.
-      isFit:
-        (late.host?.status().isFit ?? true) && replicas.replicas().every((one) => one.hasState),
-      divergent: late.auditor?.divergent ?? [],
-      fullKeyspaces: map.current.droppedKeyspaces.filter((keyspace) =>
-        replicas.replicas().some((replica) => replica.isLeader && mayHold(replica, keyspace)),
-      ),
-    }),
+    findings: () => findingsOf(late, map, replicas, keyMemory),
     onLeft: deps.onLeft,
     onSilence: () => finder.look(),
   });
   const clocks = { clusterClock, wallClocks };
   return { self, map, network, addresses, finder, ...clocks, replicas, reports, keyMemory };
+}
+
+/** What this node tells the others of its own state. */
+function findingsOf(late: Late, map: MapSource, replicas: ReplicaReconciler, keyMemory: KeyMemory) {
+  return {
+    balancer: late.balancer === undefined ? "" : describeBalancer(late.balancer.status()),
+    troubles: troublesOf(late.host?.status(), replicas, keyMemory),
+    // A replica without state can lead, but not write.
+    isFit: (late.host?.status().isFit ?? true) && replicas.replicas().every((one) => one.hasState),
+    divergent: late.auditor?.divergent ?? [],
+    fullKeyspaces: map.current.droppedKeyspaces.filter((keyspace) =>
+      replicas.replicas().some((replica) => replica.isLeader && mayHold(replica, keyspace)),
+    ),
+  };
 }
 
 function openClock(
@@ -327,21 +323,8 @@ async function startWork(
   const { longestCallMs } = init;
   const dropped = new DroppedKeyspaces({ ...workings, longestCallMs });
   dropped.start();
-  const { clusterClock, wallClocks, keyMemory, addresses } = parts;
   return new Cluster(
-    {
-      self,
-      map,
-      meta,
-      replicas,
-      reports,
-      clusterClock,
-      wallClocks,
-      keyMemory,
-      addresses,
-      calls: network,
-      host,
-    },
+    { ...parts, self, map, meta, replicas, reports, calls: network, host },
     [finder, announcer, reports, keeper, balancer, auditor, mender, dropped],
     logger,
   );
