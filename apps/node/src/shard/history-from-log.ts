@@ -31,7 +31,8 @@ interface Change {
 
 /**
  * Fills an empty history, as far as it can.
- * @param commands up to the one that the store stands at, the newest first
+ * @param commands up to the one that the store stands at, the newest first; their iterator
+ *   returns `true` if the shard never had an earlier one
  * @param lookup into the store
  */
 export async function historyFromLog(
@@ -45,10 +46,11 @@ export async function historyFromLog(
     new Promise((resolve) => {
       clock.schedule(0, resolve);
     });
-  const latest = await latestOf(commands, pause);
+  const { latest, isAll } = await latestOf(commands, pause);
   const [oldest] = latest;
   if (oldest === undefined) return;
-  history.reset(oldest.index - 1);
+  // A watch of a shard without commands stands at 0, before the entries that founded the group.
+  history.reset(isAll ? 0 : oldest.index - 1);
   const past = new PastState(lookup, history.floor);
   for (const [at, command] of latest.entries()) {
     const { index } = command;
@@ -65,11 +67,15 @@ export async function historyFromLog(
 async function latestOf(
   commands: Iterable<Command>,
   pause: () => Promise<void>,
-): Promise<readonly Command[]> {
+): Promise<{ readonly latest: readonly Command[]; readonly isAll: boolean }> {
   const latest: Command[] = [];
   let bytes = 0;
+  let isAll = false;
+  function* noteEnd(): Generator<Command> {
+    isAll = (yield* commands) === true;
+  }
   try {
-    for (const command of commands) {
+    for (const command of noteEnd()) {
       bytes += command.data.length;
       latest.push(command);
       if (latest.length >= MOST.commands || bytes >= MOST.bytes) break;
@@ -78,7 +84,7 @@ async function latestOf(
   } catch {
     // What the log cannot read keeps no store from opening: whoever needs it will say so.
   }
-  return latest.reverse();
+  return { latest: latest.reverse(), isAll };
 }
 
 /** What a command asks for cannot be known any more. */

@@ -1,5 +1,6 @@
 import type { Command } from "@titan/raft";
 import { beforeEach, describe, expect, test } from "vitest";
+import { historyFromLog } from "../../src/shard/history-from-log.js";
 import { RecentValues } from "../../src/shard/recent-values.js";
 import type { ShardHistory } from "../../src/shard/shard-replica.js";
 import { commandOfEverySort } from "../support/shard-commands.js";
@@ -145,6 +146,20 @@ describe("after a crash", () => {
     const told = words(read(0));
     expect(told).toContain("put n=5 @4");
     bench = await bench.reopen(ROOMY);
+    expect(words(read(0))).toEqual(told);
+  });
+
+  test.each([
+    [true, ["put n=1 @3", "to 3"]],
+    [false, ["compacted 2"]],
+  ])("a watch of the empty shard goes on if the log has all commands: %s", async (isAll, told) => {
+    bench.index = 2;
+    await bench.put("n", "1");
+    function* commands() {
+      yield* bench.log;
+      return isAll;
+    }
+    await historyFromLog(bench.machine.history, commands(), () => undefined, bench.clock);
     expect(words(read(0))).toEqual(told);
   });
 
