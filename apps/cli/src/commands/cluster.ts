@@ -59,7 +59,7 @@ export function registerJoin(parent: Command, grammar: Grammar): void {
           .filter(({ reachable, state }) => reachable && state === "active")
           .map(({ grpcAddr }) => grpcAddr);
         const command =
-          `npx titan-node --node-id ${node} --join ${seeds.join(",")} ` +
+          `npx @titan/node --node-id ${node} --join ${seeds.join(",")} ` +
           `--grpc-addr ${flags.grpcAddr} --data-dir ${flags.dataDir}`;
         const text = `On the new machine, run:\n  ${command}`;
         yield { kind: "ordered", text, fields: { node, command } };

@@ -130,17 +130,17 @@ function welcome(
       : `
 A cluster goes on without one of its nodes; try it, and ask another one:
   kill -9 ${pids[0]}
-  npx titan --endpoint ${second.grpcAddr} get greeting
+  npx @titan/cli --endpoint ${second.grpcAddr} get greeting
 `;
   return `
 ${name}; its data is in ${dataDir}.
 ${list.join("")}
 In another terminal, in this folder:
-  npx titan${at} put greeting "hello, world"
-  npx titan${at} get greeting
-  npx titan${at} scan
-  npx titan${at} status
-  npx titan${at}                 (a shell; try HELP)
+  npx @titan/cli${at} put greeting "hello, world"
+  npx @titan/cli${at} get greeting
+  npx @titan/cli${at} scan
+  npx @titan/cli${at} status
+  npx @titan/cli${at}                 (a shell; try HELP)
 ${kill}
 Ctrl-C stops ${nodes.length === 1 ? "it" : "all of them"}; the data stays.
 
