@@ -17,7 +17,8 @@ export function batchRecords(
   const records: QueuedRecord[] = [];
   let bytes = 0;
   for (const operation of operations) {
-    checkOptions(operation, OPERATION_FIELDS, "an operation of batch()");
+    if (hasRareFields(operation))
+      checkOptions(operation, OPERATION_FIELDS, "an operation of batch()");
     const { key } = operation;
     checkKey(key, maxKeyBytes);
     let record: QueuedRecord;
@@ -43,4 +44,12 @@ export function batchRecords(
     });
   }
   return records;
+}
+
+/** Comparing with constants spares bulk loads the lookups of `checkOptions`. */
+function hasRareFields(operation: BatchOperation): boolean {
+  for (const name in operation) {
+    if (name !== "type" && name !== "key" && name !== "value") return true;
+  }
+  return false;
 }

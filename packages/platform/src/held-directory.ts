@@ -20,8 +20,12 @@ export interface HoldingFileSystem {
   holdDirectory?(directory: string): DirectoryHold | undefined;
 }
 
-/** Between two looks whether the directory is there: where a sync takes less, looking would cost as much. */
-const LOOK_MS = 0.1;
+/**
+ * Looking whether the directory is still there costs a twentieth of a fast disk's sync. So syncs
+ * with pauses of less than `PAUSE_MS` between them share one look per `LOOK_MS`.
+ */
+const LOOK_MS = 1;
+const PAUSE_MS = 0.1;
 
 /** What is called with names of no files. */
 const PURE = new Set<PropertyKey>(["join", "resolve"]);
@@ -40,6 +44,7 @@ export class HeldDirectory<Files extends HoldingFileSystem> {
   private callCount = 0;
   private isReleased = false;
   private lookedAtMs = 0;
+  private syncedAtMs = 0;
 
   /** @param path absolute, as `resolve` of the file system makes it */
   constructor(fileSystem: Files, path: string) {
@@ -116,19 +121,23 @@ export class HeldDirectory<Files extends HoldingFileSystem> {
     if (this.toSystem(path) === path) return file;
     const { sync, syncSync } = file;
     file.sync = async () => {
+      const beganAtMs = performance.now();
       await sync.call(file);
-      this.assertThere();
+      this.assertThere(beganAtMs);
     };
     file.syncSync = () => {
+      const beganAtMs = performance.now();
       syncSync.call(file);
-      this.assertThere();
+      this.assertThere(beganAtMs);
     };
     return file;
   }
 
-  private assertThere(): void {
+  private assertThere(beganAtMs: number): void {
     const nowMs = performance.now();
-    if (nowMs - this.lookedAtMs < LOOK_MS) return;
+    const hasPaused = beganAtMs - this.syncedAtMs >= PAUSE_MS;
+    this.syncedAtMs = nowMs;
+    if (!hasPaused && nowMs - this.lookedAtMs < LOOK_MS) return;
     this.lookedAtMs = nowMs;
     if (this.hold?.isGone() === true) throw this.deleted();
   }
