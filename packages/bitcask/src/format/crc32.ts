@@ -36,6 +36,22 @@ export function crc32Of(source: ByteView, from: number, to: number, seed: number
   return ~sum >>> 0;
 }
 
+/**
+ * Makes a function that works out the sum of pieces of `pieceBytes`, back to back, from their own
+ * sums. A CRC is linear in its seed: each bit of the seed flips a fixed set of the result's bits.
+ */
+export function crc32Joiner(pieceBytes: number): (sums: Float64Array) => number {
+  const zeros = new Uint8Array(pieceBytes);
+  const plain = crc32(zeros);
+  const flips = Int32Array.from({ length: 32 }, (_, bit) => crc32(zeros, 2 ** bit) ^ plain);
+  const append = (seed: number, sum: number): number => {
+    let joined = sum | 0;
+    for (let bit = 0; bit < 32; bit++) joined ^= (flips[bit] as number) & -((seed >> bit) & 1);
+    return joined;
+  };
+  return (sums) => sums.reduce(append, 0) >>> 0;
+}
+
 function entry(index: number): number {
   return TABLES[index] as number;
 }

@@ -1,12 +1,15 @@
 import { crc32 } from "node:zlib";
 import { turnOfEventLoop } from "@titan/platform";
 import type { ReadableFile } from "../encryption/sealed-file.js";
+import { crc32Joiner } from "../format/crc32.js";
 import type { Clock } from "../ports.js";
 
 /** Of one read: small pieces are read together. */
 const RUN_BYTES = 512 * 1024;
 /** The event loop turns after so many runs; a turn after each one slows opening down. */
 const RUNS_PER_TURN = 4;
+/** Making a joiner costs as much as summing so many pieces. */
+const LEAST_JOINED_PIECES = 32;
 /** As long as durable writes may hold up the event loop. From the page cache a run takes 1 ms at the most. */
 const SLOW_READ_MS = 5;
 
@@ -34,6 +37,7 @@ export async function checkPieces(
 ): Promise<string | undefined> {
   const largest = sizes.reduce((most, size) => Math.max(most, size), 0);
   const buffer = new Uint8Array(Math.max(RUN_BYTES, largest));
+  const isSound = runChecker();
   let isCached = true;
   let checked = 0;
   let piece = 0;
@@ -46,19 +50,31 @@ export async function checkPieces(
       : await handle.read(bytes, position + checked);
     isCached &&= clock.monotonicMs() - startedAt < SLOW_READ_MS;
     if (count < bytes.length) return "it is cut short";
-    for (let at = 0; piece < run.end; piece++) {
-      const size = sizes[piece] as number;
-      // Not `subarray`, which takes as long as the sum.
-      if (crc32(new Uint8Array(buffer.buffer, at, size)) !== sums[piece]) {
-        return "a block's checksum";
-      }
-      at += size;
-    }
+    if (!isSound(bytes, sizes.subarray(piece, run.end), sums.subarray(piece, run.end)))
+      return "a block's checksum";
+    piece = run.end;
     checked += bytes.length;
     onProgress(checked);
     if (!isCached || runs % RUNS_PER_TURN === 0) await turnOfEventLoop();
   }
   return undefined;
+}
+
+/** Many pieces of one size are summed by one call, which takes a third less time than one for each. */
+function runChecker(): (bytes: Uint8Array, sizes: Float64Array, sums: Float64Array) => boolean {
+  let joiner: { readonly size: number; readonly join: (sums: Float64Array) => number } | undefined;
+  return (bytes, sizes, sums) => {
+    const size = sizes[0] as number;
+    if (sizes.length >= LEAST_JOINED_PIECES && sizes.every((other) => other === size)) {
+      if (joiner?.size !== size) joiner = { size, join: crc32Joiner(size) };
+      return crc32(bytes) === joiner.join(sums);
+    }
+    let end = 0;
+    return sizes.every((length, piece) => {
+      end += length;
+      return crc32(bytes.subarray(end - length, end)) === sums[piece];
+    });
+  };
 }
 
 /** As many pieces as fit {@link RUN_BYTES}, one at least. */
