@@ -48,7 +48,9 @@ export class MergePace implements ScanPauses {
   /** Bytes to work off before the next {@link MergePace.pause}. */
   get sliceBytes(): number {
     const pressure = this.isHurrying ? 2 : this.load.pressure();
-    const bytes = LEAST_SLICE_BYTES * 8 ** Math.max(0, pressure);
+    // A slice is what a put may wait for, so slices grow slowly until the pressure nears 1.
+    const urgency = pressure >= 1 ? pressure : Math.max(0, 0.75 * pressure, 2 * pressure - 1);
+    const bytes = LEAST_SLICE_BYTES * 8 ** urgency;
     return Math.floor(Math.min(bytes, MOST_SLICE_BYTES));
   }
 
