@@ -33,7 +33,8 @@ export interface NodeReportsDeps {
   /** A peer says that this node has left the cluster. */
   readonly onLeft: () => void;
   /**
-   * None of the peers answers, twice in a row: they may have taken this node out, or moved. Never rejects.
+   * Twice in a row no peer answers, or only some and with a newer map: they may have taken this node
+   * out, or moved. Never rejects.
    * @param signal of the end of this work
    */
   readonly onSilence: (signal: AbortSignal) => Promise<void>;
@@ -58,7 +59,7 @@ export class NodeReports {
   readonly #deps: NodeReportsDeps;
   #cancel: () => void = () => undefined;
   #rounds = 0;
-  /** Rounds in a row in which no peer answered. */
+  /** Rounds in a row in which no peer answered, or only some and with a newer map. */
   #silentRounds = 0;
   /** Since when peers do not answer, in monotonic ms. */
   readonly #silentSinceMs = new Map<number, number>();
@@ -187,15 +188,20 @@ export class NodeReports {
     const reports = await Promise.all(peers.map((peer) => this.ask(peer, "clock")));
     clusterClock.agree(new Set(peers));
     const isAlone = peers.length > 0 && reports.every((report) => report === undefined);
+    // The newer map may have the address of the silent peer, who may be the one to send that map.
+    const isBehind =
+      reports.includes(undefined) &&
+      reports.some((report) => report !== undefined && report.epoch > map.current.epoch);
+    const isLost = isAlone || isBehind;
     // Those until there is an agreement follow each other too closely to tell anything.
-    this.#silentRounds = isAlone && wasAgreed ? this.#silentRounds + 1 : 0;
+    this.#silentRounds = isLost && wasAgreed ? this.#silentRounds + 1 : 0;
     const { signal } = this.#stopping;
     // Once may be a moment in which the connections are made anew.
     if (this.#silentRounds >= 2 && !signal.aborted) await onSilence(signal);
     this.#rounds += 1;
     if (signal.aborted) return;
     const isOften =
-      isAlone ||
+      isLost ||
       clusterClock.isGuess ||
       this.#rounds < FIRST_ROUNDS ||
       nodeOf(map.current, self)?.state === "draining";

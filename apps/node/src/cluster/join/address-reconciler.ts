@@ -27,12 +27,15 @@ export interface AddressReconcilerDeps {
 }
 
 const RETRY_MS = 1_000;
+/** A refusal may pass: a stranger was at an old address, or a peer has yet to give this one up. */
+const AFTER_REFUSAL_MS = 10_000;
 const CALL = { timeoutMs: 3_000 };
 
 export class AddressReconciler {
   readonly #deps: AddressReconcilerDeps;
   #cancel: () => void = () => undefined;
   #turn: Promise<void> | undefined;
+  #isRefused = false;
   readonly #stopping = sharedController();
 
   constructor(deps: AddressReconcilerDeps) {
@@ -51,7 +54,8 @@ export class AddressReconciler {
     this.#cancel = this.#deps.clock.schedule(delayMs, () => {
       this.#turn = this.#announce().then((isSettled) => {
         this.#turn = undefined;
-        if (!isSettled && !this.#stopping.signal.aborted) this.#lookIn(RETRY_MS);
+        if (!isSettled && !this.#stopping.signal.aborted)
+          this.#lookIn(this.#isRefused ? AFTER_REFUSAL_MS : RETRY_MS);
       });
     });
   }
@@ -59,7 +63,7 @@ export class AddressReconciler {
   /** @returns whether there is nothing more to do */
   async #announce(): Promise<boolean> {
     if (this.#isKnown()) return true;
-    const { self, number, meta, logger } = this.#deps;
+    const { self, number, meta } = this.#deps;
     // Without a leader it would be in vain.
     if (meta.leader === undefined && (await this.#announceByGrpc())) return true;
     const { grpcAddr, raftAddr, zone, weight } = self;
@@ -70,11 +74,8 @@ export class AddressReconciler {
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
       if (error.code === "CLUSTER_STATE") {
-        logger.error(
-          { reason: error.message },
-          "the cluster does not take this node's new addresses",
-        );
-        return true;
+        this.#noteRefusal(error);
+        return false;
       }
     }
     return this.#announceByGrpc();
@@ -95,18 +96,20 @@ export class AddressReconciler {
 
   /** @returns whether that settles it */
   async #tell(address: string): Promise<boolean> {
-    const { self, clusterId, dialer, logger } = this.#deps;
+    const { self, clusterId, dialer } = this.#deps;
     try {
       await dialer.join(address, joinRequest(self, clusterId), this.#stopping.signal);
       return true;
     } catch (error) {
-      if (!(error instanceof DialFailure) || !error.isFinal) return false;
-      logger.error(
-        { reason: error.message },
-        "the cluster does not take this node's new addresses",
-      );
-      return true;
+      if (error instanceof DialFailure && error.isFinal) this.#noteRefusal(error);
+      return false;
     }
+  }
+
+  #noteRefusal({ message: reason }: Error): void {
+    if (this.#isRefused) return;
+    this.#isRefused = true;
+    this.#deps.logger.error({ reason }, "the cluster does not take this node's new addresses");
   }
 
   #isKnown(): boolean {
