@@ -3,7 +3,7 @@
  * off takes a value in the second form only.
  */
 import { ConfigError, didYouMean } from "./config-error.js";
-import { flagOf, LIST_NAMES, ON_OFF_NAMES, SETTING_NAMES, type SettingName } from "./settings.js";
+import { flagOf, helpOf, SETTING_NAMES, type SettingName } from "./settings.js";
 
 /** Flags without a value. */
 export type Switch = "help" | "version" | "print-config";
@@ -49,13 +49,13 @@ export function parseFlags(args: readonly string[]): Flags {
     if (name === undefined && flag !== CONFIG_FLAG) {
       throw new ConfigError(`unknown flag ${flag}${didYouMean(flag, ALL_FLAGS)}`);
     }
-    const isOnOff = name !== undefined && ON_OFF_NAMES.has(name);
+    const isOnOff = name !== undefined && helpOf(name).placeholder === "";
     const value = inline ?? (isOnOff ? "true" : queue.shift());
     if (value === undefined || (inline === undefined && value.startsWith("--"))) {
       throw new ConfigError(`${flag} needs a value`);
     }
     const before = name === undefined ? configFile : values.get(name);
-    const isList = name !== undefined && LIST_NAMES.has(name);
+    const isList = name !== undefined && helpOf(name).placeholder.endsWith("...");
     if (before !== undefined && !isList) throw new ConfigError(`${flag} is given twice`);
     if (name === undefined) configFile = value;
     else values.set(name, before === undefined ? value : `${before},${value}`);

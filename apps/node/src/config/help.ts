@@ -2,21 +2,17 @@
 import { EXIT_CODES } from "../exit-code.js";
 import {
   flagOf,
-  SETTING_HELP,
-  SETTING_NAMES,
+  helpOf,
+  SETTING_GROUPS,
   type SettingName,
   type Settings,
   settingsSchema,
   variableOf,
 } from "./settings.js";
+import { withLargestUnit } from "./value-types.js";
 
 const WIDTH = 80;
 const INDENT = "      ";
-const DURATIONS: ReadonlySet<string> = new Set([
-  "syncInterval",
-  "requestTimeout",
-  "shutdownTimeout",
-]);
 
 /** The whole help text. */
 export function helpText(): string {
@@ -30,18 +26,10 @@ export function helpText(): string {
     "Each setting is a flag, an environment variable or a key in a JSON file; a flag wins over the",
     "environment, the environment over the file. Sizes take KiB, MiB, GiB; times take ms, s, m, h.",
   ];
-  let group = "";
-  for (const name of SETTING_NAMES) {
-    const help = SETTING_HELP[name];
-    if (help.group !== group) {
-      group = help.group;
-      lines.push("", `${group}:`);
-    }
-    const value = defaults[name];
-    const standard = hasDefault(value) ? ` [default: ${shown(name, value)}]` : "";
-    const placeholder = help.placeholder === "" ? "" : ` ${help.placeholder}`;
-    lines.push(`  ${flagOf(name)}${placeholder}   (${variableOf(name)})`);
-    lines.push(...wrap(`${help.text}${standard}`));
+  for (const [heading, group] of Object.entries(SETTING_GROUPS)) {
+    lines.push("", `${heading}:`);
+    for (const name of Object.keys(group) as SettingName[])
+      lines.push(...describe(name, defaults[name]));
   }
   lines.push("", "Other:");
   lines.push(
@@ -62,14 +50,15 @@ function hasDefault(value: Settings[SettingName]): value is string | number {
   return typeof value === "number" || (typeof value === "string" && value !== "");
 }
 
-function shown(name: string, value: string | number): string {
-  if (typeof value === "string") return value;
-  if (name === "replaceAfter") return `${value / 60_000}m`;
-  if (DURATIONS.has(name)) return `${value}ms`;
-  if (name.endsWith("Bytes") && value % 1024 === 0) {
-    return value % 1024 ** 2 === 0 ? `${value / 1024 ** 2}MiB` : `${value / 1024}KiB`;
-  }
-  return String(value);
+function describe(name: SettingName, value: Settings[SettingName]): string[] {
+  const { placeholder, text } = helpOf(name);
+  const hasUnit = typeof value === "number" && (placeholder === "SIZE" || placeholder === "TIME");
+  const shown = hasUnit ? withLargestUnit(value, placeholder) : value;
+  const usage = `${flagOf(name)} ${placeholder}`.trimEnd();
+  return [
+    `  ${usage}   (${variableOf(name)})`,
+    ...wrap(hasDefault(shown) ? `${text} [default: ${shown}]` : text),
+  ];
 }
 
 function wrap(text: string): string[] {

@@ -1,8 +1,9 @@
 /** Reads settings from flags, environment and a config file, in this order of precedence. */
+
+import { DEFAULT_GRPC_ADDR } from "./cluster-settings.js";
 import { ConfigError, didYouMean } from "./config-error.js";
 import { parseFlags } from "./flags.js";
 import {
-  DEFAULT_GRPC_ADDR,
   flagOf,
   SETTING_NAMES,
   type SettingName,

@@ -6,7 +6,8 @@ import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { NodeError } from "../node-error.js";
 import { splitAddress } from "./cluster-addresses.js";
-import { DEFAULT_GRPC_ADDR, type Settings } from "./settings.js";
+import { DEFAULT_GRPC_ADDR } from "./cluster-settings.js";
+import { type Settings } from "./settings.js";
 
 /** What of the settings decides, and changes. */
 type ListenSettings = Pick<Settings, "grpcAddr" | "raftAddr" | "nodeId" | "peers" | "join">;

@@ -1,6 +1,43 @@
 /** Kinds of settings: each takes text (flags, environment) or JSON values (file) and gives one type. */
 import { z } from "zod";
 
+export const MiB = 1024 ** 2;
+
+export interface SettingHelp {
+  /**
+   * Stands for the value in the help. Empty for a switch. A flag whose placeholder ends in `...`
+   * may be repeated; the defaults of `SIZE` and `TIME` are shown with a unit.
+   */
+  readonly placeholder: string;
+  readonly text: string;
+}
+
+const HELP = new WeakMap<z.ZodType, SettingHelp>();
+
+/** Declares a setting: what it takes, and its {@link SettingHelp}. */
+export function setting<Schema extends z.ZodType>(
+  schema: Schema,
+  placeholder: string,
+  text: string,
+): Schema {
+  HELP.set(schema, { placeholder, text });
+  return schema;
+}
+
+export function helpOfSchema(schema: z.ZodType): SettingHelp {
+  const help = HELP.get(schema);
+  if (help === undefined) throw new Error("a setting was not declared by setting()");
+  return help;
+}
+
+/** A size or time in the largest unit that divides it. */
+export function withLargestUnit(value: number, kind: "SIZE" | "TIME"): string {
+  const units = Object.entries(kind === "SIZE" ? SIZE_UNITS : DURATION_UNITS);
+  const fitting = units.filter(([, factor]) => factor === 1 || (value > 0 && value % factor === 0));
+  const [unit, factor] = fitting.at(-1) ?? ["", 1];
+  return `${value / factor}${unit}`;
+}
+
 const SIZE_UNITS: Readonly<Record<string, number>> = {
   "": 1,
   B: 1,
