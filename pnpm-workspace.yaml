@@ -10,6 +10,12 @@ catalog:
   "@grpc/grpc-js": ^1.14.7
   "@keyv/test-suite": 2.1.2
   "@opentelemetry/api": ^1.9.0
+  "@opentelemetry/context-async-hooks": ^2.12.2
+  "@opentelemetry/core": ^2.12.2
+  "@opentelemetry/exporter-trace-otlp-http": ^0.223.3
+  "@opentelemetry/resources": ^2.12.2
+  "@opentelemetry/sdk-trace-base": ^2.12.2
+  "@peculiar/x509": ^3.1.0
   "@types/node": ^20.19.0
   abstract-level: ^3.1.1
   arktype: ^2.1.0
@@ -23,8 +29,10 @@ catalog:
   nice-grpc-server-health: ^2.0.20
   picocolors: ^1.1.1
   pino: ^10.4.0
+  prom-client: ^15.1.3
   protobufjs: ^8.8.1
   protobufjs-cli: ^2.7.1
+  reflect-metadata: ^0.2.2
   tape: ^5.10.2
   ts-proto: 2.18.0
   tsup: 8.5.1
@@ -33,6 +41,7 @@ catalog:
   valibot: ^1.6.0
   vitest: 4.1.12
   xxhash-wasm: ^1.1.0
+  yaml: ^2.8.0
   zod: ^4.6.7
 
 # npm reads the root's package.json when it installs from a git URL, and knows neither "catalog:"

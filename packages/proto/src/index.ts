@@ -118,7 +118,7 @@ export type {
 
 // Errors.
 export { ERROR_DOMAIN, ERROR_REASONS } from "./error-reason.js";
-export type { ErrorReason } from "./error-reason.js";
+export type { ErrorReason, PolicyReason } from "./error-reason.js";
 export { MAX_ELEMENTS, ProtoError } from "./proto-error.js";
 export type { ProtoErrorCode } from "./proto-error.js";
 

@@ -1,5 +1,5 @@
 /** The one place where errors become gRPC statuses with google.rpc details. */
-import { ERROR_DOMAIN, type ErrorReason } from "@titan/proto";
+import { ERROR_DOMAIN, type ErrorReason, type PolicyReason } from "@titan/proto";
 import { type CallContext, Status } from "nice-grpc";
 import {
   type ErrorDetails,
@@ -49,6 +49,10 @@ const MAPPINGS: Readonly<Record<KvErrorCode, Mapping>> = {
   NODE_UNKNOWN: { status: Status.NOT_FOUND },
   WRONG_CLUSTER: { status: Status.FAILED_PRECONDITION },
   CLUSTER_STATE: { status: Status.FAILED_PRECONDITION },
+  UNAUTHENTICATED: { status: Status.UNAUTHENTICATED },
+  PERMISSION_DENIED: { status: Status.PERMISSION_DENIED },
+  QUOTA_EXCEEDED: { status: Status.RESOURCE_EXHAUSTED },
+  RATE_LIMITED: { status: Status.RESOURCE_EXHAUSTED, retryMs: 100 },
   INTERNAL: { status: Status.INTERNAL },
 };
 
@@ -62,7 +66,7 @@ const DISK_DEFECTS: ReadonlyMap<KvErrorCode, string> = new Map<KvErrorCode, stri
 export interface FailureStatus {
   readonly status: Status;
   readonly message: string;
-  readonly reason: ErrorReason;
+  readonly reason: ErrorReason | PolicyReason;
   readonly metadata: Readonly<Record<string, string>>;
   /** After how long asking again makes sense; undefined: nothing is said of that. */
   readonly retryMs: number | undefined;

@@ -131,3 +131,30 @@ export namespace ErrorReason {
   export type WRONG_CLUSTER = typeof ErrorReason.WRONG_CLUSTER;
   export type CLUSTER_STATE = typeof ErrorReason.CLUSTER_STATE;
 }
+
+/**
+ * Why a rule that the operator has set refused a call. Nothing was done. These names travel as those of
+ * ErrorReason do, without their POLICY_REASON_ prefix.
+ */
+export const PolicyReason = {
+  /** UNSPECIFIED - Never sent. */
+  UNSPECIFIED: 0,
+  /** UNAUTHENTICATED - UNAUTHENTICATED. The call has no token or certificate that names a user. */
+  UNAUTHENTICATED: 1,
+  /** PERMISSION_DENIED - PERMISSION_DENIED. No role of the user allows the call. */
+  PERMISSION_DENIED: 2,
+  /** QUOTA_EXCEEDED - RESOURCE_EXHAUSTED. The keyspace holds as much as its quota allows; deletes go on. Metadata: keyspace, limit, unit. */
+  QUOTA_EXCEEDED: 3,
+  /** RATE_LIMITED - RESOURCE_EXHAUSTED, with RetryInfo. The keyspace or the client makes more calls than it may. */
+  RATE_LIMITED: 4,
+} as const;
+
+export type PolicyReason = typeof PolicyReason[keyof typeof PolicyReason];
+
+export namespace PolicyReason {
+  export type UNSPECIFIED = typeof PolicyReason.UNSPECIFIED;
+  export type UNAUTHENTICATED = typeof PolicyReason.UNAUTHENTICATED;
+  export type PERMISSION_DENIED = typeof PolicyReason.PERMISSION_DENIED;
+  export type QUOTA_EXCEEDED = typeof PolicyReason.QUOTA_EXCEEDED;
+  export type RATE_LIMITED = typeof PolicyReason.RATE_LIMITED;
+}
