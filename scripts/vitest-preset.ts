@@ -5,7 +5,7 @@
 import { defineConfig, type TestUserConfig } from "vitest/config";
 
 interface PresetOptions extends TestUserConfig {
-  /** Files that `npm run test:thorough` runs and `npm test` does not. */
+  /** Files that `npm run test:thorough` runs and `npm test` does not, beside `*.long.test.ts`. */
   readonly long?: string[];
   /** Quick files that inspect or change their process, and so need one of their own. */
   readonly isolated?: string[];
@@ -13,7 +13,8 @@ interface PresetOptions extends TestUserConfig {
 
 const ALL = ["src/**/*.test.ts", "test/**/*.test.ts"];
 
-export function preset({ long = [], isolated = [], ...overrides }: PresetOptions = {}) {
+export function preset({ long: listed = [], isolated = [], ...overrides }: PresetOptions = {}) {
+  const long = [...listed, "test/**/*.long.test.ts"];
   return defineConfig(({ mode }) => ({
     test: {
       projects: [
