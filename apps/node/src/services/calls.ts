@@ -1,5 +1,6 @@
 /**
- * What surrounds every call: a refusal of bytes that are no message, admission, and errors.
+ * What surrounds every call: a refusal of bytes that are no message, access control, admission,
+ * and errors. Calls with one answer pass through `#run`, and streams through `#stream`.
  *
  * Plain functions and not nice-grpc middleware, which would wrap each call in an async generator more.
  */
@@ -8,8 +9,9 @@ import { invalidField } from "../kv/kv-error.js";
 import { endOf } from "../routing/shared-end.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import type { Admission } from "./admission.js";
+import { type Caller, type MethodName, unrestrictedCaller } from "./caller.js";
 import type { KvCall } from "./kv-calls.js";
-import type { FailureStatus, RpcErrors } from "./rpc-error.js";
+import { type FailureStatus, type RpcErrors, raiseFailure } from "./rpc-error.js";
 
 /** A unary method as nice-grpc takes it. */
 export type Unary<Request, Response> = (
@@ -84,29 +86,43 @@ export function checkForm(request: unknown): void {
   }
 }
 
+/** `addServices` has put the name there. */
+function methodOf(context: CallContext): MethodName {
+  return (context as CallContext & { readonly method: MethodName }).method;
+}
+
+/** How a call with one answer is served. Without `weigh` it does not count as work under way. */
+interface Work<Request, Response, Given> {
+  readonly kind: "read" | "write";
+  weigh?(request: Request): number;
+  serve(request: Request, given: Given, caller: Caller): Response | Promise<Response>;
+}
+
 /** Makes methods of what serves them. */
 export class Calls {
   readonly #admission: Admission;
   readonly #errors: RpcErrors;
+  readonly #callerOf: (context: CallContext) => Caller;
 
-  constructor(admission: Admission, errors: RpcErrors) {
+  constructor(admission: Admission, errors: RpcErrors, callerOf = unrestrictedCaller) {
     this.#admission = admission;
     this.#errors = errors;
+    this.#callerOf = callerOf;
   }
 
   /** A read that is answered within the turn, or nearly, and so never adds to the work under way. */
   read<Request, Response>(
-    serve: (request: Request) => Response | Promise<Response>,
+    serve: (request: Request, context: CallContext, caller: Caller) => Response | Promise<Response>,
   ): Unary<Request, Response> {
-    return async (request, context) => {
-      try {
-        checkForm(request);
-        this.#admission.check();
-        return await serve(request);
-      } catch (error) {
-        return this.#errors.raise(error, "read", context);
-      }
-    };
+    return this.#unary({ kind: "read", serve }, (context) => context);
+  }
+
+  /** A write. `weigh`: bytes that the request holds while it is under way. */
+  write<Request, Response>(
+    weigh: (request: Request) => number,
+    serve: (request: Request, context: CallContext, caller: Caller) => Promise<Response>,
+  ): Unary<Request, Response> {
+    return this.#unary({ kind: "write", weigh, serve }, (context) => context);
   }
 
   /** A call on keys. */
@@ -114,27 +130,18 @@ export class Calls {
     call: KvCall<Request, Response>,
     limitsOf: (context: CallContext) => CallLimits,
   ): Unary<Request, Response> {
-    return async (request, context) => {
-      try {
-        checkForm(request);
-        return await this.#admit(call, request, limitsOf(context));
-      } catch (error) {
-        return this.#errors.raise(error, call.kind, context);
-      }
-    };
+    return this.#unary(call, limitsOf);
   }
 
   /** A call on keys that came with others. Never rejects. */
-  async pipelined<Request, Response>(
+  pipelined<Request, Response>(
+    method: MethodName,
+    caller: Caller,
     call: KvCall<Request, Response>,
     request: Request,
     limits: CallLimits,
   ): Promise<PipelinedResult<Response>> {
-    try {
-      return { type: "answer", answer: await this.#admit(call, request, limits) };
-    } catch (error) {
-      return { type: "failure", failure: this.#errors.describe(error, call.kind) };
-    }
+    return this.#run(method, caller, call, request, limits);
   }
 
   /** How clients are told of an error of a call that may have been a write. */
@@ -147,38 +154,12 @@ export class Calls {
     return this.#admission.stopping;
   }
 
-  /** A write. `weigh`: bytes that the request holds while it is under way. */
-  write<Request, Response>(
-    weigh: (request: Request) => number,
-    serve: (request: Request, context: CallContext) => Promise<Response>,
-  ): Unary<Request, Response> {
-    return async (request, context) => {
-      try {
-        checkForm(request);
-        const bytes = weigh(request);
-        this.#admission.enter(bytes);
-        try {
-          return await serve(request, context);
-        } finally {
-          this.#admission.leave(bytes);
-        }
-      } catch (error) {
-        return this.#errors.raise(error, "write", context);
-      }
-    };
-  }
-
   /**
    * A stream of pages. It ends well only behind the last page. When the client goes away it fails, though
    * nobody is there to be told, and what the pages hold is freed.
    */
-  pages<Request, Response>(
-    serve: (request: Request, context: CallContext) => AsyncGenerator<Response, void, undefined>,
-  ): Streaming<Request, Response> {
-    return this.#stream(serve, {
-      enter: () => this.#admission.enterScan(),
-      leave: () => this.#admission.leaveScan(),
-    });
+  pages<Request, Response>(serve: Streaming<Request, Response>): Streaming<Request, Response> {
+    return (request, context) => this.#stream("scan", serve, request, context);
   }
 
   /**
@@ -202,61 +183,27 @@ export class Calls {
       }
       stopping.throwIfAborted();
     };
-    return this.#stream(untilStopped, {
-      enter: () => this.#admission.enterWatch(),
-      leave: () => this.#admission.leaveWatch(),
-    });
+    return (request, context) => this.#stream("watch", untilStopped, request, context);
   }
 
-  async #admit<Request, Response>(
-    call: KvCall<Request, Response>,
-    request: Request,
-    limits: CallLimits,
-  ): Promise<Response> {
-    const bytes = call.weigh(request);
-    this.#admission.enter(bytes);
-    try {
-      return await call.serve(request, limits);
-    } finally {
-      this.#admission.leave(bytes);
-    }
-  }
-
-  /** Streams in both directions. `serve` checks the form of what comes, and ends when its signal aborts. */
+  /**
+   * Streams in both directions. `serve` checks the form of what comes, passes each call in it to
+   * {@link Calls.pipelined}, and ends when its signal aborts.
+   */
   duplex<Request, Response>(
     serve: (
       requests: AsyncIterable<Request>,
       signal: AbortSignal,
+      caller: Caller,
     ) => AsyncGenerator<Response, void, undefined>,
   ): Duplex<Request, Response> {
     const errors = this.#errors;
+    const callerOf = this.#callerOf;
     return async function* duplex(requests, context) {
       try {
-        yield* serve(requests, context.signal);
-      } catch (error) {
-        await raiseOfStream(errors, error, context);
-      }
-    };
-  }
-
-  #stream<Request, Response>(
-    serve: (request: Request, context: CallContext) => AsyncGenerator<Response, void, undefined>,
-    gate: { enter(): void; leave(): void },
-  ): Streaming<Request, Response> {
-    const errors = this.#errors;
-    return async function* stream(request, context) {
-      try {
-        checkForm(request);
-        gate.enter();
-        try {
-          for await (const page of serve(request, context)) {
-            context.signal.throwIfAborted();
-            yield page;
-          }
-          context.signal.throwIfAborted();
-        } finally {
-          gate.leave();
-        }
+        const caller = callerOf(context);
+        await caller.authorize(methodOf(context), undefined);
+        yield* serve(requests, context.signal, caller);
       } catch (error) {
         await raiseOfStream(errors, error, context);
       }
@@ -265,10 +212,84 @@ export class Calls {
 
   /** A stream that is refused. */
   refusedStream<Request, Response>(why: () => Error): Streaming<Request, Response> {
-    const errors = this.#errors;
-    // biome-ignore lint: a generator that only throws
-    return async function* refused(_request, context) {
-      await errors.raise(why(), "read", context);
+    return this.pages(() => {
+      throw why();
+    });
+  }
+
+  #unary<Request, Response, Given>(
+    work: Work<Request, Response, Given>,
+    givenBy: (context: CallContext) => Given,
+  ): Unary<Request, Response> {
+    return async (request, context) => {
+      const method = methodOf(context);
+      const caller = this.#callerOf(context);
+      const result = await this.#run(method, caller, work, request, givenBy(context));
+      caller.audit(method, request, result.type === "answer" ? "OK" : result.failure.reason);
+      return result.type === "answer" ? result.answer : raiseFailure(result.failure, context);
     };
+  }
+
+  async #run<Request, Response, Given>(
+    method: MethodName,
+    caller: Caller,
+    work: Work<Request, Response, Given>,
+    request: Request,
+    given: Given,
+  ): Promise<PipelinedResult<Response>> {
+    try {
+      checkForm(request);
+      const verdict = caller.authorize(method, request);
+      if (verdict !== undefined) await verdict;
+      const bytes = work.weigh?.(request);
+      if (bytes === undefined) this.#admission.check();
+      else this.#admission.enter(bytes);
+      try {
+        return { type: "answer", answer: await work.serve(request, given, caller) };
+      } finally {
+        if (bytes !== undefined) this.#admission.leave(bytes);
+      }
+    } catch (error) {
+      return { type: "failure", failure: this.#errors.describe(error, work.kind) };
+    }
+  }
+
+  async *#stream<Request, Response>(
+    kind: "scan" | "watch",
+    serve: Streaming<Request, Response>,
+    request: Request,
+    context: CallContext,
+  ): AsyncGenerator<Response, void, undefined> {
+    const method = methodOf(context);
+    const caller = this.#callerOf(context);
+    const end = endOf(context.signal);
+    let denial: unknown;
+    try {
+      checkForm(request);
+      await caller.authorize(method, request);
+      if (kind === "scan") this.#admission.enterScan();
+      else this.#admission.enterWatch();
+      const release = caller.supervise(method, request, (error) => {
+        denial = error;
+        end.abort();
+      });
+      try {
+        for await (const page of serve(request, { ...context, signal: end.signal })) {
+          const verdict = caller.authorize(method, request);
+          if (verdict !== undefined) await verdict;
+          end.signal.throwIfAborted();
+          yield page;
+        }
+        end.signal.throwIfAborted();
+      } finally {
+        release();
+        if (kind === "scan") this.#admission.leaveScan();
+        else this.#admission.leaveWatch();
+      }
+    } catch (error) {
+      await raiseOfStream(this.#errors, denial ?? error, context);
+    } finally {
+      end.abort();
+    }
   }
 }

@@ -16,6 +16,7 @@ import type {
 import { invalidField } from "../kv/kv-error.js";
 import type { Router } from "../routing/router.js";
 import { spare } from "./call-deadline.js";
+import type { Caller } from "./caller.js";
 import { type Calls, checkForm } from "./calls.js";
 import type { KvCall, KvCalls } from "./kv-calls.js";
 import { starting } from "./late-service.js";
@@ -45,8 +46,8 @@ export function createPipelineService(
   requestTimeoutMs: number,
 ): PipelineServiceImplementation {
   return {
-    pipeline: calls.duplex((requests, signal) =>
-      new PipelineStream({ current, calls, requestTimeoutMs }).serve(requests, signal),
+    pipeline: calls.duplex((requests, signal, caller) =>
+      new PipelineStream({ current, calls, caller, requestTimeoutMs }).serve(requests, signal),
     ),
   };
 }
@@ -54,6 +55,7 @@ export function createPipelineService(
 interface PipelineStreamDeps {
   readonly current: () => PipelinedShards | undefined;
   readonly calls: Calls;
+  readonly caller: Caller;
   readonly requestTimeoutMs: number;
 }
 
@@ -128,7 +130,7 @@ class PipelineStream {
   }
 
   #begin({ id, timeoutMs, call: asked }: PipelineCall): void {
-    const { current, calls, requestTimeoutMs } = this.#deps;
+    const { current, calls, caller, requestTimeoutMs } = this.#deps;
     const shards = current();
     this.#calls += 1;
     if (asked === undefined) {
@@ -144,7 +146,7 @@ class PipelineStream {
     };
     // The table has a call of this kind under its name.
     const call = shards.kvCalls[asked.$case] as unknown as KvCall<unknown, object>;
-    void calls.pipelined(call, asked.value, limits).then((result) => {
+    void calls.pipelined(asked.$case, caller, call, asked.value, limits).then((result) => {
       if (result.type === "failure") {
         this.#finish(id, toFailure(result.failure));
         return;

@@ -2,8 +2,8 @@
 import {
   describeFile,
   describeSymbol,
-  KvExtensionServiceDefinition,
   SERVICE_NAMES,
+  SERVICES,
   type ServerReflectionRequest,
   type ServerReflectionResponse,
   type ServerReflectionServiceImplementation,
@@ -12,7 +12,7 @@ import { Status } from "nice-grpc";
 
 /** The services that a node lists by reflection and reports the health of. */
 export const SERVED_NAMES: readonly string[] = [
-  ...new Set([...SERVICE_NAMES, KvExtensionServiceDefinition.fullName]),
+  ...new Set([...SERVICE_NAMES, ...Object.values(SERVICES).map(({ fullName }) => fullName)]),
 ];
 
 type Question = ServerReflectionRequest["messageRequest"];

@@ -97,9 +97,7 @@ export class RpcErrors {
    * @param kind with `"write"` the answer says whether the write happened
    */
   async raise(error: unknown, kind: "read" | "write", context: CallContext): Promise<never> {
-    const rich = toRichError(this.describe(error, kind));
-    await putDetails(rich, context);
-    throw rich;
+    return raiseFailure(this.describe(error, kind), context);
   }
 
   /** As {@link RpcErrors.raise}, for what carries failures in its own way. */
@@ -129,6 +127,13 @@ export class RpcErrors {
       retryMs: undefined,
     };
   }
+}
+
+/** Throws what nice-grpc is to answer with, after putting its details into the trailer. */
+export async function raiseFailure(failure: FailureStatus, context: CallContext): Promise<never> {
+  const rich = toRichError(failure);
+  await putDetails(rich, context);
+  throw rich;
 }
 
 const NO_METHOD = {
