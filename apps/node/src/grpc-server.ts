@@ -1,22 +1,12 @@
 /** The gRPC server: which services, which bounds, where it listens, how it stops. */
 import { reasonOf } from "@titan/platform";
-import {
-  ClusterServiceDefinition,
-  type ClusterServiceImplementation,
-  KvExtensionServiceDefinition,
-  type KvExtensionServiceImplementation,
-  KvServiceDefinition,
-  type KvServiceImplementation,
-  PipelineServiceDefinition,
-  type PipelineServiceImplementation,
-  ServerReflectionDefinition,
-} from "@titan/proto";
+import { ServerReflectionDefinition } from "@titan/proto";
 import { createServer } from "nice-grpc";
 import { HealthDefinition } from "nice-grpc-server-health";
 import { NodeError } from "./node-error.js";
 import { ServerSockets } from "./server-sockets.js";
+import { addServices, type ContractServices } from "./services/add-services.js";
 import { tellTimeLeft } from "./services/call-deadline.js";
-import { withMalformedRequests } from "./services/calls.js";
 import { boundHalfReceived } from "./services/half-received.js";
 import type { HealthState } from "./services/health-service.js";
 import { explainOversizedRequests } from "./services/oversized-requests.js";
@@ -31,11 +21,7 @@ export interface GrpcLimits {
 }
 
 /** What the server serves. */
-export interface Services {
-  readonly kv: KvServiceImplementation;
-  readonly kvExtension: KvExtensionServiceImplementation;
-  readonly pipeline: PipelineServiceImplementation;
-  readonly cluster: ClusterServiceImplementation;
+export interface Services extends ContractServices {
   readonly health: HealthState;
 }
 
@@ -78,10 +64,7 @@ export async function listenGrpc(
     // Statistics for each call and message that nobody reads.
     "grpc.enable_channelz": 0,
   });
-  server.add(withMalformedRequests(KvServiceDefinition), services.kv);
-  server.add(withMalformedRequests(KvExtensionServiceDefinition), services.kvExtension);
-  server.add(withMalformedRequests(PipelineServiceDefinition), services.pipeline);
-  server.add(withMalformedRequests(ClusterServiceDefinition), services.cluster);
+  addServices(server, services);
   server.add(HealthDefinition, services.health.service());
   server.add(ServerReflectionDefinition, reflectionService);
   const sockets = new ServerSockets(address);

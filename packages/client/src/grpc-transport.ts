@@ -9,12 +9,11 @@
 import timers from "node:timers";
 import { onAbort } from "@titan/platform";
 import {
-  ClusterServiceDefinition,
-  KvExtensionServiceDefinition,
-  KvServiceDefinition,
+  type Methods,
   PipelineServiceDefinition,
   type ScanRequest,
   type ScanResponse,
+  SERVICES,
   type WatchRequest,
   type WatchResponse,
 } from "@titan/proto";
@@ -161,10 +160,10 @@ function isPipelined(method: keyof UnaryCalls): method is PipelinedMethod {
   return method in PIPELINED;
 }
 
+type Rpc = Client<{ name: string; fullName: string; methods: Methods }>;
+
 class GrpcConnection implements Connection {
-  private readonly rpc: Client<KvServiceDefinition> &
-    Client<KvExtensionServiceDefinition> &
-    Client<ClusterServiceDefinition>;
+  private readonly rpc: Rpc;
   private closed = false;
   private readonly stream: PipelineStream;
   private pipeline: Pipeline | undefined;
@@ -183,11 +182,8 @@ class GrpcConnection implements Connection {
     private readonly channel: Channel,
     private readonly options: Pick<GrpcTransportOptions, "pipelining"> & PipelineDeps,
   ) {
-    this.rpc = {
-      ...createClient(KvServiceDefinition, channel),
-      ...createClient(KvExtensionServiceDefinition, channel),
-      ...createClient(ClusterServiceDefinition, channel),
-    };
+    const clients = Object.values(SERVICES).map((service) => createClient(service, channel));
+    this.rpc = Object.assign({}, ...clients) as Rpc;
     const pipelines = createClient(PipelineServiceDefinition, channel);
     this.stream = {
       open: (requests, signal) => this.frames((call) => pipelines.pipeline(requests, call), signal),
@@ -349,6 +345,6 @@ class GrpcConnection implements Connection {
 
   private sender<M extends keyof UnaryCalls>(method: M) {
     type Send = (request: UnaryCalls[M][0], options: CallOptions) => Promise<UnaryCalls[M][1]>;
-    return this.rpc[method] as Send;
+    return this.rpc[method] as unknown as Send;
   }
 }

@@ -116,6 +116,10 @@ export type {
   PipelineServiceImplementation,
 } from "./gen/titan/v1/pipeline.js";
 
+// All services together.
+export { METHODS, SERVICES } from "./services.js";
+export type { Methods } from "./services.js";
+
 // Errors.
 export { ERROR_DOMAIN, ERROR_REASONS } from "./error-reason.js";
 export type { ErrorReason, PolicyReason } from "./error-reason.js";

@@ -18,9 +18,9 @@ import {
 import { invalidField } from "./refusal.js";
 import { checkKey } from "./request-limits.js";
 
-/** By method. */
+/** By method. Calls for operators that are left out are refused with `NOT_IMPLEMENTED`. */
 export type MemoryCalls = {
-  readonly [Method in keyof UnaryCalls]: (request: UnaryCalls[Method][0]) => UnaryCalls[Method][1];
+  readonly [Method in keyof UnaryCalls]?: (request: UnaryCalls[Method][0]) => UnaryCalls[Method][1];
 };
 
 const SESSION_ID_BYTES = 16;

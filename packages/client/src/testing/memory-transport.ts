@@ -1,8 +1,6 @@
 /** The way from clients to a test server: the client's transport port, within the process. */
 import {
-  ClusterServiceDefinition,
-  KvExtensionServiceDefinition,
-  KvServiceDefinition,
+  METHODS,
   type MessageType,
   type ScanRequest,
   type ScanResponse,
@@ -24,12 +22,6 @@ export interface MemoryTransportDeps {
   readonly faults: FaultPlan;
   readonly clock: Clock;
 }
-
-const METHODS = {
-  ...KvServiceDefinition.methods,
-  ...KvExtensionServiceDefinition.methods,
-  ...ClusterServiceDefinition.methods,
-};
 
 export class MemoryTransport implements Transport {
   /** Undefined while the server is stopped; aborted when it stops. */
@@ -80,10 +72,11 @@ class MemoryConnection implements Connection {
     this.requireUp(signal);
     // The client asks for the map by itself: no plan of a test is about that.
     const failure = method === "getClusterMap" ? undefined : this.deps.faults.take(method);
+    const call = this.deps.calls[method] ?? notImplemented;
     // Calls are done in the order in which they are made: whatever takes time comes behind it.
     const answer =
       failure === undefined || failure.isApplied
-        ? this.serve(method, () => this.deps.calls[method](this.received(requestType, request)))
+        ? this.serve(method, () => call(this.received(requestType, request)))
         : undefined;
     await this.delay(signal);
     if (failure !== undefined) throw failure.error;
@@ -163,6 +156,10 @@ class MemoryConnection implements Connection {
       for (const one of [signal, this.stopped]) one.addEventListener("abort", end, { once: true });
     });
   }
+}
+
+function notImplemented(): never {
+  throw new Refusal("NOT_IMPLEMENTED", "the test server does not have this call; use a real node");
 }
 
 interface CodecsOf<M extends keyof UnaryCalls> {
