@@ -6,7 +6,9 @@
  * `joinToken` is drawn once for a directory: a node that comes back without it has lost its disk, and with that
  * its votes and what it acknowledged. `member` is absent until the node belongs to a cluster. Beside it,
  * `cluster-map.json` is the newest map that the node knew: it says where the others are before they are asked.
- * Format 1 was a record within the store of the server that had one node.
+ * Format 1 was a record within the store of the server that had one node. Format 3 has the fields
+ * of format 2, and marks a directory that release e77ed7d cannot use. That release knows no feature
+ * levels, and would take the map for damaged; a later format it refuses with the reason.
  */
 import type { FileSystem } from "@titan/bitcask";
 import { readSmallFile, replaceFile } from "@titan/platform";
@@ -15,7 +17,8 @@ import { NodeError } from "../../node-error.js";
 import type { ClusterMap } from "../map/cluster-map.js";
 import { decodeMap, encodeMap } from "../map/map-schema.js";
 
-const FORMAT = 2;
+const OLDEST_FORMAT = 2;
+const FORMAT = 3;
 const IDENTITY_FILE = "node.json";
 const MAP_FILE = "cluster-map.json";
 /** Made when the node has left its cluster, for whoever starts it again unasked; its text is for people. */
@@ -26,7 +29,7 @@ const LOG_DIRECTORIES = ["raft", "log"] as const;
 const SNAPSHOT_DIRECTORIES = ["raft", "snapshots"] as const;
 
 const identitySchema = z.strictObject({
-  format: z.literal(FORMAT),
+  format: z.int().min(OLDEST_FORMAT),
   nodeId: z.string().min(1),
   joinToken: z.string().min(16),
   member: z.strictObject({ clusterId: z.string().min(1), number: z.int().min(1) }).optional(),
@@ -48,7 +51,8 @@ export interface NodeIdentity {
 export class NodeDirectory {
   readonly path: string;
   readonly #fileSystem: FileSystem;
-  /** Writes of the map, one after the other. */
+  #format = OLDEST_FORMAT;
+  /** Writes happen one after the other. */
   #writing: Promise<void> = Promise.resolve();
 
   constructor(fileSystem: FileSystem, path: string) {
@@ -100,9 +104,12 @@ export class NodeDirectory {
 
   /** Resolves once it is durable. */
   write(identity: NodeIdentity): Promise<void> {
-    const { nodeId, joinToken, member } = identity;
-    const content = { format: FORMAT, nodeId, joinToken, member };
-    return this.#replace(IDENTITY_FILE, Buffer.from(`${JSON.stringify(content)}\n`));
+    return this.#inTurn(() => this.#writeIdentity(identity, this.#format));
+  }
+
+  /** Keeps release e77ed7d from opening the directory, for good. Resolves once it is durable. */
+  raiseLayout(): Promise<void> {
+    return this.#inTurn(() => this.#raiseLayout());
   }
 
   /** The newest map that was saved. @throws NodeError `NODE_DATA_DAMAGED`, `NODE_DATA_NEWER` */
@@ -138,10 +145,29 @@ export class NodeDirectory {
   }
 
   /** Resolves once it is durable. */
-  async writeMap(map: ClusterMap): Promise<void> {
-    const write = this.#writing.then(() => this.#replace(MAP_FILE, encodeMap(map)));
-    this.#writing = write.catch(() => undefined);
-    await write;
+  writeMap(map: ClusterMap): Promise<void> {
+    return this.#inTurn(async () => {
+      if (map.featureLevel !== undefined) await this.#raiseLayout();
+      await this.#replace(MAP_FILE, encodeMap(map));
+    });
+  }
+
+  #inTurn(write: () => Promise<void>): Promise<void> {
+    const written = this.#writing.then(write);
+    this.#writing = written.catch(() => undefined);
+    return written;
+  }
+
+  async #raiseLayout(): Promise<void> {
+    if (this.#format === FORMAT) return;
+    const identity = await this.read();
+    if (identity !== undefined) await this.#writeIdentity(identity, FORMAT);
+    this.#format = FORMAT;
+  }
+
+  #writeIdentity({ nodeId, joinToken, member }: NodeIdentity, format: number): Promise<void> {
+    const content = { format, nodeId, joinToken, member };
+    return this.#replace(IDENTITY_FILE, Buffer.from(`${JSON.stringify(content)}\n`));
   }
 
   async #replace(name: string, content: Uint8Array): Promise<void> {
@@ -170,7 +196,8 @@ export class NodeDirectory {
     }
     const result = identitySchema.safeParse(content);
     if (!result.success) throw this.#damaged(`${IDENTITY_FILE} is not readable`, result.error);
-    const { nodeId, joinToken, member } = result.data;
+    const { format, nodeId, joinToken, member } = result.data;
+    this.#format = Math.max(this.#format, format);
     return { nodeId, joinToken, member };
   }
 
