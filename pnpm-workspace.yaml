@@ -27,6 +27,8 @@ catalog:
   nice-grpc-common: ^2.0.4
   nice-grpc-error-details: ^0.2.12
   nice-grpc-server-health: ^2.0.20
+  # For release e77ed7d, which the upgrade tests run.
+  nice-grpc-server-reflection: ^3.0.3
   picocolors: ^1.1.1
   pino: ^10.4.0
   prom-client: ^15.1.3

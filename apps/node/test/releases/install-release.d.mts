@@ -1,0 +1,1 @@
+export function installRelease(release: string, folder: string): { server: string; sdk: string };

@@ -1,0 +1,130 @@
+/** Three processes that begin with release e77ed7d, under load from its SDK and from today's. */
+import assert from "node:assert/strict";
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { pathToFileURL } from "node:url";
+import { TitanClient } from "@titan/client";
+import {
+  type ClusterNode,
+  ProcessCluster,
+  waitUntil,
+  withTemporaryDirectory,
+} from "@titan/testkit";
+import { installRelease } from "./install-release.mjs";
+
+const TODAY = join(import.meta.dirname, "..", "..", "bin", "titan-node.js");
+const COUNTERS = 4;
+const PAUSE_MS = 20;
+
+type Release = "e77ed7d" | "today";
+
+export interface UpgradedCluster {
+  readonly directory: string;
+  readonly nodes: readonly ClusterNode[];
+  readonly client: TitanClient;
+  /** Starts a node that is stopped. */
+  readonly start: (node: ClusterNode, release: Release) => void;
+  /** Stops a node, starts it as `release`, and waits until it serves and the load goes on. */
+  readonly replace: (node: ClusterNode, release: Release) => Promise<void>;
+}
+
+/** Counts, so that a write which is lost or applied twice shows in the next answer. */
+class Load {
+  rounds = 0;
+  readonly ended: Promise<unknown>;
+  readonly #client: TitanClient;
+  readonly #prefix: string;
+  #isStopping = false;
+
+  constructor(client: TitanClient, prefix: string) {
+    this.#client = client;
+    this.#prefix = prefix;
+    this.ended = this.#run();
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+  }
+
+  async #run(): Promise<void> {
+    const client = this.#client;
+    const keys = Array.from({ length: COUNTERS }, (_, at) => `${this.#prefix}-count-${at}`);
+    const written: string[] = [];
+    while (!this.#isStopping) {
+      const count = this.rounds + 1;
+      await Promise.all(
+        keys.map(async (key) => {
+          assert.equal((await client.increment(key)).value, count);
+          assert.equal(await client.get(key), String(count));
+        }),
+      );
+      const key = `${this.#prefix}-${count}`;
+      await client.put(key, key);
+      written.push(key);
+      this.rounds = count;
+      await sleep(PAUSE_MS);
+    }
+    assert.deepEqual(await client.getMany(written), written);
+  }
+}
+
+/** Rejects if a call of the load fails or gets a wrong answer while `steps` run. */
+export function withUpgradedCluster(
+  { exactlyOnce }: { readonly exactlyOnce: boolean },
+  steps: (cluster: UpgradedCluster) => Promise<void>,
+): Promise<void> {
+  return withTemporaryDirectory("titan-upgrade", async (directory) => {
+    const old = installRelease("e77ed7d", directory);
+    const script = join(directory, "installed.mjs");
+    const install = (release: Release): void => {
+      const { href } = pathToFileURL(release === "today" ? TODAY : old.server);
+      writeFileSync(script, `import ${JSON.stringify(href)};`);
+    };
+    install("e77ed7d");
+    const sdk = (await import(old.sdk)) as { TitanClient: typeof TitanClient };
+    const cluster = await ProcessCluster.start({
+      script,
+      directory,
+      nodes: 3,
+      args: ["--shards", "2"],
+    });
+    const { nodes } = cluster;
+    const options = {
+      endpoints: nodes.map(({ address }) => address),
+      timeoutMs: 120_000,
+      exactlyOnce,
+    };
+    const client = new TitanClient(options);
+    const oldClient = new sdk.TitanClient(options);
+    try {
+      await cluster.listening();
+      const loads = [new Load(oldClient, "old"), new Load(client, "new")];
+      const progress = async (): Promise<void> => {
+        for (const load of loads) {
+          const goal = load.rounds + 3;
+          await waitUntil(() => load.rounds >= goal, { what: "the load to go on" });
+        }
+      };
+      const start = (node: ClusterNode, release: Release): void => {
+        install(release);
+        node.process.start();
+      };
+      const replace = async (node: ClusterNode, release: Release): Promise<void> => {
+        await node.process.terminate();
+        start(node, release);
+        await node.process.listening();
+        await progress();
+      };
+      const run = async (): Promise<void> => {
+        await progress();
+        await steps({ directory, nodes, client, start, replace });
+        for (const load of loads) load.stop();
+      };
+      await Promise.all([run(), ...loads.map(({ ended }) => ended)]);
+    } finally {
+      await cluster.close();
+      await Promise.all([client.close(), oldClient.close()]);
+    }
+  });
+}
