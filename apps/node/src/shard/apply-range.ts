@@ -1,13 +1,14 @@
 /**
- * Applies takes and range deletions, each in a bounded step. They walk the store's keys in order, so
- * earlier writes must have been flushed. Each reads all it needs before it changes anything.
+ * Applies takes and range deletions, each in a bounded step.
+ * Each reads all it needs before it changes anything.
  */
-import type { Bitcask } from "@titan/bitcask";
+
 import { fromStoreKey, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import type { ScanEntry } from "../kv/scan-request.js";
 import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../kv/take.js";
 import { REMOVED_AT_ONCE, REMOVED_BYTES_AT_ONCE } from "./apply-upkeep.js";
+import type { StoreReader } from "./buffered-store.js";
 import { MAX_HOLDS } from "./hold-table.js";
 import type { Removal } from "./removal-journal.js";
 import { type ShardResult, type ShardTake, TAKE_PHASES, type TakeResult } from "./shard-command.js";
@@ -46,7 +47,7 @@ export function repeatTake(before: TakeResult, { phase }: ShardTake): TakeResult
 }
 
 /** Removes the first keys of a range, held or not. Expired keys go too, but are not counted. */
-export function deleteRange(db: Bitcask, state: ShardState, range: ShardRange): ShardResult {
+export function deleteRange(db: StoreReader, state: ShardState, range: ShardRange): ShardResult {
   const removals: Removal[] = [];
   let bytes = 0;
   let resumeAfter: Uint8Array = NOTHING;

@@ -1,9 +1,7 @@
-/**
- * What a shard's leader asks of it for the sake of order, in bounded steps. They look into the store's order of keys,
- * so what was gathered before must have been written.
- */
-import type { Bitcask } from "@titan/bitcask";
+/** Applies the upkeep that a shard's leader proposes, in bounded steps. */
+
 import { KEYSPACE_PREFIX_BYTES } from "../kv/keyspace.js";
+import type { StoreReader } from "./buffered-store.js";
 import type { SessionTable } from "./session-table.js";
 import type { ShardState } from "./shard-state.js";
 import { dueOf, EXPIRY_PREFIX } from "./system-keys.js";
@@ -14,7 +12,7 @@ export const REMOVED_AT_ONCE = 1000;
 export const REMOVED_BYTES_AT_ONCE = 1024 * 1024;
 
 /** Removes keys that have expired by the shard's clock, in the order of their expiry. @returns whether more have */
-export function expireKeys(db: Bitcask, state: ShardState): boolean {
+export function expireKeys(db: StoreReader, state: ShardState): boolean {
   if (state.earliestExpiryMs > state.nowMs()) return false;
   let removed = 0;
   let bytes = 0;
@@ -38,7 +36,7 @@ export function expireKeys(db: Bitcask, state: ShardState): boolean {
 }
 
 /** Ends what has been idle or has expired. @returns whether there is more */
-export function expire(db: Bitcask, state: ShardState, sessions: SessionTable): boolean {
+export function expire(db: StoreReader, state: ShardState, sessions: SessionTable): boolean {
   const hasMoreHolds = state.holds.endLapsed(state.nowMs());
   const hasMoreKeys = expireKeys(db, state);
   const hasMoreSessions = sessions.endIdle(state);
@@ -46,7 +44,7 @@ export function expire(db: Bitcask, state: ShardState, sessions: SessionTable): 
 }
 
 /** Removes keys of a keyspace, in byte order. @returns whether there are more */
-export function dropKeyspace(db: Bitcask, state: ShardState, keyspace: number): boolean {
+export function dropKeyspace(db: StoreReader, state: ShardState, keyspace: number): boolean {
   let removed = 0;
   let bytes = 0;
   for (const key of db.keysSync({ prefix: keyspacePrefix(keyspace) })) {
@@ -59,8 +57,8 @@ export function dropKeyspace(db: Bitcask, state: ShardState, keyspace: number): 
 }
 
 /** Whether the store holds a key of a keyspace. */
-export function holdsKeyspace(db: Bitcask, keyspace: number): boolean {
-  for (const _ of db.keysSync({ prefix: keyspacePrefix(keyspace), limit: 1 })) return true;
+export function holdsKeyspace(db: StoreReader, keyspace: number): boolean {
+  for (const _ of db.keysSync({ prefix: keyspacePrefix(keyspace) })) return true;
   return false;
 }
 

@@ -1,9 +1,10 @@
 /** Runs one command of a shard's log after the other on its state. */
-import type { Bitcask } from "@titan/bitcask";
+
 import { ByteReader, MalformedBytes } from "../wire/byte-reader.js";
 import { deleteRange, repeatTake, take } from "./apply-range.js";
 import { dropKeyspace, expire } from "./apply-upkeep.js";
 import { applyWrite, deleteOne, putOne } from "./apply-write.js";
+import type { StoreReader } from "./buffered-store.js";
 import { type CommandHead, KINDS, readBody, readHead, readStoreKey } from "./command-codec.js";
 import { readTake } from "./range-codec.js";
 import { refusal, toRefusal } from "./refusal.js";
@@ -22,19 +23,19 @@ const UPKEEP: ReadonlySet<string> = new Set<ShardUpkeep["type"]>([
 ]);
 
 export class CommandRunner {
-  readonly #db: Bitcask;
+  readonly #db: StoreReader;
   readonly #state: ShardState;
   readonly #sessions: SessionTable;
   #hasChecksum = false;
 
-  constructor(db: Bitcask, state: ShardState, sessions: SessionTable) {
+  constructor(db: StoreReader, state: ShardState, sessions: SessionTable) {
     this.#db = db;
     this.#state = state;
     this.#sessions = sessions;
   }
 
-  /** Whether what was gathered has to be written before the command runs: it looks at the store's order of keys. */
-  needsFlush(data: Uint8Array): boolean {
+  /** Whether the command walks keys in order, which costs more the more of them are buffered. */
+  walksKeys(data: Uint8Array): boolean {
     const kind = data[KIND_AT];
     return (
       kind === KINDS.expire ||
@@ -42,6 +43,10 @@ export class CommandRunner {
       kind === KINDS.take ||
       kind === KINDS["delete-range"]
     );
+  }
+
+  get hasChecksum(): boolean {
+    return this.#hasChecksum;
   }
 
   /** Whether the last command asked for a checksum, once. */

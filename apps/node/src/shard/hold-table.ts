@@ -5,7 +5,7 @@
  * The head of a busy queue is a long run of held keys. Such runs are cached, so that a take can seek
  * past them. The cache may differ between replicas: it changes the cost of a take, never its result.
  */
-import type { Bitcask } from "@titan/bitcask";
+import type { StoreReader } from "./buffered-store.js";
 import { nameOf } from "./name-of.js";
 import type { ShardRange } from "./shard-replica.js";
 import { storeRange } from "./store-range.js";
@@ -27,14 +27,14 @@ interface Run {
 }
 
 export class HoldTable {
-  readonly #db: Bitcask;
+  readonly #db: StoreReader;
   readonly #writer: RecordWriter;
   /** When each hold ends, by the name of its store key. */
   readonly #ends = new Map<string, number>();
   #runs: readonly Run[] = [];
   #earliestEndMs = Number.POSITIVE_INFINITY;
 
-  constructor(db: Bitcask, writer: RecordWriter) {
+  constructor(db: StoreReader, writer: RecordWriter) {
     this.#db = db;
     this.#writer = writer;
     for (const key of db.keysSync({ prefix: HOLD_PREFIX })) {
@@ -100,7 +100,7 @@ export class HoldTable {
 
   /**
    * The store keys of a range that are not held at `nowMs`, in the range's order.
-   * @param caller only a command may cache runs: a read can come while the store lacks some writes
+   * @param caller only a command may cache runs: a read may pause while keys are written
    */
   *freeKeys(range: ShardRange, nowMs: number, caller: "command" | "read"): Generator<Buffer> {
     let passed: Run | undefined;

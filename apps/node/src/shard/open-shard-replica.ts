@@ -1,5 +1,5 @@
 /** A shard's replica on this node: its group, its state, and what its leader does unasked. */
-import type { BitcaskPorts } from "@titan/bitcask";
+import type { BitcaskPorts, Snapshot } from "@titan/bitcask";
 import {
   type Command,
   type GroupOptions,
@@ -11,7 +11,7 @@ import { groupOfShard } from "../cluster/map/cluster-map.js";
 import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 import type { KvError } from "../kv/kv-error.js";
 import { holdsKeyspace } from "./apply-upkeep.js";
-import { checkLimits, limitsRefusal, unlessCancelled, waitFor } from "./call-limits.js";
+import { checkLimits, limitsRefusal, timedOut, unlessCancelled, waitFor } from "./call-limits.js";
 import type { ShardChecksum } from "./checksum-book.js";
 import { COMMAND_HEADER_BYTES, stampCommand } from "./command-codec.js";
 import { mayAddKeys, surelyFrees, writesNothing } from "./command-room.js";
@@ -76,6 +76,8 @@ export interface OpenShardReplica extends ShardReplica {
    * @returns undefined when it cannot say: it did not see the command, or not since it was opened
    */
   checksum(index: number, limits: CallLimits): Promise<ShardChecksum | undefined>;
+  /** A frozen view of the store, which the caller releases, and the shard's time. */
+  pin(freshness: Freshness, limits: CallLimits): Promise<{ view: Snapshot; nowMs: number }>;
   /** What this replica's disk has lost: another one is to take its place. `undefined` as long as nothing is known. */
   readonly damage: KvError | undefined;
   /** Memory that the store's keys take. */
@@ -282,6 +284,25 @@ class RaftShardReplica implements OpenShardReplica {
     } catch (error) {
       throw this.#noted(error);
     }
+  }
+
+  async pin(freshness: Freshness, limits: CallLimits): Promise<{ view: Snapshot; nowMs: number }> {
+    this.#assertState();
+    await this.#barrier.pass(freshness, limits);
+    return new Promise((resolve, reject) => {
+      // A full disk can hold up the view for any time.
+      let isLate = false;
+      const cancel = this.#init.ports.clock.schedule(limits.timeoutMs, () => {
+        isLate = true;
+        reject(timedOut("not-applied"));
+      });
+      const take = (view: Snapshot): void =>
+        isLate ? view.release() : resolve({ view, nowMs: this.#clock.nowMs() });
+      const fail = (error: unknown): never => {
+        throw this.#noted(error);
+      };
+      this.#machine.pin().finally(cancel).then(take, fail).catch(reject);
+    });
   }
 
   holdsKeyspace(keyspace: number): boolean {

@@ -5,9 +5,10 @@
  * A command that removes keys overwrites slot `index % SLOTS` with: version 1, its index (varint), and
  * a flag for whether the keys fit. If so, each follows as a flag (1: expired) and a sized store key.
  */
-import type { Bitcask } from "@titan/bitcask";
+
 import { ByteReader } from "../wire/byte-reader.js";
 import { ByteWriter } from "../wire/byte-writer.js";
+import type { StoreReader } from "./buffered-store.js";
 import type { Lookup } from "./change-history.js";
 import { REMOVALS_PREFIX, type RecordWriter, removalsKey } from "./system-keys.js";
 
@@ -24,7 +25,7 @@ export class RemovalJournal {
   readonly #writer: RecordWriter;
   readonly #usedSlots = new Set<number>();
 
-  constructor(db: Bitcask, writer: RecordWriter) {
+  constructor(db: StoreReader, writer: RecordWriter) {
     this.#writer = writer;
     for (const key of db.keysSync({ prefix: REMOVALS_PREFIX }))
       this.#usedSlots.add(key.at(-1) ?? 0);

@@ -17,9 +17,10 @@
  *
  * The answer to a take is kept whatever its size, since it may be the only copy of its entries.
  */
-import type { Bitcask } from "@titan/bitcask";
+
 import { ByteReader } from "../wire/byte-reader.js";
 import { ByteWriter } from "../wire/byte-writer.js";
+import type { StoreReader } from "./buffered-store.js";
 import { nameOf } from "./name-of.js";
 import { refusal } from "./refusal.js";
 import { isTakeResult } from "./result-codec.js";
@@ -90,7 +91,7 @@ export class SessionTable {
   }
 
   /** Reads the sessions of a store in place of those here. @throws MalformedBytes */
-  load(db: Bitcask): void {
+  load(db: StoreReader): void {
     const loaded = new Map<string, Session>();
     let answers = 0;
     let answerBytes = 0;

@@ -1,14 +1,20 @@
 /**
- * A shard's replicated state, in a Bitcask store of its own. Everything that a batch of commands does goes to the store
- * in one atomic step together with the index of the last of them; the store is opened with `sync: "never"`, as the Raft
- * log is the durable copy.
+ * A shard's replicated state, in a Bitcask store of its own. The Raft log is the durable copy, so
+ * commands only change a buffer (`buffered-store.ts`), and the store is synced when the log is cut.
  *
- * Invariant: between two calls of the host the store holds exactly the commands up to `appliedIndex`.
+ * Invariant: whenever other code runs, reads show exactly the commands up to `appliedIndex`.
  */
-import { Bitcask, type BitcaskPorts, type BitcaskStats, isBitcaskError } from "@titan/bitcask";
+import {
+  Bitcask,
+  type BitcaskPorts,
+  type BitcaskStats,
+  isBitcaskError,
+  type Snapshot,
+} from "@titan/bitcask";
 import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@titan/raft";
 import { KvError } from "../kv/kv-error.js";
 import { MalformedBytes } from "../wire/byte-reader.js";
+import { BufferedStore, type StoreReader } from "./buffered-store.js";
 import { ChangeHistory } from "./change-history.js";
 import { ChecksumBook, type ShardChecksum } from "./checksum-book.js";
 import { CommandRunner } from "./command-runner.js";
@@ -21,7 +27,7 @@ import { type ResolvedShardOptions, storeOptions } from "./shard-options.js";
 import type { ShardHistory } from "./shard-replica.js";
 import { ShardState } from "./shard-state.js";
 import { readSnapshot } from "./snapshot-stream.js";
-import { isLoss, isPassing } from "./store-failure.js";
+import { isLoss } from "./store-failure.js";
 import { HEAD_KEY } from "./system-keys.js";
 import { takeSnapshot } from "./take-snapshot.js";
 
@@ -46,12 +52,15 @@ export interface ShardMachineDeps {
 
 /** What a machine is made of while its store is open. */
 interface Opened {
+  /** Lacks what is buffered in `store`. */
   readonly db: Bitcask;
+  readonly store: BufferedStore;
   readonly state: ShardState;
   readonly runner: CommandRunner;
 }
 
-const RETRY_MS = 500;
+/** A command that walks keys has to sort the buffered ones, so a larger buffer is written first. */
+const MAX_WALKED_BYTES = 2048;
 /** A history in a file is no larger than one in memory may be, and this. */
 const HISTORY_FILE_OVERHEAD_BYTES = 1024 * 1024;
 
@@ -67,7 +76,7 @@ export class ShardMachine implements OnDiskStateMachine {
   #appliedIndex = 0;
   #nowMs = 0;
   #latestChange = 0;
-  #wakeRetry: (() => void) | undefined;
+  #failGroup: ((error: unknown) => void) | undefined;
   #isClosed = false;
   /** See {@link ShardMachine.giveUpWaiting}. */
   #isGivenUp = false;
@@ -95,19 +104,22 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#loss;
   }
 
-  /** Figures of the store; undefined when it is not open, or has failed. */
+  /** Figures of the store, buffered keys included; undefined when it is not open, or has failed. */
   stats(): BitcaskStats | undefined {
+    if (this.#opened === undefined) return undefined;
     try {
-      return this.#opened?.db.stats();
+      const stats = this.#opened.db.stats();
+      const { keys, bytes } = this.#opened.store.growth();
+      return { ...stats, keys: stats.keys + keys, liveBytes: stats.liveBytes + bytes };
     } catch (error) {
       if (!isBitcaskError(error)) throw error;
       return undefined;
     }
   }
 
-  /** The store: for reads between two turns. @throws KvError `NOT_SERVING` when the machine is not open */
-  get db(): Bitcask {
-    return this.#require().db;
+  /** The records as of `appliedIndex`. @throws KvError `NOT_SERVING` when the machine is not open */
+  get db(): StoreReader {
+    return this.#require().store;
   }
 
   /** The keys on hold. @throws KvError `NOT_SERVING` when the machine is not open */
@@ -160,7 +172,8 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#checksums.of(index);
   }
 
-  async open(): Promise<number> {
+  async open(fail?: (error: unknown) => void): Promise<number> {
+    this.#failGroup = fail;
     try {
       return await this.#open();
     } catch (error) {
@@ -170,28 +183,41 @@ export class ShardMachine implements OnDiskStateMachine {
     }
   }
 
-  async apply(commands: readonly Command[]): Promise<ApplyResults> {
+  /** Answers at once, unless the buffer has to be written first. */
+  apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults> {
     const results: Uint8Array[] = [];
+    let rest: Promise<void> | undefined;
     try {
-      if (this.#loss === undefined) await this.#apply(commands, results);
+      if (this.#loss === undefined) {
+        const isDone = !this.#require().store.mustWrite && this.#run(commands, results);
+        if (!isDone) rest = this.#writeAndRun(commands, results);
+      }
     } catch (error) {
-      if (!isLoss(error) || this.#isAlone) throw error;
-      await this.#lose(error);
+      rest = this.#fail(error);
     }
-    for (const listener of this.#listeners) listener();
-    return commands.map((_, at) => results[at]);
+    if (rest === undefined) return this.#answer(commands, results);
+    return rest.then(() => this.#answer(commands, results));
   }
 
   async sync(): Promise<number> {
     // So the log is not cut: with the store as it is on disk, it is all that there is of this replica.
     if (this.#loss !== undefined) return 0;
     const index = this.#appliedIndex;
-    await this.#require().db.sync();
+    const { db, store } = this.#require();
+    await store.write();
+    await db.sync();
     return index;
   }
 
+  /** A frozen view with at least the commands applied so far, and its head. To be released. */
+  async pin(): Promise<Snapshot> {
+    await this.#require().store.write();
+    return this.#require().db.snapshot();
+  }
+
   async snapshot(): Promise<TakenSnapshot> {
-    const { db } = this.#require();
+    const { db, store } = this.#require();
+    await store.write();
     const { fileSystem } = this.#deps.ports;
     const index = this.#appliedIndex;
     const history = this.history.encode((key) => db.getSync(key), { withReferences: false });
@@ -205,7 +231,7 @@ export class ShardMachine implements OnDiskStateMachine {
     readonly chunks: AsyncIterable<Uint8Array>;
   }): Promise<void> {
     const { number, path } = await this.#directory.begin();
-    const old = this.#opened?.db;
+    const old = this.#opened;
     const oldPath = this.#directory.store;
     let db: Bitcask | undefined;
     try {
@@ -223,7 +249,8 @@ export class ShardMachine implements OnDiskStateMachine {
     this.#checksums.forget();
     this.#use(db);
     this.#loss = undefined;
-    await old?.close();
+    old?.store.abandon(notOpen());
+    await old?.db.close();
     await this.#directory.remove(oldPath);
     for (const listener of this.#listeners) listener();
   }
@@ -234,7 +261,7 @@ export class ShardMachine implements OnDiskStateMachine {
    */
   giveUpWaiting(): void {
     this.#isGivenUp = true;
-    this.#wakeRetry?.();
+    this.#opened?.store.giveUpWaiting();
   }
 
   async close(): Promise<void> {
@@ -244,13 +271,16 @@ export class ShardMachine implements OnDiskStateMachine {
     this.#checksums.forget();
     const opened = this.#opened;
     if (opened === undefined) return;
-    const { db } = opened;
+    const { db, store } = opened;
     try {
-      const history = this.history.encode((key) => db.getSync(key), { withReferences: true });
-      await db.close();
-      // A history that is ahead of the store would tell of what did not happen, so it is written behind it, and not at
-      // all when the disk has not taken the latest changes.
-      if (this.history.latest > this.#appliedIndex) return;
+      let history: Uint8Array;
+      try {
+        await store.write();
+        history = this.history.encode((key) => db.getSync(key), { withReferences: true });
+      } finally {
+        await db.close();
+      }
+      // The history is saved last, so that it is never ahead of the store.
       const head = Buffer.alloc(INDEX_BYTES);
       head.writeDoubleLE(this.#appliedIndex);
       await this.#directory.saveHistory(Buffer.concat([head, history]));
@@ -286,17 +316,50 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#use(db);
   }
 
-  async #apply(commands: readonly Command[], results: Uint8Array[]): Promise<void> {
-    const { runner, state } = this.#require();
-    for (const { index, data } of commands) {
-      if (runner.needsFlush(data)) await this.#flush();
+  /**
+   * Runs the commands that have no result yet, and makes their effects visible.
+   * @returns false if it stopped because the buffer has to be written
+   */
+  #run(commands: readonly Command[], results: Uint8Array[]): boolean {
+    const { runner, state, store } = this.#require();
+    const { flushBytes } = this.#deps.options;
+    let mustWrite = false;
+    while (!mustWrite && results.length < commands.length) {
+      const { index, data } = commands[results.length] as Command;
+      mustWrite = store.bytes >= (runner.walksKeys(data) ? MAX_WALKED_BYTES : flushBytes);
+      if (mustWrite) break;
       results.push(runner.run(index, data));
-      const isChecksum = runner.takeChecksum();
-      if (!isChecksum && state.gatheredBytes < this.#deps.options.flushBytes) continue;
-      await this.#flush();
-      if (isChecksum) this.#checksums.begin(index, this.#require().db.snapshot());
+      mustWrite = runner.hasChecksum || state.hasFailedRead;
     }
-    await this.#flush();
+    if (state.index !== this.#appliedIndex) store.advance(state.head);
+    this.#appliedIndex = state.index;
+    this.#nowMs = state.nowMs();
+    this.#latestChange = this.history.latest;
+    return !mustWrite;
+  }
+
+  async #writeAndRun(commands: readonly Command[], results: Uint8Array[]): Promise<void> {
+    const { db, runner, store } = this.#require();
+    try {
+      do {
+        await store.write();
+        if (runner.takeChecksum()) this.#checksums.begin(this.#appliedIndex, db.snapshot());
+      } while (store.mustWrite || !this.#run(commands, results));
+    } catch (error) {
+      await this.#fail(error);
+    }
+  }
+
+  #answer(commands: readonly Command[], results: readonly Uint8Array[]): ApplyResults {
+    for (const listener of this.#listeners) listener();
+    return results.length === commands.length ? results : commands.map((_, at) => results[at]);
+  }
+
+  /** The buffer may hold half of a command now. @throws the error, unless a peer can mend it */
+  async #fail(error: unknown): Promise<void> {
+    this.#opened?.store.abandon(error);
+    if (!isLoss(error) || this.#isAlone) throw error;
+    await this.#lose(error);
   }
 
   get #isAlone(): boolean {
@@ -312,39 +375,6 @@ export class ShardMachine implements OnDiskStateMachine {
     await opened?.db.close().catch(() => undefined);
   }
 
-  /** Writes what was gathered together with where that leaves the shard. */
-  async #flush(): Promise<void> {
-    const { db, state } = this.#require();
-    const { index, nowMs } = state.head;
-    if (index === this.#appliedIndex) return;
-    state.putRecord(HEAD_KEY, encodeHead(state.head));
-    const operations = state.take();
-    for (;;) {
-      try {
-        await db.batch(operations);
-        break;
-      } catch (error) {
-        if (!isPassing(error) || this.#isGivenUp) throw error;
-        // The disk is full: all that follows waits, and the host refuses writes meanwhile.
-        this.#deps.onStalled?.(error);
-        await this.#pause();
-      }
-    }
-    this.#appliedIndex = index;
-    this.#nowMs = nowMs;
-    this.#latestChange = this.history.latest;
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resolve) => {
-      const cancel = this.#deps.ports.clock.schedule(RETRY_MS, resolve);
-      this.#wakeRetry = () => {
-        cancel();
-        resolve();
-      };
-    });
-  }
-
   #openStore(path: string): Promise<Bitcask> {
     return Bitcask.open(path, storeOptions(this.#deps.options, this.#deps.ports));
   }
@@ -353,8 +383,15 @@ export class ShardMachine implements OnDiskStateMachine {
   #use(db: Bitcask): number {
     const head = headOf(db);
     this.#sessions.load(db);
-    const state = new ShardState(db, this.history, head, () => this.#isAlone);
-    this.#opened = { db, state, runner: new CommandRunner(db, state, this.#sessions) };
+    const store = new BufferedStore(db, {
+      clock: this.#deps.ports.clock,
+      options: this.#deps.options,
+      onStalled: (error) => this.#deps.onStalled?.(error),
+      onFailed: (error) => this.#failGroup?.(error),
+    });
+    if (this.#isGivenUp) store.giveUpWaiting();
+    const state = new ShardState(store, this.history, head, () => this.#isAlone);
+    this.#opened = { db, store, state, runner: new CommandRunner(store, state, this.#sessions) };
     this.#appliedIndex = head.index;
     this.#nowMs = head.nowMs;
     this.#latestChange = this.history.latest;
@@ -381,14 +418,16 @@ export class ShardMachine implements OnDiskStateMachine {
 
   #require(): Opened {
     if (this.#loss !== undefined) throw this.#loss;
-    if (this.#opened === undefined) {
-      throw new KvError({ code: "NOT_SERVING", message: "the shard's store is not open" });
-    }
+    if (this.#opened === undefined) throw notOpen();
     return this.#opened;
   }
 }
 
 const INDEX_BYTES = 8;
+
+function notOpen(): KvError {
+  return new KvError({ code: "NOT_SERVING", message: "the shard's store is not open" });
+}
 
 function headOf(db: Bitcask): ShardHead {
   const bytes = db.getSync(HEAD_KEY);

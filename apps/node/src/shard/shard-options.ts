@@ -16,6 +16,10 @@ export interface ShardOptions {
   readonly history?: HistoryLimits;
   /** Large values that are kept for watches, of all replicas that are given the same. @default its own, up to 64 MiB */
   readonly recentValues?: RecentValues;
+  /** Bytes of buffered writes at which they go to the store. @default 65_536 (64 KiB) */
+  readonly bufferBytes?: number;
+  /** The longest time that a write stays in the buffer. @default 1_000 */
+  readonly bufferMs?: number;
   /** Bytes at which what commands have written goes to the store before the next one runs. @default 8_388_608 (8 MiB) */
   readonly flushBytes?: number;
   /** Of Bitcask. @default 67_108_864 (64 MiB) */
@@ -31,6 +35,8 @@ export type ResolvedShardOptions = Required<ShardOptions>;
 const DEFAULTS: Omit<ResolvedShardOptions, "recentValues"> = {
   maxValueBytes: 64 * MIB,
   history: { changes: 16_384, bytes: 4 * MIB },
+  bufferBytes: 64 * 1024,
+  bufferMs: 1_000,
   flushBytes: 8 * MIB,
   dataFileMaxBytes: 64 * MIB,
   valueCacheBytes: 0,

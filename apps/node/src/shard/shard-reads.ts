@@ -1,9 +1,10 @@
 /** Reads of the state of a shard's replica as it is. */
-import { type Bitcask, isBitcaskError, type ScanOptions } from "@titan/bitcask";
+import { isBitcaskError } from "@titan/bitcask";
 import { fromStoreKey, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import { toRevision } from "../kv/revision.js";
 import type { ScanEntry } from "../kv/scan-request.js";
+import type { KeyRange, StoreReader } from "./buffered-store.js";
 import { isDamage, namingKey } from "./damaged-value.js";
 import type { ReadEntry } from "./shard-command.js";
 import type { ShardMachine } from "./shard-machine.js";
@@ -37,7 +38,7 @@ export function readKeys(
   });
 }
 
-function storedUnder(db: Bitcask, storeKey: Uint8Array): Uint8Array | undefined {
+function storedUnder(db: StoreReader, storeKey: Uint8Array): Uint8Array | undefined {
   try {
     return db.getSync(storeKey);
   } catch (error) {
@@ -103,7 +104,7 @@ function* freeRecords(machine: ShardMachine, range: ShardRange, atMs: number) {
 }
 
 /** The key at which a scan came to a stop. */
-function keyBehind(db: Bitcask, options: ScanOptions, last: Uint8Array | undefined) {
+function keyBehind(db: StoreReader, options: KeyRange, last: Uint8Array | undefined) {
   const { gt: _gt, gte: _gte, lt: _lt, ...rest } = options;
   const { reverse, lt } = options;
   const behind = reverse === true ? { ...options, lt: last } : { ...rest, lt, gt: last };

@@ -1,17 +1,11 @@
-/**
- * A shard's state as its commands meet it: the store, and over it what the commands since the last flush have
- * written. Everything here is a function of the commands so far.
- *
- * Writes are gathered in order and go to the store as one atomic batch. Most commands never read, so what was
- * gathered is only indexed when somebody does.
- */
-import type { BatchOperation, Bitcask } from "@titan/bitcask";
+/** A shard's state as its commands see it. Everything here is a function of the commands so far. */
+
 import type { Entry } from "../kv/entry.js";
 import { type Revision, toRevision } from "../kv/revision.js";
+import type { BufferedStore, StoreReader } from "./buffered-store.js";
 import type { ChangeHistory } from "./change-history.js";
 import { isDamage, namingKey } from "./damaged-value.js";
 import { HoldTable } from "./hold-table.js";
-import { nameOf } from "./name-of.js";
 import { RemovalJournal } from "./removal-journal.js";
 import type { ShardHead } from "./shard-head.js";
 import { isLoss } from "./store-failure.js";
@@ -20,19 +14,13 @@ import { dueOf, EXPIRY_PREFIX, expiryKey } from "./system-keys.js";
 
 const NOTHING = new Uint8Array(0);
 const NO_EXPIRY = Number.POSITIVE_INFINITY;
-/** Bytes that an operation takes beside key and value, about. */
-const OPERATION_OVERHEAD_BYTES = 32;
 
 export class ShardState {
   readonly holds: HoldTable;
   readonly removals: RemovalJournal;
-  readonly #db: Bitcask;
+  readonly #db: BufferedStore;
   readonly #history: ChangeHistory;
-  #operations: BatchOperation[] = [];
-  #bytes = 0;
-  /** What the first `#indexedCount` operations leave; `undefined` for a removal. */
-  readonly #overlay = new Map<string, Uint8Array | undefined>();
-  #indexedCount = 0;
+  #hasFailedRead = false;
   #index: number;
   #nowMs: number;
   #expiring: number;
@@ -45,7 +33,7 @@ export class ShardState {
    * @param isAlone whether there is no other replica, whose state would have to be the same
    */
   constructor(
-    db: Bitcask,
+    db: BufferedStore,
     history: ChangeHistory,
     head: ShardHead,
     isAlone: () => boolean = () => false,
@@ -90,37 +78,24 @@ export class ShardState {
     return { index: this.#index, nowMs: this.#nowMs, expiring: this.#expiring };
   }
 
-  /** Bytes of what was gathered, about. */
-  get gatheredBytes(): number {
-    return this.#bytes;
+  /** Whether the disk failed a read of the last command, so that a replay might end differently. */
+  get hasFailedRead(): boolean {
+    return this.#hasFailedRead;
   }
 
   /** The next command begins. */
   begin(index: number, atMs: number): void {
     this.#index = index;
+    this.#hasFailedRead = false;
     if (atMs > this.#nowMs) this.#nowMs = atMs;
-  }
-
-  /** What was gathered, in order; the caller writes it before the next command begins. */
-  take(): BatchOperation[] {
-    const operations = this.#operations;
-    this.#operations = [];
-    this.#bytes = 0;
-    this.#overlay.clear();
-    this.#indexedCount = 0;
-    return operations;
   }
 
   /** What is stored, be it expired. */
   stored(storeKey: Uint8Array): Uint8Array | undefined {
-    if (this.#operations.length > 0) {
-      this.#indexOperations();
-      const name = nameOf(storeKey);
-      if (this.#overlay.has(name)) return this.#overlay.get(name);
-    }
     try {
       return this.#db.getSync(storeKey);
     } catch (error) {
+      this.#hasFailedRead = true;
       throw this.#isAlone() ? namingKey(error, storeKey) : error;
     }
   }
@@ -147,7 +122,7 @@ export class ShardState {
   /** Whether a user's key is there by the shard's clock. */
   exists(storeKey: Uint8Array): boolean {
     // Without any expiry the store's index knows, which reads no disk.
-    if (this.#expiring === 0 && this.#operations.length === 0) return this.#db.has(storeKey);
+    if (this.#expiring === 0) return this.#db.has(storeKey);
     const expiresAtMs = this.storedExpiry(storeKey);
     return expiresAtMs !== undefined && (expiresAtMs === 0 || expiresAtMs > this.#nowMs);
   }
@@ -176,14 +151,12 @@ export class ShardState {
 
   /** Writes a record as it is: one of the shard's own. */
   putRecord(key: Uint8Array, value: Uint8Array): void {
-    this.#operations.push({ type: "put", key, value });
-    this.#bytes += key.length + value.length + OPERATION_OVERHEAD_BYTES;
+    this.#db.set(key, value);
   }
 
   /** Removes a record as it is. */
   removeRecord(key: Uint8Array): void {
-    this.#operations.push({ type: "delete", key });
-    this.#bytes += key.length + OPERATION_OVERHEAD_BYTES;
+    this.#db.set(key, null);
   }
 
   /** Removes a record of the index of expiries. */
@@ -203,24 +176,10 @@ export class ShardState {
     const expiresAtMs = this.storedExpiry(storeKey) ?? 0;
     if (expiresAtMs > 0) this.removeExpiry(expiryKey(expiresAtMs, storeKey));
   }
-
-  #indexOperations(): void {
-    const operations = this.#operations;
-    for (let at = this.#indexedCount; at < operations.length; at += 1) {
-      const operation = operations[at];
-      if (operation === undefined) continue;
-      const name = nameOf(operation.key as Uint8Array);
-      this.#overlay.set(
-        name,
-        operation.type === "put" ? (operation.value as Uint8Array) : undefined,
-      );
-    }
-    this.#indexedCount = operations.length;
-  }
 }
 
 /** A key's expiry without its value; 0: never. Walks the index of expiries, in memory: too slow but for damage. */
-function indexedExpiry(db: Bitcask, storeKey: Uint8Array): number {
+function indexedExpiry(db: StoreReader, storeKey: Uint8Array): number {
   for (const key of db.keysSync({ prefix: EXPIRY_PREFIX })) {
     const due = dueOf(key);
     if (due.storeKey.equals(storeKey)) return due.expiresAtMs;
@@ -228,7 +187,7 @@ function indexedExpiry(db: Bitcask, storeKey: Uint8Array): number {
   return 0;
 }
 
-function earliestExpiry(db: Bitcask): number {
-  for (const key of db.keysSync({ prefix: EXPIRY_PREFIX, limit: 1 })) return dueOf(key).expiresAtMs;
+function earliestExpiry(db: StoreReader): number {
+  for (const key of db.keysSync({ prefix: EXPIRY_PREFIX })) return dueOf(key).expiresAtMs;
   return NO_EXPIRY;
 }

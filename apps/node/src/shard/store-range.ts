@@ -1,12 +1,13 @@
 /** Turns a range of a user's keys into bounds on the keys of the store. */
-import type { ScanOptions } from "@titan/bitcask";
+
 import { MAX_KEYSPACE_NUMBER, toStoreKey } from "../kv/keyspace.js";
+import type { KeyRange } from "./buffered-store.js";
 import type { ShardRange } from "./shard-replica.js";
 
 const NOTHING = new Uint8Array(0);
 
 /** @param after a store key to continue after, in the range's direction */
-export function storeRange(range: ShardRange, after?: Uint8Array): ScanOptions {
+export function storeRange(range: ShardRange, after?: Uint8Array): KeyRange {
   const { keyspace, from, afterFrom, reverse } = range;
   if (after !== undefined && !reverse) return { gt: after, lt: endOf(range) };
   const first = toStoreKey(keyspace, from);

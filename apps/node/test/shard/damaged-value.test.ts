@@ -9,7 +9,9 @@ async function filled(ttlMs: number): Promise<MachineBench> {
   const bench = await MachineBench.open();
   await bench.put("other", "1", { ttlMs: 9_000 });
   await bench.put("a", "older", { ttlMs: 50 });
+  await bench.machine.sync();
   await bench.put("a", VALUE, { ttlMs });
+  await bench.machine.sync();
   return bench;
 }
 

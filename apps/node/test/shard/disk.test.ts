@@ -3,6 +3,8 @@ import { failure, newWorld, putCommand } from "../support/shard-calls.js";
 import { MachineBench } from "../support/shard-machine.js";
 import { LIMITS } from "../support/shard-world.js";
 
+const FILLS_THE_BUFFER = "x".repeat(70_000);
+
 function settledBy(promise: Promise<unknown>): () => boolean {
   let isDone = false;
   const end = (): void => {
@@ -22,8 +24,8 @@ async function flush(): Promise<void> {
 
 test("a full disk holds a shard up, and what waited is applied once there is room", async () => {
   const bench = await MachineBench.open();
-  await bench.put("a", "1");
   bench.fileSystem.capacityBytes = 0;
+  await bench.put("a", FILLS_THE_BUFFER);
   const waiting = bench.put("b", "x".repeat(20_000));
   const isDone = settledBy(waiting);
   for (let turn = 0; turn < 3; turn += 1) {
@@ -32,6 +34,7 @@ test("a full disk holds a shard up, and what waited is applied once there is roo
   }
   expect(isDone()).toBe(false);
   expect(bench.machine.appliedIndex).toBe(1);
+  expect(bench.records()).toHaveLength(1);
   bench.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
   bench.clock.advance(1000);
   await waiting;
@@ -42,23 +45,24 @@ test("a full disk holds a shard up, and what waited is applied once there is roo
 test("closing does not wait for a full disk", async () => {
   const bench = await MachineBench.open();
   bench.fileSystem.capacityBytes = 0;
+  await bench.put("a", FILLS_THE_BUFFER);
   const waiting = bench.put("b", "x".repeat(20_000));
   await flush();
-  bench.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
   const refused = expect(waiting).rejects.toThrow();
   await bench.machine.close();
   await refused;
 });
 
 test("a node whose disk is full stops all the same, and its shard tells of each change once", async () => {
-  const world = newWorld();
+  const world = newWorld({ shard: { bufferMs: 5 } });
   const [replica] = await world.found(1);
   await world.put("a", "1");
+  await world.run(10);
   const before = replica!.status().appliedIndex;
   const { fileSystem, log, host } = world.node(1);
   fileSystem.capacityBytes = 0;
-  const put = world.settled(replica!.propose(putCommand("b", "x".repeat(20_000)), LIMITS));
-  await expect(put).rejects.toThrow();
+  await world.put("b", "x".repeat(20_000));
+  await world.run(10);
   // Room for what a stop writes, but not for the value.
   const used = fileSystem.paths().map((path) => fileSystem.contents(path).length);
   fileSystem.capacityBytes = used.reduce((sum, bytes) => sum + bytes, 10_000);
@@ -82,8 +86,7 @@ test("a shard whose disk fails stops on its node and says so; the others go on",
   const id = [...world.nodes.values()].find(({ replica }) => replica === leader)?.id ?? 0;
   const fault = { type: "error", code: "EIO" } as const;
   world.node(id).fileSystem.faults.add({ fault, kind: "write", path: /shards/u, times: 1000 });
-  const error = await failure(world, leader.propose(putCommand("a", "2"), LIMITS));
-  expect(error).toMatchObject({ code: "STORE_FAILED", outcome: "unknown" });
+  await world.settled(leader.propose(putCommand("a", "2"), LIMITS));
   await world.until(() => !leader.isLeader);
   expect(leader.status()).toMatchObject({ shard: 0, role: "follower" });
   const again = await failure(
@@ -94,6 +97,7 @@ test("a shard whose disk fails stops on its node and says so; the others go on",
   // Whoever watches is to ask another replica.
   const news = await failure(world, leader.changes(leader.status().appliedIndex, 0, LIMITS));
   expect(news.code).toBe("STORE_FAILED");
+  expect(await world.get(await world.leader(), "a")).toBe("2");
   await world.put("a", "3");
   expect(await world.get(await world.leader(), "a")).toBe("3");
 });
@@ -101,6 +105,7 @@ test("a shard whose disk fails stops on its node and says so; the others go on",
 test("a digest that meets damage says so to whoever asks, and the next one is worked out all the same", async () => {
   const bench = await MachineBench.open();
   await bench.put("a", "the value of a");
+  await bench.machine.sync();
   const path = bench.fileSystem.paths().find((one) => one.endsWith(".data")) ?? "";
   const at = Buffer.from(bench.fileSystem.contents(path)).indexOf("the value of a");
   bench.fileSystem.flipBit(path, at, 0);
@@ -114,9 +119,10 @@ test("a digest that meets damage says so to whoever asks, and the next one is wo
 });
 
 test("a damaged value that was overwritten is no damage any more, once all the others could be read", async () => {
-  const world = newWorld();
+  const world = newWorld({ shard: { bufferMs: 5 } });
   const [replica] = await world.found(1);
   await world.put("a", "the value of a");
+  await world.run(10);
   const { fileSystem } = world.node(1);
   const holds = (path: string): number =>
     Buffer.from(fileSystem.contents(path)).indexOf("the value of a");

@@ -145,6 +145,7 @@ describe("after a crash", () => {
     await bench.run({ type: "delete", keyspace: 1, key });
     const told = words(read(0));
     expect(told).toContain("put n=5 @4");
+    await bench.machine.sync();
     bench = await bench.reopen(ROOMY);
     expect(words(read(0))).toEqual(told);
   });
@@ -167,6 +168,7 @@ describe("after a crash", () => {
     await bench.put("n", "1");
     await bench.run({ type: "delete", keyspace: 1, key });
     await bench.put("a", "1");
+    await bench.machine.sync();
     bench = await MachineBench.open(bench.fileSystem, ROOMY, bench.log.slice(1));
     expect(words(read(1))).toEqual(["compacted 2"]);
     expect(words(read(2))).toEqual(["put a=1 @3", "to 3"]);
@@ -180,6 +182,7 @@ describe("after a crash", () => {
         throw new Error("damaged");
       },
     } as Command;
+    await bench.machine.sync();
     bench = await MachineBench.open(bench.fileSystem, ROOMY, [damaged, ...bench.log.slice(1)]);
     expect(words(read(0))).toEqual(["compacted 1"]);
     expect(words(read(1))).toEqual(["put n=2 @2", "put n=3 @3", "to 3"]);
@@ -194,6 +197,7 @@ describe("after a crash", () => {
       if (command.body.type === "drop-keyspace" && at > 20) continue;
       await bench.runAll([at % 8 === 0 ? command : { ...command, writeId: undefined }]);
     }
+    await bench.machine.sync();
     let changes = 0;
     for (let from = 0; from < bench.log.length; from += 1) {
       const disk = bench.fileSystem;

@@ -111,6 +111,7 @@ test("the history rebuilt after a crash has removals and expiry changes, also of
   const bench = await filled(["a", "b", "c"]);
   const deleteB: Body = { type: "delete-range", range: { ...ALL, to: Buffer.from("c") } };
   await bench.runAll([take(1), take(1, 50), SET_TTL, deleteB].map((body) => command(body)));
+  await bench.machine.sync();
   const { machine } = await MachineBench.open(bench.fileSystem, ROOMY, bench.log.slice(1));
   expect(machine.changes(1, { changes: 100, bytes: 10_000 })).toMatchObject({
     changes: [
@@ -124,6 +125,7 @@ test("the history rebuilt after a crash has removals and expiry changes, also of
 test("the rebuilt history begins after a removal that was too large to record", async () => {
   const bench = await filled(["k".repeat(20_000)]);
   await bench.run(DELETE_ALL);
+  await bench.machine.sync();
   expect((await bench.reopen()).machine.history.floor).toBe(2);
 });
 

@@ -85,7 +85,11 @@ export async function openGroup(deps: OpenGroupDeps, init: GroupInit): Promise<H
   await onFiles(files.clean(group, snapshotFile(snapshot)));
   const sessions = new SessionTable();
   const stateParts = { machine, sessions, files };
-  const skipThrough = await onMachine(() => openState(stateParts, storage));
+  let fail: (error: unknown) => void = () => undefined;
+  const failed = new Promise<unknown>((resolve) => {
+    fail = resolve;
+  });
+  const skipThrough = await onMachine(() => openState(stateParts, storage, fail));
   const start = startOf(snapshot, skipThrough);
   const { electionTicks, heartbeatTicks } = context.options;
   const lease = leaseOf(context, !isFounded);
@@ -121,7 +125,9 @@ export async function openGroup(deps: OpenGroupDeps, init: GroupInit): Promise<H
   });
   const restore = (taken: Snapshot): Promise<void> => restoreState(stateParts, taken);
   const parts = { group, core, machine, sessions, start, limits, compaction, lease, restore };
-  return new HostedGroup(parts, context);
+  const hosted = new HostedGroup(parts, context);
+  void failed.then((error) => hosted.fail(error));
+  return hosted;
 }
 
 function leaseOf({ options, ports }: GroupContext, mayHavePromised: boolean) {
@@ -143,7 +149,11 @@ interface GroupStateParts {
 }
 
 /** @returns the last command that the state machine holds */
-async function openState(parts: GroupStateParts, storage: LogStorage): Promise<number> {
+async function openState(
+  parts: GroupStateParts,
+  storage: LogStorage,
+  fail: (error: unknown) => void,
+): Promise<number> {
   const { machine } = parts;
   const snapshot = storage.snapshot();
   const from = snapshot?.meta.index ?? 0;
@@ -151,7 +161,7 @@ async function openState(parts: GroupStateParts, storage: LogStorage): Promise<n
     if (snapshot !== undefined) await restoreState(parts, snapshot);
     return from;
   }
-  const held = await machine.open();
+  const held = await machine.open(fail);
   if (held > storage.lastIndex()) {
     throw mismatch(`the state machine holds ${held}, the log ends at ${storage.lastIndex()}`);
   }

@@ -1,0 +1,259 @@
+/**
+ * A shard's store with a write buffer in front of it. The Raft log already has every command, so
+ * their effects wait in memory and reach the store later, in one atomic batch with the shard's head.
+ * Reads see the buffer over the store.
+ *
+ * Invariants: the store always holds exactly the commands up to its head, and nothing is added to
+ * the buffer while it is being written.
+ *
+ * Bound: `bufferBytes` and one batch of commands, because no batch starts while `mustWrite` is set.
+ */
+import type { BatchOperation, Bitcask, Clock, ScanOptions, Snapshot } from "@titan/bitcask";
+import { nameOf } from "./name-of.js";
+import { encodeHead, type ShardHead } from "./shard-head.js";
+import type { ResolvedShardOptions } from "./shard-options.js";
+import { isPassing } from "./store-failure.js";
+import { HEAD_KEY } from "./system-keys.js";
+
+const RETRY_MS = 500;
+/** Approximate bytes that a record takes beside its key and value. */
+const RECORD_OVERHEAD_BYTES = 32;
+
+export interface KeyRange {
+  readonly gt?: Uint8Array | undefined;
+  readonly gte?: Uint8Array | undefined;
+  readonly lt?: Uint8Array | undefined;
+  readonly prefix?: Uint8Array;
+  readonly reverse?: boolean;
+}
+
+export type StoreReader = Pick<BufferedStore, "getSync" | "has" | "keysSync" | "entriesSync">;
+
+interface BufferedStoreDeps {
+  readonly clock: Pick<Clock, "schedule">;
+  readonly options: Pick<ResolvedShardOptions, "bufferBytes" | "bufferMs">;
+  /** Called after each attempt to write to a full disk. */
+  readonly onStalled: (error: unknown) => void;
+  /** Called when a write has failed for good. */
+  readonly onFailed: (error: unknown) => void;
+}
+
+export class BufferedStore {
+  readonly #db: Bitcask;
+  readonly #deps: BufferedStoreDeps;
+  /** Values by the name of their key; `null` for a removal. */
+  readonly #buffer = new Map<string, Uint8Array | null>();
+  #bytes = 0;
+  /** The head that goes with the buffer; undefined when the store is up to date. */
+  #head: ShardHead | undefined;
+  #writing: Promise<void> | undefined;
+  #cancelTimer: (() => void) | undefined;
+  #wakeRetry: (() => void) | undefined;
+  #isGivenUp = false;
+  #failure: { readonly error: unknown } | undefined;
+
+  constructor(db: Bitcask, deps: BufferedStoreDeps) {
+    this.#db = db;
+    this.#deps = deps;
+  }
+
+  /** Approximate bytes added since the last write. */
+  get bytes(): number {
+    return this.#bytes;
+  }
+
+  /** Whether the next batch of commands has to wait for {@link BufferedStore.write}. */
+  get mustWrite(): boolean {
+    return this.#writing !== undefined || this.#isFull || this.#failure !== undefined;
+  }
+
+  /** The caller must not change the value. */
+  getSync(key: Uint8Array): Uint8Array | undefined {
+    const value = this.#buffered(key);
+    return value === undefined ? this.#db.getSync(key) : (value ?? undefined);
+  }
+
+  has(key: Uint8Array): boolean {
+    const value = this.#buffered(key);
+    return value === undefined ? this.#db.has(key) : value !== null;
+  }
+
+  /** The keys of a range in order, as of the first step. */
+  keysSync(range: KeyRange): Iterable<Uint8Array> {
+    return this.#walk(
+      range,
+      (view, part) => view.keysSync(part),
+      (key) => key,
+    );
+  }
+
+  /** The records of a range in order, as of the first step. */
+  entriesSync(range: KeyRange): Iterable<{ readonly key: Uint8Array; readonly value: Uint8Array }> {
+    return this.#walk(
+      range,
+      (view, part) => view.entriesSync(part),
+      (key, value) => ({ key, value }),
+    );
+  }
+
+  /** What the buffer adds to the store's figures. Only new keys count towards the bytes. */
+  growth(): { readonly keys: number; readonly bytes: number } {
+    let keys = this.#head === undefined || this.#db.has(HEAD_KEY) ? 0 : 1;
+    let bytes = 0;
+    for (const [name, value] of this.#buffer) {
+      const isStored = this.#db.has(keyOf(name));
+      if (value === null && isStored) keys -= 1;
+      if (value === null || isStored) continue;
+      keys += 1;
+      bytes += name.length + value.length + RECORD_OVERHEAD_BYTES;
+    }
+    return { keys, bytes };
+  }
+
+  /** Buffers a value, which must not change any more, or a removal. */
+  set(key: Uint8Array, value: Uint8Array | null): void {
+    if (this.#writing !== undefined) throw new Error("assertion: the buffer is being written");
+    this.#buffer.set(nameOf(key), value);
+    this.#bytes += key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES;
+  }
+
+  /** Notes that all commands up to `head` are buffered. It must follow `set` without a wait. */
+  advance(head: ShardHead): void {
+    this.#head = head;
+    if (this.#isFull) this.#disarm();
+    const { clock, options } = this.#deps;
+    // Even a full buffer waits for a timer, so that the answers leave first.
+    this.#cancelTimer ??= clock.schedule(this.#isFull ? 0 : options.bufferMs, () => {
+      this.write().catch(() => undefined); // `onFailed` has been told.
+    });
+  }
+
+  /** Writes the buffer to the store, without a sync. On a full disk it waits for room. */
+  write(): Promise<void> {
+    this.#disarm();
+    this.#writing ??= this.#write().finally(() => {
+      this.#writing = undefined;
+    });
+    return this.#writing;
+  }
+
+  /** From now on a full disk fails a write. */
+  giveUpWaiting(): void {
+    this.#isGivenUp = true;
+    this.#wakeRetry?.();
+  }
+
+  /** Makes sure that the buffer is never written or read: every later call throws `error`. */
+  abandon(error: unknown): void {
+    this.#failure ??= { error };
+    this.#disarm();
+    this.giveUpWaiting();
+  }
+
+  get #isFull(): boolean {
+    return this.#bytes > this.#deps.options.bufferBytes;
+  }
+
+  async #write(): Promise<void> {
+    this.#assertSound();
+    if (this.#head === undefined) return;
+    const operations: BatchOperation[] = [];
+    for (const [name, value] of this.#buffer) {
+      const key = keyOf(name);
+      operations.push(value === null ? { type: "delete", key } : { type: "put", key, value });
+    }
+    operations.push({ type: "put", key: HEAD_KEY, value: encodeHead(this.#head) });
+    while (!(await this.#tryBatch(operations))) this.#assertSound();
+    this.#buffer.clear();
+    this.#bytes = 0;
+    this.#head = undefined;
+  }
+
+  /** @returns false, after a pause, if the disk had no room */
+  async #tryBatch(operations: readonly BatchOperation[]): Promise<boolean> {
+    try {
+      await this.#db.batch(operations);
+      return true;
+    } catch (error) {
+      if (!isPassing(error) || this.#isGivenUp) {
+        this.#failure ??= { error };
+        if (!this.#isGivenUp) this.#deps.onFailed(error);
+        throw error;
+      }
+      this.#deps.onStalled(error);
+      await this.#pause();
+      return false;
+    }
+  }
+
+  #pause(): Promise<void> {
+    return new Promise((resolve) => {
+      const cancel = this.#deps.clock.schedule(RETRY_MS, resolve);
+      this.#wakeRetry = () => {
+        cancel();
+        resolve();
+      };
+    });
+  }
+
+  #disarm(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+  }
+
+  #assertSound(): void {
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  #buffered(key: Uint8Array): Uint8Array | null | undefined {
+    this.#assertSound();
+    return this.#buffer.size === 0 ? undefined : this.#buffer.get(nameOf(key));
+  }
+
+  /** Scans the store between the buffered keys, so a value that they replace is never read. */
+  *#walk<Row>(
+    range: KeyRange,
+    scan: (view: Bitcask | Snapshot, part: ScanOptions) => Iterable<Row>,
+    toRow: (key: Uint8Array, value: Uint8Array) => Row,
+  ): Generator<Row, void, undefined> {
+    this.#assertSound();
+    const names = namesIn(range, this.#buffer.keys());
+    if (names.length === 0) {
+      yield* scan(this.#db, range);
+      return;
+    }
+    const values = names.map((name) => this.#buffer.get(name));
+    const [start, end] = range.reverse === true ? ["lt", "gt"] : ["gt", "lt"];
+    const view = this.#db.snapshot();
+    try {
+      let rest = range;
+      for (const [at, name] of names.entries()) {
+        const key = keyOf(name);
+        yield* scan(view, { ...rest, [end]: key });
+        const value = values[at];
+        if (value) yield toRow(key, value);
+        rest = { ...range, [start]: key };
+      }
+      yield* scan(view, rest);
+    } finally {
+      view.release();
+    }
+  }
+}
+
+function keyOf(name: string): Buffer {
+  return Buffer.from(name, "latin1");
+}
+
+/** The names that are in a range, in its order. Names compare like their keys. */
+function namesIn(range: KeyRange, names: Iterable<string>): string[] {
+  const bounds = [range.gt, range.gte, range.prefix, range.lt];
+  const [gt = "", gte = "", prefix = "", lt] = bounds.map((key) => key && nameOf(key));
+  const found: string[] = [];
+  for (const name of names) {
+    const isInside = name > gt && name >= gte && (lt === undefined || name < lt);
+    if (isInside && name.startsWith(prefix)) found.push(name);
+  }
+  found.sort();
+  return range.reverse === true ? found.reverse() : found;
+}
