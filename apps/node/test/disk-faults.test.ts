@@ -31,6 +31,13 @@ async function withDisk(
   }
 }
 
+/** Waits until a shard has written a value from its buffer to its store. */
+async function untilStored(disk: MemoryFileSystem, stored: Buffer): Promise<void> {
+  const holds = (path: string): boolean =>
+    path.endsWith(".data") && Buffer.from(disk.contents(path)).includes(stored);
+  await expect.poll(() => disk.paths().some(holds)).toBe(true);
+}
+
 /** A process that hears no signal and prints nothing. */
 const silentIo: ProcessIo = {
   environment: {},
@@ -120,6 +127,9 @@ test("a store that is full holds up its shard, and loses and doubles nothing", a
     await kv.put({ key, value: bytes("0") });
     const full = { type: "error", code: "ENOSPC" } as const;
     disk.faults.add({ kind: "write", path: /shards/, fault: full });
+    // This fills the shard's buffer, so the next write has to wait for the store.
+    await kv.put({ key, value: Buffer.alloc(70_000) });
+    await kv.put({ key, value: bytes("0") });
     const calls = Array.from({ length: 20 }, (_, i) =>
       kv.compareAndSet({
         key,
@@ -142,6 +152,7 @@ test("a damaged record is named, and the others are served", async () => {
     const damaged = Buffer.from("the damaged value");
     await kv.put({ key: bytes("bad"), value: damaged });
     await kv.put({ key, value });
+    await untilStored(disk, damaged);
     for (const path of disk.paths()) {
       const handle = await disk.open(path, "read");
       const content = Buffer.alloc(await handle.size());
@@ -162,7 +173,9 @@ test("a damaged record is named, and the others are served", async () => {
 test("a failed read is told as such, and the next one may succeed", async () => {
   const disk = new MemoryFileSystem();
   await withDisk(disk, async ({ kv }) => {
-    await kv.put({ key, value });
+    const stored = Buffer.from("the stored value");
+    await kv.put({ key, value: stored });
+    await untilStored(disk, stored);
     disk.faults.add({ kind: "read", fault: { type: "error", code: "EIO" } });
     expect(await failureOf(kv.get({ key }))).toMatchObject({
       status: "UNAVAILABLE",

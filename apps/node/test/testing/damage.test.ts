@@ -1,6 +1,7 @@
 import { join } from "node:path";
 import { Consistency } from "@titan/proto";
 import { expect, test } from "vitest";
+import { partsOf } from "../../src/running-node.js";
 import { TestCluster } from "../../src/testing/index.js";
 import { bytes, connect } from "../support/test-node.js";
 import { damage } from "./support/damage.js";
@@ -13,6 +14,11 @@ async function filledCluster(nodes: number): Promise<TestCluster> {
   const client = cluster.client();
   await Promise.all(KEYS.map((key) => client.put(key, valueOf(key))));
   await cluster.caughtUp();
+  for (const id of cluster.nodes) {
+    // Pinning writes the buffered values to the store, where the tests damage them.
+    const replica = partsOf(cluster.node(id)).cluster.replicas.replica(0);
+    (await replica?.pin({ type: "linearizable" }, { timeoutMs: 30_000 }))?.view.release();
+  }
   return cluster;
 }
 

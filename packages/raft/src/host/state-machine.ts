@@ -52,8 +52,12 @@ export interface TakenSnapshot {
  */
 export interface OnDiskStateMachine {
   readonly kind: "on-disk";
-  /** Opens the state. @returns the index of the last command in it; 0 when it is empty */
-  open(): Promise<number>;
+  /**
+   * Opens the state.
+   * @param fail stops the group: for work that fails in the background, between two calls
+   * @returns the index of the last command in it; 0 when it is empty
+   */
+  open(fail?: (error: unknown) => void): Promise<number>;
   /** Applies commands, one at least, and stores the last one's index with their effects. */
   apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults>;
   /**
