@@ -25,8 +25,15 @@ export function hostObserver(
     readonly onLogFailed: (error: unknown) => void;
     readonly onGroupFailed: (error: unknown) => void;
   },
+  metrics: HostObserver = {},
 ): HostObserver {
   return {
+    ...metrics,
+    onGroupEvent: (group, event) => {
+      metrics.onGroupEvent?.(group, event);
+      logger.debug({ ...nameOf(group), event }, "Raft event");
+    },
+    onCompacted: (group, index) => logger.debug({ ...nameOf(group), index }, "log compacted"),
     onLogFailed: (error) => told.onLogFailed(error),
     onGroupFailed: (group, error) => {
       logger.error(
@@ -49,11 +56,12 @@ export function hostObserver(
       if (lateMs >= LATE_MS)
         logger.warn({ lateMs: Math.round(lateMs) }, "this process stood still");
     },
-    onSnapshotFailed: (group, error) =>
+    onSnapshotFailed: (group, error) => {
+metrics.onSnapshotFailed?.(group, error);
       logger.warn(
         { ...nameOf(group), error },
         "a snapshot was not made or sent; it is tried again",
-      ),
+      );},
   };
 }
 

@@ -1,7 +1,7 @@
 /** Calls from node to node, over the peers' transport. */
 import type { CallLimits } from "../shard/shard-replica.js";
 
-/** What may be asked of a peer. The numbers are on the wire. */
+/** What may be asked of a peer. The numbers are on the wire, and below `TRACED_FLAG`. */
 export const PEER_METHODS = {
   propose: 1,
   read: 2,
@@ -14,6 +14,7 @@ export const PEER_METHODS = {
   nodeStatus: 9,
   checksum: 10,
   audit: 11,
+  logLevels: 12,
 } as const;
 
 export type PeerMethod = keyof typeof PEER_METHODS;

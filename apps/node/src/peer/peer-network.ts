@@ -20,6 +20,9 @@ import {
   type PeerStats,
 } from "./peer-options.js";
 import { PEER_STREAM_HEADER } from "./peer-record.js";
+import type { CallMonitor } from "../monitoring/call-monitor.js";
+import { endWith } from "../monitoring/call-trace.js";
+import { handlersOf, TRACED_FLAG, withTraceparent } from "./traced-calls.js";
 
 export interface PeerNetworkDeps {
   /** Of this node. */
@@ -29,6 +32,9 @@ export interface PeerNetworkDeps {
   readonly clock: PeerClock;
   readonly random: PeerRandom;
   readonly logger: Pick<Logger, "error" | "warn">;
+  readonly monitor?: CallMonitor | undefined;
+  /** Whether every node of the cluster understands traced calls. @default false */
+  readonly mayTrace?: () => boolean;
 }
 
 /** Between looks for calls whose time is over. */
@@ -65,7 +71,8 @@ export class PeerNetwork implements PeerCalls {
   serve(method: PeerMethod, handler: PeerHandler): void {
     const number = PEER_METHODS[method];
     if (this.#handlers.has(number)) throw new Error(`${method} is served already`);
-    this.#handlers.set(number, handler);
+const { plain, traced } = handlersOf(method, handler, this.#deps.monitor);
+this.#handlers.set(number, plain).set(number | TRACED_FLAG, traced);
   }
 
   call(to: number, method: PeerMethod, body: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
@@ -77,7 +84,11 @@ export class PeerNetwork implements PeerCalls {
       return Promise.reject(new KvError({ code: "PEER_UNREACHABLE", message }));
     }
     this.#sweepLater();
-    return link.call(number, body, limits);
+const step = limits.trace?.begin("peer.call", to);
+const answer = step?.traceparent !== undefined && this.#deps.mayTrace?.() === true
+ ? link.call(number | TRACED_FLAG, withTraceparent(step.traceparent, body), limits) : link.call(number, body, limits);
+if (step !== undefined) endWith(step, answer);
+return answer;
   }
 
   /**

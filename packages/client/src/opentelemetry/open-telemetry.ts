@@ -5,6 +5,8 @@
 
 import {
   type Attributes,
+  isSpanContextValid,
+  TraceFlags,
   type Meter,
   metrics,
   type Span,
@@ -30,7 +32,8 @@ const BOUNDARIES = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
 
 /**
  * An interceptor that makes a span of each call, a child of the active one, and counts its duration in
- * `db.client.operation.duration`. Keys and values are not recorded.
+ * `db.client.operation.duration`. Keys and values are not recorded. Nodes that run with
+ * `--tracing` continue the trace.
  * `new TitanClient({ interceptors: [openTelemetry()] })`
  */
 export function openTelemetry(options: OpenTelemetryOptions = {}): Interceptor {
@@ -46,6 +49,7 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): Interceptor {
     const name = call.keyspace === undefined ? call.method : `${call.method} ${call.keyspace}`;
     const startedMs = performance.now();
     const span = tracer.startSpan(name, { kind: SpanKind.CLIENT, attributes });
+    call.traceparent = traceparentOf(span);
     let found: Attributes = {};
     try {
       const summary = await next();
@@ -59,6 +63,14 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): Interceptor {
       duration.record((performance.now() - startedMs) / 1_000, { ...attributes, ...found });
     }
   };
+}
+
+/** Also sent for a span that is not sampled, so that the nodes follow that decision. */
+function traceparentOf(span: Span): string | undefined {
+  // The tracers that users write for their tests often leave this method out.
+  const context = (span as Partial<Span>).spanContext?.();
+  if (context === undefined || !isSpanContextValid(context)) return undefined;
+  return `00-${context.traceId}-${context.spanId}-0${context.traceFlags & TraceFlags.SAMPLED}`;
 }
 
 function attributesOf({ method, keyspace }: InterceptedCall): Attributes {

@@ -1,0 +1,75 @@
+/** How routing, peers and replicas report where a call spends its time. */
+
+export type StepName = "peer.call" | "raft.propose" | "raft.read" | "store.read";
+
+/** A part of a call that has begun. */
+export interface TraceStep {
+  /** The W3C trace context to send to a peer, if the call is sampled. */
+  readonly traceparent: string | undefined;
+  end(error?: unknown): void;
+}
+
+/** Travels in `CallLimits`. It is absent unless tracing or the slow log is on. */
+export interface CallTrace {
+  /** @param subject the peer's number for `peer.call`, otherwise the shard */
+  begin(name: StepName, subject: number): TraceStep;
+}
+
+interface Traced {
+  readonly trace?: CallTrace | undefined;
+}
+
+/** Records a step from now until `work` settles. @returns `work` itself */
+export function traced<Result>(
+  { trace }: Traced,
+  name: StepName,
+  shard: number,
+  work: Promise<Result>,
+): Promise<Result> {
+  if (trace !== undefined) endWith(trace.begin(name, shard), work);
+  return work;
+}
+
+/** Records synchronous work as a step. */
+export function tracedSync<Result>(
+  { trace }: Traced,
+  name: StepName,
+  shard: number,
+  work: () => Result,
+): Result {
+  const step = trace?.begin(name, shard);
+  try {
+    const result = work();
+    step?.end();
+    return result;
+  } catch (error) {
+    step?.end(error);
+    throw error;
+  }
+}
+
+export function endWith(step: Pick<TraceStep, "end">, work: Promise<unknown>): void {
+  work.then(
+    () => step.end(),
+    (error: unknown) => step.end(error),
+  );
+}
+
+/** The trace of work that several calls share. A peer continues the first sampled one. */
+export class SharedTrace implements CallTrace {
+  readonly #traces: CallTrace[] = [];
+
+  add(trace: CallTrace): void {
+    this.#traces.push(trace);
+  }
+
+  begin(name: StepName, subject: number): TraceStep {
+    const steps = this.#traces.map((trace) => trace.begin(name, subject));
+    return {
+      traceparent: steps.find((step) => step.traceparent !== undefined)?.traceparent,
+      end: (error) => {
+        for (const step of steps) step.end(error);
+      },
+    };
+  }
+}

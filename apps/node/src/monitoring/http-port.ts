@@ -1,0 +1,103 @@
+/**
+ * The HTTP port. Each connection carries one request and has a fixed time for everything, from the
+ * handshake to reading the answer. At the limit of connections the oldest idle one makes room, so
+ * silent connections cannot keep probes and scrapes out.
+ */
+import { once } from "node:events";
+import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { type AddressInfo, createServer as createListener, type Socket } from "node:net";
+import type { Clock } from "@titan/bitcask";
+import { reasonOf } from "@titan/platform";
+import type { Logger } from "../logger.js";
+import { NodeError } from "../node-error.js";
+
+export const MAX_CONNECTIONS = 128;
+export const CONNECTION_MS = 15_000;
+
+export interface Page {
+  readonly status: number;
+  readonly body: string;
+  readonly contentType?: string;
+}
+
+export interface HttpPortDeps {
+  /** By path. */
+  readonly pages: ReadonlyMap<string, () => Page | Promise<Page>>;
+  readonly clock: Pick<Clock, "schedule">;
+  readonly logger: Logger;
+}
+
+export interface HttpPort {
+  /** `HOST:PORT`, with the actual port. */
+  readonly address: string;
+  close(): Promise<void>;
+}
+
+/** @throws NodeError `NODE_ADDRESS` */
+export async function openHttpPort(address: string, deps: HttpPortDeps): Promise<HttpPort> {
+  const http = createServer((request, response) => void answer(request, response, deps));
+  http.maxRequestsPerSocket = 1;
+  const sockets = new Set<Socket>();
+  const drop = (socket: Socket): void => {
+    sockets.delete(socket);
+    socket.destroy();
+  };
+  const listener = createListener({ allowHalfOpen: true }, (socket) => {
+    if (sockets.size >= MAX_CONNECTIONS) {
+      const open = [...sockets];
+      drop(open.find(({ bytesRead }) => bytesRead === 0) ?? open[0] ?? socket);
+    }
+    sockets.add(socket);
+    const cancel = deps.clock.schedule(CONNECTION_MS, () => drop(socket));
+    socket.on("error", () => drop(socket));
+    socket.once("close", () => {
+      cancel();
+      sockets.delete(socket);
+    });
+    http.emit("connection", socket);
+  });
+  const host = address.slice(0, address.lastIndexOf(":"));
+  listener.listen(Number(address.slice(host.length + 1)), host.replace(/^\[|\]$/g, ""));
+  await once(listener, "listening").catch((cause: unknown) => {
+    const message = `cannot listen on ${address}: ${reasonOf(cause)}. Choose another --http-addr`;
+    throw new NodeError("NODE_ADDRESS", message, { cause });
+  });
+  listener.on("error", (error) => deps.logger.warn({ error }, "an HTTP connection was lost"));
+  return {
+    address: `${host}:${(listener.address() as AddressInfo).port}`,
+    close: () =>
+      new Promise((resolve) => {
+        listener.close(() => resolve());
+        for (const socket of sockets) drop(socket);
+      }),
+  };
+}
+
+async function answer(request: IncomingMessage, response: ServerResponse, deps: HttpPortDeps) {
+  const { status, body, contentType = "text/plain; charset=utf-8" } = await pageOf(request, deps);
+  response.writeHead(status, {
+    "content-type": contentType,
+    "content-length": Buffer.byteLength(body),
+    "cache-control": "no-store",
+    allow: "GET, HEAD",
+    connection: "close",
+  });
+  response.end(body);
+}
+
+async function pageOf(request: IncomingMessage, { pages, logger }: HttpPortDeps): Promise<Page> {
+  const path = request.url?.split("?")[0] ?? "";
+  const page = pages.get(path);
+  if (page === undefined) {
+    return { status: 404, body: `This port serves ${[...pages.keys()].join(", ")}.\n` };
+  }
+  if (request.method !== "GET" && request.method !== "HEAD") {
+    return { status: 405, body: "Use GET.\n" };
+  }
+  try {
+    return await page();
+  } catch (error) {
+    logger.error({ error, path }, "an HTTP request failed");
+    return { status: 500, body: "Internal error; the node's log has the details.\n" };
+  }
+}

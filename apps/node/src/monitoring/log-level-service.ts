@@ -1,0 +1,83 @@
+/** MonitoringService: reads and changes the log levels of this node and of its peers. */
+import { reasonOf } from "@titan/platform";
+import type { MonitoringServiceImplementation, NodeLogLevels } from "@titan/proto";
+import type { CallContext } from "nice-grpc";
+import { z } from "zod";
+import type { ClusterFoundation } from "../cluster/open-cluster.js";
+import { invalidField, KvError } from "../kv/kv-error.js";
+import type { PeerCalls } from "../peer/peer-calls.js";
+import { timeLeft } from "../services/call-deadline.js";
+import type { Calls } from "../services/calls.js";
+import { COMPONENTS, LOG_LEVELS, type LogLevels } from "./log-levels.js";
+
+const PEER_TIMEOUT_MS = 3_000;
+const LEVELS = [...LOG_LEVELS, "default"] as const;
+const pairSchema = z.object({ component: z.string(), level: z.string() });
+/** Between peers, in JSON: a request lists the levels to set, and its answer all levels. */
+const pairsSchema = z.array(pairSchema);
+type Pair = z.output<typeof pairSchema>;
+
+export function serveLogLevels(peers: PeerCalls, levels: LogLevels): void {
+  peers.serve("logLevels", async (_from, body) => {
+    for (const { components, level } of decode(body).map(toChange)) {
+      for (const component of components) levels.set(component, level);
+    }
+    return encode(COMPONENTS.map((component) => ({ component, level: levels.get(component) })));
+  });
+}
+
+export function createMonitoringService(
+  cluster: () => Pick<ClusterFoundation, "map" | "calls">,
+  calls: Calls,
+): MonitoringServiceImplementation {
+  const ask = async (nodeId: string, changes: readonly Pair[], context: CallContext) => {
+    const { map, calls: peers } = cluster();
+    const nodes = map.current.nodes.filter(
+      ({ id, state }) => state !== "left" && (nodeId === "" || id === nodeId),
+    );
+    if (nodes.length === 0) {
+      throw new KvError({ code: "NODE_UNKNOWN", message: `the cluster has no node '${nodeId}'` });
+    }
+    const limits = { timeoutMs: timeLeft(context, PEER_TIMEOUT_MS) };
+    const answers = nodes.map(async ({ id, number }): Promise<NodeLogLevels> => {
+      try {
+        const answer = await peers.call(number, "logLevels", encode(changes), limits);
+        return { nodeId: id, levels: decode(answer), failure: "" };
+      } catch (error) {
+        const isOld = error instanceof KvError && error.code === "NOT_IMPLEMENTED";
+        const failure = isOld ? "it runs an older release; upgrade it" : reasonOf(error);
+        return { nodeId: id, levels: [], failure };
+      }
+    });
+    return { nodes: await Promise.all(answers) };
+  };
+  return {
+    getLogLevels: calls.read(({ nodeId }, context) => ask(nodeId, [], context)),
+    setLogLevel: calls.write(
+      () => 0,
+      ({ nodeId, ...change }, context) => {
+        toChange(change);
+        return ask(nodeId, [change], context);
+      },
+    ),
+  };
+}
+
+/** @throws KvError `FIELD_INVALID` */
+function toChange(asked: Pair) {
+  const components = COMPONENTS.filter((name) => [name, ""].includes(asked.component));
+  if (components.length === 0) {
+    throw invalidField("component", `expected one of ${COMPONENTS.join(", ")}`);
+  }
+  const level = LEVELS.find((name) => name === asked.level);
+  if (level === undefined) throw invalidField("level", `expected one of ${LEVELS.join(", ")}`);
+  return { components, level };
+}
+
+function encode(pairs: readonly Pair[]): Uint8Array {
+  return Buffer.from(JSON.stringify(pairs));
+}
+
+function decode(bytes: Uint8Array): Pair[] {
+  return pairsSchema.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
+}

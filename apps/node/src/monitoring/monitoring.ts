@@ -1,0 +1,85 @@
+/** Puts together the monitoring that the settings ask for. What is off is not even loaded. */
+import type { Clock } from "@titan/bitcask";
+import type { HostObserver } from "@titan/raft";
+import type { Settings } from "../config/settings.js";
+import type { Logger } from "../logger.js";
+import { CallMonitor } from "./call-monitor.js";
+import type { HttpPort, Page } from "./http-port.js";
+import { loggerOf } from "./log-levels.js";
+import { liveness, readiness, type WatchedParts } from "./probes.js";
+import { SlowLog } from "./slow-log.js";
+import type { Spans } from "./spans.js";
+
+const DEFAULT_SLOW_MS = 500;
+
+export interface Monitoring {
+  readonly httpAddress: string | undefined;
+  readonly calls: CallMonitor;
+  readonly raft: HostObserver;
+  /** Adds parts of the node as they open. */
+  watch(parts: WatchedParts): void;
+  close(): Promise<void>;
+}
+
+interface MonitoringDeps {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * @returns undefined if the HTTP port, the slow log and tracing are all off
+ * @throws NodeError `NODE_ADDRESS`
+ */
+export async function openMonitoring(
+  { httpAddr, slowCallThreshold, tracing }: Settings,
+  deps: MonitoringDeps,
+): Promise<Monitoring | undefined> {
+  const { clock, logger } = deps;
+  const hasHttp = httpAddr !== undefined;
+  const slowMs = slowCallThreshold ?? (hasHttp ? DEFAULT_SLOW_MS : 0);
+  if (!hasHttp && slowMs === 0 && !tracing) return undefined;
+  const slowLog = slowMs === 0 ? undefined : new SlowLog(slowMs, clock, loggerOf(logger, "slow"));
+  const spans = tracing ? await loadSpans(deps) : undefined;
+  const metrics = hasHttp ? (await import("./node-metrics.js")).createNodeMetrics(clock) : undefined;
+  const calls = new CallMonitor({ clock, count: metrics?.count, slowLog, spans });
+  let parts: WatchedParts = {};
+  let port: HttpPort | undefined;
+  if (hasHttp && metrics !== undefined) {
+    const pages = new Map<string, () => Page | Promise<Page>>([
+      ["/metrics", () => metrics.page({ ...parts, calls })],
+      ["/livez", () => liveness(parts)],
+      ["/readyz", () => readiness(parts)],
+    ]);
+    const { openHttpPort } = await import("./http-port.js");
+    port = await openHttpPort(httpAddr, { ...deps, pages }).catch((error: unknown) => {
+      metrics.stop();
+      throw error;
+    });
+    logger.info({ http: port.address }, "the HTTP port is open");
+  }
+  return {
+    httpAddress: port?.address,
+    calls,
+    raft: calls.observer(metrics?.raft),
+    watch: (more) => {
+      parts = { ...parts, ...more };
+      calls.nodeId = parts.nodeId ?? "";
+    },
+    close: async () => {
+      metrics?.stop();
+      await port?.close();
+    },
+  };
+}
+
+async function loadSpans({ clock, logger }: MonitoringDeps): Promise<Spans> {
+  const spans = new (await import("./spans.js")).Spans(clock);
+  if (!spans.hasProvider) {
+    logger.warn(
+      {},
+      "--tracing records nothing until an OpenTelemetry SDK is registered: " +
+        "load one with NODE_OPTIONS=--import, as docs/monitoring.md shows",
+    );
+  }
+  return spans;
+}

@@ -1,0 +1,67 @@
+/** All metrics of one node. This file and prom-client are loaded only with `--http-addr`. */
+import type { Clock } from "@titan/bitcask";
+import { Registry } from "prom-client";
+import { VERSION } from "../version.js";
+import type { CallMonitor } from "./call-monitor.js";
+import { clusterMetrics } from "./cluster-metrics.js";
+import { callMetrics, probeEventLoop, raftMetrics } from "./event-metrics.js";
+import type { Page } from "./http-port.js";
+import { readiness, type WatchedParts } from "./probes.js";
+import { Sampler } from "./sampler.js";
+
+type Watched = WatchedParts & { readonly calls: CallMonitor };
+
+/** A page is reused for this many times as long as it took to make: scrapes get a tenth at most. */
+const REUSE_FACTOR = 9;
+const MAX_REUSE_MS = 1_000;
+
+export function createNodeMetrics(clock: Clock) {
+  const registry = new Registry();
+  const node = new Sampler<Watched>(registry);
+  declareNode(node);
+  declareProcess(node);
+  const sampleCluster = clusterMetrics(registry);
+  let body = Promise.resolve("");
+  let reuseUntilMs = Number.NEGATIVE_INFINITY;
+  const render = async (watched: Watched): Promise<string> => {
+    const startMs = clock.monotonicMs();
+    node.sample(watched);
+    sampleCluster(watched.cluster);
+    const text = await registry.metrics();
+    const endMs = clock.monotonicMs();
+    reuseUntilMs = endMs + Math.min(MAX_REUSE_MS, REUSE_FACTOR * (endMs - startMs));
+    return text;
+  };
+  return {
+    count: callMetrics(registry),
+    raft: raftMetrics(registry),
+    stop: probeEventLoop(registry, clock),
+    page: async (watched: Watched): Promise<Page> => {
+      if (clock.monotonicMs() >= reuseUntilMs) body = render(watched);
+      return { status: 200, body: await body, contentType: registry.contentType };
+    },
+  };
+}
+
+function declareNode(add: Sampler<Watched>): void {
+  add.by("version", "titan_build_info", "Always 1.", () => [[VERSION, 1]]);
+  add.by("node", "titan_node_info", "Always 1.", ({ calls }) => calls.nodeId === "" ? [] : [[calls.nodeId, 1]]);
+  add.one("titan_ready", "1 if /readyz succeeds.", (parts) => readiness(parts).status === 200);
+  add.one("titan_calls_in_flight", "Calls under way.", ({ calls }) => calls.open.unary + calls.open.scan);
+  add.one("titan_watches", "Open watches.", ({ calls }) => calls.open.watch);
+  add.one("titan_slow_calls_total", "Slow calls.", ({ calls }) => calls.deps.slowLog?.total);
+  add.one("titan_log_size_bytes", "Size of the log's files.", ({ log }) => log?.stats().fileBytes);
+  add.one("titan_log_queued_bytes", "Entries waiting for the disk.", ({ log }) => log?.stats().queuedBytes);
+  add.one("titan_log_pending_write_seconds", "Age of the write under way.", ({ log }) => log && log.stats().pendingWriteMs / 1000);
+}
+
+function declareProcess(add: Sampler<Watched>): void {
+  add.one("titan_process_start_time_seconds", "When the process started, in Unix time.", () => performance.timeOrigin / 1000);
+  add.one("titan_process_cpu_seconds_total", "User and system CPU time.", () => {
+    const { user, system } = process.cpuUsage();
+    return (user + system) / 1e6;
+  });
+  add.one("titan_process_resident_memory_bytes", "Resident set.", () => process.memoryUsage.rss());
+  add.one("titan_process_heap_used_bytes", "Heap in use.", () => process.memoryUsage().heapUsed);
+  add.one("titan_event_loop_busy_seconds_total", "Time that the event loop was not idle.", () => performance.eventLoopUtilization().active / 1000);
+}

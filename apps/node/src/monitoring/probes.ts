@@ -1,0 +1,37 @@
+/** What /livez and /readyz check. Both answer from memory, without a peer or the disk. */
+import type { RaftWal } from "@titan/raft/wal";
+import type { Cluster } from "../cluster/cluster.js";
+import type { HealthState } from "../services/health-service.js";
+import type { StoreFailure } from "../store-failure.js";
+import type { Page } from "./http-port.js";
+
+/** The parts of a node that are open. The HTTP port answers before any of them is. */
+export interface WatchedParts {
+  readonly nodeId?: string;
+  readonly failure?: StoreFailure;
+  readonly health?: HealthState;
+  readonly log?: RaftWal;
+  readonly cluster?: Cluster;
+}
+
+/** Fails only where a restart helps, so neither while the node starts nor without a majority. */
+export function liveness({ failure }: WatchedParts): Page {
+  return pageOf([["disk", failure?.hasFailed !== true, "a write failed; check the disk, restart"]]);
+}
+
+/** One shard without a leader must not take its nodes away from the clients of all others. */
+export function readiness({ health, cluster }: WatchedParts): Page {
+  const groups = cluster === undefined ? [] : [cluster.meta, ...cluster.replicas.replicas()];
+  const hasLeader = groups.some(({ leader }) => leader !== undefined);
+  return pageOf([
+    ["serving", health?.isServing === true, "the node is starting or stopping"],
+    ["leader", hasLeader, "the node knows no leader; check that it can reach most other nodes"],
+  ]);
+}
+
+function pageOf(checks: readonly [name: string, isOk: boolean, problem: string][]): Page {
+  const lines = checks.map(([name, isOk, problem]) =>
+    isOk ? `[+]${name} ok\n` : `[-]${name} failed: ${problem}\n`,
+  );
+  return { status: checks.every(([, isOk]) => isOk) ? 200 : 503, body: lines.join("") };
+}

@@ -1,0 +1,41 @@
+/** Declares metrics that are read at each scrape, and so cost nothing in between. */
+import { Counter, Gauge, type Registry } from "prom-client";
+
+/** Undefined leaves the series out. */
+type Value = number | boolean | undefined;
+type Series = Iterable<readonly [label: string | number, value: Value]>;
+
+/** A name that ends in `_total` is a counter, and any other a gauge. */
+export class Sampler<Source> {
+  readonly #registry: Registry;
+  readonly #updates: ((source: Source | undefined) => void)[] = [];
+
+  constructor(registry: Registry) {
+    this.#registry = registry;
+  }
+
+  one(name: string, help: string, read: (source: Source) => Value): void {
+    this.by(undefined, name, help, (source) => [["", read(source)]]);
+  }
+
+  /** A metric with one series for each value of `label`. */
+  by(label: string | undefined, name: string, help: string, read: (from: Source) => Series): void {
+    const labelNames = label === undefined ? [] : [label];
+    const init = { name, help, labelNames, registers: [this.#registry] };
+    const metric = name.endsWith("_total") ? new Counter(init) : new Gauge(init);
+    this.#updates.push((source) => {
+      metric.reset();
+      // A reset leaves a zero behind, which would read as a full disk, for example.
+      if (label === undefined) metric.remove({});
+      for (const [key, value] of source === undefined ? [] : read(source)) {
+        const labels = label === undefined ? {} : { [label]: key };
+        if (value !== undefined) metric.inc(labels, Number(value));
+      }
+    });
+  }
+
+  /** @param source undefined while that part of the node is not open */
+  sample(source: Source | undefined): void {
+    for (const update of this.#updates) update(source);
+  }
+}

@@ -1,0 +1,418 @@
+# Each alert fires for the job "titan", and stays quiet for the job "titan-healthy".
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - series: up{job="titan-healthy", instance="n1"}
+        values: 1+0x90
+      - series: up{job="titan", instance="n1"}
+        values: 0+0x90
+    alert_rule_test:
+      - alertname: TitanNodeDown
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 does not answer scrapes.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannodedown
+
+  - interval: 1m
+    input_series:
+      - series: titan_ready{job="titan-healthy", instance="n1"}
+        values: 1+0x90
+      - series: titan_ready{job="titan", instance="n1"}
+        values: 0+0x90
+    alert_rule_test:
+      - alertname: TitanNodeNotReady
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 runs but is not ready.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannodenotready
+
+  - interval: 1m
+    input_series:
+      - series: titan_shard_has_leader{job="titan-healthy", instance="n1", shard="3"}
+        values: 1+0x90
+      - series: titan_shard_has_leader{job="titan", instance="n1", shard="3"}
+        values: 0+0x90
+    alert_rule_test:
+      - alertname: TitanNoLeader
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan, shard: "3" }
+            exp_annotations:
+              summary: Shard 3 has no leader.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannoleader
+
+  - interval: 1m
+    input_series:
+      - series: titan_meta_has_leader{job="titan-healthy", instance="n1"}
+        values: 1+0x90
+      - series: titan_meta_has_leader{job="titan", instance="n1"}
+        values: 0+0x90
+    alert_rule_test:
+      - alertname: TitanNoMetaLeader
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan }
+            exp_annotations:
+              summary: The meta group has no leader.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannometaleader
+
+  - interval: 1m
+    input_series:
+      - series: titan_peer_up{job="titan-healthy", instance="n1", peer="n2"}
+        values: 1+0x90
+      - series: titan_peer_up{job="titan", instance="n1", peer="n2"}
+        values: 0+0x90
+    alert_rule_test:
+      - alertname: TitanPeerUnreachable
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1, peer: n2 }
+            exp_annotations:
+              summary: n1 cannot reach n2.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanpeerunreachable
+
+  - interval: 1m
+    input_series:
+      - series: titan_raft_elections_won_total{job="titan-healthy", instance="n1"}
+        values: 32+0x90
+      - series: titan_raft_elections_won_total{job="titan", instance="n1"}
+        values: 0+1x90
+    alert_rule_test:
+      - alertname: TitanFrequentElections
+        eval_time: 26m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 keeps winning new elections.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanfrequentelections
+
+  - interval: 1m
+    input_series:
+      - series: titan_shard_lag_entries{job="titan-healthy", instance="n1", shard="3"}
+        values: 500+0x90
+      - series: titan_shard_lag_entries{job="titan", instance="n1", shard="3"}
+        values: 20000+0x90
+    alert_rule_test:
+      - alertname: TitanReplicaLagging
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1, shard: "3" }
+            exp_annotations:
+              summary: A replica of shard 3 is far behind.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanreplicalagging
+
+  - interval: 1m
+    input_series:
+      - series: titan_replicas_damaged{job="titan-healthy", instance="n1"}
+        values: 0+0x90
+      - series: titan_replicas_divergent{job="titan-healthy", instance="n1"}
+        values: 0+0x90
+      - series: titan_raft_groups_failed{job="titan-healthy", instance="n1"}
+        values: 0+0x90
+      - series: titan_replicas_damaged{job="titan", instance="n1"}
+        values: 1+0x90
+      - series: titan_replicas_divergent{job="titan", instance="n1"}
+        values: 0+0x90
+      - series: titan_raft_groups_failed{job="titan", instance="n1"}
+        values: 0+0x90
+    alert_rule_test:
+      - alertname: TitanReplicaDamaged
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 reports a damaged, divergent or stopped replica.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanreplicadamaged
+
+  - interval: 1m
+    input_series:
+      - series: titan_calls_total{job="titan-healthy", instance="n1", code="OK"}
+        values: 0+100x90
+      - series: titan_calls_total{job="titan-healthy", instance="n1", code="KEY_EMPTY"}
+        values: 0+50x90
+      - series: titan_calls_total{job="titan-healthy", instance="n1", code="TIMED_OUT"}
+        values: 0+1x90
+      - series: titan_calls_total{job="titan", instance="n1", code="OK"}
+        values: 0+100x90
+      - series: titan_calls_total{job="titan", instance="n1", code="KEY_EMPTY"}
+        values: 0+0x90
+      - series: titan_calls_total{job="titan", instance="n1", code="TIMED_OUT"}
+        values: 0+10x90
+    alert_rule_test:
+      - alertname: TitanCallsFailing
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan, instance: n1 }
+            exp_annotations:
+              summary: Over 5% of the calls to n1 fail.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsfailing
+
+  - interval: 1m
+    input_series:
+      - series: titan_call_duration_seconds_bucket{job="titan-healthy", instance="n1", method="put", le="0.5"}
+        values: 0+600x90
+      - series: titan_call_duration_seconds_bucket{job="titan-healthy", instance="n1", method="put", le="1"}
+        values: 0+600x90
+      - series: titan_call_duration_seconds_bucket{job="titan-healthy", instance="n1", method="put", le="+Inf"}
+        values: 0+600x90
+      - series: titan_call_duration_seconds_bucket{job="titan", instance="n1", method="put", le="0.5"}
+        values: 0+0x90
+      - series: titan_call_duration_seconds_bucket{job="titan", instance="n1", method="put", le="1"}
+        values: 0+600x90
+      - series: titan_call_duration_seconds_bucket{job="titan", instance="n1", method="put", le="+Inf"}
+        values: 0+600x90
+    alert_rule_test:
+      - alertname: TitanCallsSlow
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: Over 1% of the calls to n1 take more than 500 ms.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsslow
+
+  - interval: 1m
+    input_series:
+      - series: titan_calls_refused_total{job="titan-healthy", instance="n1", code="OVERLOADED"}
+        values: 0+6x90
+      - series: titan_calls_refused_total{job="titan", instance="n1", code="OVERLOADED"}
+        values: 0+600x90
+    alert_rule_test:
+      - alertname: TitanCallsThrottled
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1, code: OVERLOADED }
+            exp_annotations:
+              summary: n1 refuses calls as OVERLOADED.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsthrottled
+
+  - interval: 1m
+    input_series:
+      - series: titan_calls_refused_total{job="titan-healthy", instance="n1", code="UNAUTHENTICATED"}
+        values: 0+1x90
+      - series: titan_calls_refused_total{job="titan", instance="n1", code="UNAUTHENTICATED"}
+        values: 0+60x90
+    alert_rule_test:
+      - alertname: TitanCallsDenied
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1, code: UNAUTHENTICATED }
+            exp_annotations:
+              summary: n1 denies calls as UNAUTHENTICATED.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsdenied
+
+  - interval: 1m
+    input_series:
+      - series: titan_keyspace_used_keys{job="titan-healthy", instance="n1", keyspace="app"}
+        values: 80+0x90
+      - series: titan_keyspace_quota_keys{job="titan-healthy", instance="n1", keyspace="app"}
+        values: 100+0x90
+      - series: titan_keyspace_used_keys{job="titan", instance="n1", keyspace="app"}
+        values: 95+0x90
+      - series: titan_keyspace_quota_keys{job="titan", instance="n1", keyspace="app"}
+        values: 100+0x90
+    alert_rule_test:
+      - alertname: TitanQuotaNearlyUsed
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, keyspace: app }
+            exp_annotations:
+              summary: Keyspace app has used over 90% of its quota.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanquotanearlyused
+
+  - interval: 1m
+    input_series:
+      - series: titan_disk_free_bytes{job="titan-healthy", instance="n1"}
+        values: 9000-1x90
+      - series: titan_disk_reserve_bytes{job="titan-healthy", instance="n1"}
+        values: 100+0x90
+      - series: titan_disk_free_bytes{job="titan", instance="n1"}
+        values: 9000-50x90
+      - series: titan_disk_reserve_bytes{job="titan", instance="n1"}
+        values: 100+0x90
+    alert_rule_test:
+      - alertname: TitanDiskFilling
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: The disk of n1 will soon reach its reserve.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titandiskfilling
+
+  - interval: 1m
+    input_series:
+      - series: titan_disk_full{job="titan-healthy", instance="n1"}
+        values: 0+0x90
+      - series: titan_disk_full{job="titan", instance="n1"}
+        values: 1+0x90
+    alert_rule_test:
+      - alertname: TitanDiskFull
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 refuses writes because its disk is full.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titandiskfull
+
+  - interval: 1m
+    input_series:
+      - series: titan_log_write_duration_seconds_bucket{job="titan-healthy", instance="n1", le="0.25"}
+        values: 0+600x90
+      - series: titan_log_write_duration_seconds_bucket{job="titan-healthy", instance="n1", le="0.5"}
+        values: 0+600x90
+      - series: titan_log_write_duration_seconds_bucket{job="titan-healthy", instance="n1", le="+Inf"}
+        values: 0+600x90
+      - series: titan_log_write_duration_seconds_bucket{job="titan", instance="n1", le="0.25"}
+        values: 0+0x90
+      - series: titan_log_write_duration_seconds_bucket{job="titan", instance="n1", le="0.5"}
+        values: 0+600x90
+      - series: titan_log_write_duration_seconds_bucket{job="titan", instance="n1", le="+Inf"}
+        values: 0+600x90
+    alert_rule_test:
+      - alertname: TitanDiskSlow
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: The disk of n1 is slow to sync.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titandiskslow
+
+  - interval: 1m
+    input_series:
+      - series: titan_merge_failures_total{job="titan-healthy", instance="n1"}
+        values: 1+0x90
+      - series: titan_merge_failures_total{job="titan", instance="n1"}
+        values: 0+1x90
+    alert_rule_test:
+      - alertname: TitanMergesFailing
+        eval_time: 36m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: Merges keep failing on n1.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanmergesfailing
+
+  - interval: 1m
+    input_series:
+      - series: titan_key_memory_bytes{job="titan-healthy", instance="n1"}
+        values: 80+0x90
+      - series: titan_key_memory_limit_bytes{job="titan-healthy", instance="n1"}
+        values: 100+0x90
+      - series: titan_key_memory_bytes{job="titan", instance="n1"}
+        values: 90+0x90
+      - series: titan_key_memory_limit_bytes{job="titan", instance="n1"}
+        values: 100+0x90
+    alert_rule_test:
+      - alertname: TitanKeyMemoryHigh
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: Keys take over 85% of their memory on n1.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titankeymemoryhigh
+
+  - interval: 1m
+    input_series:
+      - series: titan_event_loop_delay_seconds_bucket{job="titan-healthy", instance="n1", le="0.25"}
+        values: 0+600x90
+      - series: titan_event_loop_delay_seconds_bucket{job="titan-healthy", instance="n1", le="0.5"}
+        values: 0+600x90
+      - series: titan_event_loop_delay_seconds_bucket{job="titan-healthy", instance="n1", le="+Inf"}
+        values: 0+600x90
+      - series: titan_event_loop_delay_seconds_bucket{job="titan", instance="n1", le="0.25"}
+        values: 0+0x90
+      - series: titan_event_loop_delay_seconds_bucket{job="titan", instance="n1", le="0.5"}
+        values: 0+600x90
+      - series: titan_event_loop_delay_seconds_bucket{job="titan", instance="n1", le="+Inf"}
+        values: 0+600x90
+    alert_rule_test:
+      - alertname: TitanEventLoopBlocked
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: The event loop of n1 stalls.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titaneventloopblocked
+
+  - interval: 1m
+    input_series:
+      - series: titan_balancer_failing{job="titan-healthy", instance="n1"}
+        values: 0+0x90
+      - series: titan_balancer_failing{job="titan", instance="n1"}
+        values: 1+0x90
+    alert_rule_test:
+      - alertname: TitanBalancerFailing
+        eval_time: 21m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: The balancer on n1 makes no progress.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanbalancerfailing
+
+  - interval: 1m
+    input_series:
+      - series: titan_peer_clock_offset_seconds{job="titan-healthy", instance="n1", peer="n2"}
+        values: 0.1+0x90
+      - series: titan_peer_clock_offset_seconds{job="titan", instance="n1", peer="n2"}
+        values: -3+0x90
+    alert_rule_test:
+      - alertname: TitanClockSkew
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1, peer: n2 }
+            exp_annotations:
+              summary: The clocks of n1 and n2 differ.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanclockskew
+
+  - interval: 1m
+    input_series:
+      - series: titan_certificate_expiry_timestamp_seconds{job="titan-healthy", instance="n1", certificate="node"}
+        values: 2000000+0x90
+      - series: titan_certificate_expiry_timestamp_seconds{job="titan", instance="n1", certificate="node"}
+        values: 1000000+0x90
+    alert_rule_test:
+      - alertname: TitanCertificateExpiring
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1, certificate: node }
+            exp_annotations:
+              summary: The node certificate of n1 expires soon.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificateexpiring
+
+  - interval: 1m
+    input_series:
+      - series: titan_certificate_expiry_timestamp_seconds{job="titan-healthy", instance="n1", certificate="node"}
+        values: 1000000+0x90
+      - series: titan_certificate_expiry_timestamp_seconds{job="titan", instance="n1", certificate="node"}
+        values: 100000+0x90
+    alert_rule_test:
+      - alertname: TitanCertificateExpiryImminent
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan, instance: n1, certificate: node }
+            exp_annotations:
+              summary: The node certificate of n1 expires in under 2 days.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificateexpiryimminent
+
+  - interval: 1m
+    input_series:
+      - series: titan_build_info{job="titan-healthy", instance="n1", version="1"}
+        values: 1+0x90
+      - series: titan_build_info{job="titan-healthy", instance="n1", version="2"}
+        values: 1+0x20
+      - series: titan_build_info{job="titan", instance="n1", version="1"}
+        values: 1+0x90
+      - series: titan_build_info{job="titan", instance="n1", version="2"}
+        values: 1+0x90
+    alert_rule_test:
+      - alertname: TitanMixedVersions
+        eval_time: 66m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan }
+            exp_annotations:
+              summary: The nodes run different releases.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanmixedversions
