@@ -10,7 +10,10 @@ export function logLevelsText(
   const answered = nodes.filter(({ failure }) => failure === undefined);
   const components = new Set(answered.flatMap(({ levels }) => Object.keys(levels)));
   const head = ["COMPONENT", ...answered.map(({ nodeId }) => nodeId)];
-  const rows = [...components].map((name) => [name, ...answered.map(({ levels }) => levels[name] ?? "-")]);
+  const rows = [...components].map((name) => [
+    name,
+    ...answered.map(({ levels }) => levels[name] ?? "-"),
+  ]);
   const failures = nodes.map(({ nodeId, failure }) =>
     failure === undefined ? "" : `${colors.red(`${nodeId} did not answer:`)} ${failure}\n`,
   );

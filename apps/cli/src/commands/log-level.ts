@@ -27,7 +27,9 @@ export function registerLogLevel(parent: Command, grammar: Grammar): void {
     .action((level: NodeLogLevel | undefined, { component, node }: LogLevelFlags) => {
       grammar.submit(async function* logLevel({ client, call }): AsyncGenerator<Report> {
         if (level === undefined && component !== undefined) {
-          throw new UsageError("--component needs a level, as in: log-level debug --component raft");
+          throw new UsageError(
+            "--component needs a level, as in: log-level debug --component raft",
+          );
         }
         const options = { ...call, nodeId: node };
         const nodes = await (level === undefined

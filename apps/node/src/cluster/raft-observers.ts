@@ -57,11 +57,12 @@ export function hostObserver(
         logger.warn({ lateMs: Math.round(lateMs) }, "this process stood still");
     },
     onSnapshotFailed: (group, error) => {
-metrics.onSnapshotFailed?.(group, error);
+      metrics.onSnapshotFailed?.(group, error);
       logger.warn(
         { ...nameOf(group), error },
         "a snapshot was not made or sent; it is tried again",
-      );},
+      );
+    },
   };
 }
 

@@ -1,12 +1,12 @@
 /** Times each call once, for the metrics, the slow log and traces alike. */
 import type { Clock } from "@titan/bitcask";
+import type { HostObserver } from "@titan/raft";
 import { groupOfShard } from "../cluster/map/cluster-map.js";
 import { toKvError } from "../kv/engine-failure.js";
+import type { Caller } from "../services/caller.js";
 import type { CallTrace, StepName, TraceStep } from "./call-trace.js";
 import type { SlowLog } from "./slow-log.js";
 import type { OpenSpan, Spans } from "./spans.js";
-import type { HostObserver } from "@titan/raft";
-import type { Caller } from "../services/caller.js";
 
 /**
  * The client sets the pace of a scan, watch or long poll, so only the time that shards work on it
@@ -122,7 +122,7 @@ export class MonitoredCall implements CallTrace {
     const code = codeOf(error);
     const endMs = this.#mark(0);
     this.#monitor.open[this.#kind] -= 1;
-const isStream = this.#kind !== "unary" && this.#kind !== "peer";
+    const isStream = this.#kind !== "unary" && this.#kind !== "peer";
     const ms = isStream ? this.#busyMs : endMs - this.#startMs;
     if (this.#kind !== "peer") count?.(this.#method, code, isStream ? undefined : ms);
     this.#span?.end(endMs, code, {
@@ -146,7 +146,9 @@ const isStream = this.#kind !== "unary" && this.#kind !== "peer";
       method: this.#method,
       code,
       ...Object.fromEntries(times.map(([name, time]) => [name, Math.round(time * 10) / 10])),
-      keyspace: this.keyspace, user: this.caller?.user, client: this.caller?.address,
+      keyspace: this.keyspace,
+      user: this.caller?.user,
+      client: this.caller?.address,
       shard: this.#shard,
       peer: this.#peer,
       traceId: this.#span?.traceId,

@@ -30,24 +30,6 @@ export function traced<Result>(
   return work;
 }
 
-/** Records synchronous work as a step. */
-export function tracedSync<Result>(
-  { trace }: Traced,
-  name: StepName,
-  shard: number,
-  work: () => Result,
-): Result {
-  const step = trace?.begin(name, shard);
-  try {
-    const result = work();
-    step?.end();
-    return result;
-  } catch (error) {
-    step?.end(error);
-    throw error;
-  }
-}
-
 export function endWith(step: Pick<TraceStep, "end">, work: Promise<unknown>): void {
   work.then(
     () => step.end(),

@@ -33,8 +33,14 @@ function declareMembers(add: Sampler<Cluster>): void {
     ]),
   );
   add.one("titan_cluster_shards", "Shards of the cluster.", ({ map }) => map.current.shards.length);
-  add.one("titan_cluster_feature_level", "The feature level in force.", ({ map }) => featureLevelOf(map.current));
-  add.one("titan_meta_has_leader", "1 if this node knows a leader of the meta group.", ({ meta }) => meta.leader !== undefined);
+  add.one("titan_cluster_feature_level", "The feature level in force.", ({ map }) =>
+    featureLevelOf(map.current),
+  );
+  add.one(
+    "titan_meta_has_leader",
+    "1 if this node knows a leader of the meta group.",
+    ({ meta }) => meta.leader !== undefined,
+  );
   add.by("peer", "titan_peer_up", "1 if this node is connected to the peer.", (cluster) =>
     peers(cluster).map(({ id, number }) => [id, cluster.calls.isReachable(number)]),
   );
@@ -49,19 +55,52 @@ function declareMembers(add: Sampler<Cluster>): void {
 }
 
 function declareWork(add: Sampler<Cluster>): void {
-  add.one("titan_balancer_paused", "1 if the balancer is paused.", ({ map }) => map.current.isBalancerPaused);
-  add.one("titan_balancer_moves", "Shards that are being moved.", ({ map }) => map.current.shards.filter(({ move }) => move !== undefined).length);
-  add.one("titan_balancer_steps_total", "Steps since this node took charge of balancing.", ({ balancer }) => balancer.status().steps);
+  add.one(
+    "titan_balancer_paused",
+    "1 if the balancer is paused.",
+    ({ map }) => map.current.isBalancerPaused,
+  );
+  add.one(
+    "titan_balancer_moves",
+    "Shards that are being moved.",
+    ({ map }) => map.current.shards.filter(({ move }) => move !== undefined).length,
+  );
+  add.one(
+    "titan_balancer_steps_total",
+    "Steps since this node took charge of balancing.",
+    ({ balancer }) => balancer.status().steps,
+  );
   add.one("titan_balancer_failing", "1 if the latest step failed.", ({ balancer }) => {
     const { isInCharge, failure } = balancer.status();
     return isInCharge && failure !== undefined;
   });
-  add.one("titan_replicas_damaged", "Replicas here that are damaged or do not open.", ({ replicas }) =>
-    replicas.replicas().filter(({ damage }) => damage !== undefined).length + [...replicas.unopened()].length);
-  add.one("titan_replicas_divergent", "Replicas that this node's audits found to differ from the majority.", ({ auditor }) => auditor.divergent.length);
-  add.one("titan_raft_groups_failed", "Groups that have stopped on this node.", ({ host }) => host.status().failedGroups);
-  add.one("titan_key_memory_bytes", "Memory that keys take.", ({ keyMemory }) => keyMemory.usedBytes);
-  add.one("titan_key_memory_limit_bytes", "The value of --max-key-memory.", ({ keyMemory }) => keyMemory.maxBytes);
+  add.one(
+    "titan_replicas_damaged",
+    "Replicas here that are damaged or do not open.",
+    ({ replicas }) =>
+      replicas.replicas().filter(({ damage }) => damage !== undefined).length +
+      [...replicas.unopened()].length,
+  );
+  add.one(
+    "titan_replicas_divergent",
+    "Replicas that this node's audits found to differ from the majority.",
+    ({ auditor }) => auditor.divergent.length,
+  );
+  add.one(
+    "titan_raft_groups_failed",
+    "Groups that have stopped on this node.",
+    ({ host }) => host.status().failedGroups,
+  );
+  add.one(
+    "titan_key_memory_bytes",
+    "Memory that keys take.",
+    ({ keyMemory }) => keyMemory.usedBytes,
+  );
+  add.one(
+    "titan_key_memory_limit_bytes",
+    "The value of --max-key-memory.",
+    ({ keyMemory }) => keyMemory.maxBytes,
+  );
 }
 
 function declareShards(add: Sampler<readonly ShardStatus[]>): void {
@@ -70,9 +109,14 @@ function declareShards(add: Sampler<readonly ShardStatus[]>): void {
   each("titan_shard_has_leader", "1 if a leader is known.", ({ leader }) => leader !== undefined);
   each("titan_shard_is_leader", "1 if this node leads.", ({ role }) => role === "leader");
   each("titan_shard_applied_index", "The last entry applied.", (shard) => shard.appliedIndex);
-  each("titan_shard_unapplied_entries", "Entries that are committed and not yet applied.", (shard) => Math.max(0, shard.commitIndex - shard.appliedIndex));
+  each(
+    "titan_shard_unapplied_entries",
+    "Entries that are committed and not yet applied.",
+    (shard) => Math.max(0, shard.commitIndex - shard.appliedIndex),
+  );
   each("titan_shard_lag_entries", "On the leader, how far the slowest voter is behind.", (shard) =>
-    shard.role === "leader" ? Math.max(0, ...shard.voters.map((id) => shard.lag.get(id) ?? 0)) : 0);
+    shard.role === "leader" ? Math.max(0, ...shard.voters.map((id) => shard.lag.get(id) ?? 0)) : 0,
+  );
   each("titan_shard_keys", "Keys in this replica.", ({ keys }) => keys);
 }
 

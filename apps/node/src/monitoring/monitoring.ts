@@ -40,7 +40,9 @@ export async function openMonitoring(
   if (!hasHttp && slowMs === 0 && !tracing) return undefined;
   const slowLog = slowMs === 0 ? undefined : new SlowLog(slowMs, clock, loggerOf(logger, "slow"));
   const spans = tracing ? await loadSpans(deps) : undefined;
-  const metrics = hasHttp ? (await import("./node-metrics.js")).createNodeMetrics(clock) : undefined;
+  const metrics = hasHttp
+    ? (await import("./node-metrics.js")).createNodeMetrics(clock)
+    : undefined;
   const calls = new CallMonitor({ clock, count: metrics?.count, slowLog, spans });
   let parts: WatchedParts = {};
   let port: HttpPort | undefined;

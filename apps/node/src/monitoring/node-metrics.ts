@@ -45,23 +45,45 @@ export function createNodeMetrics(clock: Clock) {
 
 function declareNode(add: Sampler<Watched>): void {
   add.by("version", "titan_build_info", "Always 1.", () => [[VERSION, 1]]);
-  add.by("node", "titan_node_info", "Always 1.", ({ calls }) => calls.nodeId === "" ? [] : [[calls.nodeId, 1]]);
+  add.by("node", "titan_node_info", "Always 1.", ({ calls }) =>
+    calls.nodeId === "" ? [] : [[calls.nodeId, 1]],
+  );
   add.one("titan_ready", "1 if /readyz succeeds.", (parts) => readiness(parts).status === 200);
-  add.one("titan_calls_in_flight", "Calls under way.", ({ calls }) => calls.open.unary + calls.open.scan);
+  add.one(
+    "titan_calls_in_flight",
+    "Calls under way.",
+    ({ calls }) => calls.open.unary + calls.open.scan,
+  );
   add.one("titan_watches", "Open watches.", ({ calls }) => calls.open.watch);
   add.one("titan_slow_calls_total", "Slow calls.", ({ calls }) => calls.deps.slowLog?.total);
   add.one("titan_log_size_bytes", "Size of the log's files.", ({ log }) => log?.stats().fileBytes);
-  add.one("titan_log_queued_bytes", "Entries waiting for the disk.", ({ log }) => log?.stats().queuedBytes);
-  add.one("titan_log_pending_write_seconds", "Age of the write under way.", ({ log }) => log && log.stats().pendingWriteMs / 1000);
+  add.one(
+    "titan_log_queued_bytes",
+    "Entries waiting for the disk.",
+    ({ log }) => log?.stats().queuedBytes,
+  );
+  add.one(
+    "titan_log_pending_write_seconds",
+    "Age of the write under way.",
+    ({ log }) => log && log.stats().pendingWriteMs / 1000,
+  );
 }
 
 function declareProcess(add: Sampler<Watched>): void {
-  add.one("titan_process_start_time_seconds", "When the process started, in Unix time.", () => performance.timeOrigin / 1000);
+  add.one(
+    "titan_process_start_time_seconds",
+    "When the process started, in Unix time.",
+    () => performance.timeOrigin / 1000,
+  );
   add.one("titan_process_cpu_seconds_total", "User and system CPU time.", () => {
     const { user, system } = process.cpuUsage();
     return (user + system) / 1e6;
   });
   add.one("titan_process_resident_memory_bytes", "Resident set.", () => process.memoryUsage.rss());
   add.one("titan_process_heap_used_bytes", "Heap in use.", () => process.memoryUsage().heapUsed);
-  add.one("titan_event_loop_busy_seconds_total", "Time that the event loop was not idle.", () => performance.eventLoopUtilization().active / 1000);
+  add.one(
+    "titan_event_loop_busy_seconds_total",
+    "Time that the event loop was not idle.",
+    () => performance.eventLoopUtilization().active / 1000,
+  );
 }

@@ -8,6 +8,8 @@ import { toNodeId } from "@titan/raft";
 import type { OutgoingStream, PeerState, Transport, TransportHandler } from "@titan/raft/transport";
 import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
+import type { CallMonitor } from "../monitoring/call-monitor.js";
+import { endWith } from "../monitoring/call-trace.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import { PEER_METHODS, type PeerCalls, type PeerHandler, type PeerMethod } from "./peer-calls.js";
 import { PeerLink } from "./peer-link.js";
@@ -20,8 +22,6 @@ import {
   type PeerStats,
 } from "./peer-options.js";
 import { PEER_STREAM_HEADER } from "./peer-record.js";
-import type { CallMonitor } from "../monitoring/call-monitor.js";
-import { endWith } from "../monitoring/call-trace.js";
 import { handlersOf, TRACED_FLAG, withTraceparent } from "./traced-calls.js";
 
 export interface PeerNetworkDeps {
@@ -71,8 +71,8 @@ export class PeerNetwork implements PeerCalls {
   serve(method: PeerMethod, handler: PeerHandler): void {
     const number = PEER_METHODS[method];
     if (this.#handlers.has(number)) throw new Error(`${method} is served already`);
-const { plain, traced } = handlersOf(method, handler, this.#deps.monitor);
-this.#handlers.set(number, plain).set(number | TRACED_FLAG, traced);
+    const { plain, traced } = handlersOf(method, handler, this.#deps.monitor);
+    this.#handlers.set(number, plain).set(number | TRACED_FLAG, traced);
   }
 
   call(to: number, method: PeerMethod, body: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
@@ -84,11 +84,13 @@ this.#handlers.set(number, plain).set(number | TRACED_FLAG, traced);
       return Promise.reject(new KvError({ code: "PEER_UNREACHABLE", message }));
     }
     this.#sweepLater();
-const step = limits.trace?.begin("peer.call", to);
-const answer = step?.traceparent !== undefined && this.#deps.mayTrace?.() === true
- ? link.call(number | TRACED_FLAG, withTraceparent(step.traceparent, body), limits) : link.call(number, body, limits);
-if (step !== undefined) endWith(step, answer);
-return answer;
+    const step = limits.trace?.begin("peer.call", to);
+    const answer =
+      step?.traceparent !== undefined && this.#deps.mayTrace?.() === true
+        ? link.call(number | TRACED_FLAG, withTraceparent(step.traceparent, body), limits)
+        : link.call(number, body, limits);
+    if (step !== undefined) endWith(step, answer);
+    return answer;
   }
 
   /**

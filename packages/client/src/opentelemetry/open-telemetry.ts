@@ -6,12 +6,12 @@
 import {
   type Attributes,
   isSpanContextValid,
-  TraceFlags,
   type Meter,
   metrics,
   type Span,
   SpanKind,
   SpanStatusCode,
+  TraceFlags,
   type Tracer,
   trace,
 } from "@opentelemetry/api";
