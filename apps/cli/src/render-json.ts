@@ -107,6 +107,8 @@ function toJson(report: Exclude<Report, StatusLook>): object | undefined {
       return answerJson(report);
     case "members":
       return { nodes: report.cluster.nodes };
+    case "log-levels":
+      return { nodes: report.nodes };
     case "shards":
       return { shards: report.cluster.shards };
     case "keyspaces":

@@ -2,6 +2,7 @@
 import type { Failure } from "./failure.js";
 import { keyspacesText, membersText, shardsText } from "./render-cluster.js";
 import { diagnosisText } from "./render-doctor.js";
+import { logLevelsText } from "./render-log-levels.js";
 import { renderLook } from "./render-look.js";
 import { statusText } from "./render-status.js";
 import type { Rendering, TextStyle } from "./rendering.js";
@@ -18,6 +19,8 @@ export function renderServerReport(report: ServerReport, style: TextStyle): Rend
       return renderLook(report, style, (failure) => renderFailure(failure, style));
     case "members":
       return { out: membersText(report.cluster, colors) };
+    case "log-levels":
+      return { out: logLevelsText(report.nodes, colors) };
     case "shards":
       return { out: shardsText(report.cluster, colors) };
     case "keyspaces":

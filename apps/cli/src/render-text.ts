@@ -71,6 +71,7 @@ function renderReport(report: Report, style: TextStyle): Rendering {
     case "status":
     case "no-status":
     case "status-look":
+    case "log-levels":
     case "members":
     case "shards":
     case "keyspaces":

@@ -159,6 +159,7 @@ export function exitCodeOf(report: Report): ExitCode {
     case "status":
     case "no-status":
     case "status-look":
+    case "log-levels":
     case "members":
     case "shards":
     case "ordered":

@@ -1,5 +1,5 @@
 /** What commands that look at servers, or give a cluster orders, have to say. */
-import type { ClusterStatus, KeyspaceInfo, NodeStatus } from "@titan/client";
+import type { ClusterStatus, KeyspaceInfo, NodeLogLevels, NodeStatus } from "@titan/client";
 import type { Diagnosis } from "./doctor/diagnose.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
 import type { Failure } from "./failure.js";
@@ -25,6 +25,7 @@ export type ServerReport =
   | StatusAnswer
   | StatusLook
   | { readonly kind: "members" | "shards"; readonly cluster: ClusterStatus }
+  | { readonly kind: "log-levels"; readonly nodes: readonly NodeLogLevels[] }
   | { readonly kind: "diagnosed"; readonly diagnosis: Diagnosis }
   | { readonly kind: "keyspaces"; readonly keyspaces: readonly KeyspaceInfo[] }
   /** An order that the cluster has taken: in words, and as fields. */
@@ -37,6 +38,10 @@ export type ServerReport =
 /** What a command that reported this ends with. */
 export function exitCodeOfServerReport(report: ServerReport): ExitCode {
   switch (report.kind) {
+    case "log-levels":
+      return report.nodes.every(({ failure }) => failure === undefined)
+        ? EXIT.ok
+        : EXIT.unavailable;
     case "no-status":
       return report.failure.exitCode;
     case "diagnosed":

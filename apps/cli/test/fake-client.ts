@@ -165,6 +165,14 @@ export class FakeClient implements ByteClient {
   /** What the cluster was ordered to do. */
   readonly orders: string[] = [];
 
+  readonly logs: ByteClient["logs"] = {
+    levels: async () => [{ nodeId: "n1", levels: { raft: "info" }, failure: undefined }],
+    setLevel: async (level, { component = "raft", nodeId = "n1" } = {}) => [
+      { nodeId, levels: { [component]: level }, failure: undefined },
+      { nodeId: "n3", levels: {}, failure: "it cannot be reached" },
+    ],
+  };
+
   readonly admin: ByteClient["admin"] = {
     leave: async (nodeId, options = {}) => {
       await this.order(`leave ${nodeId}`, options);

@@ -19,6 +19,7 @@ import {
 } from "./exit-code.js";
 import { logGrpcTo } from "./grpc-log.js";
 import { createLogger, type Logger, type LogSink } from "./logger.js";
+import { withLevels } from "./monitoring/log-levels.js";
 import { runNode } from "./node.js";
 import { NodeError, type NodeErrorCode } from "./node-error.js";
 import { sharedController } from "./routing/shared-end.js";
@@ -101,9 +102,10 @@ async function serve(
   io: ProcessIo,
   ports: StorePorts,
 ): Promise<number> {
-  const logger = createLogger({ level: settings.logLevel, format: settings.logFormat }, io.stdout);
+  const output = createLogger({ level: "debug", format: settings.logFormat }, io.stdout);
+  const logger = withLevels(output, settings);
   for (const warning of warnings) logger.warn({}, warning);
-  logGrpcTo(logger);
+  logGrpcTo(logger.of("grpc"));
   const stopAsked = whenAskedToStop(io, logger, ports.clock);
   const stop = sharedController();
   void stopAsked.then(() => stop.abort());

@@ -17,6 +17,9 @@ import { type GrpcLimits, type GrpcServer, listenGrpc } from "./grpc-server.js";
 import { KvError } from "./kv/kv-error.js";
 import type { Logger } from "./logger.js";
 import { maxMessageBytes } from "./message-sizes.js";
+import type { CallMonitor } from "./monitoring/call-monitor.js";
+import { createMonitoringService } from "./monitoring/log-level-service.js";
+import { loggerOf } from "./monitoring/log-levels.js";
 import { statusOf } from "./node-status.js";
 import type { Router } from "./routing/router.js";
 import { type ServedShards, serveShards } from "./serve-shards.js";
@@ -35,6 +38,7 @@ export interface GrpcFrontEndDeps {
   readonly ports: StorePorts;
   readonly logger: Logger;
   readonly failure: StoreFailure;
+  readonly monitor: CallMonitor | undefined;
   readonly identity: NodeIdentity;
   readonly dialer: ClusterDialer;
 }
@@ -76,7 +80,8 @@ export async function openGrpcFrontEnd(
   const clusterAdmission = new Admission(CLUSTER_LIMITS);
   failure.guard(health, [admission, clusterAdmission]);
   const errors = rpcErrorsOf(deps);
-  const calls = new Calls(admission, errors);
+  const calls = new Calls(admission, errors, undefined, deps.monitor);
+  const adminCalls = new Calls(clusterAdmission, errors, undefined, deps.monitor);
 
   let cluster: Cluster | undefined;
   let admin: ClusterAdmin | undefined;
@@ -96,8 +101,9 @@ export async function openGrpcFrontEnd(
       pipeline: createPipelineService(opened, calls, settings.requestTimeout),
       cluster: createClusterService(
         { status, introduction: () => there(introduction), admin: () => there(admin) },
-        new Calls(clusterAdmission, errors),
+        adminCalls,
       ),
+      monitoring: createMonitoringService(() => there(cluster), adminCalls),
       health,
     },
     grpcLimitsOf(settings),
@@ -183,7 +189,7 @@ function admissionOf(settings: Settings): Admission {
 
 function rpcErrorsOf({ logger, ports }: GrpcFrontEndDeps): RpcErrors {
   return new RpcErrors({
-    logger,
+    logger: loggerOf(logger, "grpc"),
     nextIncident: () => randomHex(ports.random, INCIDENT_DIGITS),
     // A disk of this node that fails says so itself; the word of another node says nothing of ours.
     onStoreFailed: () => undefined,

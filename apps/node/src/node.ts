@@ -15,6 +15,9 @@ import { type GrpcFrontEnd, openGrpcFrontEnd } from "./grpc-front-end.js";
 import { holdProcess } from "./hold-process.js";
 import type { Logger } from "./logger.js";
 import { maxEntryBytes } from "./message-sizes.js";
+import { serveLogLevels } from "./monitoring/log-level-service.js";
+import { type ComponentLogger, loggingAs } from "./monitoring/log-levels.js";
+import { openMonitoring } from "./monitoring/monitoring.js";
 import { toNodeError } from "./open-failure.js";
 import { RunningNode } from "./running-node.js";
 import { StoreFailure } from "./store-failure.js";
@@ -25,7 +28,7 @@ import { whenReady } from "./when-ready.js";
 /** What a node asks of the outside world. */
 export interface NodeDeps {
   readonly ports: StorePorts;
-  readonly logger: Logger;
+  readonly logger: ComponentLogger;
   /** Ends a start that waits for other nodes. */
   readonly signal: AbortSignal;
   /** @default over gRPC */
@@ -66,8 +69,10 @@ export async function runNode(settings: Settings, deps: NodeDeps): Promise<Runni
 async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<RunningNode> {
   const { logger, signal, dialer = grpcDialer } = deps;
   const { clock, random } = deps.ports;
+  const monitoring = await openMonitoring(given, { clock, logger });
+  opened.add(async () => monitoring?.close());
   const entryBytes = maxEntryBytes(given);
-  const data = await openData(given.dataDir, entryBytes, deps);
+  const data = await openData(given.dataDir, entryBytes, loggingAs("store", deps));
   opened.add(() => data.close());
   const { path: dataDir, directory, log, ports } = data;
   // Read once more: only now nobody else writes there.
@@ -77,12 +82,20 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const others = await directory.addressesOfOthers(identity);
   const settings = await withReachableAddress({ ...given, dataDir }, others);
   const failure = new StoreFailure(logger);
-  const front = await openGrpcFrontEnd(settings, { ports, logger, failure, identity, dialer });
+  const front = await openGrpcFrontEnd(settings, {
+    ports,
+    logger,
+    failure,
+    identity,
+    dialer,
+    monitor: monitoring?.calls,
+  });
   opened.add(() => front.server.close(0));
   opened.add(() => front.raftPort.release());
   const { self } = front;
+  monitoring?.watch({ nodeId: self.id, failure, health: front.health, log });
 
-  const outside = { dialer, clock, random, logger, signal };
+  const outside = { dialer, clock, random, logger: logger.of("cluster"), signal };
   const formerCaller = () => callerFromFormerCluster(front.raftPort, outside);
   const entryDeps = { self, shape: settings, ...outside, formerCaller };
   const entered = await enterCluster(directory, identity, settings, entryDeps);
@@ -105,9 +118,13 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
     },
     {
       ports,
-      logger,
+      logger: outside.logger,
+      monitoring,
       dialer,
-      onParts: (parts) => front.serveParts(parts),
+      onParts: (parts) => {
+        serveLogLevels(parts.calls, logger.levels);
+        front.serveParts(parts);
+      },
       onLogFailed: (error) => failure.fail(error),
       onGroupFailed: (error) => failure.failBy(error),
       onLeft: leaveOnce(directory, front, logger),
@@ -115,11 +132,22 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   );
   opened.add(() => cluster.close());
   front.open(cluster);
+  monitoring?.watch({ cluster });
   const closeLog = async (): Promise<void> => {
+    await monitoring?.close();
     await sync.close();
     await data.close();
   };
-  const node = new RunningNode({ settings, logger, clock, cluster, front, failure, closeLog });
+  const node = new RunningNode({
+    settings,
+    logger,
+    clock,
+    cluster,
+    front,
+    failure,
+    closeLog,
+    httpAddress: monitoring?.httpAddress,
+  });
   // It may lead by now: one that is told to stop from here on ends as one that has served.
   opened.add(() => node.close());
   await whenReady(cluster, clock, signal);

@@ -17,6 +17,7 @@ export interface RunningNodeParts {
   readonly cluster: Cluster;
   readonly front: GrpcFrontEnd;
   readonly failure: StoreFailure;
+  readonly httpAddress: string | undefined;
   readonly closeLog: () => Promise<void>;
 }
 
@@ -42,6 +43,8 @@ export class RunningNode {
   readonly address: string;
   /** `HOST:PORT` where other nodes connect, with the actual port. */
   readonly raftAddress: string;
+  /** `HOST:PORT` of /metrics, /livez and /readyz; undefined without `httpAddr`. */
+  readonly httpAddress: string | undefined;
   readonly nodeId: string;
   /**
    * Resolves when the disk has failed a write: the node then refuses every call and should be closed
@@ -58,6 +61,7 @@ export class RunningNode {
     this.#parts = parts;
     this.address = front.server.address;
     this.raftAddress = front.raftPort.address;
+    this.httpAddress = parts.httpAddress;
     this.nodeId = front.self.id;
     this.storeFailed = failure.happened;
     this.left = front.left;

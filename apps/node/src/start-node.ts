@@ -3,6 +3,7 @@ import type { z } from "zod";
 import { settingsSchema } from "./config/settings.js";
 import { settingsConflict } from "./config/settings-conflict.js";
 import { type Logger, silentLogger } from "./logger.js";
+import { withLevels } from "./monitoring/log-levels.js";
 import { runNode } from "./node.js";
 import { NodeError } from "./node-error.js";
 import { sharedController } from "./routing/shared-end.js";
@@ -45,7 +46,11 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
       ...(ports?.clock !== undefined && { machineTime: undefined }),
       ...ports,
     },
-    logger: logger ?? silentLogger,
+    // A logger from outside has a level of its own, so it gets everything unless told otherwise.
+    logger: withLevels(logger ?? silentLogger, {
+      ...result.data,
+      logLevel: settings.logLevel ?? "debug",
+    }),
     signal: signal ?? sharedController().signal,
   });
 }

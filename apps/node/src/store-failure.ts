@@ -27,6 +27,10 @@ export class StoreFailure {
     });
   }
 
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
   /** What is to refuse from then on. */
   guard(health: HealthState, admissions: readonly Admission[]): void {
     this.#health = health;

@@ -6,6 +6,7 @@ import type { Election } from "./election.js";
 import type { Key, KeyOf, KeysOption } from "./keys.js";
 import type { Lease, LeaseOptions } from "./lease.js";
 import type { Lock, LockOptions } from "./lock.js";
+import type { LogAdmin } from "./log-admin.js";
 import type { Mirror, MirrorOptions } from "./mirror.js";
 import type {
   BatchOperation,
@@ -211,6 +212,9 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
    * Asks nothing before its first `put`. @throws TypeError, RangeError for a wrong `ttlMs`
    */
   lease(options?: LeaseOptions): Lease<W>;
+
+  /** The log levels of the nodes. */
+  readonly logs: LogAdmin;
 
   /** Orders to the cluster: nodes that leave, leaders, the balancer. */
   readonly admin: ClusterAdmin;

@@ -11,13 +11,14 @@ import { ClientError, isClientError } from "./errors.js";
 import type { CallNature } from "./failure-mapping.js";
 import { hedge } from "./hedge.js";
 import type { Holding } from "./holdings.js";
-import { type Answered, intercept } from "./interceptors.js";
+import { type Answered, type InterceptedCall, intercept } from "./interceptors.js";
 import { LeaderRoutes } from "./leader-routes.js";
 import { checkTimeoutMs, type ResolvedOptions } from "./options.js";
 import type { ClientPorts, UnaryCalls } from "./ports.js";
 import type { CallOptions, ReadOptions } from "./requests.js";
 import { RetryBudget } from "./retry-budget.js";
 import { SessionPool, type WriteTicket } from "./session-pool.js";
+import { withTraceparent } from "./traceparent.js";
 
 /** A call that changes nothing. */
 export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };
@@ -100,12 +101,18 @@ export class Caller {
     target?: string,
   ): Promise<Answered<UnaryCalls[M][1]>> {
     const { interceptors, timeoutMs } = this.options;
-    const make = () => this.make(method, request, nature, options, target);
-    if (interceptors.length === 0) return make();
+    if (interceptors.length === 0) return this.make(method, request, nature, options, target);
     const keyspace = keyspaceOf(request);
     const key = keyOf(method, request);
-    const about = { method, keyspace, key, timeoutMs: options?.timeoutMs ?? timeoutMs };
-    return intercept(interceptors, about, make);
+    const about: InterceptedCall = {
+      method,
+      keyspace,
+      key,
+      timeoutMs: options?.timeoutMs ?? timeoutMs,
+    };
+    return intercept(interceptors, about, () =>
+      this.make(method, withTraceparent(request, about.traceparent), nature, options, target),
+    );
   }
 
   private async make<M extends keyof UnaryCalls>(

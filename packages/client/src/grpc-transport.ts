@@ -37,6 +37,7 @@ import {
   UseUnaryCall,
 } from "./pipeline.js";
 import type { Clock, Connection, Endpoint, OnLeader, Transport, UnaryCalls } from "./ports.js";
+import { traceparentOf } from "./traceparent.js";
 
 /** Bounds of the real transport, in bytes and milliseconds. */
 export interface GrpcTransportOptions {
@@ -235,6 +236,8 @@ class GrpcConnection implements Connection {
         trailer = received;
       },
     };
+    const traceparent = traceparentOf(request);
+    if (traceparent !== undefined) options.metadata.set("traceparent", traceparent);
     const send = this.sender(method);
     this.begun();
     try {

@@ -27,6 +27,13 @@ export type { Key } from "./keys.js";
 export type { Lease, LeaseOptions } from "./lease.js";
 export type { Lock, LockOptions } from "./lock.js";
 export type { LogEntry, Logger } from "./log.js";
+export type {
+  LogAdmin,
+  LogLevelsOptions,
+  NodeLogLevel,
+  NodeLogLevels,
+  SetLogLevelOptions,
+} from "./log-admin.js";
 export type { Mirror, MirrorChange, MirrorOptions } from "./mirror.js";
 export type { ClientOptions, RetryOptions, TitanClientConstructor } from "./options.js";
 // For bring-your-own time, randomness and network.

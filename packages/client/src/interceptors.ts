@@ -11,6 +11,8 @@ export interface InterceptedCall {
   readonly key: Uint8Array | undefined;
   /** Milliseconds that it may take. */
   readonly timeoutMs: number;
+  /** W3C trace context to send with the call. An interceptor may set it before `next`. */
+  traceparent?: string | undefined;
 }
 
 /** A call that was answered. */

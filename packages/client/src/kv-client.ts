@@ -43,6 +43,7 @@ import {
   type LockRequest,
   tryAcquire,
 } from "./lock.js";
+import { createLogAdmin, type LogAdmin } from "./log-admin.js";
 import { forMany, partlyDone } from "./many.js";
 import { freshness, MessageCodec, nodeStatus, ttlOf } from "./messages.js";
 import { type Mirror, type MirrorOptions, openMirror } from "./mirror.js";
@@ -97,6 +98,7 @@ interface ViewSettings<V> {
 }
 
 export class KvClient<V, K extends Key> implements TitanClient<V, K> {
+  readonly logs: LogAdmin;
   readonly admin: ClusterAdmin;
   private readonly codec: MessageCodec<V, K>;
   private readonly ranges: RangeCalls<V, K>;
@@ -108,6 +110,7 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
   ) {
     const { values, keys, keyspace } = settings;
     this.keyspaceName = keyspace;
+    this.logs = createLogAdmin(shared.caller);
     this.admin = new CallingAdmin(shared.caller);
     this.codec = new MessageCodec<V, K>(values, keys, shared.options.maxMessageBytes, keyspace);
     this.ranges = new RangeCalls(this.watchDeps());

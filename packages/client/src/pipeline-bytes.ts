@@ -1,6 +1,7 @@
 /** How much a call takes on the wire, about: never much less than it does. */
 import type { PipelineCall } from "@titan/proto";
 import type { UnaryCalls } from "./ports.js";
+import { traceparentOf } from "./traceparent.js";
 
 type PipelinedCall = NonNullable<PipelineCall["call"]>;
 type Operations = UnaryCalls["txn"][0]["then"] | UnaryCalls["batch"][0]["operations"];
@@ -11,7 +12,7 @@ const CALL_BYTES = 96;
 const OPERATION_BYTES = 24;
 
 export function bytesOnTheWire({ $case, value }: PipelinedCall): number {
-  const bytes = CALL_BYTES + value.keyspace.length;
+  const bytes = CALL_BYTES + value.keyspace.length + (traceparentOf(value)?.length ?? 0);
   switch ($case) {
     case "put":
       return bytes + value.key.length + value.value.length;

@@ -18,6 +18,7 @@ import type {
 } from "@titan/proto";
 import { bytesOnTheWire } from "./pipeline-bytes.js";
 import { type Clock, type OnLeader, RpcFailure } from "./ports.js";
+import { traceparentOf } from "./traceparent.js";
 
 export type PipelinedMethod = PipelinedCall["$case"];
 /** Calls that can be pipelined. The compiler asks for each one that the contract has. */
@@ -226,7 +227,7 @@ export class Pipeline {
       if (!this.waiting.has(waiting.id)) continue;
       waiting.isSent = true;
       const { id, timeoutMs, call } = waiting;
-      frame.push({ id, timeoutMs, call });
+      frame.push({ id, timeoutMs, call, traceparent: traceparentOf(call.value) });
       bytes += waiting.bytes;
     }
     this.queue = taken === this.queue.length ? [] : this.queue.slice(taken);

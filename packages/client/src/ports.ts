@@ -21,6 +21,8 @@ import type {
   ExpireResponse,
   GetClusterMapRequest,
   GetClusterMapResponse,
+  GetLogLevelsRequest,
+  GetLogLevelsResponse,
   GetRequest,
   GetResponse,
   GetStatusRequest,
@@ -39,6 +41,8 @@ import type {
   ScanResponse,
   SetBalancerRequest,
   SetBalancerResponse,
+  SetLogLevelRequest,
+  SetLogLevelResponse,
   TakeRequest,
   TakeResponse,
   TransferLeaderRequest,
@@ -94,6 +98,8 @@ export interface UnaryCalls {
   closeSession: [CloseSessionRequest, CloseSessionResponse];
   getStatus: [GetStatusRequest, GetStatusResponse];
   getClusterMap: [GetClusterMapRequest, GetClusterMapResponse];
+  getLogLevels: [GetLogLevelsRequest, GetLogLevelsResponse];
+  setLogLevel: [SetLogLevelRequest, SetLogLevelResponse];
   leave: [LeaveRequest, LeaveResponse];
   setBalancer: [SetBalancerRequest, SetBalancerResponse];
   transferLeader: [TransferLeaderRequest, TransferLeaderResponse];

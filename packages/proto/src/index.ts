@@ -100,6 +100,21 @@ export type {
   ClusterServiceImplementation,
 } from "./gen/titan/v1/cluster.js";
 
+// Log levels.
+export {
+  ComponentLogLevel,
+  GetLogLevelsRequest,
+  GetLogLevelsResponse,
+  MonitoringServiceDefinition,
+  NodeLogLevels,
+  SetLogLevelRequest,
+  SetLogLevelResponse,
+} from "./gen/titan/v1/codec.js";
+export type {
+  MonitoringServiceClient,
+  MonitoringServiceImplementation,
+} from "./gen/titan/v1/monitoring.js";
+
 // Calls of KvService, pipelined.
 export {
   FailureDetail,

@@ -7,6 +7,7 @@ export const SERVICES = {
   kvExtension: codec.KvExtensionServiceDefinition,
   pipeline: codec.PipelineServiceDefinition,
   cluster: codec.ClusterServiceDefinition,
+  monitoring: codec.MonitoringServiceDefinition,
 } as const;
 
 type Services = typeof SERVICES;

@@ -21,6 +21,7 @@ import { registerImport } from "./import.js";
 import { registerIncrement } from "./increment.js";
 import { registerKeyspace, registerKeyspaces } from "./keyspaces.js";
 import { registerLock } from "./lock.js";
+import { registerLogLevel } from "./log-level.js";
 import { registerPut } from "./put.js";
 import { registerScan } from "./scan.js";
 import { registerStatus } from "./status.js";
@@ -46,6 +47,7 @@ export const COMMANDS: readonly Register[] = Object.freeze([
   registerLock,
   registerStatus,
   registerDoctor,
+  registerLogLevel,
   registerBench,
   registerMembers,
   registerShards,

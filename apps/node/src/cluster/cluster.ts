@@ -1,5 +1,7 @@
 /** A node's part in its cluster, open. */
 import type { RaftHost } from "@titan/raft";
+import type { Balancer } from "../balancer/balancer.js";
+import type { Auditor } from "../integrity/auditor.js";
 import type { Logger } from "../logger.js";
 import type { PeerNetwork } from "../peer/peer-network.js";
 import type { PeerAddresses } from "./join/peer-addresses.js";
@@ -27,6 +29,8 @@ export interface ClusterParts {
   /** Where the peers are. */
   readonly addresses: PeerAddresses;
   readonly calls: PeerNetwork;
+  readonly balancer: Balancer;
+  readonly auditor: Auditor;
   readonly host: RaftHost;
 }
 
@@ -47,6 +51,8 @@ export class Cluster implements ClusterParts {
   readonly addresses: PeerAddresses;
   readonly calls: PeerNetwork;
   readonly host: RaftHost;
+  readonly balancer: Balancer;
+  readonly auditor: Auditor;
   readonly #workers: readonly Stoppable[];
   readonly #logger: Logger;
   #workEnded: Promise<unknown> | undefined;
@@ -64,6 +70,8 @@ export class Cluster implements ClusterParts {
     this.addresses = parts.addresses;
     this.calls = parts.calls;
     this.host = parts.host;
+    this.balancer = parts.balancer;
+    this.auditor = parts.auditor;
     this.#workers = workers;
     this.#logger = logger;
   }

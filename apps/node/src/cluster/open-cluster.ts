@@ -18,6 +18,8 @@ import { Auditor, serveAudits } from "../integrity/auditor.js";
 import { Mender } from "../integrity/mender.js";
 import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
+import { loggerOf, loggingAs } from "../monitoring/log-levels.js";
+import type { Monitoring } from "../monitoring/monitoring.js";
 import { PeerNetwork } from "../peer/peer-network.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
 import { RecentValues } from "../shard/recent-values.js";
@@ -35,6 +37,7 @@ import { PeerFinder } from "./join/peer-finder.js";
 import { cannotListen, type ReservedPort } from "./join/reserved-port.js";
 import { KeyMemory } from "./key-memory.js";
 import { type ClusterMap, groupOfShard, META_GROUP, nodeOf } from "./map/cluster-map.js";
+import { featureLevelOf, OPERATIONS_LEVEL } from "./map/feature-level.js";
 import { MapSource } from "./map/map-source.js";
 import { DroppedKeyspaces } from "./meta/dropped-keyspaces.js";
 import { MetaGroup } from "./meta/meta-group.js";
@@ -89,6 +92,7 @@ export interface OpenClusterDeps {
   readonly dialer: ClusterDialer;
   /** @default over TCP */
   readonly transport?: (nodeNumber: number) => Transport;
+  readonly monitoring?: Monitoring | undefined;
   /** To serve calls of peers beside those of the cluster itself; called before the first can come. */
   readonly onParts?: (parts: ClusterFoundation) => void;
   /** The log failed: all groups have stopped. */
@@ -149,7 +153,9 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
     nodeNumber: self,
     clock,
     random,
-    logger,
+    logger: loggerOf(logger, "peer"),
+    monitor: deps.monitoring?.calls,
+    mayTrace: () => featureLevelOf(map.current) >= OPERATIONS_LEVEL,
     transport: deps.transport?.(self) ?? tcpTransport(init, deps),
   });
   const addresses = new PeerAddresses(self, network.transport, logger);
@@ -165,7 +171,7 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
     map,
     clock,
     random,
-    logger,
+    logger: loggerOf(logger, "store"),
     open: (shard, founders) =>
       openShardReplica(started(late.host), {
         shard,
@@ -253,7 +259,10 @@ async function startHost(
         freeBytes: () => fileSystem.freeBytes(directory.path),
         snapshots: { fileSystem, directory: directory.snapshotPath },
       },
-      { ...host, observer: hostObserver(deps.logger, deps) },
+      {
+        ...host,
+        observer: hostObserver(loggerOf(deps.logger, "raft"), deps, deps.monitoring?.raft),
+      },
     );
   } catch (error) {
     await transport.close();
@@ -308,23 +317,24 @@ async function startWork(
     });
   });
   const workings = { self, map, meta, reports, replicas, calls: network, clock, logger };
-  const balancer = clusterBalancer(workings, {
+  const balancer = clusterBalancer(loggingAs("balancer", workings), {
     ...BALANCER_DEFAULTS,
     replaceAfterMs: init.replaceAfterMs === 0 ? Number.POSITIVE_INFINITY : init.replaceAfterMs,
   });
   late.balancer = balancer;
   balancer.start();
   map.onChange(() => balancer.nudge());
-  const auditor = new Auditor(workings, { everyMs: init.auditEveryMs });
+  const integrity = loggingAs("integrity", workings);
+  const auditor = new Auditor(integrity, { everyMs: init.auditEveryMs });
   late.auditor = auditor;
   auditor.start();
-  const mender = new Mender({ ...workings, request: (shard) => auditor.request(shard) });
+  const mender = new Mender({ ...integrity, request: (shard) => auditor.request(shard) });
   mender.start();
   const { longestCallMs } = init;
   const dropped = new DroppedKeyspaces({ ...workings, longestCallMs });
   dropped.start();
   return new Cluster(
-    { ...parts, self, map, meta, replicas, reports, calls: network, host },
+    { ...parts, self, map, meta, replicas, reports, calls: network, host, balancer, auditor },
     [finder, announcer, reports, keeper, balancer, auditor, mender, dropped],
     logger,
   );
@@ -339,7 +349,7 @@ function tcpTransport(
   return new TcpTransport(
     { nodeId, cluster, listen: listen.address, ports: { clock, random } },
     {
-      observer: transportObserver(logger, clock),
+      observer: transportObserver(loggerOf(logger, "peer"), clock),
       maxFrameBytes: Math.max(LEAST_FRAME_BYTES, maxEntryBytes + FRAME_ROOM_BYTES),
       maxQueuedBytes: 2 * Math.max(LEAST_FRAME_BYTES, maxEntryBytes + FRAME_ROOM_BYTES),
     },

@@ -2,6 +2,8 @@
  * Gathers the linearizable gets of a turn into one read per shard, so that they share one question to the group,
  * one call to a peer, and one look at the store.
  */
+
+import { SharedTrace } from "../monitoring/call-trace.js";
 import { isDamage } from "../shard/damaged-value.js";
 import type { ReadEntry } from "../shard/shard-command.js";
 import type { CallLimits } from "../shard/shard-replica.js";
@@ -25,6 +27,7 @@ interface Group {
   readonly keys: Uint8Array[];
   readonly waiting: Waiting[];
   timeoutMs: number;
+  trace?: SharedTrace;
 }
 
 /** Keys of one read: their values are in memory together. */
@@ -43,9 +46,13 @@ export class GetBatcher {
     this.#read = read;
   }
 
-  get(shard: number, keyspace: number, key: Uint8Array, timeoutMs: number): Promise<ReadEntry> {
+  get(shard: number, keyspace: number, key: Uint8Array, limits: CallLimits): Promise<ReadEntry> {
     return new Promise((resolve, reject) => {
-      const group = this.#group(shard, keyspace, timeoutMs);
+      const group = this.#group(shard, keyspace, limits.timeoutMs);
+      if (limits.trace !== undefined) {
+        group.trace ??= new SharedTrace();
+        group.trace.add(limits.trace);
+      }
       group.keys.push(key);
       group.waiting.push({ resolve, reject });
     });
@@ -78,9 +85,9 @@ export class GetBatcher {
   }
 
   async #run(group: Group): Promise<void> {
-    const { shard, keyspace, keys, waiting, timeoutMs } = group;
+    const { shard, keyspace, keys, waiting, timeoutMs, trace } = group;
     try {
-      const entries = await this.#read(shard, keyspace, keys, { timeoutMs });
+      const entries = await this.#read(shard, keyspace, keys, { timeoutMs, trace });
       for (const [at, { resolve, reject }] of waiting.entries()) {
         const entry = entries[at];
         if (entry === undefined) reject(new Error("assertion: an entry for each key"));

@@ -136,7 +136,7 @@ export class Router {
       if (entry === undefined) throw new Error("assertion: an entry for each key");
       return { ...entry, shard };
     }
-    const read = await this.#gets.get(shard, keyspace.number, key, limits.timeoutMs);
+    const read = await this.#gets.get(shard, keyspace.number, key, limits);
     this.#checkAtLeast(level, shard, read.shardRevision);
     const { entry, nowMs, shardRevision } = read;
     return { entry, nowMs, shardRevision, shard };
@@ -301,7 +301,7 @@ export class Router {
     const fetchers = asked.map((shard): FetchPage => {
       const freshness = this.#freshness(level, shard);
       return async (range) => {
-        const pageLimits = { timeoutMs: limits.timeoutMs, signal };
+        const pageLimits = { timeoutMs: limits.timeoutMs, signal, trace: limits.trace };
         const fetched = await this.#reads.scan(shard, { range, page }, freshness, pageLimits);
         this.#checkAtLeast(level, shard, fetched.shardRevision);
         return fetched;

@@ -30,15 +30,17 @@ export function servePeers(
     return replica;
   };
   // Writes and reads look at no signal: what they do is short, and making one for each costs more.
-  peers.serve("propose", async (_from, body, { timeoutMs }) => {
+  peers.serve("propose", async (_from, body, { timeoutMs, trace }) => {
     const { shard, command } = checked(() => decodeProposal(body));
     const replica = replicaOf(shard);
     if (!replica.isLeader) throw notLeader(replica);
-    return replica.propose(command, { timeoutMs });
+    return replica.propose(command, { timeoutMs, trace });
   });
-  peers.serve("read", async (_from, body, { timeoutMs }) => {
+  peers.serve("read", async (_from, body, { timeoutMs, trace }) => {
     const { shard, keyspace, keys, freshness } = checked(() => decodeRead(body));
-    return encodeReadEntries(await replicaOf(shard).read(keyspace, keys, freshness, { timeoutMs }));
+    return encodeReadEntries(
+      await replicaOf(shard).read(keyspace, keys, freshness, { timeoutMs, trace }),
+    );
   });
   peers.serve("scan", async (_from, body, limits) => {
     const { shard, range, page, freshness } = checked(() => decodeScan(body));

@@ -6,6 +6,8 @@
  */
 import type { CallContext } from "nice-grpc";
 import { invalidField } from "../kv/kv-error.js";
+import type { CallMonitor } from "../monitoring/call-monitor.js";
+import { beginCall, withTrace } from "../monitoring/client-calls.js";
 import { endOf } from "../routing/shared-end.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import type { Admission } from "./admission.js";
@@ -103,11 +105,18 @@ export class Calls {
   readonly #admission: Admission;
   readonly #errors: RpcErrors;
   readonly #callerOf: (context: CallContext) => Caller;
+  readonly #monitor: CallMonitor | undefined;
 
-  constructor(admission: Admission, errors: RpcErrors, callerOf = unrestrictedCaller) {
+  constructor(
+    admission: Admission,
+    errors: RpcErrors,
+    callerOf = unrestrictedCaller,
+    monitor?: CallMonitor,
+  ) {
     this.#admission = admission;
     this.#errors = errors;
     this.#callerOf = callerOf;
+    this.#monitor = monitor;
   }
 
   /** A read that is answered within the turn, or nearly, and so never adds to the work under way. */
@@ -237,6 +246,7 @@ export class Calls {
     request: Request,
     given: Given,
   ): Promise<PipelinedResult<Response>> {
+    const call = beginCall(this.#monitor, method, caller, request, given);
     try {
       checkForm(request);
       const verdict = caller.authorize(method, request);
@@ -245,11 +255,14 @@ export class Calls {
       if (bytes === undefined) this.#admission.check();
       else this.#admission.enter(bytes);
       try {
-        return { type: "answer", answer: await work.serve(request, given, caller) };
+        const answer = await work.serve(request, withTrace(given, call), caller);
+        call?.end();
+        return { type: "answer", answer };
       } finally {
         if (bytes !== undefined) this.#admission.leave(bytes);
       }
     } catch (error) {
+      call?.end(error);
       return { type: "failure", failure: this.#errors.describe(error, work.kind) };
     }
   }
@@ -264,6 +277,8 @@ export class Calls {
     const caller = this.#callerOf(context);
     const end = endOf(context.signal);
     let denial: unknown;
+    const call = beginCall(this.#monitor, method, caller, request, context);
+    let failure: unknown;
     try {
       checkForm(request);
       await caller.authorize(method, request);
@@ -274,7 +289,10 @@ export class Calls {
         end.abort();
       });
       try {
-        for await (const page of serve(request, { ...context, signal: end.signal })) {
+        for await (const page of serve(
+          request,
+          withTrace({ ...context, signal: end.signal }, call),
+        )) {
           const verdict = caller.authorize(method, request);
           if (verdict !== undefined) await verdict;
           end.signal.throwIfAborted();
@@ -287,8 +305,10 @@ export class Calls {
         else this.#admission.leaveWatch();
       }
     } catch (error) {
-      await raiseOfStream(this.#errors, denial ?? error, context);
+      failure = denial ?? error;
+      await raiseOfStream(this.#errors, failure, context);
     } finally {
+      call?.end(context.signal.aborted ? context.signal.reason : failure);
       end.abort();
     }
   }

@@ -35,6 +35,10 @@ export class HealthState {
     this.#maxWatchers = maxWatchers;
   }
 
+  get isServing(): boolean {
+    return this.#health === "serving";
+  }
+
   /** Says so to all watchers. */
   set(health: Health): void {
     this.#health = health;

@@ -9,6 +9,7 @@ import type {
 } from "@titan/proto";
 import type { CallContext } from "nice-grpc";
 import { invalidField } from "../kv/kv-error.js";
+import { traceOf } from "../monitoring/client-calls.js";
 import type { Router } from "../routing/router.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import { timeLeft } from "./call-deadline.js";
@@ -39,6 +40,7 @@ export function createKvService(
 ): KvServiceImplementation {
   const limitsOf = (context: CallContext): CallLimits => ({
     timeoutMs: timeLeft(context, options.requestTimeoutMs),
+    trace: traceOf(context),
   });
   const unary = <Request, Response>(call: KvCall<Request, Response>) => calls.unary(call, limitsOf);
   return {
@@ -50,7 +52,11 @@ export function createKvService(
     increment: unary(kvCalls.increment),
     txn: unary(kvCalls.txn),
     scan: calls.pages((request: ScanRequest, context) => {
-      const limits = { timeoutMs: options.requestTimeoutMs, signal: context.signal };
+      const limits = {
+        timeoutMs: options.requestTimeoutMs,
+        signal: context.signal,
+        trace: traceOf(context),
+      };
       return scan(router, request, { limits, clusterNowMs: options.clusterNowMs });
     }),
     watch: calls.watch((request: WatchRequest, signal) =>

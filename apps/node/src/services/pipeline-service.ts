@@ -129,7 +129,7 @@ class PipelineStream {
     return calls >= MOST_CALLS || this.#waitingBytes >= MOST_WAITING_BYTES;
   }
 
-  #begin({ id, timeoutMs, call: asked }: PipelineCall): void {
+  #begin({ id, timeoutMs, call: asked, traceparent }: PipelineCall): void {
     const { current, calls, caller, requestTimeoutMs } = this.#deps;
     const shards = current();
     this.#calls += 1;
@@ -143,6 +143,7 @@ class PipelineStream {
     }
     const limits = {
       timeoutMs: timeoutMs === 0 ? requestTimeoutMs : spare(timeoutMs, requestTimeoutMs),
+      traceparent,
     };
     // The table has a call of this kind under its name.
     const call = shards.kvCalls[asked.$case] as unknown as KvCall<unknown, object>;

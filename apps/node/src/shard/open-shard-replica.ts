@@ -1,5 +1,5 @@
 /** A shard's replica on this node: its group, its state, and what its leader does unasked. */
-import type { BitcaskPorts, Snapshot } from "@titan/bitcask";
+import type { BitcaskPorts, BitcaskStats, Snapshot } from "@titan/bitcask";
 import {
   type Command,
   type GroupOptions,
@@ -10,6 +10,7 @@ import {
 import { groupOfShard } from "../cluster/map/cluster-map.js";
 import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 import type { KvError } from "../kv/kv-error.js";
+import { traced } from "../monitoring/call-trace.js";
 import { holdsKeyspace } from "./apply-upkeep.js";
 import { checkLimits, limitsRefusal, timedOut, unlessCancelled, waitFor } from "./call-limits.js";
 import type { ShardChecksum } from "./checksum-book.js";
@@ -80,6 +81,8 @@ export interface OpenShardReplica extends ShardReplica {
   pin(freshness: Freshness, limits: CallLimits): Promise<{ view: Snapshot; nowMs: number }>;
   /** What this replica's disk has lost: another one is to take its place. `undefined` as long as nothing is known. */
   readonly damage: KvError | undefined;
+  /** Undefined while the store is not open. */
+  storeStats(): BitcaskStats | undefined;
   /** Memory that the store's keys take. */
   readonly keydirBytes: number;
   /** False when the damage is such that this replica answers nothing any more. */
@@ -212,7 +215,7 @@ class RaftShardReplica implements OpenShardReplica {
     const { timeoutMs } = limits;
     const inTimeMs = timeoutMs - Math.min(TICK_MS, timeoutMs * MOST_TICK_SHARE);
     const result = this.#send(command, inTimeMs, surelyFrees(command));
-    return unlessCancelled(result, limits, "unknown");
+    return unlessCancelled(traced(limits, "raft.propose", this.shard, result), limits, "unknown");
   }
 
   async read(
@@ -222,9 +225,14 @@ class RaftShardReplica implements OpenShardReplica {
     limits: CallLimits,
   ): Promise<readonly ReadEntry[]> {
     this.#assertState();
-    await this.#barrier.pass(freshness, limits);
+    await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
     if (freshness.type === "linearizable" && this.#isOverdue()) await this.#passDue(limits);
-    return this.#look(() => readKeys(this.#machine, keyspace, keys, this.#clock.nowMs()));
+    const step = limits.trace?.begin("store.read", this.shard);
+    try {
+      return this.#look(() => readKeys(this.#machine, keyspace, keys, this.#clock.nowMs()));
+    } finally {
+      step?.end();
+    }
   }
 
   async scan(
@@ -234,7 +242,7 @@ class RaftShardReplica implements OpenShardReplica {
     limits: CallLimits,
   ): Promise<ShardPage> {
     this.#assertState();
-    await this.#barrier.pass(freshness, limits);
+    await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
     if (freshness.type === "linearizable" && this.#isOverdue()) await this.#passDue(limits);
     const { clock } = this.#init.ports;
     const pause = async (): Promise<void> => {
@@ -243,11 +251,14 @@ class RaftShardReplica implements OpenShardReplica {
       });
       checkLimits(limits);
     };
+    const step = limits.trace?.begin("store.read", this.shard);
     try {
       const page = await readPage(this.#machine, range, size, pause, this.#clock.nowMs());
       return { ...page, nowMs: Math.max(page.nowMs, this.#clock.nowMs()) };
     } catch (error) {
       throw this.#noted(error);
+    } finally {
+      step?.end();
     }
   }
 
@@ -307,6 +318,10 @@ class RaftShardReplica implements OpenShardReplica {
 
   holdsKeyspace(keyspace: number): boolean {
     return this.#look(() => holdsKeyspace(this.#machine.db, keyspace));
+  }
+
+  storeStats(): BitcaskStats | undefined {
+    return this.#machine.stats();
   }
 
   status(): ShardStatus {

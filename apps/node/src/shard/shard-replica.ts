@@ -1,6 +1,7 @@
 /** A shard's replica on this node, for those who route to it. */
 import type { Revision } from "../kv/revision.js";
 import type { ScanEntry } from "../kv/scan-request.js";
+import type { CallTrace } from "../monitoring/call-trace.js";
 import type { ReadEntry } from "./shard-command.js";
 
 /** Deadline and cancellation of a call. */
@@ -8,6 +9,7 @@ export interface CallLimits {
   /** Milliseconds that the call may take from now on. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
+  readonly trace?: CallTrace | undefined;
 }
 
 /** How fresh a read has to be. */

@@ -180,78 +180,89 @@ export const DESCRIPTORS_BASE64 =
   "aXRhbi52MS5DbG9zZVNlc3Npb25SZXF1ZXN0Gh4udGl0YW4udjEuQ2xvc2VTZXNzaW9uUmVzcG9uc2Uy1AEKEkt2RXh0ZW5z" +
   "aW9uU2VydmljZRI7CgZFeHBpcmUSFy50aXRhbi52MS5FeHBpcmVSZXF1ZXN0GhgudGl0YW4udjEuRXhwaXJlUmVzcG9uc2US" +
   "NQoEVGFrZRIVLnRpdGFuLnYxLlRha2VSZXF1ZXN0GhYudGl0YW4udjEuVGFrZVJlc3BvbnNlEkoKC0RlbGV0ZVJhbmdlEhwu" +
-  "dGl0YW4udjEuRGVsZXRlUmFuZ2VSZXF1ZXN0Gh0udGl0YW4udjEuRGVsZXRlUmFuZ2VSZXNwb25zZWIGcHJvdG8zCskMChd0" +
-  "aXRhbi92MS9waXBlbGluZS5wcm90bxIIdGl0YW4udjEaEXRpdGFuL3YxL2t2LnByb3RvIj8KD1BpcGVsaW5lUmVxdWVzdBIs" +
-  "CgVjYWxscxgBIAMoCzIWLnRpdGFuLnYxLlBpcGVsaW5lQ2FsbFIFY2FsbHMirAMKDFBpcGVsaW5lQ2FsbBIOCgJpZBgBIAEo" +
-  "BFICaWQSHQoKdGltZW91dF9tcxgCIAEoBFIJdGltZW91dE1zEigKA3B1dBgDIAEoCzIULnRpdGFuLnYxLlB1dFJlcXVlc3RI" +
-  "AFIDcHV0EigKA2dldBgEIAEoCzIULnRpdGFuLnYxLkdldFJlcXVlc3RIAFIDZ2V0EjEKBmRlbGV0ZRgFIAEoCzIXLnRpdGFu" +
-  "LnYxLkRlbGV0ZVJlcXVlc3RIAFIGZGVsZXRlEi4KBWJhdGNoGAYgASgLMhYudGl0YW4udjEuQmF0Y2hSZXF1ZXN0SABSBWJh" +
-  "dGNoEkgKD2NvbXBhcmVfYW5kX3NldBgHIAEoCzIeLnRpdGFuLnYxLkNvbXBhcmVBbmRTZXRSZXF1ZXN0SABSDWNvbXBhcmVB" +
-  "bmRTZXQSOgoJaW5jcmVtZW50GAggASgLMhoudGl0YW4udjEuSW5jcmVtZW50UmVxdWVzdEgAUglpbmNyZW1lbnQSKAoDdHhu" +
-  "GAkgASgLMhQudGl0YW4udjEuVHhuUmVxdWVzdEgAUgN0eG5CBgoEY2FsbCKTAQoQUGlwZWxpbmVSZXNwb25zZRIyCgdhbnN3" +
-  "ZXJzGAEgAygLMhgudGl0YW4udjEuUGlwZWxpbmVBbnN3ZXJSB2Fuc3dlcnMSGgoIc3RvcHBpbmcYAiABKAhSCHN0b3BwaW5n" +
-  "Ei8KB2xlYWRlcnMYAyADKAsyFS50aXRhbi52MS5TaGFyZExlYWRlclIHbGVhZGVycyJECgtTaGFyZExlYWRlchIUCgVzaGFy" +
-  "ZBgBIAEoDVIFc2hhcmQSHwoLbm9kZV9udW1iZXIYAiABKA1SCm5vZGVOdW1iZXIi7gMKDlBpcGVsaW5lQW5zd2VyEg4KAmlk" +
-  "GAEgASgEUgJpZBIpCgNwdXQYAiABKAsyFS50aXRhbi52MS5QdXRSZXNwb25zZUgAUgNwdXQSKQoDZ2V0GAMgASgLMhUudGl0" +
-  "YW4udjEuR2V0UmVzcG9uc2VIAFIDZ2V0EjIKBmRlbGV0ZRgEIAEoCzIYLnRpdGFuLnYxLkRlbGV0ZVJlc3BvbnNlSABSBmRl" +
-  "bGV0ZRIvCgViYXRjaBgFIAEoCzIXLnRpdGFuLnYxLkJhdGNoUmVzcG9uc2VIAFIFYmF0Y2gSSQoPY29tcGFyZV9hbmRfc2V0" +
-  "GAYgASgLMh8udGl0YW4udjEuQ29tcGFyZUFuZFNldFJlc3BvbnNlSABSDWNvbXBhcmVBbmRTZXQSOwoJaW5jcmVtZW50GAcg" +
-  "ASgLMhsudGl0YW4udjEuSW5jcmVtZW50UmVzcG9uc2VIAFIJaW5jcmVtZW50EikKA3R4bhgIIAEoCzIVLnRpdGFuLnYxLlR4" +
-  "blJlc3BvbnNlSABSA3R4bhI1CgdmYWlsdXJlGAkgASgLMhkudGl0YW4udjEuUGlwZWxpbmVGYWlsdXJlSABSB2ZhaWx1cmUS" +
-  "HQoJdG9vX2xhcmdlGAogASgISABSCHRvb0xhcmdlQggKBmFuc3dlciK2AQoPUGlwZWxpbmVGYWlsdXJlEhYKBnN0YXR1cxgB" +
-  "IAEoDVIGc3RhdHVzEhgKB21lc3NhZ2UYAiABKAlSB21lc3NhZ2USFgoGcmVhc29uGAMgASgJUgZyZWFzb24SMwoIbWV0YWRh" +
-  "dGEYBCADKAsyFy50aXRhbi52MS5GYWlsdXJlRGV0YWlsUghtZXRhZGF0YRIkCg5yZXRyeV9hZnRlcl9tcxgFIAEoBFIMcmV0" +
-  "cnlBZnRlck1zIjkKDUZhaWx1cmVEZXRhaWwSEgoEbmFtZRgBIAEoCVIEbmFtZRIUCgV2YWx1ZRgCIAEoCVIFdmFsdWUyWAoP" +
-  "UGlwZWxpbmVTZXJ2aWNlEkUKCFBpcGVsaW5lEhkudGl0YW4udjEuUGlwZWxpbmVSZXF1ZXN0GhoudGl0YW4udjEuUGlwZWxp" +
-  "bmVSZXNwb25zZSgBMAFiBnByb3RvMwr7AQoeZ29vZ2xlL3Byb3RvYnVmL2R1cmF0aW9uLnByb3RvEg9nb29nbGUucHJvdG9i" +
-  "dWYiOgoIRHVyYXRpb24SGAoHc2Vjb25kcxgBIAEoA1IHc2Vjb25kcxIUCgVuYW5vcxgCIAEoBVIFbmFub3NCgwEKE2NvbS5n" +
-  "b29nbGUucHJvdG9idWZCDUR1cmF0aW9uUHJvdG9QAVoxZ29vZ2xlLmdvbGFuZy5vcmcvcHJvdG9idWYvdHlwZXMva25vd24v" +
-  "ZHVyYXRpb25wYvgBAaICA0dQQqoCHkdvb2dsZS5Qcm90b2J1Zi5XZWxsS25vd25UeXBlc2IGcHJvdG8zCtkCCh5nb29nbGUv" +
-  "cnBjL2Vycm9yX2RldGFpbHMucHJvdG8SCmdvb2dsZS5ycGMaHmdvb2dsZS9wcm90b2J1Zi9kdXJhdGlvbi5wcm90byK5AQoJ" +
-  "RXJyb3JJbmZvEhYKBnJlYXNvbhgBIAEoCVIGcmVhc29uEhYKBmRvbWFpbhgCIAEoCVIGZG9tYWluEj8KCG1ldGFkYXRhGAMg" +
-  "AygLMiMuZ29vZ2xlLnJwYy5FcnJvckluZm8uTWV0YWRhdGFFbnRyeVIIbWV0YWRhdGEaOwoNTWV0YWRhdGFFbnRyeRIQCgNr" +
-  "ZXkYASABKAlSA2tleRIUCgV2YWx1ZRgCIAEoCVIFdmFsdWU6AjgBIkcKCVJldHJ5SW5mbxI6CgtyZXRyeV9kZWxheRgBIAEo" +
-  "CzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvblIKcmV0cnlEZWxheWIGcHJvdG8zCsoDChtncnBjL2hlYWx0aC92MS9oZWFs" +
-  "dGgucHJvdG8SDmdycGMuaGVhbHRoLnYxIi4KEkhlYWx0aENoZWNrUmVxdWVzdBIYCgdzZXJ2aWNlGAEgASgJUgdzZXJ2aWNl" +
-  "IrEBChNIZWFsdGhDaGVja1Jlc3BvbnNlEkkKBnN0YXR1cxgBIAEoDjIxLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVz" +
-  "cG9uc2UuU2VydmluZ1N0YXR1c1IGc3RhdHVzIk8KDVNlcnZpbmdTdGF0dXMSCwoHVU5LTk9XThAAEgsKB1NFUlZJTkcQARIP" +
-  "CgtOT1RfU0VSVklORxACEhMKD1NFUlZJQ0VfVU5LTk9XThADMq4BCgZIZWFsdGgSUAoFQ2hlY2sSIi5ncnBjLmhlYWx0aC52" +
-  "MS5IZWFsdGhDaGVja1JlcXVlc3QaIy5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1Jlc3BvbnNlElIKBVdhdGNoEiIuZ3Jw" +
-  "Yy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXF1ZXN0GiMuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZTABYgZw" +
-  "cm90bzMKvQwKI2dycGMvcmVmbGVjdGlvbi92MS9yZWZsZWN0aW9uLnByb3RvEhJncnBjLnJlZmxlY3Rpb24udjEi8wIKF1Nl" +
-  "cnZlclJlZmxlY3Rpb25SZXF1ZXN0EhIKBGhvc3QYASABKAlSBGhvc3QSKgoQZmlsZV9ieV9maWxlbmFtZRgDIAEoCUgAUg5m" +
-  "aWxlQnlGaWxlbmFtZRI2ChZmaWxlX2NvbnRhaW5pbmdfc3ltYm9sGAQgASgJSABSFGZpbGVDb250YWluaW5nU3ltYm9sEmIK" +
-  "GWZpbGVfY29udGFpbmluZ19leHRlbnNpb24YBSABKAsyJC5ncnBjLnJlZmxlY3Rpb24udjEuRXh0ZW5zaW9uUmVxdWVzdEgA" +
-  "UhdmaWxlQ29udGFpbmluZ0V4dGVuc2lvbhJCCh1hbGxfZXh0ZW5zaW9uX251bWJlcnNfb2ZfdHlwZRgGIAEoCUgAUhlhbGxF" +
-  "eHRlbnNpb25OdW1iZXJzT2ZUeXBlEiUKDWxpc3Rfc2VydmljZXMYByABKAlIAFIMbGlzdFNlcnZpY2VzQhEKD21lc3NhZ2Vf" +
-  "cmVxdWVzdCJmChBFeHRlbnNpb25SZXF1ZXN0EicKD2NvbnRhaW5pbmdfdHlwZRgBIAEoCVIOY29udGFpbmluZ1R5cGUSKQoQ" +
-  "ZXh0ZW5zaW9uX251bWJlchgCIAEoBVIPZXh0ZW5zaW9uTnVtYmVyIq4EChhTZXJ2ZXJSZWZsZWN0aW9uUmVzcG9uc2USHQoK" +
-  "dmFsaWRfaG9zdBgBIAEoCVIJdmFsaWRIb3N0ElYKEG9yaWdpbmFsX3JlcXVlc3QYAiABKAsyKy5ncnBjLnJlZmxlY3Rpb24u" +
-  "djEuU2VydmVyUmVmbGVjdGlvblJlcXVlc3RSD29yaWdpbmFsUmVxdWVzdBJmChhmaWxlX2Rlc2NyaXB0b3JfcmVzcG9uc2UY" +
-  "BCABKAsyKi5ncnBjLnJlZmxlY3Rpb24udjEuRmlsZURlc2NyaXB0b3JSZXNwb25zZUgAUhZmaWxlRGVzY3JpcHRvclJlc3Bv" +
-  "bnNlEnIKHmFsbF9leHRlbnNpb25fbnVtYmVyc19yZXNwb25zZRgFIAEoCzIrLmdycGMucmVmbGVjdGlvbi52MS5FeHRlbnNp" +
-  "b25OdW1iZXJSZXNwb25zZUgAUhthbGxFeHRlbnNpb25OdW1iZXJzUmVzcG9uc2USXwoWbGlzdF9zZXJ2aWNlc19yZXNwb25z" +
-  "ZRgGIAEoCzInLmdycGMucmVmbGVjdGlvbi52MS5MaXN0U2VydmljZVJlc3BvbnNlSABSFGxpc3RTZXJ2aWNlc1Jlc3BvbnNl" +
-  "EkoKDmVycm9yX3Jlc3BvbnNlGAcgASgLMiEuZ3JwYy5yZWZsZWN0aW9uLnYxLkVycm9yUmVzcG9uc2VIAFINZXJyb3JSZXNw" +
-  "b25zZUISChBtZXNzYWdlX3Jlc3BvbnNlIkwKFkZpbGVEZXNjcmlwdG9yUmVzcG9uc2USMgoVZmlsZV9kZXNjcmlwdG9yX3By" +
-  "b3RvGAEgAygMUhNmaWxlRGVzY3JpcHRvclByb3RvIj8KF0V4dGVuc2lvbk51bWJlclJlc3BvbnNlEiQKDmJhc2VfdHlwZV9u" +
-  "YW1lGAEgASgJUgxiYXNlVHlwZU5hbWUiVAoTTGlzdFNlcnZpY2VSZXNwb25zZRI9CgdzZXJ2aWNlGAEgAygLMiMuZ3JwYy5y" +
-  "ZWZsZWN0aW9uLnYxLlNlcnZpY2VSZXNwb25zZVIHc2VydmljZSIlCg9TZXJ2aWNlUmVzcG9uc2USEgoEbmFtZRgBIAEoCVIE" +
-  "bmFtZSJTCg1FcnJvclJlc3BvbnNlEh0KCmVycm9yX2NvZGUYASABKAVSCWVycm9yQ29kZRIjCg1lcnJvcl9tZXNzYWdlGAIg" +
-  "ASgJUgxlcnJvck1lc3NhZ2UyiQEKEFNlcnZlclJlZmxlY3Rpb24SdQoUU2VydmVyUmVmbGVjdGlvbkluZm8SKy5ncnBjLnJl" +
-  "ZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlcXVlc3QaLC5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlv" +
-  "blJlc3BvbnNlKAEwAWIGcHJvdG8z";
+  "dGl0YW4udjEuRGVsZXRlUmFuZ2VSZXF1ZXN0Gh0udGl0YW4udjEuRGVsZXRlUmFuZ2VSZXNwb25zZWIGcHJvdG8zCsAFChl0" +
+  "aXRhbi92MS9tb25pdG9yaW5nLnByb3RvEgh0aXRhbi52MSIuChNHZXRMb2dMZXZlbHNSZXF1ZXN0EhcKB25vZGVfaWQYASAB" +
+  "KAlSBm5vZGVJZCJFChRHZXRMb2dMZXZlbHNSZXNwb25zZRItCgVub2RlcxgBIAMoCzIXLnRpdGFuLnYxLk5vZGVMb2dMZXZl" +
+  "bHNSBW5vZGVzImEKElNldExvZ0xldmVsUmVxdWVzdBIXCgdub2RlX2lkGAEgASgJUgZub2RlSWQSHAoJY29tcG9uZW50GAIg" +
+  "ASgJUgljb21wb25lbnQSFAoFbGV2ZWwYAyABKAlSBWxldmVsIkQKE1NldExvZ0xldmVsUmVzcG9uc2USLQoFbm9kZXMYASAD" +
+  "KAsyFy50aXRhbi52MS5Ob2RlTG9nTGV2ZWxzUgVub2RlcyJ3Cg1Ob2RlTG9nTGV2ZWxzEhcKB25vZGVfaWQYASABKAlSBm5v" +
+  "ZGVJZBIzCgZsZXZlbHMYAiADKAsyGy50aXRhbi52MS5Db21wb25lbnRMb2dMZXZlbFIGbGV2ZWxzEhgKB2ZhaWx1cmUYAyAB" +
+  "KAlSB2ZhaWx1cmUiRwoRQ29tcG9uZW50TG9nTGV2ZWwSHAoJY29tcG9uZW50GAEgASgJUgljb21wb25lbnQSFAoFbGV2ZWwY" +
+  "AiABKAlSBWxldmVsMq4BChFNb25pdG9yaW5nU2VydmljZRJNCgxHZXRMb2dMZXZlbHMSHS50aXRhbi52MS5HZXRMb2dMZXZl" +
+  "bHNSZXF1ZXN0Gh4udGl0YW4udjEuR2V0TG9nTGV2ZWxzUmVzcG9uc2USSgoLU2V0TG9nTGV2ZWwSHC50aXRhbi52MS5TZXRM" +
+  "b2dMZXZlbFJlcXVlc3QaHS50aXRhbi52MS5TZXRMb2dMZXZlbFJlc3BvbnNlYgZwcm90bzMKgA0KF3RpdGFuL3YxL3BpcGVs" +
+  "aW5lLnByb3RvEgh0aXRhbi52MRoRdGl0YW4vdjEva3YucHJvdG8iPwoPUGlwZWxpbmVSZXF1ZXN0EiwKBWNhbGxzGAEgAygL" +
+  "MhYudGl0YW4udjEuUGlwZWxpbmVDYWxsUgVjYWxscyLjAwoMUGlwZWxpbmVDYWxsEg4KAmlkGAEgASgEUgJpZBIdCgp0aW1l" +
+  "b3V0X21zGAIgASgEUgl0aW1lb3V0TXMSKAoDcHV0GAMgASgLMhQudGl0YW4udjEuUHV0UmVxdWVzdEgAUgNwdXQSKAoDZ2V0" +
+  "GAQgASgLMhQudGl0YW4udjEuR2V0UmVxdWVzdEgAUgNnZXQSMQoGZGVsZXRlGAUgASgLMhcudGl0YW4udjEuRGVsZXRlUmVx" +
+  "dWVzdEgAUgZkZWxldGUSLgoFYmF0Y2gYBiABKAsyFi50aXRhbi52MS5CYXRjaFJlcXVlc3RIAFIFYmF0Y2gSSAoPY29tcGFy" +
+  "ZV9hbmRfc2V0GAcgASgLMh4udGl0YW4udjEuQ29tcGFyZUFuZFNldFJlcXVlc3RIAFINY29tcGFyZUFuZFNldBI6CglpbmNy" +
+  "ZW1lbnQYCCABKAsyGi50aXRhbi52MS5JbmNyZW1lbnRSZXF1ZXN0SABSCWluY3JlbWVudBIoCgN0eG4YCSABKAsyFC50aXRh" +
+  "bi52MS5UeG5SZXF1ZXN0SABSA3R4bhIlCgt0cmFjZXBhcmVudBgKIAEoCUgBUgt0cmFjZXBhcmVudIgBAUIGCgRjYWxsQg4K" +
+  "DF90cmFjZXBhcmVudCKTAQoQUGlwZWxpbmVSZXNwb25zZRIyCgdhbnN3ZXJzGAEgAygLMhgudGl0YW4udjEuUGlwZWxpbmVB" +
+  "bnN3ZXJSB2Fuc3dlcnMSGgoIc3RvcHBpbmcYAiABKAhSCHN0b3BwaW5nEi8KB2xlYWRlcnMYAyADKAsyFS50aXRhbi52MS5T" +
+  "aGFyZExlYWRlclIHbGVhZGVycyJECgtTaGFyZExlYWRlchIUCgVzaGFyZBgBIAEoDVIFc2hhcmQSHwoLbm9kZV9udW1iZXIY" +
+  "AiABKA1SCm5vZGVOdW1iZXIi7gMKDlBpcGVsaW5lQW5zd2VyEg4KAmlkGAEgASgEUgJpZBIpCgNwdXQYAiABKAsyFS50aXRh" +
+  "bi52MS5QdXRSZXNwb25zZUgAUgNwdXQSKQoDZ2V0GAMgASgLMhUudGl0YW4udjEuR2V0UmVzcG9uc2VIAFIDZ2V0EjIKBmRl" +
+  "bGV0ZRgEIAEoCzIYLnRpdGFuLnYxLkRlbGV0ZVJlc3BvbnNlSABSBmRlbGV0ZRIvCgViYXRjaBgFIAEoCzIXLnRpdGFuLnYx" +
+  "LkJhdGNoUmVzcG9uc2VIAFIFYmF0Y2gSSQoPY29tcGFyZV9hbmRfc2V0GAYgASgLMh8udGl0YW4udjEuQ29tcGFyZUFuZFNl" +
+  "dFJlc3BvbnNlSABSDWNvbXBhcmVBbmRTZXQSOwoJaW5jcmVtZW50GAcgASgLMhsudGl0YW4udjEuSW5jcmVtZW50UmVzcG9u" +
+  "c2VIAFIJaW5jcmVtZW50EikKA3R4bhgIIAEoCzIVLnRpdGFuLnYxLlR4blJlc3BvbnNlSABSA3R4bhI1CgdmYWlsdXJlGAkg" +
+  "ASgLMhkudGl0YW4udjEuUGlwZWxpbmVGYWlsdXJlSABSB2ZhaWx1cmUSHQoJdG9vX2xhcmdlGAogASgISABSCHRvb0xhcmdl" +
+  "QggKBmFuc3dlciK2AQoPUGlwZWxpbmVGYWlsdXJlEhYKBnN0YXR1cxgBIAEoDVIGc3RhdHVzEhgKB21lc3NhZ2UYAiABKAlS" +
+  "B21lc3NhZ2USFgoGcmVhc29uGAMgASgJUgZyZWFzb24SMwoIbWV0YWRhdGEYBCADKAsyFy50aXRhbi52MS5GYWlsdXJlRGV0" +
+  "YWlsUghtZXRhZGF0YRIkCg5yZXRyeV9hZnRlcl9tcxgFIAEoBFIMcmV0cnlBZnRlck1zIjkKDUZhaWx1cmVEZXRhaWwSEgoE" +
+  "bmFtZRgBIAEoCVIEbmFtZRIUCgV2YWx1ZRgCIAEoCVIFdmFsdWUyWAoPUGlwZWxpbmVTZXJ2aWNlEkUKCFBpcGVsaW5lEhku" +
+  "dGl0YW4udjEuUGlwZWxpbmVSZXF1ZXN0GhoudGl0YW4udjEuUGlwZWxpbmVSZXNwb25zZSgBMAFiBnByb3RvMwr7AQoeZ29v" +
+  "Z2xlL3Byb3RvYnVmL2R1cmF0aW9uLnByb3RvEg9nb29nbGUucHJvdG9idWYiOgoIRHVyYXRpb24SGAoHc2Vjb25kcxgBIAEo" +
+  "A1IHc2Vjb25kcxIUCgVuYW5vcxgCIAEoBVIFbmFub3NCgwEKE2NvbS5nb29nbGUucHJvdG9idWZCDUR1cmF0aW9uUHJvdG9Q" +
+  "AVoxZ29vZ2xlLmdvbGFuZy5vcmcvcHJvdG9idWYvdHlwZXMva25vd24vZHVyYXRpb25wYvgBAaICA0dQQqoCHkdvb2dsZS5Q" +
+  "cm90b2J1Zi5XZWxsS25vd25UeXBlc2IGcHJvdG8zCtkCCh5nb29nbGUvcnBjL2Vycm9yX2RldGFpbHMucHJvdG8SCmdvb2ds" +
+  "ZS5ycGMaHmdvb2dsZS9wcm90b2J1Zi9kdXJhdGlvbi5wcm90byK5AQoJRXJyb3JJbmZvEhYKBnJlYXNvbhgBIAEoCVIGcmVh" +
+  "c29uEhYKBmRvbWFpbhgCIAEoCVIGZG9tYWluEj8KCG1ldGFkYXRhGAMgAygLMiMuZ29vZ2xlLnJwYy5FcnJvckluZm8uTWV0" +
+  "YWRhdGFFbnRyeVIIbWV0YWRhdGEaOwoNTWV0YWRhdGFFbnRyeRIQCgNrZXkYASABKAlSA2tleRIUCgV2YWx1ZRgCIAEoCVIF" +
+  "dmFsdWU6AjgBIkcKCVJldHJ5SW5mbxI6CgtyZXRyeV9kZWxheRgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvblIK" +
+  "cmV0cnlEZWxheWIGcHJvdG8zCsoDChtncnBjL2hlYWx0aC92MS9oZWFsdGgucHJvdG8SDmdycGMuaGVhbHRoLnYxIi4KEkhl" +
+  "YWx0aENoZWNrUmVxdWVzdBIYCgdzZXJ2aWNlGAEgASgJUgdzZXJ2aWNlIrEBChNIZWFsdGhDaGVja1Jlc3BvbnNlEkkKBnN0" +
+  "YXR1cxgBIAEoDjIxLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVzcG9uc2UuU2VydmluZ1N0YXR1c1IGc3RhdHVzIk8K" +
+  "DVNlcnZpbmdTdGF0dXMSCwoHVU5LTk9XThAAEgsKB1NFUlZJTkcQARIPCgtOT1RfU0VSVklORxACEhMKD1NFUlZJQ0VfVU5L" +
+  "Tk9XThADMq4BCgZIZWFsdGgSUAoFQ2hlY2sSIi5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1JlcXVlc3QaIy5ncnBjLmhl" +
+  "YWx0aC52MS5IZWFsdGhDaGVja1Jlc3BvbnNlElIKBVdhdGNoEiIuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXF1ZXN0" +
+  "GiMuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZTABYgZwcm90bzMKvQwKI2dycGMvcmVmbGVjdGlvbi92MS9y" +
+  "ZWZsZWN0aW9uLnByb3RvEhJncnBjLnJlZmxlY3Rpb24udjEi8wIKF1NlcnZlclJlZmxlY3Rpb25SZXF1ZXN0EhIKBGhvc3QY" +
+  "ASABKAlSBGhvc3QSKgoQZmlsZV9ieV9maWxlbmFtZRgDIAEoCUgAUg5maWxlQnlGaWxlbmFtZRI2ChZmaWxlX2NvbnRhaW5p" +
+  "bmdfc3ltYm9sGAQgASgJSABSFGZpbGVDb250YWluaW5nU3ltYm9sEmIKGWZpbGVfY29udGFpbmluZ19leHRlbnNpb24YBSAB" +
+  "KAsyJC5ncnBjLnJlZmxlY3Rpb24udjEuRXh0ZW5zaW9uUmVxdWVzdEgAUhdmaWxlQ29udGFpbmluZ0V4dGVuc2lvbhJCCh1h" +
+  "bGxfZXh0ZW5zaW9uX251bWJlcnNfb2ZfdHlwZRgGIAEoCUgAUhlhbGxFeHRlbnNpb25OdW1iZXJzT2ZUeXBlEiUKDWxpc3Rf" +
+  "c2VydmljZXMYByABKAlIAFIMbGlzdFNlcnZpY2VzQhEKD21lc3NhZ2VfcmVxdWVzdCJmChBFeHRlbnNpb25SZXF1ZXN0EicK" +
+  "D2NvbnRhaW5pbmdfdHlwZRgBIAEoCVIOY29udGFpbmluZ1R5cGUSKQoQZXh0ZW5zaW9uX251bWJlchgCIAEoBVIPZXh0ZW5z" +
+  "aW9uTnVtYmVyIq4EChhTZXJ2ZXJSZWZsZWN0aW9uUmVzcG9uc2USHQoKdmFsaWRfaG9zdBgBIAEoCVIJdmFsaWRIb3N0ElYK" +
+  "EG9yaWdpbmFsX3JlcXVlc3QYAiABKAsyKy5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlcXVlc3RSD29y" +
+  "aWdpbmFsUmVxdWVzdBJmChhmaWxlX2Rlc2NyaXB0b3JfcmVzcG9uc2UYBCABKAsyKi5ncnBjLnJlZmxlY3Rpb24udjEuRmls" +
+  "ZURlc2NyaXB0b3JSZXNwb25zZUgAUhZmaWxlRGVzY3JpcHRvclJlc3BvbnNlEnIKHmFsbF9leHRlbnNpb25fbnVtYmVyc19y" +
+  "ZXNwb25zZRgFIAEoCzIrLmdycGMucmVmbGVjdGlvbi52MS5FeHRlbnNpb25OdW1iZXJSZXNwb25zZUgAUhthbGxFeHRlbnNp" +
+  "b25OdW1iZXJzUmVzcG9uc2USXwoWbGlzdF9zZXJ2aWNlc19yZXNwb25zZRgGIAEoCzInLmdycGMucmVmbGVjdGlvbi52MS5M" +
+  "aXN0U2VydmljZVJlc3BvbnNlSABSFGxpc3RTZXJ2aWNlc1Jlc3BvbnNlEkoKDmVycm9yX3Jlc3BvbnNlGAcgASgLMiEuZ3Jw" +
+  "Yy5yZWZsZWN0aW9uLnYxLkVycm9yUmVzcG9uc2VIAFINZXJyb3JSZXNwb25zZUISChBtZXNzYWdlX3Jlc3BvbnNlIkwKFkZp" +
+  "bGVEZXNjcmlwdG9yUmVzcG9uc2USMgoVZmlsZV9kZXNjcmlwdG9yX3Byb3RvGAEgAygMUhNmaWxlRGVzY3JpcHRvclByb3Rv" +
+  "Ij8KF0V4dGVuc2lvbk51bWJlclJlc3BvbnNlEiQKDmJhc2VfdHlwZV9uYW1lGAEgASgJUgxiYXNlVHlwZU5hbWUiVAoTTGlz" +
+  "dFNlcnZpY2VSZXNwb25zZRI9CgdzZXJ2aWNlGAEgAygLMiMuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZpY2VSZXNwb25zZVIH" +
+  "c2VydmljZSIlCg9TZXJ2aWNlUmVzcG9uc2USEgoEbmFtZRgBIAEoCVIEbmFtZSJTCg1FcnJvclJlc3BvbnNlEh0KCmVycm9y" +
+  "X2NvZGUYASABKAVSCWVycm9yQ29kZRIjCg1lcnJvcl9tZXNzYWdlGAIgASgJUgxlcnJvck1lc3NhZ2UyiQEKEFNlcnZlclJl" +
+  "ZmxlY3Rpb24SdQoUU2VydmVyUmVmbGVjdGlvbkluZm8SKy5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJl" +
+  "cXVlc3QaLC5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlc3BvbnNlKAEwAWIGcHJvdG8z";
 
 /** Where the descriptor of each file lies in that set: from the first number to before the second. */
 export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE__ */ new Map([
   ["titan/v1/cluster.proto", [3, 4769]],
   ["titan/v1/error.proto", [4772, 6048]],
   ["titan/v1/kv.proto", [6051, 12882]],
-  ["titan/v1/pipeline.proto", [12885, 14494]],
-  ["google/protobuf/duration.proto", [14497, 14748]],
-  ["google/rpc/error_details.proto", [14751, 15096]],
-  ["grpc/health/v1/health.proto", [15099, 15557]],
-  ["grpc/reflection/v1/reflection.proto", [15560, 17157]],
+  ["titan/v1/monitoring.proto", [12885, 13589]],
+  ["titan/v1/pipeline.proto", [13592, 15256]],
+  ["google/protobuf/duration.proto", [15259, 15510]],
+  ["google/rpc/error_details.proto", [15513, 15858]],
+  ["grpc/health/v1/health.proto", [15861, 16319]],
+  ["grpc/reflection/v1/reflection.proto", [16322, 17919]],
 ]);
 
 /** The file of each service, method, message and enumeration, by full name. */
@@ -363,6 +374,15 @@ export const SYMBOLS: ReadonlyMap<string, string> = /* @__PURE__ */ new Map([
   ["titan.v1.KvExtensionService.Expire", "titan/v1/kv.proto"],
   ["titan.v1.KvExtensionService.Take", "titan/v1/kv.proto"],
   ["titan.v1.KvExtensionService.DeleteRange", "titan/v1/kv.proto"],
+  ["titan.v1.GetLogLevelsRequest", "titan/v1/monitoring.proto"],
+  ["titan.v1.GetLogLevelsResponse", "titan/v1/monitoring.proto"],
+  ["titan.v1.SetLogLevelRequest", "titan/v1/monitoring.proto"],
+  ["titan.v1.SetLogLevelResponse", "titan/v1/monitoring.proto"],
+  ["titan.v1.NodeLogLevels", "titan/v1/monitoring.proto"],
+  ["titan.v1.ComponentLogLevel", "titan/v1/monitoring.proto"],
+  ["titan.v1.MonitoringService", "titan/v1/monitoring.proto"],
+  ["titan.v1.MonitoringService.GetLogLevels", "titan/v1/monitoring.proto"],
+  ["titan.v1.MonitoringService.SetLogLevel", "titan/v1/monitoring.proto"],
   ["titan.v1.PipelineRequest", "titan/v1/pipeline.proto"],
   ["titan.v1.PipelineCall", "titan/v1/pipeline.proto"],
   ["titan.v1.PipelineResponse", "titan/v1/pipeline.proto"],

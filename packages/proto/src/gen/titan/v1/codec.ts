@@ -5,6 +5,7 @@ import { append, EMPTY_BYTES, type WireReader } from "../../../wire-reader.js";
 import { checkCount, type WireWriter } from "../../../wire-writer.js";
 import type * as cluster from "./cluster.js";
 import type * as kv from "./kv.js";
+import type * as monitoring from "./monitoring.js";
 import type * as pipeline from "./pipeline.js";
 
 function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
@@ -3594,6 +3595,243 @@ export const DeleteRangeResponse = /* @__PURE__ */ messageType<kv.DeleteRangeRes
   readDeleteRangeResponse,
 );
 
+function writeGetLogLevelsRequest($w: WireWriter, $m: monitoring.DeepPartial<monitoring.GetLogLevelsRequest>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+}
+
+function readGetLogLevelsRequest($r: WireReader, $end: number): monitoring.GetLogLevelsRequest {
+  let nodeId: monitoring.GetLogLevelsRequest["nodeId"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId };
+}
+
+function completeGetLogLevelsRequest($m: monitoring.DeepPartial<monitoring.GetLogLevelsRequest>): monitoring.GetLogLevelsRequest {
+  return {
+    nodeId: $m.nodeId ?? "",
+  };
+}
+
+export type GetLogLevelsRequest = monitoring.GetLogLevelsRequest;
+export const GetLogLevelsRequest = /* @__PURE__ */ messageType<monitoring.GetLogLevelsRequest, monitoring.DeepPartial<monitoring.GetLogLevelsRequest>>(
+  completeGetLogLevelsRequest,
+  writeGetLogLevelsRequest,
+  readGetLogLevelsRequest,
+);
+
+function writeGetLogLevelsResponse($w: WireWriter, $m: monitoring.DeepPartial<monitoring.GetLogLevelsResponse>): void {
+  if ($m.nodes != null) {
+    checkCount($m.nodes);
+    for (const $element of $m.nodes) { const $start = $w.open(10); writeNodeLogLevels($w, $element); $w.close($start); }
+  }
+}
+
+function readGetLogLevelsResponse($r: WireReader, $end: number): monitoring.GetLogLevelsResponse {
+  let nodes: monitoring.GetLogLevelsResponse["nodes"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        append(nodes, readNodeLogLevels($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodes };
+}
+
+function completeGetLogLevelsResponse($m: monitoring.DeepPartial<monitoring.GetLogLevelsResponse>): monitoring.GetLogLevelsResponse {
+  return {
+    nodes: $m.nodes?.map(completeNodeLogLevels) ?? [],
+  };
+}
+
+export type GetLogLevelsResponse = monitoring.GetLogLevelsResponse;
+export const GetLogLevelsResponse = /* @__PURE__ */ messageType<monitoring.GetLogLevelsResponse, monitoring.DeepPartial<monitoring.GetLogLevelsResponse>>(
+  completeGetLogLevelsResponse,
+  writeGetLogLevelsResponse,
+  readGetLogLevelsResponse,
+);
+
+function writeSetLogLevelRequest($w: WireWriter, $m: monitoring.DeepPartial<monitoring.SetLogLevelRequest>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.component != null && !($m.component === "")) $w.string(18, $m.component);
+  if ($m.level != null && !($m.level === "")) $w.string(26, $m.level);
+}
+
+function readSetLogLevelRequest($r: WireReader, $end: number): monitoring.SetLogLevelRequest {
+  let nodeId: monitoring.SetLogLevelRequest["nodeId"] = "";
+  let component: monitoring.SetLogLevelRequest["component"] = "";
+  let level: monitoring.SetLogLevelRequest["level"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.string();
+        break;
+      case 18:
+        component = $r.string();
+        break;
+      case 26:
+        level = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, component, level };
+}
+
+function completeSetLogLevelRequest($m: monitoring.DeepPartial<monitoring.SetLogLevelRequest>): monitoring.SetLogLevelRequest {
+  return {
+    nodeId: $m.nodeId ?? "",
+    component: $m.component ?? "",
+    level: $m.level ?? "",
+  };
+}
+
+export type SetLogLevelRequest = monitoring.SetLogLevelRequest;
+export const SetLogLevelRequest = /* @__PURE__ */ messageType<monitoring.SetLogLevelRequest, monitoring.DeepPartial<monitoring.SetLogLevelRequest>>(
+  completeSetLogLevelRequest,
+  writeSetLogLevelRequest,
+  readSetLogLevelRequest,
+);
+
+function writeSetLogLevelResponse($w: WireWriter, $m: monitoring.DeepPartial<monitoring.SetLogLevelResponse>): void {
+  if ($m.nodes != null) {
+    checkCount($m.nodes);
+    for (const $element of $m.nodes) { const $start = $w.open(10); writeNodeLogLevels($w, $element); $w.close($start); }
+  }
+}
+
+function readSetLogLevelResponse($r: WireReader, $end: number): monitoring.SetLogLevelResponse {
+  let nodes: monitoring.SetLogLevelResponse["nodes"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        append(nodes, readNodeLogLevels($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodes };
+}
+
+function completeSetLogLevelResponse($m: monitoring.DeepPartial<monitoring.SetLogLevelResponse>): monitoring.SetLogLevelResponse {
+  return {
+    nodes: $m.nodes?.map(completeNodeLogLevels) ?? [],
+  };
+}
+
+export type SetLogLevelResponse = monitoring.SetLogLevelResponse;
+export const SetLogLevelResponse = /* @__PURE__ */ messageType<monitoring.SetLogLevelResponse, monitoring.DeepPartial<monitoring.SetLogLevelResponse>>(
+  completeSetLogLevelResponse,
+  writeSetLogLevelResponse,
+  readSetLogLevelResponse,
+);
+
+function writeNodeLogLevels($w: WireWriter, $m: monitoring.DeepPartial<monitoring.NodeLogLevels>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.levels != null) {
+    checkCount($m.levels);
+    for (const $element of $m.levels) { const $start = $w.open(18); writeComponentLogLevel($w, $element); $w.close($start); }
+  }
+  if ($m.failure != null && !($m.failure === "")) $w.string(26, $m.failure);
+}
+
+function readNodeLogLevels($r: WireReader, $end: number): monitoring.NodeLogLevels {
+  let nodeId: monitoring.NodeLogLevels["nodeId"] = "";
+  let levels: monitoring.NodeLogLevels["levels"] = [];
+  let failure: monitoring.NodeLogLevels["failure"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.string();
+        break;
+      case 18:
+        append(levels, readComponentLogLevel($r, $r.nestedEnd()));
+        break;
+      case 26:
+        failure = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, levels, failure };
+}
+
+function completeNodeLogLevels($m: monitoring.DeepPartial<monitoring.NodeLogLevels>): monitoring.NodeLogLevels {
+  return {
+    nodeId: $m.nodeId ?? "",
+    levels: $m.levels?.map(completeComponentLogLevel) ?? [],
+    failure: $m.failure ?? "",
+  };
+}
+
+export type NodeLogLevels = monitoring.NodeLogLevels;
+export const NodeLogLevels = /* @__PURE__ */ messageType<monitoring.NodeLogLevels, monitoring.DeepPartial<monitoring.NodeLogLevels>>(
+  completeNodeLogLevels,
+  writeNodeLogLevels,
+  readNodeLogLevels,
+);
+
+function writeComponentLogLevel($w: WireWriter, $m: monitoring.DeepPartial<monitoring.ComponentLogLevel>): void {
+  if ($m.component != null && !($m.component === "")) $w.string(10, $m.component);
+  if ($m.level != null && !($m.level === "")) $w.string(18, $m.level);
+}
+
+function readComponentLogLevel($r: WireReader, $end: number): monitoring.ComponentLogLevel {
+  let component: monitoring.ComponentLogLevel["component"] = "";
+  let level: monitoring.ComponentLogLevel["level"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        component = $r.string();
+        break;
+      case 18:
+        level = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { component, level };
+}
+
+function completeComponentLogLevel($m: monitoring.DeepPartial<monitoring.ComponentLogLevel>): monitoring.ComponentLogLevel {
+  return {
+    component: $m.component ?? "",
+    level: $m.level ?? "",
+  };
+}
+
+export type ComponentLogLevel = monitoring.ComponentLogLevel;
+export const ComponentLogLevel = /* @__PURE__ */ messageType<monitoring.ComponentLogLevel, monitoring.DeepPartial<monitoring.ComponentLogLevel>>(
+  completeComponentLogLevel,
+  writeComponentLogLevel,
+  readComponentLogLevel,
+);
+
 function writePipelineRequest($w: WireWriter, $m: pipeline.DeepPartial<pipeline.PipelineRequest>): void {
   if ($m.calls != null) {
     checkCount($m.calls);
@@ -3656,12 +3894,14 @@ function writePipelineCall($w: WireWriter, $m: pipeline.DeepPartial<pipeline.Pip
       if ($m.call.value != null) { const $start = $w.open(74); writeTxnRequest($w, $m.call.value); $w.close($start); }
       break;
   }
+  if ($m.traceparent != null) { $w.string(82, $m.traceparent); }
 }
 
 function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
   let id: pipeline.PipelineCall["id"] = 0;
   let timeoutMs: pipeline.PipelineCall["timeoutMs"] = 0;
   let call: pipeline.PipelineCall["call"] = undefined;
+  let traceparent: pipeline.PipelineCall["traceparent"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.uint32Strict();
     switch ($tag) {
@@ -3692,12 +3932,15 @@ function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
       case 74:
         call = { $case: "txn", value: readTxnRequest($r, $r.nestedEnd()) };
         break;
+      case 82:
+        traceparent = $r.string();
+        break;
       default:
         $r.skip($tag);
     }
   }
   $r.expectEnd($end);
-  return { id, timeoutMs, call };
+  return { id, timeoutMs, call, traceparent };
 }
 
 function completePipelineCall($m: pipeline.DeepPartial<pipeline.PipelineCall>): pipeline.PipelineCall {
@@ -3724,6 +3967,7 @@ function completePipelineCall($m: pipeline.DeepPartial<pipeline.PipelineCall>): 
           return undefined;
       }
     })(),
+    traceparent: $m.traceparent ?? undefined,
   };
 }
 
@@ -4252,6 +4496,30 @@ export const KvExtensionServiceDefinition = {
   },
 } as const;
 export type KvExtensionServiceDefinition = typeof KvExtensionServiceDefinition;
+
+export const MonitoringServiceDefinition = {
+  name: "MonitoringService",
+  fullName: "titan.v1.MonitoringService",
+  methods: {
+    getLogLevels: {
+      name: "GetLogLevels",
+      requestType: /* @__PURE__ */ onTheWire(GetLogLevelsRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(GetLogLevelsResponse),
+      responseStream: false,
+      options: {},
+    },
+    setLogLevel: {
+      name: "SetLogLevel",
+      requestType: /* @__PURE__ */ onTheWire(SetLogLevelRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(SetLogLevelResponse),
+      responseStream: false,
+      options: {},
+    },
+  },
+} as const;
+export type MonitoringServiceDefinition = typeof MonitoringServiceDefinition;
 
 export const PipelineServiceDefinition = {
   name: "PipelineService",

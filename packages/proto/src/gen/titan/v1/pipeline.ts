@@ -62,6 +62,8 @@ export interface PipelineCall {
     /** As KvService.Txn. */
     { $case: "txn"; value: TxnRequest }
     | undefined;
+  /** W3C trace context, as the `traceparent` header of a unary call has it. */
+  traceparent?: string | undefined;
 }
 
 /** Answers that travel together. */
