@@ -8,7 +8,12 @@ export type { MemoryNetworkOptions } from "./memory-network.js";
 export { MemoryNetwork } from "./memory-network.js";
 export type { MemoryTransport } from "./memory-transport.js";
 export type { TcpFault, TcpFaultDetail, TcpTransportObserver } from "./tcp-faults.js";
-export type { TcpTlsOptions, TcpTransportDeps, TcpTransportOptions } from "./tcp-options.js";
+export type {
+  TcpSecurity,
+  TcpTlsOptions,
+  TcpTransportDeps,
+  TcpTransportOptions,
+} from "./tcp-options.js";
 export type { TcpTransportStats } from "./tcp-transport.js";
 export { TcpTransport } from "./tcp-transport.js";
 export type {

@@ -36,6 +36,9 @@ interface Newcomer {
   isRefused: boolean;
 }
 
+const TLS_HANDSHAKE_RECORD = 0x16;
+const UNEXPECTED_TLS = "it speaks TLS, but this port is plaintext: give this node a certificate";
+
 export class TcpAcceptor {
   readonly #context: TcpContext;
   readonly #events: TcpAcceptorEvents;
@@ -46,8 +49,12 @@ export class TcpAcceptor {
   constructor(context: TcpContext, events: TcpAcceptorEvents) {
     this.#context = context;
     this.#events = events;
-    const { tls, limits } = context;
-    if (tls === undefined) {
+    const { tls, security, limits } = context;
+    if (security !== undefined) {
+      this.#server = createServer({ noDelay: true }, (raw) => {
+        security.accept(raw, (socket, refusal) => this.#greet(socket, refusal));
+      });
+    } else if (tls === undefined) {
       this.#server = createServer({ noDelay: true }, (socket) => this.#greet(socket));
     } else {
       const requestCert = tls.ca !== undefined;
@@ -129,7 +136,7 @@ export class TcpAcceptor {
     if (this.#newcomers.get(key) === newcomer) this.#newcomers.delete(key);
   }
 
-  #greet(socket: Socket): void {
+  #greet(socket: Socket, refusal?: string): void {
     socket.on("error", () => undefined);
     const key = keyOf(socket);
     const newcomer = key === undefined ? undefined : this.#newcomers.get(key);
@@ -144,16 +151,17 @@ export class TcpAcceptor {
       if (decoded === undefined) return;
       socket.off("data", onData);
       if ("fault" in decoded) {
-        this.#note(decoded.fault, socket, "the handshake failed");
+        const isTls = received[0] === TLS_HANDSHAKE_RECORD;
+        this.#note(decoded.fault, socket, isTls ? UNEXPECTED_TLS : "the handshake failed");
         // Who speaks another version is told of this one; who speaks something else, nothing.
         if (decoded.fault === "wrong-version") this.#refuse(socket, newcomer, decoded.fault, 0);
         else socket.destroy();
         return;
       }
       const hello = decoded.message;
-      const verdict = this.#judge(hello, socket);
+      const verdict = refusal === undefined ? this.#judge(hello, socket) : "unauthorized";
       if (verdict !== "welcome") {
-        this.#note(verdict, socket, `node ${hello.from} dialled node ${hello.to}`);
+        this.#note(verdict, socket, refusal ?? `node ${hello.from} dialled node ${hello.to}`);
         this.#refuse(socket, newcomer, verdict, hello.from);
         return;
       }
@@ -162,7 +170,7 @@ export class TcpAcceptor {
       socket.write(this.#welcome(verdict, hello.from));
       this.#events.onAgreed(hello, { socket, rest: received.subarray(decoded.length) });
     };
-    socket.on("data", onData);
+    socket.on("data", onData).resume();
   }
 
   #judge(hello: Hello, socket: Socket): Verdict {

@@ -46,6 +46,9 @@ export function dial(
   });
 }
 
+const UNAUTHORIZED =
+  "it refuses this node: unauthorized; it requires TLS with a node's certificate (see its log)";
+
 interface Settle {
   resolve(agreed: AgreedSocket): void;
   reject(error: RaftTransportError): void;
@@ -70,7 +73,11 @@ class DialAttempt {
       this.fail("no answer in time", "handshake-timeout");
     });
     this.#socket = this.#connect();
-    this.#socket.on("error", (error: Error) => this.fail(describe(error)));
+    this.#socket.on("error", (error: Error) => {
+      const problem = context.security?.explain(error);
+      if (problem === undefined) this.fail(describe(error));
+      else this.fail(problem, "unauthorized");
+    });
     this.#socket.once("close", () => this.fail("the connection was closed within the handshake"));
     this.#socket.on("data", this.#onData);
   }
@@ -89,8 +96,12 @@ class DialAttempt {
   }
 
   #connect(): Socket {
-    const { tls } = this.#context;
+    const { tls, security } = this.#context;
     const hostPort = toHostPort(this.#target.address);
+    const secure = security?.dialOptions(hostPort.host);
+    if (secure !== undefined) {
+      return connectTls({ ...secure, ...hostPort }, () => this.#greet()).setNoDelay(true);
+    }
     if (tls === undefined) {
       const socket = createConnection({ ...hostPort, noDelay: true }, () => this.#greet());
       return socket;
@@ -129,6 +140,7 @@ class DialAttempt {
   #hear({ verdict, from, to }: Welcome, rest: Buffer): void {
     const { peer } = this.#target;
     if (from !== peer) this.fail(`node ${from} answers there`, "wrong-node");
+    else if (verdict === "unauthorized") this.fail(UNAUTHORIZED, verdict);
     else if (verdict !== "welcome") this.fail(`it refuses this node: ${verdict}`, verdict);
     else if (to !== this.#context.nodeId) this.fail("it answers somebody else", "bad-handshake");
     else this.#agree(rest);

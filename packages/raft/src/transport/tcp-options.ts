@@ -1,6 +1,12 @@
 /** Settings of the TCP transport, their defaults and their limits. */
 
-import type { PeerCertificate, SecureContextOptions, TlsOptions } from "node:tls";
+import type { Socket } from "node:net";
+import type {
+  ConnectionOptions,
+  PeerCertificate,
+  SecureContextOptions,
+  TlsOptions,
+} from "node:tls";
 import { type NodeId, toNodeId } from "../core/ids.js";
 import type { Clock, Random } from "../wal/ports.js";
 import { toHostPort } from "./tcp-address.js";
@@ -27,6 +33,19 @@ export interface TcpTlsOptions
   readonly authorize?: (peer: NodeId, certificate: PeerCertificate) => boolean;
 }
 
+/** Decides on TLS for each connection: for certificates that change, or a move from plaintext. */
+export interface TcpSecurity {
+  /** How to connect to `host`; undefined for plaintext. */
+  dialOptions(host: string): ConnectionOptions | undefined;
+  /** Describes an error of a dial if it is a failure of TLS, which then counts as a fault. */
+  explain(error: Error): string | undefined;
+  /**
+   * Takes an incoming connection, and either closes it or calls `onReady` with the socket to use.
+   * With a `refusal`, the other end is only told that it is unauthorized.
+   */
+  accept(raw: Socket, onReady: (socket: Socket, refusal: string | undefined) => void): void;
+}
+
 export interface TcpTransportDeps {
   /** This node, as its peers know it. */
   readonly nodeId: number;
@@ -44,6 +63,8 @@ export interface TcpTransportOptions {
   /** Encrypts all connections; with `ca`, both ends must show a certificate. Without it nothing is
    *  secret and any process that reaches the port may claim to be any node. @default no TLS */
   readonly tls?: TcpTlsOptions;
+  /** An alternative to `tls`. @default none */
+  readonly security?: TcpSecurity | undefined;
   /** Largest frame. @default 33_554_432 (32 MiB) */
   readonly maxFrameBytes?: number;
   /** Bytes of frames that wait for one peer; more are refused. @default 67_108_864 (64 MiB) */
@@ -69,7 +90,9 @@ export interface TcpTransportOptions {
   readonly observer?: TcpTransportObserver;
 }
 
-type ResolvedTcpOptions = Required<Omit<TcpTransportOptions, "tls" | "peers" | "observer">>;
+type ResolvedTcpOptions = Required<
+  Omit<TcpTransportOptions, "tls" | "security" | "peers" | "observer">
+>;
 
 const DEFAULTS: ResolvedTcpOptions = {
   maxFrameBytes: 32 * MIB,
@@ -92,6 +115,7 @@ export interface TcpContext {
   readonly clock: Clock;
   readonly random: Random;
   readonly tls: TcpTlsOptions | undefined;
+  readonly security: TcpSecurity | undefined;
   readonly limits: ResolvedTcpOptions;
   readonly faults: TcpFaults;
   readonly traffic: TcpTraffic;
@@ -107,7 +131,8 @@ export interface TcpTraffic {
 
 /** @throws RangeError naming what is out of range */
 export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOptions): TcpContext {
-  const { peers: _, tls, observer = {}, ...given } = options;
+  const { peers: _, tls, security, observer = {}, ...given } = options;
+  if (tls && security) throw new RangeError("give tls or security, not both");
   const set = Object.entries(given).filter(([, value]) => value !== undefined);
   const limits: ResolvedTcpOptions = { ...DEFAULTS, ...Object.fromEntries(set) };
   for (const [name, value] of Object.entries(limits)) {
@@ -129,6 +154,7 @@ export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOption
     clock: deps.ports.clock,
     random: deps.ports.random,
     tls,
+    security,
     limits,
     faults: new TcpFaults(observer),
     traffic: { framesSent: 0, framesReceived: 0, bytesSent: 0, bytesReceived: 0 },
