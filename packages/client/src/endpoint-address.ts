@@ -7,7 +7,7 @@ export const DEFAULT_PORT = 7420;
 const SHAPE = /^(?:([a-z][a-z0-9+.-]*):\/\/)?(?:\[([^\]]+)\]|([^:/?#@[\]\s]+))(?::(\d{1,5}))?\/?$/i;
 
 /**
- * Reads `host:port`, `host`, `[::1]:port`, each with or without `http://` before it.
+ * Reads `host:port`, `host`, `[::1]:port`, each with or without `http://` or `https://` before it.
  * @throws TypeError when it is not a string
  * @throws RangeError when it has another form, a port outside `[1, 65535]` or another scheme
  */
@@ -18,9 +18,8 @@ export function parseEndpoint(text: string): Endpoint {
     throw new RangeError(`an endpoint looks like "127.0.0.1:${DEFAULT_PORT}", not "${text}"`);
   }
   const [, scheme, bracketed, plain, portText] = match;
-  if (scheme !== undefined && scheme.toLowerCase() !== "http") {
-    const why =
-      scheme.toLowerCase() === "https" ? "TLS is not supported yet" : "only http:// is known";
+  if (scheme !== undefined && !/^https?$/i.test(scheme)) {
+    const why = "only http:// and https:// are known";
     throw new RangeError(`the endpoint "${text}" has the scheme ${scheme}://: ${why}`);
   }
   const port = portText === undefined ? DEFAULT_PORT : Number(portText);

@@ -8,6 +8,7 @@
  */
 import timers from "node:timers";
 import { onAbort } from "@titan/platform";
+import { connectionProblem, explainHandshake } from "@titan/platform/tls";
 import {
   type Methods,
   PipelineServiceDefinition,
@@ -25,6 +26,9 @@ import {
   createClient,
 } from "nice-grpc";
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
+import { ConnectionCredentials, isUnauthenticated } from "./connection-credentials.js";
+import type { ResolvedCredentials } from "./credential-options.js";
+import { Credentials } from "./credentials.js";
 import { toRpcFailure } from "./grpc-failure.js";
 import {
   isSmall,
@@ -36,6 +40,7 @@ import {
   type PipelineStream,
   UseUnaryCall,
 } from "./pipeline.js";
+
 import type { Clock, Connection, Endpoint, OnLeader, Transport, UnaryCalls } from "./ports.js";
 import { traceparentOf } from "./traceparent.js";
 
@@ -45,6 +50,7 @@ export interface GrpcTransportOptions {
   readonly keepaliveMs: number;
   /** Whether calls on keys travel together. */
   readonly pipelining: boolean;
+  readonly credentials?: ResolvedCredentials | undefined;
 }
 
 /** Connectivity states of a channel (gRPC core, connectivity-semantics-and-api.md). */
@@ -72,11 +78,12 @@ const WEAR = { calls: { worn: 700, most: 950 }, cuts: { worn: 400, most: 600 } }
 export function createGrpcTransport(options: GrpcTransportOptions, clock: Clock): Transport {
   const pipelining = options.pipelining && options.maxMessageBytes >= LEAST_PIPELINE_MESSAGE_BYTES;
   const given = { ...options, pipelining, clock };
+  const credentials = options.credentials && new Credentials(options.credentials);
   // grpc-js calls it, and test environments with a DOM have none.
   globalThis.setImmediate ??= timers.setImmediate;
   return {
     connect: (endpoint, signal, onLeader) =>
-      openConnection(endpoint, { ...given, onLeader }, signal),
+      openConnection(endpoint, { ...given, onLeader }, signal, credentials),
   };
 }
 
@@ -84,8 +91,13 @@ async function openConnection(
   endpoint: Endpoint,
   options: GrpcTransportOptions & { readonly clock: Clock; readonly onLeader: OnLeader },
   signal: AbortSignal,
+  credentials: Credentials | undefined,
 ): Promise<Connection> {
-  const channel = createChannel(endpoint.address, ChannelCredentials.createInsecure(), {
+  if (credentials !== undefined) await credentials.prepare(signal);
+  const tls = credentials?.channelTo(endpoint.host);
+  const security = tls?.credentials ?? ChannelCredentials.createInsecure();
+  const channel = createChannel(endpoint.address, security, {
+    ...tls?.options,
     "grpc.max_send_message_length": options.maxMessageBytes,
     "grpc.max_receive_message_length": options.maxMessageBytes,
     "grpc.keepalive_time_ms": options.keepaliveMs,
@@ -102,7 +114,7 @@ async function openConnection(
     // meant for them.
     "grpc.enable_http_proxy": 0,
   });
-  const connection = new GrpcConnection(channel, options);
+  const connection = new GrpcConnection(channel, options, new ConnectionCredentials(credentials));
   try {
     await untilUp(channel, signal);
     return connection;
@@ -140,10 +152,9 @@ function untilUp(channel: Channel, signal: AbortSignal): Promise<void> {
 
 /** Why a channel could not connect, out of the many words of a call on it. */
 function reasonIn(details: string): string {
-  const inner = /Last error: (.+?)\.? Resolution note:/s.exec(details)?.[1] ?? details;
-  // With the time of it, as grpc-js has it: "Error: connect ECONNREFUSED …", "Protocol error (2026-…)".
-  const reason = inner.replace(/^Error: /, "").replace(/ \(\d{4}-\d\d-\d\dT[^)]*\)$/, "");
-  return reason === "Protocol error" ? "what listens there does not speak gRPC" : reason;
+  const reason = connectionProblem(details);
+  if (reason === "Protocol error") return "what listens there does not speak gRPC";
+  return explainHandshake(reason) ?? reason;
 }
 
 /** Eight digits are all that the protocol takes: more than a day, in milliseconds. */
@@ -168,6 +179,8 @@ class GrpcConnection implements Connection {
   private closed = false;
   private readonly stream: PipelineStream;
   private pipeline: Pipeline | undefined;
+  /** The token with which the pipeline was opened. */
+  private pipelineAuthorization: string | undefined;
   /** The server knows no pipelines. */
   private isUnaryOnly = false;
   private isServerStopping = false;
@@ -182,6 +195,7 @@ class GrpcConnection implements Connection {
   constructor(
     private readonly channel: Channel,
     private readonly options: Pick<GrpcTransportOptions, "pipelining"> & PipelineDeps,
+    private readonly credentials: ConnectionCredentials,
   ) {
     const clients = Object.values(SERVICES).map((service) => createClient(service, channel));
     this.rpc = Object.assign({}, ...clients) as Rpc;
@@ -201,16 +215,20 @@ class GrpcConnection implements Connection {
     if (isAlone) return this.callAlone(method, request, signal, timeLeftMs);
     const call = { $case: method, value: request } as PipelinedCall;
     if (!isSmall(call)) return this.callAlone(method, request, signal, timeLeftMs);
-    return this.currentPipeline()
+    const { authorization } = this.credentials;
+    return this.currentPipeline(authorization)
       .call(call, signal, timeLeftMs)
       .catch((error: unknown) => {
+        if (isUnauthenticated(error)) return this.credentials.fail(error, authorization, signal);
         if (!(error instanceof UseUnaryCall)) throw error;
         if (error.why === "not-supported") this.isUnaryOnly = true;
         return this.callAlone(method, request, signal, timeLeftMs);
       }) as Promise<UnaryCalls[M][1]>;
   }
 
-  private currentPipeline(): Pipeline {
+  private currentPipeline(authorization: string | undefined): Pipeline {
+    if (authorization !== this.pipelineAuthorization) this.pipeline?.close();
+    this.pipelineAuthorization = authorization;
     if (this.pipeline === undefined || this.pipeline.isOver) {
       this.pipeline = new Pipeline(this.stream, this.options);
     }
@@ -238,13 +256,14 @@ class GrpcConnection implements Connection {
     };
     const traceparent = traceparentOf(request);
     if (traceparent !== undefined) options.metadata.set("traceparent", traceparent);
+    const authorization = this.credentials.addTo(options.metadata);
     const send = this.sender(method);
     this.begun();
     try {
       return await send(request, options);
     } catch (error) {
       if (signal.aborted) this.cuts += 1;
-      throw await toRpcFailure(error, trailer);
+      return await this.credentials.fail(await toRpcFailure(error, trailer), authorization, signal);
     } finally {
       if (isAnswering) this.answering -= 1;
       this.left();
@@ -265,10 +284,12 @@ class GrpcConnection implements Connection {
     let trailer: Metadata | undefined;
     const options = {
       signal,
+      metadata: Metadata(),
       onTrailer(received: Metadata): void {
         trailer = received;
       },
     };
+    const authorization = this.credentials.addTo(options.metadata);
     let isOver = false;
     const end = (isCut: boolean): void => {
       if (isOver) return;
@@ -284,7 +305,7 @@ class GrpcConnection implements Connection {
       end(false);
     } catch (error) {
       end(false);
-      throw await toRpcFailure(error, trailer);
+      await this.credentials.fail(await toRpcFailure(error, trailer), authorization, signal);
     } finally {
       end(true);
       cancel();
@@ -313,7 +334,7 @@ class GrpcConnection implements Connection {
   isUp(): boolean {
     // It would refuse them.
     this.isServerStopping ||= this.pipeline?.isServerStopping === true;
-    if (this.closed || this.isServerStopping) return false;
+    if (this.closed || this.isServerStopping || this.credentials.isOutdated) return false;
     if (this.calls >= WEAR.calls.most || this.cuts >= WEAR.cuts.most) return false;
     return (this.channel.getConnectivityState(false) as number) === READY;
   }

@@ -3,6 +3,11 @@
 import type { InputOf, ValueOf, ValuesOption } from "@titan/platform";
 import { checkOptions } from "@titan/platform";
 import type { TitanClient } from "./api.js";
+import {
+  type CredentialOptions,
+  type ResolvedCredentials,
+  resolveCredentials,
+} from "./credential-options.js";
 import { parseEndpoint } from "./endpoint-address.js";
 import type { Interceptor } from "./interceptors.js";
 import { checkKeysOption, type KeyOf, type KeysOption } from "./keys.js";
@@ -29,9 +34,9 @@ export interface RetryOptions {
 export interface ClientOptions<
   Values extends ValuesOption = ValuesOption,
   Keys extends KeysOption = KeysOption,
-> {
+> extends CredentialOptions {
   /**
-   * Addresses of nodes, each `host:port`, `host` or `http://host:port`; IPv6 in brackets; port 7420 when
+   * Addresses of nodes, each `host:port`, `host` or `http(s)://host:port`; IPv6 in brackets; port 7420 when
    * left out. Any node takes any request, so one is enough while it is up. @default ["127.0.0.1:7420"]
    */
   readonly endpoints?: readonly string[] | undefined;
@@ -114,6 +119,7 @@ export interface TitanClientConstructor {
 /** Options that have been checked, with the defaults in place. */
 export interface ResolvedOptions {
   readonly endpoints: readonly Endpoint[];
+  readonly credentials: ResolvedCredentials | undefined;
   readonly keys: KeysOption;
   readonly timeoutMs: number;
   readonly connectTimeoutMs: number;
@@ -172,7 +178,8 @@ const RETRY_DEFAULTS = {
  */
 export function resolveOptions(options: ClientOptions): ResolvedOptions {
   const others = { values: true, retry: true, interceptors: true, logger: true };
-  checkOptions(options, { ...DEFAULTS, ...others }, "a client");
+  const credentials = { tls: true, token: true, tokenFile: true };
+  checkOptions(options, { ...DEFAULTS, ...others, ...credentials }, "a client");
   const given = options.retry ?? {};
   checkOptions(given, RETRY_DEFAULTS, "retry");
   const keys = checkKeysOption(options.keys ?? DEFAULTS.keys);
@@ -194,6 +201,7 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   const maxDelayMs = Math.max(baseDelayMs, RETRY_DEFAULTS.maxDelayMs);
   return {
     endpoints: resolveEndpoints(options.endpoints ?? DEFAULTS.endpoints),
+    credentials: resolveCredentials(options, options.endpoints ?? []),
     keys,
     timeoutMs: number("timeoutMs", 1, Number.MAX_SAFE_INTEGER),
     connectTimeoutMs: number("connectTimeoutMs", 1, MAX_TIMER_MS),

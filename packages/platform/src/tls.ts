@@ -1,0 +1,97 @@
+/** What the SDK and the server share of TLS. It has its own entry, so that stores do not load it. */
+import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
+import { isIP } from "node:net";
+
+/** Only ciphers with forward secrecy and authenticated encryption, the cheapest first. */
+export const TLS_PROTOCOL = {
+  minVersion: "TLSv1.2",
+  ciphers: [
+    "TLS_AES_128_GCM_SHA256",
+    "TLS_AES_256_GCM_SHA384",
+    "TLS_CHACHA20_POLY1305_SHA256",
+    "ECDHE+AES128+AESGCM",
+    "ECDHE+AESGCM",
+    "ECDHE+CHACHA20",
+  ].join(":"),
+} as const;
+
+/** PEM text, and what error messages call it. */
+export interface Pem {
+  readonly text: string;
+  readonly source: string;
+}
+
+/** Decodes UTF-8, or UTF-16 with a byte order mark, and normalizes line ends. */
+export function decodeText(content: string | Uint8Array): string {
+  if (typeof content === "string") return content.replace(/\uFEFF/g, "").replace(/\r\n?/g, "\n");
+  const encoding = content[0] === 0xff ? "utf-16le" : content[0] === 0xfe ? "utf-16be" : "utf-8";
+  return decodeText(new TextDecoder(encoding).decode(content));
+}
+
+/** @throws RangeError unless there is at least one certificate, and all are complete */
+export function parseCertificates({ text, source }: Pem): [X509Certificate, ...X509Certificate[]] {
+  const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g) ?? [];
+  const [first, ...others] = blocks.map((block) => {
+    try {
+      return new X509Certificate(block);
+    } catch (cause) {
+      throw new RangeError(`${source} holds a damaged certificate: copy it again`, { cause });
+    }
+  });
+  if (first !== undefined) return [first, ...others];
+  throw new RangeError(`${source} holds no certificate: expected PEM ("BEGIN CERTIFICATE")`);
+}
+
+/** @throws RangeError unless `key` is the private key of the first certificate in `cert` */
+export function checkKeyPair(cert: Pem, key: Pem): void {
+  if (parseCertificates(cert)[0].checkPrivateKey(parseKey(key))) return;
+  throw new RangeError(
+    `${key.source} does not fit ${cert.source}: use the key that the certificate was issued for`,
+  );
+}
+
+function parseKey({ text, source }: Pem): KeyObject {
+  if (text.includes("ENCRYPTED")) {
+    throw new RangeError(`${source} has a passphrase: remove it with "openssl pkey"`);
+  }
+  try {
+    return createPrivateKey(text);
+  } catch (cause) {
+    const message = `${source} holds no private key: expected PEM ("BEGIN PRIVATE KEY")`;
+    throw new RangeError(message, { cause });
+  }
+}
+
+/** The server name to send. grpc-js always sends one, and RFC 6066 forbids IP addresses. */
+export function serverNameIndication(name: string): string {
+  return isIP(name) === 0 ? name : "ip.invalid";
+}
+
+/** Why a channel of grpc-js could not connect, from the details of a call that failed on it. */
+export function connectionProblem(details: string): string {
+  const inner = /Last error: (.+?)\.? Resolution note:/s.exec(details)?.[1] ?? details;
+  return inner.replace(/^Error( \[\w+\])?: /, "").replace(/ \(\d{4}-\d\d-\d\dT[^)]*\)$/, "");
+}
+
+const ADVICE: readonly (readonly [RegExp, string])[] = [
+  [/has expired/, "renew the server's certificate or its CA's, or correct this machine's clock"],
+  [/not yet valid/, "compare this machine's clock with that of the certificate's issuer"],
+  [
+    /does not match certificate/,
+    "use a host that the certificate names, or set --tls-server-name (SDK: tls.serverName)",
+  ],
+  [
+    /self.signed|unable to (verify|get)|signature failure/,
+    "the server's CA is not trusted here; add it to --tls-ca-file (SDK: tls.caFile)",
+  ],
+  [/certificate purpose/, "the server needs a certificate with the key usage serverAuth"],
+];
+
+/** Says what to do about a failed handshake with a server; undefined for other failures. */
+export function explainHandshake(message: string): string | undefined {
+  if (/wrong version number|packet length too long/.test(message)) {
+    return "TLS failed: the server speaks plaintext; give it a certificate, or connect without TLS";
+  }
+  const advice = ADVICE.find(([pattern]) => pattern.test(message))?.[1];
+  return advice === undefined ? undefined : `TLS failed: ${message.trim()}: ${advice}`;
+}
