@@ -26,6 +26,8 @@ export interface Random {
 export interface ClientSettings {
   readonly endpoints: readonly string[];
   readonly timeoutMs: number;
+  /** Variables for TLS and tokens, as the SDK's `optionsFromEnv` reads them. */
+  readonly credentials?: Environment;
 }
 
 /** What a terminal tells of itself. */

@@ -1,13 +1,16 @@
 /** What applies to every command: where to, how long, how to read arguments and print answers. */
 import { type Command, Option } from "commander";
+import { applyCredentialFlags, credentialsIn, declareCredentials } from "./credential-flags.js";
 import { parseDuration } from "./duration.js";
 import { ENCODINGS, type Encoding, type Encodings } from "./encoding.js";
+import type { Environment } from "./ports.js";
 import { UsageError } from "./usage-error.js";
 
 export interface Settings {
   /** `host:port` of servers. Not empty. */
   readonly endpoints: readonly string[];
   readonly timeoutMs: number;
+  readonly credentials: Environment;
   readonly json: boolean;
   /** `undefined`: the default one. */
   readonly keyspace: string | undefined;
@@ -25,6 +28,7 @@ export function initialSettings(env: Readonly<Record<string, string | undefined>
   return {
     endpoints: named.length === 0 ? [DEFAULT_ENDPOINT] : named,
     timeoutMs: DEFAULT_TIMEOUT_MS,
+    credentials: credentialsIn(env),
     json: false,
     keyspace: undefined,
     color: undefined,
@@ -33,6 +37,9 @@ export function initialSettings(env: Readonly<Record<string, string | undefined>
 }
 
 interface Flags {
+  /** Set by a command that talks to no server. */
+  readonly isOffline?: true;
+  readonly server?: readonly string[];
   readonly endpoints?: readonly string[];
   readonly timeout?: number;
   readonly json?: true;
@@ -70,15 +77,23 @@ export function declareRunSettings(program: Command): void {
   program
     .option(
       "--endpoint, --endpoints <addresses>",
-      `host:port, several with commas (default: $TITAN_ENDPOINTS or ${DEFAULT_ENDPOINT})`,
-      (text, previous: readonly string[] | undefined) => {
-        const named = splitEndpoints(text);
-        if (named.length === 0) throw new UsageError("--endpoint takes host:port");
-        return [...(previous ?? []), ...named];
-      },
+      `[https://]host:port, several with commas (default: $TITAN_ENDPOINTS or ${DEFAULT_ENDPOINT})`,
+      addEndpoints,
+    )
+    .addOption(
+      new Option("--server <addresses>", "another name for --endpoint")
+        .argParser(addEndpoints)
+        .conflicts("endpoints"),
     )
     .option("--color", "colour the output even where it is not a terminal")
     .option("--no-color", "do not colour the output (as NO_COLOR=1 does)");
+  declareCredentials(program);
+}
+
+function addEndpoints(text: string, previous: readonly string[] | undefined): readonly string[] {
+  const named = splitEndpoints(text);
+  if (named.length === 0) throw new UsageError("--endpoint takes host:port");
+  return [...(previous ?? []), ...named];
 }
 
 /** `base` with what the options of a parsed command line change. */
@@ -86,7 +101,8 @@ export function applyFlags(base: Settings, flags: Flags): Settings {
   if (flags.hex && flags.base64) throw new UsageError("give --hex or --base64, not both");
   const both = flags.hex ? "hex" : flags.base64 ? "base64" : undefined;
   return {
-    endpoints: flags.endpoints ?? base.endpoints,
+    endpoints: flags.endpoints ?? flags.server ?? base.endpoints,
+    credentials: flags.isOffline ? {} : applyCredentialFlags(base.credentials, flags),
     timeoutMs: flags.timeout ?? base.timeoutMs,
     json: flags.json ?? base.json,
     keyspace: flags.keyspace ?? base.keyspace,

@@ -1,0 +1,121 @@
+import { isIP } from "node:net";
+import { type Command, Option } from "commander";
+import { CertificateDirectory } from "../certs/certificate-directory.js";
+import type { CertificateRequest, KeyedCertificate } from "../certs/issue.js";
+import { parseDuration } from "../duration.js";
+import type { Report } from "../report.js";
+import { UsageError } from "../usage-error.js";
+import type { Grammar } from "./command.js";
+
+interface Flags {
+  readonly dir: string;
+  readonly validFor?: number;
+  readonly overwrite?: true;
+  readonly rotate?: true;
+  readonly retire?: true;
+}
+
+/** The default of the server's --tls-node-names. */
+const NODE_NAME = "titan-node";
+const YEAR_MS = 365 * 86_400_000;
+const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
+
+export function registerCerts(parent: Command, grammar: Grammar): void {
+  if (grammar.isShell) return;
+  parent
+    .command("certs")
+    .usage("<ca|node|client> [name] [host...] [options]")
+    .summary("make a CA, and certificates for nodes and clients")
+    .description("Writes a certificate and its key into a directory. It needs no server.")
+    .argument("<kind>", "ca, node or client")
+    .argument("[name]", "of the node's files, or of the client")
+    .argument("[host...]", "names and IP addresses of a node (default: the loopback ones)")
+    .option("--dir <path>", "where the CA is and new files go", "certs")
+    .option("--valid-for <duration>", "its lifetime (default: 365d; 3650d for a CA)", (text) =>
+      parseDuration(text, "--valid-for", 100 * YEAR_MS),
+    )
+    .option("--overwrite", "node, client: replace the certificate and key")
+    .option("--rotate", "ca: sign with a new CA from now on, and keep the old one in ca.crt")
+    .addOption(new Option("--retire", "ca: remove the old CAs from ca.crt").conflicts("rotate"))
+    .addHelpText("after", EXAMPLES)
+    .action((kind: string, name: string | undefined, hosts: string[], flags: Flags) => {
+      // The environment may name files that this command has yet to make.
+      parent.setOptionValue("isOffline", true);
+      grammar.submit(async function* ({ ports }) {
+        const nowMs = ports.clock.wallMs();
+        if (kind !== "ca") yield await makeLeaf(toLeaf(kind, name, hosts), flags, nowMs);
+        else if (name === undefined) yield await makeCa(flags, nowMs);
+        else throw new UsageError("a CA takes no name; choose its directory with --dir");
+      });
+    });
+}
+
+type Leaf = Pick<CertificateRequest, "kind" | "commonName" | "hosts"> & { readonly file: string };
+
+function toLeaf(kind: string, name: string | undefined, hosts: readonly string[]): Leaf {
+  if (kind !== "node" && kind !== "client") {
+    throw new UsageError(`certs takes ca, node or client, not '${kind}'`);
+  }
+  if (name === undefined || !/^\w[\w.@-]{0,63}$/.test(name)) {
+    throw new UsageError(`a ${kind} needs a name of 1 to 64 letters, digits and . _ - @`);
+  }
+  const file = `${kind}-${name}`;
+  if (kind === "client") {
+    if (name === NODE_NAME) throw new UsageError(`${NODE_NAME} marks nodes: choose another name`);
+    if (hosts.length > 0) throw new UsageError("a client's certificate has no hosts");
+    return { kind, file, commonName: name, hosts };
+  }
+  const wrong = hosts.find((host) => isIP(host) === 0 && !/^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(host));
+  if (wrong !== undefined) {
+    throw new UsageError(`'${wrong}' is not a host: give names or IP addresses, without ports`);
+  }
+  return { kind, file, commonName: NODE_NAME, hosts: hosts.length > 0 ? hosts : LOCAL_HOSTS };
+}
+
+async function makeLeaf(leaf: Leaf, flags: Flags, nowMs: number): Promise<Report> {
+  if (flags.rotate ?? flags.retire) throw new UsageError("--rotate and --retire are for the CA");
+  const directory = new CertificateDirectory(flags.dir);
+  if (!flags.overwrite) directory.checkUnused(leaf.file, "renew it with --overwrite");
+  const ca = await directory.readCa();
+  if (ca.expires.getTime() <= nowMs) {
+    throw new UsageError("the CA has expired: make a new one with `titan certs ca --rotate`");
+  }
+  const { issue } = await import("../certs/issue.js");
+  const made = await issue({ ...leaf, nowMs, validForMs: flags.validFor ?? YEAR_MS }, ca);
+  return save(directory, leaf.file, made, leaf.hosts);
+}
+
+async function makeCa(flags: Flags, nowMs: number): Promise<Report> {
+  const directory = new CertificateDirectory(flags.dir);
+  if (flags.retire) return save(directory, "ca", await directory.readCa());
+  if (!flags.rotate) directory.checkUnused("ca", "replace a CA with --rotate");
+  const old = flags.rotate ? (await directory.readCa()).bundle : "";
+  const { issue } = await import("../certs/issue.js");
+  const commonName = `Titan CA ${new Date(nowMs).toISOString()}`;
+  const validForMs = flags.validFor ?? 10 * YEAR_MS;
+  const made = await issue({ kind: "ca", commonName, hosts: [], nowMs, validForMs });
+  return save(directory, "ca", { ...made, pem: made.pem + old });
+}
+
+async function save(
+  directory: CertificateDirectory,
+  name: string,
+  made: KeyedCertificate,
+  hosts: readonly string[] = [],
+): Promise<Report> {
+  await directory.write(name, made);
+  const { certFile, keyFile } = directory.filesOf(name);
+  const expires = made.expires.toISOString();
+  const where = hosts.length > 0 ? ` for ${hosts.join(", ")}` : "";
+  const text = `wrote ${certFile} and ${keyFile}, valid${where} until ${expires.slice(0, 10)}`;
+  return { kind: "ordered", text, fields: { certFile, keyFile, expires } };
+}
+
+const EXAMPLES = `
+Nodes and clients need ca.crt and their own two files. Keep ca.key away from them.
+
+Examples:
+  titan certs ca
+  titan certs node n1 db1.example.com 10.0.0.1
+  titan certs client alice --valid-for 90d
+`;
