@@ -11,6 +11,8 @@ import { boundHalfReceived } from "./services/half-received.js";
 import type { HealthState } from "./services/health-service.js";
 import { explainOversizedRequests } from "./services/oversized-requests.js";
 import { reflectionService } from "./services/reflection-service.js";
+import type { NodeTls } from "./tls/node-tls.js";
+import { SecureGrpcPort } from "./tls/secure-grpc-port.js";
 
 /** Bounds on connections and messages. */
 export interface GrpcLimits {
@@ -49,12 +51,15 @@ export async function listenGrpc(
   address: string,
   services: Services,
   limits: GrpcLimits,
+  tls?: NodeTls,
 ): Promise<GrpcServer> {
+  const secure = tls && new SecureGrpcPort(tls);
   const server = createServer({
     interceptors: [
       await explainOversizedRequests(limits.messageBytes),
       await boundHalfReceived(limits.halfReceivedBytes),
       tellTimeLeft(Date.now),
+      ...(secure === undefined ? [] : [secure.interceptor]),
     ],
     "grpc.max_receive_message_length": limits.messageBytes,
     "grpc.max_send_message_length": -1,
@@ -70,16 +75,17 @@ export async function listenGrpc(
   const sockets = new ServerSockets(address);
   let port: number;
   try {
-    port = await server.listen(address);
+    port = await (secure?.listen(server, address) ?? server.listen(address));
   } catch (error) {
     sockets.destroy();
+    await secure?.close();
     throw cannotListen(address, error);
   }
   sockets.listensAt(port);
   return {
     address: `${address.slice(0, address.lastIndexOf(":"))}:${port}`,
     close: async (timeoutMs) => {
-      const isDrained = await stop(server, timeoutMs);
+      const isDrained = await stop(server, secure, timeoutMs);
       sockets.destroy();
       return isDrained;
     },
@@ -96,12 +102,17 @@ function cannotListen(address: string, cause: unknown): NodeError {
   return new NodeError("NODE_ADDRESS", `cannot listen on ${address}: ${why}; ${advice}`, { cause });
 }
 
-async function stop(server: ReturnType<typeof createServer>, timeoutMs: number): Promise<boolean> {
+async function stop(
+  server: ReturnType<typeof createServer>,
+  secure: SecureGrpcPort | undefined,
+  timeoutMs: number,
+): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const timeout = new Promise<false>((resolve) => {
     timer = setTimeout(() => resolve(false), timeoutMs);
   });
-  const isDrained = await Promise.race([server.shutdown().then(() => true as const), timeout]);
+  const drained = Promise.all([secure?.close(), server.shutdown()]);
+  const isDrained = await Promise.race([drained.then(() => true as const), timeout]);
   clearTimeout(timer);
   if (!isDrained) server.forceShutdown();
   return isDrained;

@@ -1,8 +1,21 @@
-/** Options of gRPC channels from this node to others. */
-export const NODE_CHANNEL_OPTIONS = {
+/** gRPC channels from this node to others. */
+import { type Channel, ChannelCredentials, createChannel } from "nice-grpc";
+import { hostOf, type NodeTls } from "./tls/node-tls.js";
+
+const OPTIONS = {
   // Statistics for each call and message that nobody reads.
   "grpc.enable_channelz": 0,
-  // Addresses of nodes are those of an internal network: a proxy for the way out (http_proxy in the environment) is not
-  // meant for them.
+  // Nodes are on an internal network, for which the proxy in http_proxy is not meant.
   "grpc.enable_http_proxy": 0,
 } as const;
+
+export function openNodeChannel(address: string, tls: NodeTls | undefined): Channel {
+  const dial = tls?.dialOptions(hostOf(address));
+  if (dial === undefined) return createChannel(address, undefined, OPTIONS);
+  const { secureContext, servername, ...verify } = dial;
+  return createChannel(address, ChannelCredentials.createFromSecureContext(secureContext, verify), {
+    ...OPTIONS,
+    "grpc.ssl_target_name_override": servername,
+    "grpc.use_local_subchannel_pool": 1,
+  });
+}

@@ -1,5 +1,7 @@
 /** Calls to nodes that do not share a cluster with this one yet: over gRPC, as there is no other way to them. */
 import { connect } from "node:net";
+import { connectivityState } from "@grpc/grpc-js";
+import { connectionProblem } from "@titan/platform/tls";
 import {
   ClusterServiceDefinition,
   type DeepPartial,
@@ -8,10 +10,11 @@ import {
   type JoinRequest,
   type JoinResponse,
 } from "@titan/proto";
-import { ClientError, createChannel, createClient, Status, waitForChannelReady } from "nice-grpc";
+import { type Channel, ClientError, createClient, Status, waitForChannelReady } from "nice-grpc";
 import { splitAddress } from "../../config/cluster-addresses.js";
-import { NODE_CHANNEL_OPTIONS } from "../../node-channel.js";
+import { openNodeChannel } from "../../node-channel.js";
 import { endOf } from "../../routing/shared-end.js";
+import { explainDial, type NodeTls } from "../../tls/node-tls.js";
 
 /** Why a node could not be asked, or said no. */
 export class DialFailure extends Error {
@@ -61,13 +64,22 @@ const FINAL: ReadonlySet<Status> = new Set([
 ]);
 
 /** Over the network. Each call has a connection of its own: there are few. */
-export const grpcDialer: ClusterDialer = {
-  hello: (address, request, stopping) =>
-    call(address, stopping, (client, signal) => client.hello(request, { signal })),
-  join: (address, request, stopping) =>
-    call(address, stopping, (client, signal) => client.join(request, { signal })),
-  reaches,
-};
+export function createDialer(tls: NodeTls | undefined): ClusterDialer {
+  return {
+    hello: (address, request, stopping) =>
+      call(openNodeChannel(address, tls), stopping, (client, signal) =>
+        client.hello(request, { signal }),
+      ),
+    join: (address, request, stopping) =>
+      call(openNodeChannel(address, tls), stopping, (client, signal) =>
+        client.join(request, { signal }),
+      ),
+    reaches,
+  };
+}
+
+/** Dials in plaintext. */
+export const grpcDialer: ClusterDialer = createDialer(undefined);
 
 function reaches(address: string): Promise<boolean> {
   const { host, port } = splitAddress(address);
@@ -81,15 +93,22 @@ function reaches(address: string): Promise<boolean> {
 
 type Client = ReturnType<typeof createClient<typeof ClusterServiceDefinition>>;
 
+/** A channel tells why it failed only to a call, which fails at once. */
+async function handshakeProblem(channel: Channel): Promise<string | undefined> {
+  if (channel.getConnectivityState(false) !== connectivityState.TRANSIENT_FAILURE) return undefined;
+  const client = createClient(ClusterServiceDefinition, channel);
+  const signal = AbortSignal.timeout(CONNECT_MS);
+  const error = await client.hello({}, { signal }).catch((failure: unknown) => failure);
+  return error instanceof ClientError ? explainDial(connectionProblem(error.details)) : undefined;
+}
+
 async function call<Response>(
-  address: string,
+  channel: Channel,
   stopping: AbortSignal | undefined,
   ask: (client: Client, signal: AbortSignal) => Promise<Response>,
 ): Promise<Response> {
   const end = endOf(stopping);
   let timer: NodeJS.Timeout | undefined;
-  // Where nobody listens a channel goes on trying: who calls tries again anyway.
-  const channel = createChannel(address, undefined, NODE_CHANNEL_OPTIONS);
   try {
     const deadline = new Date(Date.now() + CONNECT_MS);
     await waitForChannelReady(channel, deadline);
@@ -100,7 +119,8 @@ async function call<Response>(
     if (error instanceof ClientError) {
       throw new DialFailure(error.details, FINAL.has(error.code), { cause: error });
     }
-    throw new DialFailure("it does not answer", false, { cause: error });
+    const problem = (await handshakeProblem(channel)) ?? "it does not answer";
+    throw new DialFailure(problem, false, { cause: error });
   } finally {
     clearTimeout(timer);
     end.abort();

@@ -6,6 +6,7 @@ import type { Clock, Random } from "@titan/bitcask";
 import { TcpTransport } from "@titan/raft/transport";
 import { splitAddress } from "../../config/cluster-addresses.js";
 import type { Logger } from "../../logger.js";
+import type { NodeTls } from "../../tls/node-tls.js";
 import type { ReservedPort } from "./reserved-port.js";
 
 /** Nodes dial a lost one at least every two seconds, and up to three may pass until an address is known to be dead. */
@@ -17,6 +18,7 @@ export interface FormerClusterDeps {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly tls?: NodeTls | undefined;
   /** Ends the listening. */
   readonly signal: AbortSignal;
 }
@@ -28,7 +30,7 @@ export interface FormerClusterDeps {
  */
 export async function callerFromFormerCluster(
   port: ReservedPort,
-  { clock, random, logger, signal }: FormerClusterDeps,
+  { clock, random, logger, signal, tls }: FormerClusterDeps,
 ): Promise<string | undefined> {
   const listen = port.address;
   if (LOOPBACK.test(splitAddress(listen).host)) return undefined;
@@ -46,7 +48,7 @@ export async function callerFromFormerCluster(
   const ports = { clock, random };
   const transport = new TcpTransport(
     { nodeId: 1, cluster: NO_CLUSTER, listen, ports },
-    { observer },
+    { observer, security: tls?.raftSecurity() },
   );
   const onStop = (): void => end();
   signal.addEventListener("abort", onStop);
