@@ -208,7 +208,9 @@ describe("a client", () => {
   test("may check health in plaintext", async () => {
     const channel = createChannel(node.address);
     onTestFinished(() => channel.close());
-    expect(await createClient(HealthDefinition, channel).check({})).toMatchObject({ status: 1 });
+    expect(await createClient(HealthDefinition, channel).check({ service: "" })).toMatchObject({
+      status: 1,
+    });
   });
 });
 

@@ -14,7 +14,7 @@ afterAll(() => rig.close());
 const ca = await TestAuthority.create(rig.directory);
 const [files, alice] = [await ca.node(), await ca.client("alice")];
 const secure = { ...files, tlsClientAuth: "RequireAndVerifyClientCert" } as const;
-const addresses = await freeAddresses("127.0.0.1", 6);
+const addresses = await freeAddresses(6);
 const endpoints = addresses.slice(0, 3);
 const peers = endpoints.map((grpcAddr, at) => ({
   id: `n${at}`,
