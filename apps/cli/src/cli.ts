@@ -1,4 +1,5 @@
 /** The command: one thing when arguments name one, else a shell. */
+import { withCredentials } from "./credential-flags.js";
 import type { ExitCode } from "./exit-codes.js";
 import { Interrupted } from "./interrupted.js";
 import { Performer } from "./performer.js";
@@ -27,10 +28,15 @@ export async function runCli(words: readonly string[], ports: CliPorts): Promise
       case "text":
         return await performer.say(parsed.text, base);
       case "work":
-        return await runOnce(parsed, performer, ports, interruption);
+        return await runOnce(
+          parsed,
+          performer,
+          withCredentials(ports, parsed.settings),
+          interruption,
+        );
       case "shell":
         performer.release();
-        return await runShell(parsed.settings, ports);
+        return await runShell(parsed.settings, withCredentials(ports, parsed.settings));
     }
   } catch (error) {
     return await performer.fail(error, base);

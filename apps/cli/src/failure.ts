@@ -138,7 +138,9 @@ function clientFailure(error: ClientError, endpoints: readonly string[]): Failur
   const { code, outcome, reason } = error;
   const usual =
     (reason === undefined ? undefined : ADVICE_BY_REASON[reason]) ?? ADVICE_BY_CODE[code];
-  const advice = outcome === "unknown" ? CHECK_FIRST : usual;
+  // Failures of TLS carry their own advice.
+  const isTls = /\bTLS\b/.test(error.message);
+  const advice = outcome === "unknown" ? CHECK_FIRST : isTls ? undefined : usual;
   const message = UNAVAILABLE_CODES.has(code) ? withEndpoints(error, endpoints) : error.message;
   return { code, message, advice, outcome, reason, exitCode: exitCodeOf(error) };
 }

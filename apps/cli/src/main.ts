@@ -19,12 +19,17 @@ const manifest = JSON.parse(readFileSync(new URL("../package.json", import.meta.
 const MAX_MESSAGE_BYTES = 320 * 1024 * 1024;
 
 /** The client is loaded when it is needed: help and usage errors do without gRPC. */
-async function openClient({ endpoints, timeoutMs }: ClientSettings): Promise<ByteClient> {
-  const { TitanClient } = await import("@titan/client");
+async function openClient({
+  endpoints,
+  timeoutMs,
+  credentials = {},
+}: ClientSettings): Promise<ByteClient> {
+  const { TitanClient, optionsFromEnv } = await import("@titan/client");
   try {
     // Someone waits: a server that is down is reported after a few tries, not after many.
     const retry = { maxAttempts: 4 };
     return new TitanClient({
+      ...optionsFromEnv(credentials),
       endpoints,
       timeoutMs,
       retry,

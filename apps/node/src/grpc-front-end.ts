@@ -33,6 +33,7 @@ import { SERVED_NAMES } from "./services/reflection-service.js";
 import { RpcErrors } from "./services/rpc-error.js";
 import type { StoreFailure } from "./store-failure.js";
 import type { StorePorts } from "./store-ports.js";
+import type { NodeTls } from "./tls/node-tls.js";
 
 export interface GrpcFrontEndDeps {
   readonly ports: StorePorts;
@@ -41,6 +42,7 @@ export interface GrpcFrontEndDeps {
   readonly monitor: CallMonitor | undefined;
   readonly identity: NodeIdentity;
   readonly dialer: ClusterDialer;
+  readonly tls: NodeTls | undefined;
 }
 
 /** Listens, though it serves nothing on keys before {@link GrpcFrontEnd.open}. */
@@ -107,6 +109,7 @@ export async function openGrpcFrontEnd(
       health,
     },
     grpcLimitsOf(settings),
+    deps.tls,
   ).catch(async (error: unknown) => {
     await raftPort.release();
     throw error;

@@ -1,6 +1,6 @@
 /** The composition root: makes every part of a node, in order, and takes them down again. */
 
-import { type ClusterDialer, grpcDialer } from "./cluster/join/cluster-dialer.js";
+import { type ClusterDialer, createDialer } from "./cluster/join/cluster-dialer.js";
 import { enterCluster, knowSelf } from "./cluster/join/enter-cluster.js";
 import { callerFromFormerCluster } from "./cluster/join/former-cluster.js";
 import type { NodeDirectory } from "./cluster/join/node-identity.js";
@@ -22,6 +22,7 @@ import { toNodeError } from "./open-failure.js";
 import { RunningNode } from "./running-node.js";
 import { StoreFailure } from "./store-failure.js";
 import type { StorePorts } from "./store-ports.js";
+import { openTls } from "./tls/node-tls.js";
 import { VERSION } from "./version.js";
 import { whenReady } from "./when-ready.js";
 
@@ -67,10 +68,13 @@ export async function runNode(settings: Settings, deps: NodeDeps): Promise<Runni
 }
 
 async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<RunningNode> {
-  const { logger, signal, dialer = grpcDialer } = deps;
+  const { logger, signal } = deps;
   const { clock, random } = deps.ports;
+  const tls = await openTls(given, { clock, logger });
+  opened.add(async () => tls?.close());
   const monitoring = await openMonitoring(given, { clock, logger });
   opened.add(async () => monitoring?.close());
+  const { dialer = createDialer(tls) } = deps;
   const entryBytes = maxEntryBytes(given);
   const data = await openData(given.dataDir, entryBytes, loggingAs("store", deps));
   opened.add(() => data.close());
@@ -88,14 +92,17 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
     failure,
     identity,
     dialer,
+    tls,
     monitor: monitoring?.calls,
   });
   opened.add(() => front.server.close(0));
   opened.add(() => front.raftPort.release());
   const { self } = front;
+  const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
+  tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);
   monitoring?.watch({ nodeId: self.id, failure, health: front.health, log });
 
-  const outside = { dialer, clock, random, logger: logger.of("cluster"), signal };
+  const outside = { dialer, tls, clock, random, logger: logger.of("cluster"), signal };
   const formerCaller = () => callerFromFormerCluster(front.raftPort, outside);
   const entryDeps = { self, shape: settings, ...outside, formerCaller };
   const entered = await enterCluster(directory, identity, settings, entryDeps);
@@ -121,6 +128,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
       logger: outside.logger,
       monitoring,
       dialer,
+      tls,
       onParts: (parts) => {
         serveLogLevels(parts.calls, logger.levels);
         front.serveParts(parts);
@@ -135,6 +143,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   monitoring?.watch({ cluster });
   const closeLog = async (): Promise<void> => {
     await monitoring?.close();
+    tls?.close();
     await sync.close();
     await data.close();
   };

@@ -12,6 +12,7 @@ export { bytesValues, jsonValues, REMOVE, stringValues } from "@titan/platform";
 export type { ViewOptions } from "./api.js";
 export type { ClusterAdmin, CreateKeyspaceOptions } from "./cluster-admin.js";
 export type { ClusterNodeStatus, ClusterStatus, ShardStatus } from "./cluster-status.js";
+export { type CredentialOptions, optionsFromEnv, type TlsOptions } from "./credential-options.js";
 export type {
   CampaignOptions,
   Election,

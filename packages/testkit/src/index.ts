@@ -26,3 +26,9 @@ export {
   type TcpProxyOptions,
   type Weather,
 } from "./proxy/tcp-proxy.js";
+export {
+  TestAuthority,
+  type TestCertificateOptions,
+  type TestClientFiles,
+  type TestNodeFiles,
+} from "./test-authority.js";

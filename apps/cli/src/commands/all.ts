@@ -2,6 +2,7 @@
 import { registerBatch } from "./batch.js";
 import { registerBench } from "./bench.js";
 import { registerCas } from "./cas.js";
+import { registerCerts } from "./certs.js";
 import {
   registerBalancer,
   registerJoin,
@@ -57,5 +58,6 @@ export const COMMANDS: readonly Register[] = Object.freeze([
   registerBalancer,
   registerKeyspaces,
   registerKeyspace,
+  registerCerts,
   registerCompletion,
 ]);

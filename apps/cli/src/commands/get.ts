@@ -1,8 +1,9 @@
 import type { Command } from "commander";
 import type { Report } from "../report.js";
 import { type CommandContext, type Grammar, toKey } from "./command.js";
+import { type ConsistencyFlags, consistencyOption, toConsistency } from "./consistency.js";
 
-interface GetFlags {
+interface GetFlags extends ConsistencyFlags {
   readonly raw?: true;
 }
 
@@ -12,7 +13,8 @@ export function registerGet(parent: Command, grammar: Grammar): void {
     .usage("<key> [options]")
     .summary("print a value")
     .description("Prints the value of a key.")
-    .argument("<key>", "the key");
+    .argument("<key>", "the key")
+    .addOption(consistencyOption());
   if (!grammar.isShell) {
     command
       .option("--raw", "print the bytes as they are, even to a terminal")
@@ -21,7 +23,8 @@ export function registerGet(parent: Command, grammar: Grammar): void {
   command.action((key: string, flags: GetFlags) => {
     grammar.submit(async function* get(context: CommandContext): AsyncGenerator<Report> {
       const keyBytes = toKey(key, context);
-      const entry = await context.client.getEntry(keyBytes, context.call);
+      const options = { ...context.call, ...toConsistency(flags) };
+      const entry = await context.client.getEntry(keyBytes, options);
       if (entry === undefined) yield { kind: "missing", key: keyBytes };
       else yield { kind: "value", entry, raw: flags.raw === true };
     });

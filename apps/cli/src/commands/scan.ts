@@ -1,10 +1,11 @@
 import type { Command } from "commander";
 import type { Report } from "../report.js";
 import type { CommandContext, Grammar } from "./command.js";
+import { type ConsistencyFlags, consistencyOption, toConsistency } from "./consistency.js";
 import { parseCount } from "./count.js";
 import { type RangeFlags, toRange } from "./range.js";
 
-interface ScanFlags extends RangeFlags {
+interface ScanFlags extends RangeFlags, ConsistencyFlags {
   readonly limit?: number;
   readonly reverse?: true;
   readonly keysOnly?: true;
@@ -23,6 +24,7 @@ export function registerScan(parent: Command, grammar: Grammar): void {
     .option("-n, --limit <count>", "stop after so many keys", parseCount("--limit"))
     .option("--reverse", "from the last key to the first")
     .option("--keys-only", "leave the values out")
+    .addOption(consistencyOption())
     .addHelpText("after", grammar.isShell ? "" : OUTPUT)
     .action((prefix: string | undefined, flags: ScanFlags) => {
       grammar.submit((context) => scan(prefix, flags, context));
@@ -37,6 +39,7 @@ async function* scan(
   const { client, call } = context;
   const range = {
     ...call,
+    ...toConsistency(flags),
     ...toRange(prefix, flags, context),
     reverse: flags.reverse,
     limit: flags.limit,

@@ -25,6 +25,7 @@ import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-rep
 import { RecentValues } from "../shard/recent-values.js";
 import type { ShardOptions } from "../shard/shard-options.js";
 import type { StorePorts } from "../store-ports.js";
+import type { NodeTls } from "../tls/node-tls.js";
 import { VERSION } from "../version.js";
 import { Cluster } from "./cluster.js";
 import { leadWhenPreferred } from "./first-leader.js";
@@ -90,6 +91,7 @@ export interface OpenClusterDeps {
   readonly ports: StorePorts;
   readonly logger: Logger;
   readonly dialer: ClusterDialer;
+  readonly tls?: NodeTls | undefined;
   /** @default over TCP */
   readonly transport?: (nodeNumber: number) => Transport;
   readonly monitoring?: Monitoring | undefined;
@@ -342,13 +344,14 @@ async function startWork(
 
 function tcpTransport(
   { member, listen, maxEntryBytes }: OpenClusterInit,
-  { ports, logger }: OpenClusterDeps,
+  { ports, logger, tls }: OpenClusterDeps,
 ): Transport {
   const { clock, random } = ports;
   const { clusterId: cluster, number: nodeId } = member;
   return new TcpTransport(
     { nodeId, cluster, listen: listen.address, ports: { clock, random } },
     {
+      security: tls?.raftSecurity(),
       observer: transportObserver(loggerOf(logger, "peer"), clock),
       maxFrameBytes: Math.max(LEAST_FRAME_BYTES, maxEntryBytes + FRAME_ROOM_BYTES),
       maxQueuedBytes: 2 * Math.max(LEAST_FRAME_BYTES, maxEntryBytes + FRAME_ROOM_BYTES),

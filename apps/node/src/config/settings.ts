@@ -7,12 +7,14 @@ import { CLUSTER_SETTINGS, SERVING_SETTINGS } from "./cluster-settings.js";
 import { LIMIT_SETTINGS } from "./limit-settings.js";
 import { MONITORING_SETTINGS } from "./monitoring-settings.js";
 import { STORAGE_SETTINGS } from "./storage-settings.js";
+import { TLS_SETTINGS } from "./tls-settings.js";
 import { helpOfSchema, type SettingHelp } from "./value-types.js";
 
 /** The settings under each heading of the help. */
 export const SETTING_GROUPS = {
   Serving: SERVING_SETTINGS,
   Cluster: CLUSTER_SETTINGS,
+  TLS: TLS_SETTINGS,
   Storage: STORAGE_SETTINGS,
   Limits: LIMIT_SETTINGS,
   Monitoring: MONITORING_SETTINGS,
@@ -22,6 +24,7 @@ export const SETTING_GROUPS = {
 export const settingsSchema = z.strictObject({
   ...SERVING_SETTINGS,
   ...CLUSTER_SETTINGS,
+  ...TLS_SETTINGS,
   ...STORAGE_SETTINGS,
   ...LIMIT_SETTINGS,
   ...MONITORING_SETTINGS,

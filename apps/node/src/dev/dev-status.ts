@@ -1,16 +1,17 @@
 /** How a local cluster is, in one line. */
 import { ClusterServiceDefinition, type GetStatusResponse } from "@titan/proto";
-import { createChannel, createClient } from "nice-grpc";
-import { NODE_CHANNEL_OPTIONS } from "../node-channel.js";
+import { createClient } from "nice-grpc";
+import { openNodeChannel } from "../node-channel.js";
+import type { NodeTls } from "../tls/node-tls.js";
 
 const ASK_MS = 1_000;
 const TIMEOUT_MS = 2_000;
 
 /** Asks one node after the other until one answers. @throws when none does */
-async function askAny(addresses: readonly string[]): Promise<GetStatusResponse> {
+async function askAny(addresses: readonly string[], tls?: NodeTls): Promise<GetStatusResponse> {
   let failure: unknown = new Error("no node runs");
   for (const address of addresses) {
-    const channel = createChannel(address, undefined, NODE_CHANNEL_OPTIONS);
+    const channel = openNodeChannel(address, tls);
     try {
       const client = createClient(ClusterServiceDefinition, channel);
       return await client.getStatus({}, { signal: AbortSignal.timeout(TIMEOUT_MS) });
@@ -51,11 +52,12 @@ export function statusLine({ cluster }: GetStatusResponse): string {
 export function watchStatus(
   addresses: readonly string[],
   show: (line: string) => void,
+  tls?: NodeTls,
 ): () => void {
   let isEnded = false;
   let timer: NodeJS.Timeout | undefined;
   const look = async (): Promise<void> => {
-    const line = await askAny(addresses).then(statusLine, () => "no node answers");
+    const line = await askAny(addresses, tls).then(statusLine, () => "no node answers");
     if (isEnded) return;
     show(line);
     timer = setTimeout(() => void look(), ASK_MS);

@@ -1,10 +1,14 @@
 /** The command `titan-node dev`. */
 import { readFileSync } from "node:fs";
+import { SystemClock } from "@titan/bitcask";
 import { splitAddress } from "../config/cluster-addresses.js";
 import { ConfigError } from "../config/config-error.js";
 import { loadConfig } from "../config/load-config.js";
+import type { Settings } from "../config/settings.js";
 import { EXIT_ADDRESS, EXIT_OK, EXIT_SIGNAL_BASE, EXIT_USAGE } from "../exit-code.js";
+import { silentLogger } from "../logger.js";
 import { NodeError } from "../node-error.js";
+import { type NodeTls, openTls } from "../tls/node-tls.js";
 import { DevCluster } from "./dev-cluster.js";
 import { DEV_HELP, parseDevOptions } from "./dev-options.js";
 import { type DevNode, planDevCluster } from "./dev-plan.js";
@@ -41,7 +45,7 @@ export async function runDev(args: readonly string[], io: DevIo): Promise<number
   try {
     const options = parseDevOptions(withReadableLogs(args, io));
     nodes = await planDevCluster(options);
-    for (const node of nodes) checkSettings(node, io);
+    const [settings] = nodes.map((node) => checkSettings(node, io));
     if (options.isPlanOnly) {
       io.stdout.write(`${JSON.stringify(nodes, undefined, 2)}\n`);
       return EXIT_OK;
@@ -51,7 +55,9 @@ export async function runDev(args: readonly string[], io: DevIo): Promise<number
       io.stderr.write(`titan-node: ${taken}\n`);
       return EXIT_ADDRESS;
     }
-    return await run(nodes, options.dataDir, io);
+    const deps = { clock: new SystemClock(), logger: silentLogger };
+    const tls = settings && (await openTls(settings, deps));
+    return await run(nodes, options.dataDir, io, tls).finally(() => tls?.close());
   } catch (error) {
     if (error instanceof ConfigError) {
       io.stderr.write(`titan-node: ${error.message}\nSee titan-node dev --help.\n`);
@@ -59,7 +65,7 @@ export async function runDev(args: readonly string[], io: DevIo): Promise<number
     }
     if (!(error instanceof NodeError)) throw error;
     io.stderr.write(`titan-node: ${error.message}\n`);
-    return EXIT_ADDRESS;
+    return error.code === "NODE_CONFIG_INVALID" ? EXIT_USAGE : EXIT_ADDRESS;
   }
 }
 
@@ -71,17 +77,23 @@ function withReadableLogs(args: readonly string[], { environment }: DevIo): read
 }
 
 /** Once, rather than by each node. */
-function checkSettings({ args }: DevNode, { environment }: DevIo): void {
-  const { TITAN_LOG_FORMAT, TITAN_LOG_LEVEL } = environment;
+function checkSettings({ args }: DevNode, { environment }: DevIo): Settings {
+  const shared = Object.entries(environment).filter(([name]) => /^TITAN_(LOG|TLS)_/.test(name));
   const command = loadConfig({
     arguments: args,
-    environment: { TITAN_LOG_FORMAT, TITAN_LOG_LEVEL },
+    environment: Object.fromEntries(shared),
     readFile: (path) => readFileSync(path, "utf8"),
   });
   if (command.type !== "serve") throw new ConfigError(`${command.type} is for titan-node alone`);
+  return command.settings;
 }
 
-async function run(nodes: readonly DevNode[], dataDir: string, io: DevIo): Promise<number> {
+async function run(
+  nodes: readonly DevNode[],
+  dataDir: string,
+  io: DevIo,
+  tls?: NodeTls,
+): Promise<number> {
   const { NO_COLOR = "" } = io.environment;
   const screen = new DevScreen(io.stdout, io.stdout.isTTY === true && NO_COLOR === "");
   const cluster = new DevCluster(nodes, io.bin, screen);
@@ -103,7 +115,8 @@ async function run(nodes: readonly DevNode[], dataDir: string, io: DevIo): Promi
   io.onParentGone(stop);
   void cluster.start().then(() => {
     screen.say(welcome(nodes, cluster.pids(), dataDir));
-    if (screen.isLive) endStatus = watchStatus(addresses, (line) => screen.status(line));
+    if (tls !== undefined) screen.say("TLS is on: add --tls-ca-file to these commands.\n\n");
+    if (screen.isLive) endStatus = watchStatus(addresses, (line) => screen.status(line), tls);
   });
   const code = await cluster.ended;
   endStatus();

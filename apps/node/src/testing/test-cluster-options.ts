@@ -1,4 +1,7 @@
 /** What a test cluster is made of. */
+import type { TlsOptions } from "@titan/client";
+import { z } from "zod";
+import { TLS_SETTINGS, usesTls } from "../config/tls-settings.js";
 import type { NodeOptions } from "../start-node.js";
 
 /** Settings of all nodes, as of `startNode`, and those of the test cluster itself. */
@@ -23,3 +26,10 @@ export interface TestClusterOptions
 export const DEFAULT_WAIT_MS = 30_000;
 export const DEFAULT_NODES = 3;
 export const MAX_NODES = 9;
+
+/** With TLS, the cluster's own clients use the nodes' certificate. */
+export function clientTlsOf(options: TestClusterOptions): TlsOptions | undefined {
+  const { tlsCertFile: certFile, tlsKeyFile: keyFile, tlsCaFile: caFile = certFile } = options;
+  if (!usesTls(z.object(TLS_SETTINGS).parse(options))) return undefined;
+  return { certFile, keyFile, caFile, serverName: options.tlsServerName };
+}

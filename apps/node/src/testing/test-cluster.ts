@@ -11,6 +11,7 @@ import { startNode } from "../start-node.js";
 import { isCaughtUp, isLed, isSettled, leaderOf } from "./cluster-conditions.js";
 import { memoryDisk, type NodeDisk, temporaryDisk } from "./node-disk.js";
 import {
+  clientTlsOf,
   DEFAULT_NODES,
   DEFAULT_WAIT_MS,
   MAX_NODES,
@@ -113,7 +114,11 @@ export class TestCluster implements AsyncDisposable {
   client(id?: string): TitanClient {
     const endpoints =
       id === undefined ? this.#members.map(({ grpcAddr }) => grpcAddr) : [this.endpoint(id)];
-    const client = new TitanClient({ endpoints, discovery: id === undefined });
+    const client = new TitanClient({
+      endpoints,
+      tls: clientTlsOf(this.#options),
+      discovery: id === undefined,
+    });
     this.#clients.push(client);
     return client;
   }
