@@ -1,16 +1,30 @@
 /** Opens a node's data: the log, which keeps other processes out, and the directory, which is held. */
 import { HeldDirectory, syncNames } from "@titan/platform";
 import type { RaftWal } from "@titan/raft/wal";
+import type { Settings } from "../config/settings.js";
+import { shardOptionsOf } from "../config/store-options.js";
+import type { DataKeys } from "../encryption/data-keys.js";
+import { readKeyFile } from "../encryption/key-file.js";
+import { checkKeysInUse } from "../encryption/keys-in-use.js";
+import { reencrypt } from "../encryption/reencrypt.js";
+import { withSealedFiles } from "../encryption/sealed-files.js";
 import type { Logger } from "../logger.js";
+import type { ShardOptions } from "../shard/shard-options.js";
 import type { StorePorts } from "../store-ports.js";
 import { NodeDirectory } from "./join/node-identity.js";
+import { outwaitFormerPromises } from "./lease-promise.js";
 import { openLog } from "./open-log.js";
+import type { SyncableLog } from "./wal-sync.js";
 
 export interface NodeData {
   /** Absolute. */
   readonly path: string;
   readonly directory: NodeDirectory;
+  /** For its figures. Entries go through `logs`, which encrypts them if there are keys. */
   readonly log: RaftWal;
+  readonly logs: SyncableLog;
+  readonly keys: DataKeys | undefined;
+  readonly shard: ShardOptions;
   /** Files below the path are those of this very directory: another one may get its path. */
   readonly ports: StorePorts;
   readonly close: () => Promise<void>;
@@ -21,16 +35,29 @@ export interface NodeData {
  * @throws NodeError, RaftWalError
  */
 export async function openData(
-  dataDir: string,
+  settings: Settings,
   maxEntryBytes: number,
-  { ports, logger }: { readonly ports: StorePorts; readonly logger: Logger },
+  deps: { readonly ports: StorePorts; readonly logger: Logger; readonly signal: AbortSignal },
 ): Promise<NodeData> {
+  const { ports, logger } = deps;
+  const { dataDir, encryptionKeyFile } = settings;
   const path = ports.fileSystem.resolve?.(dataDir) ?? dataDir;
   const unlocked = new NodeDirectory(ports.fileSystem, path);
+  const keys = encryptionKeyFile === undefined ? undefined : await readKeyFile(encryptionKeyFile);
+  const shard = shardOptionsOf(settings, keys);
+  const used = await checkKeysInUse(ports.fileSystem, path, keys);
+  if (keys !== undefined && used.some((id) => id !== keys.currentId)) {
+    await reencrypt({ ...deps, directory: unlocked, maxEntryBytes, keys, shard });
+  }
   // What cannot be used is left as it is: the log would make its own files there.
   await unlocked.read();
-  const log = await openLog(unlocked, maxEntryBytes, { ports, logger });
+  const { wal: log, logs } = await openLog(unlocked.logPath, { ...deps, maxEntryBytes, keys });
+  let held: HeldDirectory<StorePorts["fileSystem"]> | undefined;
+  const close = () => log.close().finally(() => held?.release());
   try {
+    // Another process may have changed the key before this one got the lock.
+    await checkKeysInUse(ports.fileSystem, path, keys);
+    await outwaitFormerPromises(ports, path, settings.leaderLease ? settings.electionTimeout : 0);
     if (!(await syncNames(ports.fileSystem, path))) {
       logger.warn(
         { dataDir: path },
@@ -38,13 +65,13 @@ export async function openData(
           "itself, a power cut may take new files with the writes in them. Crashes of the process alone lose nothing",
       );
     }
-    const held = new HeldDirectory(ports.fileSystem, path);
-    const { fileSystem } = held;
-    const close = () => log.close().finally(() => held.release());
+    held = new HeldDirectory(ports.fileSystem, path);
+    const fileSystem = keys ? withSealedFiles(held.fileSystem, keys) : held.fileSystem;
     const directory = new NodeDirectory(fileSystem, path);
-    return { path, directory, log, ports: { ...ports, fileSystem }, close };
+    if (keys !== undefined) await directory.raiseLayout();
+    return { path, directory, log, logs, keys, shard, ports: { ...ports, fileSystem }, close };
   } catch (error) {
-    await log.close();
+    await close();
     throw error;
   }
 }

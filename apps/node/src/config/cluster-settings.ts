@@ -1,6 +1,7 @@
 /** Where a node listens, and which cluster it belongs to. */
 
 import { peerList } from "./peer-list.js";
+import { TIMING_SETTINGS } from "./timing-settings.js";
 import {
   addressList,
   duration,
@@ -100,6 +101,7 @@ export const CLUSTER_SETTINGS = {
     "TIME",
     "A node compares the replicas of one of the shards that it leads so often, one after the other. 0s: never.",
   ),
+  ...TIMING_SETTINGS,
   leaderLease: setting(
     yesOrNo().default(false),
     "",

@@ -27,7 +27,7 @@ export const LIMIT_SETTINGS = {
   maxConcurrentRequests: setting(
     wholeNumber(1, 1_000_000).default(4096),
     "COUNT",
-    "Most requests under way at once; more are refused with OVERLOADED.",
+    "Most requests under way at once; more are refused with OVERLOADED. Clients with less than an equal share may use another quarter.",
   ),
   maxConcurrentScans: setting(
     wholeNumber(1, MAX_OPEN_VIEWS).default(64),
@@ -38,6 +38,21 @@ export const LIMIT_SETTINGS = {
     byteSize(1, 4096 * MiB).default(256 * MiB),
     "SIZE",
     "Most bytes of keys and values of all writes under way at once.",
+  ),
+  maxClientRequests: setting(
+    wholeNumber(0, 1_000_000).default(0),
+    "COUNT",
+    "Most requests that one client has under way on this node. A client is a user or, without access control, a connection. 0: no limit.",
+  ),
+  maxClientWatches: setting(
+    wholeNumber(0, 1_000_000).default(0),
+    "COUNT",
+    "Most watches of one client on this node. 0: no limit.",
+  ),
+  maxClientRate: setting(
+    wholeNumber(0, 100_000_000).default(0),
+    "COUNT",
+    "Most calls per second of one client on this node. 0: no limit.",
   ),
   maxKeyMemory: setting(
     byteSize(MiB, 1024 ** 4).optional(),

@@ -124,3 +124,14 @@ test("--help and --version win over other flags", () => {
   expect(load(["--sync", "x", "--help"])).toEqual({ type: "help" });
   expect(load(["--version"])).toEqual({ type: "version" });
 });
+
+test.each([
+  ["--heartbeat-interval=200ms", "at least five times --heartbeat-interval"],
+  ["--heartbeat-interval=70ms", "a multiple of 50ms"],
+  ["--election-timeout=6s", "at least twice --election-timeout"],
+  ["--compression=snappy", "one of none, deflate, brotli"],
+  ["--merge-dead-fraction=50", "from 0.05 to 1"],
+])("%s is refused with the reason", (flag, reason) => {
+  const input = { arguments: [flag, "--print-config"], environment: {}, readFile: () => "" };
+  expect(() => loadConfig(input)).toThrow(reason);
+});

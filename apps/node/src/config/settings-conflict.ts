@@ -1,5 +1,6 @@
 /** Settings that are fine by themselves and not together. */
 import { flagOf, type SettingName, type Settings } from "./settings.js";
+import { timingConflict } from "./timing-settings.js";
 import { tlsConflict } from "./tls-settings.js";
 
 /** What is wrong, for the person who gave them; undefined when nothing is. */
@@ -14,6 +15,8 @@ export function settingsConflict(settings: Settings): string | undefined {
   }
   const tlsProblem = tlsConflict(settings);
   if (tlsProblem !== undefined) return tlsProblem;
+  const timing = timingConflict(settings);
+  if (timing !== undefined) return timing;
   if (join.length > 0 && bootstrap) return conflict("join", "bootstrap");
   if (join.length > 0 && peers.length > 0) return conflict("join", "peers");
   if (peers.length > 0) {

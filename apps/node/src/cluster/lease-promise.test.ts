@@ -1,0 +1,18 @@
+import { MemoryFileSystem } from "@titan/bitcask/testing";
+import { expect, test } from "vitest";
+import { outwaitFormerPromises } from "./lease-promise.js";
+
+test("a node that restarts with shorter leases, or none, waits out what it has promised", async () => {
+  const waits: number[] = [];
+  const schedule = (delayMs: number, callback: () => void) => {
+    waits.push(delayMs);
+    callback();
+    return () => undefined;
+  };
+  const clock = { schedule, monotonicMs: () => 0, wallMs: () => 0 };
+  const ports = { fileSystem: new MemoryFileSystem(), clock };
+  for (const promiseMs of [0, 500, 5_000, 5_000, 1_000, 0, 0]) {
+    await outwaitFormerPromises(ports, "/", promiseMs);
+  }
+  expect(waits).toEqual([5_000, 1_000]);
+});

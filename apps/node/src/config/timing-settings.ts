@@ -1,0 +1,72 @@
+/** How long nodes wait for each other. */
+import { duration, setting } from "./value-types.js";
+
+const TICK_MS = 50;
+const DEFAULT_ELECTION_MS = 500;
+/** A group sleeps after it has been idle for this many election timeouts. */
+const QUIESCE_ELECTIONS = 10;
+
+function ticks(minMs: number, maxMs: number) {
+  const problem = `expected a multiple of ${TICK_MS}ms`;
+  return duration(minMs, maxMs).refine((value) => value % TICK_MS === 0, problem);
+}
+
+export const TIMING_SETTINGS = {
+  heartbeatInterval: setting(
+    ticks(TICK_MS, 6_000).default(100),
+    "TIME",
+    "Time between a leader's heartbeats. About the round trip between the farthest nodes.",
+  ),
+  electionTimeout: setting(
+    ticks(DEFAULT_ELECTION_MS, 30_000).default(DEFAULT_ELECTION_MS),
+    "TIME",
+    "A leader that is silent for once to twice this time is replaced. About ten round trips, and at least five heartbeats. Other timeouts between nodes grow with it.",
+  ),
+};
+
+interface Timing {
+  readonly heartbeatInterval: number;
+  readonly electionTimeout: number;
+  readonly requestTimeout: number;
+}
+
+export function timingConflict(settings: Timing): string | undefined {
+  const { heartbeatInterval, electionTimeout, requestTimeout } = settings;
+  if (electionTimeout < 5 * heartbeatInterval) {
+    return (
+      `--election-timeout (${electionTimeout}ms) must be at least five times ` +
+      `--heartbeat-interval (${heartbeatInterval}ms), or late heartbeats would start elections`
+    );
+  }
+  if (electionTimeout > DEFAULT_ELECTION_MS && requestTimeout < 2 * electionTimeout) {
+    return (
+      `--request-timeout (${requestTimeout}ms) must be at least twice ` +
+      `--election-timeout (${electionTimeout}ms), or requests could not outlast an election`
+    );
+  }
+  return undefined;
+}
+
+/** How long a peer may take to answer a simple question. */
+export function askTimeoutOf(electionMs: number): number {
+  return Math.max(1_000, electionMs / 2);
+}
+
+export function raftTicksOf(settings: Timing) {
+  const electionTicks = settings.electionTimeout / TICK_MS;
+  return {
+    tickMs: TICK_MS,
+    electionTicks,
+    heartbeatTicks: settings.heartbeatInterval / TICK_MS,
+    quiesceTicks: QUIESCE_ELECTIONS * electionTicks,
+  };
+}
+
+/** A link is given up after two election timeouts, but no sooner than the transport's defaults. */
+export function linkTimeoutsOf(electionMs: number) {
+  return {
+    handshakeTimeoutMs: Math.max(5_000, 2 * electionMs),
+    // Keep-alives stay one second apart, since peers may have other settings.
+    maxSilentKeepAlives: Math.max(4, Math.ceil((2 * electionMs) / 1_000)),
+  };
+}
