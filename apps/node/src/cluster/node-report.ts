@@ -35,6 +35,10 @@ export interface NodeReport {
   readonly isFit: boolean;
   /** Whether its keys take all the memory that they may; undefined from a node of an older release. */
   readonly isMemoryFull?: boolean | undefined;
+  /** Whether its disk is down to `--min-free-bytes`; undefined from a node of an older release. */
+  readonly isDiskLow?: boolean | undefined;
+  /** The id of the key that it encrypts its data with, if it does. */
+  readonly keyId?: number | undefined;
   /** Nodes that do not answer it, with the milliseconds since it noticed: none with `clock`. */
   readonly silent: ReadonlyMap<number, number>;
   /** Its replicas; none with `clock`. */
@@ -73,6 +77,8 @@ const reportSchema = z.object({
   troubles: z.array(z.string()).default([]),
   isFit: z.boolean().default(true),
   isMemoryFull: z.boolean().optional(),
+  isDiskLow: z.boolean().optional(),
+  keyId: count.optional(),
   silent: z
     .array(z.tuple([count, count]))
     .default([])

@@ -1,8 +1,10 @@
 /** Asks the other nodes how they are, answers them, and keeps the cluster's clock by it. */
 import type { Clock } from "@titan/bitcask";
+import type { DataKeys } from "../encryption/data-keys.js";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { sharedController } from "../routing/shared-end.js";
+import { writesNothing } from "../shard/command-room.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
 import { holdersOf, nodeOf } from "./map/cluster-map.js";
 import { FEATURE_LEVEL } from "./map/feature-level.js";
@@ -28,6 +30,10 @@ export interface NodeReportsDeps {
   readonly wallClocks: WallClocks;
   readonly shards: () => readonly ShardStatus[];
   readonly isMemoryFull: () => boolean;
+  readonly isDiskLow?: () => boolean;
+  readonly keys?: DataKeys | undefined;
+  /** How long a peer may take to answer. @default 1_000 */
+  readonly askMs?: number;
   /** What this node's balancer does, its audits found, what there is to clear, and how it is itself. */
   readonly findings: () => Pick<NodeReport, keyof typeof NOTHING>;
   /** A peer says that this node has left the cluster. */
@@ -47,7 +53,7 @@ const NOTHING = {
   troubles: [],
   isFit: true,
 } satisfies Partial<NodeReport>;
-const ASK = { timeoutMs: 1_000 };
+const ASK_MS = 1_000;
 /**
  * Between looks at the peers' clocks. More often at first, until all have been asked, and as long as this node is
  * alone or about to leave, so that it hears soon that it has. Writes wait until nodes agree on the time.
@@ -65,6 +71,9 @@ export class NodeReports {
   readonly #silentSinceMs = new Map<number, number>();
   /** Peers whose keys take all the memory that they may. One that does not answer holds up no writes. */
   readonly #fullPeers = new Set<number>();
+  readonly #lowDiskPeers = new Set<number>();
+  /** By peer. */
+  readonly #keyIds = new Map<number, number | undefined>();
   /** Set while peers are about to be asked for their memory. */
   #cancelAsking: (() => void) | undefined;
   readonly #stopping = sharedController();
@@ -105,6 +114,21 @@ export class NodeReports {
     return place !== undefined && holdersOf(place).some((node) => this.#fullPeers.has(node));
   }
 
+  /**
+   * Refuses a write that a majority could only commit out of its disks' reserves. Once those are
+   * used up, not even a delete could be committed.
+   */
+  diskRefusalOf(shard: number, command: Uint8Array): KvError | undefined {
+    if (this.#lowDiskPeers.size === 0) return undefined;
+    const replicas = this.#deps.map.current.shards[shard]?.replicas ?? [];
+    const low = replicas.filter((node) => this.#lowDiskPeers.has(node)).length;
+    if (2 * low < replicas.length || writesNothing(command)) return undefined;
+    const message =
+      `${low} of the ${replicas.length} nodes that keep shard ${shard} are short of disk space ` +
+      "(--min-free-bytes): delete keys, or make room there";
+    return new KvError({ code: "DISK_FULL", message });
+  }
+
   /** After the writes rather than before them, so that what they did is known to the next ones. */
   #askSoon(): void {
     if (this.#stopping.signal.aborted) return;
@@ -114,7 +138,7 @@ export class NodeReports {
     });
   }
 
-  /** Reports of this node and of all that answer within a second, by number. */
+  /** Reports of this node and of all that answer in time, by number. */
   async all(): Promise<ReadonlyMap<number, NodeReport>> {
     const { self } = this.#deps;
     const asked = this.#others().map(async (peer) => [peer, await this.ask(peer, "all")] as const);
@@ -128,10 +152,11 @@ export class NodeReports {
   /** @returns undefined when it does not answer, or not in words that are understood */
   async ask(peer: number, kind: ReportKind): Promise<NodeReport | undefined> {
     const { calls, clock, clusterClock, wallClocks, onLeft } = this.#deps;
+    const timeoutMs = this.#deps.askMs ?? ASK_MS;
     clusterClock.noticeSleep();
     const askedMs = clusterClock.steadyMs();
     try {
-      const answer = await calls.call(peer, "nodeStatus", encodeReportRequest(kind), ASK);
+      const answer = await calls.call(peer, "nodeStatus", encodeReportRequest(kind), { timeoutMs });
       const report = decodeReport(answer);
       const { wallMs, time } = report;
       clusterClock.observe(peer, time ?? { nowMs: wallMs, isAgreed: false }, askedMs);
@@ -139,10 +164,14 @@ export class NodeReports {
       this.#silentSinceMs.delete(peer);
       if (report.isMemoryFull === true) this.#fullPeers.add(peer);
       else this.#fullPeers.delete(peer);
+      if (report.isDiskLow === true) this.#lowDiskPeers.add(peer);
+      else this.#lowDiskPeers.delete(peer);
+      this.#keyIds.set(peer, report.keyId);
       if (report.hasAskerLeft) onLeft();
       return report;
     } catch {
       this.#fullPeers.delete(peer);
+      this.#lowDiskPeers.delete(peer);
       // What it is, the status says: not reachable.
       if (!this.#silentSinceMs.has(peer)) this.#silentSinceMs.set(peer, clock.monotonicMs());
       return undefined;
@@ -150,7 +179,7 @@ export class NodeReports {
   }
 
   #own(kind: ReportKind, asker: number): NodeReport {
-    const { version, clock, clusterClock, map, shards, findings } = this.#deps;
+    const { version, clock, clusterClock, map, shards } = this.#deps;
     return {
       version,
       wallMs: clock.wallMs(),
@@ -159,10 +188,26 @@ export class NodeReports {
       epoch: map.current.epoch,
       hasAskerLeft: nodeOf(map.current, asker)?.state === "left",
       isMemoryFull: this.#deps.isMemoryFull(),
-      ...(kind === "all" ? findings() : NOTHING),
+      isDiskLow: this.#deps.isDiskLow?.(),
+      keyId: this.#deps.keys?.currentId,
+      ...(kind === "all" ? this.#findings() : NOTHING),
       silent: new Map(kind === "all" ? this.#silent() : []),
       shards: kind === "all" ? shards() : [],
     };
+  }
+
+  #findings(): ReturnType<NodeReportsDeps["findings"]> {
+    const { findings, keys, map } = this.#deps;
+    const found = findings();
+    const missingKeys = this.#others().flatMap((peer) => {
+      const keyId = this.#keyIds.get(peer);
+      if (keyId === undefined || keys?.ids.includes(keyId) === true) return [];
+      return [
+        `it lacks the encryption key of node ${nodeOf(map.current, peer)?.id ?? peer}, and ` +
+          "cannot receive replicas from it: add that key to its --encryption-key-file",
+      ];
+    });
+    return { ...found, troubles: [...found.troubles, ...missingKeys] };
   }
 
   *#silent(): Generator<readonly [node: number, ms: number]> {
