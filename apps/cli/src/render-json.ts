@@ -111,6 +111,8 @@ function toJson(report: Exclude<Report, StatusLook>): object | undefined {
       return { nodes: report.nodes };
     case "shards":
       return { shards: report.cluster.shards };
+    case "quotas":
+      return { quotas: report.quotas };
     case "keyspaces":
       return { keyspaces: report.keyspaces };
     case "diagnosed": {

@@ -4,6 +4,7 @@ import { keyspacesText, membersText, shardsText } from "./render-cluster.js";
 import { diagnosisText } from "./render-doctor.js";
 import { logLevelsText } from "./render-log-levels.js";
 import { renderLook } from "./render-look.js";
+import { quotasText } from "./render-quotas.js";
 import { statusText } from "./render-status.js";
 import type { Rendering, TextStyle } from "./rendering.js";
 import type { ServerReport } from "./server-report.js";
@@ -23,6 +24,8 @@ export function renderServerReport(report: ServerReport, style: TextStyle): Rend
       return { out: logLevelsText(report.nodes, colors) };
     case "shards":
       return { out: shardsText(report.cluster, colors) };
+    case "quotas":
+      return { out: quotasText(report.quotas, colors) };
     case "keyspaces":
       return { out: keyspacesText(report.keyspaces, colors) };
     case "diagnosed":

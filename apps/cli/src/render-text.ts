@@ -74,6 +74,7 @@ function renderReport(report: Report, style: TextStyle): Rendering {
     case "log-levels":
     case "members":
     case "shards":
+    case "quotas":
     case "keyspaces":
     case "ordered":
     case "diagnosed":

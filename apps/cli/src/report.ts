@@ -163,6 +163,7 @@ export function exitCodeOf(report: Report): ExitCode {
     case "members":
     case "shards":
     case "ordered":
+    case "quotas":
     case "keyspaces":
     case "diagnosed":
       return exitCodeOfServerReport(report);

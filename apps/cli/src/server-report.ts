@@ -1,5 +1,11 @@
 /** What commands that look at servers, or give a cluster orders, have to say. */
-import type { ClusterStatus, KeyspaceInfo, NodeLogLevels, NodeStatus } from "@titan/client";
+import type {
+  ClusterStatus,
+  KeyspaceInfo,
+  NodeLogLevels,
+  NodeStatus,
+  QuotaInfo,
+} from "@titan/client";
 import type { Diagnosis } from "./doctor/diagnose.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
 import type { Failure } from "./failure.js";
@@ -27,6 +33,7 @@ export type ServerReport =
   | { readonly kind: "members" | "shards"; readonly cluster: ClusterStatus }
   | { readonly kind: "log-levels"; readonly nodes: readonly NodeLogLevels[] }
   | { readonly kind: "diagnosed"; readonly diagnosis: Diagnosis }
+  | { readonly kind: "quotas"; readonly quotas: readonly QuotaInfo[] }
   | { readonly kind: "keyspaces"; readonly keyspaces: readonly KeyspaceInfo[] }
   /** An order that the cluster has taken: in words, and as fields. */
   | {
@@ -51,6 +58,7 @@ export function exitCodeOfServerReport(report: ServerReport): ExitCode {
     case "members":
     case "shards":
     case "ordered":
+    case "quotas":
     case "keyspaces":
       return EXIT.ok;
   }

@@ -22,6 +22,7 @@ import type {
 } from "@titan/client";
 import { ClientError } from "@titan/client";
 import type { ByteClient, ByteEntry, ByteKeyEntry } from "../src/report.js";
+import { FakeQuotas } from "./fake-quotas.js";
 
 export type ClientErrorInit = ConstructorParameters<typeof ClientError>[0];
 type Bytes = Uint8Array | string;
@@ -29,6 +30,7 @@ const hex = (key: Bytes): string => Buffer.from(key).toString("hex");
 const notPlayed = (): Promise<never> => Promise.reject(new Error("use a real server"));
 
 export class FakeClient implements ByteClient {
+  readonly quotas = new FakeQuotas();
   readonly stored = new Map<string, ByteEntry>();
   readonly closed: number[] = [];
   /** Fails the next calls, first to last. */

@@ -4,6 +4,7 @@ import type { Clock } from "@titan/bitcask";
 import { ConfigError } from "./config/config-error.js";
 import { helpText } from "./config/help.js";
 import { type Command, loadConfig, type ServeCommand } from "./config/load-config.js";
+import { decodeText } from "./config/text-file.js";
 import {
   EXIT_ADDRESS,
   EXIT_CLUSTER_REFUSED,
@@ -75,7 +76,7 @@ export async function runCommand(
 ): Promise<number> {
   let command: Command;
   try {
-    const readFile = (path: string) => readFileSync(path, "utf8");
+    const readFile = (path: string) => decodeText(readFileSync(path));
     command = loadConfig({ arguments: args, environment: io.environment, readFile });
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;

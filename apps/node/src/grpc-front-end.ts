@@ -15,6 +15,8 @@ import { advertisedAddress, raftListenAddress } from "./config/cluster-addresses
 import type { PlacedSettings, Settings } from "./config/settings.js";
 import { type GrpcLimits, type GrpcServer, listenGrpc } from "./grpc-server.js";
 import { KvError } from "./kv/kv-error.js";
+import { ClientRates } from "./limits/client-rates.js";
+import { createQuotaService } from "./limits/quota-service.js";
 import type { Logger } from "./logger.js";
 import { maxMessageBytes } from "./message-sizes.js";
 import type { CallMonitor } from "./monitoring/call-monitor.js";
@@ -78,7 +80,7 @@ export async function openGrpcFrontEnd(
 ): Promise<GrpcFrontEnd> {
   const { ports, failure, identity, dialer } = deps;
   const health = new HealthState(SERVED_NAMES, MAX_HEALTH_WATCHERS);
-  const admission = admissionOf(settings);
+  const admission = admissionOf(settings, ports);
   const clusterAdmission = new Admission(CLUSTER_LIMITS);
   failure.guard(health, [admission, clusterAdmission]);
   const errors = rpcErrorsOf(deps);
@@ -100,6 +102,7 @@ export async function openGrpcFrontEnd(
     {
       kv: lateService(KvServiceDefinition, () => opened()?.kv, calls),
       kvExtension: lateService(KvExtensionServiceDefinition, () => opened()?.kvExtension, calls),
+      quota: createQuotaService(() => there(cluster), adminCalls),
       pipeline: createPipelineService(opened, calls, settings.requestTimeout),
       cluster: createClusterService(
         { status, introduction: () => there(introduction), admin: () => there(admin) },
@@ -136,6 +139,7 @@ export async function openGrpcFrontEnd(
     },
     open: (joined) => {
       cluster = joined;
+      admission.quotas = joined.quotas;
       admin = new ClusterAdmin(joined, stopping.signal, dialer);
     },
     stop: () => {
@@ -182,11 +186,15 @@ function grpcLimitsOf(settings: Settings): GrpcLimits {
   };
 }
 
-function admissionOf(settings: Settings): Admission {
+function admissionOf(settings: Settings, { clock }: StorePorts): Admission {
+  const { maxClientRate } = settings;
   return new Admission({
     concurrentRequests: settings.maxConcurrentRequests,
     concurrentScans: settings.maxConcurrentScans,
     requestBytes: settings.maxRequestBytes,
+    clientRequests: settings.maxClientRequests,
+    clientWatches: settings.maxClientWatches,
+    clientRates: maxClientRate > 0 ? new ClientRates(maxClientRate, clock) : undefined,
   });
 }
 

@@ -6,11 +6,12 @@ import { callerFromFormerCluster } from "./cluster/join/former-cluster.js";
 import type { NodeDirectory } from "./cluster/join/node-identity.js";
 import { usualKeyMemory } from "./cluster/key-memory.js";
 import { openCluster } from "./cluster/open-cluster.js";
-import { openData } from "./cluster/open-data.js";
+import { type NodeData, openData } from "./cluster/open-data.js";
 import { readClockFile } from "./cluster/time/clock-file.js";
 import { withLogSync } from "./cluster/wal-sync.js";
 import { withReachableAddress } from "./config/reachable-address.js";
 import type { Settings } from "./config/settings.js";
+import { raftTicksOf } from "./config/timing-settings.js";
 import { type GrpcFrontEnd, openGrpcFrontEnd } from "./grpc-front-end.js";
 import { holdProcess } from "./hold-process.js";
 import type { Logger } from "./logger.js";
@@ -35,9 +36,6 @@ export interface NodeDeps {
   /** @default over gRPC */
   readonly dialer?: ClusterDialer;
 }
-
-/** Half a second to a second without a leader, and there is another. */
-const RAFT_TICKS = { tickMs: 50, electionTicks: 10, heartbeatTicks: 2 };
 
 /** What was opened so far, in the order in which it is closed. */
 class Opened {
@@ -76,7 +74,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   opened.add(async () => monitoring?.close());
   const { dialer = createDialer(tls) } = deps;
   const entryBytes = maxEntryBytes(given);
-  const data = await openData(given.dataDir, entryBytes, loggingAs("store", deps));
+  const data = await openData(given, entryBytes, loggingAs("store", deps));
   opened.add(() => data.close());
   const { path: dataDir, directory, log, ports } = data;
   // Read once more: only now nobody else writes there.
@@ -107,7 +105,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const entryDeps = { self, shape: settings, ...outside, formerCaller };
   const entered = await enterCluster(directory, identity, settings, entryDeps);
   const sync = withLogSync(
-    log,
+    data.logs,
     { mode: settings.sync, intervalMs: settings.syncInterval },
     { clock, onFailed: (error) => failure.fail(error) },
   );
@@ -121,7 +119,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
       maxEntryBytes: entryBytes,
       clockReading: await readClockFile(ports.fileSystem, directory.path),
       listen: front.raftPort,
-      ...clusterSettings(settings),
+      ...clusterSettings(settings, data),
     },
     {
       ports,
@@ -170,15 +168,18 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   return node;
 }
 
-function clusterSettings(settings: Settings) {
+function clusterSettings(settings: Settings, { shard, keys }: NodeData) {
   return {
+    shard,
+    keys,
+    electionMs: settings.electionTimeout,
     seeds: [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)],
     replaceAfterMs: settings.replaceAfter,
     auditEveryMs: settings.auditInterval,
     longestCallMs: settings.requestTimeout,
     maxKeyMemory: settings.maxKeyMemory ?? usualKeyMemory(),
     host: {
-      ...RAFT_TICKS,
+      ...raftTicksOf(settings),
       leaderLease: settings.leaderLease,
       minFreeBytes: settings.minFreeBytes,
     },

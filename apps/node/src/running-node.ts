@@ -105,7 +105,8 @@ export class RunningNode {
     logger.info({}, "stopping: calls under way may finish");
     front.health.set("not-serving");
     front.health.close();
-    await cluster.resign(Math.min(MAX_RESIGN_MS, shutdownTimeout));
+    const resignMs = Math.max(MAX_RESIGN_MS, settings.electionTimeout);
+    await cluster.resign(Math.min(resignMs, shutdownTimeout));
     front.stop();
     const isDrained = await front.server.close(Math.max(0, cutMs - clock.monotonicMs()));
     if (!isDrained) logger.warn({ timeoutMs: shutdownTimeout }, "calls were cut off");

@@ -35,6 +35,7 @@ export function serveShards(
   const { clock, random } = ports;
   const view: ClusterView = {
     nodeNumber: parts.self,
+    electionMs: settings.electionTimeout,
     get map() {
       return parts.map.current;
     },

@@ -8,6 +8,7 @@ import type { Lease, LeaseOptions } from "./lease.js";
 import type { Lock, LockOptions } from "./lock.js";
 import type { LogAdmin } from "./log-admin.js";
 import type { Mirror, MirrorOptions } from "./mirror.js";
+import type { QuotaAdmin } from "./quotas.js";
 import type {
   BatchOperation,
   BatchOptions,
@@ -215,6 +216,9 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
 
   /** The log levels of the nodes. */
   readonly logs: LogAdmin;
+
+  /** Limits of keyspaces, and their usage. */
+  readonly quotas: QuotaAdmin;
 
   /** Orders to the cluster: nodes that leave, leaders, the balancer. */
   readonly admin: ClusterAdmin;

@@ -35,6 +35,7 @@ const KEYS: { readonly [M in keyof UnaryCalls]?: KeyOf<UnaryCalls[M][0]> } = {
   expire: ofKey,
   batch: ofBatch,
   txn: ofTxn,
+  setQuota: () => undefined,
   take: ofRange,
   deleteRange: ofRange,
 } satisfies Record<CallOnKeys, unknown>;

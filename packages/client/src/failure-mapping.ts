@@ -29,7 +29,7 @@ const STATUS = {
   UNAUTHENTICATED: 16,
 } as const;
 
-const CODE_OF_REASON: Readonly<Record<ErrorReason, ClientErrorCode>> = {
+const CODE_OF_REASON: Readonly<Record<ErrorReason | "RATE_LIMITED", ClientErrorCode>> = {
   KEY_EMPTY: "CLIENT_INVALID_ARGUMENT",
   KEY_TOO_LARGE: "CLIENT_INVALID_ARGUMENT",
   VALUE_TOO_LARGE: "CLIENT_INVALID_ARGUMENT",
@@ -39,6 +39,7 @@ const CODE_OF_REASON: Readonly<Record<ErrorReason, ClientErrorCode>> = {
   CROSS_SHARD: "CLIENT_FAILED_PRECONDITION",
   NOT_A_COUNTER: "CLIENT_FAILED_PRECONDITION",
   OVERLOADED: "CLIENT_OVERLOADED",
+  RATE_LIMITED: "CLIENT_OVERLOADED",
   DISK_FULL: "CLIENT_RESOURCE_EXHAUSTED",
   STORE_FAILED: "CLIENT_UNAVAILABLE",
   CORRUPT: "CLIENT_DATA_LOSS",
@@ -133,6 +134,7 @@ function isPassing(failure: RpcFailure): boolean {
   const { info, status } = failure;
   // The server's own bound on the time of a call may be shorter than the caller's.
   if (status === STATUS.DEADLINE_EXCEEDED) return true;
+  if (info?.reason === "RATE_LIMITED") return true;
   if (info !== undefined) return status === STATUS.UNAVAILABLE || info.reason === "OVERLOADED";
   return (
     status === STATUS.UNAVAILABLE ||

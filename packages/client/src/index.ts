@@ -48,6 +48,7 @@ export type {
   UnaryCalls,
 } from "./ports.js";
 export { RpcFailure } from "./ports.js";
+export type { QuotaAdmin, QuotaInfo, QuotaLimits } from "./quotas.js";
 export type {
   BatchOperation,
   BatchOptions,

@@ -48,6 +48,7 @@ import { forMany, partlyDone } from "./many.js";
 import { freshness, MessageCodec, nodeStatus, ttlOf } from "./messages.js";
 import { type Mirror, type MirrorOptions, openMirror } from "./mirror.js";
 import { checkInteger, MAX_TIMER_MS, type ResolvedOptions } from "./options.js";
+import { CallingQuotas, type QuotaAdmin } from "./quotas.js";
 import { RangeCalls } from "./range-calls.js";
 import type {
   BatchOperation,
@@ -100,6 +101,7 @@ interface ViewSettings<V> {
 export class KvClient<V, K extends Key> implements TitanClient<V, K> {
   readonly logs: LogAdmin;
   readonly admin: ClusterAdmin;
+  readonly quotas: QuotaAdmin;
   private readonly codec: MessageCodec<V, K>;
   private readonly ranges: RangeCalls<V, K>;
   private readonly keyspaceName: string;
@@ -113,6 +115,7 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
     this.logs = createLogAdmin(shared.caller);
     this.admin = new CallingAdmin(shared.caller);
     this.codec = new MessageCodec<V, K>(values, keys, shared.options.maxMessageBytes, keyspace);
+    this.quotas = new CallingQuotas(shared.caller);
     this.ranges = new RangeCalls(this.watchDeps());
   }
 

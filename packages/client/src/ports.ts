@@ -33,6 +33,8 @@ import type {
   LeaveResponse,
   ListKeyspacesRequest,
   ListKeyspacesResponse,
+  ListQuotasRequest,
+  ListQuotasResponse,
   OpenSessionRequest,
   OpenSessionResponse,
   PutRequest,
@@ -43,6 +45,8 @@ import type {
   SetBalancerResponse,
   SetLogLevelRequest,
   SetLogLevelResponse,
+  SetQuotaRequest,
+  SetQuotaResponse,
   TakeRequest,
   TakeResponse,
   TransferLeaderRequest,
@@ -104,6 +108,8 @@ export interface UnaryCalls {
   setBalancer: [SetBalancerRequest, SetBalancerResponse];
   transferLeader: [TransferLeaderRequest, TransferLeaderResponse];
   listKeyspaces: [ListKeyspacesRequest, ListKeyspacesResponse];
+  setQuota: [SetQuotaRequest, SetQuotaResponse];
+  listQuotas: [ListQuotasRequest, ListQuotasResponse];
   createKeyspace: [CreateKeyspaceRequest, CreateKeyspaceResponse];
   dropKeyspace: [DropKeyspaceRequest, DropKeyspaceResponse];
 }

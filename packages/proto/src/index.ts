@@ -135,6 +135,17 @@ export type {
 export { METHODS, SERVICES } from "./services.js";
 export type { Methods } from "./services.js";
 
+// Quotas.
+export {
+  KeyspaceQuota,
+  ListQuotasRequest,
+  ListQuotasResponse,
+  QuotaServiceDefinition,
+  SetQuotaRequest,
+  SetQuotaResponse,
+} from "./gen/titan/v1/codec.js";
+export type { QuotaServiceClient, QuotaServiceImplementation } from "./gen/titan/v1/quota.js";
+
 // Errors.
 export { ERROR_DOMAIN, ERROR_REASONS } from "./error-reason.js";
 export type { ErrorReason, PolicyReason } from "./error-reason.js";

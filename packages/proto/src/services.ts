@@ -4,6 +4,7 @@ import * as codec from "./gen/titan/v1/codec.js";
 /** The services of titan.v1. Later releases add to it. No two methods have the same name. */
 export const SERVICES = {
   kv: codec.KvServiceDefinition,
+  quota: codec.QuotaServiceDefinition,
   kvExtension: codec.KvExtensionServiceDefinition,
   pipeline: codec.PipelineServiceDefinition,
   cluster: codec.ClusterServiceDefinition,

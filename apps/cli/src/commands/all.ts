@@ -24,6 +24,7 @@ import { registerKeyspace, registerKeyspaces } from "./keyspaces.js";
 import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
 import { registerPut } from "./put.js";
+import { registerQuota, registerQuotas } from "./quota.js";
 import { registerScan } from "./scan.js";
 import { registerStatus } from "./status.js";
 import { registerTake } from "./take.js";
@@ -59,5 +60,7 @@ export const COMMANDS: readonly Register[] = Object.freeze([
   registerKeyspaces,
   registerKeyspace,
   registerCerts,
+  registerQuotas,
+  registerQuota,
   registerCompletion,
 ]);

@@ -2,6 +2,7 @@
 import type { RaftHost } from "@titan/raft";
 import type { Balancer } from "../balancer/balancer.js";
 import type { Auditor } from "../integrity/auditor.js";
+import type { Quotas } from "../limits/quotas.js";
 import type { Logger } from "../logger.js";
 import type { PeerNetwork } from "../peer/peer-network.js";
 import type { PeerAddresses } from "./join/peer-addresses.js";
@@ -26,6 +27,7 @@ export interface ClusterParts {
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
   readonly keyMemory: KeyMemory;
+  readonly quotas: Quotas;
   /** Where the peers are. */
   readonly addresses: PeerAddresses;
   readonly calls: PeerNetwork;
@@ -48,6 +50,7 @@ export class Cluster implements ClusterParts {
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
   readonly keyMemory: KeyMemory;
+  readonly quotas: Quotas;
   readonly addresses: PeerAddresses;
   readonly calls: PeerNetwork;
   readonly host: RaftHost;
@@ -66,6 +69,7 @@ export class Cluster implements ClusterParts {
     this.reports = parts.reports;
     this.clusterClock = parts.clusterClock;
     this.wallClocks = parts.wallClocks;
+    this.quotas = parts.quotas;
     this.keyMemory = parts.keyMemory;
     this.addresses = parts.addresses;
     this.calls = parts.calls;

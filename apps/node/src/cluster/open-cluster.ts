@@ -14,9 +14,12 @@ import { isRaftTransportError, TcpTransport, type Transport } from "@titan/raft/
 import { BALANCER_DEFAULTS, type Balancer } from "../balancer/balancer.js";
 import { clusterBalancer, describeBalancer } from "../balancer/cluster-balancer.js";
 import { serveReplicaChanges } from "../balancer/replica-change.js";
+import { askTimeoutOf, linkTimeoutsOf } from "../config/timing-settings.js";
+import type { DataKeys } from "../encryption/data-keys.js";
 import { Auditor, serveAudits } from "../integrity/auditor.js";
 import { Mender } from "../integrity/mender.js";
 import { KvError } from "../kv/kv-error.js";
+import { Quotas } from "../limits/quotas.js";
 import type { Logger } from "../logger.js";
 import { loggerOf, loggingAs } from "../monitoring/log-levels.js";
 import type { Monitoring } from "../monitoring/monitoring.js";
@@ -71,6 +74,8 @@ export interface OpenClusterInit {
   readonly maxEntryBytes: number;
   readonly host?: RaftHostOptions;
   readonly shard?: ShardOptions;
+  readonly keys: DataKeys | undefined;
+  readonly electionMs: number;
   /** Milliseconds after which a node that does not answer is replaced. 0: never. */
   readonly replaceAfterMs: number;
   /** Milliseconds between two audits of shards that this node leads. 0: never. */
@@ -186,6 +191,7 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
         committed: () => committedIn(init.log, groupOfShard(shard)),
         commands: (through) => latestCommands(init.log.storage(groupOfShard(shard)), through),
         isMemoryFull: () => keyMemory.isFull || reports.hasFullPeer(shard),
+        refusalOf: (bytes) => reports.diskRefusalOf(shard, bytes) ?? quotas.refusalOf(shard, bytes),
         group: { maxEntryBytes: init.maxEntryBytes },
         options: { recentValues, ...init.shard },
         onStalled: (error) => logger.error({ error, shard }, "a full disk holds up a replica"),
@@ -194,6 +200,8 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
     onOpened: (replica) => leadWhenPreferred(replica, { self, map, calls: network, clock }),
   });
   const keyMemory: KeyMemory = new KeyMemory(clock, () => replicas.replicas(), init.maxKeyMemory);
+  const askMs = askTimeoutOf(init.electionMs);
+  const quotas: Quotas = new Quotas({ self, map, calls: network, replicas, clock, askMs });
   const reports: NodeReports = new NodeReports({
     self,
     version: VERSION,
@@ -204,12 +212,15 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
     wallClocks,
     shards: () => replicas.replicas().map((replica) => replica.status()),
     isMemoryFull: () => keyMemory.isFull,
+    isDiskLow: () => late.host?.status().isShortOfSpace ?? false,
+    keys: init.keys,
+    askMs,
     findings: () => findingsOf(late, map, replicas, keyMemory),
     onLeft: deps.onLeft,
     onSilence: () => finder.look(),
   });
   const clocks = { clusterClock, wallClocks };
-  return { self, map, network, addresses, finder, ...clocks, replicas, reports, keyMemory };
+  return { self, map, network, addresses, finder, ...clocks, replicas, reports, keyMemory, quotas };
 }
 
 /** What this node tells the others of its own state. */
@@ -227,7 +238,7 @@ function findingsOf(late: Late, map: MapSource, replicas: ReplicaReconciler, key
 }
 
 function openClock(
-  { directory, clockReading }: OpenClusterInit,
+  { directory, clockReading, electionMs }: OpenClusterInit,
   { ports, logger }: OpenClusterDeps,
 ): ClusterClock {
   const { clock, machineTime, fileSystem } = ports;
@@ -235,6 +246,7 @@ function openClock(
     clock,
     machine: machineTime,
     kept: clockReading,
+    maxRoundTripMs: askTimeoutOf(electionMs),
     keep: (reading) => {
       writeClockFile(fileSystem, directory.path, reading).catch((error: unknown) => {
         // Only how long a stop of this machine takes rests on it, and other nodes know that, too.
@@ -299,6 +311,7 @@ async function startWork(
   const keeper = new MetaReconciler({ group, machine, meta, map, clock, logger });
   replicas.start(presentShards(log, map.current));
   reports.start();
+  parts.quotas.start();
   const announcer = new AddressReconciler({
     self: init.self,
     number: self,
@@ -337,13 +350,13 @@ async function startWork(
   dropped.start();
   return new Cluster(
     { ...parts, self, map, meta, replicas, reports, calls: network, host, balancer, auditor },
-    [finder, announcer, reports, keeper, balancer, auditor, mender, dropped],
+    [finder, announcer, reports, keeper, balancer, auditor, mender, dropped, parts.quotas],
     logger,
   );
 }
 
 function tcpTransport(
-  { member, listen, maxEntryBytes }: OpenClusterInit,
+  { member, listen, maxEntryBytes, electionMs }: OpenClusterInit,
   { ports, logger, tls }: OpenClusterDeps,
 ): Transport {
   const { clock, random } = ports;
@@ -352,6 +365,7 @@ function tcpTransport(
     { nodeId, cluster, listen: listen.address, ports: { clock, random } },
     {
       security: tls?.raftSecurity(),
+      ...linkTimeoutsOf(electionMs),
       observer: transportObserver(loggerOf(logger, "peer"), clock),
       maxFrameBytes: Math.max(LEAST_FRAME_BYTES, maxEntryBytes + FRAME_ROOM_BYTES),
       maxQueuedBytes: 2 * Math.max(LEAST_FRAME_BYTES, maxEntryBytes + FRAME_ROOM_BYTES),

@@ -15,6 +15,7 @@ export const PEER_METHODS = {
   checksum: 10,
   audit: 11,
   logLevels: 12,
+  usage: 30,
 } as const;
 
 export type PeerMethod = keyof typeof PEER_METHODS;

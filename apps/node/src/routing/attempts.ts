@@ -90,7 +90,8 @@ export class Attempts {
     const fate: Fate = { mayBeApplied: false, last: undefined, stale: undefined };
     const state = { deadline, tried, fate };
     if (first !== undefined) this.#judge(shardRequest, first.node, first.error, state);
-    let attemptMs = kind === "write" ? FIRST_WRITE_MS : FIRST_READ_MS;
+    const { electionMs = 0 } = this.#deps.view;
+    let attemptMs = Math.max(electionMs, kind === "write" ? FIRST_WRITE_MS : FIRST_READ_MS);
     for (let round = 0; ; ) {
       deadline.throwIfAborted();
       const node = kind === "write" ? routes.leader(shard, tried) : routes.any(shard, tried);

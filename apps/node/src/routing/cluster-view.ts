@@ -6,6 +6,8 @@ import type { ShardReplica } from "../shard/shard-replica.js";
 export interface ClusterView {
   /** Of this node. */
   readonly nodeNumber: number;
+  /** Tells how far apart the nodes are. @default 0, close together */
+  readonly electionMs?: number;
   /** The newest map that this node knows. */
   readonly map: ClusterMap;
   /** The replica of a shard on this node, if it has one that runs. */

@@ -10,7 +10,7 @@ import type { CallMonitor } from "../monitoring/call-monitor.js";
 import { beginCall, withTrace } from "../monitoring/client-calls.js";
 import { endOf } from "../routing/shared-end.js";
 import type { CallLimits } from "../shard/shard-replica.js";
-import type { Admission } from "./admission.js";
+import { type Admission, clientOf } from "./admission.js";
 import { type Caller, type MethodName, unrestrictedCaller } from "./caller.js";
 import type { KvCall } from "./kv-calls.js";
 import { type FailureStatus, type RpcErrors, raiseFailure } from "./rpc-error.js";
@@ -251,15 +251,16 @@ export class Calls {
       checkForm(request);
       const verdict = caller.authorize(method, request);
       if (verdict !== undefined) await verdict;
+      const client = clientOf(caller);
       const bytes = work.weigh?.(request);
       if (bytes === undefined) this.#admission.check();
-      else this.#admission.enter(bytes);
+      else this.#admission.enter(bytes, client, request);
       try {
         const answer = await work.serve(request, withTrace(given, call), caller);
         call?.end();
         return { type: "answer", answer };
       } finally {
-        if (bytes !== undefined) this.#admission.leave(bytes);
+        if (bytes !== undefined) this.#admission.leave(bytes, client);
       }
     } catch (error) {
       call?.end(error);
@@ -282,8 +283,8 @@ export class Calls {
     try {
       checkForm(request);
       await caller.authorize(method, request);
-      if (kind === "scan") this.#admission.enterScan();
-      else this.#admission.enterWatch();
+      const client = clientOf(caller);
+      this.#admission.enterStream(kind, client, request);
       const release = caller.supervise(method, request, (error) => {
         denial = error;
         end.abort();
@@ -301,8 +302,7 @@ export class Calls {
         end.signal.throwIfAborted();
       } finally {
         release();
-        if (kind === "scan") this.#admission.leaveScan();
-        else this.#admission.leaveWatch();
+        this.#admission.leaveStream(kind, client);
       }
     } catch (error) {
       failure = denial ?? error;

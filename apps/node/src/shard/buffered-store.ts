@@ -9,6 +9,7 @@
  * Bound: `bufferBytes` and one batch of commands, because no batch starts while `mustWrite` is set.
  */
 import type { BatchOperation, Bitcask, Clock, ScanOptions, Snapshot } from "@titan/bitcask";
+import { ShardUsage } from "../limits/shard-usage.js";
 import { nameOf } from "./name-of.js";
 import { encodeHead, type ShardHead } from "./shard-head.js";
 import type { ResolvedShardOptions } from "./shard-options.js";
@@ -39,6 +40,7 @@ interface BufferedStoreDeps {
 }
 
 export class BufferedStore {
+  readonly usage: ShardUsage = new ShardUsage(this);
   readonly #db: Bitcask;
   readonly #deps: BufferedStoreDeps;
   /** Values by the name of their key; `null` for a removal. */
@@ -113,6 +115,7 @@ export class BufferedStore {
   /** Buffers a value, which must not change any more, or a removal. */
   set(key: Uint8Array, value: Uint8Array | null): void {
     if (this.#writing !== undefined) throw new Error("assertion: the buffer is being written");
+    this.usage.noteWrite(key, value);
     this.#buffer.set(nameOf(key), value);
     this.#bytes += key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES;
   }

@@ -10,6 +10,7 @@ import {
 import { groupOfShard } from "../cluster/map/cluster-map.js";
 import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 import type { KvError } from "../kv/kv-error.js";
+import type { ShardUsage } from "../limits/shard-usage.js";
 import { traced } from "../monitoring/call-trace.js";
 import { holdsKeyspace } from "./apply-upkeep.js";
 import { checkLimits, limitsRefusal, timedOut, unlessCancelled, waitFor } from "./call-limits.js";
@@ -60,6 +61,8 @@ export interface ShardReplicaInit {
   readonly commands?: (through: number) => Iterable<Command>;
   /** Whether keys take all the memory that they may on this node. @default never */
   readonly isMemoryFull?: () => boolean;
+  /** Why the leader must not propose a command, such as a quota. @default nothing */
+  readonly refusalOf?: (command: Uint8Array) => KvError | undefined;
   /** Told when a full disk holds up the replica, with each try. */
   readonly onStalled?: (error: unknown) => void;
   /** Told when the store could not be closed in good order. Nothing is lost: the group's log has it. */
@@ -85,6 +88,9 @@ export interface OpenShardReplica extends ShardReplica {
   storeStats(): BitcaskStats | undefined;
   /** Memory that the store's keys take. */
   readonly keydirBytes: number;
+  /** What keyspaces hold as of `appliedIndex`; undefined while the store is not open. */
+  readonly usage: ShardUsage | undefined;
+  readonly appliedIndex: number;
   /** False when the damage is such that this replica answers nothing any more. */
   readonly hasState: boolean;
   /** Whether this replica holds a key of a keyspace. */
@@ -196,6 +202,14 @@ class RaftShardReplica implements OpenShardReplica {
     return this.#machine.stats()?.keydirBytes ?? 0;
   }
 
+  get usage(): ShardUsage | undefined {
+    return this.#machine.usage;
+  }
+
+  get appliedIndex(): number {
+    return this.#machine.appliedIndex;
+  }
+
   get hasState(): boolean {
     return this.#machine.loss === undefined;
   }
@@ -212,6 +226,8 @@ class RaftShardReplica implements OpenShardReplica {
     if (this.#init.isMemoryFull?.() === true && this.#addsKeys(command)) {
       return Promise.reject(memoryFull());
     }
+    const overLimit = this.#init.refusalOf?.(command);
+    if (overLimit !== undefined) return Promise.reject(overLimit);
     const { timeoutMs } = limits;
     const inTimeMs = timeoutMs - Math.min(TICK_MS, timeoutMs * MOST_TICK_SHARE);
     const result = this.#send(command, inTimeMs, surelyFrees(command));

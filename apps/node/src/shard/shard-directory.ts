@@ -132,7 +132,7 @@ export async function removeShardDirectory(fileSystem: FileSystem, path: string)
   await removeTree(fileSystem, path);
 }
 
-async function removeTree(fileSystem: FileSystem, path: string): Promise<void> {
+export async function removeTree(fileSystem: FileSystem, path: string): Promise<void> {
   const stat = await fileSystem.stat(path);
   if (stat === undefined) return;
   if (stat.kind !== "directory") {

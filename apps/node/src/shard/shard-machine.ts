@@ -12,6 +12,7 @@ import {
   type Snapshot,
 } from "@titan/bitcask";
 import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@titan/raft";
+import { reencryptStore } from "../encryption/reencrypt-store.js";
 import { KvError } from "../kv/kv-error.js";
 import { MalformedBytes } from "../wire/byte-reader.js";
 import { BufferedStore, type StoreReader } from "./buffered-store.js";
@@ -120,6 +121,10 @@ export class ShardMachine implements OnDiskStateMachine {
   /** The records as of `appliedIndex`. @throws KvError `NOT_SERVING` when the machine is not open */
   get db(): StoreReader {
     return this.#require().store;
+  }
+
+  get usage(): BufferedStore["usage"] | undefined {
+    return this.#opened?.store.usage;
   }
 
   /** The keys on hold. @throws KvError `NOT_SERVING` when the machine is not open */
@@ -237,6 +242,7 @@ export class ShardMachine implements OnDiskStateMachine {
     try {
       const history = await readSnapshot(this.#deps.ports.fileSystem, path, snapshot.chunks);
       db = await this.#openStore(path);
+      await reencryptStore(db, this.#deps.options.store.encryption);
       const head = { ...headOf(db), index: snapshot.index };
       await db.batch([{ type: "put", key: HEAD_KEY, value: encodeHead(head) }], { sync: "always" });
       this.history.load(history);

@@ -28,6 +28,8 @@ export interface ShardOptions {
   readonly valueCacheBytes?: number;
   /** Descriptors of data files that the replica holds open. @default 32 */
   readonly maxOpenFiles?: number;
+  /** Further options of Bitcask, such as encryption. @default none */
+  readonly store?: BitcaskOptions;
 }
 
 export type ResolvedShardOptions = Required<ShardOptions>;
@@ -41,6 +43,7 @@ const DEFAULTS: Omit<ResolvedShardOptions, "recentValues"> = {
   dataFileMaxBytes: 64 * MIB,
   valueCacheBytes: 0,
   maxOpenFiles: 32,
+  store: {},
 };
 
 export function resolveShardOptions(options: ShardOptions = {}): ResolvedShardOptions {
@@ -64,6 +67,7 @@ export function storeOptions(options: ResolvedShardOptions, ports: BitcaskPorts)
     dataFileMaxBytes: options.dataFileMaxBytes,
     valueCacheBytes: options.valueCacheBytes,
     maxOpenFiles: options.maxOpenFiles,
+    ...options.store,
     ...ALWAYS_IMAGED,
     ports,
   };

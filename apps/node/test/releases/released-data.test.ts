@@ -1,25 +1,8 @@
 /** What a release has written opens, whole, in this one: a store for each shard, the Raft log, the cluster's map. */
-import { mkdir, readFile, writeFile } from "node:fs/promises";
-import { dirname, join } from "node:path";
-import { gunzipSync } from "node:zlib";
 import { TitanClient } from "@titan/client";
 import { describe, expect, test } from "vitest";
 import { withNodes } from "../cluster/support/nodes.js";
-
-type Files = Readonly<Record<string, string>>;
-
-/** See `write-data.mjs`. */
-async function written(release: string): Promise<{ stopped: Files; killed: Files }> {
-  const bytes = await readFile(join(import.meta.dirname, `${release}.json.gz`));
-  return JSON.parse(gunzipSync(bytes).toString()) as { stopped: Files; killed: Files };
-}
-
-async function unpack(files: Files, directory: string): Promise<void> {
-  for (const [name, content] of Object.entries(files)) {
-    await mkdir(dirname(join(directory, name)), { recursive: true });
-    await writeFile(join(directory, name), Buffer.from(content, "base64"));
-  }
-}
+import { unpackRelease } from "../support/released-data.js";
 
 describe.each(["e77ed7d"])("a node with the data of release %s", (release) => {
   test.each([
@@ -27,7 +10,7 @@ describe.each(["e77ed7d"])("a node with the data of release %s", (release) => {
     ["killed", "written after a restart", 6],
   ] as const)("that was %s has every key, and goes on", (end, one, counter) =>
     withNodes(async (nodes) => {
-      await unpack((await written(release))[end], nodes.dataDir("n1"));
+      await unpackRelease(release, end, nodes.dataDir("n1"));
       for (const start of ["first", "second"]) {
         const node = await nodes.start({ nodeId: "n1" });
         const client = new TitanClient({ endpoints: [node.address], timeoutMs: 30_000 });

@@ -213,44 +213,55 @@ export const DESCRIPTORS_BASE64 =
   "B21lc3NhZ2USFgoGcmVhc29uGAMgASgJUgZyZWFzb24SMwoIbWV0YWRhdGEYBCADKAsyFy50aXRhbi52MS5GYWlsdXJlRGV0" +
   "YWlsUghtZXRhZGF0YRIkCg5yZXRyeV9hZnRlcl9tcxgFIAEoBFIMcmV0cnlBZnRlck1zIjkKDUZhaWx1cmVEZXRhaWwSEgoE" +
   "bmFtZRgBIAEoCVIEbmFtZRIUCgV2YWx1ZRgCIAEoCVIFdmFsdWUyWAoPUGlwZWxpbmVTZXJ2aWNlEkUKCFBpcGVsaW5lEhku" +
-  "dGl0YW4udjEuUGlwZWxpbmVSZXF1ZXN0GhoudGl0YW4udjEuUGlwZWxpbmVSZXNwb25zZSgBMAFiBnByb3RvMwr7AQoeZ29v" +
-  "Z2xlL3Byb3RvYnVmL2R1cmF0aW9uLnByb3RvEg9nb29nbGUucHJvdG9idWYiOgoIRHVyYXRpb24SGAoHc2Vjb25kcxgBIAEo" +
-  "A1IHc2Vjb25kcxIUCgVuYW5vcxgCIAEoBVIFbmFub3NCgwEKE2NvbS5nb29nbGUucHJvdG9idWZCDUR1cmF0aW9uUHJvdG9Q" +
-  "AVoxZ29vZ2xlLmdvbGFuZy5vcmcvcHJvdG9idWYvdHlwZXMva25vd24vZHVyYXRpb25wYvgBAaICA0dQQqoCHkdvb2dsZS5Q" +
-  "cm90b2J1Zi5XZWxsS25vd25UeXBlc2IGcHJvdG8zCtkCCh5nb29nbGUvcnBjL2Vycm9yX2RldGFpbHMucHJvdG8SCmdvb2ds" +
-  "ZS5ycGMaHmdvb2dsZS9wcm90b2J1Zi9kdXJhdGlvbi5wcm90byK5AQoJRXJyb3JJbmZvEhYKBnJlYXNvbhgBIAEoCVIGcmVh" +
-  "c29uEhYKBmRvbWFpbhgCIAEoCVIGZG9tYWluEj8KCG1ldGFkYXRhGAMgAygLMiMuZ29vZ2xlLnJwYy5FcnJvckluZm8uTWV0" +
-  "YWRhdGFFbnRyeVIIbWV0YWRhdGEaOwoNTWV0YWRhdGFFbnRyeRIQCgNrZXkYASABKAlSA2tleRIUCgV2YWx1ZRgCIAEoCVIF" +
-  "dmFsdWU6AjgBIkcKCVJldHJ5SW5mbxI6CgtyZXRyeV9kZWxheRgBIAEoCzIZLmdvb2dsZS5wcm90b2J1Zi5EdXJhdGlvblIK" +
-  "cmV0cnlEZWxheWIGcHJvdG8zCsoDChtncnBjL2hlYWx0aC92MS9oZWFsdGgucHJvdG8SDmdycGMuaGVhbHRoLnYxIi4KEkhl" +
-  "YWx0aENoZWNrUmVxdWVzdBIYCgdzZXJ2aWNlGAEgASgJUgdzZXJ2aWNlIrEBChNIZWFsdGhDaGVja1Jlc3BvbnNlEkkKBnN0" +
-  "YXR1cxgBIAEoDjIxLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVzcG9uc2UuU2VydmluZ1N0YXR1c1IGc3RhdHVzIk8K" +
-  "DVNlcnZpbmdTdGF0dXMSCwoHVU5LTk9XThAAEgsKB1NFUlZJTkcQARIPCgtOT1RfU0VSVklORxACEhMKD1NFUlZJQ0VfVU5L" +
-  "Tk9XThADMq4BCgZIZWFsdGgSUAoFQ2hlY2sSIi5ncnBjLmhlYWx0aC52MS5IZWFsdGhDaGVja1JlcXVlc3QaIy5ncnBjLmhl" +
-  "YWx0aC52MS5IZWFsdGhDaGVja1Jlc3BvbnNlElIKBVdhdGNoEiIuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXF1ZXN0" +
-  "GiMuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZTABYgZwcm90bzMKvQwKI2dycGMvcmVmbGVjdGlvbi92MS9y" +
-  "ZWZsZWN0aW9uLnByb3RvEhJncnBjLnJlZmxlY3Rpb24udjEi8wIKF1NlcnZlclJlZmxlY3Rpb25SZXF1ZXN0EhIKBGhvc3QY" +
-  "ASABKAlSBGhvc3QSKgoQZmlsZV9ieV9maWxlbmFtZRgDIAEoCUgAUg5maWxlQnlGaWxlbmFtZRI2ChZmaWxlX2NvbnRhaW5p" +
-  "bmdfc3ltYm9sGAQgASgJSABSFGZpbGVDb250YWluaW5nU3ltYm9sEmIKGWZpbGVfY29udGFpbmluZ19leHRlbnNpb24YBSAB" +
-  "KAsyJC5ncnBjLnJlZmxlY3Rpb24udjEuRXh0ZW5zaW9uUmVxdWVzdEgAUhdmaWxlQ29udGFpbmluZ0V4dGVuc2lvbhJCCh1h" +
-  "bGxfZXh0ZW5zaW9uX251bWJlcnNfb2ZfdHlwZRgGIAEoCUgAUhlhbGxFeHRlbnNpb25OdW1iZXJzT2ZUeXBlEiUKDWxpc3Rf" +
-  "c2VydmljZXMYByABKAlIAFIMbGlzdFNlcnZpY2VzQhEKD21lc3NhZ2VfcmVxdWVzdCJmChBFeHRlbnNpb25SZXF1ZXN0EicK" +
-  "D2NvbnRhaW5pbmdfdHlwZRgBIAEoCVIOY29udGFpbmluZ1R5cGUSKQoQZXh0ZW5zaW9uX251bWJlchgCIAEoBVIPZXh0ZW5z" +
-  "aW9uTnVtYmVyIq4EChhTZXJ2ZXJSZWZsZWN0aW9uUmVzcG9uc2USHQoKdmFsaWRfaG9zdBgBIAEoCVIJdmFsaWRIb3N0ElYK" +
-  "EG9yaWdpbmFsX3JlcXVlc3QYAiABKAsyKy5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlcXVlc3RSD29y" +
-  "aWdpbmFsUmVxdWVzdBJmChhmaWxlX2Rlc2NyaXB0b3JfcmVzcG9uc2UYBCABKAsyKi5ncnBjLnJlZmxlY3Rpb24udjEuRmls" +
-  "ZURlc2NyaXB0b3JSZXNwb25zZUgAUhZmaWxlRGVzY3JpcHRvclJlc3BvbnNlEnIKHmFsbF9leHRlbnNpb25fbnVtYmVyc19y" +
-  "ZXNwb25zZRgFIAEoCzIrLmdycGMucmVmbGVjdGlvbi52MS5FeHRlbnNpb25OdW1iZXJSZXNwb25zZUgAUhthbGxFeHRlbnNp" +
-  "b25OdW1iZXJzUmVzcG9uc2USXwoWbGlzdF9zZXJ2aWNlc19yZXNwb25zZRgGIAEoCzInLmdycGMucmVmbGVjdGlvbi52MS5M" +
-  "aXN0U2VydmljZVJlc3BvbnNlSABSFGxpc3RTZXJ2aWNlc1Jlc3BvbnNlEkoKDmVycm9yX3Jlc3BvbnNlGAcgASgLMiEuZ3Jw" +
-  "Yy5yZWZsZWN0aW9uLnYxLkVycm9yUmVzcG9uc2VIAFINZXJyb3JSZXNwb25zZUISChBtZXNzYWdlX3Jlc3BvbnNlIkwKFkZp" +
-  "bGVEZXNjcmlwdG9yUmVzcG9uc2USMgoVZmlsZV9kZXNjcmlwdG9yX3Byb3RvGAEgAygMUhNmaWxlRGVzY3JpcHRvclByb3Rv" +
-  "Ij8KF0V4dGVuc2lvbk51bWJlclJlc3BvbnNlEiQKDmJhc2VfdHlwZV9uYW1lGAEgASgJUgxiYXNlVHlwZU5hbWUiVAoTTGlz" +
-  "dFNlcnZpY2VSZXNwb25zZRI9CgdzZXJ2aWNlGAEgAygLMiMuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZpY2VSZXNwb25zZVIH" +
-  "c2VydmljZSIlCg9TZXJ2aWNlUmVzcG9uc2USEgoEbmFtZRgBIAEoCVIEbmFtZSJTCg1FcnJvclJlc3BvbnNlEh0KCmVycm9y" +
-  "X2NvZGUYASABKAVSCWVycm9yQ29kZRIjCg1lcnJvcl9tZXNzYWdlGAIgASgJUgxlcnJvck1lc3NhZ2UyiQEKEFNlcnZlclJl" +
-  "ZmxlY3Rpb24SdQoUU2VydmVyUmVmbGVjdGlvbkluZm8SKy5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJl" +
-  "cXVlc3QaLC5ncnBjLnJlZmxlY3Rpb24udjEuU2VydmVyUmVmbGVjdGlvblJlc3BvbnNlKAEwAWIGcHJvdG8z";
+  "dGl0YW4udjEuUGlwZWxpbmVSZXF1ZXN0GhoudGl0YW4udjEuUGlwZWxpbmVSZXNwb25zZSgBMAFiBnByb3RvMwryBQoUdGl0" +
+  "YW4vdjEvcXVvdGEucHJvdG8SCHRpdGFuLnYxIrcBCg9TZXRRdW90YVJlcXVlc3QSGgoIa2V5c3BhY2UYASABKAlSCGtleXNw" +
+  "YWNlEiAKCW1heF9ieXRlcxgCIAEoBEgAUghtYXhCeXRlc4gBARIeCghtYXhfa2V5cxgDIAEoBEgBUgdtYXhLZXlziAEBEh4K" +
+  "CG1heF9yYXRlGAQgASgESAJSB21heFJhdGWIAQFCDAoKX21heF9ieXRlc0ILCglfbWF4X2tleXNCCwoJX21heF9yYXRlIhIK" +
+  "EFNldFF1b3RhUmVzcG9uc2UiEwoRTGlzdFF1b3Rhc1JlcXVlc3QiRQoSTGlzdFF1b3Rhc1Jlc3BvbnNlEi8KBnF1b3RhcxgB" +
+  "IAMoCzIXLnRpdGFuLnYxLktleXNwYWNlUXVvdGFSBnF1b3RhcyL2AQoNS2V5c3BhY2VRdW90YRIaCghrZXlzcGFjZRgBIAEo" +
+  "CVIIa2V5c3BhY2USGwoJbWF4X2J5dGVzGAIgASgEUghtYXhCeXRlcxIZCghtYXhfa2V5cxgDIAEoBFIHbWF4S2V5cxIZCght" +
+  "YXhfcmF0ZRgEIAEoBFIHbWF4UmF0ZRIdCgp1c2VkX2J5dGVzGAUgASgEUgl1c2VkQnl0ZXMSGwoJdXNlZF9rZXlzGAYgASgE" +
+  "Ugh1c2VkS2V5cxIbCgl1c2VkX3JhdGUYByABKARSCHVzZWRSYXRlEh0KCmlzX2NvdW50ZWQYCCABKAhSCWlzQ291bnRlZDKk" +
+  "AQoMUXVvdGFTZXJ2aWNlEkYKCFNldFF1b3RhEhkudGl0YW4udjEuU2V0UXVvdGFSZXF1ZXN0GhoudGl0YW4udjEuU2V0UXVv" +
+  "dGFSZXNwb25zZSIDkAICEkwKCkxpc3RRdW90YXMSGy50aXRhbi52MS5MaXN0UXVvdGFzUmVxdWVzdBocLnRpdGFuLnYxLkxp" +
+  "c3RRdW90YXNSZXNwb25zZSIDkAIBYgZwcm90bzMK+wEKHmdvb2dsZS9wcm90b2J1Zi9kdXJhdGlvbi5wcm90bxIPZ29vZ2xl" +
+  "LnByb3RvYnVmIjoKCER1cmF0aW9uEhgKB3NlY29uZHMYASABKANSB3NlY29uZHMSFAoFbmFub3MYAiABKAVSBW5hbm9zQoMB" +
+  "ChNjb20uZ29vZ2xlLnByb3RvYnVmQg1EdXJhdGlvblByb3RvUAFaMWdvb2dsZS5nb2xhbmcub3JnL3Byb3RvYnVmL3R5cGVz" +
+  "L2tub3duL2R1cmF0aW9ucGL4AQGiAgNHUEKqAh5Hb29nbGUuUHJvdG9idWYuV2VsbEtub3duVHlwZXNiBnByb3RvMwrZAgoe" +
+  "Z29vZ2xlL3JwYy9lcnJvcl9kZXRhaWxzLnByb3RvEgpnb29nbGUucnBjGh5nb29nbGUvcHJvdG9idWYvZHVyYXRpb24ucHJv" +
+  "dG8iuQEKCUVycm9ySW5mbxIWCgZyZWFzb24YASABKAlSBnJlYXNvbhIWCgZkb21haW4YAiABKAlSBmRvbWFpbhI/CghtZXRh" +
+  "ZGF0YRgDIAMoCzIjLmdvb2dsZS5ycGMuRXJyb3JJbmZvLk1ldGFkYXRhRW50cnlSCG1ldGFkYXRhGjsKDU1ldGFkYXRhRW50" +
+  "cnkSEAoDa2V5GAEgASgJUgNrZXkSFAoFdmFsdWUYAiABKAlSBXZhbHVlOgI4ASJHCglSZXRyeUluZm8SOgoLcmV0cnlfZGVs" +
+  "YXkYASABKAsyGS5nb29nbGUucHJvdG9idWYuRHVyYXRpb25SCnJldHJ5RGVsYXliBnByb3RvMwrKAwobZ3JwYy9oZWFsdGgv" +
+  "djEvaGVhbHRoLnByb3RvEg5ncnBjLmhlYWx0aC52MSIuChJIZWFsdGhDaGVja1JlcXVlc3QSGAoHc2VydmljZRgBIAEoCVIH" +
+  "c2VydmljZSKxAQoTSGVhbHRoQ2hlY2tSZXNwb25zZRJJCgZzdGF0dXMYASABKA4yMS5ncnBjLmhlYWx0aC52MS5IZWFsdGhD" +
+  "aGVja1Jlc3BvbnNlLlNlcnZpbmdTdGF0dXNSBnN0YXR1cyJPCg1TZXJ2aW5nU3RhdHVzEgsKB1VOS05PV04QABILCgdTRVJW" +
+  "SU5HEAESDwoLTk9UX1NFUlZJTkcQAhITCg9TRVJWSUNFX1VOS05PV04QAzKuAQoGSGVhbHRoElAKBUNoZWNrEiIuZ3JwYy5o" +
+  "ZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXF1ZXN0GiMuZ3JwYy5oZWFsdGgudjEuSGVhbHRoQ2hlY2tSZXNwb25zZRJSCgVXYXRj" +
+  "aBIiLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVxdWVzdBojLmdycGMuaGVhbHRoLnYxLkhlYWx0aENoZWNrUmVzcG9u" +
+  "c2UwAWIGcHJvdG8zCr0MCiNncnBjL3JlZmxlY3Rpb24vdjEvcmVmbGVjdGlvbi5wcm90bxISZ3JwYy5yZWZsZWN0aW9uLnYx" +
+  "IvMCChdTZXJ2ZXJSZWZsZWN0aW9uUmVxdWVzdBISCgRob3N0GAEgASgJUgRob3N0EioKEGZpbGVfYnlfZmlsZW5hbWUYAyAB" +
+  "KAlIAFIOZmlsZUJ5RmlsZW5hbWUSNgoWZmlsZV9jb250YWluaW5nX3N5bWJvbBgEIAEoCUgAUhRmaWxlQ29udGFpbmluZ1N5" +
+  "bWJvbBJiChlmaWxlX2NvbnRhaW5pbmdfZXh0ZW5zaW9uGAUgASgLMiQuZ3JwYy5yZWZsZWN0aW9uLnYxLkV4dGVuc2lvblJl" +
+  "cXVlc3RIAFIXZmlsZUNvbnRhaW5pbmdFeHRlbnNpb24SQgodYWxsX2V4dGVuc2lvbl9udW1iZXJzX29mX3R5cGUYBiABKAlI" +
+  "AFIZYWxsRXh0ZW5zaW9uTnVtYmVyc09mVHlwZRIlCg1saXN0X3NlcnZpY2VzGAcgASgJSABSDGxpc3RTZXJ2aWNlc0IRCg9t" +
+  "ZXNzYWdlX3JlcXVlc3QiZgoQRXh0ZW5zaW9uUmVxdWVzdBInCg9jb250YWluaW5nX3R5cGUYASABKAlSDmNvbnRhaW5pbmdU" +
+  "eXBlEikKEGV4dGVuc2lvbl9udW1iZXIYAiABKAVSD2V4dGVuc2lvbk51bWJlciKuBAoYU2VydmVyUmVmbGVjdGlvblJlc3Bv" +
+  "bnNlEh0KCnZhbGlkX2hvc3QYASABKAlSCXZhbGlkSG9zdBJWChBvcmlnaW5hbF9yZXF1ZXN0GAIgASgLMisuZ3JwYy5yZWZs" +
+  "ZWN0aW9uLnYxLlNlcnZlclJlZmxlY3Rpb25SZXF1ZXN0Ug9vcmlnaW5hbFJlcXVlc3QSZgoYZmlsZV9kZXNjcmlwdG9yX3Jl" +
+  "c3BvbnNlGAQgASgLMiouZ3JwYy5yZWZsZWN0aW9uLnYxLkZpbGVEZXNjcmlwdG9yUmVzcG9uc2VIAFIWZmlsZURlc2NyaXB0" +
+  "b3JSZXNwb25zZRJyCh5hbGxfZXh0ZW5zaW9uX251bWJlcnNfcmVzcG9uc2UYBSABKAsyKy5ncnBjLnJlZmxlY3Rpb24udjEu" +
+  "RXh0ZW5zaW9uTnVtYmVyUmVzcG9uc2VIAFIbYWxsRXh0ZW5zaW9uTnVtYmVyc1Jlc3BvbnNlEl8KFmxpc3Rfc2VydmljZXNf" +
+  "cmVzcG9uc2UYBiABKAsyJy5ncnBjLnJlZmxlY3Rpb24udjEuTGlzdFNlcnZpY2VSZXNwb25zZUgAUhRsaXN0U2VydmljZXNS" +
+  "ZXNwb25zZRJKCg5lcnJvcl9yZXNwb25zZRgHIAEoCzIhLmdycGMucmVmbGVjdGlvbi52MS5FcnJvclJlc3BvbnNlSABSDWVy" +
+  "cm9yUmVzcG9uc2VCEgoQbWVzc2FnZV9yZXNwb25zZSJMChZGaWxlRGVzY3JpcHRvclJlc3BvbnNlEjIKFWZpbGVfZGVzY3Jp" +
+  "cHRvcl9wcm90bxgBIAMoDFITZmlsZURlc2NyaXB0b3JQcm90byI/ChdFeHRlbnNpb25OdW1iZXJSZXNwb25zZRIkCg5iYXNl" +
+  "X3R5cGVfbmFtZRgBIAEoCVIMYmFzZVR5cGVOYW1lIlQKE0xpc3RTZXJ2aWNlUmVzcG9uc2USPQoHc2VydmljZRgBIAMoCzIj" +
+  "LmdycGMucmVmbGVjdGlvbi52MS5TZXJ2aWNlUmVzcG9uc2VSB3NlcnZpY2UiJQoPU2VydmljZVJlc3BvbnNlEhIKBG5hbWUY" +
+  "ASABKAlSBG5hbWUiUwoNRXJyb3JSZXNwb25zZRIdCgplcnJvcl9jb2RlGAEgASgFUgllcnJvckNvZGUSIwoNZXJyb3JfbWVz" +
+  "c2FnZRgCIAEoCVIMZXJyb3JNZXNzYWdlMokBChBTZXJ2ZXJSZWZsZWN0aW9uEnUKFFNlcnZlclJlZmxlY3Rpb25JbmZvEisu" +
+  "Z3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZlclJlZmxlY3Rpb25SZXF1ZXN0GiwuZ3JwYy5yZWZsZWN0aW9uLnYxLlNlcnZlclJl" +
+  "ZmxlY3Rpb25SZXNwb25zZSgBMAFiBnByb3RvMw==";
 
 /** Where the descriptor of each file lies in that set: from the first number to before the second. */
 export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE__ */ new Map([
@@ -259,10 +270,11 @@ export const FILES: ReadonlyMap<string, readonly [number, number]> = /* @__PURE_
   ["titan/v1/kv.proto", [6051, 12882]],
   ["titan/v1/monitoring.proto", [12885, 13589]],
   ["titan/v1/pipeline.proto", [13592, 15256]],
-  ["google/protobuf/duration.proto", [15259, 15510]],
-  ["google/rpc/error_details.proto", [15513, 15858]],
-  ["grpc/health/v1/health.proto", [15861, 16319]],
-  ["grpc/reflection/v1/reflection.proto", [16322, 17919]],
+  ["titan/v1/quota.proto", [15259, 16013]],
+  ["google/protobuf/duration.proto", [16016, 16267]],
+  ["google/rpc/error_details.proto", [16270, 16615]],
+  ["grpc/health/v1/health.proto", [16618, 17076]],
+  ["grpc/reflection/v1/reflection.proto", [17079, 18676]],
 ]);
 
 /** The file of each service, method, message and enumeration, by full name. */
@@ -392,6 +404,14 @@ export const SYMBOLS: ReadonlyMap<string, string> = /* @__PURE__ */ new Map([
   ["titan.v1.FailureDetail", "titan/v1/pipeline.proto"],
   ["titan.v1.PipelineService", "titan/v1/pipeline.proto"],
   ["titan.v1.PipelineService.Pipeline", "titan/v1/pipeline.proto"],
+  ["titan.v1.SetQuotaRequest", "titan/v1/quota.proto"],
+  ["titan.v1.SetQuotaResponse", "titan/v1/quota.proto"],
+  ["titan.v1.ListQuotasRequest", "titan/v1/quota.proto"],
+  ["titan.v1.ListQuotasResponse", "titan/v1/quota.proto"],
+  ["titan.v1.KeyspaceQuota", "titan/v1/quota.proto"],
+  ["titan.v1.QuotaService", "titan/v1/quota.proto"],
+  ["titan.v1.QuotaService.SetQuota", "titan/v1/quota.proto"],
+  ["titan.v1.QuotaService.ListQuotas", "titan/v1/quota.proto"],
   ["google.protobuf.Duration", "google/protobuf/duration.proto"],
   ["google.rpc.ErrorInfo", "google/rpc/error_details.proto"],
   ["google.rpc.RetryInfo", "google/rpc/error_details.proto"],

@@ -4,6 +4,7 @@
  * either.
  */
 import { DEFAULT_KEYSPACE, MAX_KEYSPACE_NUMBER } from "../../kv/keyspace.js";
+import { setQuota } from "../../limits/set-quota.js";
 import {
   type ClusterMap,
   holdersOf,
@@ -69,6 +70,8 @@ function change(
       return setNodeState(map, command);
     case "create-keyspace":
       return createKeyspace(map, command);
+    case "set-quota":
+      return setQuota(map, command);
     case "drop-keyspace":
       return dropKeyspace(map, command.name);
     case "finish-drop-keyspace": {

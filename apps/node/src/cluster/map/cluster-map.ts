@@ -48,6 +48,14 @@ export interface MapKeyspace {
   /** 1 is "default". Never reused. */
   readonly number: number;
   readonly defaultTtlMs: number;
+  readonly quota?: Quota | undefined;
+}
+
+/** Limits of a keyspace; 0 means none. */
+export interface Quota {
+  readonly maxBytes: number;
+  readonly maxKeys: number;
+  readonly maxRate: number;
 }
 
 export interface ClusterMap {

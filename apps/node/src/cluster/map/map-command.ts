@@ -38,6 +38,13 @@ export type MapCommand =
     }
   | { readonly type: "create-keyspace"; readonly name: string; readonly defaultTtlMs: number }
   | { readonly type: "drop-keyspace"; readonly name: string }
+  | {
+      readonly type: "set-quota";
+      readonly keyspace: string;
+      readonly maxBytes?: number | undefined;
+      readonly maxKeys?: number | undefined;
+      readonly maxRate?: number | undefined;
+    }
   /** All shards have removed its keys. */
   | { readonly type: "finish-drop-keyspace"; readonly keyspace: number }
   /** From now on `move.add` may keep a replica. */

@@ -3,6 +3,7 @@
  * releases are kept as they are; those that change what a command does wait for a feature level.
  */
 import { z } from "zod";
+import { quotaSchema, setQuotaSchema } from "../../limits/set-quota.js";
 import type { ClusterMap } from "./cluster-map.js";
 import { assertKnownLevel } from "./feature-level.js";
 import type { MapCommand } from "./map-command.js";
@@ -42,6 +43,7 @@ const keyspaceSchema = z.looseObject({
   name: text,
   number: count,
   defaultTtlMs: z.int().min(0),
+  quota: quotaSchema.loose().optional(),
 });
 
 const mapSchema = z.looseObject({
@@ -90,6 +92,7 @@ const commandSchema = z.discriminatedUnion("type", [
     name: text,
     defaultTtlMs: z.int().min(0),
   }),
+  setQuotaSchema,
   z.looseObject({ type: z.literal("drop-keyspace"), name: text }),
   z.looseObject({ type: z.literal("finish-drop-keyspace"), keyspace: count }),
   z.looseObject({ type: z.literal("begin-move"), ...movesShard }),

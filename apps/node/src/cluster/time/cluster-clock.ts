@@ -34,6 +34,8 @@ export interface ToldTime {
 }
 
 export interface ClusterClockDeps {
+  /** Slower answers are ignored. @default 1_000 */
+  readonly maxRoundTripMs?: number;
   readonly clock: Clock;
   /** Undefined: the clock's durations count sleep, and after a restart the wall clock tells how long it took. */
   readonly machine: MachineTime | undefined;
@@ -122,7 +124,8 @@ export class ClusterClock implements ClusterTime {
     this.noticeSleep();
     const atMs = this.steadyMs();
     const roundTripMs = atMs - askedMs;
-    if (roundTripMs > MAX_ROUND_TRIP_MS || !Number.isFinite(told.nowMs)) return;
+    const { maxRoundTripMs = MAX_ROUND_TRIP_MS } = this.#deps;
+    if (roundTripMs > maxRoundTripMs || !Number.isFinite(told.nowMs)) return;
     const errorMs = roundTripMs / 2 + 1;
     const baseMs = told.nowMs - (askedMs + roundTripMs / 2);
     this.#samples.set(peer, { baseMs, errorMs, isAgreed: told.isAgreed, atMs });

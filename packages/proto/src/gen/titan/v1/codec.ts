@@ -7,6 +7,7 @@ import type * as cluster from "./cluster.js";
 import type * as kv from "./kv.js";
 import type * as monitoring from "./monitoring.js";
 import type * as pipeline from "./pipeline.js";
+import type * as quota from "./quota.js";
 
 function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
 }
@@ -4281,6 +4282,222 @@ export const FailureDetail = /* @__PURE__ */ messageType<pipeline.FailureDetail,
   readFailureDetail,
 );
 
+function writeSetQuotaRequest($w: WireWriter, $m: quota.DeepPartial<quota.SetQuotaRequest>): void {
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(10, $m.keyspace);
+  if ($m.maxBytes != null) { $w.uint64(16, $m.maxBytes); }
+  if ($m.maxKeys != null) { $w.uint64(24, $m.maxKeys); }
+  if ($m.maxRate != null) { $w.uint64(32, $m.maxRate); }
+}
+
+function readSetQuotaRequest($r: WireReader, $end: number): quota.SetQuotaRequest {
+  let keyspace: quota.SetQuotaRequest["keyspace"] = "";
+  let maxBytes: quota.SetQuotaRequest["maxBytes"] = undefined;
+  let maxKeys: quota.SetQuotaRequest["maxKeys"] = undefined;
+  let maxRate: quota.SetQuotaRequest["maxRate"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        keyspace = $r.string();
+        break;
+      case 16:
+        maxBytes = $r.uint64();
+        break;
+      case 24:
+        maxKeys = $r.uint64();
+        break;
+      case 32:
+        maxRate = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspace, maxBytes, maxKeys, maxRate };
+}
+
+function completeSetQuotaRequest($m: quota.DeepPartial<quota.SetQuotaRequest>): quota.SetQuotaRequest {
+  return {
+    keyspace: $m.keyspace ?? "",
+    maxBytes: $m.maxBytes ?? undefined,
+    maxKeys: $m.maxKeys ?? undefined,
+    maxRate: $m.maxRate ?? undefined,
+  };
+}
+
+export type SetQuotaRequest = quota.SetQuotaRequest;
+export const SetQuotaRequest = /* @__PURE__ */ messageType<quota.SetQuotaRequest, quota.DeepPartial<quota.SetQuotaRequest>>(
+  completeSetQuotaRequest,
+  writeSetQuotaRequest,
+  readSetQuotaRequest,
+);
+
+function writeSetQuotaResponse(_$w: WireWriter, _$m: quota.DeepPartial<quota.SetQuotaResponse>): void {
+}
+
+function readSetQuotaResponse($r: WireReader, $end: number): quota.SetQuotaResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeSetQuotaResponse(_$m: quota.DeepPartial<quota.SetQuotaResponse>): quota.SetQuotaResponse {
+  return {
+  };
+}
+
+export type SetQuotaResponse = quota.SetQuotaResponse;
+export const SetQuotaResponse = /* @__PURE__ */ messageType<quota.SetQuotaResponse, quota.DeepPartial<quota.SetQuotaResponse>>(
+  completeSetQuotaResponse,
+  writeSetQuotaResponse,
+  readSetQuotaResponse,
+);
+
+function writeListQuotasRequest(_$w: WireWriter, _$m: quota.DeepPartial<quota.ListQuotasRequest>): void {
+}
+
+function readListQuotasRequest($r: WireReader, $end: number): quota.ListQuotasRequest {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeListQuotasRequest(_$m: quota.DeepPartial<quota.ListQuotasRequest>): quota.ListQuotasRequest {
+  return {
+  };
+}
+
+export type ListQuotasRequest = quota.ListQuotasRequest;
+export const ListQuotasRequest = /* @__PURE__ */ messageType<quota.ListQuotasRequest, quota.DeepPartial<quota.ListQuotasRequest>>(
+  completeListQuotasRequest,
+  writeListQuotasRequest,
+  readListQuotasRequest,
+);
+
+function writeListQuotasResponse($w: WireWriter, $m: quota.DeepPartial<quota.ListQuotasResponse>): void {
+  if ($m.quotas != null) {
+    checkCount($m.quotas);
+    for (const $element of $m.quotas) { const $start = $w.open(10); writeKeyspaceQuota($w, $element); $w.close($start); }
+  }
+}
+
+function readListQuotasResponse($r: WireReader, $end: number): quota.ListQuotasResponse {
+  let quotas: quota.ListQuotasResponse["quotas"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        append(quotas, readKeyspaceQuota($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { quotas };
+}
+
+function completeListQuotasResponse($m: quota.DeepPartial<quota.ListQuotasResponse>): quota.ListQuotasResponse {
+  return {
+    quotas: $m.quotas?.map(completeKeyspaceQuota) ?? [],
+  };
+}
+
+export type ListQuotasResponse = quota.ListQuotasResponse;
+export const ListQuotasResponse = /* @__PURE__ */ messageType<quota.ListQuotasResponse, quota.DeepPartial<quota.ListQuotasResponse>>(
+  completeListQuotasResponse,
+  writeListQuotasResponse,
+  readListQuotasResponse,
+);
+
+function writeKeyspaceQuota($w: WireWriter, $m: quota.DeepPartial<quota.KeyspaceQuota>): void {
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(10, $m.keyspace);
+  if ($m.maxBytes != null && !($m.maxBytes === 0)) $w.uint64(16, $m.maxBytes);
+  if ($m.maxKeys != null && !($m.maxKeys === 0)) $w.uint64(24, $m.maxKeys);
+  if ($m.maxRate != null && !($m.maxRate === 0)) $w.uint64(32, $m.maxRate);
+  if ($m.usedBytes != null && !($m.usedBytes === 0)) $w.uint64(40, $m.usedBytes);
+  if ($m.usedKeys != null && !($m.usedKeys === 0)) $w.uint64(48, $m.usedKeys);
+  if ($m.usedRate != null && !($m.usedRate === 0)) $w.uint64(56, $m.usedRate);
+  if ($m.isCounted != null && !($m.isCounted === false)) $w.bool(64, $m.isCounted);
+}
+
+function readKeyspaceQuota($r: WireReader, $end: number): quota.KeyspaceQuota {
+  let keyspace: quota.KeyspaceQuota["keyspace"] = "";
+  let maxBytes: quota.KeyspaceQuota["maxBytes"] = 0;
+  let maxKeys: quota.KeyspaceQuota["maxKeys"] = 0;
+  let maxRate: quota.KeyspaceQuota["maxRate"] = 0;
+  let usedBytes: quota.KeyspaceQuota["usedBytes"] = 0;
+  let usedKeys: quota.KeyspaceQuota["usedKeys"] = 0;
+  let usedRate: quota.KeyspaceQuota["usedRate"] = 0;
+  let isCounted: quota.KeyspaceQuota["isCounted"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        keyspace = $r.string();
+        break;
+      case 16:
+        maxBytes = $r.uint64();
+        break;
+      case 24:
+        maxKeys = $r.uint64();
+        break;
+      case 32:
+        maxRate = $r.uint64();
+        break;
+      case 40:
+        usedBytes = $r.uint64();
+        break;
+      case 48:
+        usedKeys = $r.uint64();
+        break;
+      case 56:
+        usedRate = $r.uint64();
+        break;
+      case 64:
+        isCounted = $r.bool();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspace, maxBytes, maxKeys, maxRate, usedBytes, usedKeys, usedRate, isCounted };
+}
+
+function completeKeyspaceQuota($m: quota.DeepPartial<quota.KeyspaceQuota>): quota.KeyspaceQuota {
+  return {
+    keyspace: $m.keyspace ?? "",
+    maxBytes: $m.maxBytes ?? 0,
+    maxKeys: $m.maxKeys ?? 0,
+    maxRate: $m.maxRate ?? 0,
+    usedBytes: $m.usedBytes ?? 0,
+    usedKeys: $m.usedKeys ?? 0,
+    usedRate: $m.usedRate ?? 0,
+    isCounted: $m.isCounted ?? false,
+  };
+}
+
+export type KeyspaceQuota = quota.KeyspaceQuota;
+export const KeyspaceQuota = /* @__PURE__ */ messageType<quota.KeyspaceQuota, quota.DeepPartial<quota.KeyspaceQuota>>(
+  completeKeyspaceQuota,
+  writeKeyspaceQuota,
+  readKeyspaceQuota,
+);
+
 export const ClusterServiceDefinition = {
   name: "ClusterService",
   fullName: "titan.v1.ClusterService",
@@ -4536,3 +4753,27 @@ export const PipelineServiceDefinition = {
   },
 } as const;
 export type PipelineServiceDefinition = typeof PipelineServiceDefinition;
+
+export const QuotaServiceDefinition = {
+  name: "QuotaService",
+  fullName: "titan.v1.QuotaService",
+  methods: {
+    setQuota: {
+      name: "SetQuota",
+      requestType: /* @__PURE__ */ onTheWire(SetQuotaRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(SetQuotaResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "IDEMPOTENT" },
+    },
+    listQuotas: {
+      name: "ListQuotas",
+      requestType: /* @__PURE__ */ onTheWire(ListQuotasRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ListQuotasResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+  },
+} as const;
+export type QuotaServiceDefinition = typeof QuotaServiceDefinition;
