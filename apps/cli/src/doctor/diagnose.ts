@@ -7,6 +7,7 @@
  * off thus does not speak for the rest.
  */
 import type { StatusAnswer } from "../server-report.js";
+import { checkAccess } from "./access-checks.js";
 import { checkBalancer, checkEvenness } from "./balance-checks.js";
 import {
   checkClusters,
@@ -67,6 +68,7 @@ export function diagnose(answers: readonly StatusAnswer[]): Diagnosis {
     ...checkClusters(nodes),
     ...checkDisks(nodes),
     ...checkLoad(nodes),
+    ...checkAccess(nodes),
     ...checkCluster(views),
   ]);
 }

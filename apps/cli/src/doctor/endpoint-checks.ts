@@ -23,6 +23,10 @@ export function checkEndpoints(
       return ok("endpoint", `${nodeId} answers at ${endpoint} (${details}).`);
     }
     const { endpoint, failure } = answer;
+    if (failure.reason === "UNAUTHENTICATED") {
+      const refusal = `${endpoint} answers, but does not let you in: ${failure.message}`;
+      return problem("endpoint", refusal, "Give any user's token with --token-file.");
+    }
     const meaning = `${endpoint} does not answer: ${failure.message}`;
     const node = knownAt(endpoint, views);
     if (node === undefined) {

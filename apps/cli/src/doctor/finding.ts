@@ -12,6 +12,7 @@ export type Check =
   | "endpoint"
   | "cluster"
   | "coverage"
+  | "access"
   | "disk"
   | "requests"
   | "nodes"

@@ -5,6 +5,7 @@
  */
 import { DEFAULT_KEYSPACE, MAX_KEYSPACE_NUMBER } from "../../kv/keyspace.js";
 import { setQuota } from "../../limits/set-quota.js";
+import { changeAccess, withoutGrantsOn } from "./change-access.js";
 import {
   type ClusterMap,
   holdersOf,
@@ -79,6 +80,8 @@ function change(
       const isKnown = droppedKeyspaces.length < map.droppedKeyspaces.length;
       return isKnown ? changed(map, { droppedKeyspaces }) : done(map);
     }
+    case "change-access":
+      return changeAccess(map, command);
     case "begin-move":
       return beginMove(map, command.shard, command.move);
     case "finish-move":
@@ -239,6 +242,7 @@ function dropKeyspace(map: ClusterMap, name: string): MapChange {
   return changed(map, {
     keyspaces: map.keyspaces.filter((keyspace) => keyspace !== dropped),
     droppedKeyspaces: [...map.droppedKeyspaces, dropped.number],
+    ...(map.access && { access: withoutGrantsOn(map.access, name) }),
   });
 }
 

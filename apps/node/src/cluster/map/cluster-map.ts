@@ -3,6 +3,7 @@
  * by the meta group, whose members are all nodes (the first few as voters, the rest as learners), so that every
  * node has it at hand. Immutable: a change makes a new map with the next epoch.
  */
+import type { AccessState } from "./access-state.js";
 
 /** `active` takes part; `draining` is to be emptied (asked to leave, or gone for too long); `left` keeps nothing and is gone for good. */
 export type NodeState = "active" | "draining" | "left";
@@ -75,6 +76,8 @@ export interface ClusterMap {
   readonly droppedKeyspaces: readonly number[];
   readonly nextNodeNumber: number;
   readonly nextKeyspaceNumber: number;
+  /** Users and roles. Absent until the first change of them. */
+  readonly access?: AccessState | undefined;
   readonly isBalancerPaused: boolean;
   /** What every node knows how to read; see `feature-level.ts`. Absent: 0. */
   readonly featureLevel?: number | undefined;

@@ -1,5 +1,6 @@
 /** What changes the map: commands of the meta group, and what comes of them. */
 import type { KvErrorCode } from "../../kv/kv-error.js";
+import type { AccessChange } from "./access-state.js";
 import type { ClusterMap, NodeState, ShardMove } from "./cluster-map.js";
 
 /** What a node says of itself, and may change from start to start. */
@@ -54,6 +55,14 @@ export type MapCommand =
    * Refused unless that very move is under way.
    */
   | ({ readonly type: "finish-move"; readonly replicas: readonly number[] } & OfMove)
+  | {
+      readonly type: "change-access";
+      readonly change: AccessChange;
+      /** The cluster's time, which tells which tokens have expired. */
+      readonly nowMs: number;
+      /** Whether the proposing node has a root token, and so needs no other administrator. */
+      readonly hasRootToken: boolean;
+    }
   /** Who should lead: the first. The same replicas in another order. */
   | {
       readonly type: "set-replica-order";

@@ -4,6 +4,7 @@
  */
 import { z } from "zod";
 import { quotaSchema, setQuotaSchema } from "../../limits/set-quota.js";
+import { accessChangeSchema, accessSchema } from "./access-state.js";
 import type { ClusterMap } from "./cluster-map.js";
 import { assertKnownLevel } from "./feature-level.js";
 import type { MapCommand } from "./map-command.js";
@@ -57,6 +58,7 @@ const mapSchema = z.looseObject({
   droppedKeyspaces: z.array(count),
   nextNodeNumber: count,
   nextKeyspaceNumber: count,
+  access: accessSchema.optional(),
   isBalancerPaused: z.boolean(),
   featureLevel: count.optional(),
 }) satisfies z.ZodType<ClusterMap>;
@@ -95,6 +97,12 @@ const commandSchema = z.discriminatedUnion("type", [
   setQuotaSchema,
   z.looseObject({ type: z.literal("drop-keyspace"), name: text }),
   z.looseObject({ type: z.literal("finish-drop-keyspace"), keyspace: count }),
+  z.looseObject({
+    type: z.literal("change-access"),
+    change: accessChangeSchema,
+    nowMs: z.int(),
+    hasRootToken: z.boolean(),
+  }),
   z.looseObject({ type: z.literal("begin-move"), ...movesShard }),
   z.looseObject({
     type: z.literal("finish-move"),

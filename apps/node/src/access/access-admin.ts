@@ -1,0 +1,110 @@
+/** Takes changes of users, roles and the mode to the meta group, and on to every node. */
+import type { ClusterParts } from "../cluster/cluster.js";
+import { type AccessChange, accessChangeSchema } from "../cluster/map/access-state.js";
+import type { ClusterMap } from "../cluster/map/cluster-map.js";
+import { featureLevelOf, OPERATIONS_LEVEL } from "../cluster/map/feature-level.js";
+import { raiseFeatureLevel } from "../cluster/raise-feature-level.js";
+import { invalidField, KvError } from "../kv/kv-error.js";
+import type { Gate } from "./gate.js";
+
+const CHANGE = { timeoutMs: 10_000 };
+/** A node that takes longer learns of a change through Raft, or loses its lease. */
+const SPREAD_MS = 1_000;
+const SWITCH_ON_MS = 4_000;
+const NOTHING = new Uint8Array(0);
+
+/** @throws KvError `FIELD_INVALID` */
+export function toAccessChange(
+  given: Pick<AccessChange, "kind"> & Record<string, unknown>,
+): AccessChange {
+  const result = accessChangeSchema.safeParse(given);
+  if (result.success) return result.data;
+  const [issue] = result.error.issues;
+  const field = issue?.path.join(".").replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`);
+  throw invalidField(field ?? "request", issue?.message ?? "is not valid");
+}
+
+export class AccessAdmin {
+  readonly #gate: Gate;
+  readonly #saveMap: (map: ClusterMap) => Promise<void>;
+
+  constructor(gate: Gate, saveMap: (map: ClusterMap) => Promise<void>) {
+    this.#gate = gate;
+    this.#saveMap = saveMap;
+  }
+
+  /** To be called before the transport starts. */
+  servePeers({ calls }: Pick<ClusterParts, "calls">): void {
+    calls.serve("syncMap", async (_from, _body, { timeoutMs }) => {
+      await this.#syncHere(timeoutMs);
+      return NOTHING;
+    });
+  }
+
+  /** Resolves when the change holds on every node that answers. @throws KvError */
+  async change(change: AccessChange): Promise<void> {
+    await this.#commit(change);
+    await this.#syncAll(SPREAD_MS);
+  }
+
+  /**
+   * A node that believes access control to be off asks nobody. So every node must have the change
+   * on its disk before this succeeds.
+   * @throws KvError `CLUSTER_STATE`
+   */
+  async switchOn(): Promise<void> {
+    await this.#requireLevel();
+    const away = await this.#syncAll(SWITCH_ON_MS);
+    if (away.length > 0) {
+      const message =
+        `no answer from ${away.join(", ")}, which would stay open to everybody: start or remove ` +
+        "those nodes first, or accept that with --force";
+      throw new KvError({ code: "CLUSTER_STATE", message });
+    }
+    await this.#commit({ kind: "set-mode", mode: "on" });
+    const late = await this.#syncAll(SWITCH_ON_MS);
+    if (late.length === 0) return;
+    const message =
+      `access control is on, but ${late.join(", ")} did not confirm it and may still be open: ` +
+      "repeat this as an administrator";
+    throw new KvError({ code: "CLUSTER_STATE", message, outcome: "unknown" });
+  }
+
+  async #commit(change: AccessChange): Promise<void> {
+    await this.#requireLevel();
+    const { cluster, hasRootToken } = this.#gate;
+    const nowMs = cluster.clusterClock.nowMs();
+    await cluster.meta.change({ type: "change-access", change, nowMs, hasRootToken }, CHANGE);
+  }
+
+  async #requireLevel(): Promise<void> {
+    const { cluster } = this.#gate;
+    const isReached = (): boolean => featureLevelOf(cluster.map.current) >= OPERATIONS_LEVEL;
+    if (!isReached()) await raiseFeatureLevel(cluster);
+    if (isReached()) return;
+    const message =
+      `access control needs feature level ${OPERATIONS_LEVEL}: upgrade and start every node, ` +
+      "and resume the balancer if it is paused";
+    throw new KvError({ code: "CLUSTER_STATE", message });
+  }
+
+  /** @returns the ids of the nodes that did not confirm that they have saved the latest map */
+  async #syncAll(timeoutMs: number): Promise<string[]> {
+    const { map, calls, self } = this.#gate.cluster;
+    const nodes = map.current.nodes.filter(({ state }) => state !== "left");
+    const results = await Promise.allSettled(
+      nodes.map(async ({ number }) =>
+        number === self
+          ? this.#syncHere(timeoutMs)
+          : calls.call(number, "syncMap", NOTHING, { timeoutMs }),
+      ),
+    );
+    return nodes.filter((_, at) => results[at]?.status !== "fulfilled").map(({ id }) => id);
+  }
+
+  async #syncHere(timeoutMs: number): Promise<void> {
+    const { meta, map } = this.#gate.cluster;
+    await meta.refresh({ timeoutMs });
+    await this.#saveMap(map.current);
+  }
+}

@@ -1,0 +1,140 @@
+/** AccessService: translates between the contract and the users and roles of the map. */
+import { isDeepStrictEqual } from "node:util";
+import type {
+  AccessGrant,
+  AccessRole,
+  AccessServiceImplementation,
+  AccessUser,
+} from "@titan/proto";
+import { z } from "zod";
+import {
+  type AccessState,
+  accessSchema,
+  allRoles,
+  type Role,
+  tokenIdOf,
+  type User,
+} from "../cluster/map/access-state.js";
+import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
+import { invalidField, KvError } from "../kv/kv-error.js";
+import type { Calls } from "../services/calls.js";
+import { type AccessAdmin, toAccessChange } from "./access-admin.js";
+import { CheckedCaller } from "./checked-caller.js";
+import type { Gate } from "./gate.js";
+
+const EXPORT_VERSION = 1;
+const exportSchema = accessSchema.extend({ version: z.literal(EXPORT_VERSION) });
+const weightless = (): number => 0;
+
+export function createAccessService(
+  gate: Gate,
+  admin: AccessAdmin,
+  calls: Calls,
+): AccessServiceImplementation {
+  const change = async (given: Parameters<typeof toAccessChange>[0]) => {
+    await admin.change(toAccessChange(given));
+    return {};
+  };
+  const state = (): AccessState => gate.cluster.map.current.access ?? gate.policy.state;
+  return {
+    whoAmI: calls.read((_request, context) => {
+      const identity = new CheckedCaller(gate, context).authenticate();
+      const { roles = [], isAdmin = false } = identity?.rights() ?? {};
+      return { user: identity?.user, roles: roles.map(fromRole), isAdmin, mode: gate.mode };
+    }),
+    getAccess: calls.read(() => ({
+      mode: gate.mode,
+      users: state().users.map(fromUser),
+      roles: allRoles(state()).map(fromRole),
+    })),
+    setAccessMode: calls.write(weightless, async ({ mode, adminToken, force }, context) => {
+      if (mode === "on") await requireAdmin(gate, new CheckedCaller(gate, context), adminToken);
+      await (mode === "on" && !force ? admin.switchOn() : change({ kind: "set-mode", mode }));
+      return {};
+    }),
+    changeUser: calls.write(weightless, (request) => change({ ...request, kind: "change-user" })),
+    deleteUser: calls.write(weightless, ({ name }) => change({ kind: "delete-user", name })),
+    changeRole: calls.write(weightless, ({ name, grant, revoke }) =>
+      change({ kind: "change-role", name, grant: grant.map(toGrant), revoke: revoke.map(toGrant) }),
+    ),
+    deleteRole: calls.write(weightless, ({ name }) => change({ kind: "delete-role", name })),
+    addToken: calls.write(weightless, async ({ user, tokenHash, ttlMs }) => {
+      const hash = Buffer.from(tokenHash).toString("hex");
+      const createdAtMs = gate.cluster.clusterClock.nowMs();
+      const token = {
+        hash,
+        createdAtMs,
+        expiresAtMs: ttlMs === 0 ? undefined : createdAtMs + ttlMs,
+      };
+      await change({ kind: "add-token", user, token });
+      // A repeated call keeps the end that the first one set.
+      const { expiresAtMs } = gate.policy.byTokenHash(hash) ?? token;
+      return { id: tokenIdOf(hash), expiresAtMs };
+    }),
+    revokeToken: calls.write(weightless, ({ id }) => change({ kind: "revoke-token", id })),
+    exportAccess: calls.read(() => ({ rules: encodeRules(state()) })),
+    importAccess: calls.write(weightless, async ({ rules }) => {
+      if (rules.length === 0) return { kept: [] };
+      const { users, roles } = decodeRules(rules);
+      await change({ kind: "import", users, roles });
+      const now = state();
+      return {
+        kept: [...differing("user", users, now.users), ...differing("role", roles, now.roles)],
+      };
+    }),
+  };
+}
+
+/** Whoever switches access control on must be able to get in afterwards. */
+async function requireAdmin(gate: Gate, caller: CheckedCaller, adminToken: string): Promise<void> {
+  await gate.confirm("catchUp");
+  if (caller.authenticate()?.rights().isAdmin === true || gate.isAdminToken(adminToken)) return;
+  const message =
+    "this would lock you out: call as a user with the role admin, or give such a user's token; " +
+    "titan access enable makes one";
+  throw new KvError({ code: "CLUSTER_STATE", message });
+}
+
+function encodeRules({ users, roles }: AccessState): Uint8Array {
+  const isEmpty = users.length + roles.length === 0;
+  return Buffer.from(isEmpty ? "" : JSON.stringify({ version: EXPORT_VERSION, users, roles }));
+}
+
+function decodeRules(rules: Uint8Array): AccessState {
+  try {
+    return exportSchema.parse(JSON.parse(Buffer.from(rules).toString()));
+  } catch {
+    throw invalidField("rules", "are damaged, or were exported by a later release");
+  }
+}
+
+function differing(what: string, given: (User | Role)[], kept: (User | Role)[]): string[] {
+  const byName = new Map(kept.map((one) => [one.name, one]));
+  return given
+    .filter((one) => !isDeepStrictEqual(one, byName.get(one.name)))
+    .map(({ name }) => `${what} ${name}`);
+}
+
+function toGrant({ permission, keyspace, prefix }: AccessGrant) {
+  return {
+    permission,
+    keyspace: keyspace || DEFAULT_KEYSPACE,
+    prefix: Buffer.from(prefix).toString("hex"),
+  };
+}
+
+function fromRole({ name, grants }: Role): AccessRole {
+  return {
+    name,
+    grants: grants.map((one) => ({ ...one, prefix: Buffer.from(one.prefix, "hex") })),
+  };
+}
+
+function fromUser({ name, roles, certificateNames, tokens }: User): AccessUser {
+  const shown = tokens.map(({ hash, createdAtMs, expiresAtMs }) => ({
+    id: tokenIdOf(hash),
+    createdAtMs,
+    expiresAtMs,
+  }));
+  return { name, roles, certificateNames, tokens: shown };
+}

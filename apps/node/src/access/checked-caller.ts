@@ -1,0 +1,205 @@
+/**
+ * Judges the calls of one gRPC call or pipeline. The token is hashed once, and looked up again only
+ * when the rules change, so an allowed call on a key allocates nothing.
+ */
+import type { JoinRequest } from "@titan/proto";
+import type { CallContext, Metadata } from "nice-grpc";
+import { ROOT_USER } from "../cluster/map/access-state.js";
+import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
+import { KvError } from "../kv/kv-error.js";
+import type { Caller, MethodName } from "../services/caller.js";
+import type { AuditEntry } from "./audit-log.js";
+import type { Gate } from "./gate.js";
+import type { Identity, Policy } from "./policy.js";
+import { RULES, type Rule, type UserRule } from "./rules.js";
+import { hashToken } from "./tokens.js";
+
+interface Denial {
+  readonly code: "UNAUTHENTICATED" | "PERMISSION_DENIED";
+  readonly message: string;
+}
+
+const NO_CREDENTIALS: Denial = {
+  code: "UNAUTHENTICATED",
+  message:
+    "access control is on, and the call has neither a token nor a verified client certificate: " +
+    "set TITAN_TOKEN_FILE, or the client's option `token`",
+};
+const UNKNOWN_TOKEN: Denial = {
+  code: "UNAUTHENTICATED",
+  message:
+    "the token is wrong, revoked or of another cluster: ask an administrator for a new one " +
+    "(titan token create)",
+};
+const NOT_A_NODE = "only nodes may make this call: it needs a node's certificate";
+const MAY_NOT_JOIN: Denial = {
+  code: "PERMISSION_DENIED",
+  message:
+    "access control is on: a new node needs a node's certificate, or an administrator's token " +
+    "in --join-token-file",
+};
+
+export class CheckedCaller implements Caller {
+  readonly address: string;
+  readonly metadata: Metadata;
+  readonly #gate: Gate;
+  #tokenHash: string | undefined;
+  /** The version of the rules in which `#identity` was looked up. */
+  #policy: Policy | undefined;
+  #identity: Identity | undefined;
+  #wasAllowed = false;
+
+  constructor(gate: Gate, context: CallContext) {
+    this.address = context.peer;
+    this.metadata = context.metadata;
+    this.#gate = gate;
+  }
+
+  get user(): string | undefined {
+    return this.#identity?.user;
+  }
+
+  /** Whom the credentials stand for, if they are valid. Works in every mode. */
+  authenticate(): Identity | undefined {
+    const { policy, tls } = this.#gate;
+    if (policy !== this.#policy) {
+      this.#policy = policy;
+      const header = this.metadata.get("authorization");
+      if (header === undefined) {
+        this.#identity = policy.byCertificate(tls?.clientCertificateOf(this.address)?.names ?? []);
+      } else {
+        this.#tokenHash ??= hashToken(header.replace(/^bearer +/i, ""));
+        this.#identity = policy.byTokenHash(this.#tokenHash);
+      }
+    }
+    const identity = this.#identity;
+    return identity === undefined || this.#gate.hasExpired(identity) ? undefined : identity;
+  }
+
+  authorize(method: MethodName, request: unknown): Promise<void> | undefined {
+    const rule = RULES[method] as Rule<unknown>;
+    if (rule.callers === "nodes") return this.#authorizeNode(method, request);
+    if (rule.callers === "users" && this.#gate.mode !== "off") {
+      const denial = this.#judge(method, rule, request);
+      if (this.#gate.mode === "permissive") this.#conclude(method, denial);
+      else if (denial !== undefined || !this.#trustsRules(rule)) {
+        return this.#reconsider(method, rule, request, denial);
+      }
+    }
+    this.#wasAllowed = true;
+    return undefined;
+  }
+
+  supervise(method: MethodName, request: unknown, onDenied: (error: unknown) => void): () => void {
+    let isJudging = false;
+    const judge = async (): Promise<void> => {
+      isJudging = true;
+      await this.authorize(method, request);
+      isJudging = false;
+    };
+    return this.#gate.supervise(() => {
+      if (!isJudging) judge().catch(onDenied);
+    });
+  }
+
+  audit(method: MethodName, request: unknown, code: string): void {
+    if (!this.#wasAllowed || RULES[method].isAudited !== true) return;
+    this.#gate.audit.administered(this.#entry(method, code), request);
+  }
+
+  #trustsRules({ worksCutOff }: UserRule<unknown>): boolean {
+    return this.#gate.isCurrent || worksCutOff === true || this.user === ROOT_USER;
+  }
+
+  /** This node's rules may be too old to be trusted, or lack a token that was just made. */
+  async #reconsider(
+    method: MethodName,
+    rule: UserRule<unknown>,
+    request: unknown,
+    denial: Denial | undefined,
+  ): Promise<void> {
+    const gate = this.#gate;
+    if (denial === undefined) await gate.confirm("renew");
+    else if (denial !== NO_CREDENTIALS && !gate.isCrowded) await gate.confirm("catchUp");
+    else return this.#conclude(method, denial);
+    this.#conclude(method, this.#judge(method, rule, request));
+  }
+
+  #judge(method: MethodName, rule: UserRule<unknown>, request: unknown): Denial | undefined {
+    const identity = this.authenticate();
+    if (identity === undefined) return this.#whyUnknown();
+    if (rule.allows(identity.rights(), request)) return undefined;
+    const message =
+      `user ${identity.user} may not call ${method}${keyspaceIn(request)}: that needs ` +
+      `${rule.needs}; titan whoami shows what the user may do`;
+    return { code: "PERMISSION_DENIED", message };
+  }
+
+  #whyUnknown(): Denial {
+    const expiresAtMs = this.#identity?.expiresAtMs;
+    if (expiresAtMs !== undefined) {
+      const message =
+        `the token expired at ${new Date(expiresAtMs).toISOString()}: ask an administrator for ` +
+        "a new one (titan token create)";
+      return { code: "UNAUTHENTICATED", message };
+    }
+    if (this.#tokenHash !== undefined) return UNKNOWN_TOKEN;
+    const [name] = this.#gate.tls?.clientCertificateOf(this.address)?.names ?? [];
+    if (name === undefined) return NO_CREDENTIALS;
+    const message =
+      `no user has the certificate name ${JSON.stringify(name)}: send a token, or ask an ` +
+      "administrator to add it (titan user grant --cert-name)";
+    return { code: "UNAUTHENTICATED", message };
+  }
+
+  /** Without TLS anybody may say Hello, which gives the map only to those who are in it. */
+  async #authorizeNode(method: MethodName, request: unknown): Promise<void> {
+    const gate = this.#gate;
+    const isNode = gate.tls?.clientCertificateOf(this.address)?.isNode === true;
+    const refusal = gate.tls?.grpcConnections.get(this.address)?.nodeRefusal;
+    if (refusal !== undefined || (!isNode && gate.verifiesPeers)) {
+      const message = refusal ?? NOT_A_NODE;
+      return this.#conclude(method, { code: "PERMISSION_DENIED", message }, true);
+    }
+    const isAllowed =
+      isNode ||
+      gate.mode !== "on" ||
+      method === "hello" ||
+      (await this.#mayJoin(request as JoinRequest));
+    this.#conclude(method, isAllowed ? undefined : MAY_NOT_JOIN);
+  }
+
+  async #mayJoin({ joinToken, adminToken }: JoinRequest): Promise<boolean> {
+    const gate = this.#gate;
+    // A member that has moved must be heard without a majority, which may depend on it.
+    const { nodes } = gate.cluster.map.current;
+    if (nodes.some((node) => node.joinToken === joinToken && node.state !== "left")) return true;
+    if (adminToken === undefined) return false;
+    await gate.confirm("catchUp");
+    return gate.isAdminToken(adminToken);
+  }
+
+  /** @throws KvError for a denial that is enforced */
+  #conclude(
+    method: MethodName,
+    denial: Denial | undefined,
+    isEnforced = this.#gate.mode === "on",
+  ): void {
+    if (denial !== undefined) {
+      this.#gate.audit.denied(this.#entry(method, denial.code), denial.message, isEnforced);
+      if (isEnforced) throw new KvError(denial);
+    }
+    this.#wasAllowed = true;
+  }
+
+  #entry(method: MethodName, code: string): AuditEntry {
+    const { address, user } = this;
+    return { method, address, user, credential: this.#identity?.credential, code };
+  }
+}
+
+function keyspaceIn(request: unknown): string {
+  const { keyspace } = request as { readonly keyspace?: unknown };
+  if (typeof keyspace !== "string" || !/^[\w-]{0,64}$/.test(keyspace)) return "";
+  return ` in keyspace ${keyspace || DEFAULT_KEYSPACE}`;
+}

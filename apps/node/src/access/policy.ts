@@ -1,0 +1,108 @@
+/** One version of the users and roles, indexed for checking calls. */
+import {
+  type AccessState,
+  ALL_KEYSPACES,
+  allRoles,
+  type Grant,
+  isAdminRole,
+  ROOT_USER,
+  type Role,
+  tokenIdOf,
+} from "../cluster/map/access-state.js";
+import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
+import { KeySet } from "./key-set.js";
+
+/** The keys of one keyspace on which a user has each permission. */
+export type KeyRights = Readonly<Record<Grant["permission"], KeySet>>;
+
+/** What the roles of a user add up to. */
+export class Rights {
+  readonly roles: readonly Role[];
+  readonly isAdmin: boolean;
+  readonly hasGrants: boolean;
+  readonly #named = new Map<string, KeyRights>();
+  readonly #others: KeyRights;
+
+  constructor(roles: readonly Role[]) {
+    const grants = roles.flatMap((role) => role.grants);
+    this.roles = roles;
+    this.isAdmin = roles.some(isAdminRole);
+    this.hasGrants = grants.length > 0;
+    this.#others = keyRights(grants, ALL_KEYSPACES);
+    for (const name of new Set(grants.map(({ keyspace }) => keyspace))) {
+      this.#named.set(name, keyRights(grants, name));
+    }
+  }
+
+  in(keyspace: string): KeyRights {
+    return this.#named.get(keyspace || DEFAULT_KEYSPACE) ?? this.#others;
+  }
+}
+
+function keyRights(grants: readonly Grant[], name: string): KeyRights {
+  const here = grants.filter(({ keyspace }) => keyspace === name || keyspace === ALL_KEYSPACES);
+  const keysWith = (wanted: Grant["permission"]): KeySet =>
+    new KeySet(
+      here
+        .filter(({ permission }) => permission === wanted || permission === "admin")
+        .map(({ prefix }) => Buffer.from(prefix, "hex")),
+    );
+  return { read: keysWith("read"), write: keysWith("write"), admin: keysWith("admin") };
+}
+
+/** Whom a token or certificate stands for. */
+export interface Identity {
+  readonly user: string;
+  /** Names the token or certificate in the audit log. */
+  readonly credential: string;
+  readonly expiresAtMs: number | undefined;
+  rights(): Rights;
+}
+
+export class Policy {
+  readonly state: AccessState;
+  readonly #byHash = new Map<string, Identity>();
+  readonly #byCertificateName = new Map<string, Identity>();
+
+  constructor(state: AccessState, rootTokenHash: string | undefined) {
+    this.state = state;
+    for (const { name: user, roles, tokens, certificateNames } of state.users) {
+      const rights = lazyRights(state, roles);
+      for (const { hash, expiresAtMs } of tokens) {
+        const credential = `token ${tokenIdOf(hash)}`;
+        this.#byHash.set(hash, { user, credential, expiresAtMs, rights });
+      }
+      for (const name of certificateNames) {
+        const credential = `certificate ${name}`;
+        this.#byCertificateName.set(name, { user, credential, expiresAtMs: undefined, rights });
+      }
+    }
+    if (rootTokenHash === undefined) return;
+    this.#byHash.set(rootTokenHash, {
+      user: ROOT_USER,
+      credential: "root token",
+      expiresAtMs: undefined,
+      rights: lazyRights(state, ["admin"]),
+    });
+  }
+
+  /** The time that this takes can only tell something about a hash, never about a token. */
+  byTokenHash(hash: string): Identity | undefined {
+    return this.#byHash.get(hash);
+  }
+
+  /** By the first of the names that a user has. */
+  byCertificate(names: readonly string[]): Identity | undefined {
+    const name = names.find((one) => this.#byCertificateName.has(one));
+    return name === undefined ? undefined : this.#byCertificateName.get(name);
+  }
+}
+
+/** A change of the rules costs nothing for users who do not call this node. */
+function lazyRights(state: AccessState, roles: readonly string[]): () => Rights {
+  let rights: Rights | undefined;
+  return () => {
+    rights ??= new Rights(allRoles(state).filter(({ name }) => roles.includes(name)));
+    return rights;
+  };
+}

@@ -1,0 +1,128 @@
+/** What the matrix test sends, and who must get through. */
+import type { Grant } from "@titan/client";
+import type { DeepPartial } from "@titan/proto";
+import type { RequestOf } from "../../src/access/rules.js";
+import type { MethodName } from "../../src/services/caller.js";
+
+const onPrefix = (permission: Grant["permission"]) => ({
+  permission,
+  keyspace: "app",
+  prefix: "in/",
+});
+
+/** There is a user for each of these roles and for each built-in one, with the role's name. */
+export const ROLES: Readonly<Record<string, readonly Grant[]>> = {
+  nothing: [],
+  reader: [onPrefix("read")],
+  writer: [onPrefix("write")],
+  both: [onPrefix("read"), onPrefix("write")],
+  "prefix-admin": [onPrefix("admin"), { ...onPrefix("admin"), keyspace: "*", prefix: "z" }],
+  owner: [
+    { permission: "admin", keyspace: "app" },
+    { permission: "admin", keyspace: "unborn" },
+  ],
+};
+
+const ADMINS = ["admin", "root"];
+const GLOBAL = [...ADMINS, "read-write"];
+/** "certificate" has the role "both", and no token. */
+const INSIDE = [...GLOBAL, "owner", "prefix-admin", "both", "certificate"];
+const GRANTED = [...INSIDE, "reader", "writer", "read-only"];
+export const USERS = [...GRANTED, "nothing"];
+
+type Need = "read" | "write" | "both";
+const PLACES = [
+  { keyspace: "app", key: "in/k", both: INSIDE, read: ["reader", "read-only"], write: ["writer"] },
+  { keyspace: "app", key: "in", both: [...GLOBAL, "owner"], read: ["read-only"], write: [] },
+  { keyspace: "", key: "in/k", both: GLOBAL, read: ["read-only"], write: [] },
+];
+
+export interface Case<Request = unknown> {
+  readonly request: Request;
+  readonly allowed: readonly string[];
+  /** Whether an allowed call has to succeed. Others are invalid, so that they change nothing. */
+  readonly succeeds?: boolean;
+}
+
+/** Inside the prefix, outside it, and under the same prefix in another keyspace. */
+function everywhere<const Request>(need: Need, make: (key: Uint8Array) => Request) {
+  return PLACES.map((place) => ({
+    request: { ...make(Buffer.from(place.key)), keyspace: place.keyspace },
+    allowed: [...place.both, ...place[need]],
+    succeeds: true,
+  }));
+}
+
+const value = Buffer.from("1");
+const put = (key: Uint8Array) => ({ operation: { $case: "put", value: { key, value } } }) as const;
+const step = <Kind extends string>($case: Kind, key: Uint8Array) => ({
+  operation: { $case, value: { key } },
+});
+const list = <Items extends unknown[]>(...items: Items): Items[number][] => items;
+const ALLOWED_PUT = put(Buffer.from("in/other"));
+const range = (prefix: Uint8Array) => ({ range: { prefix } });
+const ADMIN = [{ request: {}, allowed: ADMINS }];
+const ANY_USER = [{ request: {}, allowed: USERS, succeeds: true }];
+
+export const CASES: {
+  readonly [Name in Exclude<MethodName, "pipeline">]: readonly Case<DeepPartial<RequestOf<Name>>>[];
+} = {
+  get: everywhere("read", (key) => ({ key })),
+  put: everywhere("write", (key) => ({ key, value })),
+  delete: everywhere("write", (key) => ({ key })),
+  expire: everywhere("write", (key) => ({ key })),
+  increment: everywhere("both", (key) => ({ key, delta: 1 })),
+  compareAndSet: everywhere("both", (key) => ({
+    key,
+    expected: { $case: "absent", value: true },
+    update: { $case: "newValue", value },
+  })),
+  batch: everywhere("write", (key) => ({ operations: list(ALLOWED_PUT, step("delete", key)) })),
+  txn: [
+    ...everywhere("read", (key) => ({
+      compares: list({ key, target: { $case: "exists" as const, value: true } }),
+    })),
+    ...everywhere("read", (key) => ({ then: list(step("get", key)) })),
+    ...everywhere("write", (key) => ({ then: list(ALLOWED_PUT), otherwise: list(put(key)) })),
+  ],
+  scan: everywhere("read", range),
+  watch: everywhere("read", range),
+  take: everywhere("both", range),
+  deleteRange: everywhere("both", range),
+  openSession: [{ request: {}, allowed: GRANTED, succeeds: true }],
+  closeSession: [{ request: { sessionId: value }, allowed: GRANTED, succeeds: true }],
+
+  getStatus: ANY_USER,
+  getClusterMap: ANY_USER,
+  listKeyspaces: ANY_USER,
+  createKeyspace: [
+    { request: { keyspace: { name: "app" } }, allowed: [...ADMINS, "owner"] },
+    { request: { keyspace: { name: "default" } }, allowed: ADMINS },
+  ],
+  dropKeyspace: [
+    { request: { name: "unborn" }, allowed: [...ADMINS, "owner"] },
+    { request: { name: "other" }, allowed: ADMINS },
+  ],
+  leave: [{ request: { nodeId: "nobody" }, allowed: ADMINS }],
+  setBalancer: ADMIN,
+  transferLeader: [{ request: { nodeId: "nobody" }, allowed: ADMINS }],
+  hello: [{ request: {}, allowed: ["node"], succeeds: true }],
+  join: [{ request: { clusterId: "another" }, allowed: ["node"] }],
+
+  whoAmI: ANY_USER,
+  getAccess: ADMIN,
+  setAccessMode: ADMIN,
+  changeUser: ADMIN,
+  deleteUser: ADMIN,
+  changeRole: ADMIN,
+  deleteRole: ADMIN,
+  addToken: ADMIN,
+  revokeToken: ADMIN,
+  exportAccess: ADMIN,
+  importAccess: ADMIN,
+
+  getLogLevels: ADMIN,
+  setLogLevel: ADMIN,
+  listQuotas: ADMIN,
+  setQuota: ADMIN,
+};

@@ -1,0 +1,127 @@
+/** Every RPC, by every kind of caller, at the node that has the keys and at one that forwards. */
+import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { TitanClient } from "@titan/client";
+import { TestAuthority } from "@titan/testkit";
+import { type Channel, ChannelCredentials, createChannel, Status } from "nice-grpc";
+import { afterAll, beforeAll, expect, test } from "vitest";
+import { TestCluster } from "../../src/testing/index.js";
+import { CASES, type Case, ROLES, USERS } from "./matrix-cases.js";
+import { type RawClient, rawClient, statusOf } from "./raw-client.js";
+
+const ROOT = "r".repeat(32);
+const PIPELINED = new Set(["get", "put", "delete", "batch", "compareAndSet", "increment", "txn"]);
+const DENIALS = new Set(["UNAUTHENTICATED", "PERMISSION_DENIED"]);
+const channels: Channel[] = [];
+const callers: { name: string; node: string; client: RawClient }[] = [];
+let directory: string;
+let cluster: TestCluster;
+
+beforeAll(async () => {
+  directory = await mkdtemp(join(tmpdir(), "titan-matrix-"));
+  const ca = await TestAuthority.create(directory);
+  const tls = await ca.node();
+  const rootTokenFile = join(directory, "root");
+  await writeFile(rootTokenFile, ROOT);
+  cluster = await TestCluster.start({
+    nodes: 2,
+    shards: 1,
+    replicationFactor: 1,
+    rootTokenFile,
+    ...tls,
+    requestTimeout: 60_000,
+    accessMaxStaleness: "10m",
+  });
+  const tokens = await createUsers(ca.caFile);
+  const certificates = {
+    certificate: await ca.client("certified"),
+    stranger: await ca.client("stranger"),
+    node: { certFile: tls.tlsCertFile, keyFile: tls.tlsKeyFile },
+  };
+  for (const node of cluster.nodes) {
+    const connect = (key?: Buffer, cert?: Buffer): Channel => {
+      const credentials = ChannelCredentials.createSsl(Buffer.from(ca.pem), key, cert);
+      const options = { "grpc.enable_http_proxy": 0, "grpc.ssl_target_name_override": "localhost" };
+      const channel = createChannel(cluster.endpoint(node), credentials, options);
+      channels.push(channel);
+      return channel;
+    };
+    const shared = connect();
+    for (const [name, token] of tokens)
+      callers.push({ name, node, client: rawClient(shared, token) });
+    for (const [name, { keyFile, certFile }] of Object.entries(certificates)) {
+      const channel = connect(await readFile(keyFile), await readFile(certFile));
+      callers.push({ name, node, client: rawClient(channel) });
+    }
+  }
+});
+
+afterAll(async () => {
+  for (const channel of channels) channel.close();
+  await cluster.shutdown();
+  await rm(directory, { recursive: true });
+});
+
+async function createUsers(caFile: string): Promise<Map<string, string | undefined>> {
+  const endpoints = [cluster.endpoint("n1")];
+  await using root = new TitanClient({
+    endpoints,
+    tls: { caFile },
+    token: ROOT,
+    timeoutMs: 60_000,
+  });
+  const { access } = root;
+  await root.admin.createKeyspace("app");
+  const tokens = new Map([
+    ["root", ROOT],
+    ["anonymous", undefined],
+  ]);
+  for (const [name, grants] of Object.entries(ROLES)) await access.grantRole(name, grants);
+  for (const { name } of (await access.list()).roles) {
+    await access.createUser(name, { roles: [name] });
+    tokens.set(name, (await access.createToken(name)).token);
+  }
+  await access.createUser("certificate", { roles: ["both"], certificateNames: ["certified"] });
+  const revoked = await access.createToken("admin");
+  await access.revokeToken(revoked.id);
+  const expired = await access.createToken("admin", { ttlMs: 1 });
+  return tokens.set("revoked", revoked.token).set("expired", expired.token);
+}
+
+async function pipelined(client: RawClient, $case: string, value: unknown): Promise<string> {
+  const frames = Readable.from([{ calls: [{ id: 1, call: { $case, value } }] }]);
+  let status: string | undefined;
+  for await (const { answers } of client.pipeline(frames)) {
+    for (const { answer } of answers)
+      status = Status[answer?.$case === "failure" ? answer.value.status : 0];
+  }
+  return status ?? "no answer";
+}
+
+function alone(client: RawClient, method: string, request: unknown): Promise<string> {
+  const call = client[method as keyof RawClient] as (request: unknown) => Promise<unknown>;
+  return statusOf(call(request));
+}
+
+test.each(Object.entries<readonly Case[]>(CASES))(
+  "%s lets in exactly those who may",
+  async (method, cases) => {
+    const wrong: string[] = [];
+    for (const send of PIPELINED.has(method) ? [alone, pipelined] : [alone]) {
+      for (const [at, { request, allowed, succeeds = false }] of cases.entries()) {
+        const checks = callers.map(async ({ name, node, client }) => {
+          const status = await send(client, method, request);
+          const got = succeeds || DENIALS.has(status) ? status : "OK";
+          const isForbidden = USERS.includes(name) || allowed.includes("node");
+          const denial = isForbidden ? "PERMISSION_DENIED" : "UNAUTHENTICATED";
+          if (got === (allowed.includes(name) ? "OK" : denial)) return;
+          wrong.push(`case ${at}, ${send.name}, ${name} at ${node}: ${status}`);
+        });
+        await Promise.all(checks);
+      }
+    }
+    expect(wrong).toEqual([]);
+  },
+);
