@@ -5,6 +5,7 @@
 import type { BenchResult } from "./bench/bench.js";
 import type { Failure } from "./failure.js";
 import { jsonBytes } from "./json-bytes.js";
+import { accessJson } from "./render-access.js";
 import type { Renderer, Rendering } from "./rendering.js";
 import type { ByteEntry, ByteKeyEntry, Report } from "./report.js";
 import type { StatusAnswer, StatusLook } from "./server-report.js";
@@ -125,6 +126,8 @@ function toJson(report: Exclude<Report, StatusLook>): object | undefined {
       const { succeeded, revision, operationCount } = report;
       return { succeeded, operations: operationCount, revision };
     }
+    case "access":
+      return accessJson(report);
     case "ordered":
       return report.fields;
     case "lock-not-released":

@@ -1,5 +1,6 @@
 /** How servers and clusters are, and orders that they took, as people read them. */
 import type { Failure } from "./failure.js";
+import { renderAccess } from "./render-access.js";
 import { keyspacesText, membersText, shardsText } from "./render-cluster.js";
 import { diagnosisText } from "./render-doctor.js";
 import { logLevelsText } from "./render-log-levels.js";
@@ -12,6 +13,8 @@ import type { ServerReport } from "./server-report.js";
 export function renderServerReport(report: ServerReport, style: TextStyle): Rendering {
   const { colors } = style;
   switch (report.kind) {
+    case "access":
+      return renderAccess(report, style);
     case "status":
       return { out: statusText(report.status, colors) };
     case "no-status":

@@ -78,6 +78,7 @@ function renderReport(report: Report, style: TextStyle): Rendering {
     case "keyspaces":
     case "ordered":
     case "diagnosed":
+    case "access":
       return renderServerReport(report, style);
     case "bench-begun":
     case "bench-ended":

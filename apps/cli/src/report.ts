@@ -165,6 +165,7 @@ export function exitCodeOf(report: Report): ExitCode {
     case "ordered":
     case "quotas":
     case "keyspaces":
+    case "access":
     case "diagnosed":
       return exitCodeOfServerReport(report);
     case "bench-begun":

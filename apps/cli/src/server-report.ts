@@ -9,6 +9,7 @@ import type {
 import type { Diagnosis } from "./doctor/diagnose.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
 import type { Failure } from "./failure.js";
+import type { AccessReport } from "./render-access.js";
 
 /** What came of asking one endpoint. */
 export type StatusAnswer =
@@ -28,6 +29,7 @@ export interface StatusLook {
 }
 
 export type ServerReport =
+  | AccessReport
   | StatusAnswer
   | StatusLook
   | { readonly kind: "members" | "shards"; readonly cluster: ClusterStatus }
@@ -53,6 +55,7 @@ export function exitCodeOfServerReport(report: ServerReport): ExitCode {
       return report.failure.exitCode;
     case "diagnosed":
       return report.diagnosis.counts.problem > 0 ? EXIT.problemFound : EXIT.ok;
+    case "access":
     case "status":
     case "status-look":
     case "members":

@@ -175,6 +175,9 @@ export class FakeClient implements ByteClient {
     ],
   };
 
+  /** Its commands are tested against a real node. */
+  declare readonly access: ByteClient["access"];
+
   readonly admin: ByteClient["admin"] = {
     leave: async (nodeId, options = {}) => {
       await this.order(`leave ${nodeId}`, options);

@@ -2,6 +2,7 @@
 import { hostname } from "node:os";
 import type { GetStatusResponse } from "@titan/proto";
 import { KvExtensionServiceDefinition, KvServiceDefinition } from "@titan/proto";
+import type { AccessControl } from "./access/access-control.js";
 import type { Cluster } from "./cluster/cluster.js";
 import { ClusterAdmin, serveTransfers } from "./cluster/cluster-admin.js";
 import type { ClusterDialer } from "./cluster/join/cluster-dialer.js";
@@ -38,6 +39,7 @@ import type { StorePorts } from "./store-ports.js";
 import type { NodeTls } from "./tls/node-tls.js";
 
 export interface GrpcFrontEndDeps {
+  readonly access: AccessControl;
   readonly ports: StorePorts;
   readonly logger: Logger;
   readonly failure: StoreFailure;
@@ -78,14 +80,14 @@ export async function openGrpcFrontEnd(
   settings: PlacedSettings,
   deps: GrpcFrontEndDeps,
 ): Promise<GrpcFrontEnd> {
-  const { ports, failure, identity, dialer } = deps;
+  const { ports, failure, identity, dialer, access } = deps;
   const health = new HealthState(SERVED_NAMES, MAX_HEALTH_WATCHERS);
   const admission = admissionOf(settings, ports);
   const clusterAdmission = new Admission(CLUSTER_LIMITS);
   failure.guard(health, [admission, clusterAdmission]);
   const errors = rpcErrorsOf(deps);
-  const calls = new Calls(admission, errors, undefined, deps.monitor);
-  const adminCalls = new Calls(clusterAdmission, errors, undefined, deps.monitor);
+  const calls = new Calls(admission, errors, access.callerOf, deps.monitor);
+  const adminCalls = new Calls(clusterAdmission, errors, access.callerOf, deps.monitor);
 
   let cluster: Cluster | undefined;
   let admin: ClusterAdmin | undefined;
@@ -95,7 +97,7 @@ export async function openGrpcFrontEnd(
   const opened = (): ServedShards | undefined => (cluster === undefined ? undefined : shards);
   const stopping = new AbortController();
   const { nodeId } = identity;
-  const status = statusOf({ nodeId, settings, admission, ports, cluster: () => cluster });
+  const status = statusOf({ nodeId, settings, admission, ports, access, cluster: () => cluster });
   const raftPort = await reservePort(raftListenAddress(settings));
   const server = await listenGrpc(
     settings.grpcAddr,
@@ -104,6 +106,7 @@ export async function openGrpcFrontEnd(
       kvExtension: lateService(KvExtensionServiceDefinition, () => opened()?.kvExtension, calls),
       quota: createQuotaService(() => there(cluster), adminCalls),
       pipeline: createPipelineService(opened, calls, settings.requestTimeout),
+      access: access.service(adminCalls),
       cluster: createClusterService(
         { status, introduction: () => there(introduction), admin: () => there(admin) },
         adminCalls,
@@ -118,7 +121,7 @@ export async function openGrpcFrontEnd(
     throw error;
   });
   const self = selfOf(settings, identity, { grpc: server.address, raft: raftPort.address });
-  introduction = new Introduction(self, digestOfPeers(settings.peers), () => cluster?.map.current);
+  introduction = introductionOf(self, identity, settings, () => cluster?.map.current);
   let leave: () => void = () => undefined;
   const left = new Promise<"left">((resolve) => {
     leave = () => resolve("left");
@@ -133,16 +136,19 @@ export async function openGrpcFrontEnd(
     leave,
     router: () => there(shards).router,
     serveParts: (parts) => {
+      access.servePeers(parts);
       serveTransfers(parts);
       const raiseLevel = async () => raiseFeatureLevel(there(cluster));
       shards = serveShards(parts, settings, { ports, calls, raiseLevel });
     },
     open: (joined) => {
+      access.open(joined, [server.address, raftPort.address]);
       cluster = joined;
       admission.quotas = joined.quotas;
       admin = new ClusterAdmin(joined, stopping.signal, dialer);
     },
     stop: () => {
+      access.stop();
       stopping.abort();
       const refusal = new KvError({ code: "NOT_SERVING", message: "the node is stopping" });
       admission.stop(refusal);
@@ -155,6 +161,18 @@ export async function openGrpcFrontEnd(
 function there<Part>(part: Part | undefined): Part {
   if (part === undefined) throw starting();
   return part;
+}
+
+/** The join token opens the cluster map, so only a founder that has yet to found tells it. */
+function introductionOf(
+  self: Self,
+  { member }: NodeIdentity,
+  { peers }: Settings,
+  map: () => Cluster["map"]["current"] | undefined,
+): Introduction {
+  return member === undefined && peers.length > 1
+    ? new Introduction(self, digestOfPeers(peers), map)
+    : new Introduction({ ...self, joinToken: "" }, "", map);
 }
 
 function selfOf(

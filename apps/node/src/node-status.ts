@@ -1,5 +1,6 @@
 /** What ClusterService.GetStatus answers. */
 import type { GetStatusResponse } from "@titan/proto";
+import type { AccessControl } from "./access/access-control.js";
 import type { Cluster } from "./cluster/cluster.js";
 import { usualKeyMemory } from "./cluster/key-memory.js";
 import type { Settings } from "./config/settings.js";
@@ -10,6 +11,7 @@ import { VERSION } from "./version.js";
 
 /** @param node `cluster` is undefined until the node belongs to one */
 export function statusOf(node: {
+  readonly access: Pick<AccessControl, "status">;
   readonly nodeId: string;
   readonly settings: Settings;
   readonly admission: Admission;
@@ -31,6 +33,7 @@ export function statusOf(node: {
     const diskFree = await ports.fileSystem.freeBytes(settings.dataDir);
     return {
       nodeId,
+      ...node.access.status(),
       version: VERSION,
       uptimeMs: Math.floor(ports.clock.monotonicMs() - startedMs),
       requestsInFlight: admission.requests,

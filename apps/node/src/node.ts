@@ -1,5 +1,6 @@
 /** The composition root: makes every part of a node, in order, and takes them down again. */
 
+import { AccessControl } from "./access/access-control.js";
 import { type ClusterDialer, createDialer } from "./cluster/join/cluster-dialer.js";
 import { enterCluster, knowSelf } from "./cluster/join/enter-cluster.js";
 import { callerFromFormerCluster } from "./cluster/join/former-cluster.js";
@@ -84,7 +85,9 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const others = await directory.addressesOfOthers(identity);
   const settings = await withReachableAddress({ ...given, dataDir }, others);
   const failure = new StoreFailure(logger);
+  const access = await AccessControl.load(settings, { clock, logger, tls, directory });
   const front = await openGrpcFrontEnd(settings, {
+    access,
     ports,
     logger,
     failure,
@@ -102,7 +105,13 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
 
   const outside = { dialer, tls, clock, random, logger: logger.of("cluster"), signal };
   const formerCaller = () => callerFromFormerCluster(front.raftPort, outside);
-  const entryDeps = { self, shape: settings, ...outside, formerCaller };
+  const entryDeps = {
+    self,
+    shape: settings,
+    ...outside,
+    dialer: access.joining(dialer),
+    formerCaller,
+  };
   const entered = await enterCluster(directory, identity, settings, entryDeps);
   const sync = withLogSync(
     data.logs,

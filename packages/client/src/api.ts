@@ -1,6 +1,7 @@
 /** The client as its users see it. What stands behind it is put together in `kv-client.ts`. */
 
 import type { Change, InputOf, ValueOf, ValuesOption } from "@titan/platform";
+import type { AccessAdmin } from "./access-admin.js";
 import type { ClusterAdmin } from "./cluster-admin.js";
 import type { Election } from "./election.js";
 import type { Key, KeyOf, KeysOption } from "./keys.js";
@@ -219,6 +220,9 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
 
   /** Limits of keyspaces, and their usage. */
   readonly quotas: QuotaAdmin;
+
+  /** Users, roles and tokens. */
+  readonly access: AccessAdmin;
 
   /** Orders to the cluster: nodes that leave, leaders, the balancer. */
   readonly admin: ClusterAdmin;

@@ -9,6 +9,20 @@ export type {
   ValueCodec,
 } from "@titan/platform";
 export { bytesValues, jsonValues, REMOVE, stringValues } from "@titan/platform";
+export type {
+  AccessAdmin,
+  AccessInfo,
+  AccessMode,
+  AccessModeOptions,
+  CallerInfo,
+  Grant,
+  NewToken,
+  Permission,
+  RoleInfo,
+  TokenOptions,
+  UserInfo,
+  UserOptions,
+} from "./access-admin.js";
 export type { ViewOptions } from "./api.js";
 export type { ClusterAdmin, CreateKeyspaceOptions } from "./cluster-admin.js";
 export type { ClusterNodeStatus, ClusterStatus, ShardStatus } from "./cluster-status.js";

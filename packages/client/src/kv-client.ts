@@ -8,6 +8,7 @@ import {
   type ValueCodec,
   type ValuesOption,
 } from "@titan/platform";
+import { type AccessAdmin, CallingAccessAdmin } from "./access-admin.js";
 import type { TitanClient, ViewOptions } from "./api.js";
 import {
   BATCH_OPTIONS,
@@ -100,6 +101,7 @@ interface ViewSettings<V> {
 
 export class KvClient<V, K extends Key> implements TitanClient<V, K> {
   readonly logs: LogAdmin;
+  readonly access: AccessAdmin;
   readonly admin: ClusterAdmin;
   readonly quotas: QuotaAdmin;
   private readonly codec: MessageCodec<V, K>;
@@ -113,6 +115,7 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
     const { values, keys, keyspace } = settings;
     this.keyspaceName = keyspace;
     this.logs = createLogAdmin(shared.caller);
+    this.access = new CallingAccessAdmin(shared.caller, keyspace);
     this.admin = new CallingAdmin(shared.caller);
     this.codec = new MessageCodec<V, K>(values, keys, shared.options.maxMessageBytes, keyspace);
     this.quotas = new CallingQuotas(shared.caller);

@@ -294,12 +294,14 @@ export function freshness({
 
 export function nodeStatus(endpoint: string, answer: GetStatusResponse): NodeStatus {
   const { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster } = answer;
+  const { accessMode: mode, exposed = false, verifiesPeers = false } = answer;
   return {
     endpoint,
     nodeId,
     version,
     uptimeMs,
     requestsInFlight,
+    ...(mode !== undefined && { access: { mode, exposed, verifiesPeers } }),
     limits: limits === undefined ? undefined : { ...limits },
     store: store === undefined ? undefined : { ...store },
     cluster: cluster === undefined ? undefined : clusterStatus(cluster),

@@ -3,6 +3,7 @@
  * through these interfaces, so that a test can play the clock, the dice and the network.
  */
 import type {
+  AccessServiceDefinition,
   BatchRequest,
   BatchResponse,
   CloseSessionRequest,
@@ -86,8 +87,16 @@ export interface Endpoint {
   readonly address: string;
 }
 
+type AccessMethods = AccessServiceDefinition["methods"];
+type AccessCalls = {
+  [M in keyof AccessMethods]: [
+    ReturnType<AccessMethods[M]["requestType"]["decode"]>,
+    ReturnType<AccessMethods[M]["responseType"]["decode"]>,
+  ];
+};
+
 /** Request and answer of each call that has one of each. */
-export interface UnaryCalls {
+export interface UnaryCalls extends AccessCalls {
   put: [PutRequest, PutResponse];
   get: [GetRequest, GetResponse];
   delete: [DeleteRequest, DeleteResponse];

@@ -241,6 +241,15 @@ export interface NodeStatus {
   readonly version: string;
   readonly uptimeMs: number;
   readonly requestsInFlight: number;
+  /** How the node is protected; absent for releases without access control. */
+  readonly access?: {
+    /** `"off"`, `"permissive"` or `"on"`. */
+    readonly mode: string;
+    /** Whether it listens beyond loopback. */
+    readonly exposed: boolean;
+    /** Whether it requires TLS, and so a certificate of every other node. */
+    readonly verifiesPeers: boolean;
+  };
   /** Bounds that the node puts on requests; `undefined` when it does not say. */
   readonly limits:
     | {

@@ -115,6 +115,38 @@ export type {
   MonitoringServiceImplementation,
 } from "./gen/titan/v1/monitoring.js";
 
+// Users and roles.
+export {
+  AccessGrant,
+  AccessRole,
+  AccessServiceDefinition,
+  AccessToken,
+  AccessUser,
+  AddTokenRequest,
+  AddTokenResponse,
+  ChangeRoleRequest,
+  ChangeRoleResponse,
+  ChangeUserRequest,
+  ChangeUserResponse,
+  DeleteRoleRequest,
+  DeleteRoleResponse,
+  DeleteUserRequest,
+  DeleteUserResponse,
+  ExportAccessRequest,
+  ExportAccessResponse,
+  GetAccessRequest,
+  GetAccessResponse,
+  ImportAccessRequest,
+  ImportAccessResponse,
+  RevokeTokenRequest,
+  RevokeTokenResponse,
+  SetAccessModeRequest,
+  SetAccessModeResponse,
+  WhoAmIRequest,
+  WhoAmIResponse,
+} from "./gen/titan/v1/codec.js";
+export type { AccessServiceClient, AccessServiceImplementation } from "./gen/titan/v1/access.js";
+
 // Calls of KvService, pipelined.
 export {
   FailureDetail,

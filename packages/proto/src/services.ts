@@ -7,6 +7,7 @@ export const SERVICES = {
   quota: codec.QuotaServiceDefinition,
   kvExtension: codec.KvExtensionServiceDefinition,
   pipeline: codec.PipelineServiceDefinition,
+  access: codec.AccessServiceDefinition,
   cluster: codec.ClusterServiceDefinition,
   monitoring: codec.MonitoringServiceDefinition,
 } as const;

@@ -1,4 +1,5 @@
 /** Every command, in the order in which help lists them. */
+import { registerAccess } from "./access.js";
 import { registerBatch } from "./batch.js";
 import { registerBench } from "./bench.js";
 import { registerCas } from "./cas.js";
@@ -57,6 +58,7 @@ export const COMMANDS: readonly Register[] = Object.freeze([
   registerLeave,
   registerTransfer,
   registerBalancer,
+  registerAccess,
   registerKeyspaces,
   registerKeyspace,
   registerCerts,

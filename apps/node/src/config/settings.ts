@@ -3,6 +3,7 @@
  * from its name (`grpcAddr` → `--grpc-addr`, `TITAN_GRPC_ADDR`, `"grpcAddr"`), as do help and checks.
  */
 import { z } from "zod";
+import { ACCESS_SETTINGS } from "./access-settings.js";
 import { CLUSTER_SETTINGS, SERVING_SETTINGS } from "./cluster-settings.js";
 import { LIMIT_SETTINGS } from "./limit-settings.js";
 import { MONITORING_SETTINGS } from "./monitoring-settings.js";
@@ -16,6 +17,7 @@ export const SETTING_GROUPS = {
   Cluster: CLUSTER_SETTINGS,
   TLS: TLS_SETTINGS,
   Storage: STORAGE_SETTINGS,
+  "Access control": ACCESS_SETTINGS,
   Limits: LIMIT_SETTINGS,
   Monitoring: MONITORING_SETTINGS,
 };
@@ -26,6 +28,7 @@ export const settingsSchema = z.strictObject({
   ...CLUSTER_SETTINGS,
   ...TLS_SETTINGS,
   ...STORAGE_SETTINGS,
+  ...ACCESS_SETTINGS,
   ...LIMIT_SETTINGS,
   ...MONITORING_SETTINGS,
 });

@@ -1,6 +1,6 @@
 /** How a local cluster is, in one line. */
 import { ClusterServiceDefinition, type GetStatusResponse } from "@titan/proto";
-import { createClient } from "nice-grpc";
+import { ClientError, createClient, Status } from "nice-grpc";
 import { openNodeChannel } from "../node-channel.js";
 import type { NodeTls } from "../tls/node-tls.js";
 
@@ -22,6 +22,11 @@ async function askAny(addresses: readonly string[], tls?: NodeTls): Promise<GetS
     }
   }
   throw failure;
+}
+
+function whyUnknown(error: unknown): string {
+  const isClosed = error instanceof ClientError && error.code === Status.UNAUTHENTICATED;
+  return isClosed ? "access control is on: use titan status with a token" : "no node answers";
 }
 
 /** `3/3 nodes up | 16/16 shards led | n1 6, n2 5, n3 5 | 12 keys`. */
@@ -57,7 +62,7 @@ export function watchStatus(
   let isEnded = false;
   let timer: NodeJS.Timeout | undefined;
   const look = async (): Promise<void> => {
-    const line = await askAny(addresses, tls).then(statusLine, () => "no node answers");
+    const line = await askAny(addresses, tls).then(statusLine, whyUnknown);
     if (isEnded) return;
     show(line);
     timer = setTimeout(() => void look(), ASK_MS);

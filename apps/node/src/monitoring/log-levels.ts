@@ -12,6 +12,7 @@ export const COMPONENTS = [
   "balancer",
   "integrity",
   "tls",
+  "audit",
   "slow",
 ] as const;
 

@@ -16,6 +16,7 @@ export const PEER_METHODS = {
   audit: 11,
   logLevels: 12,
   usage: 30,
+  syncMap: 20,
 } as const;
 
 export type PeerMethod = keyof typeof PEER_METHODS;

@@ -117,6 +117,7 @@ export class TestCluster implements AsyncDisposable {
     const client = new TitanClient({
       endpoints,
       tls: clientTlsOf(this.#options),
+      tokenFile: this.#options.rootTokenFile,
       discovery: id === undefined,
     });
     this.#clients.push(client);

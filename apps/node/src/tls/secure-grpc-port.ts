@@ -16,7 +16,6 @@ import { richStatus } from "../services/oversized-requests.js";
 import type { ConnectionVerdict } from "./connection-policy.js";
 import { hostOf, type NodeTls } from "./node-tls.js";
 
-const FOR_NODES = new Set(["/titan.v1.ClusterService/Hello", "/titan.v1.ClusterService/Join"]);
 /** It is answered in plaintext too, because the gRPC probes of Kubernetes cannot use TLS. */
 const HEALTH_CHECK = "/grpc.health.v1.Health/Check";
 
@@ -86,16 +85,17 @@ export class SecureGrpcPort {
 
   #refusalOf(path: string, peer: string): ReturnType<typeof richStatus> | undefined {
     const verdict = this.#tls.grpcConnections.get(peer);
-    if (verdict === undefined) return refuse("UNAUTHENTICATED", "the connection has ended");
-    const message = FOR_NODES.has(path) ? verdict.nodeRefusal : verdict.refusal;
+    if (verdict === undefined) return refuse("the connection has ended");
+    const message = verdict.refusal;
     if (message === undefined || (verdict.isPlaintext && path === HEALTH_CHECK)) return undefined;
     if (!this.#noted.has(verdict)) this.#tls.noteRefusal(message, peer);
     this.#noted.add(verdict);
-    return refuse(verdict.refusal === undefined ? "PERMISSION_DENIED" : "UNAUTHENTICATED", message);
+    return refuse(message);
   }
 }
 
-function refuse(reason: "UNAUTHENTICATED" | "PERMISSION_DENIED", message: string) {
+function refuse(message: string) {
+  const reason = "UNAUTHENTICATED";
   return richStatus(status[reason], {
     status: Status[reason],
     message,

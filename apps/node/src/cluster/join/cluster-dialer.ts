@@ -60,6 +60,7 @@ const FINAL: ReadonlySet<Status> = new Set([
   Status.ALREADY_EXISTS,
   Status.FAILED_PRECONDITION,
   Status.INVALID_ARGUMENT,
+  Status.PERMISSION_DENIED,
   Status.UNIMPLEMENTED,
 ]);
 

@@ -83,7 +83,19 @@ export interface GetStatusResponse {
     | StoreStatus
     | undefined;
   /** The cluster as this node sees it. Absent until it belongs to one. */
-  cluster: ClusterStatus | undefined;
+  cluster:
+    | ClusterStatus
+    | undefined;
+  /** Access control on this node: "off", "permissive" or "on". */
+  accessMode?:
+    | string
+    | undefined;
+  /** Whether the node listens beyond loopback. */
+  exposed?:
+    | boolean
+    | undefined;
+  /** Whether it requires TLS, and so a certificate of every other node. */
+  verifiesPeers?: boolean | undefined;
 }
 
 /** A cluster, as one of its nodes sees it. */
@@ -316,6 +328,8 @@ export interface JoinRequest {
   clusterId: string;
   /** Highest feature level that its release knows. */
   featureLevel: number;
+  /** An administrator's token, for a cluster that has access control but no TLS. */
+  adminToken?: string | undefined;
 }
 
 /** Answer to a JoinRequest. */

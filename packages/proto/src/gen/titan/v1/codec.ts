@@ -3,11 +3,1008 @@
 import { messageType, onTheWire } from "../../../message-type.js";
 import { append, EMPTY_BYTES, type WireReader } from "../../../wire-reader.js";
 import { checkCount, type WireWriter } from "../../../wire-writer.js";
+import type * as access from "./access.js";
 import type * as cluster from "./cluster.js";
 import type * as kv from "./kv.js";
 import type * as monitoring from "./monitoring.js";
 import type * as pipeline from "./pipeline.js";
 import type * as quota from "./quota.js";
+
+function writeAccessGrant($w: WireWriter, $m: access.DeepPartial<access.AccessGrant>): void {
+  if ($m.permission != null && !($m.permission === "")) $w.string(10, $m.permission);
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
+  if ($m.prefix != null && !($m.prefix.length === 0)) $w.bytes(26, $m.prefix);
+}
+
+function readAccessGrant($r: WireReader, $end: number): access.AccessGrant {
+  let permission: access.AccessGrant["permission"] = "";
+  let keyspace: access.AccessGrant["keyspace"] = "";
+  let prefix: access.AccessGrant["prefix"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        permission = $r.string();
+        break;
+      case 18:
+        keyspace = $r.string();
+        break;
+      case 26:
+        prefix = $r.bytes();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { permission, keyspace, prefix };
+}
+
+function completeAccessGrant($m: access.DeepPartial<access.AccessGrant>): access.AccessGrant {
+  return {
+    permission: $m.permission ?? "",
+    keyspace: $m.keyspace ?? "",
+    prefix: $m.prefix ?? EMPTY_BYTES,
+  };
+}
+
+export type AccessGrant = access.AccessGrant;
+export const AccessGrant = /* @__PURE__ */ messageType<access.AccessGrant, access.DeepPartial<access.AccessGrant>>(
+  completeAccessGrant,
+  writeAccessGrant,
+  readAccessGrant,
+);
+
+function writeAccessRole($w: WireWriter, $m: access.DeepPartial<access.AccessRole>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+  if ($m.grants != null) {
+    checkCount($m.grants);
+    for (const $element of $m.grants) { const $start = $w.open(18); writeAccessGrant($w, $element); $w.close($start); }
+  }
+}
+
+function readAccessRole($r: WireReader, $end: number): access.AccessRole {
+  let name: access.AccessRole["name"] = "";
+  let grants: access.AccessRole["grants"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        name = $r.string();
+        break;
+      case 18:
+        append(grants, readAccessGrant($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { name, grants };
+}
+
+function completeAccessRole($m: access.DeepPartial<access.AccessRole>): access.AccessRole {
+  return {
+    name: $m.name ?? "",
+    grants: $m.grants?.map(completeAccessGrant) ?? [],
+  };
+}
+
+export type AccessRole = access.AccessRole;
+export const AccessRole = /* @__PURE__ */ messageType<access.AccessRole, access.DeepPartial<access.AccessRole>>(
+  completeAccessRole,
+  writeAccessRole,
+  readAccessRole,
+);
+
+function writeAccessToken($w: WireWriter, $m: access.DeepPartial<access.AccessToken>): void {
+  if ($m.id != null && !($m.id === "")) $w.string(10, $m.id);
+  if ($m.createdAtMs != null && !($m.createdAtMs === 0)) $w.uint64(16, $m.createdAtMs);
+  if ($m.expiresAtMs != null) { $w.uint64(24, $m.expiresAtMs); }
+}
+
+function readAccessToken($r: WireReader, $end: number): access.AccessToken {
+  let id: access.AccessToken["id"] = "";
+  let createdAtMs: access.AccessToken["createdAtMs"] = 0;
+  let expiresAtMs: access.AccessToken["expiresAtMs"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        id = $r.string();
+        break;
+      case 16:
+        createdAtMs = $r.uint64();
+        break;
+      case 24:
+        expiresAtMs = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { id, createdAtMs, expiresAtMs };
+}
+
+function completeAccessToken($m: access.DeepPartial<access.AccessToken>): access.AccessToken {
+  return {
+    id: $m.id ?? "",
+    createdAtMs: $m.createdAtMs ?? 0,
+    expiresAtMs: $m.expiresAtMs ?? undefined,
+  };
+}
+
+export type AccessToken = access.AccessToken;
+export const AccessToken = /* @__PURE__ */ messageType<access.AccessToken, access.DeepPartial<access.AccessToken>>(
+  completeAccessToken,
+  writeAccessToken,
+  readAccessToken,
+);
+
+function writeAccessUser($w: WireWriter, $m: access.DeepPartial<access.AccessUser>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+  if ($m.roles != null) {
+    checkCount($m.roles);
+    for (const $element of $m.roles) { $w.string(18, $element); }
+  }
+  if ($m.certificateNames != null) {
+    checkCount($m.certificateNames);
+    for (const $element of $m.certificateNames) { $w.string(26, $element); }
+  }
+  if ($m.tokens != null) {
+    checkCount($m.tokens);
+    for (const $element of $m.tokens) { const $start = $w.open(34); writeAccessToken($w, $element); $w.close($start); }
+  }
+}
+
+function readAccessUser($r: WireReader, $end: number): access.AccessUser {
+  let name: access.AccessUser["name"] = "";
+  let roles: access.AccessUser["roles"] = [];
+  let certificateNames: access.AccessUser["certificateNames"] = [];
+  let tokens: access.AccessUser["tokens"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        name = $r.string();
+        break;
+      case 18:
+        append(roles, $r.string());
+        break;
+      case 26:
+        append(certificateNames, $r.string());
+        break;
+      case 34:
+        append(tokens, readAccessToken($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { name, roles, certificateNames, tokens };
+}
+
+function completeAccessUser($m: access.DeepPartial<access.AccessUser>): access.AccessUser {
+  return {
+    name: $m.name ?? "",
+    roles: $m.roles?.slice() ?? [],
+    certificateNames: $m.certificateNames?.slice() ?? [],
+    tokens: $m.tokens?.map(completeAccessToken) ?? [],
+  };
+}
+
+export type AccessUser = access.AccessUser;
+export const AccessUser = /* @__PURE__ */ messageType<access.AccessUser, access.DeepPartial<access.AccessUser>>(
+  completeAccessUser,
+  writeAccessUser,
+  readAccessUser,
+);
+
+function writeWhoAmIRequest(_$w: WireWriter, _$m: access.DeepPartial<access.WhoAmIRequest>): void {
+}
+
+function readWhoAmIRequest($r: WireReader, $end: number): access.WhoAmIRequest {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeWhoAmIRequest(_$m: access.DeepPartial<access.WhoAmIRequest>): access.WhoAmIRequest {
+  return {
+  };
+}
+
+export type WhoAmIRequest = access.WhoAmIRequest;
+export const WhoAmIRequest = /* @__PURE__ */ messageType<access.WhoAmIRequest, access.DeepPartial<access.WhoAmIRequest>>(
+  completeWhoAmIRequest,
+  writeWhoAmIRequest,
+  readWhoAmIRequest,
+);
+
+function writeWhoAmIResponse($w: WireWriter, $m: access.DeepPartial<access.WhoAmIResponse>): void {
+  if ($m.user != null) { $w.string(10, $m.user); }
+  if ($m.roles != null) {
+    checkCount($m.roles);
+    for (const $element of $m.roles) { const $start = $w.open(18); writeAccessRole($w, $element); $w.close($start); }
+  }
+  if ($m.isAdmin != null && !($m.isAdmin === false)) $w.bool(24, $m.isAdmin);
+  if ($m.mode != null && !($m.mode === "")) $w.string(34, $m.mode);
+}
+
+function readWhoAmIResponse($r: WireReader, $end: number): access.WhoAmIResponse {
+  let user: access.WhoAmIResponse["user"] = undefined;
+  let roles: access.WhoAmIResponse["roles"] = [];
+  let isAdmin: access.WhoAmIResponse["isAdmin"] = false;
+  let mode: access.WhoAmIResponse["mode"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        user = $r.string();
+        break;
+      case 18:
+        append(roles, readAccessRole($r, $r.nestedEnd()));
+        break;
+      case 24:
+        isAdmin = $r.bool();
+        break;
+      case 34:
+        mode = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { user, roles, isAdmin, mode };
+}
+
+function completeWhoAmIResponse($m: access.DeepPartial<access.WhoAmIResponse>): access.WhoAmIResponse {
+  return {
+    user: $m.user ?? undefined,
+    roles: $m.roles?.map(completeAccessRole) ?? [],
+    isAdmin: $m.isAdmin ?? false,
+    mode: $m.mode ?? "",
+  };
+}
+
+export type WhoAmIResponse = access.WhoAmIResponse;
+export const WhoAmIResponse = /* @__PURE__ */ messageType<access.WhoAmIResponse, access.DeepPartial<access.WhoAmIResponse>>(
+  completeWhoAmIResponse,
+  writeWhoAmIResponse,
+  readWhoAmIResponse,
+);
+
+function writeGetAccessRequest(_$w: WireWriter, _$m: access.DeepPartial<access.GetAccessRequest>): void {
+}
+
+function readGetAccessRequest($r: WireReader, $end: number): access.GetAccessRequest {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeGetAccessRequest(_$m: access.DeepPartial<access.GetAccessRequest>): access.GetAccessRequest {
+  return {
+  };
+}
+
+export type GetAccessRequest = access.GetAccessRequest;
+export const GetAccessRequest = /* @__PURE__ */ messageType<access.GetAccessRequest, access.DeepPartial<access.GetAccessRequest>>(
+  completeGetAccessRequest,
+  writeGetAccessRequest,
+  readGetAccessRequest,
+);
+
+function writeGetAccessResponse($w: WireWriter, $m: access.DeepPartial<access.GetAccessResponse>): void {
+  if ($m.mode != null && !($m.mode === "")) $w.string(10, $m.mode);
+  if ($m.users != null) {
+    checkCount($m.users);
+    for (const $element of $m.users) { const $start = $w.open(18); writeAccessUser($w, $element); $w.close($start); }
+  }
+  if ($m.roles != null) {
+    checkCount($m.roles);
+    for (const $element of $m.roles) { const $start = $w.open(26); writeAccessRole($w, $element); $w.close($start); }
+  }
+}
+
+function readGetAccessResponse($r: WireReader, $end: number): access.GetAccessResponse {
+  let mode: access.GetAccessResponse["mode"] = "";
+  let users: access.GetAccessResponse["users"] = [];
+  let roles: access.GetAccessResponse["roles"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        mode = $r.string();
+        break;
+      case 18:
+        append(users, readAccessUser($r, $r.nestedEnd()));
+        break;
+      case 26:
+        append(roles, readAccessRole($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { mode, users, roles };
+}
+
+function completeGetAccessResponse($m: access.DeepPartial<access.GetAccessResponse>): access.GetAccessResponse {
+  return {
+    mode: $m.mode ?? "",
+    users: $m.users?.map(completeAccessUser) ?? [],
+    roles: $m.roles?.map(completeAccessRole) ?? [],
+  };
+}
+
+export type GetAccessResponse = access.GetAccessResponse;
+export const GetAccessResponse = /* @__PURE__ */ messageType<access.GetAccessResponse, access.DeepPartial<access.GetAccessResponse>>(
+  completeGetAccessResponse,
+  writeGetAccessResponse,
+  readGetAccessResponse,
+);
+
+function writeSetAccessModeRequest($w: WireWriter, $m: access.DeepPartial<access.SetAccessModeRequest>): void {
+  if ($m.mode != null && !($m.mode === "")) $w.string(10, $m.mode);
+  if ($m.adminToken != null && !($m.adminToken === "")) $w.string(18, $m.adminToken);
+  if ($m.force != null && !($m.force === false)) $w.bool(24, $m.force);
+}
+
+function readSetAccessModeRequest($r: WireReader, $end: number): access.SetAccessModeRequest {
+  let mode: access.SetAccessModeRequest["mode"] = "";
+  let adminToken: access.SetAccessModeRequest["adminToken"] = "";
+  let force: access.SetAccessModeRequest["force"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        mode = $r.string();
+        break;
+      case 18:
+        adminToken = $r.string();
+        break;
+      case 24:
+        force = $r.bool();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { mode, adminToken, force };
+}
+
+function completeSetAccessModeRequest($m: access.DeepPartial<access.SetAccessModeRequest>): access.SetAccessModeRequest {
+  return {
+    mode: $m.mode ?? "",
+    adminToken: $m.adminToken ?? "",
+    force: $m.force ?? false,
+  };
+}
+
+export type SetAccessModeRequest = access.SetAccessModeRequest;
+export const SetAccessModeRequest = /* @__PURE__ */ messageType<access.SetAccessModeRequest, access.DeepPartial<access.SetAccessModeRequest>>(
+  completeSetAccessModeRequest,
+  writeSetAccessModeRequest,
+  readSetAccessModeRequest,
+);
+
+function writeSetAccessModeResponse(_$w: WireWriter, _$m: access.DeepPartial<access.SetAccessModeResponse>): void {
+}
+
+function readSetAccessModeResponse($r: WireReader, $end: number): access.SetAccessModeResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeSetAccessModeResponse(_$m: access.DeepPartial<access.SetAccessModeResponse>): access.SetAccessModeResponse {
+  return {
+  };
+}
+
+export type SetAccessModeResponse = access.SetAccessModeResponse;
+export const SetAccessModeResponse = /* @__PURE__ */ messageType<access.SetAccessModeResponse, access.DeepPartial<access.SetAccessModeResponse>>(
+  completeSetAccessModeResponse,
+  writeSetAccessModeResponse,
+  readSetAccessModeResponse,
+);
+
+function writeChangeUserRequest($w: WireWriter, $m: access.DeepPartial<access.ChangeUserRequest>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+  if ($m.create != null && !($m.create === false)) $w.bool(16, $m.create);
+  if ($m.addRoles != null) {
+    checkCount($m.addRoles);
+    for (const $element of $m.addRoles) { $w.string(26, $element); }
+  }
+  if ($m.removeRoles != null) {
+    checkCount($m.removeRoles);
+    for (const $element of $m.removeRoles) { $w.string(34, $element); }
+  }
+  if ($m.addCertificateNames != null) {
+    checkCount($m.addCertificateNames);
+    for (const $element of $m.addCertificateNames) { $w.string(42, $element); }
+  }
+  if ($m.removeCertificateNames != null) {
+    checkCount($m.removeCertificateNames);
+    for (const $element of $m.removeCertificateNames) { $w.string(50, $element); }
+  }
+}
+
+function readChangeUserRequest($r: WireReader, $end: number): access.ChangeUserRequest {
+  let name: access.ChangeUserRequest["name"] = "";
+  let create: access.ChangeUserRequest["create"] = false;
+  let addRoles: access.ChangeUserRequest["addRoles"] = [];
+  let removeRoles: access.ChangeUserRequest["removeRoles"] = [];
+  let addCertificateNames: access.ChangeUserRequest["addCertificateNames"] = [];
+  let removeCertificateNames: access.ChangeUserRequest["removeCertificateNames"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        name = $r.string();
+        break;
+      case 16:
+        create = $r.bool();
+        break;
+      case 26:
+        append(addRoles, $r.string());
+        break;
+      case 34:
+        append(removeRoles, $r.string());
+        break;
+      case 42:
+        append(addCertificateNames, $r.string());
+        break;
+      case 50:
+        append(removeCertificateNames, $r.string());
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { name, create, addRoles, removeRoles, addCertificateNames, removeCertificateNames };
+}
+
+function completeChangeUserRequest($m: access.DeepPartial<access.ChangeUserRequest>): access.ChangeUserRequest {
+  return {
+    name: $m.name ?? "",
+    create: $m.create ?? false,
+    addRoles: $m.addRoles?.slice() ?? [],
+    removeRoles: $m.removeRoles?.slice() ?? [],
+    addCertificateNames: $m.addCertificateNames?.slice() ?? [],
+    removeCertificateNames: $m.removeCertificateNames?.slice() ?? [],
+  };
+}
+
+export type ChangeUserRequest = access.ChangeUserRequest;
+export const ChangeUserRequest = /* @__PURE__ */ messageType<access.ChangeUserRequest, access.DeepPartial<access.ChangeUserRequest>>(
+  completeChangeUserRequest,
+  writeChangeUserRequest,
+  readChangeUserRequest,
+);
+
+function writeChangeUserResponse(_$w: WireWriter, _$m: access.DeepPartial<access.ChangeUserResponse>): void {
+}
+
+function readChangeUserResponse($r: WireReader, $end: number): access.ChangeUserResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeChangeUserResponse(_$m: access.DeepPartial<access.ChangeUserResponse>): access.ChangeUserResponse {
+  return {
+  };
+}
+
+export type ChangeUserResponse = access.ChangeUserResponse;
+export const ChangeUserResponse = /* @__PURE__ */ messageType<access.ChangeUserResponse, access.DeepPartial<access.ChangeUserResponse>>(
+  completeChangeUserResponse,
+  writeChangeUserResponse,
+  readChangeUserResponse,
+);
+
+function writeDeleteUserRequest($w: WireWriter, $m: access.DeepPartial<access.DeleteUserRequest>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+}
+
+function readDeleteUserRequest($r: WireReader, $end: number): access.DeleteUserRequest {
+  let name: access.DeleteUserRequest["name"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        name = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { name };
+}
+
+function completeDeleteUserRequest($m: access.DeepPartial<access.DeleteUserRequest>): access.DeleteUserRequest {
+  return {
+    name: $m.name ?? "",
+  };
+}
+
+export type DeleteUserRequest = access.DeleteUserRequest;
+export const DeleteUserRequest = /* @__PURE__ */ messageType<access.DeleteUserRequest, access.DeepPartial<access.DeleteUserRequest>>(
+  completeDeleteUserRequest,
+  writeDeleteUserRequest,
+  readDeleteUserRequest,
+);
+
+function writeDeleteUserResponse(_$w: WireWriter, _$m: access.DeepPartial<access.DeleteUserResponse>): void {
+}
+
+function readDeleteUserResponse($r: WireReader, $end: number): access.DeleteUserResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeDeleteUserResponse(_$m: access.DeepPartial<access.DeleteUserResponse>): access.DeleteUserResponse {
+  return {
+  };
+}
+
+export type DeleteUserResponse = access.DeleteUserResponse;
+export const DeleteUserResponse = /* @__PURE__ */ messageType<access.DeleteUserResponse, access.DeepPartial<access.DeleteUserResponse>>(
+  completeDeleteUserResponse,
+  writeDeleteUserResponse,
+  readDeleteUserResponse,
+);
+
+function writeChangeRoleRequest($w: WireWriter, $m: access.DeepPartial<access.ChangeRoleRequest>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+  if ($m.grant != null) {
+    checkCount($m.grant);
+    for (const $element of $m.grant) { const $start = $w.open(18); writeAccessGrant($w, $element); $w.close($start); }
+  }
+  if ($m.revoke != null) {
+    checkCount($m.revoke);
+    for (const $element of $m.revoke) { const $start = $w.open(26); writeAccessGrant($w, $element); $w.close($start); }
+  }
+}
+
+function readChangeRoleRequest($r: WireReader, $end: number): access.ChangeRoleRequest {
+  let name: access.ChangeRoleRequest["name"] = "";
+  let grant: access.ChangeRoleRequest["grant"] = [];
+  let revoke: access.ChangeRoleRequest["revoke"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        name = $r.string();
+        break;
+      case 18:
+        append(grant, readAccessGrant($r, $r.nestedEnd()));
+        break;
+      case 26:
+        append(revoke, readAccessGrant($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { name, grant, revoke };
+}
+
+function completeChangeRoleRequest($m: access.DeepPartial<access.ChangeRoleRequest>): access.ChangeRoleRequest {
+  return {
+    name: $m.name ?? "",
+    grant: $m.grant?.map(completeAccessGrant) ?? [],
+    revoke: $m.revoke?.map(completeAccessGrant) ?? [],
+  };
+}
+
+export type ChangeRoleRequest = access.ChangeRoleRequest;
+export const ChangeRoleRequest = /* @__PURE__ */ messageType<access.ChangeRoleRequest, access.DeepPartial<access.ChangeRoleRequest>>(
+  completeChangeRoleRequest,
+  writeChangeRoleRequest,
+  readChangeRoleRequest,
+);
+
+function writeChangeRoleResponse(_$w: WireWriter, _$m: access.DeepPartial<access.ChangeRoleResponse>): void {
+}
+
+function readChangeRoleResponse($r: WireReader, $end: number): access.ChangeRoleResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeChangeRoleResponse(_$m: access.DeepPartial<access.ChangeRoleResponse>): access.ChangeRoleResponse {
+  return {
+  };
+}
+
+export type ChangeRoleResponse = access.ChangeRoleResponse;
+export const ChangeRoleResponse = /* @__PURE__ */ messageType<access.ChangeRoleResponse, access.DeepPartial<access.ChangeRoleResponse>>(
+  completeChangeRoleResponse,
+  writeChangeRoleResponse,
+  readChangeRoleResponse,
+);
+
+function writeDeleteRoleRequest($w: WireWriter, $m: access.DeepPartial<access.DeleteRoleRequest>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+}
+
+function readDeleteRoleRequest($r: WireReader, $end: number): access.DeleteRoleRequest {
+  let name: access.DeleteRoleRequest["name"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        name = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { name };
+}
+
+function completeDeleteRoleRequest($m: access.DeepPartial<access.DeleteRoleRequest>): access.DeleteRoleRequest {
+  return {
+    name: $m.name ?? "",
+  };
+}
+
+export type DeleteRoleRequest = access.DeleteRoleRequest;
+export const DeleteRoleRequest = /* @__PURE__ */ messageType<access.DeleteRoleRequest, access.DeepPartial<access.DeleteRoleRequest>>(
+  completeDeleteRoleRequest,
+  writeDeleteRoleRequest,
+  readDeleteRoleRequest,
+);
+
+function writeDeleteRoleResponse(_$w: WireWriter, _$m: access.DeepPartial<access.DeleteRoleResponse>): void {
+}
+
+function readDeleteRoleResponse($r: WireReader, $end: number): access.DeleteRoleResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeDeleteRoleResponse(_$m: access.DeepPartial<access.DeleteRoleResponse>): access.DeleteRoleResponse {
+  return {
+  };
+}
+
+export type DeleteRoleResponse = access.DeleteRoleResponse;
+export const DeleteRoleResponse = /* @__PURE__ */ messageType<access.DeleteRoleResponse, access.DeepPartial<access.DeleteRoleResponse>>(
+  completeDeleteRoleResponse,
+  writeDeleteRoleResponse,
+  readDeleteRoleResponse,
+);
+
+function writeAddTokenRequest($w: WireWriter, $m: access.DeepPartial<access.AddTokenRequest>): void {
+  if ($m.user != null && !($m.user === "")) $w.string(10, $m.user);
+  if ($m.tokenHash != null && !($m.tokenHash.length === 0)) $w.bytes(18, $m.tokenHash);
+  if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(24, $m.ttlMs);
+}
+
+function readAddTokenRequest($r: WireReader, $end: number): access.AddTokenRequest {
+  let user: access.AddTokenRequest["user"] = "";
+  let tokenHash: access.AddTokenRequest["tokenHash"] = EMPTY_BYTES;
+  let ttlMs: access.AddTokenRequest["ttlMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        user = $r.string();
+        break;
+      case 18:
+        tokenHash = $r.bytes();
+        break;
+      case 24:
+        ttlMs = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { user, tokenHash, ttlMs };
+}
+
+function completeAddTokenRequest($m: access.DeepPartial<access.AddTokenRequest>): access.AddTokenRequest {
+  return {
+    user: $m.user ?? "",
+    tokenHash: $m.tokenHash ?? EMPTY_BYTES,
+    ttlMs: $m.ttlMs ?? 0,
+  };
+}
+
+export type AddTokenRequest = access.AddTokenRequest;
+export const AddTokenRequest = /* @__PURE__ */ messageType<access.AddTokenRequest, access.DeepPartial<access.AddTokenRequest>>(
+  completeAddTokenRequest,
+  writeAddTokenRequest,
+  readAddTokenRequest,
+);
+
+function writeAddTokenResponse($w: WireWriter, $m: access.DeepPartial<access.AddTokenResponse>): void {
+  if ($m.id != null && !($m.id === "")) $w.string(10, $m.id);
+  if ($m.expiresAtMs != null) { $w.uint64(16, $m.expiresAtMs); }
+}
+
+function readAddTokenResponse($r: WireReader, $end: number): access.AddTokenResponse {
+  let id: access.AddTokenResponse["id"] = "";
+  let expiresAtMs: access.AddTokenResponse["expiresAtMs"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        id = $r.string();
+        break;
+      case 16:
+        expiresAtMs = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { id, expiresAtMs };
+}
+
+function completeAddTokenResponse($m: access.DeepPartial<access.AddTokenResponse>): access.AddTokenResponse {
+  return {
+    id: $m.id ?? "",
+    expiresAtMs: $m.expiresAtMs ?? undefined,
+  };
+}
+
+export type AddTokenResponse = access.AddTokenResponse;
+export const AddTokenResponse = /* @__PURE__ */ messageType<access.AddTokenResponse, access.DeepPartial<access.AddTokenResponse>>(
+  completeAddTokenResponse,
+  writeAddTokenResponse,
+  readAddTokenResponse,
+);
+
+function writeRevokeTokenRequest($w: WireWriter, $m: access.DeepPartial<access.RevokeTokenRequest>): void {
+  if ($m.id != null && !($m.id === "")) $w.string(10, $m.id);
+}
+
+function readRevokeTokenRequest($r: WireReader, $end: number): access.RevokeTokenRequest {
+  let id: access.RevokeTokenRequest["id"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        id = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { id };
+}
+
+function completeRevokeTokenRequest($m: access.DeepPartial<access.RevokeTokenRequest>): access.RevokeTokenRequest {
+  return {
+    id: $m.id ?? "",
+  };
+}
+
+export type RevokeTokenRequest = access.RevokeTokenRequest;
+export const RevokeTokenRequest = /* @__PURE__ */ messageType<access.RevokeTokenRequest, access.DeepPartial<access.RevokeTokenRequest>>(
+  completeRevokeTokenRequest,
+  writeRevokeTokenRequest,
+  readRevokeTokenRequest,
+);
+
+function writeRevokeTokenResponse(_$w: WireWriter, _$m: access.DeepPartial<access.RevokeTokenResponse>): void {
+}
+
+function readRevokeTokenResponse($r: WireReader, $end: number): access.RevokeTokenResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeRevokeTokenResponse(_$m: access.DeepPartial<access.RevokeTokenResponse>): access.RevokeTokenResponse {
+  return {
+  };
+}
+
+export type RevokeTokenResponse = access.RevokeTokenResponse;
+export const RevokeTokenResponse = /* @__PURE__ */ messageType<access.RevokeTokenResponse, access.DeepPartial<access.RevokeTokenResponse>>(
+  completeRevokeTokenResponse,
+  writeRevokeTokenResponse,
+  readRevokeTokenResponse,
+);
+
+function writeExportAccessRequest(_$w: WireWriter, _$m: access.DeepPartial<access.ExportAccessRequest>): void {
+}
+
+function readExportAccessRequest($r: WireReader, $end: number): access.ExportAccessRequest {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeExportAccessRequest(_$m: access.DeepPartial<access.ExportAccessRequest>): access.ExportAccessRequest {
+  return {
+  };
+}
+
+export type ExportAccessRequest = access.ExportAccessRequest;
+export const ExportAccessRequest = /* @__PURE__ */ messageType<access.ExportAccessRequest, access.DeepPartial<access.ExportAccessRequest>>(
+  completeExportAccessRequest,
+  writeExportAccessRequest,
+  readExportAccessRequest,
+);
+
+function writeExportAccessResponse($w: WireWriter, $m: access.DeepPartial<access.ExportAccessResponse>): void {
+  if ($m.rules != null && !($m.rules.length === 0)) $w.bytes(10, $m.rules);
+}
+
+function readExportAccessResponse($r: WireReader, $end: number): access.ExportAccessResponse {
+  let rules: access.ExportAccessResponse["rules"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        rules = $r.bytes();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { rules };
+}
+
+function completeExportAccessResponse($m: access.DeepPartial<access.ExportAccessResponse>): access.ExportAccessResponse {
+  return {
+    rules: $m.rules ?? EMPTY_BYTES,
+  };
+}
+
+export type ExportAccessResponse = access.ExportAccessResponse;
+export const ExportAccessResponse = /* @__PURE__ */ messageType<access.ExportAccessResponse, access.DeepPartial<access.ExportAccessResponse>>(
+  completeExportAccessResponse,
+  writeExportAccessResponse,
+  readExportAccessResponse,
+);
+
+function writeImportAccessRequest($w: WireWriter, $m: access.DeepPartial<access.ImportAccessRequest>): void {
+  if ($m.rules != null && !($m.rules.length === 0)) $w.bytes(10, $m.rules);
+}
+
+function readImportAccessRequest($r: WireReader, $end: number): access.ImportAccessRequest {
+  let rules: access.ImportAccessRequest["rules"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        rules = $r.bytes();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { rules };
+}
+
+function completeImportAccessRequest($m: access.DeepPartial<access.ImportAccessRequest>): access.ImportAccessRequest {
+  return {
+    rules: $m.rules ?? EMPTY_BYTES,
+  };
+}
+
+export type ImportAccessRequest = access.ImportAccessRequest;
+export const ImportAccessRequest = /* @__PURE__ */ messageType<access.ImportAccessRequest, access.DeepPartial<access.ImportAccessRequest>>(
+  completeImportAccessRequest,
+  writeImportAccessRequest,
+  readImportAccessRequest,
+);
+
+function writeImportAccessResponse($w: WireWriter, $m: access.DeepPartial<access.ImportAccessResponse>): void {
+  if ($m.kept != null) {
+    checkCount($m.kept);
+    for (const $element of $m.kept) { $w.string(10, $element); }
+  }
+}
+
+function readImportAccessResponse($r: WireReader, $end: number): access.ImportAccessResponse {
+  let kept: access.ImportAccessResponse["kept"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        append(kept, $r.string());
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { kept };
+}
+
+function completeImportAccessResponse($m: access.DeepPartial<access.ImportAccessResponse>): access.ImportAccessResponse {
+  return {
+    kept: $m.kept?.slice() ?? [],
+  };
+}
+
+export type ImportAccessResponse = access.ImportAccessResponse;
+export const ImportAccessResponse = /* @__PURE__ */ messageType<access.ImportAccessResponse, access.DeepPartial<access.ImportAccessResponse>>(
+  completeImportAccessResponse,
+  writeImportAccessResponse,
+  readImportAccessResponse,
+);
 
 function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
 }
@@ -170,6 +1167,9 @@ function writeGetStatusResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.
   if ($m.limits != null) { const $start = $w.open(42); writeLimits($w, $m.limits); $w.close($start); }
   if ($m.store != null) { const $start = $w.open(50); writeStoreStatus($w, $m.store); $w.close($start); }
   if ($m.cluster != null) { const $start = $w.open(58); writeClusterStatus($w, $m.cluster); $w.close($start); }
+  if ($m.accessMode != null) { $w.string(66, $m.accessMode); }
+  if ($m.exposed != null) { $w.bool(72, $m.exposed); }
+  if ($m.verifiesPeers != null) { $w.bool(80, $m.verifiesPeers); }
 }
 
 function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusResponse {
@@ -180,6 +1180,9 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
   let limits: cluster.GetStatusResponse["limits"] = undefined;
   let store: cluster.GetStatusResponse["store"] = undefined;
   let cluster: cluster.GetStatusResponse["cluster"] = undefined;
+  let accessMode: cluster.GetStatusResponse["accessMode"] = undefined;
+  let exposed: cluster.GetStatusResponse["exposed"] = undefined;
+  let verifiesPeers: cluster.GetStatusResponse["verifiesPeers"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.uint32Strict();
     switch ($tag) {
@@ -204,12 +1207,21 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
       case 58:
         cluster = readClusterStatus($r, $r.nestedEnd());
         break;
+      case 66:
+        accessMode = $r.string();
+        break;
+      case 72:
+        exposed = $r.bool();
+        break;
+      case 80:
+        verifiesPeers = $r.bool();
+        break;
       default:
         $r.skip($tag);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster };
+  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers };
 }
 
 function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResponse>): cluster.GetStatusResponse {
@@ -221,6 +1233,9 @@ function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResp
     limits: $m.limits == null ? undefined : completeLimits($m.limits),
     store: $m.store == null ? undefined : completeStoreStatus($m.store),
     cluster: $m.cluster == null ? undefined : completeClusterStatus($m.cluster),
+    accessMode: $m.accessMode ?? undefined,
+    exposed: $m.exposed ?? undefined,
+    verifiesPeers: $m.verifiesPeers ?? undefined,
   };
 }
 
@@ -1184,6 +2199,7 @@ function writeJoinRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinRe
   if ($m.node != null) { const $start = $w.open(18); writeClusterNode($w, $m.node); $w.close($start); }
   if ($m.clusterId != null && !($m.clusterId === "")) $w.string(26, $m.clusterId);
   if ($m.featureLevel != null && !($m.featureLevel === 0)) $w.uint32(32, $m.featureLevel);
+  if ($m.adminToken != null) { $w.string(42, $m.adminToken); }
 }
 
 function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
@@ -1191,6 +2207,7 @@ function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
   let node: cluster.JoinRequest["node"] = undefined;
   let clusterId: cluster.JoinRequest["clusterId"] = "";
   let featureLevel: cluster.JoinRequest["featureLevel"] = 0;
+  let adminToken: cluster.JoinRequest["adminToken"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.uint32Strict();
     switch ($tag) {
@@ -1206,12 +2223,15 @@ function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
       case 32:
         featureLevel = $r.uint32();
         break;
+      case 42:
+        adminToken = $r.string();
+        break;
       default:
         $r.skip($tag);
     }
   }
   $r.expectEnd($end);
-  return { joinToken, node, clusterId, featureLevel };
+  return { joinToken, node, clusterId, featureLevel, adminToken };
 }
 
 function completeJoinRequest($m: cluster.DeepPartial<cluster.JoinRequest>): cluster.JoinRequest {
@@ -1220,6 +2240,7 @@ function completeJoinRequest($m: cluster.DeepPartial<cluster.JoinRequest>): clus
     node: $m.node == null ? undefined : completeClusterNode($m.node),
     clusterId: $m.clusterId ?? "",
     featureLevel: $m.featureLevel ?? 0,
+    adminToken: $m.adminToken ?? undefined,
   };
 }
 
@@ -4497,6 +5518,102 @@ export const KeyspaceQuota = /* @__PURE__ */ messageType<quota.KeyspaceQuota, qu
   writeKeyspaceQuota,
   readKeyspaceQuota,
 );
+
+export const AccessServiceDefinition = {
+  name: "AccessService",
+  fullName: "titan.v1.AccessService",
+  methods: {
+    whoAmI: {
+      name: "WhoAmI",
+      requestType: /* @__PURE__ */ onTheWire(WhoAmIRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(WhoAmIResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    getAccess: {
+      name: "GetAccess",
+      requestType: /* @__PURE__ */ onTheWire(GetAccessRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(GetAccessResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    setAccessMode: {
+      name: "SetAccessMode",
+      requestType: /* @__PURE__ */ onTheWire(SetAccessModeRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(SetAccessModeResponse),
+      responseStream: false,
+      options: {},
+    },
+    changeUser: {
+      name: "ChangeUser",
+      requestType: /* @__PURE__ */ onTheWire(ChangeUserRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ChangeUserResponse),
+      responseStream: false,
+      options: {},
+    },
+    deleteUser: {
+      name: "DeleteUser",
+      requestType: /* @__PURE__ */ onTheWire(DeleteUserRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(DeleteUserResponse),
+      responseStream: false,
+      options: {},
+    },
+    changeRole: {
+      name: "ChangeRole",
+      requestType: /* @__PURE__ */ onTheWire(ChangeRoleRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ChangeRoleResponse),
+      responseStream: false,
+      options: {},
+    },
+    deleteRole: {
+      name: "DeleteRole",
+      requestType: /* @__PURE__ */ onTheWire(DeleteRoleRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(DeleteRoleResponse),
+      responseStream: false,
+      options: {},
+    },
+    addToken: {
+      name: "AddToken",
+      requestType: /* @__PURE__ */ onTheWire(AddTokenRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(AddTokenResponse),
+      responseStream: false,
+      options: {},
+    },
+    revokeToken: {
+      name: "RevokeToken",
+      requestType: /* @__PURE__ */ onTheWire(RevokeTokenRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(RevokeTokenResponse),
+      responseStream: false,
+      options: {},
+    },
+    exportAccess: {
+      name: "ExportAccess",
+      requestType: /* @__PURE__ */ onTheWire(ExportAccessRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ExportAccessResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    importAccess: {
+      name: "ImportAccess",
+      requestType: /* @__PURE__ */ onTheWire(ImportAccessRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ImportAccessResponse),
+      responseStream: false,
+      options: {},
+    },
+  },
+} as const;
+export type AccessServiceDefinition = typeof AccessServiceDefinition;
 
 export const ClusterServiceDefinition = {
   name: "ClusterService",
