@@ -147,7 +147,7 @@ function clientFailure(error: ClientError, endpoints: readonly string[]): Failur
 
 /** Who was asked matters when nobody answers, and not every message of the client says it. */
 function withEndpoints({ message }: ClientError, endpoints: readonly string[]): string {
-  const isNamed = endpoints.some((endpoint) => message.includes(endpoint));
+  const isNamed = endpoints.some((endpoint) => message.includes(endpoint.replace(/^\w+:\/\//, "")));
   return isNamed ? message : `${message} (${endpoints.join(", ")})`;
 }
 

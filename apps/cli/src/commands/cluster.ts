@@ -44,7 +44,7 @@ export function registerJoin(parent: Command, grammar: Grammar): void {
     .summary("say how a new node joins the cluster")
     .description(
       "Prints the command that a new machine joins this cluster with: it is that machine that joins. It gets its share of " +
-        "the replicas by itself; `titan members` shows how far it is.",
+        "the replicas by itself; `titan members` shows how far it is. With TLS, add its --tls flags.",
     )
     .argument("<node>", "the new node's id, which no node has had before")
     .option("--grpc-addr <address>", "where clients and nodes are to reach it", "HOST:7420")

@@ -50,7 +50,7 @@ function knownAt(
 ): ClusterStatus["nodes"][number] | undefined {
   const seen = views
     .flatMap(({ cluster }) => cluster.nodes)
-    .filter(({ grpcAddr }) => grpcAddr === endpoint);
+    .filter(({ grpcAddr }) => grpcAddr === endpoint.replace(/^\w+:\/\//, ""));
   return seen.find(({ reachable }) => reachable) ?? seen[0];
 }
 
