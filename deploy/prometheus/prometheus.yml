@@ -9,4 +9,4 @@ scrape_configs:
     # scheme: https
     # tls_config: { ca_file: ca.crt }
     static_configs:
-      - targets: ["node-1:7422", "node-2:7422", "node-3:7422"]
+      - targets: ["node-1:7480", "node-2:7480", "node-3:7480"]

@@ -1,6 +1,6 @@
 /**
  * The HTTP port. Each connection carries one request and has a fixed time for everything, from the
- * handshake to reading the answer. At the limit of connections the oldest idle one makes room, so
+ * handshake to reading the answer. At the limit of connections the oldest one makes room, so
  * silent connections cannot keep probes and scrapes out.
  */
 import { once } from "node:events";
@@ -11,7 +11,7 @@ import { reasonOf } from "@titan/platform";
 import type { Logger } from "../logger.js";
 import { NodeError } from "../node-error.js";
 
-export const MAX_CONNECTIONS = 128;
+export const MAX_CONNECTIONS = 256;
 export const CONNECTION_MS = 15_000;
 
 export interface Page {
@@ -43,10 +43,8 @@ export async function openHttpPort(address: string, deps: HttpPortDeps): Promise
     socket.destroy();
   };
   const listener = createListener({ allowHalfOpen: true }, (socket) => {
-    if (sockets.size >= MAX_CONNECTIONS) {
-      const open = [...sockets];
-      drop(open.find(({ bytesRead }) => bytesRead === 0) ?? open[0] ?? socket);
-    }
+    const [oldest = socket] = sockets;
+    if (sockets.size >= MAX_CONNECTIONS) drop(oldest);
     sockets.add(socket);
     const cancel = deps.clock.schedule(CONNECTION_MS, () => drop(socket));
     socket.on("error", () => drop(socket));

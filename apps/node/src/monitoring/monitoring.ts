@@ -31,7 +31,7 @@ interface MonitoringDeps {
  * @throws NodeError `NODE_ADDRESS`
  */
 export async function openMonitoring(
-  { httpAddr, slowCallThreshold, tracing }: Settings,
+  { httpAddr, slowCallThreshold, tracing, minFreeBytes }: Settings,
   deps: MonitoringDeps,
 ): Promise<Monitoring | undefined> {
   const { clock, logger } = deps;
@@ -41,7 +41,7 @@ export async function openMonitoring(
   const slowLog = slowMs === 0 ? undefined : new SlowLog(slowMs, clock, loggerOf(logger, "slow"));
   const spans = tracing ? await loadSpans(deps) : undefined;
   const metrics = hasHttp
-    ? (await import("./node-metrics.js")).createNodeMetrics(clock)
+    ? (await import("./node-metrics.js")).createNodeMetrics(clock, minFreeBytes)
     : undefined;
   const calls = new CallMonitor({ clock, count: metrics?.count, slowLog, spans });
   let parts: WatchedParts = {};
@@ -65,11 +65,12 @@ export async function openMonitoring(
     raft: calls.observer(metrics?.raft),
     watch: (more) => {
       parts = { ...parts, ...more };
+      if (more.freeBytes !== undefined) void metrics?.disk.follow(more.freeBytes);
       calls.nodeId = parts.nodeId ?? "";
     },
     close: async () => {
       metrics?.stop();
-      await port?.close();
+      await Promise.all([port?.close(), spans?.flush()]);
     },
   };
 }

@@ -4,6 +4,7 @@ import { Registry } from "prom-client";
 import { VERSION } from "../version.js";
 import type { CallMonitor } from "./call-monitor.js";
 import { clusterMetrics } from "./cluster-metrics.js";
+import { DiskSpace } from "./disk-space.js";
 import { callMetrics, probeEventLoop, raftMetrics } from "./event-metrics.js";
 import type { Page } from "./http-port.js";
 import { readiness, type WatchedParts } from "./probes.js";
@@ -15,11 +16,15 @@ type Watched = WatchedParts & { readonly calls: CallMonitor };
 const REUSE_FACTOR = 9;
 const MAX_REUSE_MS = 1_000;
 
-export function createNodeMetrics(clock: Clock) {
+/** @param reserveBytes the value of `--min-free-bytes` */
+export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   const registry = new Registry();
   const node = new Sampler<Watched>(registry);
   declareNode(node);
   declareProcess(node);
+  const disk = new DiskSpace(clock);
+  declareDisk(node, disk, reserveBytes);
+  const stopProbe = probeEventLoop(registry, clock);
   const sampleCluster = clusterMetrics(registry);
   let body = Promise.resolve("");
   let reuseUntilMs = Number.NEGATIVE_INFINITY;
@@ -35,7 +40,11 @@ export function createNodeMetrics(clock: Clock) {
   return {
     count: callMetrics(registry),
     raft: raftMetrics(registry),
-    stop: probeEventLoop(registry, clock),
+    disk,
+    stop: (): void => {
+      stopProbe();
+      disk.stop();
+    },
     page: async (watched: Watched): Promise<Page> => {
       if (clock.monotonicMs() >= reuseUntilMs) body = render(watched);
       return { status: 200, body: await body, contentType: registry.contentType };
@@ -66,6 +75,16 @@ function declareNode(add: Sampler<Watched>): void {
     "titan_log_pending_write_seconds",
     "Age of the write under way.",
     ({ log }) => log && log.stats().pendingWriteMs / 1000,
+  );
+}
+
+function declareDisk(add: Sampler<Watched>, disk: DiskSpace, reserveBytes: number): void {
+  add.one("titan_disk_free_bytes", "Free space for the data directory.", () => disk.freeBytes);
+  add.one("titan_disk_reserve_bytes", "The watermark, --min-free-bytes.", () => reserveBytes);
+  add.one(
+    "titan_disk_full",
+    "1 while writes are refused for lack of space.",
+    ({ cluster }) => cluster?.host.status().isShortOfSpace,
   );
 }
 

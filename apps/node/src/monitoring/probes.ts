@@ -10,6 +10,7 @@ export interface WatchedParts {
   readonly nodeId?: string;
   readonly failure?: StoreFailure;
   readonly health?: HealthState;
+  readonly freeBytes?: () => Promise<number>;
   readonly log?: RaftWal;
   readonly cluster?: Cluster;
 }

@@ -17,6 +17,12 @@ import { VERSION } from "../version.js";
 const TRACEPARENT = /^(?!ff)[\da-f]{2}-([\da-f]{32})-([\da-f]{16})-([\da-f]{2})(?:$|-)/;
 /** A larger change between the two clocks is a step of the wall clock, and not its rounding. */
 const CLOCK_STEP_MS = 5;
+const FLUSH_MS = 3_000;
+
+/** The API has no way to flush, but the providers of its SDKs have. */
+interface RegisteredProvider {
+  getDelegate?(): { forceFlush?(): Promise<void> };
+}
 
 const tracer = () => trace.getTracer("@titan/node", VERSION);
 
@@ -31,6 +37,19 @@ export class Spans {
   /** Whether an SDK is registered. The probing span never ends, so it is not exported. */
   get hasProvider(): boolean {
     return isSpanContextValid(tracer().startSpan("probe", {}, ROOT_CONTEXT).spanContext());
+  }
+
+  /** Exports what is left before the process exits. A collector that is down cannot prevent that. */
+  flush(): Promise<void> {
+    const provider = (trace.getTracerProvider() as RegisteredProvider).getDelegate?.();
+    return new Promise((resolve) => {
+      const cancel = this.#clock.schedule(FLUSH_MS, resolve);
+      const done = (): void => {
+        cancel();
+        resolve();
+      };
+      Promise.resolve(provider?.forceFlush?.()).then(done, done);
+    });
   }
 
   /** Begins the span of an incoming call. @returns undefined if the call is not sampled */

@@ -1,0 +1,157 @@
+import { trace } from "@opentelemetry/api";
+import {
+  AlwaysOffSampler,
+  BasicTracerProvider,
+  InMemorySpanExporter,
+  SimpleSpanProcessor,
+} from "@opentelemetry/sdk-trace-base";
+import { TitanClient } from "@titan/client";
+import { openTelemetry } from "@titan/client/opentelemetry";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { OPERATIONS_LEVEL } from "../../src/cluster/map/feature-level.js";
+import { partsOf } from "../../src/running-node.js";
+import { TestCluster } from "../../src/testing/test-cluster.js";
+import { needPromtool, promtool } from "./support/deployed.js";
+import { recordedLog } from "./support/recorded-log.js";
+
+const PATIENT = { timeout: 30_000 };
+const exporter = new InMemorySpanExporter();
+const { logger, lines } = recordedLog();
+let cluster: TestCluster;
+let follower: string;
+
+beforeAll(async () => {
+  const spanProcessors = [new SimpleSpanProcessor(exporter)];
+  trace.setGlobalTracerProvider(new BasicTracerProvider({ spanProcessors }));
+  cluster = await TestCluster.start({
+    shards: 1,
+    httpAddr: "127.0.0.1:0",
+    tracing: true,
+    slowCallThreshold: 1,
+    maxConcurrentRequests: 16,
+    logLevel: "info",
+    logger,
+  });
+  await cluster.settled();
+  const levelOf = (id: string) => partsOf(cluster.node(id)).cluster.map.current.featureLevel ?? 0;
+  await cluster.until("peers take traces", () =>
+    cluster.nodes.every((id) => levelOf(id) >= OPERATIONS_LEVEL),
+  );
+}, 60_000);
+
+beforeEach(async () => {
+  const leader = await cluster.leaderOf(0);
+  follower = cluster.nodes.find((id) => id !== leader) ?? "";
+  exporter.reset();
+});
+
+afterAll(async () => {
+  await cluster.shutdown();
+  trace.disable();
+});
+
+const get = (path: string) => fetch(`http://${cluster.node(follower).httpAddress}${path}`);
+const scrape = async () => (await get("/metrics")).text();
+const viaFollower = () => ({ endpoints: [cluster.endpoint(follower)], discovery: false });
+
+/** For each span, the names from its root down to it. */
+function paths(): string[] {
+  const spans = new Map(exporter.getFinishedSpans().map((one) => [one.spanContext().spanId, one]));
+  const pathOf = (id = ""): string[] => {
+    const span = spans.get(id);
+    return span === undefined ? [] : [...pathOf(span.parentSpanContext?.spanId), span.name];
+  };
+  return [...spans.keys()].map((id) => pathOf(id).join(" > "));
+}
+
+test.each([true, false])(
+  "a trace leads from the SDK to the store (pipelining: %s)",
+  async (pipelining) => {
+    const interceptors = [openTelemetry()];
+    await using client = new TitanClient({ ...viaFollower(), pipelining, interceptors });
+    await Promise.all([client.put("secret-1", "secret"), client.put("secret-2", "secret")]);
+    await Promise.all([client.get("secret-1"), client.get("secret-2")]);
+    for await (const key of client.keys()) expect(key).toContain("secret");
+    const count = (pattern: RegExp) => paths().filter((path) => pattern.test(path)).length;
+    expect(
+      count(/^put > titan.put > peer.call > titan.peer.propose > raft.propose > store.apply$/),
+    ).toBe(2);
+    expect(count(/^get > titan.get > .*store.read$/)).toBe(2);
+    await expect.poll(() => count(/^titan.scan > .*store.read$/), PATIENT).toBe(1);
+    const attributes = exporter.getFinishedSpans().map((span) => span.attributes);
+    expect(JSON.stringify([attributes, lines, await scrape()])).not.toContain("secret-");
+  },
+);
+
+test("no node records a call that the client did not sample", async () => {
+  const tracer = new BasicTracerProvider({ sampler: new AlwaysOffSampler() }).getTracer("app");
+  await using client = new TitanClient({
+    ...viaFollower(),
+    interceptors: [openTelemetry({ tracer })],
+  });
+  await client.put("k", "v");
+  expect(paths().filter((path) => /put|^titan.peer/.test(path))).toEqual([]);
+});
+
+test("calls are counted by method and code, and watches while they are open", async () => {
+  const client = cluster.client(follower);
+  await client.put("text", "no number");
+  await client.increment("number");
+  await expect(client.increment("text")).rejects.toMatchObject({ reason: "NOT_A_COUNTER" });
+const watch = client.watch({ key: "text" })[Symbol.asyncIterator]();
+const first = watch.next();
+    await expect.poll(scrape, PATIENT).toContain("\ntitan_watches 1\n");
+await client.close();
+await first.catch(() => undefined);
+  await expect.poll(scrape, PATIENT).toContain("\ntitan_watches 0\n");
+  const page = await scrape();
+  expect(page).toContain('titan_calls_total{method="increment",code="OK"} 1\n');
+  expect(page).toContain('titan_calls_total{method="increment",code="NOT_A_COUNTER"} 1\n');
+  expect(page).toContain('titan_calls_total{method="watch",code="CANCELLED"} 1\n');
+  expect(page).toContain('titan_call_duration_seconds_count{method="increment"} 2\n');
+  expect(page).toMatch(/^titan_log_write_duration_seconds_count [1-9]/m);
+  expect(page).toMatch(/^titan_disk_free_bytes [1-9]/m);
+});
+
+test("scrapes and probes are answered while the node refuses calls", async () => {
+  await using client = new TitanClient({ ...viaFollower(), retry: { maxAttempts: 1 } });
+  const load = Promise.allSettled(Array.from({ length: 500 }, (_, at) => client.put(`${at}`, "v")));
+  const asked = Array.from({ length: 60 }, (_, at) => get(at % 2 === 0 ? "/metrics" : "/livez"));
+  expect(new Set((await Promise.all(asked)).map(({ status }) => status))).toEqual(new Set([200]));
+  await load;
+  await expect.poll(scrape, PATIENT).toMatch(/refused_total\{code="OVERLOADED"\} [1-9]/);
+  await expect.poll(scrape, PATIENT).toContain("\ntitan_calls_in_flight 0\n");
+  expect(lines).toContainEqual(expect.objectContaining({ component: "slow", method: "put" }));
+});
+
+test("the metrics follow the conventions of Prometheus", async ({ skip }) => {
+  needPromtool(skip);
+  expect(await promtool(["check", "metrics"], await scrape())).toBe("");
+});
+
+test("log levels change at run time, on one node or on all", async () => {
+  const { logs, admin } = cluster.client(follower);
+  const raftLevels = async () => (await logs.levels()).map(({ levels }) => levels["raft"]);
+  const debugging = () =>
+    new Set(lines.filter(({ level }) => level === "debug").map(({ component }) => component));
+  expect(debugging()).toEqual(new Set());
+  await logs.setLevel("debug", { component: "raft" });
+  await admin.transferLeader(0, follower);
+  await expect.poll(debugging, PATIENT).toEqual(new Set(["raft"]));
+  await logs.setLevel("default", { nodeId: cluster.nodes[2] });
+  expect(await raftLevels()).toEqual(["debug", "debug", "info"]);
+  await expect(logs.setLevel("info", { component: "rafd" })).rejects.toThrow("one of node, ");
+  await expect(logs.levels({ nodeId: "nobody" })).rejects.toMatchObject({ reason: "NODE_UNKNOWN" });
+});
+
+test("without a majority a node is alive but not ready, and can still be examined", async () => {
+  await expect.poll(async () => (await get("/readyz")).status, PATIENT).toBe(200);
+  for (const id of cluster.nodes) if (id !== follower) await cluster.crash(id);
+  await expect.poll(async () => (await get("/readyz")).status, PATIENT).toBe(503);
+  expect((await get("/livez")).status).toBe(200);
+  await expect.poll(scrape, PATIENT).toContain('titan_shard_has_leader{shard="0"} 0');
+  const nodes = await cluster.client(follower).logs.setLevel("warn");
+  expect(nodes.map(({ failure }) => failure === undefined)).toEqual(
+    cluster.nodes.map((id) => id === follower),
+  );
+});

@@ -1,0 +1,44 @@
+import { once } from "node:events";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { text } from "node:stream/consumers";
+import { BasicTracerProvider } from "@opentelemetry/sdk-trace-base";
+import { TitanClient } from "@titan/client";
+import { openTelemetry } from "@titan/client/opentelemetry";
+import { expect, onTestFinished, test } from "vitest";
+import { type SpawnedNode, withSpawnedNode } from "../support/spawned-node.js";
+import { withDirectory } from "../support/test-node.js";
+
+test("the example exports sampled calls by OTLP, including the last before a stop", async () => {
+  let received = "";
+  const collector = createServer((request, response) => {
+    void text(request).then((body) => {
+      received += body;
+      response.end("{}");
+    });
+  }).listen(0, "127.0.0.1");
+  onTestFinished(() => void collector.close());
+  await once(collector, "listening");
+  const { port } = collector.address() as AddressInfo;
+  const env = {
+    NODE_OPTIONS: `--import ${new URL("../../examples/tracing.mjs", import.meta.url).href}`,
+    OTEL_EXPORTER_OTLP_TRACES_ENDPOINT: `http://127.0.0.1:${port}/v1/traces`,
+    OTEL_TRACES_SAMPLER: "parentbased_always_off",
+    OTEL_BSP_SCHEDULE_DELAY: "600000",
+  };
+  const use = async (node: SpawnedNode): Promise<void> => {
+    const endpoints = [await node.listening];
+    const interceptors = [openTelemetry({ tracer: new BasicTracerProvider().getTracer("app") })];
+    await using traced = new TitanClient({ endpoints, interceptors });
+    await using plain = new TitanClient({ endpoints });
+    await traced.put("k", "v");
+    await plain.get("k");
+    node.child.disconnect();
+    expect((await node.ended).code).toBe(0);
+  };
+  await withDirectory((path) =>
+    withSpawnedNode(["--data-dir", path, "--shards", "1", "--tracing"], use, { env }),
+  );
+  for (const name of ["titan.put", "raft.propose", "store.apply"]) expect(received).toContain(name);
+  expect(received).not.toContain("titan.get");
+}, 60_000);

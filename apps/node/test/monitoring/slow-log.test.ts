@@ -1,0 +1,54 @@
+import { VirtualClock } from "@titan/raft/testing";
+import { expect, test } from "vitest";
+import { groupOfShard } from "../../src/cluster/map/cluster-map.js";
+import { KvError } from "../../src/kv/kv-error.js";
+import { CallMonitor } from "../../src/monitoring/call-monitor.js";
+import { SlowLog } from "../../src/monitoring/slow-log.js";
+import { recordedLog } from "./support/recorded-log.js";
+
+function setUp() {
+  const clock = new VirtualClock();
+  const { logger, lines } = recordedLog();
+  const slowLog = new SlowLog(100, clock, logger);
+  const monitor = new CallMonitor({ clock, slowLog, count: undefined, spans: undefined });
+  return { clock, lines, monitor, slowLog };
+}
+
+test("a slow write says where its time went", () => {
+  const { clock, lines, monitor } = setUp();
+  const call = monitor.begin("put", "unary", undefined);
+  const forwarded = call.begin("peer.call", 2);
+  clock.advance(5);
+  forwarded.end(new KvError({ code: "NOT_LEADER", message: "" }));
+  clock.advance(20);
+  const proposed = call.begin("raft.propose", 7);
+  clock.advance(100);
+  monitor.observer().onWrite?.({ updates: 1, bytes: 1, isSynced: true, ms: 60 });
+  monitor.observer().onCommands?.(groupOfShard(7), 1, 10);
+  proposed.end();
+  call.end();
+  expect(lines).toMatchObject([{ method: "put", code: "OK", shard: 7, peer: 2, totalMs: 125 }]);
+  expect(lines).toMatchObject([
+    { routingMs: 20, peerMs: 5, raftMs: 90, logWriteMs: 60, storeMs: 10 },
+  ]);
+});
+
+test("neither a quick call nor a stream that waits for its client is slow", () => {
+  const { clock, lines, monitor } = setUp();
+  const scan = monitor.begin("scan", "scan", undefined);
+  const get = monitor.begin("get", "unary", undefined);
+  clock.advance(99);
+  get.end();
+  clock.advance(60_000);
+  scan.end();
+  expect(lines).toEqual([]);
+});
+
+test("a flood of slow calls makes ten lines a second, and one that counts the rest", () => {
+  const { clock, lines, slowLog } = setUp();
+  for (let count = 0; count < 500; count += 1) slowLog.add({});
+  clock.advance(1_000);
+  slowLog.add({});
+  expect(lines.slice(10)).toMatchObject([{ omitted: 490 }, { message: "slow call" }]);
+  expect(slowLog.total).toBe(501);
+});
