@@ -400,6 +400,21 @@ tests:
 
   - interval: 1m
     input_series:
+      - series: titan_tls_reload_failing{job="titan-healthy", instance="n1"}
+        values: 0+0x90
+      - series: titan_tls_reload_failing{job="titan", instance="n1"}
+        values: 1+0x90
+    alert_rule_test:
+      - alertname: TitanCertificateReloadFailing
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: n1 cannot use its new TLS files.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificatereloadfailing
+
+  - interval: 1m
+    input_series:
       - series: titan_build_info{job="titan-healthy", instance="n1", version="1"}
         values: 1+0x90
       - series: titan_build_info{job="titan-healthy", instance="n1", version="2"}

@@ -199,6 +199,14 @@ groups:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in under 2 days."
           runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificateexpiryimminent
 
+      - alert: TitanCertificateReloadFailing
+        expr: titan_tls_reload_failing == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use its new TLS files."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificatereloadfailing
+
       - alert: TitanMixedVersions
         expr: count without (version) (count without (instance, pod) (titan_build_info)) > 1
         for: 1h

@@ -11,13 +11,16 @@ export function clusterMetrics(registry: Registry): (cluster: Cluster | undefine
   const whole = new Sampler<Cluster>(registry);
   const shards = new Sampler<readonly ShardStatus[]>(registry);
   const stores = new Sampler<Stores>(registry);
+  const quotas = new Sampler<readonly QuotaUse[]>(registry);
   declareMembers(whole);
   declareWork(whole);
   declareShards(shards);
   declareStores(stores);
+  declareQuotas(quotas);
   return (cluster) => {
     const replicas = cluster?.replicas.replicas();
     whole.sample(cluster);
+    quotas.sample(cluster?.quotas.list());
     shards.sample(replicas?.map((replica) => replica.status()));
     stores.sample(replicas?.map((replica) => [replica, replica.storeStats()]));
   };
@@ -118,6 +121,18 @@ function declareShards(add: Sampler<readonly ShardStatus[]>): void {
     shard.role === "leader" ? Math.max(0, ...shard.voters.map((id) => shard.lag.get(id) ?? 0)) : 0,
   );
   each("titan_shard_keys", "Keys in this replica.", ({ keys }) => keys);
+}
+
+type QuotaUse = ReturnType<Cluster["quotas"]["list"]>[number];
+
+/** Only keyspaces with a quota are counted. A limit of 0 means none, and has no series. */
+function declareQuotas(add: Sampler<readonly QuotaUse[]>): void {
+  const each = (name: string, help: string, read: (quota: QuotaUse) => number | undefined) =>
+    add.by("keyspace", name, help, (all) => all.map((quota) => [quota.keyspace, read(quota)]));
+  each("titan_keyspace_used_bytes", "Size of a keyspace with a quota.", (one) => one.usedBytes);
+  each("titan_keyspace_used_keys", "Keys of a keyspace with a quota.", (one) => one.usedKeys);
+  each("titan_keyspace_quota_bytes", "The quota of bytes.", (one) => one.maxBytes || undefined);
+  each("titan_keyspace_quota_keys", "The quota of keys.", (one) => one.maxKeys || undefined);
 }
 
 type Stores = readonly (readonly [replica: object, stats: BitcaskStats | undefined])[];

@@ -10,9 +10,12 @@ import type { Clock } from "@titan/bitcask";
 import { reasonOf } from "@titan/platform";
 import type { Logger } from "../logger.js";
 import { NodeError } from "../node-error.js";
+import type { NodeTls } from "../tls/node-tls.js";
 
 export const MAX_CONNECTIONS = 256;
 export const CONNECTION_MS = 15_000;
+/** The probes of Kubernetes and of load balancers have no client certificate. */
+const OPEN_PATHS = new Set(["/livez", "/readyz"]);
 
 export interface Page {
   readonly status: number;
@@ -25,6 +28,7 @@ export interface HttpPortDeps {
   readonly pages: ReadonlyMap<string, () => Page | Promise<Page>>;
   readonly clock: Pick<Clock, "schedule">;
   readonly logger: Logger;
+  readonly tls?: NodeTls | undefined;
 }
 
 export interface HttpPort {
@@ -37,6 +41,7 @@ export interface HttpPort {
 export async function openHttpPort(address: string, deps: HttpPortDeps): Promise<HttpPort> {
   const http = createServer((request, response) => void answer(request, response, deps));
   http.maxRequestsPerSocket = 1;
+  deps.tls?.secureHttp(http);
   const sockets = new Set<Socket>();
   const drop = (socket: Socket): void => {
     sockets.delete(socket);
@@ -83,8 +88,16 @@ async function answer(request: IncomingMessage, response: ServerResponse, deps: 
   response.end(body);
 }
 
-async function pageOf(request: IncomingMessage, { pages, logger }: HttpPortDeps): Promise<Page> {
+async function pageOf(
+  request: IncomingMessage,
+  { pages, logger, tls }: HttpPortDeps,
+): Promise<Page> {
   const path = request.url?.split("?")[0] ?? "";
+  const refusal = OPEN_PATHS.has(path) ? undefined : tls?.refusalOf(request.socket);
+  if (refusal !== undefined) {
+    tls?.noteRefusal(refusal, request.socket.remoteAddress);
+    return { status: 403, body: `${refusal}\n` };
+  }
   const page = pages.get(path);
   if (page === undefined) {
     return { status: 404, body: `This port serves ${[...pages.keys()].join(", ")}.\n` };

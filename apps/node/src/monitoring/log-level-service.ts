@@ -12,6 +12,8 @@ import { COMPONENTS, LOG_LEVELS, type LogLevels } from "./log-levels.js";
 
 const PEER_TIMEOUT_MS = 3_000;
 const LEVELS = [...LOG_LEVELS, "default"] as const;
+/** No call may turn off the log that would record it. */
+const CHANGEABLE = COMPONENTS.filter((name) => name !== "audit");
 const pairSchema = z.object({ component: z.string(), level: z.string() });
 /** Between peers, in JSON: a request lists the levels to set, and its answer all levels. */
 const pairsSchema = z.array(pairSchema);
@@ -65,9 +67,9 @@ export function createMonitoringService(
 
 /** @throws KvError `FIELD_INVALID` */
 function toChange(asked: Pair) {
-  const components = COMPONENTS.filter((name) => [name, ""].includes(asked.component));
+  const components = CHANGEABLE.filter((name) => [name, ""].includes(asked.component));
   if (components.length === 0) {
-    throw invalidField("component", `expected one of ${COMPONENTS.join(", ")}`);
+    throw invalidField("component", `expected one of ${CHANGEABLE.join(", ")}`);
   }
   const level = LEVELS.find((name) => name === asked.level);
   if (level === undefined) throw invalidField("level", `expected one of ${LEVELS.join(", ")}`);

@@ -3,6 +3,7 @@ import type { Clock } from "@titan/bitcask";
 import type { HostObserver } from "@titan/raft";
 import type { Settings } from "../config/settings.js";
 import type { Logger } from "../logger.js";
+import type { NodeTls } from "../tls/node-tls.js";
 import { CallMonitor } from "./call-monitor.js";
 import type { HttpPort, Page } from "./http-port.js";
 import { loggerOf } from "./log-levels.js";
@@ -24,6 +25,7 @@ export interface Monitoring {
 interface MonitoringDeps {
   readonly clock: Clock;
   readonly logger: Logger;
+  readonly tls?: NodeTls | undefined;
 }
 
 /**
@@ -44,7 +46,7 @@ export async function openMonitoring(
     ? (await import("./node-metrics.js")).createNodeMetrics(clock, minFreeBytes)
     : undefined;
   const calls = new CallMonitor({ clock, count: metrics?.count, slowLog, spans });
-  let parts: WatchedParts = {};
+  let parts: WatchedParts = { tls: deps.tls };
   let port: HttpPort | undefined;
   if (hasHttp && metrics !== undefined) {
     const pages = new Map<string, () => Page | Promise<Page>>([

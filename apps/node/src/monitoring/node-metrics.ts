@@ -21,6 +21,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   const registry = new Registry();
   const node = new Sampler<Watched>(registry);
   declareNode(node);
+  declareTls(node);
   declareProcess(node);
   const disk = new DiskSpace(clock);
   declareDisk(node, disk, reserveBytes);
@@ -53,8 +54,8 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
 }
 
 function declareNode(add: Sampler<Watched>): void {
-  add.by("version", "titan_build_info", "Always 1.", () => [[VERSION, 1]]);
-  add.by("node", "titan_node_info", "Always 1.", ({ calls }) =>
+  add.by("version", "titan_build_info", "Always 1; names the release.", () => [[VERSION, 1]]);
+  add.by("node", "titan_node_info", "Always 1; names the node.", ({ calls }) =>
     calls.nodeId === "" ? [] : [[calls.nodeId, 1]],
   );
   add.one("titan_ready", "1 if /readyz succeeds.", (parts) => readiness(parts).status === 200);
@@ -85,6 +86,28 @@ function declareDisk(add: Sampler<Watched>, disk: DiskSpace, reserveBytes: numbe
     "titan_disk_full",
     "1 while writes are refused for lack of space.",
     ({ cluster }) => cluster?.host.status().isShortOfSpace,
+  );
+}
+
+function declareTls(add: Sampler<Watched>): void {
+  add.by(
+    "certificate",
+    "titan_certificate_expiry_timestamp_seconds",
+    "When the certificate of the node, or of its CA, expires, in Unix time.",
+    ({ tls }) => {
+      const { certificateExpiresAtMs: node, caExpiresAtMs: ca } = tls?.stats() ?? {};
+      return Object.entries({ node, ca }).map(([name, ms]) => [name, ms && ms / 1000]);
+    },
+  );
+  add.one(
+    "titan_tls_reload_failing",
+    "1 if the TLS files on disk cannot be used.",
+    ({ tls }) => tls?.stats().isReloadFailing,
+  );
+  add.one(
+    "titan_tls_refused_connections_total",
+    "Connections that TLS refused.",
+    ({ tls }) => tls?.stats().refusedConnections,
   );
 }
 

@@ -3,11 +3,13 @@ import type { RaftWal } from "@titan/raft/wal";
 import type { Cluster } from "../cluster/cluster.js";
 import type { HealthState } from "../services/health-service.js";
 import type { StoreFailure } from "../store-failure.js";
+import type { NodeTls } from "../tls/node-tls.js";
 import type { Page } from "./http-port.js";
 
 /** The parts of a node that are open. The HTTP port answers before any of them is. */
 export interface WatchedParts {
   readonly nodeId?: string;
+  readonly tls?: NodeTls | undefined;
   readonly failure?: StoreFailure;
   readonly health?: HealthState;
   readonly freeBytes?: () => Promise<number>;

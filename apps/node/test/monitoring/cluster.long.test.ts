@@ -98,11 +98,11 @@ test("calls are counted by method and code, and watches while they are open", as
   await client.put("text", "no number");
   await client.increment("number");
   await expect(client.increment("text")).rejects.toMatchObject({ reason: "NOT_A_COUNTER" });
-const watch = client.watch({ key: "text" })[Symbol.asyncIterator]();
-const first = watch.next();
-    await expect.poll(scrape, PATIENT).toContain("\ntitan_watches 1\n");
-await client.close();
-await first.catch(() => undefined);
+  const watch = client.watch({ key: "text" })[Symbol.asyncIterator]();
+  const first = watch.next();
+  await expect.poll(scrape, PATIENT).toContain("\ntitan_watches 1\n");
+  await client.close();
+  await first.catch(() => undefined);
   await expect.poll(scrape, PATIENT).toContain("\ntitan_watches 0\n");
   const page = await scrape();
   expect(page).toContain('titan_calls_total{method="increment",code="OK"} 1\n');
@@ -111,6 +111,17 @@ await first.catch(() => undefined);
   expect(page).toContain('titan_call_duration_seconds_count{method="increment"} 2\n');
   expect(page).toMatch(/^titan_log_write_duration_seconds_count [1-9]/m);
   expect(page).toMatch(/^titan_disk_free_bytes [1-9]/m);
+});
+
+test("a quota is reported with its use", async () => {
+  const client = cluster.client(follower);
+  await client.admin.createKeyspace("app");
+  await client.quotas.set("app", { maxKeys: 5 });
+  await client.keyspace("app").put("k", "v");
+  await expect.poll(scrape, PATIENT).toContain('titan_keyspace_used_keys{keyspace="app"} 1\n');
+  expect((await scrape()).match(/^titan_keyspace_quota.*/gm)).toEqual([
+    'titan_keyspace_quota_keys{keyspace="app"} 5',
+  ]);
 });
 
 test("scrapes and probes are answered while the node refuses calls", async () => {
@@ -141,6 +152,10 @@ test("log levels change at run time, on one node or on all", async () => {
   await logs.setLevel("default", { nodeId: cluster.nodes[2] });
   expect(await raftLevels()).toEqual(["debug", "debug", "info"]);
   await expect(logs.setLevel("info", { component: "rafd" })).rejects.toThrow("one of node, ");
+  expect((await logs.setLevel("silent"))[0]?.levels).toMatchObject({
+    raft: "silent",
+    audit: "info",
+  });
   await expect(logs.levels({ nodeId: "nobody" })).rejects.toMatchObject({ reason: "NODE_UNKNOWN" });
 });
 
