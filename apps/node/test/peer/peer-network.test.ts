@@ -23,7 +23,7 @@ afterEach(async () => {
   for (const close of closing.splice(0)) await close();
 });
 
-async function startNodes(count: number, limits: Partial<PeerLimits> = {}) {
+async function startNodes(count: number, limits: Partial<PeerLimits> = {}, mayTrace = () => false) {
   const network = new MemoryNetwork();
   const clock = new VirtualClock();
   const nodes: Node[] = [];
@@ -32,7 +32,7 @@ async function startNodes(count: number, limits: Partial<PeerLimits> = {}) {
     const lossy = new LossyTransport({ inner: network.transport(id), clock, random });
     const errors: object[] = [];
     const logger = { ...silentLogger, error: (fields: object) => errors.push(fields) };
-    const deps = { nodeNumber: id, transport: lossy, clock, random, logger };
+    const deps = { nodeNumber: id, transport: lossy, clock, random, logger, mayTrace };
     const peers = new PeerNetwork(deps, limits);
     const frames: string[] = [];
     const streams: string[] = [];
@@ -82,6 +82,19 @@ test("calls go both ways, and their answers find them in whatever order they com
   waiting[0]?.();
   expect(text(await slow)).toBe("slow");
   expect(first.peers.stats.streamsOpened).toBe(1);
+});
+
+test("a trace is sent only once all nodes can read it, and one that does not trace skips it", async () => {
+  let mayTrace = false;
+  const { first } = await startNodes(2, {}, () => mayTrace);
+  const step = { traceparent: `00-${"a".repeat(32)}-${"b".repeat(16)}-01`, end: () => undefined };
+  const limits = { ...LIMITS, trace: { begin: () => step } };
+  const body = Buffer.from("x");
+  // The refusal of a method that is not served shows its number on the wire.
+  await expect(first.peers.call(2, "scan", body, limits)).rejects.toThrow("method 3 ");
+  mayTrace = true;
+  await expect(first.peers.call(2, "scan", body, limits)).rejects.toThrow("method 131 ");
+  expect(text(await first.peers.call(2, "read", body, limits))).toBe("2<1:x");
 });
 
 test("a node calls itself without a way", async () => {
