@@ -21,12 +21,6 @@ catalogs:
     '@opentelemetry/api':
       specifier: ^1.9.0
       version: 1.10.0
-    '@opentelemetry/context-async-hooks':
-      specifier: ^2.12.2
-      version: 2.12.2
-    '@opentelemetry/core':
-      specifier: ^2.12.2
-      version: 2.12.2
     '@opentelemetry/exporter-trace-otlp-http':
       specifier: ^0.223.3
       version: 0.223.3
@@ -117,9 +111,6 @@ catalogs:
     xxhash-wasm:
       specifier: ^1.1.0
       version: 1.1.0
-    yaml:
-      specifier: ^2.8.0
-      version: 2.9.1
     zod:
       specifier: ^4.6.7
       version: 4.6.7
@@ -299,12 +290,6 @@ importers:
       '@keyv/test-suite':
         specifier: 'catalog:'
         version: 2.1.2(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(keyv@5.6.0)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
-      '@opentelemetry/context-async-hooks':
-        specifier: 'catalog:'
-        version: 2.12.2(@opentelemetry/api@1.10.0)
-      '@opentelemetry/core':
-        specifier: 'catalog:'
-        version: 2.12.2(@opentelemetry/api@1.10.0)
       '@opentelemetry/exporter-trace-otlp-http':
         specifier: 'catalog:'
         version: 0.223.3(@opentelemetry/api@1.10.0)
@@ -344,9 +329,6 @@ importers:
       vitest:
         specifier: 'catalog:'
         version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
-      yaml:
-        specifier: 'catalog:'
-        version: 2.9.1
 
   examples:
     devDependencies:
@@ -1086,12 +1068,6 @@ packages:
   '@opentelemetry/api@1.10.0':
     resolution: {integrity: sha512-lMkyes8iHrG+mk6WH7X70MdCLI2RS0FwNBY1PyQ8UemaijE2m5mv5A0Niy3HtbYTFrgkUEQjFMXmSAk2hQDuPQ==}
     engines: {node: '>=8.0.0'}
-
-  '@opentelemetry/context-async-hooks@2.12.2':
-    resolution: {integrity: sha512-s0EC7I033EQTJVA3j0ZWZ7vTBMSsW0DR6XTjqg8+n85nKJ2FaIfQ8kJfL/D15NiHmJrc4EXck32mb/XW75SpXw==}
-    engines: {node: ^18.19.0 || >=20.6.0}
-    peerDependencies:
-      '@opentelemetry/api': '>=1.0.0 <1.10.0'
 
   '@opentelemetry/core@2.12.2':
     resolution: {integrity: sha512-4co/p65IsiwdAQznSrZ/V3/ABPp7ymix48IHhTX4ay9fPfb6wXjf5kITJ8yWYGEfclTbEkNIrS1RKR3Bk6CxQg==}
@@ -4793,10 +4769,6 @@ snapshots:
       '@opentelemetry/api': 1.10.0
 
   '@opentelemetry/api@1.10.0': {}
-
-  '@opentelemetry/context-async-hooks@2.12.2(@opentelemetry/api@1.10.0)':
-    dependencies:
-      '@opentelemetry/api': 1.10.0
 
   '@opentelemetry/core@2.12.2(@opentelemetry/api@1.10.0)':
     dependencies:

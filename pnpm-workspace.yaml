@@ -10,8 +10,6 @@ catalog:
   "@grpc/grpc-js": ^1.14.7
   "@keyv/test-suite": 2.1.2
   "@opentelemetry/api": ^1.9.0
-  "@opentelemetry/context-async-hooks": ^2.12.2
-  "@opentelemetry/core": ^2.12.2
   "@opentelemetry/exporter-trace-otlp-http": ^0.223.3
   "@opentelemetry/resources": ^2.12.2
   "@opentelemetry/sdk-trace-base": ^2.12.2
@@ -43,7 +41,6 @@ catalog:
   valibot: ^1.6.0
   vitest: 4.1.12
   xxhash-wasm: ^1.1.0
-  yaml: ^2.8.0
   zod: ^4.6.7
 
 # npm reads the root's package.json when it installs from a git URL, and knows neither "catalog:"

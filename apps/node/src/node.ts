@@ -69,9 +69,9 @@ export async function runNode(settings: Settings, deps: NodeDeps): Promise<Runni
 async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<RunningNode> {
   const { logger, signal } = deps;
   const { clock, random } = deps.ports;
-  const tls = await openTls(given, { clock, logger });
+  const tls = await openTls(given, { clock, logger: logger.of("tls") });
   opened.add(async () => tls?.close());
-  const monitoring = await openMonitoring(given, { clock, logger });
+  const monitoring = await openMonitoring(given, { clock, logger, tls });
   opened.add(async () => monitoring?.close());
   const { dialer = createDialer(tls) } = deps;
   const entryBytes = maxEntryBytes(given);
@@ -147,12 +147,13 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   );
   opened.add(() => cluster.close());
   front.open(cluster);
-  monitoring?.watch({ cluster });
+  monitoring?.watch({ cluster, freeBytes: () => ports.fileSystem.freeBytes(dataDir) });
   const closeLog = async (): Promise<void> => {
-    await monitoring?.close();
     tls?.close();
-    await sync.close();
-    await data.close();
+    await sync
+      .close()
+      .then(data.close)
+      .finally(() => monitoring?.close());
   };
   const node = new RunningNode({
     settings,
