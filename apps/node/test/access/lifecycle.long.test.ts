@@ -70,9 +70,8 @@ async function fileWith(name: string, token: string): Promise<string> {
 
 /** Starts a watch. `ended` resolves with its status. */
 async function watching(token?: string) {
-  const frames = raw("n2", token)
-    .watch({ range: { prefix: KEY.key } })
-    [Symbol.asyncIterator]();
+  const stream = raw("n2", token).watch({ range: { prefix: KEY.key } });
+  const frames = stream[Symbol.asyncIterator]();
   await frames.next();
   const drain = async () => {
     while ((await frames.next()).done !== true);

@@ -7,6 +7,7 @@ import { TitanClient } from "@titan/client";
 import { TestAuthority } from "@titan/testkit";
 import { type Channel, ChannelCredentials, createChannel, Status } from "nice-grpc";
 import { afterAll, beforeAll, expect, test } from "vitest";
+import { partsOf } from "../../src/running-node.js";
 import { TestCluster } from "../../src/testing/index.js";
 import { CASES, type Case, ROLES, USERS } from "./matrix-cases.js";
 import { type RawClient, rawClient, statusOf } from "./raw-client.js";
@@ -104,6 +105,11 @@ function alone(client: RawClient, method: string, request: unknown): Promise<str
   const call = client[method as keyof RawClient] as (request: unknown) => Promise<unknown>;
   return statusOf(call(request));
 }
+
+test("founders with a root token close the cluster for nodes without one too", async () => {
+  const { map } = partsOf(cluster.node("n1")).cluster;
+  await expect.poll(() => map.current.access?.mode).toBe("on");
+});
 
 test.each(Object.entries<readonly Case[]>(CASES))(
   "%s lets in exactly those who may",
