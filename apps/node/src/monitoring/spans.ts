@@ -44,11 +44,11 @@ export class Spans {
     const provider = (trace.getTracerProvider() as RegisteredProvider).getDelegate?.();
     return new Promise((resolve) => {
       const cancel = this.#clock.schedule(FLUSH_MS, resolve);
-      const done = (): void => {
+      const finish = (): void => {
         cancel();
         resolve();
       };
-      Promise.resolve(provider?.forceFlush?.()).then(done, done);
+      Promise.resolve(provider?.forceFlush?.()).then(finish, finish);
     });
   }
 
