@@ -150,10 +150,12 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   monitoring?.watch({ cluster, freeBytes: () => ports.fileSystem.freeBytes(dataDir) });
   const closeLog = async (): Promise<void> => {
     tls?.close();
-    await sync
-      .close()
-      .then(data.close)
-      .finally(() => monitoring?.close());
+    try {
+      await sync.close();
+      await data.close();
+    } finally {
+      await monitoring?.close();
+    }
   };
   const node = new RunningNode({
     settings,
