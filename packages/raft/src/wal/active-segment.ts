@@ -143,6 +143,26 @@ export class ActiveSegment {
     }
   }
 
+  /** A durable write covers only its own bytes, so all before them must be synced. */
+  get canWriteDurably(): boolean {
+    return this.isSynced && this.#handle.writeDurably !== undefined;
+  }
+
+  /** Writes and syncs in one step, if {@link ActiveSegment.canWriteDurably}. Otherwise as `sync`. */
+  async writeDurably(encoded: Encoded): Promise<number> {
+    try {
+      const run = () =>
+        this.#handle.writeDurably?.(encoded.bytes, this.#offset) ??
+        Promise.reject(new Error("assertion: the file can be written durably"));
+      const elapsedMs = await this.#watch.time("sync", run);
+      this.#advance(encoded);
+      this.#syncedOffset = this.#offset;
+      return elapsedMs;
+    } catch (error) {
+      throw this.#health.poison("sync", this.#path(), error);
+    }
+  }
+
   /** As {@link ActiveSegment.write}, blocking. */
   writeSync(encoded: Encoded): number {
     try {

@@ -109,8 +109,9 @@ export class AppendQueue {
 
   #enqueue(item: Omit<Item, "resolve" | "reject">): Promise<AppendReceipt> {
     return new Promise((resolve, reject) => {
-      this.#items.push({ ...item, resolve, reject });
-      this.#queuedBytes += item.bytes;
+      const { records, mustSync, bytes, isBarrier } = item;
+      this.#items.push({ records, mustSync, bytes, isBarrier, resolve, reject });
+      this.#queuedBytes += bytes;
       this.#draining ??= this.#drain();
     });
   }
@@ -157,8 +158,15 @@ export class AppendQueue {
     if (refusal !== undefined) throw refusal;
     const { batches, accepted } = collectBatches(items, active.room);
     const encoded = active.encode(batches);
-    const writeMs = batches.length > 0 ? await active.write(encoded) : 0;
-    const syncMs = accepted.some(({ mustSync }) => mustSync) ? await active.sync() : 0;
+    const mustSync = accepted.some((item) => item.mustSync);
+    let writeMs = 0;
+    let syncMs = 0;
+    if (mustSync && batches.length > 0 && active.canWriteDurably) {
+      syncMs = await active.writeDurably(encoded);
+    } else {
+      if (batches.length > 0) writeMs = await active.write(encoded);
+      if (mustSync) syncMs = await active.sync();
+    }
     for (const placed of encoded.placed) this.#deps.onWritten(placed);
     this.#prepareAhead();
     const isDurable = active.isSynced;

@@ -40,9 +40,21 @@ export function readTag(buffer: Buffer, at: number): number {
   return buffer.readUInt8(at + 7);
 }
 
+/** Below this size, as for headers, a loop is faster than making a view and calling zlib. */
+const NATIVE_FROM_BYTES = 64;
+const CRC_TABLE = Int32Array.from(
+  { length: 256 },
+  (_, byte) => ~crc32(Uint8Array.of(byte), 0xffff_ffff),
+);
+
 /** CRC-32 (IEEE) of `[from, to)`, begun with `seed`. */
 export function checksum(buffer: Buffer, from: number, to: number, seed: number): number {
-  return crc32(buffer.subarray(from, to), seed);
+  if (to - from >= NATIVE_FROM_BYTES) return crc32(buffer.subarray(from, to), seed);
+  let sum = ~seed;
+  for (let at = from; at < to; at += 1) {
+    sum = (sum >>> 8) ^ (CRC_TABLE[(sum ^ (buffer[at] as number)) & 255] as number);
+  }
+  return ~sum >>> 0;
 }
 
 /**

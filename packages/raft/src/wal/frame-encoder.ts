@@ -28,7 +28,9 @@ export function encodeFrame(
   frame: Omit<FrameHeader, "bodyBytes"> & { readonly salt: number },
 ): number {
   const bodyBytes = frameBytes(records) - FRAME_OVERHEAD_BYTES;
-  let digest = encodeFrameHeader(buffer, { ...frame, bodyBytes }, at, frame.salt);
+  const { sequence, firstSegment, unsyncedBytes, previousDigest, framesBefore } = frame;
+  const header = { bodyBytes, sequence, firstSegment, unsyncedBytes, previousDigest, framesBefore };
+  let digest = encodeFrameHeader(buffer, header, at, frame.salt);
   let position = at + FRAME_HEADER_BYTES;
   for (const record of records) {
     digest = foldChecksum(digest, encodeRecord(buffer, record, position, frame.salt));

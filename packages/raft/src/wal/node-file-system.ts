@@ -101,6 +101,10 @@ export class NodeFileSystem implements FileSystem {
 class NodeFileHandle implements FileHandle {
   readonly #descriptor: number;
   #isOpen = true;
+  /** The same file, opened with `O_DSYNC`. */
+  #durable: NodeFileHandle | undefined;
+  /** On macOS, `O_DSYNC` does not flush the drive's cache as Node's fdatasync does. */
+  #canOpenDurable = process.platform === "linux";
 
   constructor(descriptor: number) {
     this.#descriptor = descriptor;
@@ -136,6 +140,12 @@ class NodeFileHandle implements FileHandle {
     }
   }
 
+  async writeDurably(chunk: Uint8Array, position: number): Promise<void> {
+    const durable = this.#durable ?? this.#openDurable();
+    await (durable ?? this).write(chunk, position);
+    if (durable === undefined) await this.sync();
+  }
+
   writeSync(chunk: Uint8Array, position: number): void {
     const descriptor = this.#usable();
     for (let done = 0; done < chunk.length; ) {
@@ -159,13 +169,31 @@ class NodeFileHandle implements FileHandle {
   async close(): Promise<void> {
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    await promisify(fs.close)(this.#descriptor);
+    await Promise.all([promisify(fs.close)(this.#descriptor), this.#durable?.close()]);
   }
 
   closeSync(): void {
     if (!this.#isOpen) return;
     this.#isOpen = false;
-    fs.closeSync(this.#descriptor);
+    try {
+      fs.closeSync(this.#descriptor);
+    } finally {
+      this.#durable?.closeSync();
+    }
+  }
+
+  #openDurable(): NodeFileHandle | undefined {
+    if (!this.#canOpenDurable) return undefined;
+    const path = `/proc/self/fd/${this.#usable()}`;
+    try {
+      this.#durable = new NodeFileHandle(
+        fs.openSync(path, fs.constants.O_WRONLY | fs.constants.O_DSYNC),
+      );
+    } catch {
+      // Without /proc or a free descriptor, a write and a sync do the same.
+      this.#canOpenDurable = false;
+    }
+    return this.#durable;
   }
 
   /** A closed number may name another file by now: using it could damage a stranger. */

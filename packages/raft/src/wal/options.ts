@@ -14,6 +14,7 @@ export interface AppendMeasure {
   /** Bytes written, over all batches that shared the write. */
   readonly bytes: number;
   readonly batches: number;
+  /** 0 when write and sync were one step, which counts as the sync. */
   readonly writeMs: number;
   /** 0 when nothing had to be synced. */
   readonly syncMs: number;

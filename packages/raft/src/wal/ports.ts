@@ -28,6 +28,11 @@ export interface FileHandle {
   /** As {@link FileHandle.write}, blocking. */
   writeSync(chunk: Uint8Array, position: number): void;
   /**
+   * Writes `chunk` and resolves once it is on stable storage, in one step where the system can. Says
+   * nothing of earlier writes. A failure counts as that of a sync.
+   */
+  writeDurably?(chunk: Uint8Array, position: number): Promise<void>;
+  /**
    * Resolves once all that was written before the call is on stable storage (fdatasync). After a
    * failure nothing may be assumed of unsynced bytes, whatever a later call says.
    */
