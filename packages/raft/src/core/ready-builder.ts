@@ -1,10 +1,13 @@
 /** Collects the work that has come up since the last time, and hands it out. */
 
 import type { Entry } from "./entry.js";
-import type { Message, PeerMessage } from "./message.js";
+import type { AppendDone, Message, PeerMessage } from "./message.js";
 import type { NodeState } from "./node-state.js";
 import type { AppendTask, ApplyTask, Ready, SoftState } from "./ready.js";
 import type { HardState, Snapshot } from "./storage.js";
+
+/** Optional fields are assigned: spreading them in is several times slower. */
+type Draft<Shape> = { -readonly [Field in keyof Shape]: Shape[Field] };
 
 export class ReadyBuilder {
   readonly #node: NodeState;
@@ -37,13 +40,10 @@ export class ReadyBuilder {
     const node = this.#node;
     const append = this.#takeAppend();
     const apply = this.#takeApply();
-    const ready: Ready = {
-      readStates: node.readStates,
-      messages: node.messages,
-      ...(this.#isSoftStateHandedOut() ? {} : { softState: currentSoftState(node) }),
-      ...(append === undefined ? {} : { append }),
-      ...(apply === undefined ? {} : { apply }),
-    };
+    const ready: Draft<Ready> = { readStates: node.readStates, messages: node.messages };
+    if (!this.#isSoftStateHandedOut()) ready.softState = currentSoftState(node);
+    if (append !== undefined) ready.append = append;
+    if (apply !== undefined) ready.apply = apply;
     if (ready.softState !== undefined) this.#softState = ready.softState;
     node.messages = [];
     node.readStates = [];
@@ -67,14 +67,15 @@ export class ReadyBuilder {
     const previous = this.#hardState;
     node.afterAppend = [];
     this.#hardState = hardState;
-    return {
+    const task: Draft<AppendTask> = {
       entries,
       responses: this.#responses(waiting, snapshot),
       mustSync:
         entries.length > 0 || hardState.term !== previous.term || hardState.vote !== previous.vote,
-      ...(isStateNew ? { hardState } : {}),
-      ...(snapshot === undefined ? {} : { snapshot }),
     };
+    if (isStateNew) task.hardState = hardState;
+    if (snapshot !== undefined) task.snapshot = snapshot;
+    return task;
   }
 
   /**
@@ -87,9 +88,10 @@ export class ReadyBuilder {
     const node = this.#node;
     const hasUnstable = node.log.unstable.hasEntries;
     if (!hasUnstable && snapshot === undefined) return waiting;
-    const last = hasUnstable ? { last: node.log.lastPosition() } : {};
-    const carried = snapshot === undefined ? {} : { snapshot };
-    return [...waiting, { type: "append-done", to: node.id, term: node.term, ...last, ...carried }];
+    const done: Draft<AppendDone> = { type: "append-done", to: node.id, term: node.term };
+    if (hasUnstable) done.last = node.log.lastPosition();
+    if (snapshot !== undefined) done.snapshot = snapshot;
+    return [...waiting, done];
   }
 
   #takeApply(): ApplyTask | undefined {
@@ -117,5 +119,6 @@ function currentSoftState(node: NodeState): SoftState {
 
 function currentHardState(node: NodeState): HardState {
   const { term, vote, log, forgotten } = node;
-  return { term, vote, commit: log.committed, ...(forgotten && { forgotten }) };
+  const commit = log.committed;
+  return forgotten ? { term, vote, commit, forgotten } : { term, vote, commit };
 }

@@ -7,6 +7,7 @@ import type { ResumeMessage, WireMessage } from "./wire/host-message.js";
 
 /** What only a member may ask for. */
 const OF_MEMBERS: ReadonlySet<WireMessage["type"]> = new Set([
+  "notice-request",
   "read-request",
   "transfer-request",
 ] as const);

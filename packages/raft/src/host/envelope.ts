@@ -41,8 +41,26 @@ export type Envelope =
 
 const NONE: Envelope = { kind: "none" };
 
+const SLAB_BYTES = 8 * 1024;
+let slab = new ArrayBuffer(0);
+let slabUsed = 0;
+
+/**
+ * Small entries share a buffer, since allocating one for each is slow. It is not
+ * Node's pool, where a cached entry would keep much short-lived data alive.
+ */
+function allocate(bytes: number): Uint8Array {
+  if (bytes > SLAB_BYTES / 8) return new Uint8Array(bytes);
+  if (slabUsed + bytes > slab.byteLength) {
+    slab = new ArrayBuffer(SLAB_BYTES);
+    slabUsed = 0;
+  }
+  slabUsed += bytes;
+  return new Uint8Array(slab, slabUsed - bytes, bytes);
+}
+
 export function wrapCommand(command: Uint8Array): Uint8Array {
-  const data = new Uint8Array(command.length + 1);
+  const data = allocate(command.length + 1);
   data[0] = COMMAND;
   data.set(command, 1);
   return data;

@@ -15,11 +15,13 @@ import { whyDropped } from "./admission.js";
 import { ByteBudget } from "./byte-budget.js";
 import { DiskPace } from "./disk-pace.js";
 import { RaftHostError } from "./errors.js";
+import type { CommitNotices } from "./group/commit-notices.js";
 import type { GroupContext } from "./group/group-context.js";
 import type { HostedGroup } from "./group/hosted-group.js";
 import { Inbox } from "./inbox.js";
 import { LogWriter, type WriteJob } from "./log-writer.js";
 import { makeRoom } from "./make-room.js";
+import { NoticeTimer } from "./notice-timer.js";
 import type { HostObserver } from "./observer.js";
 import type { ResolvedHostOptions } from "./options.js";
 import { type FrameSender, Outbox } from "./outbox.js";
@@ -53,6 +55,7 @@ export class HostEngine implements GroupContext {
   readonly #observer: HostObserver;
   readonly #inbox: Inbox;
   readonly #outbox: Outbox;
+  readonly #notices: NoticeTimer;
   readonly #writer: LogWriter;
   readonly #ticker: Ticker;
   readonly #space: SpaceWatch | undefined;
@@ -79,6 +82,7 @@ export class HostEngine implements GroupContext {
     this.budget = new ByteBudget(options.maxQueuedProposalBytes);
     this.#inbox = new Inbox(options.maxInboxBytes);
     this.#outbox = new Outbox(transport, options.maxFrameBytes, this.#observer);
+    this.#notices = new NoticeTimer(ports.clock, () => this.#outbox.flush());
     this.#pace = new DiskPace(options.diskStallMs);
     this.#writer = new LogWriter({
       log,
@@ -154,6 +158,7 @@ export class HostEngine implements GroupContext {
 
   /** Takes a group out; what it had still to write is dropped. */
   delete(group: HostedGroup): void {
+    this.#notices.flush();
     if (this.groups.get(group.group) === group) this.groups.delete(group.group);
     this.#dirty.delete(group);
     this.#writer.drop(group.group);
@@ -198,6 +203,7 @@ export class HostEngine implements GroupContext {
   /** No more turns. Resolves when the disk has answered. */
   async stop(): Promise<void> {
     this.#isRunning = false;
+    this.#notices.flush();
     this.#ticker.stop();
     this.#space?.stop();
     for (const group of this.groups.values()) {
@@ -228,6 +234,10 @@ export class HostEngine implements GroupContext {
 
   send(group: HostedGroup, message: WireMessage): void {
     this.#outbox.add(group, message);
+  }
+
+  flushLater(notices: CommitNotices, delayMs: number): void {
+    this.#notices.add(notices, delayMs);
   }
 
   sendSnapshot(group: HostedGroup, message: SnapshotRequest): void {

@@ -82,6 +82,12 @@ export interface GroupOptions
     | "priority"
   > {
   readonly compaction?: CompactionOptions;
+  /**
+   * Milliseconds for which the news of a commit may wait for the group's next message to a follower.
+   * This saves up to half of all messages, and followers apply that much later. `readIndex` is not
+   * slowed; see also `RaftGroup.expectCommits`. @default 0
+   */
+  readonly commitNoticeDelayMs?: number;
 }
 
 /** What an entry may need in a batch beside its data. */
@@ -96,6 +102,8 @@ export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number
   const room = maxBatchBytes - ENTRY_ROOM_BYTES;
   const { compaction, ...limits } = given(options);
   const { maxEntryBytes = Math.min(GROUP_DEFAULTS.maxEntryBytes, room) } = limits;
+  const { commitNoticeDelayMs = 0 } = limits;
+  if (commitNoticeDelayMs !== 0) requirePositive("commitNoticeDelayMs", commitNoticeDelayMs);
   if (maxEntryBytes > room) {
     throw new RangeError(`maxEntryBytes ${maxEntryBytes}, but the log's batches take ${room}`);
   }

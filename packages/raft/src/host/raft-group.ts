@@ -146,6 +146,16 @@ export class RaftGroup {
   }
 
   /**
+   * Says that somebody looks at this member's state machine during the next `forMs` milliseconds, so
+   * that the leader announces commits to it at once, whatever `commitNoticeDelayMs` is. Cheap to repeat.
+   * @throws RangeError when `forMs` is negative or not a number
+   */
+  expectCommits(forMs: number): void {
+    if (!(forMs >= 0)) throw new RangeError(`forMs must be at least 0: ${forMs}`);
+    this.#hosted.expectCommits(forMs);
+  }
+
+  /**
    * Changes who is in the group. Resolves when the change is applied on this host; one of several members
    * then goes through a joint configuration that ends by itself. To be called at the leader; one that
    * removes itself hands over first.

@@ -56,9 +56,11 @@ export class AppendTasks {
       waiting.isDone = true;
       this.#deps.onDone();
     };
-    const base = { group, ...this.#takeState() };
+    const hardState = this.#unwritten;
+    this.#unwritten = undefined;
+    const update = hardState === undefined ? { group, entries } : { group, hardState, entries };
     write({
-      update: { ...base, ...(snapshot && { installSnapshot: snapshot }), entries },
+      update: snapshot === undefined ? update : { ...update, installSnapshot: snapshot },
       mustSync: true,
       // A crash in between repeats the restoring.
       onWritten: snapshot === undefined ? done : () => restore(snapshot, done),

@@ -197,6 +197,7 @@ export class ApplyPipeline {
     }
     this.#lastCommand = batch.lastCommand ?? this.#lastCommand;
     const outcomes = batch.finish(results);
-    for (const [at, entry] of entries.entries()) this.#deps.onEntry(entry, outcomes[at] ?? DONE);
+    let at = 0;
+    for (const entry of entries) this.#deps.onEntry(entry, outcomes[at++] ?? DONE);
   }
 }

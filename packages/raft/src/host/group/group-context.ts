@@ -13,6 +13,7 @@ import type { HostPorts } from "../ports.js";
 import type { SessionTable } from "../session/session-table.js";
 import type { StateMachine } from "../state-machine.js";
 import type { WireMessage } from "../wire/host-message.js";
+import type { CommitNotices } from "./commit-notices.js";
 import type { Compaction } from "./compaction.js";
 import type { HostedGroup } from "./hosted-group.js";
 import type { TimedLease } from "./leader-lease.js";
@@ -27,6 +28,8 @@ export interface GroupContext {
   /** The group has work. */
   markDirty(group: HostedGroup): void;
   send(group: HostedGroup, message: WireMessage): void;
+  /** Has `notices` flushed within `delayMs`. */
+  flushLater(notices: CommitNotices, delayMs: number): void;
   /** Whether there is a way to `peer`, as far as the transport knows. */
   isUp(peer: NodeId): boolean;
   sendSnapshot(group: HostedGroup, message: SnapshotRequest): void;
@@ -52,7 +55,11 @@ export interface GroupParts {
   readonly machine: StateMachine;
   readonly sessions: SessionTable;
   readonly start: GroupStart;
-  readonly limits: { readonly maxAppendBytes: number; readonly maxEntryBytes: number };
+  readonly limits: {
+    readonly maxAppendBytes: number;
+    readonly maxEntryBytes: number;
+    readonly commitNoticeDelayMs?: number;
+  };
   readonly compaction: Compaction;
   /** Undefined when there are none. */
   readonly lease: TimedLease | undefined;

@@ -26,6 +26,7 @@ import { type GroupTalk, isLeaseMessage, isSleepMessage } from "../wire/host-mes
 import { AppendTasks } from "./append-tasks.js";
 import { ApplyPipeline, type PipelineJob } from "./apply-pipeline.js";
 import { createProposals, createReads } from "./call-queues.js";
+import { CommitNotices } from "./commit-notices.js";
 import type { Compaction } from "./compaction.js";
 import type { GroupContext, GroupParts } from "./group-context.js";
 import { toGroupFailure } from "./group-failure.js";
@@ -48,6 +49,7 @@ export class HostedGroup {
   readonly #pipeline: ApplyPipeline;
   readonly #appends: AppendTasks;
   readonly #quiescence: Quiescence;
+  readonly #notices: CommitNotices | undefined;
   readonly #meter: GroupMeter;
   #state: GroupState = "running";
   #failure: RaftHostError | undefined;
@@ -85,6 +87,7 @@ export class HostedGroup {
       isUp: (peer) => context.isUp(peer),
       send: (message) => context.send(this, message),
     });
+    this.#notices = this.#createNotices(parts.limits.commitNoticeDelayMs ?? 0);
     this.#pipeline = new ApplyPipeline({
       machine: parts.machine,
       skipThrough: parts.start.skipThrough,
@@ -139,6 +142,10 @@ export class HostedGroup {
 
   step(message: PeerMessage | GroupTalk): void {
     this.#guard(() => {
+      if (message.type === "notice-request") {
+        this.#notices?.hearRequest(message.from);
+        return;
+      }
       if (isSleepMessage(message)) {
         // Who waits here needs time to pass, be it only to learn that it is up.
         if (message.type === "sleep-response" || !this.#isBusy) {
@@ -163,6 +170,7 @@ export class HostedGroup {
     this.#guard(() => {
       const { core } = this;
       core.tick();
+      this.#notices?.tick();
       this.proposals.expire(nowMs);
       this.reads.tick(core, nowMs);
       this.#handOver.tick(core);
@@ -180,6 +188,12 @@ export class HostedGroup {
 
   get isAsleep(): boolean {
     return this.#quiescence.isAsleep;
+  }
+
+  /** See `RaftGroup.expectCommits`. */
+  expectCommits(forMs: number): void {
+    if (this.#state !== "running") return;
+    this.#notices?.want(Math.ceil(forMs / this.#context.options.tickMs));
   }
 
   /** The process stood still. */
@@ -321,8 +335,10 @@ export class HostedGroup {
   }
 
   #send(message: PeerMessage): void {
+    if (this.#quiescence.holdsBack(message)) return;
     if (message.type === "snapshot-request") this.#context.sendSnapshot(this, message);
-    else if (!this.#quiescence.holdsBack(message)) this.#context.send(this, message);
+    else if (this.#notices === undefined) this.#context.send(this, message);
+    else this.#notices.send(message);
   }
 
   #deliver(message: Message, self: NodeId): void {
@@ -347,6 +363,8 @@ export class HostedGroup {
 
   async #applyConfig(entry: Entry): Promise<void> {
     this.#context.markDirty(this);
+    // A member refuses to take over as leader until it has applied this change.
+    this.#notices?.suspend();
     await this.#handOver.before(entry, this.core, this.#context.options.electionTicks);
     await this.#appends.settleCommit();
     if (this.#state !== "running") return;
@@ -366,10 +384,26 @@ export class HostedGroup {
     this.core.step(task.response);
     this.reads.release(this.core.appliedIndex);
     this.#parts.compaction.consider(this);
-    this.#context.markDirty(this);
+    if (this.hasWork) this.#context.markDirty(this);
   }
 
   // ── inside ───────────────────────────────────────────────────────────────
+
+  #createNotices(delayMs: number): CommitNotices | undefined {
+    if (delayMs === 0) return undefined;
+    const context = this.#context;
+    const notices: CommitNotices = new CommitNotices({
+      core: this.core,
+      requestTicks: context.options.electionTicks,
+      send: (message) => {
+        context.send(this, message);
+        // A request can come up between turns.
+        if (message.type === "notice-request") context.markDirty(this);
+      },
+      flushLater: () => context.flushLater(notices, delayMs),
+    });
+    return notices;
+  }
 
   /** Whether somebody waits for this member, or it for a successor. */
   get #isBusy(): boolean {

@@ -182,10 +182,8 @@ export class Proposals {
       for (const { reject } of batch) reject(error);
       return;
     }
-    const first = proposed.index - batch.length + 1;
-    for (const [offset, queued] of batch.entries()) {
-      this.#add(queued, (first + offset) as LogIndex, proposed.term, nowMs);
-    }
+    let index = proposed.index - batch.length + 1;
+    for (const queued of batch) this.#add(queued, index++ as LogIndex, proposed.term, nowMs);
   }
 
   #add(waiter: Waiter, index: LogIndex, term: number, proposedMs: number): void {

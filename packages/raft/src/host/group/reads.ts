@@ -92,7 +92,7 @@ export class Reads {
     // Of an earlier asking, or answered already.
     if (round === undefined) return;
     this.#rounds.delete(context);
-    this.#confirmed.push({ index, ...round });
+    this.#confirmed.push({ index, askedMs: round.askedMs, waiters: round.waiters });
     this.release(applied);
   }
 

@@ -79,6 +79,7 @@ const message: fc.Arbitrary<WireMessage> = fc.oneof(
   fc.tuple(base, term, count).map(([ends, term, readPosition]) => {
     return { type: "heartbeat-response", ...ends, term, readPosition };
   }),
+  base.map((ends) => ({ type: "notice-request", ...ends })),
   fc.tuple(base, term).map(([ends, term]) => ({ type: "timeout-now", ...ends, term })),
   fc.tuple(base, term, index).map(([ends, term, index]) => {
     return { type: "sleep-request", ...ends, term, index };

@@ -40,8 +40,13 @@ export interface LeaseMessage extends Addressed {
   readonly promiseMs: number;
 }
 
+/** Somebody waits for commits at the sender, so its leader is not to delay commit notices. */
+interface NoticeRequest extends Addressed {
+  readonly type: "notice-request";
+}
+
 /** What only hosts say about a group. */
-export type GroupTalk = SleepMessage | LeaseMessage;
+export type GroupTalk = SleepMessage | LeaseMessage | NoticeRequest;
 
 export type WireMessage = PeerMessage | GroupTalk | ResumeMessage;
 

@@ -34,6 +34,7 @@ export const MESSAGE_CODES = {
   "resume-response": 18,
   "lease-request": 19,
   "lease-response": 20,
+  "notice-request": 21,
 } as const satisfies Record<WireMessage["type"], number>;
 
 const ENTRY_TYPES: readonly EntryType[] = ["normal", "config-change", "single-config-change"];
@@ -71,6 +72,7 @@ export function writeMessageBody(writer: ByteWriter, message: WireMessage): void
       writer.varint(message.readPosition);
       return;
     case "timeout-now":
+    case "notice-request":
       return;
     case "transfer-request":
       writer.varint(message.transferee);
@@ -190,6 +192,8 @@ function readHostBody(
       const round = reader.varint();
       return { type, from, to, term, round, promiseMs: reader.varint() };
     }
+    case 21:
+      return { type: "notice-request", from, to };
     default:
       return undefined;
   }
@@ -280,7 +284,7 @@ function readAppend(reader: ByteReader, ends: Ends): AppendRequest {
     const type = readEntryType(reader);
     entryTerm += reader.varint();
     const index = (previous.index + offset) as LogIndex;
-    entries.push({ type, term: entryTerm as Term, index, data: reader.sizedBytes() });
+    entries.push({ term: entryTerm as Term, index, type, data: reader.sizedBytes() });
   }
   return { type: "append-request", from: ends.from, to: ends.to, term, previous, commit, entries };
 }

@@ -1,0 +1,105 @@
+/**
+ * Holds back the two messages that nobody usually waits for: a leader's append without entries,
+ * which only announces the commit index, and a follower's repeated acknowledgement, which answers
+ * it. The group's next message to that peer replaces the held one or takes it along. Otherwise it
+ * is sent after `commitNoticeDelayMs`. To the protocol this is a network that delays or loses a
+ * message, so safety does not depend on anything here.
+ *
+ * A follower where somebody does wait for commits says so with a `notice-request` in every tick,
+ * and is then notified at once.
+ *
+ * Bound: one held message and one request per member.
+ */
+
+import type { NodeId } from "../../core/ids.js";
+import type { AppendResponse, PeerMessage } from "../../core/message.js";
+import type { RaftCore } from "../../core/raft-core.js";
+import type { WireMessage } from "../wire/host-message.js";
+
+export interface CommitNoticesDeps {
+  readonly core: Pick<RaftCore, "id" | "leader">;
+  /** Ticks for which a leader honours a request. */
+  readonly requestTicks: number;
+  readonly send: (message: WireMessage) => void;
+  /** Asks for a call of {@link CommitNotices.flush} within the delay. */
+  readonly flushLater: () => void;
+}
+
+export class CommitNotices {
+  readonly #deps: CommitNoticesDeps;
+  /** Slots are emptied and not deleted, which would rebuild the table again and again. */
+  readonly #held = new Map<NodeId, PeerMessage | undefined>();
+  /** The tick until which each follower wants notices at once. */
+  readonly #requests = new Map<NodeId, number>();
+  #acknowledged: AppendResponse | undefined;
+  #ticks = 0;
+  #wantedUntil = 0;
+  #suspendedUntil = 0;
+
+  constructor(deps: CommitNoticesDeps) {
+    this.#deps = deps;
+  }
+
+  /** Sends a message or holds it. Messages to one peer keep their order. */
+  send(message: PeerMessage): void {
+    const held = this.#held.get(message.to);
+    if (held !== undefined && held.type !== message.type) this.#deps.send(held);
+    if (this.#canWait(message)) {
+      this.#held.set(message.to, message);
+      this.#deps.flushLater();
+      return;
+    }
+    if (held !== undefined) this.#held.set(message.to, undefined);
+    if (message.type === "append-response") this.#acknowledged = message;
+    this.#deps.send(message);
+  }
+
+  /** Sends all that is held. */
+  flush(): void {
+    for (const held of this.#held.values()) if (held !== undefined) this.#deps.send(held);
+    this.#held.clear();
+  }
+
+  /** Holds nothing for a while. */
+  suspend(): void {
+    this.#suspendedUntil = this.#ticks + this.#deps.requestTicks;
+    this.flush();
+  }
+
+  /** Somebody waits for commits on this member during the next `ticks`. */
+  want(ticks: number): void {
+    if (this.#wantedUntil <= this.#ticks) this.#request();
+    this.#wantedUntil = Math.max(this.#wantedUntil, this.#ticks + ticks + 1);
+  }
+
+  /** Somebody waits for commits on `member`. */
+  hearRequest(member: NodeId): void {
+    if (!this.#requests.has(member)) this.flush();
+    this.#requests.set(member, this.#ticks + this.#deps.requestTicks);
+  }
+
+  tick(): void {
+    this.#ticks += 1;
+    if (this.#ticks < this.#wantedUntil) this.#request();
+    for (const [member, until] of this.#requests) {
+      if (until <= this.#ticks) this.#requests.delete(member);
+    }
+  }
+
+  #request(): void {
+    const { id, leader } = this.#deps.core;
+    if (leader === undefined || leader === id) return;
+    this.#deps.send({ type: "notice-request", from: id, to: leader });
+  }
+
+  #canWait(message: PeerMessage): boolean {
+    if (this.#ticks < this.#suspendedUntil) return false;
+    if (message.type === "append-request") {
+      return message.entries.length === 0 && !this.#requests.has(message.to);
+    }
+    if (message.type !== "append-response" || message.rejectedHint !== undefined) return false;
+    const last = this.#acknowledged;
+    if (last === undefined || last.rejectedHint !== undefined) return false;
+    return last.to === message.to && last.term === message.term && last.index === message.index;
+  }
+}
