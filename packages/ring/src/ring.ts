@@ -70,7 +70,7 @@ export class Ring {
     return place === undefined ? undefined : this.nodes[place];
   }
 
-  /** The id of the node that owns a key, by its routing key; undefined on an empty ring. No allocation. */
+  /** The id of the node that owns a key, by its routing key; undefined on an empty ring. */
   ownerOf(key: string | Uint8Array): string | undefined {
     return this.#ownerAt(hashKey(key, hash));
   }

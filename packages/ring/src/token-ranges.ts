@@ -49,7 +49,7 @@ export class TokenRanges {
     return this.starts.length;
   }
 
-  /** The number of the range that a key falls into, from 0. No allocation. */
+  /** The number of the range that a key falls into, from 0. */
   rangeOf(key: string | Uint8Array): number {
     return this.#rangeAt(hashKey(key, hash));
   }

@@ -5,6 +5,7 @@
  */
 
 import { TextEncoder } from "node:util";
+import { KeyHasher } from "./key-hasher.js";
 import { routingKeyEnd, routingKeyStart } from "./routing-key.js";
 import { U64 } from "./u64.js";
 import { xxh64 } from "./xxh64.js";
@@ -29,12 +30,12 @@ export function tokenOf(key: string | Uint8Array): Token {
   return join(scratch);
 }
 
-/** The same without an allocation for keys of up to 4 KiB. */
+/** The same, as two halves. */
 export function hashKey(key: string | Uint8Array, into: U64): U64 {
   const bytes = typeof key === "string" ? encode(key) : key;
   const length = typeof key === "string" ? encodedBytes : key.length;
   const start = routingKeyStart(bytes, length);
-  return xxh64(bytes, start, routingKeyEnd(bytes, start, length), 0, into);
+  return keyHasher.hash(bytes, start, routingKeyEnd(bytes, start, length), into);
 }
 
 /** The hash of a whole name, braces and all, under a seed. */
@@ -55,6 +56,7 @@ const SCRATCH_BYTES = 4096;
 /** Bytes that one UTF-16 unit may take in UTF-8. */
 const MAX_BYTES_PER_UNIT = 3;
 
+const keyHasher = new KeyHasher();
 const scratch = new U64();
 const buffer = new Uint8Array(SCRATCH_BYTES);
 const encoder = new TextEncoder();

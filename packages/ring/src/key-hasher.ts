@@ -1,0 +1,40 @@
+/**
+ * Hashes keys with xxhash-wasm. Its module loads asynchronously, from the first key on. Until then,
+ * and where there is no WebAssembly, `xxh64.ts` computes the same hashes.
+ */
+
+import xxhash from "xxhash-wasm";
+import type { U64 } from "./u64.js";
+import { xxh64 } from "./xxh64.js";
+
+/** The module's memory grows to its largest input and never shrinks. This much fits as it is. */
+const MAX_WASM_BYTES = 65_536;
+
+export class KeyHasher {
+  readonly #halves = new DataView(new ArrayBuffer(8));
+  #wasm: ((bytes: Uint8Array) => bigint) | undefined;
+  #loading: Promise<boolean> | undefined;
+
+  /** Resolves with whether WebAssembly is used from now on. */
+  load(): Promise<boolean> {
+    this.#loading ??= xxhash().then(
+      (module) => {
+        this.#wasm = (bytes) => module.h64Raw(bytes);
+        return true;
+      },
+      () => false,
+    );
+    return this.#loading;
+  }
+
+  /** XXH64 of `bytes[from..to)` with seed 0. */
+  hash(bytes: Uint8Array, from: number, to: number, into: U64): U64 {
+    if (this.#wasm === undefined || to - from > MAX_WASM_BYTES) {
+      void this.load();
+      return xxh64(bytes, from, to, 0, into);
+    }
+    const part = to - from === bytes.length ? bytes : bytes.subarray(from, to);
+    this.#halves.setBigUint64(0, this.#wasm(part));
+    return into.setHalves(this.#halves.getInt32(0), this.#halves.getInt32(4));
+  }
+}
