@@ -1,7 +1,7 @@
 /** The life of one call: its deadline, the caller's signal and the client's close, as one signal. */
 
 import { onAbort } from "@titan/platform";
-import type { Clock } from "./ports.js";
+import type { Clock, Connection, UnaryCalls } from "./ports.js";
 
 /** Why a call was ended from this side. `"answered"`: by another try, which was made beside it. */
 export type ScopeEndKind = "timeout" | "aborted" | "closed" | "answered";
@@ -35,7 +35,11 @@ export class ScopeEnd extends Error {
  * it frees the timer and the listener.
  */
 export class CallScope {
-  private readonly controller = new AbortController();
+  /** Made when first asked for: a signal would be a third of the cost of a pipelined call. */
+  #controller: AbortController | undefined;
+  #end: ScopeEnd | undefined;
+  /** Told when the call is to end. It serves the one try under way in place of the signal. */
+  onEnd: ((reason: ScopeEnd) => void) | undefined;
   private deadlineMs = 0;
   private lookMs = 0;
   /** When the next look is due. */
@@ -61,12 +65,14 @@ export class CallScope {
 
   /** Fires when the call is to end; its reason is a {@link ScopeEnd}. */
   get signal(): AbortSignal {
-    return this.controller.signal;
+    this.#controller ??= new AbortController();
+    if (this.#end !== undefined) this.#controller.abort(this.#end);
+    return this.#controller.signal;
   }
 
   /** Why the call is to end; `undefined` while it is not. */
   get end(): ScopeEnd | undefined {
-    return this.controller.signal.aborted ? (this.controller.signal.reason as ScopeEnd) : undefined;
+    return this.#end;
   }
 
   /** Milliseconds until the deadline. */
@@ -85,9 +91,10 @@ export class CallScope {
   /** Begins the deadline anew: `timeoutMs` from now. @param firstLookMs from now to the first look */
   arm(firstLookMs: number = firstLookOf(this.timeoutMs)): void {
     this.cancelTimer?.();
-    this.deadlineMs = this.clock.monotonicMs() + this.timeoutMs;
+    const nowMs = this.clock.monotonicMs();
+    this.deadlineMs = nowMs + this.timeoutMs;
     this.lookMs = firstLookMs;
-    this.wake(this.timeoutMs);
+    this.wake(this.timeoutMs, nowMs);
   }
 
   /** Stops the deadline, for as long as it is the caller who takes the time. */
@@ -99,11 +106,11 @@ export class CallScope {
   /** Settles as `promise` does, or rejects with the {@link ScopeEnd} when that comes first. */
   race<T>(promise: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      const onEnd = (): void => reject(this.controller.signal.reason as ScopeEnd);
-      if (this.controller.signal.aborted) onEnd();
-      else this.controller.signal.addEventListener("abort", onEnd, { once: true });
+      const onEnd = (): void => reject(this.signal.reason as ScopeEnd);
+      if (this.signal.aborted) onEnd();
+      else this.signal.addEventListener("abort", onEnd, { once: true });
       promise.then(resolve, reject).finally(() => {
-        this.controller.signal.removeEventListener("abort", onEnd);
+        this.signal.removeEventListener("abort", onEnd);
       });
     });
   }
@@ -124,12 +131,12 @@ export class CallScope {
 
   /** Ends the call because the client closes. */
   close(): void {
-    this.controller.abort(new ScopeEnd("closed"));
+    this.#abort(new ScopeEnd("closed"));
   }
 
   /** Ends the call because a try beside it got `answer`, which is the cause of the {@link ScopeEnd}. */
   answer(answer: unknown): void {
-    this.controller.abort(new ScopeEnd("answered", { cause: answer }));
+    this.#abort(new ScopeEnd("answered", { cause: answer }));
   }
 
   /** Whether another try is under way beside the call. */
@@ -158,16 +165,23 @@ export class CallScope {
     this.open.delete(this);
   }
 
+  #abort(reason: ScopeEnd): void {
+    if (this.#end !== undefined) return;
+    this.#end = reason;
+    this.onEnd?.(reason);
+    this.#controller?.abort(reason);
+  }
+
   /** One timer does for the looks and the deadline. */
-  private wake(leftMs: number): void {
-    this.lookAtMs = this.clock.monotonicMs() + this.lookMs;
+  private wake(leftMs: number, nowMs = this.clock.monotonicMs()): void {
+    this.lookAtMs = nowMs + this.lookMs;
     this.cancelTimer = this.clock.schedule(Math.min(leftMs, this.lookMs), this.onTimer);
   }
 
   private readonly onTimer = (): void => {
     const leftMs = this.remainingMs();
     if (leftMs <= 0) {
-      this.controller.abort(new ScopeEnd("timeout"));
+      this.#abort(new ScopeEnd("timeout"));
       return;
     }
     // Who stood still has neither sent nor read anything meanwhile, so only the next look can tell who is silent.
@@ -181,8 +195,30 @@ export class CallScope {
     const reason: unknown = this.userSignal?.reason;
     // A scope within another one ends for the same reason.
     const isOuter = reason instanceof ScopeEnd;
-    this.controller.abort(isOuter ? reason : new ScopeEnd("aborted", { cause: reason }));
+    this.#abort(isOuter ? reason : new ScopeEnd("aborted", { cause: reason }));
   };
+}
+
+/** What ends a try. */
+export type CallEnd = AbortSignal | CallScope;
+
+export function signalOf(end: CallEnd): AbortSignal {
+  return end instanceof CallScope ? end.signal : end;
+}
+
+/** A connection of this package, which takes the scope and asks for its signal only if it needs one. */
+interface ScopedConnection extends Connection {
+  readonly takesScopes: true;
+  call<M extends keyof UnaryCalls>(
+    method: M,
+    request: UnaryCalls[M][0],
+    end: CallEnd,
+    timeLeftMs: number,
+  ): Promise<UnaryCalls[M][1]>;
+}
+
+export function takesScopes(connection: Connection): connection is ScopedConnection {
+  return "takesScopes" in connection;
 }
 
 /** Two thirds of the time are left for a try elsewhere. */

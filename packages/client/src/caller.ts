@@ -4,7 +4,7 @@ import { isAbortSignal } from "@titan/platform";
 import { Attempts, type CallContext, closedError } from "./attempts.js";
 import { keyOf, leaderKeyOf } from "./call-key.js";
 import { CallLimiter } from "./call-limiter.js";
-import { CallScope } from "./call-scope.js";
+import { CallScope, takesScopes } from "./call-scope.js";
 import { ClusterIdentity } from "./cluster-identity.js";
 import { EndpointPool } from "./endpoint-pool.js";
 import { ClientError, isClientError } from "./errors.js";
@@ -226,7 +226,9 @@ export class Caller {
         const route = routing instanceof Promise ? await routing : routing;
         try {
           const { connection } = route;
-          const answer = await connection.call(method, request, scope.signal, scope.remainingMs());
+          const answer = await (takesScopes(connection)
+            ? connection.call(method, request, scope, scope.remainingMs())
+            : connection.call(method, request, scope.signal, scope.remainingMs()));
           attempts.succeeded(route);
           return { answer, endpoint: route.link.endpoint.address, attempts: attempts.tries };
         } catch (error) {

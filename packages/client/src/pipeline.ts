@@ -8,7 +8,7 @@
  *
  * Large values go by calls of their own: in a stream they would hold up what is behind them.
  */
-import { isError, nextTick } from "@titan/platform";
+import { isError, nextTick, onAbort } from "@titan/platform";
 import type {
   DeepPartial,
   PipelineAnswer,
@@ -16,6 +16,7 @@ import type {
   PipelineRequest,
   PipelineResponse,
 } from "@titan/proto";
+import { type CallEnd, CallScope } from "./call-scope.js";
 import { bytesOnTheWire } from "./pipeline-bytes.js";
 import { type Clock, type OnLeader, RpcFailure } from "./ports.js";
 import { traceparentOf } from "./traceparent.js";
@@ -59,6 +60,8 @@ interface Waiting {
   readonly bytes: number;
   readonly timeoutMs: number;
   isSent: boolean;
+  /** Stops listening to the signal, if the call has one. */
+  unlisten: () => void;
   resolve(answer: unknown): void;
   reject(error: Error): void;
 }
@@ -127,22 +130,13 @@ export class Pipeline {
   /** Whether the server has said that it is stopping. */
   isServerStopping = false;
 
-  /** @throws RpcFailure, {@link UseUnaryCall}; the reason of `signal` when that fires */
-  call(call: PipelinedCall, signal: AbortSignal, timeLeftMs: number): Promise<unknown> {
+  /** @throws RpcFailure, {@link UseUnaryCall}; the reason of `end` when that comes */
+  call(call: PipelinedCall, end: CallEnd, timeLeftMs: number): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      signal.throwIfAborted();
+      if (!(end instanceof CallScope)) end.throwIfAborted();
+      else if (end.end !== undefined) throw end.end;
       const id = this.nextId;
       this.nextId += 1;
-      const stop = (): void => {
-        if (waiting.isSent) this.givenUp += 1;
-        this.settled(id);
-        reject(signal.reason as Error);
-      };
-      const done = (): void => {
-        signal.removeEventListener("abort", stop);
-        this.settled(id);
-      };
-      signal.addEventListener("abort", stop, { once: true });
       const bytes = bytesOnTheWire(call);
       const timeoutMs = Math.min(LONGEST_MS, Math.max(1, Math.ceil(timeLeftMs)));
       const waiting: Waiting = {
@@ -151,15 +145,12 @@ export class Pipeline {
         bytes,
         timeoutMs,
         isSent: false,
-        resolve: (answer) => {
-          done();
-          resolve(answer);
-        },
-        reject: (error) => {
-          done();
-          reject(error);
-        },
+        unlisten: nothing,
+        resolve,
+        reject,
       };
+      if (end instanceof CallScope) end.onEnd = (reason) => this.#giveUp(waiting, reason);
+      else waiting.unlisten = onAbort(end, () => this.#giveUp(waiting, end.reason as Error));
       this.cancelIdle();
       this.cancelIdle = nothing;
       this.waiting.set(id, waiting);
@@ -176,7 +167,15 @@ export class Pipeline {
     if (this.waiting.size === 0) this.finish();
   }
 
-  private settled(id: number): void {
+  #giveUp(waiting: Waiting, reason: Error): void {
+    if (!this.waiting.has(waiting.id)) return;
+    if (waiting.isSent) this.givenUp += 1;
+    this.settled(waiting);
+    waiting.reject(reason);
+  }
+
+  private settled({ id, unlisten }: Waiting): void {
+    unlisten();
     this.waiting.delete(id);
     // Where nothing can be sent, what was given up must not pile up.
     if (this.queue.length > 2 * this.waiting.size + SPARE_ENTRIES) {
@@ -254,6 +253,7 @@ export class Pipeline {
       this.givenUp -= 1;
       return;
     }
+    this.settled(waiting);
     if (answer?.$case === "failure") waiting.reject(failureOf(answer.value));
     else if (answer?.$case === "tooLarge") waiting.reject(new UseUnaryCall("too-large"));
     else if (answer?.$case === waiting.call.$case) waiting.resolve(answer.value);
@@ -265,7 +265,9 @@ export class Pipeline {
     this.isServerStopping = true;
     this.isDraining = true;
     for (const waiting of this.waiting.values()) {
-      if (!waiting.isSent) waiting.reject(neverSent("the server is stopping"));
+      if (waiting.isSent) continue;
+      this.settled(waiting);
+      waiting.reject(neverSent("the server is stopping"));
     }
     this.wakeSoon();
   }
@@ -277,6 +279,7 @@ export class Pipeline {
       error instanceof RpcFailure && error.status === UNIMPLEMENTED && !this.hasHeard;
     const failure = this.failureOfSent(error);
     for (const waiting of this.waiting.values()) {
+      this.settled(waiting);
       if (isUnknown) waiting.reject(new UseUnaryCall("not-supported"));
       else waiting.reject(waiting.isSent ? failure : neverSent("the stream has ended"));
     }
