@@ -27,7 +27,13 @@ import type { FetchPage } from "./shard-cursor.js";
 import { ShardReads } from "./shard-reads.js";
 import { ShardRoutes } from "./shard-routes.js";
 import { ShardTable } from "./shard-table.js";
-import { type AnswerTo, type Body, ShardWrites, type WriteCall } from "./shard-writes.js";
+import {
+  type AnswerTo,
+  type Body,
+  type Located,
+  ShardWrites,
+  type WriteCall,
+} from "./shard-writes.js";
 import { endOf, type SharedEnd } from "./shared-end.js";
 import { type Watch, type WatchDeps, type WatchRequest, watchShards } from "./watch.js";
 
@@ -53,9 +59,6 @@ export const LINEARIZABLE: ReadLevel = {
   maxStalenessMs: 0,
   atLeast: new Map(),
 };
-
-/** What one shard answered. */
-export type Located<Answer> = Answer & { readonly shard: number };
 
 /** Bytes of pages that a scan holds for all shards together, about. */
 const SCAN_BYTES = 4 * 1024 * 1024;
@@ -134,7 +137,7 @@ export class Router {
       const what = { keyspace: keyspace.number, keys: [key] };
       const [entry] = await this.#reads.read(shard, what, freshness, limits);
       if (entry === undefined) throw new Error("assertion: an entry for each key");
-      return { ...entry, shard };
+      return { shard, ...entry };
     }
     const read = await this.#gets.get(shard, keyspace.number, key, limits);
     this.#checkAtLeast(level, shard, read.shardRevision);
@@ -222,7 +225,7 @@ export class Router {
         ? { ...operation, ttlMs: this.#ttl(operation.ttlMs, call) }
         : operation;
     const [shard = 0] = shards;
-    const answer = await this.#writes.write(
+    return this.#writes.write(
       shard,
       {
         ...body,
@@ -233,7 +236,6 @@ export class Router {
       call.writeId,
       call.limits,
     );
-    return { ...answer, shard };
   }
 
   /**
@@ -343,9 +345,7 @@ export class Router {
     { writeId, limits }: WriteCall,
   ): Promise<Located<AnswerTo<Command["type"]>>> {
     const shard = this.#table.shardOf(key);
-    return this.#writes
-      .write(shard, body, writeId, limits)
-      .then((answer) => ({ ...answer, shard }));
+    return this.#writes.write(shard, body, writeId, limits);
   }
 
   #ttl(ttlMs: number, { keyspace }: WriteCall): number {

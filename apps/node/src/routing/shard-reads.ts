@@ -32,7 +32,7 @@ export class ShardReads {
     const { access, attempts } = this.#deps;
     const attempt = (node: number, left: CallLimits) =>
       access.read(node, shard, what, freshness, left);
-    return attempts.run({ shard, ...kindOf(freshness), attempt }, limits);
+    return attempts.run({ shard, kind: kindOf(freshness), isRepeatable: true, attempt }, limits);
   }
 
   scan(
@@ -44,10 +44,10 @@ export class ShardReads {
     const { access, attempts } = this.#deps;
     const attempt = (node: number, left: CallLimits) =>
       access.scan(node, shard, what, freshness, left);
-    return attempts.run({ shard, ...kindOf(freshness), attempt }, limits);
+    return attempts.run({ shard, kind: kindOf(freshness), isRepeatable: true, attempt }, limits);
   }
 }
 
 function kindOf({ type }: Freshness) {
-  return { kind: type === "stale" ? "stale-read" : "read", isRepeatable: true } as const;
+  return type === "stale" ? "stale-read" : "read";
 }

@@ -25,6 +25,9 @@ export interface WriteCall {
   readonly limits: CallLimits;
 }
 
+/** What one shard answered. */
+export type Located<Answer> = Answer & { readonly shard: number };
+
 export type Body = ShardCommand["body"];
 /** What comes of a command of a type. */
 export type AnswerTo<Type extends Body["type"]> = Extract<ShardAnswer, { readonly type: Type }>;
@@ -58,36 +61,31 @@ export class ShardWrites {
     body: Command,
     writeId: WriteId | undefined,
     limits: CallLimits,
-  ): Promise<AnswerTo<Command["type"]>> {
-    const isRepeatable = writeId !== undefined || REPEATABLE.has(body.type);
+  ): Promise<Located<AnswerTo<Command["type"]>>> {
+    const { type } = body;
+    const isRepeatable = writeId !== undefined || REPEATABLE.has(type);
     const command = encodeCommand({ body, atMs: 0, writeId });
-    return this.#propose(shard, command, isRepeatable, limits).then((bytes) => {
+    const toAnswer = (bytes: Uint8Array) => {
       const answer = decodeResult(bytes);
-      if (answer.type !== body.type) throw new Error(`assertion: a result of a ${body.type}`);
-      return answer as AnswerTo<Command["type"]>;
-    });
-  }
-
-  #propose(
-    shard: number,
-    command: Uint8Array,
-    isRepeatable: boolean,
-    limits: CallLimits,
-  ): Promise<Uint8Array> {
+      if (answer.type !== type) throw new Error(`assertion: a result of a ${type}`);
+      return { shard, ...(answer as AnswerTo<Command["type"]>) };
+    };
     const { view, access, routes, clock } = this.#deps;
     const replica = view.replica(shard);
     const isHere = replica?.isLeader === true;
     const node = isHere || isRepeatable ? view.nodeNumber : routes.likelyLeader(shard);
     if (node === undefined || (node === view.nodeNumber && !isHere)) {
-      return this.#search(shard, { command, isRepeatable }, limits);
+      return this.#search(shard, { command, isRepeatable }, limits).then(toAnswer);
     }
     // The shortest ways, with nothing around them that is needed only when they fail.
     const startedMs = clock.monotonicMs();
     const done = isHere
       ? replica.propose(command, limits)
       : access.propose(node, shard, command, limits);
-    return done.catch((error: unknown) =>
-      this.#search(shard, { command, isRepeatable }, limits, { node, error, startedMs }),
+    return done.then(toAnswer, (error: unknown) =>
+      this.#search(shard, { command, isRepeatable }, limits, { node, error, startedMs }).then(
+        toAnswer,
+      ),
     );
   }
 
