@@ -26,6 +26,7 @@ import {
   createClient,
 } from "nice-grpc";
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
+import { type CallEnd, signalOf } from "./call-scope.js";
 import { ConnectionCredentials, isUnauthenticated } from "./connection-credentials.js";
 import type { ResolvedCredentials } from "./credential-options.js";
 import { Credentials } from "./credentials.js";
@@ -175,6 +176,7 @@ function isPipelined(method: keyof UnaryCalls): method is PipelinedMethod {
 type Rpc = Client<{ name: string; fullName: string; methods: Methods }>;
 
 class GrpcConnection implements Connection {
+  readonly takesScopes = true;
   private readonly rpc: Rpc;
   private closed = false;
   private readonly stream: PipelineStream;
@@ -208,21 +210,22 @@ class GrpcConnection implements Connection {
   call<M extends keyof UnaryCalls>(
     method: M,
     request: UnaryCalls[M][0],
-    signal: AbortSignal,
+    end: CallEnd,
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
     const isAlone = !this.options.pipelining || this.isUnaryOnly || !isPipelined(method);
-    if (isAlone) return this.callAlone(method, request, signal, timeLeftMs);
+    if (isAlone) return this.callAlone(method, request, signalOf(end), timeLeftMs);
     const call = { $case: method, value: request } as PipelinedCall;
-    if (!isSmall(call)) return this.callAlone(method, request, signal, timeLeftMs);
+    if (!isSmall(call)) return this.callAlone(method, request, signalOf(end), timeLeftMs);
     const { authorization } = this.credentials;
     return this.currentPipeline(authorization)
-      .call(call, signal, timeLeftMs)
+      .call(call, end, timeLeftMs)
       .catch((error: unknown) => {
-        if (isUnauthenticated(error)) return this.credentials.fail(error, authorization, signal);
+        if (isUnauthenticated(error))
+          return this.credentials.fail(error, authorization, signalOf(end));
         if (!(error instanceof UseUnaryCall)) throw error;
         if (error.why === "not-supported") this.isUnaryOnly = true;
-        return this.callAlone(method, request, signal, timeLeftMs);
+        return this.callAlone(method, request, signalOf(end), timeLeftMs);
       }) as Promise<UnaryCalls[M][1]>;
   }
 

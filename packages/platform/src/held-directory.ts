@@ -119,7 +119,14 @@ export class HeldDirectory<Files extends HoldingFileSystem> {
   /** What is written to a file without a name is lost when it is closed: no sync may call it durable. */
   private watched(file: Synced, path: unknown): Synced {
     if (this.toSystem(path) === path) return file;
-    const { sync, syncSync } = file;
+    const { sync, syncSync, writeDurably } = file;
+    if (writeDurably !== undefined) {
+      file.writeDurably = async (chunk, position) => {
+        const beganAtMs = performance.now();
+        await writeDurably.call(file, chunk, position);
+        this.assertThere(beganAtMs);
+      };
+    }
     file.sync = async () => {
       const beganAtMs = performance.now();
       await sync.call(file);
@@ -163,6 +170,7 @@ export class HeldDirectory<Files extends HoldingFileSystem> {
 interface Synced {
   sync: () => Promise<void>;
   syncSync: () => void;
+  writeDurably?: (chunk: Uint8Array, position: number) => Promise<void>;
 }
 
 /** By its shape: where tests run in a realm of their own, those of the file system are of another. */

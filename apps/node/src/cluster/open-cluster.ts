@@ -114,6 +114,8 @@ const MIB = 1024 * 1024;
 const LEAST_FRAME_BYTES = 32 * MIB;
 /** What a frame may hold beside the largest entry. */
 const FRAME_ROOM_BYTES = MIB;
+/** How much later a follower that nobody reads from or watches may apply a write. */
+const COMMIT_NOTICE_DELAY_MS = 20;
 
 /** What comes into being one after the other, while others hold on to it already. */
 interface Late {
@@ -192,7 +194,7 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
         commands: (through) => latestCommands(init.log.storage(groupOfShard(shard)), through),
         isMemoryFull: () => keyMemory.isFull || reports.hasFullPeer(shard),
         refusalOf: (bytes) => reports.diskRefusalOf(shard, bytes) ?? quotas.refusalOf(shard, bytes),
-        group: { maxEntryBytes: init.maxEntryBytes },
+        group: { commitNoticeDelayMs: COMMIT_NOTICE_DELAY_MS, maxEntryBytes: init.maxEntryBytes },
         options: { recentValues, ...init.shard },
         onStalled: (error) => logger.error({ error, shard }, "a full disk holds up a replica"),
       }),

@@ -286,6 +286,7 @@ class RaftShardReplica implements OpenShardReplica {
       return { type: "changes", changes: [], progress: machine.appliedIndex };
     }
     checkLimits(limits);
+    this.group.expectCommits(waitMs);
     const isThere = (): boolean => machine.history.floor > from || machine.latestChange > from;
     if (!isThere() && waitMs > 0) {
       const delayMs = Math.min(waitMs, limits.timeoutMs);

@@ -54,6 +54,7 @@ export class ReadBarrier {
       await unlessCancelled(this.#prove(limits.timeoutMs), limits, "not-applied");
       return;
     }
+    this.#group.expectCommits(limits.timeoutMs);
     const { maxStalenessMs, atLeast } = freshness;
     if (maxStalenessMs > 0 && this.stalenessMs > maxStalenessMs) {
       await this.#refresh(maxStalenessMs, limits);
