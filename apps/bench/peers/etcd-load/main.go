@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/pkg/transport"
 )
 
 func main() {
@@ -26,14 +27,22 @@ func main() {
 	connections := flag.Int("connections", 4, "connections that the callers share")
 	seconds := flag.Float64("seconds", 3, "how long")
 	bytes := flag.Int("bytes", 128, "of a value")
+	ca := flag.String("ca", "", "file of the certificate authority; turns TLS on")
+	user := flag.String("user", "", "name:password")
 	flag.Parse()
+
+	config := clientv3.Config{Endpoints: strings.Split(*endpoints, ","), DialTimeout: 5 * time.Second}
+	config.Username, config.Password, _ = strings.Cut(*user, ":")
+	if *ca != "" {
+		var err error
+		if config.TLS, err = (transport.TLSInfo{TrustedCAFile: *ca}).ClientConfig(); err != nil {
+			log.Fatal(err)
+		}
+	}
 
 	clients := make([]*clientv3.Client, min(*connections, *callers))
 	for at := range clients {
-		client, err := clientv3.New(clientv3.Config{
-			Endpoints:   strings.Split(*endpoints, ","),
-			DialTimeout: 5 * time.Second,
-		})
+		client, err := clientv3.New(config)
 		if err != nil {
 			log.Fatal(err)
 		}

@@ -21,14 +21,15 @@ const ETCD3 = "etcd, etcd3";
 const ETCD_GO = "etcd, Go";
 const REDIS = "Redis";
 
-/** Ratios to etcd from Node, and from Go, by work and callers. */
-const TARGETS: Readonly<Record<string, { readonly node: number; readonly go?: number }>> = {
-  "put 1": { node: 1, go: 1 },
+/** Ratios to etcd from Node and from Go, and to Redis, by work and callers. */
+const TARGETS: Readonly<Record<string, Partial<Record<"node" | "go" | "redis", number>>>> = {
+  "put 1": { node: 1, go: 1.2 },
   "put 64": { node: 3, go: 2 },
-  "put 256": { node: 6, go: 3 },
+  "put 256": { node: 6, go: 3, redis: 0.35 },
   "put 1024": { node: 10, go: 4 },
+  "get 1": { go: 2 },
   "get 64": { node: 6 },
-  "get 256": { node: 12, go: 7 },
+  "get 256": { node: 12, go: 6 },
   "mix 256": { node: 10 },
 };
 
@@ -138,7 +139,7 @@ function render(
         ...names.map((name) => (of(cell, name).length === 0 ? "–" : figures(of(cell, name)))),
         ratio(titan / best, targets?.node),
         ratio(titan / rateOf(of(cell, ETCD_GO)), targets?.go),
-        ratio(titan / rateOf(of(cell, REDIS)), undefined),
+        ratio(titan / rateOf(of(cell, REDIS)), targets?.redis),
       ];
     }),
   );

@@ -20,6 +20,7 @@ const SOURCE = join(import.meta.dirname, "..", "..", "peers", "etcd-load");
 export function buildEtcdLoad(
   directory: string,
   endpoints: readonly string[],
+  flags: readonly string[] = [],
 ): RunEtcdLoad | undefined {
   const program = join(directory, "etcd-load");
   try {
@@ -33,7 +34,7 @@ export function buildEtcdLoad(
     return undefined;
   }
   return async ({ operation, callers, seconds, valueBytes }) => {
-    const args = ["-endpoints", endpoints.join(","), "-operation", operation];
+    const args = ["-endpoints", endpoints.join(","), "-operation", operation, ...flags];
     args.push("-callers", String(callers), "-seconds", String(seconds));
     args.push("-bytes", String(valueBytes));
     const child = spawn(program, args, { stdio: ["ignore", "pipe", "inherit"] });

@@ -1,9 +1,10 @@
 /** Three members of etcd on this machine, with its defaults: Debian's packages etcd-server and etcd-client. */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { freeAddresses, waitUntil } from "@titan/testkit";
-import { type Channel, createChannel } from "nice-grpc";
+import { freeAddresses, type TestNodeFiles, waitUntil } from "@titan/testkit";
+import { type Channel, ChannelCredentials, createChannel } from "nice-grpc";
 import { type EtcdKv, etcdKv } from "./etcd-rpc.js";
 
 export interface EtcdMember {
@@ -27,23 +28,29 @@ export function etcdVersion(): string | undefined {
 export class EtcdMembers {
   readonly members: readonly EtcdMember[];
   readonly #directory: string;
+  readonly #tls: TestNodeFiles | undefined;
   readonly #peers: readonly string[];
   readonly #channels: readonly Channel[];
   readonly #children = new Map<string, ChildProcess>();
 
-  static async start(directory: string): Promise<EtcdMembers> {
+  static async start(directory: string, tls?: TestNodeFiles): Promise<EtcdMembers> {
     const addresses = await freeAddresses(NAMES.length * 2);
-    const etcd = new EtcdMembers(directory, addresses);
+    const etcd = new EtcdMembers(directory, addresses, tls);
     for (const { name } of etcd.members) etcd.startMember(name);
     await etcd.untilServing();
     return etcd;
   }
 
-  private constructor(directory: string, addresses: readonly string[]) {
+  private constructor(directory: string, addresses: readonly string[], tls?: TestNodeFiles) {
+    const credentials = tls && ChannelCredentials.createSsl(readFileSync(tls.tlsCaFile));
+    this.#tls = tls;
     this.#directory = directory;
     this.#peers = addresses.slice(NAMES.length);
     this.#channels = NAMES.map((_, at) =>
-      createChannel(addresses[at] ?? "", undefined, { "grpc.use_local_subchannel_pool": 1 }),
+      createChannel(addresses[at] ?? "", credentials, {
+        "grpc.use_local_subchannel_pool": 1,
+        "grpc.ssl_target_name_override": "localhost",
+      }),
     );
     this.members = this.#channels.map((channel, at) => ({
       name: NAMES[at] ?? "",
@@ -54,14 +61,23 @@ export class EtcdMembers {
 
   startMember(name: string): void {
     const at = NAMES.indexOf(name);
-    const client = `http://${this.members[at]?.address}`;
-    const peer = `http://${this.#peers[at]}`;
-    const cluster = NAMES.map((other, place) => `${other}=http://${this.#peers[place]}`).join(",");
+    const scheme = this.#tls === undefined ? "http" : "https";
+    const client = `${scheme}://${this.members[at]?.address}`;
+    const peer = `${scheme}://${this.#peers[at]}`;
+    const cluster = NAMES.map((other, place) => `${other}=${scheme}://${this.#peers[place]}`).join(
+      ",",
+    );
     const args = ["--name", name, "--data-dir", join(this.#directory, name)];
     args.push("--log-level", "error", "--logger", "zap");
     args.push("--listen-client-urls", client, "--advertise-client-urls", client);
     args.push("--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer);
     args.push("--initial-cluster", cluster, "--initial-cluster-state", "new");
+    if (this.#tls !== undefined) {
+      const { tlsCertFile, tlsKeyFile, tlsCaFile } = this.#tls;
+      args.push("--cert-file", tlsCertFile, "--key-file", tlsKeyFile);
+      args.push("--peer-cert-file", tlsCertFile, "--peer-key-file", tlsKeyFile);
+      args.push("--peer-trusted-ca-file", tlsCaFile, "--peer-client-cert-auth");
+    }
     const child = spawn("etcd", args, { stdio: "ignore" });
     this.#children.set(name, child);
     // It would outlive us otherwise.
@@ -87,6 +103,21 @@ export class EtcdMembers {
         { what: `etcd's ${name} to serve`, timeoutMs: 60_000 },
       );
     }
+  }
+
+  /** @returns `name:password` of a user who may read and write the keys with `prefix` */
+  enableAccessControl(prefix: string): string {
+    const commands = [
+      "user add root:root",
+      "user add bench:bench",
+      "role add bench",
+      `role grant-permission bench --prefix readwrite ${prefix}`,
+      "user grant-role bench bench",
+      "auth enable",
+    ];
+    const { address } = this.leader();
+    for (const command of commands) this.#ctl(address, ...command.split(" "));
+    return "bench:bench";
   }
 
   leader(): EtcdMember {
@@ -123,7 +154,7 @@ export class EtcdMembers {
   #ctl(endpoints: string, ...args: readonly string[]): string {
     return execFileSync("etcdctl", ["--endpoints", endpoints, ...args], {
       encoding: "utf8",
-      env: { ...process.env, ETCDCTL_API: "3" },
+      env: { ...process.env, ETCDCTL_API: "3", ETCDCTL_CACERT: this.#tls?.tlsCaFile },
       stdio: ["ignore", "pipe", "pipe"],
     });
   }

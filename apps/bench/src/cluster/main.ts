@@ -18,6 +18,7 @@ import { idlePart } from "./idle-part.js";
 import { movePart } from "./move-part.js";
 import { openLoopPart } from "./open-loop-part.js";
 import type { Part } from "./part.js";
+import { securityPart } from "./security-part.js";
 import { transferPart } from "./transfer-part.js";
 import { unaryPart } from "./unary-part.js";
 import { watchesPart } from "./watches-part.js";
@@ -32,6 +33,7 @@ const PARTS: Readonly<Record<string, Part>> = {
   move: movePart,
   idle: idlePart,
   watches: watchesPart,
+  security: securityPart,
 };
 
 const { values: flags } = parseArgs({

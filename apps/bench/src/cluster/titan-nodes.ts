@@ -7,7 +7,7 @@ import { type ClusterNode, ProcessCluster, waitUntil } from "@titan/testkit";
 import { type Channel, type Client, createChannel, createClient } from "nice-grpc";
 
 const nodePackage = createRequire(import.meta.url).resolve("@titan/node/package.json");
-const SCRIPT = join(dirname(nodePackage), "bin", "titan-node.js");
+export const SCRIPT = join(dirname(nodePackage), "bin", "titan-node.js");
 
 export type Kv = Client<typeof KvServiceDefinition>;
 export type Administration = Client<typeof ClusterServiceDefinition>;
