@@ -1,0 +1,120 @@
+/** Writes to a cluster and records each acknowledged write, to know its state at any revision. */
+import assert from "node:assert/strict";
+import { randomBytes, randomInt } from "node:crypto";
+import type { TitanClient } from "@titan/client";
+import type { BackupManifest } from "@titan/client/backup";
+
+interface Write {
+  readonly keys: readonly string[];
+  /** Decides the values. 0 stands for a deletion. */
+  readonly version: number;
+  readonly shard: number;
+  readonly revision: number;
+  readonly sentMs: number;
+  readonly acknowledgedMs: number;
+}
+
+/** Keys that share a hash tag, and so can be written atomically. */
+const GROUP_KEYS = 64;
+const NOISE_BYTES = 32 * 1024 * 1024;
+
+export class Ledger {
+  readonly writes: Write[] = [];
+  readonly #client: TitanClient<Uint8Array>;
+  readonly #groups: number;
+  readonly #valueBytes: number;
+  /** Values are slices of it, so they hardly compress and need not be kept. */
+  readonly #noise: Buffer;
+  #version = 0;
+
+  constructor(client: TitanClient<Uint8Array>, bytes: number, valueBytes: number) {
+    this.#client = client;
+    this.#groups = Math.ceil(bytes / valueBytes / GROUP_KEYS);
+    this.#valueBytes = valueBytes;
+    this.#noise = randomBytes(NOISE_BYTES + valueBytes);
+  }
+
+  async fill(): Promise<void> {
+    let next = 0;
+    const fillGroups = async () => {
+      while (next < this.#groups) await this.#write(keysOf(next++, 0, GROUP_KEYS), false);
+    };
+    await Promise.all(Array.from({ length: 8 }, fillGroups));
+  }
+
+  /** Overwrites, adds and deletes three keys at a time, as fast as it can, while `work` runs. */
+  async underLoad<Result>(writers: number, work: () => Promise<Result>): Promise<Result> {
+    const state = { isOver: false };
+    const write = async () => {
+      while (!state.isOver) {
+        const keys = keysOf(randomInt(this.#groups), randomInt(GROUP_KEYS + 8), 3);
+        await this.#write(keys, randomInt(8) === 0);
+      }
+    };
+    const load = Promise.all(Array.from({ length: writers }, write));
+    const done = work().finally(() => {
+      state.isOver = true;
+    });
+    return (await Promise.all([done, load]))[0];
+  }
+
+  /** Asserts that `entries` are exactly the state at the manifest's revisions and moment. */
+  async compare(
+    manifest: BackupManifest,
+    entries: AsyncIterable<{ readonly key: string | Uint8Array; readonly value: Uint8Array }>,
+  ): Promise<void> {
+    const state = this.#stateAt(manifest);
+    for (const { shard, keys } of manifest.shards) {
+      const written = [...state.values()].filter((write) => write.shard === shard);
+      assert.equal(keys, written.length, `the number of keys in shard ${shard}`);
+    }
+    for await (const entry of entries) {
+      const key = Buffer.from(entry.key).toString();
+      const write = state.get(key);
+      assert.ok(write !== undefined, `${key} should not be there`);
+      const value = this.#value(write.version, write.keys.indexOf(key));
+      assert.ok(value.equals(entry.value), `${key} has a wrong value`);
+      state.delete(key);
+    }
+    assert.equal(state.size, 0, "keys are missing");
+  }
+
+  #stateAt({ shards, startedAt }: BackupManifest): Map<string, Write> {
+    const state = new Map<string, Write>();
+    for (const write of [...this.writes].sort((a, b) => a.revision - b.revision)) {
+      const { revision, pinnedAt } = shards[write.shard]!;
+      if (write.revision > revision) {
+        assert.ok(write.acknowledgedMs >= Date.parse(startedAt), "an earlier write is missing");
+        continue;
+      }
+      assert.ok(write.sentMs <= Date.parse(pinnedAt), "a later write is included");
+      for (const key of write.keys) {
+        if (write.version === 0) state.delete(key);
+        else state.set(key, write);
+      }
+    }
+    return state;
+  }
+
+  #value(version: number, index: number): Buffer {
+    const start = ((version * GROUP_KEYS + index) * 4099) % NOISE_BYTES;
+    return this.#noise.subarray(start, start + this.#valueBytes);
+  }
+
+  async #write(keys: readonly string[], isDeletion: boolean): Promise<void> {
+    const version = isDeletion ? 0 : ++this.#version;
+    const sentMs = Date.now();
+    const { revisions } = await this.#client.batch(
+      keys.map((key, at) =>
+        isDeletion
+          ? { type: "delete", key }
+          : { type: "put", key, value: this.#value(version, at) },
+      ),
+    );
+    this.writes.push({ keys, version, ...revisions[0]!, sentMs, acknowledgedMs: Date.now() });
+  }
+}
+
+function keysOf(group: number, first: number, count: number): string[] {
+  return Array.from({ length: count }, (_, at) => `{${group}}/${first + at}`);
+}

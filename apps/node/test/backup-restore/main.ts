@@ -1,0 +1,104 @@
+/**
+ * Three nodes are backed up under load, fully and then incrementally, and destroyed. Five nodes
+ * with another number of shards get the backups. Every key must be as the writers' own record has
+ * it at the revisions in the manifest.
+ */
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import { stat } from "node:fs/promises";
+import { join } from "node:path";
+import { parseArgs } from "node:util";
+import { TitanClient } from "@titan/client";
+import { backup, readBackup, restore } from "@titan/client/backup";
+import { ProcessCluster, waitUntil, withTemporaryDirectory } from "@titan/testkit";
+import { Ledger } from "./ledger.js";
+
+const { values: flags } = parseArgs({
+  options: {
+    megabytes: { type: "string", default: "1024" },
+    "value-bytes": { type: "string", default: "4096" },
+    writers: { type: "string", default: "16" },
+  },
+});
+
+const MIB = 1024 * 1024;
+const timeoutMs = 120_000;
+const encryptionKey = randomBytes(32);
+
+function say(text: string): void {
+  process.stdout.write(`${text}\n`);
+}
+
+async function timed<Result>(what: string, work: () => Promise<Result>): Promise<Result> {
+  const startedMs = performance.now();
+  const result = await work();
+  say(`${what}: ${((performance.now() - startedMs) / 1000).toFixed(1)} s`);
+  return result;
+}
+
+/** Afterwards the nodes are killed and their directories removed. */
+function withCluster<Result>(
+  { nodes, shards }: { readonly nodes: number; readonly shards: number },
+  work: (client: TitanClient<Uint8Array>) => Promise<Result>,
+): Promise<Result> {
+  return withTemporaryDirectory("titan-backup-nodes", async (directory) => {
+    const script = join(process.cwd(), "bin", "titan-node.js");
+    const args = ["--shards", String(shards)];
+    const cluster = await ProcessCluster.start({ script, directory, nodes, args });
+    const endpoints = cluster.nodes.map(({ address }) => address);
+    const client = new TitanClient({ endpoints, values: "bytes", exactlyOnce: true, timeoutMs });
+    try {
+      await cluster.listening();
+      return await work(client);
+    } finally {
+      await client.close();
+      await cluster.close();
+    }
+  });
+}
+
+async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [string, string]) {
+  const ledger = new Ledger(client, Number(flags.megabytes) * MIB, Number(flags["value-bytes"]));
+  await timed(`fill 3 nodes, 8 shards with ${flags.megabytes} MiB`, () => ledger.fill());
+  const take = async (name: string, path: string, base?: string) => {
+    const enough = ledger.writes.length + 50;
+    await waitUntil(() => ledger.writes.length >= enough, { what: "the load" });
+    const before = ledger.writes.length;
+    const options = { encryptionKey, base, timeoutMs };
+    const manifest = await timed(name, () => backup(client, path, options));
+    const { keys, changed, moment } = manifest;
+    const { size } = await stat(join(path, "data.titan"));
+    say(
+      `  ${keys} keys, ${changed} values, ${(size / MIB).toFixed(1)} MiB; shards pinned within ` +
+        `${Date.parse(moment.to) - Date.parse(moment.from)} ms; ` +
+        `${ledger.writes.length - before} batches written meanwhile`,
+    );
+    return manifest;
+  };
+  return ledger.underLoad(Number(flags.writers), async () => ({
+    ledger,
+    full: await take("full backup", paths[0]),
+    incremental: await take("incremental backup", paths[1], paths[0]),
+  }));
+}
+
+await withTemporaryDirectory("titan-backups", async (directory) => {
+  const paths = [join(directory, "full"), join(directory, "incremental")] as const;
+  const { ledger, full, incremental } = await withCluster({ nodes: 3, shards: 8 }, (client) =>
+    takeBackups(client, paths),
+  );
+  await timed("compare the full backup with the record of writes", () =>
+    ledger.compare(full, readBackup(paths[0], { encryptionKey })),
+  );
+  await withCluster({ nodes: 5, shards: 5 }, async (client) => {
+    const { keys } = await timed("verify and restore to 5 nodes, 5 shards", () =>
+      restore(client, paths, { encryptionKey, timeoutMs }),
+    );
+    assert.equal(keys, incremental.keys);
+    await timed("compare the cluster with the manifest and the record of writes", () =>
+      ledger.compare(incremental, client.entries()),
+    );
+    const peakMib = Math.round(process.resourceUsage().maxRSS / 1024);
+    say(`all ${keys} keys are equal; this process used ${peakMib} MiB at most`);
+  });
+});

@@ -1,0 +1,187 @@
+/** Takes a backup: pins all shards at once, then copies them one after another. */
+import { randomBytes } from "node:crypto";
+import { checkOptions } from "@titan/platform";
+import type { ShardPin } from "@titan/proto";
+import { BackupWriter } from "./backup-writer.js";
+import { ClusterCalls } from "./cluster-calls.js";
+import { readSettings } from "./cluster-settings.js";
+import { BackupError, mismatch } from "./errors.js";
+import { Frames } from "./frames.js";
+import { type BackupManifest, type BackupPlan, checkManifest } from "./manifest.js";
+import {
+  type BackupClient,
+  type BackupOptions,
+  type BackupStream,
+  TRANSFER_OPTIONS,
+} from "./options.js";
+import { Pins } from "./pins.js";
+import { isEverything, selectKeyspaces, toSelection } from "./selection.js";
+import { openDirectorySink, streamSink } from "./sinks.js";
+import { findManifest } from "./sources.js";
+import { verifyBackup } from "./verify.js";
+
+const OPTIONS = { ...TRANSFER_OPTIONS, base: true, stale: true, allowMissingShards: true } as const;
+/** How often one shard may lose its pin before the backup gives up. */
+const MAX_LOSSES = 5;
+
+interface Job {
+  readonly calls: ClusterCalls;
+  readonly writer: BackupWriter;
+  readonly base: BackupManifest | undefined;
+  readonly options: BackupOptions;
+}
+
+interface Copy extends Job {
+  readonly plan: BackupPlan;
+  readonly pins: Pins;
+}
+
+/**
+ * Backs up a cluster while it serves, with each shard at exactly one revision.
+ * @param destination a new or empty directory, which is synced to disk, or a stream
+ * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
+ */
+export async function backup(
+  client: BackupClient,
+  destination: string | BackupStream,
+  options: BackupOptions = {},
+): Promise<BackupManifest> {
+  checkOptions(options, OPTIONS, "backup()");
+  const isDirectory = typeof destination === "string";
+  if (options.resume && !isDirectory) throw new TypeError("a stream cannot be resumed");
+  if (options.allowMissingShards && !options.stale) {
+    throw new TypeError("allowMissingShards needs stale");
+  }
+  const calls = new ClusterCalls(client, options);
+  const base = await loadBase(options);
+  const sink = isDirectory
+    ? await openDirectorySink(destination, options.resume === true)
+    : streamSink(destination, options.signal);
+  try {
+    const writer = await BackupWriter.open(sink, options);
+    return await run({ calls, writer, base, options }, isDirectory);
+  } finally {
+    await sink.close();
+  }
+}
+
+async function loadBase({ base, encryptionKey, signal }: BackupOptions) {
+  if (base === undefined) return undefined;
+  const manifest =
+    typeof base === "string"
+      ? ((await findManifest(base)) ?? (await verifyBackup(base, { encryptionKey, signal })))
+      : checkManifest(base, "the manifest of the base");
+  // A chain is restored with one key, so another key must be refused now.
+  await Frames.open(Buffer.from(manifest.header, "base64"), encryptionKey, "the base");
+  return manifest;
+}
+
+async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
+  const { calls, writer, base, options } = job;
+  const { stale = false, allowMissingShards = false } = options;
+  const selection = toSelection(options);
+  const { clusterId, shards } = await calls.read("getClusterMap", { knownEpoch: 0, waitMs: 0 });
+  const wanted = { clusterId, baseId: base?.id ?? null, stale, selection };
+  let plan = writer.tally.start?.plan;
+  checkSame(base, { clusterId, selection }, "the base");
+  checkSame(plan, wanted, "the unfinished backup");
+  const backupId = plan?.id ?? randomBytes(16).toString("hex");
+  const pins = new Pins(calls, { backupId, shardCount: shards.length, stale, allowMissingShards });
+  try {
+    if (plan === undefined) {
+      const startedAt = new Date(calls.wallMs()).toISOString();
+      const keyspaces = selectKeyspaces(await pins.take(), selection, "cluster");
+      const level = base === undefined ? 0 : base.level + 1;
+      plan = { id: backupId, ...wanted, level, startedAt, keyspaces };
+      const settings = await readSettings(calls, plan, options.access ?? isEverything(selection));
+      await writer.append({ type: "start", plan, settings });
+    } else if (writer.tally.manifest === undefined) {
+      pins.current = Math.max(0, writer.tally.shards.length - 1);
+      await pins.recover();
+    } else pins.current = shards.length;
+    for (; pins.current < shards.length; pins.current += 1) await copyShard({ ...job, plan, pins });
+    return await writer.finish(plan);
+  } finally {
+    pins.stopRenewing();
+    const { start, manifest } = writer.tally;
+    if (!isResumable || start === undefined || manifest !== undefined) await pins.release();
+  }
+}
+
+const DIFFERENCES = [
+  ["clusterId", "is of another cluster"],
+  ["selection", "covers other keyspaces or another prefix"],
+  ["baseId", "has another base"],
+  ["stale", "differs in --stale"],
+] as const;
+
+function checkSame(found: BackupPlan | undefined, wanted: Partial<BackupPlan>, name: string): void {
+  for (const [field, problem] of DIFFERENCES) {
+    if (found === undefined || !(field in wanted) || isSame(found[field], wanted[field])) continue;
+    throw mismatch(`${name} ${problem}: use the same cluster and options, or take a full backup`);
+  }
+}
+
+function isSame(a: unknown, b: unknown): boolean {
+  return JSON.stringify(a) === JSON.stringify(b);
+}
+
+async function copyShard(copy: Copy): Promise<void> {
+  const { pins, writer } = copy;
+  for (let losses = 1; ; losses += 1) {
+    const { pin, current: shard } = pins;
+    const begun = writer.tally.shards[shard];
+    if (begun === undefined || !isSame(begun.pin, pin)) {
+      await writer.append({ type: "shard", shard, pin });
+    }
+    const lost = pin && (await copyPin(copy, pin));
+    if (lost === undefined) return;
+    if (losses === MAX_LOSSES) {
+      const message = `reading shard ${shard} failed ${losses} times (${lost})`;
+      throw new BackupError("BACKUP_SHARD_UNAVAILABLE", `${message}: run \`titan doctor\``);
+    }
+    await pins.recover(pin);
+  }
+}
+
+/** Copies what is left of a pinned shard. @returns why the pin was lost, if it was */
+async function copyPin(copy: Copy, pin: ShardPin): Promise<string | undefined> {
+  const { calls, writer, plan } = copy;
+  const last = writer.tally.shards[pin.shard]?.last;
+  const prefix = Buffer.from(plan.selection.prefix, "hex");
+  for (const { id: keyspaceId } of plan.keyspaces) {
+    if (keyspaceId < (last?.keyspaceId ?? 0)) continue;
+    const sinceRevision = baseRevision(copy.base, pin, keyspaceId);
+    const read = (after: Uint8Array) =>
+      calls.read("readPin", { backupId: plan.id, pin, keyspaceId, prefix, after, sinceRevision });
+    let page = await read(last?.keyspaceId === keyspaceId ? last.key : new Uint8Array(0));
+    for (;;) {
+      const { entries, more, lost } = page;
+      if (lost !== "") return lost;
+      const lastKey = entries.at(-1)?.key;
+      if (lastKey === undefined) break;
+      // The node reads the next page while this one is compressed and written.
+      const next = more ? read(lastKey) : undefined;
+      next?.catch(() => {});
+      await writer.append({ type: "page", keyspaceId, sinceRevision, entries });
+      await reportProgress(copy, pin);
+      if (next === undefined) break;
+      page = await next;
+    }
+  }
+  return undefined;
+}
+
+/** The revision up to which the base has the values. A stale replica may be behind the base. */
+function baseRevision(base: BackupManifest | undefined, pin: ShardPin, keyspaceId: number): number {
+  if (base === undefined || !base.keyspaces.some(({ id }) => id === keyspaceId)) return 0;
+  const revision = base.shards.find(({ shard }) => shard === pin.shard)?.revision ?? 0;
+  return revision <= pin.revision ? revision : 0;
+}
+
+async function reportProgress({ writer, pins, options }: Copy, pin: ShardPin): Promise<void> {
+  const { keys, bytes } = writer.tally.totals();
+  const copied = writer.tally.shards[pin.shard]?.counts.keys ?? 0;
+  const fraction = (pin.shard + copied / Math.max(1, copied, pin.keys)) / pins.shardCount;
+  await options.onProgress?.({ phase: "backup", keys, bytes, fraction });
+}

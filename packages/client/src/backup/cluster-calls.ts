@@ -1,0 +1,70 @@
+/** The calls of a backup or a restore, over the connections of the user's client. */
+import type { TitanClient } from "../api.js";
+import type { Caller } from "../caller.js";
+import { isClientError } from "../errors.js";
+import type { KvClient } from "../kv-client.js";
+import type { Clock, UnaryCalls } from "../ports.js";
+import type { CallOptions } from "../requests.js";
+import type { BackupClient, TransferOptions } from "./options.js";
+
+const DEFAULT_TIMEOUT_MS = 30_000;
+const KEYSPACE_RETRY_MS = 50;
+
+export class ClusterCalls {
+  readonly client: TitanClient;
+  readonly clock: Clock;
+  readonly options: CallOptions & { readonly timeoutMs: number };
+  readonly #caller: Caller;
+
+  constructor(client: BackupClient, { timeoutMs = DEFAULT_TIMEOUT_MS, signal }: TransferOptions) {
+    // The CommonJS build has a copy of the class in each entry point, which rules out instanceof.
+    const caller = (client as KvClient<string, string> | undefined)?.["shared"]?.caller;
+    if (caller === undefined) throw new TypeError("the first argument must be a TitanClient");
+    this.client = client as TitanClient;
+    this.clock = caller.context.clock;
+    this.options = { timeoutMs, signal };
+    this.#caller = caller;
+  }
+
+  wallMs(): number {
+    return Math.floor(this.clock.wallMs?.() ?? Date.now());
+  }
+
+  async read<M extends keyof UnaryCalls>(
+    method: M,
+    request: UnaryCalls[M][0],
+    options: CallOptions = this.options,
+  ): Promise<UnaryCalls[M][1]> {
+    const nature = { writes: false, retryUnknown: false, mayOverlap: true };
+    return (await this.#caller.call(method, request, nature, options)).answer;
+  }
+
+  /** Makes a write that may safely happen twice. */
+  async write<M extends keyof UnaryCalls>(
+    method: M,
+    request: UnaryCalls[M][0],
+  ): Promise<UnaryCalls[M][1]> {
+    const nature = { writes: true, retryUnknown: true };
+    const call = () => this.#caller.call(method, request, nature, this.options);
+    return (await this.onNewKeyspace(call)).answer;
+  }
+
+  /** Repeats a call while it reaches nodes that have not heard of its keyspace yet. */
+  async onNewKeyspace<Result>(call: () => Promise<Result>): Promise<Result> {
+    const endMs = this.clock.monotonicMs() + this.options.timeoutMs;
+    for (;;) {
+      try {
+        return await call();
+      } catch (error) {
+        if (!hasReason(error, "KEYSPACE_UNKNOWN") || this.clock.monotonicMs() > endMs) throw error;
+      }
+      await new Promise<void>((resolve) => {
+        this.clock.schedule(KEYSPACE_RETRY_MS, resolve);
+      });
+    }
+  }
+}
+
+export function hasReason(error: unknown, reason: string): boolean {
+  return isClientError(error) && error.reason === reason;
+}

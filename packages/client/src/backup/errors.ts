@@ -1,0 +1,66 @@
+/** Failures of a backup itself. A failed call to the cluster is a `ClientError`. */
+import { posixCode, reasonOf } from "@titan/platform";
+import type { Outcome } from "../errors.js";
+
+/** docs/backup.md says what each code means. */
+export type BackupErrorCode =
+  | "BACKUP_INCOMPLETE"
+  | "BACKUP_CORRUPT"
+  | "BACKUP_FORMAT"
+  | "BACKUP_KEY"
+  | "BACKUP_MISMATCH"
+  | "BACKUP_NOT_EMPTY"
+  | "BACKUP_SHARD_UNAVAILABLE"
+  | "BACKUP_DISK_FULL"
+  | "BACKUP_IO";
+
+export class BackupError extends Error {
+  override readonly name: string = "BackupError";
+  readonly code: BackupErrorCode;
+  /** `"unknown"` if a restore had begun to write to the cluster. */
+  readonly outcome: Outcome;
+
+  constructor(
+    code: BackupErrorCode,
+    message: string,
+    options: { readonly cause?: unknown; readonly outcome?: Outcome } = {},
+  ) {
+    super(message, options);
+    this.code = code;
+    this.outcome = options.outcome ?? "not-applied";
+  }
+}
+
+/** Whether `error` is a {@link BackupError}, also one from another copy of this package. */
+export function isBackupError(error: unknown): error is BackupError {
+  return (error as Partial<Error> | undefined)?.name === "BackupError";
+}
+
+export function corrupt(name: string, problem: string): BackupError {
+  const message = `${name} is damaged or was altered (${problem}): use another copy`;
+  return new BackupError("BACKUP_CORRUPT", message);
+}
+
+export function incomplete(name: string): BackupError {
+  const message = `${name} is truncated or was never finished: copy it again, or resume the backup`;
+  return new BackupError("BACKUP_INCOMPLETE", message);
+}
+
+export function mismatch(message: string): BackupError {
+  return new BackupError("BACKUP_MISMATCH", message);
+}
+
+const NO_SPACE = new Set(["ENOSPC", "EDQUOT", "EFBIG"]);
+
+/** Gives the failures of a file or stream their codes. @param action such as "read /backups/a" */
+export async function io<Result>(action: string, work: () => Promise<Result>): Promise<Result> {
+  try {
+    return await work();
+  } catch (cause) {
+    if (isBackupError(cause)) throw cause;
+    const message = `cannot ${action}: ${reasonOf(cause)}`;
+    throw NO_SPACE.has(posixCode(cause) ?? "")
+      ? new BackupError("BACKUP_DISK_FULL", `${message}; free some space`, { cause })
+      : new BackupError("BACKUP_IO", message, { cause });
+  }
+}

@@ -1,0 +1,17 @@
+/** Backup and restore of a whole cluster. See docs/backup.md. */
+export { backup } from "./backup.js";
+export { BackupError, type BackupErrorCode, isBackupError } from "./errors.js";
+export type { BackupKeyspace, BackupManifest, BackupShard } from "./manifest.js";
+export type {
+  BackupClient,
+  BackupEntry,
+  BackupOptions,
+  BackupProgress,
+  BackupSource,
+  BackupStream,
+  RestoreOptions,
+  RestoreResult,
+  VerifyOptions,
+} from "./options.js";
+export { restore } from "./restore.js";
+export { readBackup, verifyBackup } from "./verify.js";

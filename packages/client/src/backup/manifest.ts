@@ -1,0 +1,81 @@
+/** What a backup says about itself. It is not encrypted, and holds no keys, values or users. */
+import { createHash } from "node:crypto";
+import { corrupt } from "./errors.js";
+
+export interface BackupKeyspace {
+  readonly name: string;
+  readonly id: number;
+  /** 0 means none. */
+  readonly defaultTtlMs: number;
+}
+
+export interface BackupCounts {
+  /** The keys that existed. */
+  readonly keys: number;
+  /** Those whose values are in this backup. The others are in its base. */
+  readonly changed: number;
+  /** The size of the keys and values in this backup, before compression. */
+  readonly bytes: number;
+}
+
+export interface BackupShard extends BackupCounts {
+  readonly shard: number;
+  /** The backup shows every write of the shard up to this revision, and no later one. */
+  readonly revision: number;
+  /** When the replica was at that revision, by its node's clock, in ISO 8601. */
+  readonly pinnedAt: string;
+}
+
+/** What is decided when a backup starts. */
+export interface BackupPlan {
+  readonly id: string;
+  readonly clusterId: string;
+  /** The id of the backup that an incremental one builds on. */
+  readonly baseId: string | null;
+  /** 0 for a full backup, otherwise one more than its base's. */
+  readonly level: number;
+  /** Unless the backup is stale, it has every write acknowledged before this time (ISO 8601). */
+  readonly startedAt: string;
+  /** It was read without a majority, so acknowledged writes may be missing. */
+  readonly stale: boolean;
+  /** The keyspaces that were asked for (`null` for all), and the prefix in hex. */
+  readonly selection: { readonly keyspaces: readonly string[] | null; readonly prefix: string };
+  readonly keyspaces: readonly BackupKeyspace[];
+}
+
+export interface BackupManifest extends BackupPlan, BackupCounts {
+  readonly version: number;
+  readonly encrypted: boolean;
+  /** The earliest and the latest `pinnedAt` of the shards. */
+  readonly moment: { readonly from: string; readonly to: string };
+  readonly shards: readonly BackupShard[];
+  /** The shards of which a stale backup found no replica. */
+  readonly missingShards: readonly number[];
+  /** The header of the data in base64, against which an encryption key can be checked. */
+  readonly header: string;
+  /** The end of the chain of SHA-256 checksums over all data. */
+  readonly dataChecksum: string;
+  /** The SHA-256 of the other fields. */
+  readonly checksum: string;
+}
+
+export function checksumOf(fields: object): string {
+  return createHash("sha256").update(JSON.stringify(fields)).digest("hex");
+}
+
+/** @throws BackupError `BACKUP_CORRUPT` */
+export function checkManifest(manifest: BackupManifest, name: string): BackupManifest {
+  const { checksum, ...fields } = manifest;
+  if (checksum !== checksumOf(fields)) throw corrupt(name, "wrong checksum");
+  return manifest;
+}
+
+/** Accepts the encodings and line ends that a copy may have got. @throws BackupError */
+export function parseManifest(bytes: Uint8Array, name: string): BackupManifest {
+  const text = new TextDecoder(bytes[0] === 0xff ? "utf-16le" : "utf-8").decode(bytes);
+  try {
+    return checkManifest(JSON.parse(text) as BackupManifest, name);
+  } catch {
+    throw corrupt(name, "it is not a manifest with a correct checksum");
+  }
+}

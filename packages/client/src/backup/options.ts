@@ -1,0 +1,96 @@
+/** What the functions of `@titan/client/backup` take and return. */
+import type { TitanClient } from "../api.js";
+import type { Key } from "../keys.js";
+import type { BackupManifest } from "./manifest.js";
+
+/** Any `TitanClient`. Its keyspace and its kinds of keys and values do not matter. */
+export type BackupClient = Pick<TitanClient, "admin" | "status">;
+
+/** A writable stream of Node.js. A backup does not end it. */
+export interface BackupStream {
+  write(chunk: Uint8Array, callback: (error?: Error | null) => void): unknown;
+  on(event: "error", listener: (error: Error) => void): unknown;
+  off(event: "error", listener: (error: Error) => void): unknown;
+}
+
+/** The path of a backup's directory or of a saved stream, or the stream itself. */
+export type BackupSource = string | AsyncIterable<Uint8Array>;
+
+export interface BackupProgress {
+  readonly phase: "backup" | "verify" | "restore";
+  readonly keys: number;
+  /** Of keys and values, before compression. */
+  readonly bytes: number;
+  /** An estimate from 0 to 1, if there is one. */
+  readonly fraction: number | undefined;
+}
+
+export interface VerifyOptions {
+  /** The secret that the backup is encrypted with, of at least 16 bytes. @default none */
+  readonly encryptionKey?: string | Uint8Array | undefined;
+  /** Called after each page. The work waits for a promise that it returns. */
+  readonly onProgress?: ((progress: BackupProgress) => unknown) | undefined;
+  readonly signal?: AbortSignal | undefined;
+}
+
+export interface TransferOptions extends VerifyOptions {
+  /** Only these keyspaces. @default all */
+  readonly keyspaces?: readonly string[] | undefined;
+  /** Only keys that begin with this. @default all */
+  readonly prefix?: Key | undefined;
+  /** Includes users and roles. @default true, unless keyspaces or a prefix are chosen */
+  readonly access?: boolean | undefined;
+  /** Continues an interrupted run with the same options, if there was one. @default false */
+  readonly resume?: boolean | undefined;
+  /** The deadline of each call to the cluster, with its retries. @default 30_000 */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface BackupOptions extends TransferOptions {
+  /** Makes it incremental: an earlier backup's manifest, or the path of the backup or manifest. */
+  readonly base?: string | BackupManifest | undefined;
+  /** Reads surviving replicas without a majority. Writes may be missing. @default false */
+  readonly stale?: boolean | undefined;
+  /** With `stale`, leaves out shards that have no surviving replica. @default false */
+  readonly allowMissingShards?: boolean | undefined;
+}
+
+export interface RestoreOptions extends TransferOptions {
+  /**
+   * With `"deadline"`, keys expire when they would have in the original cluster. With
+   * `"remaining"`, they get the time that they had left at the backup. @default "deadline"
+   */
+  readonly ttl?: "deadline" | "remaining" | undefined;
+}
+
+export interface RestoreResult {
+  /** Of the newest backup that was given. */
+  readonly manifest: BackupManifest;
+  /** Keys that were written, including those of interrupted runs. */
+  readonly keys: number;
+  /** Keys that were left out because they had expired. */
+  readonly expired: number;
+  /** Users and roles that the cluster already had with another definition, which it kept. */
+  readonly keptAccess: readonly string[];
+}
+
+/** A key as a backup shows it. Shard and revision are those of the original cluster. */
+export interface BackupEntry {
+  readonly keyspace: string;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly shard: number;
+  readonly revision: number;
+  /** In milliseconds since the Unix epoch. */
+  readonly expiresAtMs: number | undefined;
+}
+
+export const VERIFY_OPTIONS = { encryptionKey: true, onProgress: true, signal: true } as const;
+export const TRANSFER_OPTIONS = {
+  ...VERIFY_OPTIONS,
+  keyspaces: true,
+  prefix: true,
+  access: true,
+  resume: true,
+  timeoutMs: true,
+} as const;

@@ -1,0 +1,108 @@
+/** The records in a backup's frames, and what they add up to. */
+import { type KeyValue, ReadPinResponse, type ShardPin } from "@titan/proto";
+import type { ClusterSettings } from "./cluster-settings.js";
+import { corrupt } from "./errors.js";
+import type { Frames, ReadBytes } from "./frames.js";
+import type { BackupCounts, BackupManifest, BackupPlan } from "./manifest.js";
+
+export interface StartRecord {
+  readonly type: "start";
+  readonly plan: BackupPlan;
+  readonly settings: ClusterSettings;
+}
+
+export interface PageRecord {
+  readonly type: "page";
+  readonly keyspaceId: number;
+  /** Entries up to this revision have their values in the base. */
+  readonly sinceRevision: number;
+  readonly entries: KeyValue[];
+}
+
+export type BackupRecord =
+  | StartRecord
+  /** Begins a shard, and voids its earlier pages. Without a pin, the shard is missing. */
+  | { readonly type: "shard"; readonly shard: number; readonly pin: ShardPin | undefined }
+  | PageRecord
+  | { readonly type: "end"; readonly manifest: BackupManifest };
+
+const NEWLINE = 0x0a;
+
+export function encodeRecord(record: BackupRecord): Buffer {
+  const line = Buffer.from(`${JSON.stringify({ ...record, entries: undefined })}\n`);
+  if (record.type !== "page") return line;
+  const page = { entries: record.entries, more: false, lost: "" };
+  return Buffer.concat([line, ReadPinResponse.encode(page).finish()]);
+}
+
+/** Reads up to the end record, which must be the last. @throws BackupError */
+export async function* readRecords(
+  frames: Frames,
+  read: ReadBytes,
+  name: string,
+): AsyncGenerator<BackupRecord> {
+  for (;;) {
+    const record = decodeRecord(await frames.decode(read, name), name);
+    yield record;
+    if (record.type === "end") break;
+  }
+  if ((await read(1)).length > 0) throw corrupt(name, "there are bytes after its end");
+}
+
+function decodeRecord(bytes: Buffer, name: string): BackupRecord {
+  try {
+    const end = bytes.indexOf(NEWLINE);
+    const record = JSON.parse(bytes.toString("utf8", 0, end)) as BackupRecord;
+    if (record.type !== "page") return record;
+    return { ...record, entries: ReadPinResponse.decode(bytes.subarray(end + 1)).entries };
+  } catch {
+    throw corrupt(name, "a record cannot be decoded");
+  }
+}
+
+interface ShardTally {
+  readonly pin: ShardPin | undefined;
+  /** Which of the backup's shard records began it, counted from 1. */
+  readonly section: number;
+  readonly counts: { keys: number; changed: number; bytes: number };
+  last?: { readonly keyspaceId: number; readonly key: Uint8Array };
+}
+
+/** What the records so far contain. Writing, resuming and verifying all count with it. */
+export class Tally {
+  start: StartRecord | undefined;
+  manifest: BackupManifest | undefined;
+  /** By shard number. Only the last one can be unfinished. */
+  readonly shards: ShardTally[] = [];
+  #sections = 0;
+
+  add(record: BackupRecord): void {
+    if (record.type === "start") this.start = record;
+    else if (record.type === "end") this.manifest = record.manifest;
+    else if (record.type === "page") this.#addPage(record);
+    else {
+      this.#sections += 1;
+      const counts = { keys: 0, changed: 0, bytes: 0 };
+      this.shards[record.shard] = { pin: record.pin, section: this.#sections, counts };
+    }
+  }
+
+  totals(): BackupCounts {
+    const sum = (name: keyof BackupCounts): number =>
+      this.shards.reduce((total, { counts }) => total + counts[name], 0);
+    return { keys: sum("keys"), changed: sum("changed"), bytes: sum("bytes") };
+  }
+
+  #addPage({ entries, keyspaceId, sinceRevision }: PageRecord): void {
+    const shard = this.shards.at(-1);
+    const last = entries.at(-1);
+    if (shard === undefined || last === undefined) throw corrupt("the backup", "a stray page");
+    // The key is copied, since a view would keep its whole page in memory.
+    shard.last = { keyspaceId, key: Uint8Array.from(last.key) };
+    for (const { key, value, revision } of entries) {
+      shard.counts.keys += 1;
+      shard.counts.bytes += key.length + value.length;
+      if (revision > sinceRevision) shard.counts.changed += 1;
+    }
+  }
+}
