@@ -60,12 +60,14 @@ function withCluster<Result>(
 async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [string, string]) {
   const ledger = new Ledger(client, Number(flags.megabytes) * MIB, Number(flags["value-bytes"]));
   await timed(`fill 3 nodes, 8 shards with ${flags.megabytes} MiB`, () => ledger.fill());
+  // An operator has a connection of their own, which the load does not fill.
+  await using operator = new TitanClient({ endpoints: [(await client.status()).endpoint] });
   const take = async (name: string, path: string, base?: string) => {
     const enough = ledger.writes.length + 50;
     await waitUntil(() => ledger.writes.length >= enough, { what: "the load" });
     const before = ledger.writes.length;
     const options = { encryptionKey, base, timeoutMs };
-    const manifest = await timed(name, () => backup(client, path, options));
+    const manifest = await timed(name, () => backup(operator, path, options));
     const { keys, changed, moment } = manifest;
     const { size } = await stat(join(path, "data.titan"));
     say(
@@ -75,7 +77,7 @@ async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [str
     );
     return manifest;
   };
-  return ledger.underLoad(Number(flags.writers), async () => ({
+  return await ledger.underLoad(Number(flags.writers), async () => ({
     ledger,
     full: await take("full backup", paths[0]),
     incremental: await take("incremental backup", paths[1], paths[0]),

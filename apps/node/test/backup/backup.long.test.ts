@@ -5,6 +5,7 @@ import { Readable, Writable } from "node:stream";
 import { TitanClient } from "@titan/client";
 import { type BackupProgress, backup, readBackup, restore } from "@titan/client/backup";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
+import { startNode } from "../../src/start-node.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { Ledger } from "../backup-restore/ledger.js";
 
@@ -154,6 +155,45 @@ test("an interrupted restore continues from its checkpoint", async () => {
   });
   expect(counts[0]).toBeGreaterThan(30);
   expect(await contents(target)).toEqual(await contents(source));
+});
+
+test("quotas, users, roles and tokens come back", async () => {
+  const [source, target] = [await single(), await single()];
+  await source.putMany(["a", "b"].map((key) => ({ key, value: key })));
+  await source.quotas.set("default", { maxKeys: 1 });
+  await source.access.grantRole("reader", [{ permission: "read", prefix: "a" }]);
+  await source.access.createUser("ada", { roles: ["reader"] });
+  await source.access.createToken("ada");
+  await backup(source, at("rules"));
+
+  expect(await restore(target, at("rules"))).toMatchObject({ keys: 2, keptAccess: [] });
+  expect(await target.quotas.list()).toMatchObject([{ keyspace: "default", maxKeys: 1 }]);
+  expect(await target.access.list()).toEqual(await source.access.list());
+});
+
+test("a restore that runs out of space on a node continues once there is some", async () => {
+  const source = await single();
+  await source.put("k", "v");
+  await backup(source, at("space"));
+  const restoreWith = async (minFreeBytes: number) => {
+    const addresses = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0" };
+    const node = await startNode({
+      ...addresses,
+      dataDir: at("node"),
+      shards: 1,
+      minFreeBytes,
+    });
+    await using _running = { [Symbol.asyncDispose]: () => node.close() };
+    await using target = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });
+    await restore(target, at("space"), { resume: true });
+    return await contents(target);
+  };
+
+  await expect(restoreWith(1024 ** 4)).rejects.toMatchObject({
+    reason: "DISK_FULL",
+    outcome: "unknown",
+  });
+  expect(await restoreWith(1)).toEqual({ "default:k": "v" });
 });
 
 describe("with three nodes", () => {

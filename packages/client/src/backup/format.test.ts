@@ -111,3 +111,12 @@ test("a manifest may be saved in another encoding, but not edited", async () => 
   const edited = Buffer.from(text.replace('"revision": 9', '"revision": 8'));
   expect(() => parseManifest(edited, "it")).toThrow("altered");
 });
+
+test("a backup that was written in version 1 stays readable", async () => {
+  const path = `${import.meta.dirname}/../../test/golden/backup-v1.titan`;
+  const found = [];
+  for await (const { key, value } of readBackup(path, { encryptionKey: KEY })) {
+    found.push(Buffer.from(key).toString(), Buffer.from(value).toString());
+  }
+  expect(found).toEqual(["greeting", "hello"]);
+});
