@@ -3,6 +3,7 @@ import { defineConfig } from "tsup";
 export default defineConfig({
   entry: [
     "src/index.ts",
+    "src/backup/index.ts",
     "src/keyv/index.ts",
     "src/unstorage/index.ts",
     "src/opentelemetry/index.ts",

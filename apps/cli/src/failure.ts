@@ -1,5 +1,6 @@
 /** Errors as people and scripts get to see them: what happened, what to do next, what to exit with. */
 import type { ClientError, ClientErrorCode } from "@titan/client";
+import type { BackupError, BackupErrorCode } from "@titan/client/backup";
 import { EXIT, type ExitCode } from "./exit-codes.js";
 import { Interrupted } from "./interrupted.js";
 import { LockFailure, type LockFailureCode } from "./lock-failure.js";
@@ -12,6 +13,7 @@ export interface Failure {
   /** A code of the client or of `lock`, or `USAGE`, `INTERRUPTED`, `OUTPUT`, `UNFORESEEN`. */
   readonly code:
     | ClientErrorCode
+    | BackupErrorCode
     | LockFailureCode
     | "USAGE"
     | "INTERRUPTED"
@@ -86,6 +88,10 @@ export function failureOf(error: unknown, endpoints: readonly string[]): Failure
   if (error instanceof OutputFailed) return outputFailure(error.cause);
   const message = error instanceof Error ? error.message : String(error);
   const none = { advice: undefined, outcome: "not-applied", reason: undefined } as const;
+  if (error instanceof Error && error.name === "BackupError") {
+    const { code, outcome } = error as BackupError;
+    return { ...none, code, message, outcome, exitCode: EXIT.failed };
+  }
   if (error instanceof Interrupted) {
     return { ...none, code: "INTERRUPTED", message, exitCode: EXIT.interrupted };
   }

@@ -13,6 +13,7 @@ import type { Renderer } from "./rendering.js";
 import { exitCodeOf } from "./report.js";
 import type { Settings } from "./settings.js";
 import { StatusLine } from "./status-line.js";
+import { StoppedMidway } from "./stopped-midway.js";
 import { UsageError } from "./usage-error.js";
 
 type ParsedWork = Extract<Parsed, { kind: "work" }>;
@@ -89,7 +90,8 @@ export class Performer {
   async fail(reason: unknown, settings: Settings, place = ""): Promise<ExitCode> {
     await this.out.flush().catch(() => {});
     const broken = this.out.failure;
-    if (broken instanceof OutputClosed) return EXIT.ok;
+    const needsAll = reason instanceof StoppedMidway && reason.soFar.needsWholeOutput === true;
+    if (broken instanceof OutputClosed && !needsAll) return EXIT.ok;
     const failure =
       broken === undefined ? failureOf(reason, settings.endpoints) : outputFailure(broken);
     await this.show({ ...failure, message: `${place}${failure.message}` }, settings);

@@ -17,7 +17,9 @@ export const jsonRenderer: Renderer = {
     if (report.kind === "export-line") return { out: report.line };
     const object = toJson(report);
     // Standard output has the lines themselves, or belongs to the command that was run.
-    const isTaken = report.kind === "exported" && report.file === undefined;
+    const isTaken =
+      (report.kind === "exported" && report.file === undefined) ||
+      (report.kind === "backup-summary" && report.isBesideAnswer);
     if (isTaken || report.kind === "lock-not-released") {
       return { note: `${JSON.stringify(object)}\n` };
     }
@@ -128,6 +130,7 @@ function toJson(report: Exclude<Report, StatusLook>): object | undefined {
     }
     case "access":
       return accessJson(report);
+    case "backup-summary":
     case "ordered":
       return report.fields;
     case "lock-not-released":

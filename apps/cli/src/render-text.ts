@@ -62,6 +62,7 @@ function renderReport(report: Report, style: TextStyle): Rendering {
     case "export-line":
     case "exported":
     case "imported":
+    case "backup-summary":
       return renderTransfer(report, style);
     case "lock-awaited":
     case "lock-taken":

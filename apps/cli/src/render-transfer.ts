@@ -1,4 +1,4 @@
-/** What `export` and `import` have to say, for people. */
+/** What `export`, `import`, `backup` and `restore` have to say, for people. */
 import { Buffer } from "node:buffer";
 import { formatCount, formatSize } from "./format.js";
 import { printable } from "./printable.js";
@@ -8,7 +8,7 @@ import type { Report } from "./report.js";
 
 export type TransferReport = Extract<
   Report,
-  { readonly kind: "progress" | "export-line" | "exported" | "imported" }
+  { readonly kind: "progress" | "export-line" | "exported" | "imported" | "backup-summary" }
 >;
 
 export function renderTransfer(report: TransferReport, style: TextStyle): Rendering {
@@ -16,8 +16,11 @@ export function renderTransfer(report: TransferReport, style: TextStyle): Render
   switch (report.kind) {
     case "progress": {
       const isInTheWay = report.progress.isBesideAnswer && style.isTerminal;
-      return isInTheWay ? {} : { status: progressText(report.progress) };
+      const status = `${report.progress.label ?? ""} ${progressText(report.progress)}`.trimStart();
+      return isInTheWay ? {} : { status };
     }
+    case "backup-summary":
+      return report.isBesideAnswer ? { note: `titan: ${report.text}\n` } : ok(report.text);
     case "export-line":
       return { out: report.line };
     case "exported": {
@@ -37,6 +40,6 @@ export function renderTransfer(report: TransferReport, style: TextStyle): Render
   }
 }
 
-function keyCount(count: number): string {
+export function keyCount(count: number): string {
   return `${formatCount(count)} key${count === 1 ? "" : "s"}`;
 }

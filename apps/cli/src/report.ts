@@ -41,6 +41,8 @@ export type ByteChange = Exclude<
 
 /** How far work of many steps is. */
 export interface Progress {
+  /** The current phase, if the work has several. */
+  readonly label?: string;
   readonly entries: number;
   readonly bytes: number;
   /** `undefined`: nobody knows. */
@@ -94,6 +96,13 @@ export type Report =
       readonly expired: number;
       /** The entries were checked, not written. */
       readonly isDryRun: boolean;
+    }
+  | {
+      readonly kind: "backup-summary";
+      readonly text: string;
+      readonly fields: object;
+      /** Whether the backup itself went to standard output. */
+      readonly isBesideAnswer: boolean;
     }
   | { readonly kind: "change"; readonly event: ByteChange }
   /** All changes up to there have been reported. */
@@ -149,6 +158,7 @@ export function exitCodeOf(report: Report): ExitCode {
     case "export-line":
     case "exported":
     case "imported":
+    case "backup-summary":
     case "change":
     case "watched-to":
     case "missing-in-txn":

@@ -13,6 +13,8 @@ export interface SoFar {
   readonly outcome: Outcome;
   /** What to do next, where that does not follow from the cause. */
   readonly advice?: string | undefined;
+  /** Whether it is a failure that the reader of the output went away. @default false */
+  readonly needsWholeOutput?: boolean;
 }
 
 /** `cause` is why it ended, and says what to exit with. */

@@ -1,7 +1,11 @@
 /** What a node shows to clients and to nodes that are not yet of its cluster: the gRPC server and what it serves. */
 import { hostname } from "node:os";
 import type { GetStatusResponse } from "@titan/proto";
-import { KvExtensionServiceDefinition, KvServiceDefinition } from "@titan/proto";
+import {
+  BackupServiceDefinition,
+  KvExtensionServiceDefinition,
+  KvServiceDefinition,
+} from "@titan/proto";
 import type { AccessControl } from "./access/access-control.js";
 import type { Cluster } from "./cluster/cluster.js";
 import { ClusterAdmin, serveTransfers } from "./cluster/cluster-admin.js";
@@ -34,6 +38,7 @@ import { lateService, starting } from "./services/late-service.js";
 import { createPipelineService } from "./services/pipeline-service.js";
 import { SERVED_NAMES } from "./services/reflection-service.js";
 import { RpcErrors } from "./services/rpc-error.js";
+import type { CallLimits } from "./shard/shard-replica.js";
 import type { StoreFailure } from "./store-failure.js";
 import type { StorePorts } from "./store-ports.js";
 import type { NodeTls } from "./tls/node-tls.js";
@@ -103,6 +108,7 @@ export async function openGrpcFrontEnd(
     settings.grpcAddr,
     {
       kv: lateService(KvServiceDefinition, () => opened()?.kv, calls),
+      backup: lateService(BackupServiceDefinition, () => opened()?.backup, calls),
       kvExtension: lateService(KvExtensionServiceDefinition, () => opened()?.kvExtension, calls),
       quota: createQuotaService(() => there(cluster), adminCalls),
       pipeline: createPipelineService(opened, calls, settings.requestTimeout),
@@ -138,8 +144,9 @@ export async function openGrpcFrontEnd(
     serveParts: (parts) => {
       access.servePeers(parts);
       serveTransfers(parts);
+      const refreshMap = async (limits: CallLimits) => there(cluster).meta.refresh(limits);
       const raiseLevel = async () => raiseFeatureLevel(there(cluster));
-      shards = serveShards(parts, settings, { ports, calls, raiseLevel });
+      shards = serveShards(parts, settings, { ports, calls, refreshMap, raiseLevel });
     },
     open: (joined) => {
       access.open(joined, [server.address, raftPort.address]);

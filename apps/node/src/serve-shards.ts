@@ -1,5 +1,10 @@
 /** The way from clients and peers to the shards. */
-import type { KvExtensionServiceImplementation, KvServiceImplementation } from "@titan/proto";
+import type {
+  BackupServiceImplementation,
+  KvExtensionServiceImplementation,
+  KvServiceImplementation,
+} from "@titan/proto";
+import { type BackupServiceDeps, createBackupService } from "./backup/backup-service.js";
 import type { ClusterFoundation } from "./cluster/open-cluster.js";
 import type { Settings } from "./config/settings.js";
 import type { KvLimits } from "./kv/limits.js";
@@ -14,6 +19,7 @@ import type { StorePorts } from "./store-ports.js";
 
 export interface ServedShards {
   readonly kv: KvServiceImplementation;
+  readonly backup: BackupServiceImplementation;
   readonly kvExtension: KvExtensionServiceImplementation;
   /** What `kv` and pipelines serve. */
   readonly kvCalls: KvCalls;
@@ -23,6 +29,7 @@ export interface ServedShards {
 interface ServeShardsDeps {
   readonly ports: StorePorts;
   readonly calls: Calls;
+  readonly refreshMap: BackupServiceDeps["refreshMap"];
   readonly raiseLevel: () => Promise<void>;
 }
 
@@ -30,7 +37,7 @@ interface ServeShardsDeps {
 export function serveShards(
   parts: ClusterFoundation,
   settings: Settings,
-  { ports, calls, raiseLevel }: ServeShardsDeps,
+  { ports, calls, refreshMap, raiseLevel }: ServeShardsDeps,
 ): ServedShards {
   const { clock, random } = ports;
   const view: ClusterView = {
@@ -54,7 +61,9 @@ export function serveShards(
   };
   const kv = createKvService({ router, kvCalls }, calls, options);
   const kvExtension = createKvExtensionService({ router, kvCalls }, calls, options);
-  return { kv, kvExtension, kvCalls, router };
+  const backupDeps = { parts, view, router, calls, clock, refreshMap };
+  const backup = createBackupService(backupDeps, settings.requestTimeout);
+  return { kv, backup, kvExtension, kvCalls, router };
 }
 
 function toKvLimits(settings: Settings): KvLimits {

@@ -25,6 +25,7 @@ test(
       const services = (await bufCurl(node.address, "--list-services", "")).trim().split("\n");
       expect(services.sort()).toEqual([
         "grpc.health.v1.Health",
+        "titan.v1.BackupService",
         "titan.v1.ClusterService",
         "titan.v1.KvExtensionService",
         "titan.v1.KvService",

@@ -36,6 +36,7 @@ const KEYS: { readonly [M in keyof UnaryCalls]?: KeyOf<UnaryCalls[M][0]> } = {
   batch: ofBatch,
   txn: ofTxn,
   setQuota: () => undefined,
+  restoreEntries: ({ entries }: UnaryCalls["restoreEntries"][0]) => entries[0]?.key,
   take: ofRange,
   deleteRange: ofRange,
 } satisfies Record<CallOnKeys, unknown>;

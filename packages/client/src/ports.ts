@@ -38,8 +38,16 @@ import type {
   ListQuotasResponse,
   OpenSessionRequest,
   OpenSessionResponse,
+  PinShardsRequest,
+  PinShardsResponse,
   PutRequest,
   PutResponse,
+  ReadPinRequest,
+  ReadPinResponse,
+  RenewPinsRequest,
+  RenewPinsResponse,
+  RestoreEntriesRequest,
+  RestoreEntriesResponse,
   ScanRequest,
   ScanResponse,
   SetBalancerRequest,
@@ -109,6 +117,10 @@ export interface UnaryCalls extends AccessCalls {
   deleteRange: [DeleteRangeRequest, DeleteRangeResponse];
   openSession: [OpenSessionRequest, OpenSessionResponse];
   closeSession: [CloseSessionRequest, CloseSessionResponse];
+  pinShards: [PinShardsRequest, PinShardsResponse];
+  readPin: [ReadPinRequest, ReadPinResponse];
+  renewPins: [RenewPinsRequest, RenewPinsResponse];
+  restoreEntries: [RestoreEntriesRequest, RestoreEntriesResponse];
   getStatus: [GetStatusRequest, GetStatusResponse];
   getClusterMap: [GetClusterMapRequest, GetClusterMapResponse];
   getLogLevels: [GetLogLevelsRequest, GetLogLevelsResponse];

@@ -60,6 +60,23 @@ export type {
   KvServiceImplementation,
 } from "./gen/titan/v1/kv.js";
 
+// Backup and restore.
+export {
+  BackupServiceDefinition,
+  PinnedKeyspace,
+  PinShardsRequest,
+  PinShardsResponse,
+  ReadPinRequest,
+  ReadPinResponse,
+  RenewPinsRequest,
+  RenewPinsResponse,
+  RestoreEntriesRequest,
+  RestoreEntriesResponse,
+  ShardPin,
+  ShardToPin,
+} from "./gen/titan/v1/codec.js";
+export type { BackupServiceClient, BackupServiceImplementation } from "./gen/titan/v1/backup.js";
+
 // Administration.
 export {
   ClusterNode,

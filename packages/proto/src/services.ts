@@ -6,6 +6,7 @@ export const SERVICES = {
   kv: codec.KvServiceDefinition,
   quota: codec.QuotaServiceDefinition,
   kvExtension: codec.KvExtensionServiceDefinition,
+  backup: codec.BackupServiceDefinition,
   pipeline: codec.PipelineServiceDefinition,
   access: codec.AccessServiceDefinition,
   cluster: codec.ClusterServiceDefinition,

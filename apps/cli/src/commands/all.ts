@@ -1,5 +1,6 @@
 /** Every command, in the order in which help lists them. */
 import { registerAccess } from "./access.js";
+import { registerBackup } from "./backup.js";
 import { registerBatch } from "./batch.js";
 import { registerBench } from "./bench.js";
 import { registerCas } from "./cas.js";
@@ -26,6 +27,7 @@ import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
 import { registerPut } from "./put.js";
 import { registerQuota, registerQuotas } from "./quota.js";
+import { registerRestore } from "./restore.js";
 import { registerScan } from "./scan.js";
 import { registerStatus } from "./status.js";
 import { registerTake } from "./take.js";
@@ -41,6 +43,8 @@ export const COMMANDS: readonly Register[] = Object.freeze([
   registerBatch,
   registerExport,
   registerImport,
+  registerBackup,
+  registerRestore,
   registerCas,
   registerIncrement,
   registerExpire,

@@ -10,7 +10,7 @@ import { UsageError } from "../usage-error.js";
 /** What commands ask of the outside world beside the client and the inputs. */
 type WorkPorts = Pick<
   CliPorts,
-  "clock" | "random" | "createFile" | "onSignal" | "runProcess" | "openClient"
+  "stdout" | "clock" | "random" | "createFile" | "onSignal" | "runProcess" | "openClient"
 >;
 
 /** What a command works with. */

@@ -76,7 +76,7 @@ before is replaced when the new one is whole, and stays as it is when something 
 summary, to standard error when the lines go to standard output.
 
 Examples:
-  titan export -o backup.ndjson
+  titan export -o keys.ndjson
   titan export user: | gzip > users.ndjson.gz
   titan export --start a --end n --keyspace sessions -o part.ndjson
 `;

@@ -129,6 +129,11 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   exportAccess: ADMIN,
   importAccess: ADMIN,
 
+  pinShards: ADMIN,
+  renewPins: ADMIN_STEP,
+  readPin: ADMIN_STEP,
+  restoreEntries: ADMIN_STEP,
+
   getLogLevels: ADMIN,
   setLogLevel: ADMIN,
   listQuotas: ADMIN,

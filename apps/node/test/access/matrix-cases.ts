@@ -121,6 +121,11 @@ export const CASES: {
   exportAccess: ADMIN,
   importAccess: ADMIN,
 
+  pinShards: ADMIN,
+  renewPins: ADMIN,
+  readPin: ADMIN,
+  restoreEntries: ADMIN,
+
   getLogLevels: ADMIN,
   setLogLevel: ADMIN,
   listQuotas: ADMIN,

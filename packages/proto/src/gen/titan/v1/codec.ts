@@ -4,8 +4,9 @@ import { messageType, onTheWire } from "../../../message-type.js";
 import { append, EMPTY_BYTES, type WireReader } from "../../../wire-reader.js";
 import { checkCount, type WireWriter } from "../../../wire-writer.js";
 import type * as access from "./access.js";
-import type * as cluster from "./cluster.js";
 import type * as kv from "./kv.js";
+import type * as backup from "./backup.js";
+import type * as cluster from "./cluster.js";
 import type * as monitoring from "./monitoring.js";
 import type * as pipeline from "./pipeline.js";
 import type * as quota from "./quota.js";
@@ -1004,1518 +1005,6 @@ export const ImportAccessResponse = /* @__PURE__ */ messageType<access.ImportAcc
   completeImportAccessResponse,
   writeImportAccessResponse,
   readImportAccessResponse,
-);
-
-function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
-}
-
-function readGetStatusRequest($r: WireReader, $end: number): cluster.GetStatusRequest {
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeGetStatusRequest(_$m: cluster.DeepPartial<cluster.GetStatusRequest>): cluster.GetStatusRequest {
-  return {
-  };
-}
-
-export type GetStatusRequest = cluster.GetStatusRequest;
-export const GetStatusRequest = /* @__PURE__ */ messageType<cluster.GetStatusRequest, cluster.DeepPartial<cluster.GetStatusRequest>>(
-  completeGetStatusRequest,
-  writeGetStatusRequest,
-  readGetStatusRequest,
-);
-
-function writeLimits($w: WireWriter, $m: cluster.DeepPartial<cluster.Limits>): void {
-  if ($m.keyBytes != null && !($m.keyBytes === 0)) $w.uint64(8, $m.keyBytes);
-  if ($m.valueBytes != null && !($m.valueBytes === 0)) $w.uint64(16, $m.valueBytes);
-  if ($m.batchBytes != null && !($m.batchBytes === 0)) $w.uint64(24, $m.batchBytes);
-  if ($m.batchOperations != null && !($m.batchOperations === 0)) $w.uint64(32, $m.batchOperations);
-  if ($m.concurrentRequests != null && !($m.concurrentRequests === 0)) $w.uint64(40, $m.concurrentRequests);
-}
-
-function readLimits($r: WireReader, $end: number): cluster.Limits {
-  let keyBytes: cluster.Limits["keyBytes"] = 0;
-  let valueBytes: cluster.Limits["valueBytes"] = 0;
-  let batchBytes: cluster.Limits["batchBytes"] = 0;
-  let batchOperations: cluster.Limits["batchOperations"] = 0;
-  let concurrentRequests: cluster.Limits["concurrentRequests"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        keyBytes = $r.uint64();
-        break;
-      case 16:
-        valueBytes = $r.uint64();
-        break;
-      case 24:
-        batchBytes = $r.uint64();
-        break;
-      case 32:
-        batchOperations = $r.uint64();
-        break;
-      case 40:
-        concurrentRequests = $r.uint64();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { keyBytes, valueBytes, batchBytes, batchOperations, concurrentRequests };
-}
-
-function completeLimits($m: cluster.DeepPartial<cluster.Limits>): cluster.Limits {
-  return {
-    keyBytes: $m.keyBytes ?? 0,
-    valueBytes: $m.valueBytes ?? 0,
-    batchBytes: $m.batchBytes ?? 0,
-    batchOperations: $m.batchOperations ?? 0,
-    concurrentRequests: $m.concurrentRequests ?? 0,
-  };
-}
-
-export type Limits = cluster.Limits;
-export const Limits = /* @__PURE__ */ messageType<cluster.Limits, cluster.DeepPartial<cluster.Limits>>(
-  completeLimits,
-  writeLimits,
-  readLimits,
-);
-
-function writeStoreStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.StoreStatus>): void {
-  if ($m.keys != null && !($m.keys === 0)) $w.uint64(8, $m.keys);
-  if ($m.liveBytes != null && !($m.liveBytes === 0)) $w.uint64(16, $m.liveBytes);
-  if ($m.deadBytes != null && !($m.deadBytes === 0)) $w.uint64(24, $m.deadBytes);
-  if ($m.dataFiles != null && !($m.dataFiles === 0)) $w.uint64(32, $m.dataFiles);
-  if ($m.diskFreeBytes != null && !($m.diskFreeBytes === 0)) $w.uint64(40, $m.diskFreeBytes);
-  if ($m.keyMemoryBytes != null && !($m.keyMemoryBytes === 0)) $w.uint64(48, $m.keyMemoryBytes);
-  if ($m.maxKeyMemoryBytes != null && !($m.maxKeyMemoryBytes === 0)) $w.uint64(56, $m.maxKeyMemoryBytes);
-}
-
-function readStoreStatus($r: WireReader, $end: number): cluster.StoreStatus {
-  let keys: cluster.StoreStatus["keys"] = 0;
-  let liveBytes: cluster.StoreStatus["liveBytes"] = 0;
-  let deadBytes: cluster.StoreStatus["deadBytes"] = 0;
-  let dataFiles: cluster.StoreStatus["dataFiles"] = 0;
-  let diskFreeBytes: cluster.StoreStatus["diskFreeBytes"] = 0;
-  let keyMemoryBytes: cluster.StoreStatus["keyMemoryBytes"] = 0;
-  let maxKeyMemoryBytes: cluster.StoreStatus["maxKeyMemoryBytes"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        keys = $r.uint64();
-        break;
-      case 16:
-        liveBytes = $r.uint64();
-        break;
-      case 24:
-        deadBytes = $r.uint64();
-        break;
-      case 32:
-        dataFiles = $r.uint64();
-        break;
-      case 40:
-        diskFreeBytes = $r.uint64();
-        break;
-      case 48:
-        keyMemoryBytes = $r.uint64();
-        break;
-      case 56:
-        maxKeyMemoryBytes = $r.uint64();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { keys, liveBytes, deadBytes, dataFiles, diskFreeBytes, keyMemoryBytes, maxKeyMemoryBytes };
-}
-
-function completeStoreStatus($m: cluster.DeepPartial<cluster.StoreStatus>): cluster.StoreStatus {
-  return {
-    keys: $m.keys ?? 0,
-    liveBytes: $m.liveBytes ?? 0,
-    deadBytes: $m.deadBytes ?? 0,
-    dataFiles: $m.dataFiles ?? 0,
-    diskFreeBytes: $m.diskFreeBytes ?? 0,
-    keyMemoryBytes: $m.keyMemoryBytes ?? 0,
-    maxKeyMemoryBytes: $m.maxKeyMemoryBytes ?? 0,
-  };
-}
-
-export type StoreStatus = cluster.StoreStatus;
-export const StoreStatus = /* @__PURE__ */ messageType<cluster.StoreStatus, cluster.DeepPartial<cluster.StoreStatus>>(
-  completeStoreStatus,
-  writeStoreStatus,
-  readStoreStatus,
-);
-
-function writeGetStatusResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.GetStatusResponse>): void {
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
-  if ($m.version != null && !($m.version === "")) $w.string(18, $m.version);
-  if ($m.uptimeMs != null && !($m.uptimeMs === 0)) $w.uint64(24, $m.uptimeMs);
-  if ($m.requestsInFlight != null && !($m.requestsInFlight === 0)) $w.uint64(32, $m.requestsInFlight);
-  if ($m.limits != null) { const $start = $w.open(42); writeLimits($w, $m.limits); $w.close($start); }
-  if ($m.store != null) { const $start = $w.open(50); writeStoreStatus($w, $m.store); $w.close($start); }
-  if ($m.cluster != null) { const $start = $w.open(58); writeClusterStatus($w, $m.cluster); $w.close($start); }
-  if ($m.accessMode != null) { $w.string(66, $m.accessMode); }
-  if ($m.exposed != null) { $w.bool(72, $m.exposed); }
-  if ($m.verifiesPeers != null) { $w.bool(80, $m.verifiesPeers); }
-}
-
-function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusResponse {
-  let nodeId: cluster.GetStatusResponse["nodeId"] = "";
-  let version: cluster.GetStatusResponse["version"] = "";
-  let uptimeMs: cluster.GetStatusResponse["uptimeMs"] = 0;
-  let requestsInFlight: cluster.GetStatusResponse["requestsInFlight"] = 0;
-  let limits: cluster.GetStatusResponse["limits"] = undefined;
-  let store: cluster.GetStatusResponse["store"] = undefined;
-  let cluster: cluster.GetStatusResponse["cluster"] = undefined;
-  let accessMode: cluster.GetStatusResponse["accessMode"] = undefined;
-  let exposed: cluster.GetStatusResponse["exposed"] = undefined;
-  let verifiesPeers: cluster.GetStatusResponse["verifiesPeers"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        nodeId = $r.string();
-        break;
-      case 18:
-        version = $r.string();
-        break;
-      case 24:
-        uptimeMs = $r.uint64();
-        break;
-      case 32:
-        requestsInFlight = $r.uint64();
-        break;
-      case 42:
-        limits = readLimits($r, $r.nestedEnd());
-        break;
-      case 50:
-        store = readStoreStatus($r, $r.nestedEnd());
-        break;
-      case 58:
-        cluster = readClusterStatus($r, $r.nestedEnd());
-        break;
-      case 66:
-        accessMode = $r.string();
-        break;
-      case 72:
-        exposed = $r.bool();
-        break;
-      case 80:
-        verifiesPeers = $r.bool();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers };
-}
-
-function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResponse>): cluster.GetStatusResponse {
-  return {
-    nodeId: $m.nodeId ?? "",
-    version: $m.version ?? "",
-    uptimeMs: $m.uptimeMs ?? 0,
-    requestsInFlight: $m.requestsInFlight ?? 0,
-    limits: $m.limits == null ? undefined : completeLimits($m.limits),
-    store: $m.store == null ? undefined : completeStoreStatus($m.store),
-    cluster: $m.cluster == null ? undefined : completeClusterStatus($m.cluster),
-    accessMode: $m.accessMode ?? undefined,
-    exposed: $m.exposed ?? undefined,
-    verifiesPeers: $m.verifiesPeers ?? undefined,
-  };
-}
-
-export type GetStatusResponse = cluster.GetStatusResponse;
-export const GetStatusResponse = /* @__PURE__ */ messageType<cluster.GetStatusResponse, cluster.DeepPartial<cluster.GetStatusResponse>>(
-  completeGetStatusResponse,
-  writeGetStatusResponse,
-  readGetStatusResponse,
-);
-
-function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterStatus>): void {
-  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
-  if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(16, $m.epoch);
-  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(24, $m.nodeNumber);
-  if ($m.metaLeader != null && !($m.metaLeader === 0)) $w.uint32(32, $m.metaLeader);
-  if ($m.nodes != null) {
-    checkCount($m.nodes);
-    for (const $element of $m.nodes) { const $start = $w.open(42); writeNodeStatus($w, $element); $w.close($start); }
-  }
-  if ($m.shards != null) {
-    checkCount($m.shards);
-    for (const $element of $m.shards) { const $start = $w.open(50); writeShardStatus($w, $element); $w.close($start); }
-  }
-  if ($m.balancerPaused != null && !($m.balancerPaused === false)) $w.bool(56, $m.balancerPaused);
-  if ($m.clockCorrectionMs != null && !($m.clockCorrectionMs === 0)) $w.sint64(64, $m.clockCorrectionMs);
-  if ($m.replicationFactor != null && !($m.replicationFactor === 0)) $w.uint32(72, $m.replicationFactor);
-  if ($m.balancer != null && !($m.balancer === "")) $w.string(82, $m.balancer);
-  if ($m.divergent != null) {
-    checkCount($m.divergent);
-    for (const $element of $m.divergent) { const $start = $w.open(90); writeDivergentReplica($w, $element); $w.close($start); }
-  }
-}
-
-function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus {
-  let clusterId: cluster.ClusterStatus["clusterId"] = "";
-  let epoch: cluster.ClusterStatus["epoch"] = 0;
-  let nodeNumber: cluster.ClusterStatus["nodeNumber"] = 0;
-  let metaLeader: cluster.ClusterStatus["metaLeader"] = 0;
-  let nodes: cluster.ClusterStatus["nodes"] = [];
-  let shards: cluster.ClusterStatus["shards"] = [];
-  let balancerPaused: cluster.ClusterStatus["balancerPaused"] = false;
-  let clockCorrectionMs: cluster.ClusterStatus["clockCorrectionMs"] = 0;
-  let replicationFactor: cluster.ClusterStatus["replicationFactor"] = 0;
-  let balancer: cluster.ClusterStatus["balancer"] = "";
-  let divergent: cluster.ClusterStatus["divergent"] = [];
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        clusterId = $r.string();
-        break;
-      case 16:
-        epoch = $r.uint64();
-        break;
-      case 24:
-        nodeNumber = $r.uint32();
-        break;
-      case 32:
-        metaLeader = $r.uint32();
-        break;
-      case 42:
-        append(nodes, readNodeStatus($r, $r.nestedEnd()));
-        break;
-      case 50:
-        append(shards, readShardStatus($r, $r.nestedEnd()));
-        break;
-      case 56:
-        balancerPaused = $r.bool();
-        break;
-      case 64:
-        clockCorrectionMs = $r.sint64();
-        break;
-      case 72:
-        replicationFactor = $r.uint32();
-        break;
-      case 82:
-        balancer = $r.string();
-        break;
-      case 90:
-        append(divergent, readDivergentReplica($r, $r.nestedEnd()));
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent };
-}
-
-function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
-  return {
-    clusterId: $m.clusterId ?? "",
-    epoch: $m.epoch ?? 0,
-    nodeNumber: $m.nodeNumber ?? 0,
-    metaLeader: $m.metaLeader ?? 0,
-    nodes: $m.nodes?.map(completeNodeStatus) ?? [],
-    shards: $m.shards?.map(completeShardStatus) ?? [],
-    balancerPaused: $m.balancerPaused ?? false,
-    clockCorrectionMs: $m.clockCorrectionMs ?? 0,
-    replicationFactor: $m.replicationFactor ?? 0,
-    balancer: $m.balancer ?? "",
-    divergent: $m.divergent?.map(completeDivergentReplica) ?? [],
-  };
-}
-
-export type ClusterStatus = cluster.ClusterStatus;
-export const ClusterStatus = /* @__PURE__ */ messageType<cluster.ClusterStatus, cluster.DeepPartial<cluster.ClusterStatus>>(
-  completeClusterStatus,
-  writeClusterStatus,
-  readClusterStatus,
-);
-
-function writeDivergentReplica($w: WireWriter, $m: cluster.DeepPartial<cluster.DivergentReplica>): void {
-  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
-  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(16, $m.nodeNumber);
-}
-
-function readDivergentReplica($r: WireReader, $end: number): cluster.DivergentReplica {
-  let shard: cluster.DivergentReplica["shard"] = 0;
-  let nodeNumber: cluster.DivergentReplica["nodeNumber"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        shard = $r.uint32();
-        break;
-      case 16:
-        nodeNumber = $r.uint32();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { shard, nodeNumber };
-}
-
-function completeDivergentReplica($m: cluster.DeepPartial<cluster.DivergentReplica>): cluster.DivergentReplica {
-  return {
-    shard: $m.shard ?? 0,
-    nodeNumber: $m.nodeNumber ?? 0,
-  };
-}
-
-export type DivergentReplica = cluster.DivergentReplica;
-export const DivergentReplica = /* @__PURE__ */ messageType<cluster.DivergentReplica, cluster.DeepPartial<cluster.DivergentReplica>>(
-  completeDivergentReplica,
-  writeDivergentReplica,
-  readDivergentReplica,
-);
-
-function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeStatus>): void {
-  if ($m.node != null) { const $start = $w.open(10); writeClusterNode($w, $m.node); $w.close($start); }
-  if ($m.reachable != null && !($m.reachable === false)) $w.bool(16, $m.reachable);
-  if ($m.clockOffsetMs != null && !($m.clockOffsetMs === 0)) $w.sint64(24, $m.clockOffsetMs);
-  if ($m.leads != null && !($m.leads === 0)) $w.uint32(32, $m.leads);
-  if ($m.replicas != null && !($m.replicas === 0)) $w.uint32(40, $m.replicas);
-  if ($m.version != null && !($m.version === "")) $w.string(50, $m.version);
-  if ($m.troubles != null) {
-    checkCount($m.troubles);
-    for (const $element of $m.troubles) { const $start = $w.open(58); writeTrouble($w, $element); $w.close($start); }
-  }
-}
-
-function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
-  let node: cluster.NodeStatus["node"] = undefined;
-  let reachable: cluster.NodeStatus["reachable"] = false;
-  let clockOffsetMs: cluster.NodeStatus["clockOffsetMs"] = 0;
-  let leads: cluster.NodeStatus["leads"] = 0;
-  let replicas: cluster.NodeStatus["replicas"] = 0;
-  let version: cluster.NodeStatus["version"] = "";
-  let troubles: cluster.NodeStatus["troubles"] = [];
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        node = readClusterNode($r, $r.nestedEnd());
-        break;
-      case 16:
-        reachable = $r.bool();
-        break;
-      case 24:
-        clockOffsetMs = $r.sint64();
-        break;
-      case 32:
-        leads = $r.uint32();
-        break;
-      case 40:
-        replicas = $r.uint32();
-        break;
-      case 50:
-        version = $r.string();
-        break;
-      case 58:
-        append(troubles, readTrouble($r, $r.nestedEnd()));
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles };
-}
-
-function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
-  return {
-    node: $m.node == null ? undefined : completeClusterNode($m.node),
-    reachable: $m.reachable ?? false,
-    clockOffsetMs: $m.clockOffsetMs ?? 0,
-    leads: $m.leads ?? 0,
-    replicas: $m.replicas ?? 0,
-    version: $m.version ?? "",
-    troubles: $m.troubles?.map(completeTrouble) ?? [],
-  };
-}
-
-export type NodeStatus = cluster.NodeStatus;
-export const NodeStatus = /* @__PURE__ */ messageType<cluster.NodeStatus, cluster.DeepPartial<cluster.NodeStatus>>(
-  completeNodeStatus,
-  writeNodeStatus,
-  readNodeStatus,
-);
-
-function writeTrouble($w: WireWriter, $m: cluster.DeepPartial<cluster.Trouble>): void {
-  if ($m.meaning != null && !($m.meaning === "")) $w.string(10, $m.meaning);
-}
-
-function readTrouble($r: WireReader, $end: number): cluster.Trouble {
-  let meaning: cluster.Trouble["meaning"] = "";
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        meaning = $r.string();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { meaning };
-}
-
-function completeTrouble($m: cluster.DeepPartial<cluster.Trouble>): cluster.Trouble {
-  return {
-    meaning: $m.meaning ?? "",
-  };
-}
-
-export type Trouble = cluster.Trouble;
-export const Trouble = /* @__PURE__ */ messageType<cluster.Trouble, cluster.DeepPartial<cluster.Trouble>>(
-  completeTrouble,
-  writeTrouble,
-  readTrouble,
-);
-
-function writeShardStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardStatus>): void {
-  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
-  if ($m.leader != null && !($m.leader === 0)) $w.uint32(16, $m.leader);
-  if ($m.term != null && !($m.term === 0)) $w.uint64(24, $m.term);
-  if ($m.commitIndex != null && !($m.commitIndex === 0)) $w.uint64(32, $m.commitIndex);
-  if ($m.keys != null && !($m.keys === 0)) $w.uint64(40, $m.keys);
-  if ($m.liveBytes != null && !($m.liveBytes === 0)) $w.uint64(48, $m.liveBytes);
-  if ($m.replicas != null) {
-    checkCount($m.replicas);
-    for (const $element of $m.replicas) { const $start = $w.open(58); writeReplicaStatus($w, $element); $w.close($start); }
-  }
-  if ($m.movingTo != null && !($m.movingTo === 0)) $w.uint32(64, $m.movingTo);
-  if ($m.movingFrom != null && !($m.movingFrom === 0)) $w.uint32(72, $m.movingFrom);
-}
-
-function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
-  let shard: cluster.ShardStatus["shard"] = 0;
-  let leader: cluster.ShardStatus["leader"] = 0;
-  let term: cluster.ShardStatus["term"] = 0;
-  let commitIndex: cluster.ShardStatus["commitIndex"] = 0;
-  let keys: cluster.ShardStatus["keys"] = 0;
-  let liveBytes: cluster.ShardStatus["liveBytes"] = 0;
-  let replicas: cluster.ShardStatus["replicas"] = [];
-  let movingTo: cluster.ShardStatus["movingTo"] = 0;
-  let movingFrom: cluster.ShardStatus["movingFrom"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        shard = $r.uint32();
-        break;
-      case 16:
-        leader = $r.uint32();
-        break;
-      case 24:
-        term = $r.uint64();
-        break;
-      case 32:
-        commitIndex = $r.uint64();
-        break;
-      case 40:
-        keys = $r.uint64();
-        break;
-      case 48:
-        liveBytes = $r.uint64();
-        break;
-      case 58:
-        append(replicas, readReplicaStatus($r, $r.nestedEnd()));
-        break;
-      case 64:
-        movingTo = $r.uint32();
-        break;
-      case 72:
-        movingFrom = $r.uint32();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { shard, leader, term, commitIndex, keys, liveBytes, replicas, movingTo, movingFrom };
-}
-
-function completeShardStatus($m: cluster.DeepPartial<cluster.ShardStatus>): cluster.ShardStatus {
-  return {
-    shard: $m.shard ?? 0,
-    leader: $m.leader ?? 0,
-    term: $m.term ?? 0,
-    commitIndex: $m.commitIndex ?? 0,
-    keys: $m.keys ?? 0,
-    liveBytes: $m.liveBytes ?? 0,
-    replicas: $m.replicas?.map(completeReplicaStatus) ?? [],
-    movingTo: $m.movingTo ?? 0,
-    movingFrom: $m.movingFrom ?? 0,
-  };
-}
-
-export type ShardStatus = cluster.ShardStatus;
-export const ShardStatus = /* @__PURE__ */ messageType<cluster.ShardStatus, cluster.DeepPartial<cluster.ShardStatus>>(
-  completeShardStatus,
-  writeShardStatus,
-  readShardStatus,
-);
-
-function writeReplicaStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ReplicaStatus>): void {
-  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(8, $m.nodeNumber);
-  if ($m.voter != null && !($m.voter === false)) $w.bool(16, $m.voter);
-  if ($m.lag != null && !($m.lag === 0)) $w.uint64(24, $m.lag);
-  if ($m.reachable != null && !($m.reachable === false)) $w.bool(32, $m.reachable);
-}
-
-function readReplicaStatus($r: WireReader, $end: number): cluster.ReplicaStatus {
-  let nodeNumber: cluster.ReplicaStatus["nodeNumber"] = 0;
-  let voter: cluster.ReplicaStatus["voter"] = false;
-  let lag: cluster.ReplicaStatus["lag"] = 0;
-  let reachable: cluster.ReplicaStatus["reachable"] = false;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        nodeNumber = $r.uint32();
-        break;
-      case 16:
-        voter = $r.bool();
-        break;
-      case 24:
-        lag = $r.uint64();
-        break;
-      case 32:
-        reachable = $r.bool();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeNumber, voter, lag, reachable };
-}
-
-function completeReplicaStatus($m: cluster.DeepPartial<cluster.ReplicaStatus>): cluster.ReplicaStatus {
-  return {
-    nodeNumber: $m.nodeNumber ?? 0,
-    voter: $m.voter ?? false,
-    lag: $m.lag ?? 0,
-    reachable: $m.reachable ?? false,
-  };
-}
-
-export type ReplicaStatus = cluster.ReplicaStatus;
-export const ReplicaStatus = /* @__PURE__ */ messageType<cluster.ReplicaStatus, cluster.DeepPartial<cluster.ReplicaStatus>>(
-  completeReplicaStatus,
-  writeReplicaStatus,
-  readReplicaStatus,
-);
-
-function writeClusterNode($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterNode>): void {
-  if ($m.number != null && !($m.number === 0)) $w.uint32(8, $m.number);
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(18, $m.nodeId);
-  if ($m.grpcAddr != null && !($m.grpcAddr === "")) $w.string(26, $m.grpcAddr);
-  if ($m.raftAddr != null && !($m.raftAddr === "")) $w.string(34, $m.raftAddr);
-  if ($m.zone != null && !($m.zone === "")) $w.string(42, $m.zone);
-  if ($m.weightPercent != null && !($m.weightPercent === 0)) $w.uint32(48, $m.weightPercent);
-  if ($m.state != null && !($m.state === 0)) $w.int32(56, $m.state);
-}
-
-function readClusterNode($r: WireReader, $end: number): cluster.ClusterNode {
-  let number: cluster.ClusterNode["number"] = 0;
-  let nodeId: cluster.ClusterNode["nodeId"] = "";
-  let grpcAddr: cluster.ClusterNode["grpcAddr"] = "";
-  let raftAddr: cluster.ClusterNode["raftAddr"] = "";
-  let zone: cluster.ClusterNode["zone"] = "";
-  let weightPercent: cluster.ClusterNode["weightPercent"] = 0;
-  let state: cluster.ClusterNode["state"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        number = $r.uint32();
-        break;
-      case 18:
-        nodeId = $r.string();
-        break;
-      case 26:
-        grpcAddr = $r.string();
-        break;
-      case 34:
-        raftAddr = $r.string();
-        break;
-      case 42:
-        zone = $r.string();
-        break;
-      case 48:
-        weightPercent = $r.uint32();
-        break;
-      case 56:
-        state = $r.int32() as never;
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { number, nodeId, grpcAddr, raftAddr, zone, weightPercent, state };
-}
-
-function completeClusterNode($m: cluster.DeepPartial<cluster.ClusterNode>): cluster.ClusterNode {
-  return {
-    number: $m.number ?? 0,
-    nodeId: $m.nodeId ?? "",
-    grpcAddr: $m.grpcAddr ?? "",
-    raftAddr: $m.raftAddr ?? "",
-    zone: $m.zone ?? "",
-    weightPercent: $m.weightPercent ?? 0,
-    state: $m.state ?? 0,
-  };
-}
-
-export type ClusterNode = cluster.ClusterNode;
-export const ClusterNode = /* @__PURE__ */ messageType<cluster.ClusterNode, cluster.DeepPartial<cluster.ClusterNode>>(
-  completeClusterNode,
-  writeClusterNode,
-  readClusterNode,
-);
-
-function writeClusterShard($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterShard>): void {
-  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
-  if ($m.start != null && !($m.start === "")) $w.string(18, $m.start);
-  if ($m.replicas != null) {
-    checkCount($m.replicas);
-    for (const $element of $m.replicas) { const $start = $w.open(26); writeClusterReplica($w, $element); $w.close($start); }
-  }
-  if ($m.leader != null && !($m.leader === 0)) $w.uint32(32, $m.leader);
-}
-
-function readClusterShard($r: WireReader, $end: number): cluster.ClusterShard {
-  let shard: cluster.ClusterShard["shard"] = 0;
-  let start: cluster.ClusterShard["start"] = "";
-  let replicas: cluster.ClusterShard["replicas"] = [];
-  let leader: cluster.ClusterShard["leader"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        shard = $r.uint32();
-        break;
-      case 18:
-        start = $r.string();
-        break;
-      case 26:
-        append(replicas, readClusterReplica($r, $r.nestedEnd()));
-        break;
-      case 32:
-        leader = $r.uint32();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { shard, start, replicas, leader };
-}
-
-function completeClusterShard($m: cluster.DeepPartial<cluster.ClusterShard>): cluster.ClusterShard {
-  return {
-    shard: $m.shard ?? 0,
-    start: $m.start ?? "",
-    replicas: $m.replicas?.map(completeClusterReplica) ?? [],
-    leader: $m.leader ?? 0,
-  };
-}
-
-export type ClusterShard = cluster.ClusterShard;
-export const ClusterShard = /* @__PURE__ */ messageType<cluster.ClusterShard, cluster.DeepPartial<cluster.ClusterShard>>(
-  completeClusterShard,
-  writeClusterShard,
-  readClusterShard,
-);
-
-function writeClusterReplica($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterReplica>): void {
-  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(8, $m.nodeNumber);
-}
-
-function readClusterReplica($r: WireReader, $end: number): cluster.ClusterReplica {
-  let nodeNumber: cluster.ClusterReplica["nodeNumber"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        nodeNumber = $r.uint32();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeNumber };
-}
-
-function completeClusterReplica($m: cluster.DeepPartial<cluster.ClusterReplica>): cluster.ClusterReplica {
-  return {
-    nodeNumber: $m.nodeNumber ?? 0,
-  };
-}
-
-export type ClusterReplica = cluster.ClusterReplica;
-export const ClusterReplica = /* @__PURE__ */ messageType<cluster.ClusterReplica, cluster.DeepPartial<cluster.ClusterReplica>>(
-  completeClusterReplica,
-  writeClusterReplica,
-  readClusterReplica,
-);
-
-function writeGetClusterMapRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.GetClusterMapRequest>): void {
-  if ($m.knownEpoch != null && !($m.knownEpoch === 0)) $w.uint64(8, $m.knownEpoch);
-  if ($m.waitMs != null && !($m.waitMs === 0)) $w.uint64(16, $m.waitMs);
-}
-
-function readGetClusterMapRequest($r: WireReader, $end: number): cluster.GetClusterMapRequest {
-  let knownEpoch: cluster.GetClusterMapRequest["knownEpoch"] = 0;
-  let waitMs: cluster.GetClusterMapRequest["waitMs"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        knownEpoch = $r.uint64();
-        break;
-      case 16:
-        waitMs = $r.uint64();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { knownEpoch, waitMs };
-}
-
-function completeGetClusterMapRequest($m: cluster.DeepPartial<cluster.GetClusterMapRequest>): cluster.GetClusterMapRequest {
-  return {
-    knownEpoch: $m.knownEpoch ?? 0,
-    waitMs: $m.waitMs ?? 0,
-  };
-}
-
-export type GetClusterMapRequest = cluster.GetClusterMapRequest;
-export const GetClusterMapRequest = /* @__PURE__ */ messageType<cluster.GetClusterMapRequest, cluster.DeepPartial<cluster.GetClusterMapRequest>>(
-  completeGetClusterMapRequest,
-  writeGetClusterMapRequest,
-  readGetClusterMapRequest,
-);
-
-function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.GetClusterMapResponse>): void {
-  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
-  if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(16, $m.epoch);
-  if ($m.nodes != null) {
-    checkCount($m.nodes);
-    for (const $element of $m.nodes) { const $start = $w.open(26); writeClusterNode($w, $element); $w.close($start); }
-  }
-  if ($m.shards != null) {
-    checkCount($m.shards);
-    for (const $element of $m.shards) { const $start = $w.open(34); writeClusterShard($w, $element); $w.close($start); }
-  }
-  if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
-    for (const $element of $m.keyspaces) { const $start = $w.open(42); writeKeyspace($w, $element); $w.close($start); }
-  }
-}
-
-function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClusterMapResponse {
-  let clusterId: cluster.GetClusterMapResponse["clusterId"] = "";
-  let epoch: cluster.GetClusterMapResponse["epoch"] = 0;
-  let nodes: cluster.GetClusterMapResponse["nodes"] = [];
-  let shards: cluster.GetClusterMapResponse["shards"] = [];
-  let keyspaces: cluster.GetClusterMapResponse["keyspaces"] = [];
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        clusterId = $r.string();
-        break;
-      case 16:
-        epoch = $r.uint64();
-        break;
-      case 26:
-        append(nodes, readClusterNode($r, $r.nestedEnd()));
-        break;
-      case 34:
-        append(shards, readClusterShard($r, $r.nestedEnd()));
-        break;
-      case 42:
-        append(keyspaces, readKeyspace($r, $r.nestedEnd()));
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { clusterId, epoch, nodes, shards, keyspaces };
-}
-
-function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetClusterMapResponse>): cluster.GetClusterMapResponse {
-  return {
-    clusterId: $m.clusterId ?? "",
-    epoch: $m.epoch ?? 0,
-    nodes: $m.nodes?.map(completeClusterNode) ?? [],
-    shards: $m.shards?.map(completeClusterShard) ?? [],
-    keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
-  };
-}
-
-export type GetClusterMapResponse = cluster.GetClusterMapResponse;
-export const GetClusterMapResponse = /* @__PURE__ */ messageType<cluster.GetClusterMapResponse, cluster.DeepPartial<cluster.GetClusterMapResponse>>(
-  completeGetClusterMapResponse,
-  writeGetClusterMapResponse,
-  readGetClusterMapResponse,
-);
-
-function writeLeaveRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.LeaveRequest>): void {
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
-  if ($m.cancel != null && !($m.cancel === false)) $w.bool(16, $m.cancel);
-}
-
-function readLeaveRequest($r: WireReader, $end: number): cluster.LeaveRequest {
-  let nodeId: cluster.LeaveRequest["nodeId"] = "";
-  let cancel: cluster.LeaveRequest["cancel"] = false;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        nodeId = $r.string();
-        break;
-      case 16:
-        cancel = $r.bool();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeId, cancel };
-}
-
-function completeLeaveRequest($m: cluster.DeepPartial<cluster.LeaveRequest>): cluster.LeaveRequest {
-  return {
-    nodeId: $m.nodeId ?? "",
-    cancel: $m.cancel ?? false,
-  };
-}
-
-export type LeaveRequest = cluster.LeaveRequest;
-export const LeaveRequest = /* @__PURE__ */ messageType<cluster.LeaveRequest, cluster.DeepPartial<cluster.LeaveRequest>>(
-  completeLeaveRequest,
-  writeLeaveRequest,
-  readLeaveRequest,
-);
-
-function writeLeaveResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.LeaveResponse>): void {
-  if ($m.replicas != null && !($m.replicas === 0)) $w.uint32(8, $m.replicas);
-}
-
-function readLeaveResponse($r: WireReader, $end: number): cluster.LeaveResponse {
-  let replicas: cluster.LeaveResponse["replicas"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        replicas = $r.uint32();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { replicas };
-}
-
-function completeLeaveResponse($m: cluster.DeepPartial<cluster.LeaveResponse>): cluster.LeaveResponse {
-  return {
-    replicas: $m.replicas ?? 0,
-  };
-}
-
-export type LeaveResponse = cluster.LeaveResponse;
-export const LeaveResponse = /* @__PURE__ */ messageType<cluster.LeaveResponse, cluster.DeepPartial<cluster.LeaveResponse>>(
-  completeLeaveResponse,
-  writeLeaveResponse,
-  readLeaveResponse,
-);
-
-function writeSetBalancerRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.SetBalancerRequest>): void {
-  if ($m.paused != null && !($m.paused === false)) $w.bool(8, $m.paused);
-}
-
-function readSetBalancerRequest($r: WireReader, $end: number): cluster.SetBalancerRequest {
-  let paused: cluster.SetBalancerRequest["paused"] = false;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        paused = $r.bool();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { paused };
-}
-
-function completeSetBalancerRequest($m: cluster.DeepPartial<cluster.SetBalancerRequest>): cluster.SetBalancerRequest {
-  return {
-    paused: $m.paused ?? false,
-  };
-}
-
-export type SetBalancerRequest = cluster.SetBalancerRequest;
-export const SetBalancerRequest = /* @__PURE__ */ messageType<cluster.SetBalancerRequest, cluster.DeepPartial<cluster.SetBalancerRequest>>(
-  completeSetBalancerRequest,
-  writeSetBalancerRequest,
-  readSetBalancerRequest,
-);
-
-function writeSetBalancerResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.SetBalancerResponse>): void {
-}
-
-function readSetBalancerResponse($r: WireReader, $end: number): cluster.SetBalancerResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeSetBalancerResponse(_$m: cluster.DeepPartial<cluster.SetBalancerResponse>): cluster.SetBalancerResponse {
-  return {
-  };
-}
-
-export type SetBalancerResponse = cluster.SetBalancerResponse;
-export const SetBalancerResponse = /* @__PURE__ */ messageType<cluster.SetBalancerResponse, cluster.DeepPartial<cluster.SetBalancerResponse>>(
-  completeSetBalancerResponse,
-  writeSetBalancerResponse,
-  readSetBalancerResponse,
-);
-
-function writeTransferLeaderRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.TransferLeaderRequest>): void {
-  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(18, $m.nodeId);
-}
-
-function readTransferLeaderRequest($r: WireReader, $end: number): cluster.TransferLeaderRequest {
-  let shard: cluster.TransferLeaderRequest["shard"] = 0;
-  let nodeId: cluster.TransferLeaderRequest["nodeId"] = "";
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 8:
-        shard = $r.uint32();
-        break;
-      case 18:
-        nodeId = $r.string();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { shard, nodeId };
-}
-
-function completeTransferLeaderRequest($m: cluster.DeepPartial<cluster.TransferLeaderRequest>): cluster.TransferLeaderRequest {
-  return {
-    shard: $m.shard ?? 0,
-    nodeId: $m.nodeId ?? "",
-  };
-}
-
-export type TransferLeaderRequest = cluster.TransferLeaderRequest;
-export const TransferLeaderRequest = /* @__PURE__ */ messageType<cluster.TransferLeaderRequest, cluster.DeepPartial<cluster.TransferLeaderRequest>>(
-  completeTransferLeaderRequest,
-  writeTransferLeaderRequest,
-  readTransferLeaderRequest,
-);
-
-function writeTransferLeaderResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.TransferLeaderResponse>): void {
-}
-
-function readTransferLeaderResponse($r: WireReader, $end: number): cluster.TransferLeaderResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeTransferLeaderResponse(_$m: cluster.DeepPartial<cluster.TransferLeaderResponse>): cluster.TransferLeaderResponse {
-  return {
-  };
-}
-
-export type TransferLeaderResponse = cluster.TransferLeaderResponse;
-export const TransferLeaderResponse = /* @__PURE__ */ messageType<cluster.TransferLeaderResponse, cluster.DeepPartial<cluster.TransferLeaderResponse>>(
-  completeTransferLeaderResponse,
-  writeTransferLeaderResponse,
-  readTransferLeaderResponse,
-);
-
-function writeHelloRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.HelloRequest>): void {
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
-  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(18, $m.joinToken);
-  if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
-}
-
-function readHelloRequest($r: WireReader, $end: number): cluster.HelloRequest {
-  let nodeId: cluster.HelloRequest["nodeId"] = "";
-  let joinToken: cluster.HelloRequest["joinToken"] = "";
-  let peersDigest: cluster.HelloRequest["peersDigest"] = "";
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        nodeId = $r.string();
-        break;
-      case 18:
-        joinToken = $r.string();
-        break;
-      case 26:
-        peersDigest = $r.string();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeId, joinToken, peersDigest };
-}
-
-function completeHelloRequest($m: cluster.DeepPartial<cluster.HelloRequest>): cluster.HelloRequest {
-  return {
-    nodeId: $m.nodeId ?? "",
-    joinToken: $m.joinToken ?? "",
-    peersDigest: $m.peersDigest ?? "",
-  };
-}
-
-export type HelloRequest = cluster.HelloRequest;
-export const HelloRequest = /* @__PURE__ */ messageType<cluster.HelloRequest, cluster.DeepPartial<cluster.HelloRequest>>(
-  completeHelloRequest,
-  writeHelloRequest,
-  readHelloRequest,
-);
-
-function writeHelloResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.HelloResponse>): void {
-  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
-  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(18, $m.joinToken);
-  if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
-  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(34, $m.clusterId);
-  if ($m.map != null && !($m.map.length === 0)) $w.bytes(42, $m.map);
-  if ($m.self != null) { const $start = $w.open(50); writeClusterNode($w, $m.self); $w.close($start); }
-}
-
-function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse {
-  let nodeId: cluster.HelloResponse["nodeId"] = "";
-  let joinToken: cluster.HelloResponse["joinToken"] = "";
-  let peersDigest: cluster.HelloResponse["peersDigest"] = "";
-  let clusterId: cluster.HelloResponse["clusterId"] = "";
-  let map: cluster.HelloResponse["map"] = EMPTY_BYTES;
-  let self: cluster.HelloResponse["self"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        nodeId = $r.string();
-        break;
-      case 18:
-        joinToken = $r.string();
-        break;
-      case 26:
-        peersDigest = $r.string();
-        break;
-      case 34:
-        clusterId = $r.string();
-        break;
-      case 42:
-        map = $r.bytes();
-        break;
-      case 50:
-        self = readClusterNode($r, $r.nestedEnd());
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { nodeId, joinToken, peersDigest, clusterId, map, self };
-}
-
-function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): cluster.HelloResponse {
-  return {
-    nodeId: $m.nodeId ?? "",
-    joinToken: $m.joinToken ?? "",
-    peersDigest: $m.peersDigest ?? "",
-    clusterId: $m.clusterId ?? "",
-    map: $m.map ?? EMPTY_BYTES,
-    self: $m.self == null ? undefined : completeClusterNode($m.self),
-  };
-}
-
-export type HelloResponse = cluster.HelloResponse;
-export const HelloResponse = /* @__PURE__ */ messageType<cluster.HelloResponse, cluster.DeepPartial<cluster.HelloResponse>>(
-  completeHelloResponse,
-  writeHelloResponse,
-  readHelloResponse,
-);
-
-function writeJoinRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinRequest>): void {
-  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(10, $m.joinToken);
-  if ($m.node != null) { const $start = $w.open(18); writeClusterNode($w, $m.node); $w.close($start); }
-  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(26, $m.clusterId);
-  if ($m.featureLevel != null && !($m.featureLevel === 0)) $w.uint32(32, $m.featureLevel);
-  if ($m.adminToken != null) { $w.string(42, $m.adminToken); }
-}
-
-function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
-  let joinToken: cluster.JoinRequest["joinToken"] = "";
-  let node: cluster.JoinRequest["node"] = undefined;
-  let clusterId: cluster.JoinRequest["clusterId"] = "";
-  let featureLevel: cluster.JoinRequest["featureLevel"] = 0;
-  let adminToken: cluster.JoinRequest["adminToken"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        joinToken = $r.string();
-        break;
-      case 18:
-        node = readClusterNode($r, $r.nestedEnd());
-        break;
-      case 26:
-        clusterId = $r.string();
-        break;
-      case 32:
-        featureLevel = $r.uint32();
-        break;
-      case 42:
-        adminToken = $r.string();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { joinToken, node, clusterId, featureLevel, adminToken };
-}
-
-function completeJoinRequest($m: cluster.DeepPartial<cluster.JoinRequest>): cluster.JoinRequest {
-  return {
-    joinToken: $m.joinToken ?? "",
-    node: $m.node == null ? undefined : completeClusterNode($m.node),
-    clusterId: $m.clusterId ?? "",
-    featureLevel: $m.featureLevel ?? 0,
-    adminToken: $m.adminToken ?? undefined,
-  };
-}
-
-export type JoinRequest = cluster.JoinRequest;
-export const JoinRequest = /* @__PURE__ */ messageType<cluster.JoinRequest, cluster.DeepPartial<cluster.JoinRequest>>(
-  completeJoinRequest,
-  writeJoinRequest,
-  readJoinRequest,
-);
-
-function writeJoinResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinResponse>): void {
-  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
-  if ($m.number != null && !($m.number === 0)) $w.uint32(16, $m.number);
-  if ($m.map != null && !($m.map.length === 0)) $w.bytes(26, $m.map);
-}
-
-function readJoinResponse($r: WireReader, $end: number): cluster.JoinResponse {
-  let clusterId: cluster.JoinResponse["clusterId"] = "";
-  let number: cluster.JoinResponse["number"] = 0;
-  let map: cluster.JoinResponse["map"] = EMPTY_BYTES;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        clusterId = $r.string();
-        break;
-      case 16:
-        number = $r.uint32();
-        break;
-      case 26:
-        map = $r.bytes();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { clusterId, number, map };
-}
-
-function completeJoinResponse($m: cluster.DeepPartial<cluster.JoinResponse>): cluster.JoinResponse {
-  return {
-    clusterId: $m.clusterId ?? "",
-    number: $m.number ?? 0,
-    map: $m.map ?? EMPTY_BYTES,
-  };
-}
-
-export type JoinResponse = cluster.JoinResponse;
-export const JoinResponse = /* @__PURE__ */ messageType<cluster.JoinResponse, cluster.DeepPartial<cluster.JoinResponse>>(
-  completeJoinResponse,
-  writeJoinResponse,
-  readJoinResponse,
-);
-
-function writeKeyspace($w: WireWriter, $m: cluster.DeepPartial<cluster.Keyspace>): void {
-  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
-  if ($m.defaultTtlMs != null && !($m.defaultTtlMs === 0)) $w.uint64(16, $m.defaultTtlMs);
-}
-
-function readKeyspace($r: WireReader, $end: number): cluster.Keyspace {
-  let name: cluster.Keyspace["name"] = "";
-  let defaultTtlMs: cluster.Keyspace["defaultTtlMs"] = 0;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        name = $r.string();
-        break;
-      case 16:
-        defaultTtlMs = $r.uint64();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { name, defaultTtlMs };
-}
-
-function completeKeyspace($m: cluster.DeepPartial<cluster.Keyspace>): cluster.Keyspace {
-  return {
-    name: $m.name ?? "",
-    defaultTtlMs: $m.defaultTtlMs ?? 0,
-  };
-}
-
-export type Keyspace = cluster.Keyspace;
-export const Keyspace = /* @__PURE__ */ messageType<cluster.Keyspace, cluster.DeepPartial<cluster.Keyspace>>(
-  completeKeyspace,
-  writeKeyspace,
-  readKeyspace,
-);
-
-function writeListKeyspacesRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.ListKeyspacesRequest>): void {
-}
-
-function readListKeyspacesRequest($r: WireReader, $end: number): cluster.ListKeyspacesRequest {
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeListKeyspacesRequest(_$m: cluster.DeepPartial<cluster.ListKeyspacesRequest>): cluster.ListKeyspacesRequest {
-  return {
-  };
-}
-
-export type ListKeyspacesRequest = cluster.ListKeyspacesRequest;
-export const ListKeyspacesRequest = /* @__PURE__ */ messageType<cluster.ListKeyspacesRequest, cluster.DeepPartial<cluster.ListKeyspacesRequest>>(
-  completeListKeyspacesRequest,
-  writeListKeyspacesRequest,
-  readListKeyspacesRequest,
-);
-
-function writeListKeyspacesResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.ListKeyspacesResponse>): void {
-  if ($m.keyspaces != null) {
-    checkCount($m.keyspaces);
-    for (const $element of $m.keyspaces) { const $start = $w.open(10); writeKeyspace($w, $element); $w.close($start); }
-  }
-}
-
-function readListKeyspacesResponse($r: WireReader, $end: number): cluster.ListKeyspacesResponse {
-  let keyspaces: cluster.ListKeyspacesResponse["keyspaces"] = [];
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        append(keyspaces, readKeyspace($r, $r.nestedEnd()));
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { keyspaces };
-}
-
-function completeListKeyspacesResponse($m: cluster.DeepPartial<cluster.ListKeyspacesResponse>): cluster.ListKeyspacesResponse {
-  return {
-    keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
-  };
-}
-
-export type ListKeyspacesResponse = cluster.ListKeyspacesResponse;
-export const ListKeyspacesResponse = /* @__PURE__ */ messageType<cluster.ListKeyspacesResponse, cluster.DeepPartial<cluster.ListKeyspacesResponse>>(
-  completeListKeyspacesResponse,
-  writeListKeyspacesResponse,
-  readListKeyspacesResponse,
-);
-
-function writeCreateKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): void {
-  if ($m.keyspace != null) { const $start = $w.open(10); writeKeyspace($w, $m.keyspace); $w.close($start); }
-}
-
-function readCreateKeyspaceRequest($r: WireReader, $end: number): cluster.CreateKeyspaceRequest {
-  let keyspace: cluster.CreateKeyspaceRequest["keyspace"] = undefined;
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        keyspace = readKeyspace($r, $r.nestedEnd());
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { keyspace };
-}
-
-function completeCreateKeyspaceRequest($m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): cluster.CreateKeyspaceRequest {
-  return {
-    keyspace: $m.keyspace == null ? undefined : completeKeyspace($m.keyspace),
-  };
-}
-
-export type CreateKeyspaceRequest = cluster.CreateKeyspaceRequest;
-export const CreateKeyspaceRequest = /* @__PURE__ */ messageType<cluster.CreateKeyspaceRequest, cluster.DeepPartial<cluster.CreateKeyspaceRequest>>(
-  completeCreateKeyspaceRequest,
-  writeCreateKeyspaceRequest,
-  readCreateKeyspaceRequest,
-);
-
-function writeCreateKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.CreateKeyspaceResponse>): void {
-}
-
-function readCreateKeyspaceResponse($r: WireReader, $end: number): cluster.CreateKeyspaceResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeCreateKeyspaceResponse(_$m: cluster.DeepPartial<cluster.CreateKeyspaceResponse>): cluster.CreateKeyspaceResponse {
-  return {
-  };
-}
-
-export type CreateKeyspaceResponse = cluster.CreateKeyspaceResponse;
-export const CreateKeyspaceResponse = /* @__PURE__ */ messageType<cluster.CreateKeyspaceResponse, cluster.DeepPartial<cluster.CreateKeyspaceResponse>>(
-  completeCreateKeyspaceResponse,
-  writeCreateKeyspaceResponse,
-  readCreateKeyspaceResponse,
-);
-
-function writeDropKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.DropKeyspaceRequest>): void {
-  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
-}
-
-function readDropKeyspaceRequest($r: WireReader, $end: number): cluster.DropKeyspaceRequest {
-  let name: cluster.DropKeyspaceRequest["name"] = "";
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      case 10:
-        name = $r.string();
-        break;
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return { name };
-}
-
-function completeDropKeyspaceRequest($m: cluster.DeepPartial<cluster.DropKeyspaceRequest>): cluster.DropKeyspaceRequest {
-  return {
-    name: $m.name ?? "",
-  };
-}
-
-export type DropKeyspaceRequest = cluster.DropKeyspaceRequest;
-export const DropKeyspaceRequest = /* @__PURE__ */ messageType<cluster.DropKeyspaceRequest, cluster.DeepPartial<cluster.DropKeyspaceRequest>>(
-  completeDropKeyspaceRequest,
-  writeDropKeyspaceRequest,
-  readDropKeyspaceRequest,
-);
-
-function writeDropKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.DropKeyspaceResponse>): void {
-}
-
-function readDropKeyspaceResponse($r: WireReader, $end: number): cluster.DropKeyspaceResponse {
-  while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
-    switch ($tag) {
-      default:
-        $r.skip($tag);
-    }
-  }
-  $r.expectEnd($end);
-  return {  };
-}
-
-function completeDropKeyspaceResponse(_$m: cluster.DeepPartial<cluster.DropKeyspaceResponse>): cluster.DropKeyspaceResponse {
-  return {
-  };
-}
-
-export type DropKeyspaceResponse = cluster.DropKeyspaceResponse;
-export const DropKeyspaceResponse = /* @__PURE__ */ messageType<cluster.DropKeyspaceResponse, cluster.DeepPartial<cluster.DropKeyspaceResponse>>(
-  completeDropKeyspaceResponse,
-  writeDropKeyspaceResponse,
-  readDropKeyspaceResponse,
 );
 
 function writeShardRevision($w: WireWriter, $m: kv.DeepPartial<kv.ShardRevision>): void {
@@ -4617,6 +3106,2007 @@ export const DeleteRangeResponse = /* @__PURE__ */ messageType<kv.DeleteRangeRes
   readDeleteRangeResponse,
 );
 
+function writeShardPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardPin>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.node != null && !($m.node === 0)) $w.uint32(16, $m.node);
+  if ($m.revision != null && !($m.revision === 0)) $w.uint64(24, $m.revision);
+  if ($m.pinnedAtMs != null && !($m.pinnedAtMs === 0)) $w.uint64(32, $m.pinnedAtMs);
+  if ($m.keys != null && !($m.keys === 0)) $w.uint64(40, $m.keys);
+}
+
+function readShardPin($r: WireReader, $end: number): backup.ShardPin {
+  let shard: backup.ShardPin["shard"] = 0;
+  let node: backup.ShardPin["node"] = 0;
+  let revision: backup.ShardPin["revision"] = 0;
+  let pinnedAtMs: backup.ShardPin["pinnedAtMs"] = 0;
+  let keys: backup.ShardPin["keys"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 16:
+        node = $r.uint32();
+        break;
+      case 24:
+        revision = $r.uint64();
+        break;
+      case 32:
+        pinnedAtMs = $r.uint64();
+        break;
+      case 40:
+        keys = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, node, revision, pinnedAtMs, keys };
+}
+
+function completeShardPin($m: backup.DeepPartial<backup.ShardPin>): backup.ShardPin {
+  return {
+    shard: $m.shard ?? 0,
+    node: $m.node ?? 0,
+    revision: $m.revision ?? 0,
+    pinnedAtMs: $m.pinnedAtMs ?? 0,
+    keys: $m.keys ?? 0,
+  };
+}
+
+export type ShardPin = backup.ShardPin;
+export const ShardPin = /* @__PURE__ */ messageType<backup.ShardPin, backup.DeepPartial<backup.ShardPin>>(
+  completeShardPin,
+  writeShardPin,
+  readShardPin,
+);
+
+function writePinnedKeyspace($w: WireWriter, $m: backup.DeepPartial<backup.PinnedKeyspace>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+  if ($m.id != null && !($m.id === 0)) $w.uint32(16, $m.id);
+  if ($m.defaultTtlMs != null && !($m.defaultTtlMs === 0)) $w.uint64(24, $m.defaultTtlMs);
+}
+
+function readPinnedKeyspace($r: WireReader, $end: number): backup.PinnedKeyspace {
+  let name: backup.PinnedKeyspace["name"] = "";
+  let id: backup.PinnedKeyspace["id"] = 0;
+  let defaultTtlMs: backup.PinnedKeyspace["defaultTtlMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        name = $r.string();
+        break;
+      case 16:
+        id = $r.uint32();
+        break;
+      case 24:
+        defaultTtlMs = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { name, id, defaultTtlMs };
+}
+
+function completePinnedKeyspace($m: backup.DeepPartial<backup.PinnedKeyspace>): backup.PinnedKeyspace {
+  return {
+    name: $m.name ?? "",
+    id: $m.id ?? 0,
+    defaultTtlMs: $m.defaultTtlMs ?? 0,
+  };
+}
+
+export type PinnedKeyspace = backup.PinnedKeyspace;
+export const PinnedKeyspace = /* @__PURE__ */ messageType<backup.PinnedKeyspace, backup.DeepPartial<backup.PinnedKeyspace>>(
+  completePinnedKeyspace,
+  writePinnedKeyspace,
+  readPinnedKeyspace,
+);
+
+function writeShardToPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardToPin>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+}
+
+function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
+  let shard: backup.ShardToPin["shard"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard };
+}
+
+function completeShardToPin($m: backup.DeepPartial<backup.ShardToPin>): backup.ShardToPin {
+  return {
+    shard: $m.shard ?? 0,
+  };
+}
+
+export type ShardToPin = backup.ShardToPin;
+export const ShardToPin = /* @__PURE__ */ messageType<backup.ShardToPin, backup.DeepPartial<backup.ShardToPin>>(
+  completeShardToPin,
+  writeShardToPin,
+  readShardToPin,
+);
+
+function writePinShardsRequest($w: WireWriter, $m: backup.DeepPartial<backup.PinShardsRequest>): void {
+  if ($m.backupId != null && !($m.backupId === "")) $w.string(10, $m.backupId);
+  if ($m.shards != null) {
+    checkCount($m.shards);
+    for (const $element of $m.shards) { const $start = $w.open(18); writeShardToPin($w, $element); $w.close($start); }
+  }
+  if ($m.stale != null && !($m.stale === false)) $w.bool(24, $m.stale);
+  if ($m.avoidNode != null && !($m.avoidNode === 0)) $w.uint32(32, $m.avoidNode);
+}
+
+function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsRequest {
+  let backupId: backup.PinShardsRequest["backupId"] = "";
+  let shards: backup.PinShardsRequest["shards"] = [];
+  let stale: backup.PinShardsRequest["stale"] = false;
+  let avoidNode: backup.PinShardsRequest["avoidNode"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        backupId = $r.string();
+        break;
+      case 18:
+        append(shards, readShardToPin($r, $r.nestedEnd()));
+        break;
+      case 24:
+        stale = $r.bool();
+        break;
+      case 32:
+        avoidNode = $r.uint32();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { backupId, shards, stale, avoidNode };
+}
+
+function completePinShardsRequest($m: backup.DeepPartial<backup.PinShardsRequest>): backup.PinShardsRequest {
+  return {
+    backupId: $m.backupId ?? "",
+    shards: $m.shards?.map(completeShardToPin) ?? [],
+    stale: $m.stale ?? false,
+    avoidNode: $m.avoidNode ?? 0,
+  };
+}
+
+export type PinShardsRequest = backup.PinShardsRequest;
+export const PinShardsRequest = /* @__PURE__ */ messageType<backup.PinShardsRequest, backup.DeepPartial<backup.PinShardsRequest>>(
+  completePinShardsRequest,
+  writePinShardsRequest,
+  readPinShardsRequest,
+);
+
+function writePinShardsResponse($w: WireWriter, $m: backup.DeepPartial<backup.PinShardsResponse>): void {
+  if ($m.pins != null) {
+    checkCount($m.pins);
+    for (const $element of $m.pins) { const $start = $w.open(10); writeShardPin($w, $element); $w.close($start); }
+  }
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { const $start = $w.open(18); writePinnedKeyspace($w, $element); $w.close($start); }
+  }
+}
+
+function readPinShardsResponse($r: WireReader, $end: number): backup.PinShardsResponse {
+  let pins: backup.PinShardsResponse["pins"] = [];
+  let keyspaces: backup.PinShardsResponse["keyspaces"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        append(pins, readShardPin($r, $r.nestedEnd()));
+        break;
+      case 18:
+        append(keyspaces, readPinnedKeyspace($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { pins, keyspaces };
+}
+
+function completePinShardsResponse($m: backup.DeepPartial<backup.PinShardsResponse>): backup.PinShardsResponse {
+  return {
+    pins: $m.pins?.map(completeShardPin) ?? [],
+    keyspaces: $m.keyspaces?.map(completePinnedKeyspace) ?? [],
+  };
+}
+
+export type PinShardsResponse = backup.PinShardsResponse;
+export const PinShardsResponse = /* @__PURE__ */ messageType<backup.PinShardsResponse, backup.DeepPartial<backup.PinShardsResponse>>(
+  completePinShardsResponse,
+  writePinShardsResponse,
+  readPinShardsResponse,
+);
+
+function writeRenewPinsRequest($w: WireWriter, $m: backup.DeepPartial<backup.RenewPinsRequest>): void {
+  if ($m.backupId != null && !($m.backupId === "")) $w.string(10, $m.backupId);
+  if ($m.fromShard != null && !($m.fromShard === 0)) $w.uint32(16, $m.fromShard);
+}
+
+function readRenewPinsRequest($r: WireReader, $end: number): backup.RenewPinsRequest {
+  let backupId: backup.RenewPinsRequest["backupId"] = "";
+  let fromShard: backup.RenewPinsRequest["fromShard"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        backupId = $r.string();
+        break;
+      case 16:
+        fromShard = $r.uint32();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { backupId, fromShard };
+}
+
+function completeRenewPinsRequest($m: backup.DeepPartial<backup.RenewPinsRequest>): backup.RenewPinsRequest {
+  return {
+    backupId: $m.backupId ?? "",
+    fromShard: $m.fromShard ?? 0,
+  };
+}
+
+export type RenewPinsRequest = backup.RenewPinsRequest;
+export const RenewPinsRequest = /* @__PURE__ */ messageType<backup.RenewPinsRequest, backup.DeepPartial<backup.RenewPinsRequest>>(
+  completeRenewPinsRequest,
+  writeRenewPinsRequest,
+  readRenewPinsRequest,
+);
+
+function writeRenewPinsResponse($w: WireWriter, $m: backup.DeepPartial<backup.RenewPinsResponse>): void {
+  if ($m.pins != null) {
+    checkCount($m.pins);
+    for (const $element of $m.pins) { const $start = $w.open(10); writeShardPin($w, $element); $w.close($start); }
+  }
+}
+
+function readRenewPinsResponse($r: WireReader, $end: number): backup.RenewPinsResponse {
+  let pins: backup.RenewPinsResponse["pins"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        append(pins, readShardPin($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { pins };
+}
+
+function completeRenewPinsResponse($m: backup.DeepPartial<backup.RenewPinsResponse>): backup.RenewPinsResponse {
+  return {
+    pins: $m.pins?.map(completeShardPin) ?? [],
+  };
+}
+
+export type RenewPinsResponse = backup.RenewPinsResponse;
+export const RenewPinsResponse = /* @__PURE__ */ messageType<backup.RenewPinsResponse, backup.DeepPartial<backup.RenewPinsResponse>>(
+  completeRenewPinsResponse,
+  writeRenewPinsResponse,
+  readRenewPinsResponse,
+);
+
+function writeReadPinRequest($w: WireWriter, $m: backup.DeepPartial<backup.ReadPinRequest>): void {
+  if ($m.backupId != null && !($m.backupId === "")) $w.string(10, $m.backupId);
+  if ($m.pin != null) { const $start = $w.open(18); writeShardPin($w, $m.pin); $w.close($start); }
+  if ($m.keyspaceId != null && !($m.keyspaceId === 0)) $w.uint32(24, $m.keyspaceId);
+  if ($m.prefix != null && !($m.prefix.length === 0)) $w.bytes(34, $m.prefix);
+  if ($m.after != null && !($m.after.length === 0)) $w.bytes(42, $m.after);
+  if ($m.sinceRevision != null && !($m.sinceRevision === 0)) $w.uint64(48, $m.sinceRevision);
+}
+
+function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest {
+  let backupId: backup.ReadPinRequest["backupId"] = "";
+  let pin: backup.ReadPinRequest["pin"] = undefined;
+  let keyspaceId: backup.ReadPinRequest["keyspaceId"] = 0;
+  let prefix: backup.ReadPinRequest["prefix"] = EMPTY_BYTES;
+  let after: backup.ReadPinRequest["after"] = EMPTY_BYTES;
+  let sinceRevision: backup.ReadPinRequest["sinceRevision"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        backupId = $r.string();
+        break;
+      case 18:
+        pin = readShardPin($r, $r.nestedEnd());
+        break;
+      case 24:
+        keyspaceId = $r.uint32();
+        break;
+      case 34:
+        prefix = $r.bytes();
+        break;
+      case 42:
+        after = $r.bytes();
+        break;
+      case 48:
+        sinceRevision = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { backupId, pin, keyspaceId, prefix, after, sinceRevision };
+}
+
+function completeReadPinRequest($m: backup.DeepPartial<backup.ReadPinRequest>): backup.ReadPinRequest {
+  return {
+    backupId: $m.backupId ?? "",
+    pin: $m.pin == null ? undefined : completeShardPin($m.pin),
+    keyspaceId: $m.keyspaceId ?? 0,
+    prefix: $m.prefix ?? EMPTY_BYTES,
+    after: $m.after ?? EMPTY_BYTES,
+    sinceRevision: $m.sinceRevision ?? 0,
+  };
+}
+
+export type ReadPinRequest = backup.ReadPinRequest;
+export const ReadPinRequest = /* @__PURE__ */ messageType<backup.ReadPinRequest, backup.DeepPartial<backup.ReadPinRequest>>(
+  completeReadPinRequest,
+  writeReadPinRequest,
+  readReadPinRequest,
+);
+
+function writeReadPinResponse($w: WireWriter, $m: backup.DeepPartial<backup.ReadPinResponse>): void {
+  if ($m.entries != null) {
+    checkCount($m.entries);
+    for (const $element of $m.entries) { const $start = $w.open(10); writeKeyValue($w, $element); $w.close($start); }
+  }
+  if ($m.more != null && !($m.more === false)) $w.bool(16, $m.more);
+  if ($m.lost != null && !($m.lost === "")) $w.string(26, $m.lost);
+}
+
+function readReadPinResponse($r: WireReader, $end: number): backup.ReadPinResponse {
+  let entries: backup.ReadPinResponse["entries"] = [];
+  let more: backup.ReadPinResponse["more"] = false;
+  let lost: backup.ReadPinResponse["lost"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        append(entries, readKeyValue($r, $r.nestedEnd()));
+        break;
+      case 16:
+        more = $r.bool();
+        break;
+      case 26:
+        lost = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { entries, more, lost };
+}
+
+function completeReadPinResponse($m: backup.DeepPartial<backup.ReadPinResponse>): backup.ReadPinResponse {
+  return {
+    entries: $m.entries?.map(completeKeyValue) ?? [],
+    more: $m.more ?? false,
+    lost: $m.lost ?? "",
+  };
+}
+
+export type ReadPinResponse = backup.ReadPinResponse;
+export const ReadPinResponse = /* @__PURE__ */ messageType<backup.ReadPinResponse, backup.DeepPartial<backup.ReadPinResponse>>(
+  completeReadPinResponse,
+  writeReadPinResponse,
+  readReadPinResponse,
+);
+
+function writeRestoreEntriesRequest($w: WireWriter, $m: backup.DeepPartial<backup.RestoreEntriesRequest>): void {
+  if ($m.keyspace != null && !($m.keyspace === "")) $w.string(10, $m.keyspace);
+  if ($m.entries != null) {
+    checkCount($m.entries);
+    for (const $element of $m.entries) { const $start = $w.open(18); writeKeyValue($w, $element); $w.close($start); }
+  }
+}
+
+function readRestoreEntriesRequest($r: WireReader, $end: number): backup.RestoreEntriesRequest {
+  let keyspace: backup.RestoreEntriesRequest["keyspace"] = "";
+  let entries: backup.RestoreEntriesRequest["entries"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        keyspace = $r.string();
+        break;
+      case 18:
+        append(entries, readKeyValue($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspace, entries };
+}
+
+function completeRestoreEntriesRequest($m: backup.DeepPartial<backup.RestoreEntriesRequest>): backup.RestoreEntriesRequest {
+  return {
+    keyspace: $m.keyspace ?? "",
+    entries: $m.entries?.map(completeKeyValue) ?? [],
+  };
+}
+
+export type RestoreEntriesRequest = backup.RestoreEntriesRequest;
+export const RestoreEntriesRequest = /* @__PURE__ */ messageType<backup.RestoreEntriesRequest, backup.DeepPartial<backup.RestoreEntriesRequest>>(
+  completeRestoreEntriesRequest,
+  writeRestoreEntriesRequest,
+  readRestoreEntriesRequest,
+);
+
+function writeRestoreEntriesResponse(_$w: WireWriter, _$m: backup.DeepPartial<backup.RestoreEntriesResponse>): void {
+}
+
+function readRestoreEntriesResponse($r: WireReader, $end: number): backup.RestoreEntriesResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeRestoreEntriesResponse(_$m: backup.DeepPartial<backup.RestoreEntriesResponse>): backup.RestoreEntriesResponse {
+  return {
+  };
+}
+
+export type RestoreEntriesResponse = backup.RestoreEntriesResponse;
+export const RestoreEntriesResponse = /* @__PURE__ */ messageType<backup.RestoreEntriesResponse, backup.DeepPartial<backup.RestoreEntriesResponse>>(
+  completeRestoreEntriesResponse,
+  writeRestoreEntriesResponse,
+  readRestoreEntriesResponse,
+);
+
+function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.GetStatusRequest>): void {
+}
+
+function readGetStatusRequest($r: WireReader, $end: number): cluster.GetStatusRequest {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeGetStatusRequest(_$m: cluster.DeepPartial<cluster.GetStatusRequest>): cluster.GetStatusRequest {
+  return {
+  };
+}
+
+export type GetStatusRequest = cluster.GetStatusRequest;
+export const GetStatusRequest = /* @__PURE__ */ messageType<cluster.GetStatusRequest, cluster.DeepPartial<cluster.GetStatusRequest>>(
+  completeGetStatusRequest,
+  writeGetStatusRequest,
+  readGetStatusRequest,
+);
+
+function writeLimits($w: WireWriter, $m: cluster.DeepPartial<cluster.Limits>): void {
+  if ($m.keyBytes != null && !($m.keyBytes === 0)) $w.uint64(8, $m.keyBytes);
+  if ($m.valueBytes != null && !($m.valueBytes === 0)) $w.uint64(16, $m.valueBytes);
+  if ($m.batchBytes != null && !($m.batchBytes === 0)) $w.uint64(24, $m.batchBytes);
+  if ($m.batchOperations != null && !($m.batchOperations === 0)) $w.uint64(32, $m.batchOperations);
+  if ($m.concurrentRequests != null && !($m.concurrentRequests === 0)) $w.uint64(40, $m.concurrentRequests);
+}
+
+function readLimits($r: WireReader, $end: number): cluster.Limits {
+  let keyBytes: cluster.Limits["keyBytes"] = 0;
+  let valueBytes: cluster.Limits["valueBytes"] = 0;
+  let batchBytes: cluster.Limits["batchBytes"] = 0;
+  let batchOperations: cluster.Limits["batchOperations"] = 0;
+  let concurrentRequests: cluster.Limits["concurrentRequests"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        keyBytes = $r.uint64();
+        break;
+      case 16:
+        valueBytes = $r.uint64();
+        break;
+      case 24:
+        batchBytes = $r.uint64();
+        break;
+      case 32:
+        batchOperations = $r.uint64();
+        break;
+      case 40:
+        concurrentRequests = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyBytes, valueBytes, batchBytes, batchOperations, concurrentRequests };
+}
+
+function completeLimits($m: cluster.DeepPartial<cluster.Limits>): cluster.Limits {
+  return {
+    keyBytes: $m.keyBytes ?? 0,
+    valueBytes: $m.valueBytes ?? 0,
+    batchBytes: $m.batchBytes ?? 0,
+    batchOperations: $m.batchOperations ?? 0,
+    concurrentRequests: $m.concurrentRequests ?? 0,
+  };
+}
+
+export type Limits = cluster.Limits;
+export const Limits = /* @__PURE__ */ messageType<cluster.Limits, cluster.DeepPartial<cluster.Limits>>(
+  completeLimits,
+  writeLimits,
+  readLimits,
+);
+
+function writeStoreStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.StoreStatus>): void {
+  if ($m.keys != null && !($m.keys === 0)) $w.uint64(8, $m.keys);
+  if ($m.liveBytes != null && !($m.liveBytes === 0)) $w.uint64(16, $m.liveBytes);
+  if ($m.deadBytes != null && !($m.deadBytes === 0)) $w.uint64(24, $m.deadBytes);
+  if ($m.dataFiles != null && !($m.dataFiles === 0)) $w.uint64(32, $m.dataFiles);
+  if ($m.diskFreeBytes != null && !($m.diskFreeBytes === 0)) $w.uint64(40, $m.diskFreeBytes);
+  if ($m.keyMemoryBytes != null && !($m.keyMemoryBytes === 0)) $w.uint64(48, $m.keyMemoryBytes);
+  if ($m.maxKeyMemoryBytes != null && !($m.maxKeyMemoryBytes === 0)) $w.uint64(56, $m.maxKeyMemoryBytes);
+}
+
+function readStoreStatus($r: WireReader, $end: number): cluster.StoreStatus {
+  let keys: cluster.StoreStatus["keys"] = 0;
+  let liveBytes: cluster.StoreStatus["liveBytes"] = 0;
+  let deadBytes: cluster.StoreStatus["deadBytes"] = 0;
+  let dataFiles: cluster.StoreStatus["dataFiles"] = 0;
+  let diskFreeBytes: cluster.StoreStatus["diskFreeBytes"] = 0;
+  let keyMemoryBytes: cluster.StoreStatus["keyMemoryBytes"] = 0;
+  let maxKeyMemoryBytes: cluster.StoreStatus["maxKeyMemoryBytes"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        keys = $r.uint64();
+        break;
+      case 16:
+        liveBytes = $r.uint64();
+        break;
+      case 24:
+        deadBytes = $r.uint64();
+        break;
+      case 32:
+        dataFiles = $r.uint64();
+        break;
+      case 40:
+        diskFreeBytes = $r.uint64();
+        break;
+      case 48:
+        keyMemoryBytes = $r.uint64();
+        break;
+      case 56:
+        maxKeyMemoryBytes = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { keys, liveBytes, deadBytes, dataFiles, diskFreeBytes, keyMemoryBytes, maxKeyMemoryBytes };
+}
+
+function completeStoreStatus($m: cluster.DeepPartial<cluster.StoreStatus>): cluster.StoreStatus {
+  return {
+    keys: $m.keys ?? 0,
+    liveBytes: $m.liveBytes ?? 0,
+    deadBytes: $m.deadBytes ?? 0,
+    dataFiles: $m.dataFiles ?? 0,
+    diskFreeBytes: $m.diskFreeBytes ?? 0,
+    keyMemoryBytes: $m.keyMemoryBytes ?? 0,
+    maxKeyMemoryBytes: $m.maxKeyMemoryBytes ?? 0,
+  };
+}
+
+export type StoreStatus = cluster.StoreStatus;
+export const StoreStatus = /* @__PURE__ */ messageType<cluster.StoreStatus, cluster.DeepPartial<cluster.StoreStatus>>(
+  completeStoreStatus,
+  writeStoreStatus,
+  readStoreStatus,
+);
+
+function writeGetStatusResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.GetStatusResponse>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.version != null && !($m.version === "")) $w.string(18, $m.version);
+  if ($m.uptimeMs != null && !($m.uptimeMs === 0)) $w.uint64(24, $m.uptimeMs);
+  if ($m.requestsInFlight != null && !($m.requestsInFlight === 0)) $w.uint64(32, $m.requestsInFlight);
+  if ($m.limits != null) { const $start = $w.open(42); writeLimits($w, $m.limits); $w.close($start); }
+  if ($m.store != null) { const $start = $w.open(50); writeStoreStatus($w, $m.store); $w.close($start); }
+  if ($m.cluster != null) { const $start = $w.open(58); writeClusterStatus($w, $m.cluster); $w.close($start); }
+  if ($m.accessMode != null) { $w.string(66, $m.accessMode); }
+  if ($m.exposed != null) { $w.bool(72, $m.exposed); }
+  if ($m.verifiesPeers != null) { $w.bool(80, $m.verifiesPeers); }
+}
+
+function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusResponse {
+  let nodeId: cluster.GetStatusResponse["nodeId"] = "";
+  let version: cluster.GetStatusResponse["version"] = "";
+  let uptimeMs: cluster.GetStatusResponse["uptimeMs"] = 0;
+  let requestsInFlight: cluster.GetStatusResponse["requestsInFlight"] = 0;
+  let limits: cluster.GetStatusResponse["limits"] = undefined;
+  let store: cluster.GetStatusResponse["store"] = undefined;
+  let cluster: cluster.GetStatusResponse["cluster"] = undefined;
+  let accessMode: cluster.GetStatusResponse["accessMode"] = undefined;
+  let exposed: cluster.GetStatusResponse["exposed"] = undefined;
+  let verifiesPeers: cluster.GetStatusResponse["verifiesPeers"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.string();
+        break;
+      case 18:
+        version = $r.string();
+        break;
+      case 24:
+        uptimeMs = $r.uint64();
+        break;
+      case 32:
+        requestsInFlight = $r.uint64();
+        break;
+      case 42:
+        limits = readLimits($r, $r.nestedEnd());
+        break;
+      case 50:
+        store = readStoreStatus($r, $r.nestedEnd());
+        break;
+      case 58:
+        cluster = readClusterStatus($r, $r.nestedEnd());
+        break;
+      case 66:
+        accessMode = $r.string();
+        break;
+      case 72:
+        exposed = $r.bool();
+        break;
+      case 80:
+        verifiesPeers = $r.bool();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers };
+}
+
+function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResponse>): cluster.GetStatusResponse {
+  return {
+    nodeId: $m.nodeId ?? "",
+    version: $m.version ?? "",
+    uptimeMs: $m.uptimeMs ?? 0,
+    requestsInFlight: $m.requestsInFlight ?? 0,
+    limits: $m.limits == null ? undefined : completeLimits($m.limits),
+    store: $m.store == null ? undefined : completeStoreStatus($m.store),
+    cluster: $m.cluster == null ? undefined : completeClusterStatus($m.cluster),
+    accessMode: $m.accessMode ?? undefined,
+    exposed: $m.exposed ?? undefined,
+    verifiesPeers: $m.verifiesPeers ?? undefined,
+  };
+}
+
+export type GetStatusResponse = cluster.GetStatusResponse;
+export const GetStatusResponse = /* @__PURE__ */ messageType<cluster.GetStatusResponse, cluster.DeepPartial<cluster.GetStatusResponse>>(
+  completeGetStatusResponse,
+  writeGetStatusResponse,
+  readGetStatusResponse,
+);
+
+function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterStatus>): void {
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
+  if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(16, $m.epoch);
+  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(24, $m.nodeNumber);
+  if ($m.metaLeader != null && !($m.metaLeader === 0)) $w.uint32(32, $m.metaLeader);
+  if ($m.nodes != null) {
+    checkCount($m.nodes);
+    for (const $element of $m.nodes) { const $start = $w.open(42); writeNodeStatus($w, $element); $w.close($start); }
+  }
+  if ($m.shards != null) {
+    checkCount($m.shards);
+    for (const $element of $m.shards) { const $start = $w.open(50); writeShardStatus($w, $element); $w.close($start); }
+  }
+  if ($m.balancerPaused != null && !($m.balancerPaused === false)) $w.bool(56, $m.balancerPaused);
+  if ($m.clockCorrectionMs != null && !($m.clockCorrectionMs === 0)) $w.sint64(64, $m.clockCorrectionMs);
+  if ($m.replicationFactor != null && !($m.replicationFactor === 0)) $w.uint32(72, $m.replicationFactor);
+  if ($m.balancer != null && !($m.balancer === "")) $w.string(82, $m.balancer);
+  if ($m.divergent != null) {
+    checkCount($m.divergent);
+    for (const $element of $m.divergent) { const $start = $w.open(90); writeDivergentReplica($w, $element); $w.close($start); }
+  }
+}
+
+function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus {
+  let clusterId: cluster.ClusterStatus["clusterId"] = "";
+  let epoch: cluster.ClusterStatus["epoch"] = 0;
+  let nodeNumber: cluster.ClusterStatus["nodeNumber"] = 0;
+  let metaLeader: cluster.ClusterStatus["metaLeader"] = 0;
+  let nodes: cluster.ClusterStatus["nodes"] = [];
+  let shards: cluster.ClusterStatus["shards"] = [];
+  let balancerPaused: cluster.ClusterStatus["balancerPaused"] = false;
+  let clockCorrectionMs: cluster.ClusterStatus["clockCorrectionMs"] = 0;
+  let replicationFactor: cluster.ClusterStatus["replicationFactor"] = 0;
+  let balancer: cluster.ClusterStatus["balancer"] = "";
+  let divergent: cluster.ClusterStatus["divergent"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        clusterId = $r.string();
+        break;
+      case 16:
+        epoch = $r.uint64();
+        break;
+      case 24:
+        nodeNumber = $r.uint32();
+        break;
+      case 32:
+        metaLeader = $r.uint32();
+        break;
+      case 42:
+        append(nodes, readNodeStatus($r, $r.nestedEnd()));
+        break;
+      case 50:
+        append(shards, readShardStatus($r, $r.nestedEnd()));
+        break;
+      case 56:
+        balancerPaused = $r.bool();
+        break;
+      case 64:
+        clockCorrectionMs = $r.sint64();
+        break;
+      case 72:
+        replicationFactor = $r.uint32();
+        break;
+      case 82:
+        balancer = $r.string();
+        break;
+      case 90:
+        append(divergent, readDivergentReplica($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { clusterId, epoch, nodeNumber, metaLeader, nodes, shards, balancerPaused, clockCorrectionMs, replicationFactor, balancer, divergent };
+}
+
+function completeClusterStatus($m: cluster.DeepPartial<cluster.ClusterStatus>): cluster.ClusterStatus {
+  return {
+    clusterId: $m.clusterId ?? "",
+    epoch: $m.epoch ?? 0,
+    nodeNumber: $m.nodeNumber ?? 0,
+    metaLeader: $m.metaLeader ?? 0,
+    nodes: $m.nodes?.map(completeNodeStatus) ?? [],
+    shards: $m.shards?.map(completeShardStatus) ?? [],
+    balancerPaused: $m.balancerPaused ?? false,
+    clockCorrectionMs: $m.clockCorrectionMs ?? 0,
+    replicationFactor: $m.replicationFactor ?? 0,
+    balancer: $m.balancer ?? "",
+    divergent: $m.divergent?.map(completeDivergentReplica) ?? [],
+  };
+}
+
+export type ClusterStatus = cluster.ClusterStatus;
+export const ClusterStatus = /* @__PURE__ */ messageType<cluster.ClusterStatus, cluster.DeepPartial<cluster.ClusterStatus>>(
+  completeClusterStatus,
+  writeClusterStatus,
+  readClusterStatus,
+);
+
+function writeDivergentReplica($w: WireWriter, $m: cluster.DeepPartial<cluster.DivergentReplica>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(16, $m.nodeNumber);
+}
+
+function readDivergentReplica($r: WireReader, $end: number): cluster.DivergentReplica {
+  let shard: cluster.DivergentReplica["shard"] = 0;
+  let nodeNumber: cluster.DivergentReplica["nodeNumber"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 16:
+        nodeNumber = $r.uint32();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, nodeNumber };
+}
+
+function completeDivergentReplica($m: cluster.DeepPartial<cluster.DivergentReplica>): cluster.DivergentReplica {
+  return {
+    shard: $m.shard ?? 0,
+    nodeNumber: $m.nodeNumber ?? 0,
+  };
+}
+
+export type DivergentReplica = cluster.DivergentReplica;
+export const DivergentReplica = /* @__PURE__ */ messageType<cluster.DivergentReplica, cluster.DeepPartial<cluster.DivergentReplica>>(
+  completeDivergentReplica,
+  writeDivergentReplica,
+  readDivergentReplica,
+);
+
+function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeStatus>): void {
+  if ($m.node != null) { const $start = $w.open(10); writeClusterNode($w, $m.node); $w.close($start); }
+  if ($m.reachable != null && !($m.reachable === false)) $w.bool(16, $m.reachable);
+  if ($m.clockOffsetMs != null && !($m.clockOffsetMs === 0)) $w.sint64(24, $m.clockOffsetMs);
+  if ($m.leads != null && !($m.leads === 0)) $w.uint32(32, $m.leads);
+  if ($m.replicas != null && !($m.replicas === 0)) $w.uint32(40, $m.replicas);
+  if ($m.version != null && !($m.version === "")) $w.string(50, $m.version);
+  if ($m.troubles != null) {
+    checkCount($m.troubles);
+    for (const $element of $m.troubles) { const $start = $w.open(58); writeTrouble($w, $element); $w.close($start); }
+  }
+}
+
+function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
+  let node: cluster.NodeStatus["node"] = undefined;
+  let reachable: cluster.NodeStatus["reachable"] = false;
+  let clockOffsetMs: cluster.NodeStatus["clockOffsetMs"] = 0;
+  let leads: cluster.NodeStatus["leads"] = 0;
+  let replicas: cluster.NodeStatus["replicas"] = 0;
+  let version: cluster.NodeStatus["version"] = "";
+  let troubles: cluster.NodeStatus["troubles"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        node = readClusterNode($r, $r.nestedEnd());
+        break;
+      case 16:
+        reachable = $r.bool();
+        break;
+      case 24:
+        clockOffsetMs = $r.sint64();
+        break;
+      case 32:
+        leads = $r.uint32();
+        break;
+      case 40:
+        replicas = $r.uint32();
+        break;
+      case 50:
+        version = $r.string();
+        break;
+      case 58:
+        append(troubles, readTrouble($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { node, reachable, clockOffsetMs, leads, replicas, version, troubles };
+}
+
+function completeNodeStatus($m: cluster.DeepPartial<cluster.NodeStatus>): cluster.NodeStatus {
+  return {
+    node: $m.node == null ? undefined : completeClusterNode($m.node),
+    reachable: $m.reachable ?? false,
+    clockOffsetMs: $m.clockOffsetMs ?? 0,
+    leads: $m.leads ?? 0,
+    replicas: $m.replicas ?? 0,
+    version: $m.version ?? "",
+    troubles: $m.troubles?.map(completeTrouble) ?? [],
+  };
+}
+
+export type NodeStatus = cluster.NodeStatus;
+export const NodeStatus = /* @__PURE__ */ messageType<cluster.NodeStatus, cluster.DeepPartial<cluster.NodeStatus>>(
+  completeNodeStatus,
+  writeNodeStatus,
+  readNodeStatus,
+);
+
+function writeTrouble($w: WireWriter, $m: cluster.DeepPartial<cluster.Trouble>): void {
+  if ($m.meaning != null && !($m.meaning === "")) $w.string(10, $m.meaning);
+}
+
+function readTrouble($r: WireReader, $end: number): cluster.Trouble {
+  let meaning: cluster.Trouble["meaning"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        meaning = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { meaning };
+}
+
+function completeTrouble($m: cluster.DeepPartial<cluster.Trouble>): cluster.Trouble {
+  return {
+    meaning: $m.meaning ?? "",
+  };
+}
+
+export type Trouble = cluster.Trouble;
+export const Trouble = /* @__PURE__ */ messageType<cluster.Trouble, cluster.DeepPartial<cluster.Trouble>>(
+  completeTrouble,
+  writeTrouble,
+  readTrouble,
+);
+
+function writeShardStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardStatus>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.leader != null && !($m.leader === 0)) $w.uint32(16, $m.leader);
+  if ($m.term != null && !($m.term === 0)) $w.uint64(24, $m.term);
+  if ($m.commitIndex != null && !($m.commitIndex === 0)) $w.uint64(32, $m.commitIndex);
+  if ($m.keys != null && !($m.keys === 0)) $w.uint64(40, $m.keys);
+  if ($m.liveBytes != null && !($m.liveBytes === 0)) $w.uint64(48, $m.liveBytes);
+  if ($m.replicas != null) {
+    checkCount($m.replicas);
+    for (const $element of $m.replicas) { const $start = $w.open(58); writeReplicaStatus($w, $element); $w.close($start); }
+  }
+  if ($m.movingTo != null && !($m.movingTo === 0)) $w.uint32(64, $m.movingTo);
+  if ($m.movingFrom != null && !($m.movingFrom === 0)) $w.uint32(72, $m.movingFrom);
+}
+
+function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
+  let shard: cluster.ShardStatus["shard"] = 0;
+  let leader: cluster.ShardStatus["leader"] = 0;
+  let term: cluster.ShardStatus["term"] = 0;
+  let commitIndex: cluster.ShardStatus["commitIndex"] = 0;
+  let keys: cluster.ShardStatus["keys"] = 0;
+  let liveBytes: cluster.ShardStatus["liveBytes"] = 0;
+  let replicas: cluster.ShardStatus["replicas"] = [];
+  let movingTo: cluster.ShardStatus["movingTo"] = 0;
+  let movingFrom: cluster.ShardStatus["movingFrom"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 16:
+        leader = $r.uint32();
+        break;
+      case 24:
+        term = $r.uint64();
+        break;
+      case 32:
+        commitIndex = $r.uint64();
+        break;
+      case 40:
+        keys = $r.uint64();
+        break;
+      case 48:
+        liveBytes = $r.uint64();
+        break;
+      case 58:
+        append(replicas, readReplicaStatus($r, $r.nestedEnd()));
+        break;
+      case 64:
+        movingTo = $r.uint32();
+        break;
+      case 72:
+        movingFrom = $r.uint32();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, leader, term, commitIndex, keys, liveBytes, replicas, movingTo, movingFrom };
+}
+
+function completeShardStatus($m: cluster.DeepPartial<cluster.ShardStatus>): cluster.ShardStatus {
+  return {
+    shard: $m.shard ?? 0,
+    leader: $m.leader ?? 0,
+    term: $m.term ?? 0,
+    commitIndex: $m.commitIndex ?? 0,
+    keys: $m.keys ?? 0,
+    liveBytes: $m.liveBytes ?? 0,
+    replicas: $m.replicas?.map(completeReplicaStatus) ?? [],
+    movingTo: $m.movingTo ?? 0,
+    movingFrom: $m.movingFrom ?? 0,
+  };
+}
+
+export type ShardStatus = cluster.ShardStatus;
+export const ShardStatus = /* @__PURE__ */ messageType<cluster.ShardStatus, cluster.DeepPartial<cluster.ShardStatus>>(
+  completeShardStatus,
+  writeShardStatus,
+  readShardStatus,
+);
+
+function writeReplicaStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ReplicaStatus>): void {
+  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(8, $m.nodeNumber);
+  if ($m.voter != null && !($m.voter === false)) $w.bool(16, $m.voter);
+  if ($m.lag != null && !($m.lag === 0)) $w.uint64(24, $m.lag);
+  if ($m.reachable != null && !($m.reachable === false)) $w.bool(32, $m.reachable);
+}
+
+function readReplicaStatus($r: WireReader, $end: number): cluster.ReplicaStatus {
+  let nodeNumber: cluster.ReplicaStatus["nodeNumber"] = 0;
+  let voter: cluster.ReplicaStatus["voter"] = false;
+  let lag: cluster.ReplicaStatus["lag"] = 0;
+  let reachable: cluster.ReplicaStatus["reachable"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        nodeNumber = $r.uint32();
+        break;
+      case 16:
+        voter = $r.bool();
+        break;
+      case 24:
+        lag = $r.uint64();
+        break;
+      case 32:
+        reachable = $r.bool();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeNumber, voter, lag, reachable };
+}
+
+function completeReplicaStatus($m: cluster.DeepPartial<cluster.ReplicaStatus>): cluster.ReplicaStatus {
+  return {
+    nodeNumber: $m.nodeNumber ?? 0,
+    voter: $m.voter ?? false,
+    lag: $m.lag ?? 0,
+    reachable: $m.reachable ?? false,
+  };
+}
+
+export type ReplicaStatus = cluster.ReplicaStatus;
+export const ReplicaStatus = /* @__PURE__ */ messageType<cluster.ReplicaStatus, cluster.DeepPartial<cluster.ReplicaStatus>>(
+  completeReplicaStatus,
+  writeReplicaStatus,
+  readReplicaStatus,
+);
+
+function writeClusterNode($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterNode>): void {
+  if ($m.number != null && !($m.number === 0)) $w.uint32(8, $m.number);
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(18, $m.nodeId);
+  if ($m.grpcAddr != null && !($m.grpcAddr === "")) $w.string(26, $m.grpcAddr);
+  if ($m.raftAddr != null && !($m.raftAddr === "")) $w.string(34, $m.raftAddr);
+  if ($m.zone != null && !($m.zone === "")) $w.string(42, $m.zone);
+  if ($m.weightPercent != null && !($m.weightPercent === 0)) $w.uint32(48, $m.weightPercent);
+  if ($m.state != null && !($m.state === 0)) $w.int32(56, $m.state);
+}
+
+function readClusterNode($r: WireReader, $end: number): cluster.ClusterNode {
+  let number: cluster.ClusterNode["number"] = 0;
+  let nodeId: cluster.ClusterNode["nodeId"] = "";
+  let grpcAddr: cluster.ClusterNode["grpcAddr"] = "";
+  let raftAddr: cluster.ClusterNode["raftAddr"] = "";
+  let zone: cluster.ClusterNode["zone"] = "";
+  let weightPercent: cluster.ClusterNode["weightPercent"] = 0;
+  let state: cluster.ClusterNode["state"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        number = $r.uint32();
+        break;
+      case 18:
+        nodeId = $r.string();
+        break;
+      case 26:
+        grpcAddr = $r.string();
+        break;
+      case 34:
+        raftAddr = $r.string();
+        break;
+      case 42:
+        zone = $r.string();
+        break;
+      case 48:
+        weightPercent = $r.uint32();
+        break;
+      case 56:
+        state = $r.int32() as never;
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { number, nodeId, grpcAddr, raftAddr, zone, weightPercent, state };
+}
+
+function completeClusterNode($m: cluster.DeepPartial<cluster.ClusterNode>): cluster.ClusterNode {
+  return {
+    number: $m.number ?? 0,
+    nodeId: $m.nodeId ?? "",
+    grpcAddr: $m.grpcAddr ?? "",
+    raftAddr: $m.raftAddr ?? "",
+    zone: $m.zone ?? "",
+    weightPercent: $m.weightPercent ?? 0,
+    state: $m.state ?? 0,
+  };
+}
+
+export type ClusterNode = cluster.ClusterNode;
+export const ClusterNode = /* @__PURE__ */ messageType<cluster.ClusterNode, cluster.DeepPartial<cluster.ClusterNode>>(
+  completeClusterNode,
+  writeClusterNode,
+  readClusterNode,
+);
+
+function writeClusterShard($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterShard>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.start != null && !($m.start === "")) $w.string(18, $m.start);
+  if ($m.replicas != null) {
+    checkCount($m.replicas);
+    for (const $element of $m.replicas) { const $start = $w.open(26); writeClusterReplica($w, $element); $w.close($start); }
+  }
+  if ($m.leader != null && !($m.leader === 0)) $w.uint32(32, $m.leader);
+}
+
+function readClusterShard($r: WireReader, $end: number): cluster.ClusterShard {
+  let shard: cluster.ClusterShard["shard"] = 0;
+  let start: cluster.ClusterShard["start"] = "";
+  let replicas: cluster.ClusterShard["replicas"] = [];
+  let leader: cluster.ClusterShard["leader"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 18:
+        start = $r.string();
+        break;
+      case 26:
+        append(replicas, readClusterReplica($r, $r.nestedEnd()));
+        break;
+      case 32:
+        leader = $r.uint32();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, start, replicas, leader };
+}
+
+function completeClusterShard($m: cluster.DeepPartial<cluster.ClusterShard>): cluster.ClusterShard {
+  return {
+    shard: $m.shard ?? 0,
+    start: $m.start ?? "",
+    replicas: $m.replicas?.map(completeClusterReplica) ?? [],
+    leader: $m.leader ?? 0,
+  };
+}
+
+export type ClusterShard = cluster.ClusterShard;
+export const ClusterShard = /* @__PURE__ */ messageType<cluster.ClusterShard, cluster.DeepPartial<cluster.ClusterShard>>(
+  completeClusterShard,
+  writeClusterShard,
+  readClusterShard,
+);
+
+function writeClusterReplica($w: WireWriter, $m: cluster.DeepPartial<cluster.ClusterReplica>): void {
+  if ($m.nodeNumber != null && !($m.nodeNumber === 0)) $w.uint32(8, $m.nodeNumber);
+}
+
+function readClusterReplica($r: WireReader, $end: number): cluster.ClusterReplica {
+  let nodeNumber: cluster.ClusterReplica["nodeNumber"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        nodeNumber = $r.uint32();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeNumber };
+}
+
+function completeClusterReplica($m: cluster.DeepPartial<cluster.ClusterReplica>): cluster.ClusterReplica {
+  return {
+    nodeNumber: $m.nodeNumber ?? 0,
+  };
+}
+
+export type ClusterReplica = cluster.ClusterReplica;
+export const ClusterReplica = /* @__PURE__ */ messageType<cluster.ClusterReplica, cluster.DeepPartial<cluster.ClusterReplica>>(
+  completeClusterReplica,
+  writeClusterReplica,
+  readClusterReplica,
+);
+
+function writeGetClusterMapRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.GetClusterMapRequest>): void {
+  if ($m.knownEpoch != null && !($m.knownEpoch === 0)) $w.uint64(8, $m.knownEpoch);
+  if ($m.waitMs != null && !($m.waitMs === 0)) $w.uint64(16, $m.waitMs);
+}
+
+function readGetClusterMapRequest($r: WireReader, $end: number): cluster.GetClusterMapRequest {
+  let knownEpoch: cluster.GetClusterMapRequest["knownEpoch"] = 0;
+  let waitMs: cluster.GetClusterMapRequest["waitMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        knownEpoch = $r.uint64();
+        break;
+      case 16:
+        waitMs = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { knownEpoch, waitMs };
+}
+
+function completeGetClusterMapRequest($m: cluster.DeepPartial<cluster.GetClusterMapRequest>): cluster.GetClusterMapRequest {
+  return {
+    knownEpoch: $m.knownEpoch ?? 0,
+    waitMs: $m.waitMs ?? 0,
+  };
+}
+
+export type GetClusterMapRequest = cluster.GetClusterMapRequest;
+export const GetClusterMapRequest = /* @__PURE__ */ messageType<cluster.GetClusterMapRequest, cluster.DeepPartial<cluster.GetClusterMapRequest>>(
+  completeGetClusterMapRequest,
+  writeGetClusterMapRequest,
+  readGetClusterMapRequest,
+);
+
+function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.GetClusterMapResponse>): void {
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
+  if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(16, $m.epoch);
+  if ($m.nodes != null) {
+    checkCount($m.nodes);
+    for (const $element of $m.nodes) { const $start = $w.open(26); writeClusterNode($w, $element); $w.close($start); }
+  }
+  if ($m.shards != null) {
+    checkCount($m.shards);
+    for (const $element of $m.shards) { const $start = $w.open(34); writeClusterShard($w, $element); $w.close($start); }
+  }
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { const $start = $w.open(42); writeKeyspace($w, $element); $w.close($start); }
+  }
+}
+
+function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClusterMapResponse {
+  let clusterId: cluster.GetClusterMapResponse["clusterId"] = "";
+  let epoch: cluster.GetClusterMapResponse["epoch"] = 0;
+  let nodes: cluster.GetClusterMapResponse["nodes"] = [];
+  let shards: cluster.GetClusterMapResponse["shards"] = [];
+  let keyspaces: cluster.GetClusterMapResponse["keyspaces"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        clusterId = $r.string();
+        break;
+      case 16:
+        epoch = $r.uint64();
+        break;
+      case 26:
+        append(nodes, readClusterNode($r, $r.nestedEnd()));
+        break;
+      case 34:
+        append(shards, readClusterShard($r, $r.nestedEnd()));
+        break;
+      case 42:
+        append(keyspaces, readKeyspace($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { clusterId, epoch, nodes, shards, keyspaces };
+}
+
+function completeGetClusterMapResponse($m: cluster.DeepPartial<cluster.GetClusterMapResponse>): cluster.GetClusterMapResponse {
+  return {
+    clusterId: $m.clusterId ?? "",
+    epoch: $m.epoch ?? 0,
+    nodes: $m.nodes?.map(completeClusterNode) ?? [],
+    shards: $m.shards?.map(completeClusterShard) ?? [],
+    keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
+  };
+}
+
+export type GetClusterMapResponse = cluster.GetClusterMapResponse;
+export const GetClusterMapResponse = /* @__PURE__ */ messageType<cluster.GetClusterMapResponse, cluster.DeepPartial<cluster.GetClusterMapResponse>>(
+  completeGetClusterMapResponse,
+  writeGetClusterMapResponse,
+  readGetClusterMapResponse,
+);
+
+function writeLeaveRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.LeaveRequest>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.cancel != null && !($m.cancel === false)) $w.bool(16, $m.cancel);
+}
+
+function readLeaveRequest($r: WireReader, $end: number): cluster.LeaveRequest {
+  let nodeId: cluster.LeaveRequest["nodeId"] = "";
+  let cancel: cluster.LeaveRequest["cancel"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.string();
+        break;
+      case 16:
+        cancel = $r.bool();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, cancel };
+}
+
+function completeLeaveRequest($m: cluster.DeepPartial<cluster.LeaveRequest>): cluster.LeaveRequest {
+  return {
+    nodeId: $m.nodeId ?? "",
+    cancel: $m.cancel ?? false,
+  };
+}
+
+export type LeaveRequest = cluster.LeaveRequest;
+export const LeaveRequest = /* @__PURE__ */ messageType<cluster.LeaveRequest, cluster.DeepPartial<cluster.LeaveRequest>>(
+  completeLeaveRequest,
+  writeLeaveRequest,
+  readLeaveRequest,
+);
+
+function writeLeaveResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.LeaveResponse>): void {
+  if ($m.replicas != null && !($m.replicas === 0)) $w.uint32(8, $m.replicas);
+}
+
+function readLeaveResponse($r: WireReader, $end: number): cluster.LeaveResponse {
+  let replicas: cluster.LeaveResponse["replicas"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        replicas = $r.uint32();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { replicas };
+}
+
+function completeLeaveResponse($m: cluster.DeepPartial<cluster.LeaveResponse>): cluster.LeaveResponse {
+  return {
+    replicas: $m.replicas ?? 0,
+  };
+}
+
+export type LeaveResponse = cluster.LeaveResponse;
+export const LeaveResponse = /* @__PURE__ */ messageType<cluster.LeaveResponse, cluster.DeepPartial<cluster.LeaveResponse>>(
+  completeLeaveResponse,
+  writeLeaveResponse,
+  readLeaveResponse,
+);
+
+function writeSetBalancerRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.SetBalancerRequest>): void {
+  if ($m.paused != null && !($m.paused === false)) $w.bool(8, $m.paused);
+}
+
+function readSetBalancerRequest($r: WireReader, $end: number): cluster.SetBalancerRequest {
+  let paused: cluster.SetBalancerRequest["paused"] = false;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        paused = $r.bool();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { paused };
+}
+
+function completeSetBalancerRequest($m: cluster.DeepPartial<cluster.SetBalancerRequest>): cluster.SetBalancerRequest {
+  return {
+    paused: $m.paused ?? false,
+  };
+}
+
+export type SetBalancerRequest = cluster.SetBalancerRequest;
+export const SetBalancerRequest = /* @__PURE__ */ messageType<cluster.SetBalancerRequest, cluster.DeepPartial<cluster.SetBalancerRequest>>(
+  completeSetBalancerRequest,
+  writeSetBalancerRequest,
+  readSetBalancerRequest,
+);
+
+function writeSetBalancerResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.SetBalancerResponse>): void {
+}
+
+function readSetBalancerResponse($r: WireReader, $end: number): cluster.SetBalancerResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeSetBalancerResponse(_$m: cluster.DeepPartial<cluster.SetBalancerResponse>): cluster.SetBalancerResponse {
+  return {
+  };
+}
+
+export type SetBalancerResponse = cluster.SetBalancerResponse;
+export const SetBalancerResponse = /* @__PURE__ */ messageType<cluster.SetBalancerResponse, cluster.DeepPartial<cluster.SetBalancerResponse>>(
+  completeSetBalancerResponse,
+  writeSetBalancerResponse,
+  readSetBalancerResponse,
+);
+
+function writeTransferLeaderRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.TransferLeaderRequest>): void {
+  if ($m.shard != null && !($m.shard === 0)) $w.uint32(8, $m.shard);
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(18, $m.nodeId);
+}
+
+function readTransferLeaderRequest($r: WireReader, $end: number): cluster.TransferLeaderRequest {
+  let shard: cluster.TransferLeaderRequest["shard"] = 0;
+  let nodeId: cluster.TransferLeaderRequest["nodeId"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 8:
+        shard = $r.uint32();
+        break;
+      case 18:
+        nodeId = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { shard, nodeId };
+}
+
+function completeTransferLeaderRequest($m: cluster.DeepPartial<cluster.TransferLeaderRequest>): cluster.TransferLeaderRequest {
+  return {
+    shard: $m.shard ?? 0,
+    nodeId: $m.nodeId ?? "",
+  };
+}
+
+export type TransferLeaderRequest = cluster.TransferLeaderRequest;
+export const TransferLeaderRequest = /* @__PURE__ */ messageType<cluster.TransferLeaderRequest, cluster.DeepPartial<cluster.TransferLeaderRequest>>(
+  completeTransferLeaderRequest,
+  writeTransferLeaderRequest,
+  readTransferLeaderRequest,
+);
+
+function writeTransferLeaderResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.TransferLeaderResponse>): void {
+}
+
+function readTransferLeaderResponse($r: WireReader, $end: number): cluster.TransferLeaderResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeTransferLeaderResponse(_$m: cluster.DeepPartial<cluster.TransferLeaderResponse>): cluster.TransferLeaderResponse {
+  return {
+  };
+}
+
+export type TransferLeaderResponse = cluster.TransferLeaderResponse;
+export const TransferLeaderResponse = /* @__PURE__ */ messageType<cluster.TransferLeaderResponse, cluster.DeepPartial<cluster.TransferLeaderResponse>>(
+  completeTransferLeaderResponse,
+  writeTransferLeaderResponse,
+  readTransferLeaderResponse,
+);
+
+function writeHelloRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.HelloRequest>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(18, $m.joinToken);
+  if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
+}
+
+function readHelloRequest($r: WireReader, $end: number): cluster.HelloRequest {
+  let nodeId: cluster.HelloRequest["nodeId"] = "";
+  let joinToken: cluster.HelloRequest["joinToken"] = "";
+  let peersDigest: cluster.HelloRequest["peersDigest"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.string();
+        break;
+      case 18:
+        joinToken = $r.string();
+        break;
+      case 26:
+        peersDigest = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, joinToken, peersDigest };
+}
+
+function completeHelloRequest($m: cluster.DeepPartial<cluster.HelloRequest>): cluster.HelloRequest {
+  return {
+    nodeId: $m.nodeId ?? "",
+    joinToken: $m.joinToken ?? "",
+    peersDigest: $m.peersDigest ?? "",
+  };
+}
+
+export type HelloRequest = cluster.HelloRequest;
+export const HelloRequest = /* @__PURE__ */ messageType<cluster.HelloRequest, cluster.DeepPartial<cluster.HelloRequest>>(
+  completeHelloRequest,
+  writeHelloRequest,
+  readHelloRequest,
+);
+
+function writeHelloResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.HelloResponse>): void {
+  if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
+  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(18, $m.joinToken);
+  if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(34, $m.clusterId);
+  if ($m.map != null && !($m.map.length === 0)) $w.bytes(42, $m.map);
+  if ($m.self != null) { const $start = $w.open(50); writeClusterNode($w, $m.self); $w.close($start); }
+}
+
+function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse {
+  let nodeId: cluster.HelloResponse["nodeId"] = "";
+  let joinToken: cluster.HelloResponse["joinToken"] = "";
+  let peersDigest: cluster.HelloResponse["peersDigest"] = "";
+  let clusterId: cluster.HelloResponse["clusterId"] = "";
+  let map: cluster.HelloResponse["map"] = EMPTY_BYTES;
+  let self: cluster.HelloResponse["self"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        nodeId = $r.string();
+        break;
+      case 18:
+        joinToken = $r.string();
+        break;
+      case 26:
+        peersDigest = $r.string();
+        break;
+      case 34:
+        clusterId = $r.string();
+        break;
+      case 42:
+        map = $r.bytes();
+        break;
+      case 50:
+        self = readClusterNode($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { nodeId, joinToken, peersDigest, clusterId, map, self };
+}
+
+function completeHelloResponse($m: cluster.DeepPartial<cluster.HelloResponse>): cluster.HelloResponse {
+  return {
+    nodeId: $m.nodeId ?? "",
+    joinToken: $m.joinToken ?? "",
+    peersDigest: $m.peersDigest ?? "",
+    clusterId: $m.clusterId ?? "",
+    map: $m.map ?? EMPTY_BYTES,
+    self: $m.self == null ? undefined : completeClusterNode($m.self),
+  };
+}
+
+export type HelloResponse = cluster.HelloResponse;
+export const HelloResponse = /* @__PURE__ */ messageType<cluster.HelloResponse, cluster.DeepPartial<cluster.HelloResponse>>(
+  completeHelloResponse,
+  writeHelloResponse,
+  readHelloResponse,
+);
+
+function writeJoinRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinRequest>): void {
+  if ($m.joinToken != null && !($m.joinToken === "")) $w.string(10, $m.joinToken);
+  if ($m.node != null) { const $start = $w.open(18); writeClusterNode($w, $m.node); $w.close($start); }
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(26, $m.clusterId);
+  if ($m.featureLevel != null && !($m.featureLevel === 0)) $w.uint32(32, $m.featureLevel);
+  if ($m.adminToken != null) { $w.string(42, $m.adminToken); }
+}
+
+function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
+  let joinToken: cluster.JoinRequest["joinToken"] = "";
+  let node: cluster.JoinRequest["node"] = undefined;
+  let clusterId: cluster.JoinRequest["clusterId"] = "";
+  let featureLevel: cluster.JoinRequest["featureLevel"] = 0;
+  let adminToken: cluster.JoinRequest["adminToken"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        joinToken = $r.string();
+        break;
+      case 18:
+        node = readClusterNode($r, $r.nestedEnd());
+        break;
+      case 26:
+        clusterId = $r.string();
+        break;
+      case 32:
+        featureLevel = $r.uint32();
+        break;
+      case 42:
+        adminToken = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { joinToken, node, clusterId, featureLevel, adminToken };
+}
+
+function completeJoinRequest($m: cluster.DeepPartial<cluster.JoinRequest>): cluster.JoinRequest {
+  return {
+    joinToken: $m.joinToken ?? "",
+    node: $m.node == null ? undefined : completeClusterNode($m.node),
+    clusterId: $m.clusterId ?? "",
+    featureLevel: $m.featureLevel ?? 0,
+    adminToken: $m.adminToken ?? undefined,
+  };
+}
+
+export type JoinRequest = cluster.JoinRequest;
+export const JoinRequest = /* @__PURE__ */ messageType<cluster.JoinRequest, cluster.DeepPartial<cluster.JoinRequest>>(
+  completeJoinRequest,
+  writeJoinRequest,
+  readJoinRequest,
+);
+
+function writeJoinResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinResponse>): void {
+  if ($m.clusterId != null && !($m.clusterId === "")) $w.string(10, $m.clusterId);
+  if ($m.number != null && !($m.number === 0)) $w.uint32(16, $m.number);
+  if ($m.map != null && !($m.map.length === 0)) $w.bytes(26, $m.map);
+}
+
+function readJoinResponse($r: WireReader, $end: number): cluster.JoinResponse {
+  let clusterId: cluster.JoinResponse["clusterId"] = "";
+  let number: cluster.JoinResponse["number"] = 0;
+  let map: cluster.JoinResponse["map"] = EMPTY_BYTES;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        clusterId = $r.string();
+        break;
+      case 16:
+        number = $r.uint32();
+        break;
+      case 26:
+        map = $r.bytes();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { clusterId, number, map };
+}
+
+function completeJoinResponse($m: cluster.DeepPartial<cluster.JoinResponse>): cluster.JoinResponse {
+  return {
+    clusterId: $m.clusterId ?? "",
+    number: $m.number ?? 0,
+    map: $m.map ?? EMPTY_BYTES,
+  };
+}
+
+export type JoinResponse = cluster.JoinResponse;
+export const JoinResponse = /* @__PURE__ */ messageType<cluster.JoinResponse, cluster.DeepPartial<cluster.JoinResponse>>(
+  completeJoinResponse,
+  writeJoinResponse,
+  readJoinResponse,
+);
+
+function writeKeyspace($w: WireWriter, $m: cluster.DeepPartial<cluster.Keyspace>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+  if ($m.defaultTtlMs != null && !($m.defaultTtlMs === 0)) $w.uint64(16, $m.defaultTtlMs);
+}
+
+function readKeyspace($r: WireReader, $end: number): cluster.Keyspace {
+  let name: cluster.Keyspace["name"] = "";
+  let defaultTtlMs: cluster.Keyspace["defaultTtlMs"] = 0;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        name = $r.string();
+        break;
+      case 16:
+        defaultTtlMs = $r.uint64();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { name, defaultTtlMs };
+}
+
+function completeKeyspace($m: cluster.DeepPartial<cluster.Keyspace>): cluster.Keyspace {
+  return {
+    name: $m.name ?? "",
+    defaultTtlMs: $m.defaultTtlMs ?? 0,
+  };
+}
+
+export type Keyspace = cluster.Keyspace;
+export const Keyspace = /* @__PURE__ */ messageType<cluster.Keyspace, cluster.DeepPartial<cluster.Keyspace>>(
+  completeKeyspace,
+  writeKeyspace,
+  readKeyspace,
+);
+
+function writeListKeyspacesRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.ListKeyspacesRequest>): void {
+}
+
+function readListKeyspacesRequest($r: WireReader, $end: number): cluster.ListKeyspacesRequest {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeListKeyspacesRequest(_$m: cluster.DeepPartial<cluster.ListKeyspacesRequest>): cluster.ListKeyspacesRequest {
+  return {
+  };
+}
+
+export type ListKeyspacesRequest = cluster.ListKeyspacesRequest;
+export const ListKeyspacesRequest = /* @__PURE__ */ messageType<cluster.ListKeyspacesRequest, cluster.DeepPartial<cluster.ListKeyspacesRequest>>(
+  completeListKeyspacesRequest,
+  writeListKeyspacesRequest,
+  readListKeyspacesRequest,
+);
+
+function writeListKeyspacesResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.ListKeyspacesResponse>): void {
+  if ($m.keyspaces != null) {
+    checkCount($m.keyspaces);
+    for (const $element of $m.keyspaces) { const $start = $w.open(10); writeKeyspace($w, $element); $w.close($start); }
+  }
+}
+
+function readListKeyspacesResponse($r: WireReader, $end: number): cluster.ListKeyspacesResponse {
+  let keyspaces: cluster.ListKeyspacesResponse["keyspaces"] = [];
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        append(keyspaces, readKeyspace($r, $r.nestedEnd()));
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspaces };
+}
+
+function completeListKeyspacesResponse($m: cluster.DeepPartial<cluster.ListKeyspacesResponse>): cluster.ListKeyspacesResponse {
+  return {
+    keyspaces: $m.keyspaces?.map(completeKeyspace) ?? [],
+  };
+}
+
+export type ListKeyspacesResponse = cluster.ListKeyspacesResponse;
+export const ListKeyspacesResponse = /* @__PURE__ */ messageType<cluster.ListKeyspacesResponse, cluster.DeepPartial<cluster.ListKeyspacesResponse>>(
+  completeListKeyspacesResponse,
+  writeListKeyspacesResponse,
+  readListKeyspacesResponse,
+);
+
+function writeCreateKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): void {
+  if ($m.keyspace != null) { const $start = $w.open(10); writeKeyspace($w, $m.keyspace); $w.close($start); }
+}
+
+function readCreateKeyspaceRequest($r: WireReader, $end: number): cluster.CreateKeyspaceRequest {
+  let keyspace: cluster.CreateKeyspaceRequest["keyspace"] = undefined;
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        keyspace = readKeyspace($r, $r.nestedEnd());
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { keyspace };
+}
+
+function completeCreateKeyspaceRequest($m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): cluster.CreateKeyspaceRequest {
+  return {
+    keyspace: $m.keyspace == null ? undefined : completeKeyspace($m.keyspace),
+  };
+}
+
+export type CreateKeyspaceRequest = cluster.CreateKeyspaceRequest;
+export const CreateKeyspaceRequest = /* @__PURE__ */ messageType<cluster.CreateKeyspaceRequest, cluster.DeepPartial<cluster.CreateKeyspaceRequest>>(
+  completeCreateKeyspaceRequest,
+  writeCreateKeyspaceRequest,
+  readCreateKeyspaceRequest,
+);
+
+function writeCreateKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.CreateKeyspaceResponse>): void {
+}
+
+function readCreateKeyspaceResponse($r: WireReader, $end: number): cluster.CreateKeyspaceResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeCreateKeyspaceResponse(_$m: cluster.DeepPartial<cluster.CreateKeyspaceResponse>): cluster.CreateKeyspaceResponse {
+  return {
+  };
+}
+
+export type CreateKeyspaceResponse = cluster.CreateKeyspaceResponse;
+export const CreateKeyspaceResponse = /* @__PURE__ */ messageType<cluster.CreateKeyspaceResponse, cluster.DeepPartial<cluster.CreateKeyspaceResponse>>(
+  completeCreateKeyspaceResponse,
+  writeCreateKeyspaceResponse,
+  readCreateKeyspaceResponse,
+);
+
+function writeDropKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.DropKeyspaceRequest>): void {
+  if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
+}
+
+function readDropKeyspaceRequest($r: WireReader, $end: number): cluster.DropKeyspaceRequest {
+  let name: cluster.DropKeyspaceRequest["name"] = "";
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      case 10:
+        name = $r.string();
+        break;
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return { name };
+}
+
+function completeDropKeyspaceRequest($m: cluster.DeepPartial<cluster.DropKeyspaceRequest>): cluster.DropKeyspaceRequest {
+  return {
+    name: $m.name ?? "",
+  };
+}
+
+export type DropKeyspaceRequest = cluster.DropKeyspaceRequest;
+export const DropKeyspaceRequest = /* @__PURE__ */ messageType<cluster.DropKeyspaceRequest, cluster.DeepPartial<cluster.DropKeyspaceRequest>>(
+  completeDropKeyspaceRequest,
+  writeDropKeyspaceRequest,
+  readDropKeyspaceRequest,
+);
+
+function writeDropKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<cluster.DropKeyspaceResponse>): void {
+}
+
+function readDropKeyspaceResponse($r: WireReader, $end: number): cluster.DropKeyspaceResponse {
+  while ($r.pos < $end) {
+    const $tag = $r.uint32Strict();
+    switch ($tag) {
+      default:
+        $r.skip($tag);
+    }
+  }
+  $r.expectEnd($end);
+  return {  };
+}
+
+function completeDropKeyspaceResponse(_$m: cluster.DeepPartial<cluster.DropKeyspaceResponse>): cluster.DropKeyspaceResponse {
+  return {
+  };
+}
+
+export type DropKeyspaceResponse = cluster.DropKeyspaceResponse;
+export const DropKeyspaceResponse = /* @__PURE__ */ messageType<cluster.DropKeyspaceResponse, cluster.DeepPartial<cluster.DropKeyspaceResponse>>(
+  completeDropKeyspaceResponse,
+  writeDropKeyspaceResponse,
+  readDropKeyspaceResponse,
+);
+
 function writeGetLogLevelsRequest($w: WireWriter, $m: monitoring.DeepPartial<monitoring.GetLogLevelsRequest>): void {
   if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
 }
@@ -5615,94 +6105,6 @@ export const AccessServiceDefinition = {
 } as const;
 export type AccessServiceDefinition = typeof AccessServiceDefinition;
 
-export const ClusterServiceDefinition = {
-  name: "ClusterService",
-  fullName: "titan.v1.ClusterService",
-  methods: {
-    getStatus: {
-      name: "GetStatus",
-      requestType: /* @__PURE__ */ onTheWire(GetStatusRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(GetStatusResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
-    },
-    listKeyspaces: {
-      name: "ListKeyspaces",
-      requestType: /* @__PURE__ */ onTheWire(ListKeyspacesRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(ListKeyspacesResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
-    },
-    createKeyspace: {
-      name: "CreateKeyspace",
-      requestType: /* @__PURE__ */ onTheWire(CreateKeyspaceRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(CreateKeyspaceResponse),
-      responseStream: false,
-      options: {},
-    },
-    dropKeyspace: {
-      name: "DropKeyspace",
-      requestType: /* @__PURE__ */ onTheWire(DropKeyspaceRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(DropKeyspaceResponse),
-      responseStream: false,
-      options: {},
-    },
-    getClusterMap: {
-      name: "GetClusterMap",
-      requestType: /* @__PURE__ */ onTheWire(GetClusterMapRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(GetClusterMapResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
-    },
-    leave: {
-      name: "Leave",
-      requestType: /* @__PURE__ */ onTheWire(LeaveRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(LeaveResponse),
-      responseStream: false,
-      options: {},
-    },
-    setBalancer: {
-      name: "SetBalancer",
-      requestType: /* @__PURE__ */ onTheWire(SetBalancerRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(SetBalancerResponse),
-      responseStream: false,
-      options: {},
-    },
-    transferLeader: {
-      name: "TransferLeader",
-      requestType: /* @__PURE__ */ onTheWire(TransferLeaderRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(TransferLeaderResponse),
-      responseStream: false,
-      options: {},
-    },
-    hello: {
-      name: "Hello",
-      requestType: /* @__PURE__ */ onTheWire(HelloRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(HelloResponse),
-      responseStream: false,
-      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
-    },
-    join: {
-      name: "Join",
-      requestType: /* @__PURE__ */ onTheWire(JoinRequest),
-      requestStream: false,
-      responseType: /* @__PURE__ */ onTheWire(JoinResponse),
-      responseStream: false,
-      options: {},
-    },
-  },
-} as const;
-export type ClusterServiceDefinition = typeof ClusterServiceDefinition;
-
 export const KvServiceDefinition = {
   name: "KvService",
   fullName: "titan.v1.KvService",
@@ -5830,6 +6232,134 @@ export const KvExtensionServiceDefinition = {
   },
 } as const;
 export type KvExtensionServiceDefinition = typeof KvExtensionServiceDefinition;
+
+export const BackupServiceDefinition = {
+  name: "BackupService",
+  fullName: "titan.v1.BackupService",
+  methods: {
+    pinShards: {
+      name: "PinShards",
+      requestType: /* @__PURE__ */ onTheWire(PinShardsRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(PinShardsResponse),
+      responseStream: false,
+      options: {},
+    },
+    renewPins: {
+      name: "RenewPins",
+      requestType: /* @__PURE__ */ onTheWire(RenewPinsRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(RenewPinsResponse),
+      responseStream: false,
+      options: {},
+    },
+    readPin: {
+      name: "ReadPin",
+      requestType: /* @__PURE__ */ onTheWire(ReadPinRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ReadPinResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    restoreEntries: {
+      name: "RestoreEntries",
+      requestType: /* @__PURE__ */ onTheWire(RestoreEntriesRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(RestoreEntriesResponse),
+      responseStream: false,
+      options: {},
+    },
+  },
+} as const;
+export type BackupServiceDefinition = typeof BackupServiceDefinition;
+
+export const ClusterServiceDefinition = {
+  name: "ClusterService",
+  fullName: "titan.v1.ClusterService",
+  methods: {
+    getStatus: {
+      name: "GetStatus",
+      requestType: /* @__PURE__ */ onTheWire(GetStatusRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(GetStatusResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    listKeyspaces: {
+      name: "ListKeyspaces",
+      requestType: /* @__PURE__ */ onTheWire(ListKeyspacesRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(ListKeyspacesResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    createKeyspace: {
+      name: "CreateKeyspace",
+      requestType: /* @__PURE__ */ onTheWire(CreateKeyspaceRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(CreateKeyspaceResponse),
+      responseStream: false,
+      options: {},
+    },
+    dropKeyspace: {
+      name: "DropKeyspace",
+      requestType: /* @__PURE__ */ onTheWire(DropKeyspaceRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(DropKeyspaceResponse),
+      responseStream: false,
+      options: {},
+    },
+    getClusterMap: {
+      name: "GetClusterMap",
+      requestType: /* @__PURE__ */ onTheWire(GetClusterMapRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(GetClusterMapResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    leave: {
+      name: "Leave",
+      requestType: /* @__PURE__ */ onTheWire(LeaveRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(LeaveResponse),
+      responseStream: false,
+      options: {},
+    },
+    setBalancer: {
+      name: "SetBalancer",
+      requestType: /* @__PURE__ */ onTheWire(SetBalancerRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(SetBalancerResponse),
+      responseStream: false,
+      options: {},
+    },
+    transferLeader: {
+      name: "TransferLeader",
+      requestType: /* @__PURE__ */ onTheWire(TransferLeaderRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(TransferLeaderResponse),
+      responseStream: false,
+      options: {},
+    },
+    hello: {
+      name: "Hello",
+      requestType: /* @__PURE__ */ onTheWire(HelloRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(HelloResponse),
+      responseStream: false,
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
+    },
+    join: {
+      name: "Join",
+      requestType: /* @__PURE__ */ onTheWire(JoinRequest),
+      requestStream: false,
+      responseType: /* @__PURE__ */ onTheWire(JoinResponse),
+      responseStream: false,
+      options: {},
+    },
+  },
+} as const;
+export type ClusterServiceDefinition = typeof ClusterServiceDefinition;
 
 export const MonitoringServiceDefinition = {
   name: "MonitoringService",
