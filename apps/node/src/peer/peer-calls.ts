@@ -17,9 +17,9 @@ export const PEER_METHODS = {
   logLevels: 12,
   usage: 30,
   syncMap: 20,
-  pinShard: 20,
-  renewPins: 21,
-  readPin: 22,
+  pinShard: 40,
+  renewPins: 41,
+  readPin: 42,
 } as const;
 
 export type PeerMethod = keyof typeof PEER_METHODS;
