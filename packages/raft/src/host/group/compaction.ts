@@ -2,11 +2,20 @@
  * Cuts a group's log: behind a snapshot of a state machine in memory, or behind what one on disk has
  * made durable. One at a time, in the background; the state machine only stands still while it says what
  * its state is.
+ *
+ * A checkpoint is an early snapshot of a state machine on disk, which keeps the next start short.
+ * It cuts the log only if no member seems to need it.
  */
 
 import type { ConfigState } from "../../core/configuration.js";
 import type { Entry } from "../../core/entry.js";
-import { type LogIndex, type LogPosition, shiftIndex, toLogIndex } from "../../core/ids.js";
+import {
+  type LogIndex,
+  type LogPosition,
+  type NodeId,
+  shiftIndex,
+  toLogIndex,
+} from "../../core/ids.js";
 import type { NodeStatus } from "../../core/status.js";
 import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
@@ -48,6 +57,8 @@ export interface CompactionDeps {
   readonly wake: () => void;
   /** Index of the oldest snapshot that is being sent, or whose transfer broke off. */
   readonly oldestSent: () => LogIndex | undefined;
+  /** Whether a member can be reached; true for this host. */
+  readonly isUp: (member: NodeId) => boolean;
   readonly onCompacted: (index: LogIndex) => void;
   readonly onFailed: (error: unknown) => void;
 }
@@ -63,6 +74,10 @@ export class Compaction {
   /** What the next cut leaves of what could go. */
   #leaves: "the usual" | "what is followed" | "nothing" = "the usual";
   #isStopped = false;
+  /** Whether the snapshot under way is only a checkpoint. */
+  #isEarly = false;
+  /** The applied index at the last attempt. */
+  #triedAt = 0;
   /** The file that is being written, to its end; never rejects. */
   #storing: Promise<void> | undefined;
   /** The newest snapshot that is in the log, or on its way there. */
@@ -75,6 +90,9 @@ export class Compaction {
     const snapshot = deps.storage.snapshot();
     const index = snapshot?.meta.index ?? toLogIndex(0);
     this.#snapshot = { index, file: snapshotFile(snapshot) };
+    if (!this.#hasCheckpoints) return;
+    // Entries that checkpoints left for absent members still count after a restart.
+    this.#entries = Math.max(0, index - deps.storage.firstIndex() - deps.options.keepEntries);
   }
 
   /** Index of the first entry that is in the log. */
@@ -133,13 +151,42 @@ export class Compaction {
     await this.#storing;
   }
 
+  /**
+   * Stops, and syncs the state machine for a last checkpoint. Call it when the group has stopped
+   * running, and before its pipeline stops. Never rejects.
+   * @returns what to append to the log; undefined if the next start has to replay entries instead
+   */
+  async finish(group: CompactedGroup): Promise<GroupUpdate | undefined> {
+    const { machine, sessions, storage, onFailed } = this.#deps;
+    this.#isStopped = true;
+    if (machine.kind !== "on-disk" || !this.#hasCheckpoints) return undefined;
+    const pipeline = { isIdle: false };
+    group.runBetweenApplies(() => {
+      pipeline.isIdle = true;
+    });
+    const meta = metaOf(group);
+    const isNew = meta.index > this.#snapshot.index && storage.term(meta.index) === meta.term;
+    if (!pipeline.isIdle || this.#isBusy || !isNew) return undefined;
+    if (sessions.size > 0 || !knowsItsConfig(group)) return undefined;
+    const { lastCommand } = group;
+    try {
+      if ((await machine.sync()) < lastCommand) return undefined;
+      this.#isEarly = true;
+      return this.#updateFor(group, { meta, data: heldData(lastCommand, undefined) });
+    } catch (error) {
+      onFailed(error);
+      return undefined;
+    }
+  }
+
   /** Begins when it is time to. */
   consider(group: CompactedGroup): void {
-    const { everyBytes, everyEntries } = this.#deps.options;
     // Nothing has happened since the last.
     if (group.applied.index <= this.#snapshot.index) return;
     if (!knowsItsConfig(group)) return;
-    const isDue = this.#isWanted || this.#bytes >= everyBytes || this.#entries >= everyEntries;
+    const sinceLast = group.applied.index - Math.max(this.#triedAt, this.#snapshot.index);
+    const isDue =
+      this.#mustCut || (this.#hasCheckpoints && sinceLast >= this.#deps.options.checkpointEntries);
     if (!isDue || this.#isBusy || this.#isStopped) return;
     this.#isBusy = true;
     const { machine } = this.#deps;
@@ -148,10 +195,10 @@ export class Compaction {
         this.#isBusy = false;
         return undefined;
       }
+      this.#triedAt = group.applied.index;
+      this.#isEarly = !this.#mustCut;
       this.#isWanted = false;
-      this.#heldBytes += this.#bytes;
-      this.#bytes = 0;
-      this.#entries = 0;
+      if (!this.#isEarly) this.#countAnew();
       if (machine.kind === "on-disk") return this.#cutBehind(group, () => machine.sync());
       if (group.applied.index <= this.#snapshot.index) {
         this.#isBusy = false;
@@ -162,6 +209,30 @@ export class Compaction {
       this.#storing = this.#storeFile(group, metaOf(group), state, fileData);
       return undefined;
     });
+  }
+
+  get #hasCheckpoints(): boolean {
+    const { machine, options } = this.#deps;
+    return machine.kind === "on-disk" && Number.isFinite(options.checkpointEntries);
+  }
+
+  get #mustCut(): boolean {
+    const { everyBytes, everyEntries } = this.#deps.options;
+    return this.#isWanted || this.#bytes >= everyBytes || this.#entries >= everyEntries;
+  }
+
+  #countAnew(): void {
+    this.#heldBytes += this.#bytes;
+    this.#bytes = 0;
+    this.#entries = 0;
+  }
+
+  /** Whether a member may need what a cut at `index` removes. Only a leader knows who lags. */
+  #isNeeded({ config, core }: CompactedGroup, index: LogIndex): boolean {
+    const { isUp, options } = this.#deps;
+    const all = [...config.voters, ...config.votersOutgoing, ...config.learners];
+    if (!all.every((member) => isUp(member))) return true;
+    return core.status().members.some(({ match }) => match < index - options.keepEntries);
   }
 
   /** Asks the state machine to make all that it holds durable, and cuts the log behind that. */
@@ -207,12 +278,20 @@ export class Compaction {
 
   #save(group: CompactedGroup, snapshot: Snapshot): void {
     const { index } = snapshot.meta;
-    const { storage } = this.#deps;
-    const kept = this.#cutAt(group, index);
-    const isCut = kept >= storage.firstIndex();
+    const update = this.#updateFor(group, snapshot);
     this.#replace(index, snapshotFile(snapshot));
+    this.#write(group, update, index);
+  }
+
+  #updateFor(group: CompactedGroup, snapshot: Snapshot): GroupUpdate {
+    const { index } = snapshot.meta;
     const update = { group: this.#deps.group, saveSnapshot: snapshot };
-    this.#write(group, isCut ? { ...update, compactTo: kept } : update, index);
+    if (this.#isEarly) {
+      if (this.#isNeeded(group, index)) return update;
+      this.#countAnew();
+    }
+    const kept = this.#cutAt(group, index);
+    return kept >= this.#deps.storage.firstIndex() ? { ...update, compactTo: kept } : update;
   }
 
   /** Cuts behind the snapshot that there is, as nothing has been applied since. */

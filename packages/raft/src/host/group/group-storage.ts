@@ -2,6 +2,7 @@
  * A group's log as its core is to find it. A group starts from its last snapshot: with the
  * configuration of that point, and with every later entry to be applied again. So a configuration can
  * never be newer than what is applied, and state kept beside the state machine's own is rebuilt.
+ * Checkpoints (`compaction.ts`) keep that snapshot close to what a state machine on disk holds.
  */
 
 import { type ConfigState, EMPTY_CONFIG_STATE } from "../../core/configuration.js";

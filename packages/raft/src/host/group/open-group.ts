@@ -23,6 +23,7 @@ import type { SnapshotFiles } from "../snapshot/snapshot-files.js";
 import { heldCommand, snapshotFile, stateFile } from "../snapshot/snapshot-pointer.js";
 import { splitState } from "../snapshot/state-stream.js";
 import type { StateMachine } from "../state-machine.js";
+import { catchUp } from "./catch-up.js";
 import { Compaction } from "./compaction.js";
 import { type Founders, foundIfNew } from "./founding.js";
 import type { GroupContext, GroupStart } from "./group-context.js";
@@ -119,6 +120,7 @@ export async function openGroup(deps: OpenGroupDeps, init: GroupInit): Promise<H
     options,
     write: (job) => context.write(job),
     wake: deps.wake,
+    isUp: (member) => member === context.nodeId || context.isUp(member),
     oldestSent: () => deps.oldestSent(group),
     onCompacted: (index) => deps.onCompacted(group, index),
     onFailed: (error) => deps.onSnapshotFailed(group, error),
@@ -161,7 +163,8 @@ async function openState(
     if (snapshot !== undefined) await restoreState(parts, snapshot);
     return from;
   }
-  const held = await machine.open(fail);
+  const found = await machine.open(fail);
+  const held = await catchUp(machine, storage, { held: found, through: heldCommand(snapshot) });
   if (held > storage.lastIndex()) {
     throw mismatch(`the state machine holds ${held}, the log ends at ${storage.lastIndex()}`);
   }

@@ -1,0 +1,41 @@
+/**
+ * Recovers a state machine on disk that has fallen behind its last checkpoint, for example because
+ * its files were removed. A checkpoint often leaves the missing commands in the log.
+ */
+import { isConfigEntry } from "../../core/entry.js";
+import { toLogIndex } from "../../core/ids.js";
+import type { LogStorage } from "../../core/storage.js";
+import { unwrap } from "../envelope.js";
+import type { Command, OnDiskStateMachine } from "../state-machine.js";
+
+const BATCH_BYTES = 256 * 1024;
+/** The founding snapshot stands at index 1. */
+const FIRST_ENTRY = 2;
+
+/**
+ * Applies the commands in `(held, through]`. It gives up if the log lacks some, or at a command of
+ * a session, which may be a repetition.
+ * @returns the last command that the state machine holds afterwards
+ */
+export async function catchUp(
+  machine: OnDiskStateMachine,
+  log: LogStorage,
+  { held, through }: { readonly held: number; readonly through: number },
+): Promise<number> {
+  let reached = held;
+  let next = Math.max(held + 1, FIRST_ENTRY);
+  while (next <= through && next >= log.firstIndex()) {
+    const commands: Command[] = [];
+    for (const entry of log.entries(toLogIndex(next), toLogIndex(through + 1), BATCH_BYTES)) {
+      next += 1;
+      if (isConfigEntry(entry)) continue;
+      const envelope = unwrap(entry.data);
+      if (envelope.kind === "session-command") return reached;
+      if (envelope.kind !== "command") continue;
+      commands.push({ index: entry.index, term: entry.term, data: envelope.command });
+    }
+    if (commands.length > 0) await machine.apply(commands);
+    reached = commands.at(-1)?.index ?? reached;
+  }
+  return reached;
+}
