@@ -118,6 +118,19 @@ export class ChangeHistory {
     else this.#append(head, stored);
   }
 
+  /** Takes over the changes of a history that ends at `through`, unless that would leave a gap. */
+  prepend(earlier: ChangeHistory, through: number): void {
+    if (this.#floor !== through) {
+      earlier.reset(through);
+      return;
+    }
+    this.#segments.unshift(...earlier.#segments);
+    this.#changes += earlier.#changes;
+    this.#bytes += earlier.#bytes;
+    this.#floor = earlier.#floor;
+    this.#trim();
+  }
+
   /** Forgets everything: changes from `floor` on are to come. */
   reset(floor: number): void {
     while (this.#segments.length > 0) this.#dropOldest();
@@ -238,9 +251,13 @@ export class ChangeHistory {
     segment.lastRevision = revision;
     this.#changes += 1;
     this.#bytes += size;
-    const { changes: mostChanges, bytes: mostBytes } = this.#limits;
-    while (this.#changes > mostChanges || this.#bytes > mostBytes) this.#dropOldest();
+    this.#trim();
     return { segment, at };
+  }
+
+  #trim(): void {
+    const { changes, bytes } = this.#limits;
+    while (this.#changes > changes || this.#bytes > bytes) this.#dropOldest();
   }
 
   #noteReplaced({ revision, storeKey }: RecordHead): void {

@@ -59,6 +59,8 @@ export interface ShardReplicaInit {
   readonly committed?: () => number;
   /** See `ShardMachineDeps.commands`. */
   readonly commands?: (through: number) => Iterable<Command>;
+  /** See `ShardMachineDeps.syncLog`. */
+  readonly syncLog?: () => Promise<void>;
   /** Whether keys take all the memory that they may on this node. @default never */
   readonly isMemoryFull?: () => boolean;
   /** Why the leader must not propose a command, such as a quota. @default nothing */
@@ -101,6 +103,9 @@ export interface OpenShardReplica extends ShardReplica {
   destroy(): Promise<void>;
 }
 
+/** A checkpoint costs a sync of the store, and bounds the entries that a start reads again. */
+const CHECKPOINTS = { checkpointEntries: 2048 } as const;
+
 /** @throws what `RaftHost.openGroup` and the store throw */
 export async function openShardReplica(
   host: RaftHost,
@@ -114,7 +119,7 @@ export async function openShardReplica(
       group: groupOfShard(init.shard),
       stateMachine: machine,
       ...(founders && { founders: { voters: founders } }),
-      ...(init.group && { options: init.group }),
+      options: { compaction: CHECKPOINTS, ...init.group },
     });
   } catch (error) {
     // The host closes only what it has opened.
@@ -286,6 +291,7 @@ class RaftShardReplica implements OpenShardReplica {
       return { type: "changes", changes: [], progress: machine.appliedIndex };
     }
     checkLimits(limits);
+    if (from < machine.history.floor) await machine.recallHistory();
     this.group.expectCommits(waitMs);
     const isThere = (): boolean => machine.history.floor > from || machine.latestChange > from;
     if (!isThere() && waitMs > 0) {

@@ -14,13 +14,12 @@ import {
 import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@titan/raft";
 import { reencryptStore } from "../encryption/reencrypt-store.js";
 import { KvError } from "../kv/kv-error.js";
-import { MalformedBytes } from "../wire/byte-reader.js";
 import { BufferedStore, type StoreReader } from "./buffered-store.js";
 import { ChangeHistory } from "./change-history.js";
 import { ChecksumBook, type ShardChecksum } from "./checksum-book.js";
 import { CommandRunner } from "./command-runner.js";
 import { lostStore } from "./damaged-value.js";
-import { historyFromLog } from "./history-from-log.js";
+import { loadEarlier, toHistoryFile } from "./earlier-history.js";
 import { SessionTable } from "./session-table.js";
 import { ShardDirectory } from "./shard-directory.js";
 import { decodeHead, EMPTY_HEAD, encodeHead, type ShardHead } from "./shard-head.js";
@@ -43,6 +42,8 @@ export interface ShardMachineDeps {
   readonly committed?: () => number;
   /** The latest commands up to an index, as far as the group's log has them, the newest first. @default none */
   readonly commands?: (through: number) => Iterable<Command>;
+  /** Syncs a log that does not sync each write, so that a synced store is never ahead of it. */
+  readonly syncLog?: () => Promise<void>;
   /** Told when the replica has lost what it needs to go on. */
   readonly onLost?: (error: unknown) => void;
   /** Told when a full disk holds up the shard, with each try. */
@@ -62,6 +63,8 @@ interface Opened {
 
 /** A command that walks keys has to sort the buffered ones, so a larger buffer is written first. */
 const MAX_WALKED_BYTES = 2048;
+/** The earlier history is loaded after one to two times this, so that shards take turns. */
+const RECALL_MS = 3_000;
 /** A history in a file is no larger than one in memory may be, and this. */
 const HISTORY_FILE_OVERHEAD_BYTES = 1024 * 1024;
 
@@ -78,6 +81,7 @@ export class ShardMachine implements OnDiskStateMachine {
   #nowMs = 0;
   #latestChange = 0;
   #failGroup: ((error: unknown) => void) | undefined;
+  #recall: (() => Promise<void>) | undefined;
   #isClosed = false;
   /** See {@link ShardMachine.giveUpWaiting}. */
   #isGivenUp = false;
@@ -166,6 +170,11 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.history.read(from, this.#appliedIndex, page, (key) => db.getSync(key));
   }
 
+  /** Adds the changes from before the opening to the history. @returns undefined once that is done */
+  recallHistory(): Promise<void> | undefined {
+    return this.#recall?.();
+  }
+
   /** Calls `listener` whenever commands have been applied or the state was replaced. @returns ends that */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
@@ -209,9 +218,13 @@ export class ShardMachine implements OnDiskStateMachine {
     if (this.#loss !== undefined) return 0;
     const index = this.#appliedIndex;
     const { db, store } = this.#require();
+    this.#beginRecall();
+    await this.#deps.syncLog?.();
     await store.write();
     await db.sync();
-    return index;
+    // The log is not cut until the history has been read from it. Only a stop waits for that.
+    if (this.#isGivenUp) await this.recallHistory();
+    return this.#recall === undefined ? index : 0;
   }
 
   /** A frozen view with at least the commands applied so far, and its head. To be released. */
@@ -222,6 +235,7 @@ export class ShardMachine implements OnDiskStateMachine {
 
   async snapshot(): Promise<TakenSnapshot> {
     const { db, store } = this.#require();
+    await this.recallHistory();
     await store.write();
     const { fileSystem } = this.#deps.ports;
     const index = this.#appliedIndex;
@@ -235,6 +249,7 @@ export class ShardMachine implements OnDiskStateMachine {
     readonly index: number;
     readonly chunks: AsyncIterable<Uint8Array>;
   }): Promise<void> {
+    await this.recallHistory();
     const { number, path } = await this.#directory.begin();
     const old = this.#opened;
     const oldPath = this.#directory.store;
@@ -282,14 +297,13 @@ export class ShardMachine implements OnDiskStateMachine {
       let history: Uint8Array;
       try {
         await store.write();
+        await this.recallHistory();
         history = this.history.encode((key) => db.getSync(key), { withReferences: true });
       } finally {
         await db.close();
       }
       // The history is saved last, so that it is never ahead of the store.
-      const head = Buffer.alloc(INDEX_BYTES);
-      head.writeDoubleLE(this.#appliedIndex);
-      await this.#directory.saveHistory(Buffer.concat([head, history]));
+      await this.#directory.saveHistory(toHistoryFile(this.#appliedIndex, history));
     } catch (error) {
       this.#deps.onCloseFailed?.(error);
       // Nothing is lost: what the disk did not take is in the group's log, which is cut behind `sync` only, and without
@@ -309,16 +323,7 @@ export class ShardMachine implements OnDiskStateMachine {
       return this.#use(db);
     }
     const db = await this.#openStore(this.#directory.store);
-    const { index } = headOf(db);
-    if (!(await this.#loadHistory(index))) {
-      const commands = this.#deps.commands?.(index) ?? [];
-      await historyFromLog(
-        this.history,
-        commands,
-        (key) => db.getSync(key),
-        this.#deps.ports.clock,
-      );
-    }
+    await this.#prepareRecall(db);
     return this.#use(db);
   }
 
@@ -404,22 +409,30 @@ export class ShardMachine implements OnDiskStateMachine {
     return head.index;
   }
 
-  /** Takes the history that a clean stop has kept. @returns whether there was one of this state */
-  async #loadHistory(index: number): Promise<boolean> {
+  #beginRecall(): void {
+    this.recallHistory()?.catch((error: unknown) => this.#failGroup?.(error));
+  }
+
+  async #prepareRecall(db: Bitcask): Promise<void> {
+    const { options, ports, commands } = this.#deps;
+    const { index } = headOf(db);
     this.history.reset(index);
-    const { history } = this.#deps.options;
-    const most = 2 * history.bytes + HISTORY_FILE_OVERHEAD_BYTES;
-    const bytes = await this.#directory.takeHistory(most);
-    if (bytes === undefined || bytes.length < INDEX_BYTES) return false;
-    const view = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
-    if (view.readDoubleLE(0) !== index) return false;
-    try {
-      this.history.load(view.subarray(INDEX_BYTES));
-      return true;
-    } catch (error) {
-      if (!(error instanceof MalformedBytes)) throw error;
-      return false; // Of another release.
-    }
+    const most = 2 * options.history.bytes + HISTORY_FILE_OVERHEAD_BYTES;
+    const file = await this.#directory.takeHistory(most);
+    const source = { index, file, view: db.snapshot(), commands: commands?.(index) ?? [] };
+    const cancel = ports.clock.schedule(RECALL_MS + ports.random.nextInt(RECALL_MS), () => {
+      this.#beginRecall();
+    });
+    const load = async (): Promise<void> => {
+      cancel();
+      const earlier = new ChangeHistory(options.history, options.recentValues);
+      await loadEarlier(earlier, source, ports.clock);
+      this.history.prepend(earlier, index);
+      this.#latestChange = this.history.latest;
+      this.#recall = undefined;
+    };
+    let loading: Promise<void> | undefined;
+    this.#recall = () => (loading ??= load());
   }
 
   #require(): Opened {
@@ -428,8 +441,6 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#opened;
   }
 }
-
-const INDEX_BYTES = 8;
 
 function notOpen(): KvError {
   return new KvError({ code: "NOT_SERVING", message: "the shard's store is not open" });

@@ -17,7 +17,7 @@ const COUNT = {
   delta: 1,
   ttlMs: 0,
 } as const;
-const CUT_OFTEN = { compaction: { everyEntries: 8, keepEntries: 0 } };
+const CUT_OFTEN = { compaction: { checkpointEntries: 8, keepEntries: 0 } };
 const storeKey = (name: string): Uint8Array => toStoreKey(1, Buffer.from(name));
 
 test("puts are answered without a promise, and written together a second later", async () => {

@@ -1,7 +1,15 @@
 /** Replicas of a shard on nodes of one process: disks and logs in memory, one virtual clock. */
 import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
-import { MemoryGroupLogs, RaftHost, type RaftHostOptions, toNodeId } from "@titan/raft";
+import {
+  type CompactionOptions,
+  latestCommands,
+  MemoryGroupLogs,
+  RaftHost,
+  type RaftHostOptions,
+  toNodeId,
+} from "@titan/raft";
 import { LossyTransport, MemoryNetwork } from "@titan/raft/transport";
+import { groupOfShard } from "../../src/cluster/map/cluster-map.js";
 import { ClusterClock, type ClusterTime } from "../../src/cluster/time/cluster-clock.js";
 import { encodeCommand } from "../../src/shard/command-codec.js";
 import { type OpenShardReplica, openShardReplica } from "../../src/shard/open-shard-replica.js";
@@ -21,7 +29,7 @@ export interface ShardNode {
 export interface ShardWorldOptions {
   readonly shard?: ShardOptions;
   readonly host?: RaftHostOptions;
-  readonly compaction?: { readonly everyEntries: number; readonly keepEntries: number };
+  readonly compaction?: CompactionOptions;
   readonly droppedKeyspaces?: () => readonly number[];
   /** @default one that has long been agreed on */
   readonly time?: (clock: ManualClock) => ClusterTime;
@@ -95,6 +103,7 @@ export class ShardWorld {
         directory: "/data/shards/0",
         ports,
         time: this.#time,
+        commands: (through) => latestCommands(log.storage(groupOfShard(0)), through),
         ...(founders && { founders }),
         ...(shard && { options: shard }),
         ...(droppedKeyspaces && { droppedKeyspaces }),
