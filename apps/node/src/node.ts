@@ -125,6 +125,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
       directory,
       ...entered,
       log: sync.logs,
+      syncLog: async () => (settings.sync === "always" ? undefined : log.sync()),
       maxEntryBytes: entryBytes,
       clockReading: await readClockFile(ports.fileSystem, directory.path),
       listen: front.raftPort,

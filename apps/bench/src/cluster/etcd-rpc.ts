@@ -1,4 +1,4 @@
-/** As much of etcd's documented gRPC API as is measured: KV.Put and KV.Range. Numbers of fields are facts. */
+/** As much of etcd's documented gRPC API as is measured: KV.Put, Txn and Range. Numbers of fields are facts. */
 import { type CallOptions, type Channel, createClient } from "nice-grpc";
 import protobuf from "protobufjs";
 
@@ -7,6 +7,9 @@ syntax = "proto3";
 package etcdserverpb;
 message PutRequest { bytes key = 1; bytes value = 2; }
 message PutResponse {}
+message RequestOp { PutRequest put = 2; }
+message TxnRequest { repeated RequestOp success = 2; }
+message TxnResponse {}
 message RangeRequest { bytes key = 1; }
 message KeyValue { bytes key = 1; bytes value = 5; }
 message RangeResponse { repeated KeyValue kvs = 2; }
@@ -17,6 +20,9 @@ const { root } = protobuf.parse(CONTRACT);
 interface PutRequest {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
+}
+interface TxnRequest {
+  readonly success: readonly { readonly put: PutRequest }[];
 }
 interface RangeRequest {
   readonly key: Uint8Array;
@@ -51,6 +57,7 @@ function method<Request extends object, Response extends object>(
 
 const SERVICE = {
   put: method<PutRequest, object>("/etcdserverpb.KV/Put", "PutRequest", "PutResponse"),
+  txn: method<TxnRequest, object>("/etcdserverpb.KV/Txn", "TxnRequest", "TxnResponse"),
   range: method<RangeRequest, RangeResponse>(
     "/etcdserverpb.KV/Range",
     "RangeRequest",
@@ -60,6 +67,7 @@ const SERVICE = {
 
 export interface EtcdKv {
   put(request: PutRequest, options?: CallOptions): Promise<object>;
+  txn(request: TxnRequest): Promise<object>;
   /** Linearizable, as is etcd's default. */
   range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse>;
 }

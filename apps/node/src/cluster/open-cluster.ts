@@ -31,7 +31,7 @@ import type { StorePorts } from "../store-ports.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { VERSION } from "../version.js";
 import { Cluster } from "./cluster.js";
-import { leadWhenPreferred } from "./first-leader.js";
+import { campaignEarly, leadWhenPreferred } from "./first-leader.js";
 import { AddressReconciler } from "./join/address-reconciler.js";
 import type { ClusterDialer } from "./join/cluster-dialer.js";
 import type { Self } from "./join/introduction.js";
@@ -68,6 +68,8 @@ export interface OpenClusterInit {
   readonly clockReading: ClockReading | undefined;
   /** Of all groups; stays the caller's. */
   readonly log: GroupLogs;
+  /** Makes the log durable, whatever `--sync` says. */
+  readonly syncLog: () => Promise<void>;
   /** Where to listen for other nodes. */
   readonly listen: ReservedPort;
   /** Largest command, encoded. */
@@ -190,6 +192,7 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
         time: clusterClock,
         droppedKeyspaces: () => map.current.droppedKeyspaces,
         isAlone: () => map.current.shards[shard]?.replicas.every((node) => node === self) ?? true,
+        syncLog: init.syncLog,
         committed: () => committedIn(init.log, groupOfShard(shard)),
         commands: (through) => latestCommands(init.log.storage(groupOfShard(shard)), through),
         isMemoryFull: () => keyMemory.isFull || reports.hasFullPeer(shard),
@@ -308,8 +311,7 @@ async function startWork(
   });
   const meta = new MetaGroup({ group, machine, map, calls: network, self, clock, random });
   late.meta = meta;
-  // Alone there is nobody to wait for.
-  if (map.current.nodes.length === 1) group.campaign();
+  campaignEarly(group, () => group.status().config.voters, { self, calls: network, clock });
   const keeper = new MetaReconciler({ group, machine, meta, map, clock, logger });
   replicas.start(presentShards(log, map.current));
   reports.start();

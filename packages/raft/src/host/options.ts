@@ -66,6 +66,12 @@ export interface CompactionOptions {
   readonly everyEntries?: number;
   /** Entries before the snapshot that stay in the log. @default 5_000 */
   readonly keepEntries?: number;
+  /**
+   * Entries after which a state machine on disk is synced, so that a start skips them; `closeGroup`
+   * then does the same. A checkpoint also cuts the log, unless a member is unreachable or known to
+   * lag by more than `keepEntries`. @default Infinity
+   */
+  readonly checkpointEntries?: number;
 }
 
 /** Settings of one group. */
@@ -127,6 +133,7 @@ const COMPACTION_DEFAULTS: Required<CompactionOptions> = {
   everyBytes: 64 * MIB,
   everyEntries: 100_000,
   keepEntries: 5_000,
+  checkpointEntries: Infinity,
 };
 
 export type ResolvedHostOptions = Required<RaftHostOptions>;
@@ -176,6 +183,9 @@ function resolveCompaction(options: CompactionOptions = {}): Required<Compaction
   const merged = { ...COMPACTION_DEFAULTS, ...given(options) };
   requirePositive("everyBytes", merged.everyBytes);
   requirePositive("everyEntries", merged.everyEntries);
+  if (merged.checkpointEntries !== Infinity) {
+    requirePositive("checkpointEntries", merged.checkpointEntries);
+  }
   if (!Number.isSafeInteger(merged.keepEntries) || merged.keepEntries < 0) {
     throw new RangeError(`keepEntries must be an integer of at least 0: ${merged.keepEntries}`);
   }

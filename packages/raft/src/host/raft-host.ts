@@ -157,8 +157,13 @@ export class RaftHost {
    */
   async closeGroup(id: number): Promise<void> {
     await this.#take(id, async (hosted) => {
-      await hosted.close();
+      const checkpoint = await hosted.close(true);
       await this.#engine.settleUnderWay();
+      if (checkpoint === undefined) return;
+      // Without it the next start only takes longer.
+      await this.#deps.log.append([checkpoint], { sync: true }).catch((error: unknown) => {
+        this.#engine.onSnapshotFailed(hosted, error);
+      });
     });
   }
 

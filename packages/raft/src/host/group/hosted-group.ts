@@ -301,16 +301,19 @@ export class HostedGroup {
     void Promise.all([this.#parts.compaction.stop(), this.#pipeline.stop()]);
   }
 
-  /** Ends the group's work on this host; what waits is told so. */
-  async close(): Promise<void> {
+  /** Ends the group's work on this host; what waits is told so. @returns its last checkpoint */
+  async close(withCheckpoint = false): Promise<GroupUpdate | undefined> {
+    let checkpoint: Promise<GroupUpdate | undefined> | undefined;
     if (this.#state === "running") {
       this.#state = "closed";
       const message = `group ${this.group} has been closed`;
       this.#failure = new RaftHostError({ code: "RAFT_HOST_CLOSED", message });
       this.#rejectAll(this.#failure);
+      if (withCheckpoint) checkpoint = this.#parts.compaction.finish(this);
     }
-    await Promise.all([this.#parts.compaction.stop(), this.#pipeline.stop()]);
+    await Promise.all([this.#parts.compaction.stop(), this.#pipeline.stop(), checkpoint]);
     await onMachine(async () => this.#parts.machine.close?.());
+    return checkpoint;
   }
 
   /** The commit index, when it has not been written: for an orderly end. */
