@@ -22,6 +22,7 @@ export default preset({
     "test/behaviour/abandoned-scans.test.ts",
     "test/behaviour/compression.test.ts",
     "test/behaviour/moved-directory.test.ts",
+    "test/behaviour/write-through.test.ts",
     "test/golden/later-release.test.ts",
   ],
 });

@@ -80,10 +80,13 @@ export interface BitcaskOptions {
   readonly maxKeydirBytes?: number | undefined;
   /** Bytes of memory for values of up to 64 KiB that were read lately, each with its key and 4 more; up to
    *  4 GiB. Beside them 10 to 20 bytes per value. A tenth of the data serves most reads when some keys are
-   *  read more than others. A scan pushes nothing out. @default 0 (none: the operating system caches pages) */
+   *  read more than others. A scan pushes nothing out. 0 turns the cache off.
+   *  @default one budget shared with other stores: a sixteenth of the memory of the machine or
+   *  container, at most 1 GiB, allocated as values are read */
   readonly valueCacheBytes?: number | undefined;
   /** Writes an image of the index when a store of 16,384 keys or more is closed, some 60 bytes per key,
-   *  which the next opening reads, in a tenth of the time that hint files take, and the first write removes.
+   *  which the next opening reads, in a tenth of the time that hint files take, and which stays
+   *  until many records have been written.
    *  @default true */
   readonly indexImage?: boolean | undefined;
   /** Told how far opening has come, after each data file or each half megabyte of an image. @default nobody */
@@ -199,7 +202,8 @@ export interface ResolvedOptions extends BitcaskPorts {
   readonly maxOpenFiles: number;
   readonly ordered: boolean;
   readonly maxKeydirBytes: number;
-  readonly valueCacheBytes: number;
+  /** `undefined`: the shared budget. */
+  readonly valueCacheBytes: number | undefined;
   readonly indexImage: boolean;
   readonly minImagedKeys: number;
   readonly minSpareBytes: number;
@@ -235,6 +239,7 @@ const DEFAULTS = {
   maxOpenFiles: 256,
   ordered: true,
   maxKeydirBytes: Number.POSITIVE_INFINITY,
+  // Stands for its type only: a store without this option uses the shared budget.
   valueCacheBytes: 0,
   indexImage: true,
   minImagedKeys: 16_384,
@@ -309,11 +314,17 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
       `option mergeDeadFraction must be in (0, 1]: ${resolved.mergeDeadFraction}`,
     );
   }
-  const { onEvent } = options;
+  const { onEvent, valueCacheBytes } = options;
   if (onEvent !== undefined && typeof onEvent !== "function") {
     throw new TypeError(`option onEvent must be a function, got ${typeof onEvent}`);
   }
-  return { ...resolved, onEvent, ...resolveEncoding(options), ...resolvePorts(options.ports) };
+  return {
+    ...resolved,
+    onEvent,
+    valueCacheBytes,
+    ...resolveEncoding(options),
+    ...resolvePorts(options.ports),
+  };
 }
 
 function resolveEncoding({

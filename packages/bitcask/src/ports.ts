@@ -48,8 +48,12 @@ export interface FileHandle {
    * {@link FileHandle.sync}. After a failure any prefix of `chunk` may be in the file.
    */
   write(chunk: Uint8Array, position: number): Promise<void>;
-  /** As {@link FileHandle.write}, blocking. */
-  writeSync(chunk: Uint8Array, position: number): void;
+  /**
+   * As {@link FileHandle.write}, blocking.
+   * @param isSyncNext a hint that {@link FileHandle.syncSync} follows at once, so that both may be
+   *   done by one system call
+   */
+  writeSync(chunk: Uint8Array, position: number, isSyncNext?: boolean): void;
   /**
    * Resolves once everything written before the call, and the size that it needs, is on stable
    * storage (fdatasync). After a failure nothing may be assumed of any unsynced byte, and a later
@@ -58,6 +62,11 @@ export interface FileHandle {
   sync(): Promise<void>;
   /** As {@link FileHandle.sync}, blocking. */
   syncSync(): void;
+  /**
+   * Writes `chunk` and makes it durable, in one job of the thread pool where the system allows.
+   * Earlier writes may stay unsynced. A failure counts as that of a sync: never retry.
+   */
+  writeDurably?(chunk: Uint8Array, position: number): Promise<void>;
   /** Cuts or zero-extends the file to `size`. Durable after {@link FileHandle.sync}. */
   truncate(size: number): Promise<void>;
   /** Current size in bytes. */

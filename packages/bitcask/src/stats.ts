@@ -94,7 +94,7 @@ export interface WriteStats {
 }
 
 export interface CacheStats {
-  /** Values held, with their keys, at most `valueCacheBytes`; the tables that find them come on top. */
+  /** Values held, with their keys, within the cache's budget; the tables that find them come on top. */
   readonly bytes: number;
   /**
    * Reads of keys that are there, served from memory and from disk. Those of older versions, through a

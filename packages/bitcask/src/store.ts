@@ -21,10 +21,11 @@ import {
   prepareDirectory,
   removeLeftovers,
 } from "./open/directory.js";
-import { IndexImageFile } from "./open/index-image-file.js";
+import { type ImageSubject, IndexImageFile } from "./open/index-image-file.js";
 import { StoreLock } from "./open/lock-file.js";
 import { recoverFiles } from "./open/recovery.js";
 import type { ResolvedOptions } from "./options.js";
+import { CacheBudget, sharedCacheBudget } from "./read/cache-budget.js";
 import { ReadSlab } from "./read/read-slab.js";
 import { RecordReader } from "./read/record-reader.js";
 import { ValueCache } from "./read/value-cache.js";
@@ -90,7 +91,7 @@ export class Store {
     this.image = parts.image;
     this.report = parts.report;
     const { valueCacheBytes, verifyChecksums } = options;
-    this.cache = valueCacheBytes === 0 ? undefined : new ValueCache(valueCacheBytes, keydir.probe);
+    this.cache = createCache(valueCacheBytes, keydir);
     this.reader = new RecordReader({
       keydir,
       files,
@@ -178,7 +179,10 @@ export class Store {
   /** Settles, records the clean end, releases. @throws BitcaskError the poisoning error */
   async close(): Promise<void> {
     this.isClosing = true;
+    this.cache?.clear();
     if (this.isReadOnly) return this.files.closeAll();
+    // Reading the image in the background would delay every step of closing.
+    void this.image.stop();
     try {
       await this.merger.stop();
       if (!this.health.isPoisoned) await this.queue.settleForGood();
@@ -187,6 +191,8 @@ export class Store {
     } finally {
       await this.log.disk.settle();
       this.queue.stop();
+      // Calls that were still queued may have read values.
+      this.cache?.clear();
       await this.image.stop();
       await this.files.closeAll();
       await this.lock?.release();
@@ -219,12 +225,13 @@ export class Store {
     // The clean end records all that there is to say of time.
     this.now.onWallSet = undefined;
     if (!this.health.isPoisoned) await this.log.trim();
-    await this.merger.hintActive();
+    const keepsImage = await this.image.isStillUsable(this.#imageSubject());
+    if (!keepsImage) await this.merger.hintActive();
     if (!this.health.isPoisoned) await this.recordCleanEnd();
     // What that has found the wall clock to be still counts; nothing may follow the image.
     this.now.onClaimCorrected = undefined;
     await this.manifest.settled();
-    if (this.options.indexImage) await this.writeImage();
+    if (this.options.indexImage && !keepsImage) await this.writeImage();
   }
 
   /**
@@ -244,10 +251,22 @@ export class Store {
   private async writeImage(): Promise<void> {
     const { keydir, health } = this;
     if (health.isPoisoned || keydir.size < this.options.minImagedKeys) return;
-    const manifest = this.manifest.current;
-    const cipher = this.keys.cipherOfStore(manifest.storeId);
-    await this.image.write({ manifest, files: this.files.list(), cipher });
+    await this.image.write(this.#imageSubject());
   }
+
+  #imageSubject(): ImageSubject {
+    const manifest = this.manifest.current;
+    return {
+      manifest,
+      files: this.files.list(),
+      cipher: this.keys.cipherOfStore(manifest.storeId),
+    };
+  }
+}
+
+function createCache(bytes: number | undefined, { probe }: Keydir): ValueCache | undefined {
+  if (bytes === 0) return undefined;
+  return new ValueCache(bytes === undefined ? sharedCacheBudget() : new CacheBudget(bytes), probe);
 }
 
 /** Opens the store in the directory at `path`. @throws BitcaskError */
@@ -322,6 +341,7 @@ async function openLocked(
     files,
     keys,
     clock,
+    minImagedKeys: options.minImagedKeys,
     onProgress: options.onOpenProgress,
   });
   const { keydir } = state;
@@ -333,18 +353,20 @@ async function openLocked(
     { ...options, directory, files, manifest, health, time: now, keys },
     { ...state, nextFileId },
   );
+  const keptImage = options.indexImage && !hasHealed ? state.image?.source : undefined;
   await renewManifest(manifest, (current) => ({
     ...withTime(current, now),
     expiryCorrections,
+    imageCrc: keptImage?.header.contentsCrc,
     nextSequence: state.nextSequence,
     files: withFiles(current.files, state.active === undefined ? [] : [state.active]),
   }));
   if (!manifest.hasDurableNames) tell(options.onEvent, { type: "names-not-durable", directory });
   await removeLeftovers(context, manifest, leftovers.removed);
   const image = new IndexImageFile(fileSystem, directory, keydir, state.image);
-  state.image?.reportTo(health);
-  if (!options.indexImage || state.image === undefined || hasHealed) await image.remove();
-  log.onFirstAppend = () => void image.remove();
+  state.image?.source.reportTo(health);
+  if (keptImage === undefined) await image.remove();
+  log.onAppend = (records, bytes) => image.noteAppend(records, bytes, log.disk.freeBytes);
   // A file has one key: what comes now is encrypted as the options say.
   if (state.active?.keyId !== keys.currentKeyId) await log.rotate();
   await log.disk.look();
@@ -358,21 +380,8 @@ async function openLocked(
     hintEntriesLoaded: state.hintEntriesLoaded,
     staleLockTakenOver: lock.hasTakenOver,
   };
-  const parts = {
-    directory,
-    options,
-    keydir,
-    files,
-    health,
-    now,
-    manifest,
-    log,
-    keys,
-    lock,
-    image,
-    report,
-  };
-  const store = new Store(parts);
+  const parts = { directory, options, keydir, files, health, now, manifest, log, keys, lock };
+  const store = new Store({ ...parts, image, report });
   store.merger.begin();
   return store;
 }

@@ -1,8 +1,8 @@
 import { turnOfEventLoop } from "@titan/platform";
 import type { Clock } from "./ports.js";
 
-/** Requests that others serve meanwhile notice no more than that. */
-const SLICE_MS = 8;
+/** Two slices and a garbage collection can fall into one turn, which should stay below 20 ms. */
+const SLICE_MS = 3;
 
 /** Work that comes in small steps and would hold up the event loop if they followed each other. */
 export class WorkSlices {

@@ -29,6 +29,8 @@ export class DiskRoom {
   private looking: Promise<void> = Promise.resolve();
   /** Size of a full file on this disk: `dataFileMaxBytes` at most. */
   fileBytes: number;
+  /** As of the last look. */
+  freeBytes: number = Number.POSITIVE_INFINITY;
 
   constructor(dependencies: DiskRoomDependencies, activeBytes: () => number) {
     this.dependencies = dependencies;
@@ -60,6 +62,7 @@ export class DiskRoom {
       this.dependencies;
     const look = async (): Promise<void> => {
       const free = await fileSystem.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
+      this.freeBytes = free;
       const store = files.totalBytes;
       this.fileBytes = Math.min(dataFileMaxBytes, mergeableFileBytes(store + free));
       const third = Math.max(LEAST_CROWDED_BYTES, (this.activeBytes() + free) / 3);

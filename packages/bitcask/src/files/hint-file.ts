@@ -114,7 +114,7 @@ export async function readHintFile(
   dataFileBytes: number,
   slices: WorkSlices,
 ): Promise<LoadedHint | string | undefined> {
-  const bytes = await readContents(fileSystem, path, dataFile.cipher).catch(readFault);
+  const bytes = await readContents(fileSystem, path, dataFile.cipher, slices).catch(readFault);
   if (bytes === undefined || typeof bytes === "string") return bytes;
   const header = decodeHintHeader(bytes);
   if (typeof header === "string") return header;
@@ -160,6 +160,7 @@ async function readContents(
   fileSystem: FileSystem,
   path: string,
   cipher: FileCipher | undefined,
+  slices: WorkSlices,
 ): Promise<Buffer | string | undefined> {
   if ((await fileSystem.stat(path)) === undefined) return undefined;
   const handle = await fileSystem.open(path, "read");
@@ -169,7 +170,14 @@ async function readContents(
     const size = await contents.size();
     if (size > MAX_HINT_BYTES) return "too large";
     const bytes = Buffer.allocUnsafe(size);
-    return (await contents.read(bytes, 0)) === size ? bytes : "cut short or changed";
+    // Decrypting blocks the event loop, so it is done piece by piece.
+    const step = cipher === undefined ? size : CHUNK_BYTES;
+    for (let at = 0; at < size; at += step) {
+      const piece = bytes.subarray(at, at + step);
+      if ((await contents.read(piece, at)) !== piece.length) return "cut short or changed";
+      await slices.pause();
+    }
+    return bytes;
   } finally {
     await handle.close();
   }

@@ -44,11 +44,21 @@ export function crc32Joiner(pieceBytes: number): (sums: Float64Array) => number 
   const zeros = new Uint8Array(pieceBytes);
   const plain = crc32(zeros);
   const flips = Int32Array.from({ length: 32 }, (_, bit) => crc32(zeros, 2 ** bit) ^ plain);
-  const append = (seed: number, sum: number): number => {
-    let joined = sum | 0;
-    for (let bit = 0; bit < 32; bit++) joined ^= (flips[bit] as number) & -((seed >> bit) & 1);
-    return joined;
-  };
+  // `table[256 * n + b]`: the bits that are flipped when byte `n` of the seed is `b`.
+  const table = new Int32Array(4 * 256);
+  for (let bit = 0; bit < 32; bit++) {
+    const base = 256 * (bit >>> 3);
+    const count = 1 << (bit & 7);
+    for (let at = base; at < base + count; at++) {
+      table[at + count] = (table[at] as number) ^ (flips[bit] as number);
+    }
+  }
+  const append = (seed: number, sum: number): number =>
+    sum ^
+    (table[seed & 255] as number) ^
+    (table[256 | ((seed >>> 8) & 255)] as number) ^
+    (table[512 | ((seed >>> 16) & 255)] as number) ^
+    (table[768 | (seed >>> 24)] as number);
   return (sums) => sums.reduce(append, 0) >>> 0;
 }
 

@@ -41,6 +41,8 @@ export interface Manifest {
   readonly time?: TimeRecord;
   /** Missing: none. */
   readonly expiryCorrections?: readonly ExpiryCorrection[];
+  /** CRC-32 of the contents of the index image that the store was last opened from. */
+  readonly imageCrc?: number | undefined;
   readonly files: readonly ManifestFile[];
   /** Files replaced by a merge, to be removed. */
   readonly obsoleteFileIds: readonly number[];

@@ -1,5 +1,6 @@
 /** Walks the records of a data file in order, in bounded memory, and finds where they stop. */
 
+import { turnOfEventLoop } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import type { FileHandle } from "../ports.js";
 import { toBitcaskError } from "../system/io-errors.js";
@@ -19,6 +20,9 @@ import {
 } from "./record-format.js";
 
 const WINDOW_BYTES = 1024 * 1024;
+/** Bytes that are searched one by one in a single step. */
+const SEARCH_BYTES = 4096;
+const ZEROS = new Uint8Array(SEARCH_BYTES);
 
 /** A file to be read in order. */
 export interface WindowedFile {
@@ -94,7 +98,11 @@ export async function scanRecords(
     if (fault !== undefined) return { offset: position, fault };
     const whole = window.show(position, header.recordSize);
     at = typeof whole === "number" ? whole : await whole;
-    if (crc32Of(window.source, at + 4, at + header.recordSize, source.salt) !== header.crc) {
+    const crc =
+      header.recordSize > WINDOW_BYTES
+        ? await crcInTurns(window.source, at + 4, at + header.recordSize, source.salt)
+        : crc32Of(window.source, at + 4, at + header.recordSize, source.salt);
+    if (crc !== header.crc) {
       return { offset: position, fault: "checksum does not match" };
     }
     if (header.flags & ENCRYPTED || source.cipher !== undefined) {
@@ -105,6 +113,20 @@ export async function scanRecords(
     position += header.recordSize;
   }
   return { offset: position, fault: undefined };
+}
+
+async function crcInTurns(
+  bytes: ByteView,
+  from: number,
+  to: number,
+  seed: number,
+): Promise<number> {
+  let crc = seed;
+  for (let at = from; at < to; at += WINDOW_BYTES) {
+    crc = crc32Of(bytes, at, Math.min(to, at + WINDOW_BYTES), crc);
+    await turnOfEventLoop();
+  }
+  return crc;
 }
 
 /** @returns why it cannot be decrypted, although its checksum is right: somebody meddled with it */
@@ -144,7 +166,8 @@ export async function findWitness(
       ? Number.MAX_SAFE_INTEGER
       : lastSequence + Math.ceil((to - damagedAt) / RECORD_HEADER_BYTES) + 1;
   let position = damagedAt + 1;
-  while (to - position >= RECORD_HEADER_BYTES) {
+  for (let step = 1; to - position >= RECORD_HEADER_BYTES; step++) {
+    if (step % SEARCH_BYTES === 0) await turnOfEventLoop();
     const available = to - position;
     const shown = window.show(position, Math.min(RECORD_HEADER_BYTES + EXPIRY_BYTES, available));
     let at = typeof shown === "number" ? shown : await shown;
@@ -185,8 +208,13 @@ export async function endOfContent(
   for (let position = from; position < to; position += WINDOW_BYTES) {
     const bytes = Math.min(WINDOW_BYTES, to - position);
     const at = await window.show(position, bytes);
-    const last = window.buffer.subarray(at, at + bytes).findLastIndex((byte) => byte !== 0);
-    if (last >= 0) end = position + last + 1;
+    for (let stop = bytes; stop > 0; stop -= SEARCH_BYTES) {
+      const start = Math.max(0, stop - SEARCH_BYTES);
+      const piece = window.buffer.subarray(at + start, at + stop);
+      if (piece.equals(ZEROS.subarray(0, piece.length))) continue;
+      end = position + start + piece.findLastIndex((byte) => byte !== 0) + 1;
+      break;
+    }
   }
   return end;
 }

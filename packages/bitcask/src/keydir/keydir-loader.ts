@@ -4,6 +4,7 @@ import { type KeyProbe, KeySlice } from "./key-probe.js";
 import { checkLocation, createLocation, type Location } from "./location.js";
 import type { MemoryBudget } from "./memory-budget.js";
 import { buildOrder } from "./order-build.js";
+import type { IdRange } from "./record-batch.js";
 import { type RecordTable, TOMBSTONE } from "./record-table.js";
 
 interface Tables {
@@ -17,6 +18,8 @@ interface Tables {
 /** Entries taken in before any of them is worked on: their slots fit the first-level cache. */
 const BATCH = 256;
 const FIELDS = 6;
+/** Shorter runs are not worth remembering. */
+const MIN_RUN = 256;
 /** Of the hash table per key, at most, when it is made for a number of keys. */
 const SLOT_BYTES = 32;
 
@@ -33,9 +36,11 @@ const SLOT_BYTES = 32;
 export class KeydirLoader {
   private readonly tables: Tables;
   private readonly callbacks: LoadCallbacks;
-  private readonly tombstones: number[] = [];
-  /** First record number of each ascending run; the records of a run are consecutive. */
-  private readonly runs: number[] = [];
+  /** The records that have been tombstones lie in this range. */
+  readonly #tombstones = { from: Number.POSITIVE_INFINITY, to: 0 };
+  /** The long ascending runs of records. */
+  private readonly runs: IdRange[] = [];
+  #runStart = 1;
   private lastId = 0;
   private lastSequence = 0;
   private isFinished = false;
@@ -99,6 +104,7 @@ export class KeydirLoader {
   *finishing(): Generator<void> {
     if (this.isFinished) return;
     this.flush();
+    this.#endRun();
     const { records, order, budget } = this.tables;
     if (order !== undefined) yield* buildOrder({ records, order, budget }, this.runs, this.lastId);
     this.isFinished = true;
@@ -107,11 +113,16 @@ export class KeydirLoader {
     yield* this.forgetTombstones();
   }
 
-  /** A record may be listed twice, and a listed one may have been overwritten since. */
+  #endRun(): void {
+    const to = this.lastId + 1;
+    if (to - this.#runStart >= MIN_RUN) this.runs.push({ from: this.#runStart, to });
+    this.#runStart = to;
+  }
+
   private *forgetTombstones(): Generator<void> {
     const { records, hash, order, probe } = this.tables;
-    for (const [index, id] of this.tombstones.entries()) {
-      if (index % BATCH === 0) yield;
+    for (let id = this.#tombstones.from; id < this.#tombstones.to; id++) {
+      if (id % BATCH === 0) yield;
       if (!records.hasState(id, TOMBSTONE)) continue;
       records.clearState(id, TOMBSTONE);
       probe.loadWords(records.keyWords(id));
@@ -166,7 +177,8 @@ export class KeydirLoader {
     records.writeLocation(id, location);
     if (state === 0) return;
     records.setState(id, state);
-    this.tombstones.push(id);
+    this.#tombstones.from = Math.min(this.#tombstones.from, id);
+    this.#tombstones.to = Math.max(this.#tombstones.to, id + 1);
   }
 
   private addKey(): number {
@@ -176,7 +188,7 @@ export class KeydirLoader {
     const id = records.allocate();
     records.writeKey(id, probe);
     hash.insert(probe.hash, id);
-    if (this.lastId === 0 || records.compareTo(this.lastId, probe) >= 0) this.runs.push(id);
+    if (this.lastId !== 0 && records.compareTo(this.lastId, probe) >= 0) this.#endRun();
     this.lastId = id;
     return id;
   }

@@ -2,6 +2,7 @@ import type { KeyOrder } from "./key-order.js";
 import { compareKeyWords, type KeyWords, shortestBetween } from "./key-words.js";
 import { LEAF_RECORDS, Leaf } from "./leaf.js";
 import type { MemoryBudget } from "./memory-budget.js";
+import type { IdRange } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
 
 interface Tables {
@@ -18,7 +19,7 @@ const RECORDS_PER_STEP = 256;
 const SAMPLES = 8;
 
 /**
- * Builds the order over records 1 to `lastId`, which form ascending runs that begin at `runs`.
+ * Builds the order over records 1 to `lastId`. `runs` are the long ascending runs among them.
  *
  * Bounds come from a sample; each long run is then cut at the bounds by binary search and its pieces
  * are appended, so a store of sorted hint files costs little more than writing the record numbers
@@ -26,28 +27,37 @@ const SAMPLES = 8;
  */
 export function* buildOrder(
   tables: Tables,
-  runs: readonly number[],
+  runs: readonly IdRange[],
   lastId: number,
 ): Generator<void> {
   if (lastId === 0) return;
-  const bounds = chooseBounds(tables.records, lastId);
+  const bounds = yield* chooseBounds(tables.records, lastId);
   const leaves = [new Leaf(LEAF_RECORDS, tables.budget)];
   while (leaves.length <= bounds.length) leaves.push(new Leaf(LEAF_RECORDS, tables.budget));
   tables.order.adopt(leaves, bounds);
-  const stragglers: number[] = [];
-  for (let run = 0; run < runs.length; run++) {
-    const from = runs[run] as number;
-    const to = runs[run + 1] ?? lastId + 1;
-    if (run % RECORDS_PER_STEP === 0) yield;
-    if (to - from < 4 * leaves.length) {
-      for (let id = from; id < to; id++) stragglers.push(id);
-    } else {
-      yield* cutRun(tables.records, { leaves, bounds, stragglers }, from, to);
-    }
+  // Ranges, because growing an array of millions of numbers blocks the event loop.
+  const stragglers: IdRange[] = [];
+  let next = 1;
+  for (const { from, to } of runs) {
+    if (to - from < 4 * leaves.length) continue;
+    stragglers.push({ from: next, to: from });
+    yield* cutRun(tables.records, { leaves, bounds, stragglers }, from, to);
+    next = to;
   }
-  for (const [index, id] of stragglers.entries()) {
-    if (index % RECORDS_PER_STEP === 0) yield;
-    tables.order.insert(id);
+  stragglers.push({ from: next, to: lastId + 1 });
+  // Otherwise the first few thousand records would allocate all leaves in one step.
+  for (const leaf of leaves) {
+    leaf.read();
+    yield;
+  }
+  let count = 0;
+  for (const { from, to } of stragglers) {
+    for (let id = from; id < to; id++) {
+      tables.order.insert(id);
+      if (++count % RECORDS_PER_STEP !== 0) continue;
+      tables.order.settle();
+      yield;
+    }
   }
   tables.order.settle();
 }
@@ -57,7 +67,7 @@ function* cutRun(
   into: {
     readonly leaves: readonly Leaf[];
     readonly bounds: readonly KeyWords[];
-    readonly stragglers: number[];
+    readonly stragglers: IdRange[];
   },
   from: number,
   to: number,
@@ -69,7 +79,7 @@ function* cutRun(
     const leaf = into.leaves[index] as Leaf;
     if (leaf.count + end - start > LEAF_RECORDS) {
       // The sample misjudged this range; the leaf will be divided.
-      for (let id = start; id < end; id++) into.stragglers.push(id);
+      into.stragglers.push({ from: start, to: end });
     } else {
       const isFirst = leaf.count === 0;
       for (let id = start; id < end; id++) leaf.append(id);
@@ -92,15 +102,32 @@ function firstNotBefore(records: RecordTable, bound: KeyWords, from: number, to:
   return low;
 }
 
-function chooseBounds(records: RecordTable, lastId: number): KeyWords[] {
+/** A merge sort in steps. */
+function* sorted(keys: KeyWords[]): Generator<void, KeyWords[]> {
+  if (keys.length <= RECORDS_PER_STEP) return keys.sort(compareKeyWords);
+  const left = yield* sorted(keys.slice(0, keys.length >>> 1));
+  const right = yield* sorted(keys.slice(keys.length >>> 1));
+  const merged: KeyWords[] = [];
+  for (let taken = 0; merged.length < keys.length; ) {
+    const a = left[taken];
+    const b = right[merged.length - taken];
+    const isLeft = b === undefined || (a !== undefined && compareKeyWords(a, b) <= 0);
+    if (isLeft) taken += 1;
+    if (merged.push((isLeft ? a : b) as KeyWords) % RECORDS_PER_STEP === 0) yield;
+  }
+  return merged;
+}
+
+function* chooseBounds(records: RecordTable, lastId: number): Generator<void, KeyWords[]> {
   const leafCount = Math.ceil(lastId / FILL);
-  const sample: KeyWords[] = [];
+  const picked: KeyWords[] = [];
   const step = lastId / (leafCount * SAMPLES);
   for (let pick = 0; pick < leafCount * SAMPLES; pick++) {
     const id = 1 + Math.floor(pick * step);
-    if (id <= lastId) sample.push(records.keyWords(id));
+    if (id <= lastId) picked.push(records.keyWords(id));
+    if (pick % RECORDS_PER_STEP === 0) yield;
   }
-  sample.sort((a, b) => compareKeyWords(a, b));
+  const sample = yield* sorted(picked);
   const bounds: KeyWords[] = [];
   for (let leaf = 1; leaf < leafCount; leaf++) {
     const at = leaf * SAMPLES;
@@ -108,6 +135,7 @@ function chooseBounds(records: RecordTable, lastId: number): KeyWords[] {
     const before = sample[at - 1];
     if (upTo === undefined || before === undefined) break;
     bounds.push(shortestBetween(before, upTo));
+    if (leaf % RECORDS_PER_STEP === 0) yield;
   }
   return bounds;
 }

@@ -4,11 +4,12 @@ import { BatchAssembler } from "./batch-assembler.js";
 
 function assembled(records: readonly (readonly [number, number])[]) {
   const delivered: number[] = [];
-  const batches = new BatchAssembler<{ flags: number; sequence: number }>((record) => {
+  const batches = new BatchAssembler((record) => {
     delivered.push(record.sequence);
   });
   records.forEach(([flags, sequence], index) => {
-    batches.add({ flags, sequence }, Buffer.from("k"), index * 100);
+    const record = { flags, sequence, expiresAt: 0, recordSize: 100, position: index * 100 };
+    batches.add(record, Buffer.from("k"), record.position);
     for (const _ of batches.delivering());
   });
   return { delivered, fault: batches.fault, openSince: batches.openSince };

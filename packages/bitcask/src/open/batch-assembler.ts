@@ -3,35 +3,32 @@
  * straight through, and so may overtake those of a batch.
  */
 import { BATCH_END, BATCH_PART } from "../format/record-format.js";
-
-interface HeldRecord<T> {
-  readonly record: T;
-  readonly key: Uint8Array;
-}
+import { HeldRecords } from "./held-records.js";
+import type { LoadedRecord } from "./index-loader.js";
 
 /** Delivered in one step: some tenths of a millisecond. */
 const RECORDS_PER_STEP = 256;
 
-export class BatchAssembler<T extends { readonly flags: number; readonly sequence: number }> {
-  private readonly deliver: (record: T, key: Uint8Array) => void;
-  private held: HeldRecord<T>[] = [];
-  /** Of batches whose end has been seen. */
-  private readonly complete: HeldRecord<T>[][] = [];
+export class BatchAssembler {
+  private readonly deliver: (record: LoadedRecord, key: Uint8Array) => void;
+  readonly #held = new HeldRecords();
+  /** How many held records belong to batches whose end has been seen. */
+  #completeCount = 0;
   private lastSequence = 0;
   /** Where the batch that is still open began. */
   openSince: number | undefined;
   /** In words, what breaks the rules of batches; `undefined` while nothing has. */
   fault: string | undefined;
 
-  constructor(deliver: (record: T, key: Uint8Array) => void) {
+  constructor(deliver: (record: LoadedRecord, key: Uint8Array) => void) {
     this.deliver = deliver;
   }
 
   /**
-   * Takes the next record of the file; `record` is kept, `key` copied. Does nothing after a fault.
+   * Takes the next record of the file. Does nothing after a fault.
    * @returns whether the record was taken
    */
-  add(record: T, key: Uint8Array, position: number): boolean {
+  add(record: LoadedRecord, key: Uint8Array, position: number): boolean {
     if (this.fault !== undefined) return false;
     const isMember = (record.flags & (BATCH_PART | BATCH_END)) !== 0;
     const isOpen = this.openSince !== undefined;
@@ -46,27 +43,24 @@ export class BatchAssembler<T extends { readonly flags: number; readonly sequenc
     }
     if (record.flags & BATCH_PART) {
       this.openSince ??= position;
-      this.held.push({ record, key: Uint8Array.from(key) });
+      this.#held.push(record, key);
       return true;
     }
     if (!isOpen) {
       this.fault = "a batch ends that never began";
       return false;
     }
-    this.held.push({ record, key: Uint8Array.from(key) });
-    this.complete.push(this.held);
-    this.held = [];
+    this.#held.push(record, key);
+    this.#completeCount = this.#held.length;
     this.openSince = undefined;
     return true;
   }
 
   /** Delivers what was held back of batches that are complete by now, in steps: they may be large. */
   *delivering(): Generator<void> {
-    for (let batch = this.complete.shift(); batch !== undefined; batch = this.complete.shift()) {
-      for (const [index, { record, key }] of batch.entries()) {
-        if (index % RECORDS_PER_STEP === 0) yield;
-        this.deliver(record, key);
-      }
+    while (this.#completeCount > 0) {
+      this.#held.shift(this.deliver);
+      if (--this.#completeCount % RECORDS_PER_STEP === 0) yield;
     }
   }
 }

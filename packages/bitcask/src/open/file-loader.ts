@@ -49,7 +49,7 @@ export interface FileScan {
 /** Loaded in one step: some tenths of a millisecond. */
 const ENTRIES_PER_STEP = 512;
 /** Bytes of records between two looks at the clock. */
-const SCANNED_PER_STEP = 64 * 1024;
+const SCANNED_PER_STEP = 16 * 1024;
 
 /** Loads every entry of a hint, in steps. @returns a string saying why the hint is of no use */
 export function* loadHint(
@@ -106,7 +106,7 @@ function* checkEntries(
  * @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`
  */
 export async function loadRecords(
-  loader: IndexLoader,
+  loader: Pick<IndexLoader, "loadCopy">,
   file: DataFile,
   handle: FileHandle,
   range: { readonly from: number; readonly to: number },
@@ -119,9 +119,7 @@ export async function loadRecords(
   let whole = from;
   let refusal: BitcaskError | undefined;
   let brokenAt: number | undefined;
-  const batches = new BatchAssembler<LoadedRecord>((record, key) =>
-    loader.loadCopy(file, record, key),
-  );
+  const batches = new BatchAssembler((record, key) => loader.loadCopy(file, record, key));
   const source = { handle, salt: file.salt, cipher: file.cipher, path: file.path };
   const visit: RecordVisitor = (header, buffer, at, position) => {
     if (brokenAt !== undefined || refusal !== undefined) return;

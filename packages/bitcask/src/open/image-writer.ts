@@ -1,15 +1,10 @@
-/** Writes the image of the index, and has one that still holds go with a later manifest. */
+/** Writes the image of the index. */
 import { crc32 } from "node:zlib";
 import { turnOfEventLoop, unlinkIfPresent } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import { writeSealed } from "../encryption/sealed-file.js";
 import type { DataFile } from "../files/data-file.js";
-import {
-  decodeImageHeader,
-  encodeContents,
-  encodeImageHeader,
-  IMAGE_HEADER_BYTES,
-} from "../format/image-format.js";
+import { encodeContents, encodeImageHeader, IMAGE_HEADER_BYTES } from "../format/image-format.js";
 import type { SavedBlock, TableWriter } from "../keydir/table-image.js";
 import type { FileHandle, FileSystem } from "../ports.js";
 
@@ -70,31 +65,6 @@ export async function writeIndexImage(
     await handle.close();
   }
   await fileSystem.rename(aside, path);
-}
-
-/**
- * Has an image that was made of the same store go with another generation of its manifest.
- * @returns false when it is not there as it was made, or is encrypted: its header is then not at hand
- * @throws the operating system's error
- */
-export async function renumberIndexImage(
-  fileSystem: FileSystem,
-  path: string,
-  { storeId, generation }: Moment,
-): Promise<boolean> {
-  if ((await fileSystem.stat(path)) === undefined) return false;
-  const handle = await fileSystem.open(path, "read-write");
-  try {
-    const bytes = Buffer.alloc(IMAGE_HEADER_BYTES);
-    const count = await handle.read(bytes, 0);
-    const header = decodeImageHeader(bytes.subarray(0, count));
-    if (typeof header === "string" || header.storeId !== storeId) return false;
-    // Less than a sector: it is there whole, or as it was.
-    await handle.write(encodeImageHeader({ ...header, generation }), 0);
-    return true;
-  } finally {
-    await handle.close();
-  }
 }
 
 /** Writes the blocks behind the header's place. @returns the sums of their pieces */

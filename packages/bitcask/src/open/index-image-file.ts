@@ -1,23 +1,34 @@
 /**
- * The image of the index between openings. One that the store was opened from stays while nothing is
- * written, so that closing need not write it anew: its number is changed to that of the manifest of the
- * clean end, and it counts again. The first write removes it, for it takes a good deal of the disk; what
- * the tables have not read of it by then they read soon after, so that its bytes are really given back.
+ * The image of the index between openings. The one that the store was opened from stays while few
+ * records follow it, so that closing need not write it again. After that it is removed, because it
+ * takes a good deal of the disk. From the first write on, the tables read the rest of it in the
+ * background, so that removing it really frees its space.
  */
 
 import { turnOfEventLoop, unlinkIfPresent } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import type { DataFile } from "../files/data-file.js";
-import { IMAGE_NAME, type ImagedFile } from "../format/image-format.js";
+import { IMAGE_NAME } from "../format/image-format.js";
+import type { Manifest } from "../format/manifest.js";
 import type { Keydir } from "../keydir/keydir.js";
 import { TableWriter } from "../keydir/table-image.js";
 import type { FileSystem } from "../ports.js";
-import { renumberIndexImage, writeIndexImage } from "./image-writer.js";
-import type { IndexImage } from "./index-image.js";
+import { type TailSize, tailBytes } from "./image-tail.js";
+import { writeIndexImage } from "./image-writer.js";
+import { IndexImage, openIndexImage } from "./index-image.js";
+
+/** The image that a keydir was filled from. */
+export interface OpenedImage {
+  readonly source: IndexImage;
+  /** How much more may be written before it is outdated. */
+  readonly room: TailSize;
+  /** With fewer keys left, as after many have expired, it is outdated too. */
+  readonly minKeys: number;
+}
 
 /** What the store is as it ends. */
 export interface ImageSubject {
-  readonly manifest: { readonly storeId: string; readonly generation: number };
+  readonly manifest: Manifest;
   readonly files: readonly DataFile[];
   readonly cipher: FileCipher | undefined;
 }
@@ -28,23 +39,56 @@ export class IndexImageFile {
   private readonly keydir: Keydir;
   /** What the keydir was filled from. */
   private readonly source: IndexImage | undefined;
-  /** What the image that lies there says of the files; `undefined`: it is of no use. */
-  private kept: readonly ImagedFile[] | undefined;
+  /** `undefined` once the image is outdated. */
+  private kept: OpenedImage | undefined;
+  readonly #appended = { records: 0, bytes: 0 };
   private removal: Promise<unknown> = Promise.resolve();
-  private reading: Promise<unknown> = Promise.resolve();
+  private reading: Promise<unknown> | undefined;
   private isStopped = false;
 
   constructor(
     fileSystem: FileSystem,
     directory: string,
     keydir: Keydir,
-    source: IndexImage | undefined,
+    opened: OpenedImage | undefined,
   ) {
     this.fileSystem = fileSystem;
     this.path = fileSystem.join(directory, IMAGE_NAME);
     this.keydir = keydir;
-    this.source = source;
-    this.kept = source?.files;
+    this.source = opened?.source;
+    this.kept = opened;
+  }
+
+  /**
+   * Counts written records, and removes the image if they are too many or the disk is nearly full.
+   * @returns whether it is still there
+   */
+  noteAppend(records: number, bytes: number, freeBytes: number): boolean {
+    if (this.kept === undefined) return false;
+    const { room, source } = this.kept;
+    const appended = this.#appended;
+    appended.records += records;
+    appended.bytes += bytes;
+    const isShort = appended.records <= room.records && appended.bytes <= room.bytes;
+    const stays = isShort && freeBytes > source.header.contentsAt + room.bytes;
+    if (!stays) void this.remove();
+    this.#beginReading();
+    return stays;
+  }
+
+  /** Whether the next opening can use the image as it is. */
+  async isStillUsable({ manifest, files, cipher }: ImageSubject): Promise<boolean> {
+    const { kept } = this;
+    if (kept === undefined || this.keydir.size < kept.minKeys) return false;
+    if (manifest.imageCrc !== kept.source.header.contentsCrc) return false;
+    if (tailBytes(kept.source.files, files) === Number.POSITIVE_INFINITY) return false;
+    // Somebody may have removed or replaced the file.
+    const found = await openIndexImage(this.fileSystem, this.path, manifest, cipher).catch(
+      () => undefined,
+    );
+    if (!(found instanceof IndexImage)) return false;
+    await found.close().catch(() => undefined);
+    return true;
   }
 
   /** Removes what lies there. Failing, it lies there until the store is closed, and counts for nothing. */
@@ -53,7 +97,7 @@ export class IndexImageFile {
     this.removal = this.removal
       .then(() => unlinkIfPresent(this.fileSystem, this.path))
       .catch(() => undefined);
-    this.reading = this.reading.then(() => this.readRest());
+    this.#beginReading();
     return this.removal;
   }
 
@@ -67,12 +111,6 @@ export class IndexImageFile {
     await this.removal;
     await this.reading;
     const { fileSystem, path, keydir } = this;
-    if (this.isStillTrue(subject.files)) {
-      const isRenumbered = await renumberIndexImage(fileSystem, path, subject.manifest).catch(
-        () => false,
-      );
-      if (isRenumbered) return;
-    }
     try {
       await inTurns(keydir.tables.prepare());
       const tables = new TableWriter();
@@ -90,6 +128,11 @@ export class IndexImageFile {
   async stop(): Promise<void> {
     this.isStopped = true;
     await this.reading;
+    await this.removal;
+  }
+
+  #beginReading(): void {
+    this.reading ??= Promise.resolve().then(() => this.readRest());
   }
 
   /** A failure stops the store; whoever calls it next hears why. */
@@ -101,23 +144,6 @@ export class IndexImageFile {
       return;
     }
     if (!this.isStopped) await this.source.close().catch(() => undefined);
-  }
-
-  /** Without a write the keys are the same; merges and hints show in the files. */
-  private isStillTrue(files: readonly DataFile[]): boolean {
-    const { kept } = this;
-    if (kept === undefined || kept.length !== files.length) return false;
-    const known = new Map(kept.map((file) => [file.id, file]));
-    return files.every((file) => {
-      const then = known.get(file.id);
-      return (
-        then?.size === file.size &&
-        then.salt === file.salt &&
-        then.liveBytes === file.liveBytes &&
-        then.minSequence === file.minSequence &&
-        then.hintedBytes === file.hintedBytes
-      );
-    });
   }
 }
 

@@ -6,11 +6,9 @@
  * for the pieces that somebody needs. That is what makes opening fast: the tables of a million keys take
  * 60 MB, and having the system provide so much memory takes longer than to read and sum it up in one buffer.
  *
- * It is only ever a shortcut. It goes with one generation of the manifest, written after that by the
- * same closing (or given its number, when nothing has changed since it was written); whoever opens the
- * store for writing puts the next generation in its place before anything changes. So an image that is
- * left over from any other moment is told by its number alone, and neither its bytes nor its absence
- * need to survive a power cut: it is not synced.
+ * It is only ever a shortcut. It counts if it has the manifest's generation, or if the manifest names
+ * its checksum; in the second case, later records are replayed (`image-tail.ts`). So neither its
+ * bytes nor its absence need to survive a power cut, and it is not synced.
  */
 
 import { crc32 } from "node:zlib";
@@ -25,7 +23,9 @@ import {
   IMAGE_HEADER_BYTES,
   type ImageContents,
   type ImagedFile,
+  type ImageHeader,
 } from "../format/image-format.js";
+import type { Manifest } from "../format/manifest.js";
 import type { Health } from "../health.js";
 import type { PieceSource } from "../keydir/image-block.js";
 import type { Keydir } from "../keydir/keydir.js";
@@ -39,6 +39,7 @@ const MAX_CONTENTS_BYTES = 1024 * 1024 * 1024;
 
 /** An image whose header and contents are sound and of this moment. To be closed by who opened it. */
 export class IndexImage implements PieceSource {
+  readonly header: ImageHeader;
   private readonly path: string;
   private health: Health | undefined;
   private readonly handle: ReadableFile;
@@ -46,12 +47,13 @@ export class IndexImage implements PieceSource {
   private readonly contents: ImageContents;
   private readonly blockBytes: number;
 
-  constructor(path: string, handle: ReadableFile, numbers: Float64Array, contentsAt: number) {
+  constructor(path: string, handle: ReadableFile, numbers: Float64Array, header: ImageHeader) {
+    this.header = header;
     this.path = path;
     this.handle = handle;
     this.numbers = numbers;
     this.contents = decodeContents(numbers);
-    this.blockBytes = contentsAt - IMAGE_HEADER_BYTES;
+    this.blockBytes = header.contentsAt - IMAGE_HEADER_BYTES;
   }
 
   get files(): readonly ImagedFile[] {
@@ -142,7 +144,7 @@ export class IndexImage implements PieceSource {
 }
 
 /**
- * Opens the image that goes with this generation of the manifest.
+ * Opens the image that goes with this manifest.
  * @param cipher of the store: the image must be encrypted as that is
  * @returns the image, to be closed; a string saying why it is of no use; `undefined` when there is none,
  *   or one of an earlier moment only
@@ -150,7 +152,7 @@ export class IndexImage implements PieceSource {
 export async function openIndexImage(
   fileSystem: FileSystem,
   path: string,
-  about: { readonly storeId: string; readonly generation: number },
+  about: Manifest,
   cipher: FileCipher | undefined,
 ): Promise<IndexImage | string | undefined> {
   try {
@@ -165,7 +167,7 @@ export async function openIndexImage(
 async function readHead(
   path: string,
   handle: FileHandle,
-  about: { readonly storeId: string; readonly generation: number },
+  about: Manifest,
   cipher: FileCipher | undefined,
 ): Promise<IndexImage | string | undefined> {
   let image: IndexImage | string | undefined = "its contents make no sense";
@@ -184,19 +186,20 @@ async function readHead(
 async function readContents(
   path: string,
   handle: ReadableFile,
-  about: { readonly storeId: string; readonly generation: number },
+  about: Manifest,
 ): Promise<IndexImage | string | undefined> {
   const bytes = Buffer.alloc(IMAGE_HEADER_BYTES);
   const count = await handle.read(bytes, 0);
   const header = decodeImageHeader(bytes.subarray(0, count));
   if (typeof header === "string") return header;
   if (header.storeId !== about.storeId) return "of another store";
-  if (header.generation < about.generation) return undefined;
-  if (header.generation !== about.generation) return "of another moment";
+  if (header.generation < about.generation && header.contentsCrc !== about.imageCrc)
+    return undefined;
+  if (header.generation > about.generation) return "of another moment";
   if (header.contentsBytes > MAX_CONTENTS_BYTES) return "its contents are too large";
   const numbers = new Float64Array(header.contentsBytes / 8);
   const view = bytesOf(numbers);
   if ((await handle.read(view, header.contentsAt)) !== view.length) return "it is cut short";
   if (crc32(view) !== header.contentsCrc) return "checksum of its contents";
-  return new IndexImage(path, handle, numbers, header.contentsAt);
+  return new IndexImage(path, handle, numbers, header);
 }

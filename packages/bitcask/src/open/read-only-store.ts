@@ -81,12 +81,13 @@ async function load(
     files,
     keys,
     clock,
+    minImagedKeys: options.minImagedKeys,
     onProgress: options.onOpenProgress,
     isReadOnly: true,
   });
   const { keydir } = state;
   const health = new Health();
-  state.image?.reportTo(health);
+  state.image?.source.reportTo(health);
   const manifest = new ManifestStore(fileSystem, directory, health, found);
   const { now } = await recoverTime(clock, found, state);
   const log = new ActiveLog(

@@ -3,14 +3,14 @@
  * Nothing is written before everything has been read and found sound.
  *
  * 1. The manifest names the files; one that is missing or too short is corruption.
- * 2. The image of the last clean end fills the keydir; without one, hints do, then records.
+ * 2. The image of the index fills the keydir, or else hints do. Later records follow.
  * 3. A torn end of the active file is cut. What may have been in the page cache only is written once
  *    more and synced: after a failed fsync the cache can hold bytes that the disk never got.
  * 4. Leftovers of an interrupted rotation or merge are removed.
  */
 
 import type { KeyRing } from "../encryption/key-ring.js";
-import { BitcaskError } from "../errors.js";
+import { BitcaskError, isBitcaskError } from "../errors.js";
 import { DataFile, dataFileName, hintFileName } from "../files/data-file.js";
 import type { FileSet } from "../files/file-set.js";
 import { readHintFile } from "../files/hint-file.js";
@@ -23,7 +23,9 @@ import type { Clock, FileHandle, FileSystem } from "../ports.js";
 import type { CutZeros, IgnoredFile, OpenProgress, TornTail } from "../stats.js";
 import { WorkSlices } from "../work-slices.js";
 import { type FileScan, loadHint, loadRecords } from "./file-loader.js";
+import { ImageTail, tailBytes, tailLimit } from "./image-tail.js";
 import { type IndexImage, openIndexImage } from "./index-image.js";
+import type { OpenedImage } from "./index-image-file.js";
 import { IndexLoader } from "./index-loader.js";
 
 const REWRITE_CHUNK_BYTES = 1024 * 1024;
@@ -40,7 +42,7 @@ export interface RecoveredState {
   readonly recordsScanned: number;
   readonly hintEntriesLoaded: number;
   /** What the keydir was filled from, and reads on from: it is closed with the files. */
-  readonly image: IndexImage | undefined;
+  readonly image: OpenedImage | undefined;
 }
 
 /** What recovery fills. */
@@ -50,6 +52,7 @@ export interface RecoveryTarget {
   readonly files: FileSet;
   readonly keys: KeyRing;
   readonly clock: Clock;
+  readonly minImagedKeys: number;
   /** Told how much has been read, and of how much. */
   readonly onProgress: (progress: OpenProgress) => void;
   /** Mends nothing, writes nothing, and keeps every file open. @default false */
@@ -69,11 +72,11 @@ export async function recoverFiles(
 /** A filled index, and what was learnt on the way. */
 interface Loaded {
   readonly keydir: Keydir;
-  /** Of the active file; `undefined` after an image, whose files are whole. */
+  /** Of the active file; `undefined` when an image covers all of it. */
   readonly scan: FileScan | undefined;
   readonly highestSequence: number;
   readonly timeFloorMs: number;
-  readonly image?: IndexImage;
+  readonly image?: OpenedImage;
 }
 
 /** What was cut off the file that takes writes: one of the two, or nothing. */
@@ -202,19 +205,69 @@ class Recovery {
     image: IndexImage,
     files: readonly DataFile[],
   ): Promise<Loaded | undefined> {
-    if (!image.fits(files)) return this.ignoreHint(path, "made beside other files");
+    const isCurrent = image.header.generation === this.manifest.generation;
+    if (isCurrent && !image.fits(files)) return this.ignoreHint(path, "made beside other files");
+    const bytes = tailBytes(image.files, files);
+    // A crash may leave an outdated image behind, which is no damage.
+    if (bytes === Number.POSITIVE_INFINITY) return undefined;
     const keydir = this.into.createKeydir();
     const fault = await image.load(keydir, {
       clock: this.into.clock,
       onProgress: (loadedBytes, totalBytes) => this.into.onProgress({ loadedBytes, totalBytes }),
     });
     if (fault !== undefined) return this.ignoreHint(path, fault);
-    for (const { id, liveBytes, minSequence, hintedBytes } of image.files) {
-      Object.assign(this.files.get(id), { liveBytes, minSequence, hintedBytes });
+    const keys = keydir.size;
+    const limit = tailLimit(keys, this.into.minImagedKeys);
+    if (bytes > limit.bytes) return undefined;
+    const tail = new ImageTail(limit.records);
+    const scan = await this.#readTail(image, tail);
+    if (tail.isTooLong) return undefined;
+    const failure = await this.#applyTail(image, tail, keydir);
+    if (failure !== undefined) return this.ignoreHint(path, failure);
+    this.hintEntriesLoaded = keys;
+    this.recordsScanned = tail.recordCount;
+    const { highestSequence, timeFloorMs } = tail;
+    const room = { records: limit.records - tail.recordCount, bytes: limit.bytes - bytes };
+    const opened = { source: image, room, minKeys: keys - limit.records };
+    return { keydir, scan, highestSequence, timeFloorMs, image: opened };
+  }
+
+  /** @returns the scan of the active file, if it has grown since the image */
+  async #readTail(image: IndexImage, tail: ImageTail): Promise<FileScan | undefined> {
+    const sizes = new Map(image.files.map(({ id, size }) => [id, size]));
+    let scan: FileScan | undefined;
+    for (const file of this.files.list()) {
+      const range = { from: sizes.get(file.id) ?? DATA_HEADER_BYTES, to: file.size };
+      if (range.from === range.to) continue;
+      const found = await loadRecords(tail, file, this.files.handleOf(file), range, this.slices);
+      if (!file.isSealed) scan = found;
     }
-    this.hintEntriesLoaded = keydir.size;
-    // The manifest of a clean end knows the number and the time.
-    return { keydir, scan: undefined, highestSequence: 0, timeFloorMs: 0, image };
+    return scan;
+  }
+
+  /** @returns why the image is of no use after all; the files are then as they were */
+  async #applyTail(
+    image: IndexImage,
+    tail: ImageTail,
+    keydir: Keydir,
+  ): Promise<string | undefined> {
+    const fileOf = (id: number) => this.files.get(id);
+    for (const { id, liveBytes, minSequence, hintedBytes } of image.files) {
+      Object.assign(fileOf(id), { liveBytes, minSequence, hintedBytes });
+    }
+    if (tail.recordCount === 0) return undefined;
+    try {
+      await this.slices.run(tail.applying(keydir, fileOf, this.manifest.expiryCorrections));
+      return undefined;
+    } catch (error) {
+      if (!isBitcaskError(error)) throw error;
+      for (const file of this.files.list()) {
+        file.liveBytes = 0;
+        file.minSequence = Number.POSITIVE_INFINITY;
+        file.hintedBytes = DATA_HEADER_BYTES;
+      }
+      return "a block could not be read a second time";
+    }
   }
 
   private async loadFiles(files: readonly DataFile[]): Promise<Loaded> {

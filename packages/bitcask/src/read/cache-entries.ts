@@ -2,15 +2,15 @@
  * The memory of the value cache: entries back to back in segments off the JavaScript heap.
  *
  * ```
- * word 0   bits 0–16 value size; 17–28 key length; 29 the key expires; 30–31 reads
+ * word 0   bits 0–16 value size; 17–28 key length; 29 it has extras; 30–31 reads
  * words    the key, as the keydir compares it: big-endian, zero-padded (`KeyWords`)
- * 2 words  time of expiry, low half first; only when the key expires
+ * 2 words  extras, if any: time of expiry, low half first; the top bit marks a `Buffer`
  * words    the value, padded
  * ```
  * With its key an entry tells by itself whether it is the one that is sought: a hit needs no look at the
  * keydir's record.
  */
-import { ByteView } from "../format/byte-view.js";
+import type { ByteView } from "../format/byte-view.js";
 import type { KeyProbe } from "../keydir/key-probe.js";
 import type { ReadSlab } from "./read-slab.js";
 
@@ -22,15 +22,19 @@ export interface CachedVersion {
   readonly value: Uint8Array;
   /** Milliseconds since the Unix epoch; 0 means never. */
   readonly expiresAt: number;
+  /** Codecs return a `Buffer`, and a hit must have the same class as a read from the disk. */
+  readonly isBuffer?: boolean;
 }
 
 const KEY_SHIFT = 17;
 const KEY_MASK = (1 << 12) - 1;
-const EXPIRES = 1 << 29;
+const IS_BUFFER = 1 << 31;
+const HAS_EXTRAS = 1 << 29;
 const READS_SHIFT = 30;
 const SIZE_MASK = (1 << KEY_SHIFT) - 1;
 const TWO_32 = 2 ** 32;
 const MAX_READS = 3;
+const NO_WORDS = new Int32Array(0);
 /** Longer ones have no room in the first word. */
 export const MAX_CACHED_KEY_BYTES = KEY_MASK;
 /** Beyond it a copy takes as long from here as from the page cache. */
@@ -42,17 +46,21 @@ export class Segment {
   readonly words: Int32Array;
   /** Words in use. */
   filled = 0;
+  /** Orders the segments of all caches of a budget by age. */
+  readonly tick: number;
 
-  constructor(index: number, bytes: number) {
+  constructor(index: number, source: ByteView, tick: number) {
     this.index = index;
-    this.source = ByteView.allocate(bytes);
-    this.words = new Int32Array(this.source.bytes.buffer, 0, bytes >>> 2);
+    this.source = source;
+    this.tick = tick;
+    this.words = new Int32Array(source.buffer, 0, source.bytes.length >>> 2);
   }
 }
 
 export class CacheEntries {
   private readonly segmentBits: number;
-  private readonly segments: Segment[] = [];
+  private readonly segments: (Segment | undefined)[] = [];
+  readonly #freeIndexes: number[] = [];
   /** Those of the segments: a hit goes through one object less. */
   private readonly words: Int32Array[] = [];
 
@@ -62,15 +70,17 @@ export class CacheEntries {
     this.segmentBits = 29 - Math.clz32(segmentBytes);
   }
 
-  get segmentCount(): number {
-    return this.segments.length;
+  addSegment(memory: ByteView, tick: number): Segment {
+    const segment = new Segment(this.#freeIndexes.pop() ?? this.segments.length, memory, tick);
+    this.segments[segment.index] = segment;
+    this.words[segment.index] = segment.words;
+    return segment;
   }
 
-  addSegment(): Segment {
-    const segment = new Segment(this.segments.length, 4 << this.segmentBits);
-    this.segments.push(segment);
-    this.words.push(segment.words);
-    return segment;
+  removeSegment({ index }: Segment): void {
+    this.segments[index] = undefined;
+    this.words[index] = NO_WORDS;
+    this.#freeIndexes.push(index);
   }
 
   addressOf({ index }: Segment, at: number): Address {
@@ -100,7 +110,10 @@ export class CacheEntries {
     const at = this.wordOf(address);
     const state = words[at] as number;
     if (state >>> READS_SHIFT !== MAX_READS) words[at] = state + (1 << READS_SHIFT);
-    return slab.copyOf(words, at + valueOffset(state), state & SIZE_MASK);
+    const from = at + valueOffset(state);
+    const copy = slab.copyOf(words, from, state & SIZE_MASK);
+    const isBuffer = state & HAS_EXTRAS && (words[from - 1] as number) & IS_BUFFER;
+    return isBuffer ? Buffer.from(copy.buffer, copy.byteOffset, copy.length) : copy;
   }
 
   /** When the key expires, in ms since the Unix epoch; 0 for never. */
@@ -108,9 +121,9 @@ export class CacheEntries {
     const words = this.wordsOf(address);
     const at = this.wordOf(address);
     const state = words[at] as number;
-    if (!(state & EXPIRES)) return 0;
+    if (!(state & HAS_EXTRAS)) return 0;
     const low = at + valueOffset(state) - 2;
-    return ((words[low] as number) >>> 0) + (words[low + 1] as number) * TWO_32;
+    return ((words[low] as number) >>> 0) + ((words[low + 1] as number) & ~IS_BUFFER) * TWO_32;
   }
 
   /** Reads the cache lines of an entry with a small value. */
@@ -126,8 +139,8 @@ export class CacheEntries {
   /** Writes an entry behind those of a segment, which has room. @returns its address */
   append(segment: Segment, probe: KeyProbe, version: CachedVersion): Address {
     const { words, filled: at } = segment;
-    const expires = version.expiresAt === 0 ? 0 : EXPIRES;
-    const state = version.value.length | (probe.length << KEY_SHIFT) | expires;
+    const extras = hasExtras(version) ? HAS_EXTRAS : 0;
+    const state = version.value.length | (probe.length << KEY_SHIFT) | extras;
     words[at] = state;
     for (let index = 0; index < probe.wordCount; index++) {
       words[at + 1 + index] = probe.words[index] as number;
@@ -143,7 +156,7 @@ export class CacheEntries {
     const at = this.wordOf(address);
     const state = segment.words[at] as number;
     const isSameSize = (state & SIZE_MASK) === version.value.length;
-    if (!isSameSize || !(state & EXPIRES) !== (version.expiresAt === 0)) return false;
+    if (!isSameSize || ((state & HAS_EXTRAS) !== 0) !== hasExtras(version)) return false;
     this.write(segment, at, version);
     return true;
   }
@@ -158,11 +171,12 @@ export class CacheEntries {
     return this.addressOf(to, filled);
   }
 
-  private write({ words, source }: Segment, at: number, { value, expiresAt }: CachedVersion): void {
+  private write({ words, source }: Segment, at: number, version: CachedVersion): void {
+    const { value, expiresAt } = version;
     const to = at + valueOffset(words[at] as number);
-    if (expiresAt !== 0) {
+    if (hasExtras(version)) {
       words[to - 2] = expiresAt;
-      words[to - 1] = Math.floor(expiresAt / TWO_32);
+      words[to - 1] = Math.floor(expiresAt / TWO_32) | (version.isBuffer === true ? IS_BUFFER : 0);
     }
     source.bytes.set(value, 4 * to);
   }
@@ -178,8 +192,12 @@ export class CacheEntries {
 }
 
 /** Words that an entry of this key and version would take. */
-export function entryWords({ wordCount }: KeyProbe, { value, expiresAt }: CachedVersion): number {
-  return 1 + wordCount + (expiresAt === 0 ? 0 : 2) + ((value.length + 3) >>> 2);
+export function entryWords({ wordCount }: KeyProbe, version: CachedVersion): number {
+  return 1 + wordCount + (hasExtras(version) ? 2 : 0) + ((version.value.length + 3) >>> 2);
+}
+
+function hasExtras({ expiresAt, isBuffer }: CachedVersion): boolean {
+  return expiresAt !== 0 || isBuffer === true;
 }
 
 /** Words of an entry that begins with this one. */
@@ -195,5 +213,5 @@ export function readsOf(state: number): number {
 /** Words before the value. */
 function valueOffset(state: number): number {
   const keyWords = (((state >>> KEY_SHIFT) & KEY_MASK) + 3) >>> 2;
-  return 1 + keyWords + ((state & EXPIRES) >>> 28);
+  return 1 + keyWords + ((state & HAS_EXTRAS) >>> 28);
 }

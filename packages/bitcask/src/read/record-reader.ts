@@ -22,7 +22,7 @@ import type { IdRange } from "../keydir/record-batch.js";
 import type { ReadOptions } from "../options.js";
 import { toBitcaskError } from "../system/io-errors.js";
 import type { StoreTime } from "../time/store-time.js";
-import type { Address } from "./cache-entries.js";
+import type { Address, CachedVersion } from "./cache-entries.js";
 import type { FrozenView } from "./frozen-view.js";
 import { MAX_SLAB_RECORD_BYTES, type ReadSlab } from "./read-slab.js";
 import type { ValueCache } from "./value-cache.js";
@@ -180,7 +180,7 @@ export class RecordReader {
     if (address !== 0) return cache.read(address, this.slab);
     cache.misses += 1;
     const value = this.readRecordSync(key, location, file);
-    cache.addToFreeRoom(probe, { value, expiresAt: location.expiresAt });
+    cache.addToFreeRoom(probe, versionOf(value, location));
     return value;
   }
 
@@ -196,7 +196,7 @@ export class RecordReader {
 
   /** Fetches cached values from memory that a scan is about to read. */
   readonly lookAheadAt = (records: Int32Array, range: IdRange): void => {
-    if (this.cache === undefined) return;
+    if (this.cache === undefined || this.cache.isEmpty) return;
     const hashes = this.keydir.ahead.hashesOfRecords(records, range);
     this.cache.touch(hashes, range.to - range.from);
   };
@@ -219,7 +219,7 @@ export class RecordReader {
     if (address !== 0) return cache.read(address, this.slab);
     cache.misses += 1;
     const value = this.readRecordSync(key, location, file);
-    cache.add(probe, { value, expiresAt: location.expiresAt });
+    cache.add(probe, versionOf(value, location));
     return value;
   }
 
@@ -352,6 +352,10 @@ interface ReadBytes {
   readonly source: ByteView;
   readonly at: number;
   readonly count: number;
+}
+
+function versionOf(value: Uint8Array, { expiresAt }: Readonly<Location>): CachedVersion {
+  return { value, expiresAt, isBuffer: Buffer.isBuffer(value) };
 }
 
 function isKeyAt(bytes: Buffer, start: number, size: number, key: Key): boolean {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { expect, test, vi } from "vitest";
 import { KeyProbe } from "../keydir/key-probe.js";
 import { SeededRandom } from "../testing/index.js";
+import { CacheBudget } from "./cache-budget.js";
 import { CacheEntries } from "./cache-entries.js";
 import { ReadSlab } from "./read-slab.js";
 import { ValueCache } from "./value-cache.js";
@@ -13,7 +14,7 @@ const slab = new ReadSlab();
 const probe = new KeyProbe({ k0: 1, k1: 2 });
 
 function cacheOf(maxBytes: number): ValueCache {
-  return new ValueCache(maxBytes, probe);
+  return new ValueCache(new CacheBudget(maxBytes), probe);
 }
 
 /** The probe with the key of a number, which has four bytes unless more are asked for. */

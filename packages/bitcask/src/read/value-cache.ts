@@ -16,13 +16,14 @@
  * - An entry in the index is the newest version of its key, as the keydir has it. The one exception is a
  *   key that expired and that the keydir has forgotten: its entry says itself that it has expired.
  * - The index has one entry of a key at most, and leads to no segment that was emptied.
- * - `bytes` is at most `maxBytes`.
+ * - All caches of a budget together hold no more than it allows.
  */
 
 import { HashIndex } from "../keydir/hash-index.js";
 import { KeyProbe } from "../keydir/key-probe.js";
 import { LOOK_AHEAD_KEYS } from "../keydir/look-ahead.js";
 import { MemoryBudget } from "../keydir/memory-budget.js";
+import type { BudgetMember, CacheBudget } from "./cache-budget.js";
 import {
   type Address,
   type CachedVersion,
@@ -34,61 +35,87 @@ import {
   type Segment,
   wordsOfEntry,
 } from "./cache-entries.js";
-import { GhostTable } from "./ghost-table.js";
 import type { ReadSlab } from "./read-slab.js";
 
-/** Emptying one, entry by entry, takes a millisecond when values are small. */
-const MAX_SEGMENT_BYTES = 1024 * 1024;
-const MIN_SEGMENT_BYTES = 64;
-/** Fewer would make the small queue too coarse. */
-const MIN_SEGMENTS = 16;
-/** With as many, segments that are free or half full are a hundredth of the whole. */
-const WANTED_SEGMENTS = 128;
 const SMALL_SHARE = 0.1;
 /**
  * Segments that are emptied for one entry while what was read in them stays. When nearly all of the cache
  * is in use, hardly any frees room; the next one then goes with all that it holds.
  */
 const MAX_SIFTED = 4;
+/** A hit saves about as much time as the cache adds to so many writes. */
+const WRITES_PER_HIT = 4;
+/** Unpaid writes at which a default cache is emptied: a share of its entries, and a minimum. */
+const UNPAID_SHARE = 1 / 8;
+const MIN_UNPAID_WRITES = 4096;
 
-export class ValueCache {
+export class ValueCache implements BudgetMember {
+  readonly #budget: CacheBudget;
   private readonly segmentBytes: number;
-  private readonly maxSegments: number;
   private readonly entries: CacheEntries;
-  private readonly index: HashIndex;
-  private readonly vacant: Segment[] = [];
-  // Invariant: neither queue is ever without a segment that is being filled, once it has had one.
+  /** Made for the first entry, so that a store that is only written pays nothing for its cache. */
+  #index: HashIndex | undefined;
   private readonly small: Segment[] = [];
   private readonly main: Segment[] = [];
-  private readonly ghosts: GhostTable;
   /** For the keys of entries that are to go. */
   private readonly leaving: KeyProbe;
   private readonly ahead = new Int32Array(LOOK_AHEAD_KEYS);
+  #unpaidWrites = 0;
+  #readsAtLastWrite = 0;
   hits = 0;
   /** Counted by the reader: the cache cannot tell a key that is not cached from one that is not there. */
   misses = 0;
+  /** Whether an entry has had an expiry. If not, keys that the keydir lacks have no entry. */
+  hasExpiries = false;
 
   /**
-   * @param maxBytes for entries; their index and the ghosts come on top, 10 to 20 bytes per entry and up to 1.6 %
+   * @param budget for entries; their index and the ghosts come on top, 10 to 20 bytes per entry and up to 1.6 %
    * @param probe of the keydir: all probes that are passed have to hash as it does
    */
-  constructor(maxBytes: number, { seed }: KeyProbe) {
-    this.segmentBytes = segmentBytesFor(maxBytes);
-    this.maxSegments = Math.floor(maxBytes / this.segmentBytes);
+  constructor(budget: CacheBudget, { seed }: KeyProbe) {
+    this.#budget = budget;
+    this.segmentBytes = budget.segmentBytes;
     this.entries = new CacheEntries(this.segmentBytes);
-    this.index = new HashIndex(this.entries, new MemoryBudget(Number.POSITIVE_INFINITY));
-    this.ghosts = new GhostTable(maxBytes / 512);
     this.leaving = new KeyProbe(seed);
   }
 
   /** Bytes taken now. */
   get bytes(): number {
-    return (this.entries.segmentCount - this.vacant.length) * this.segmentBytes;
+    return this.#segmentCount * this.segmentBytes;
+  }
+
+  get isEmpty(): boolean {
+    return this.#index === undefined || this.#index.size === 0;
+  }
+
+  get nextEvictionTick(): number {
+    return this.#evictionQueue[0]?.tick ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** Empties a default cache that costs writes more time than its hits save, as in a bulk update. */
+  noteWrites(count: number): void {
+    if (!this.#budget.isShared) return;
+    // Misses count too, or a cache could never warm up beside writers.
+    const reads = this.hits + this.misses;
+    const paid = (reads - this.#readsAtLastWrite) * WRITES_PER_HIT;
+    this.#readsAtLastWrite = reads;
+    this.#unpaidWrites = Math.max(0, this.#unpaidWrites + count - paid);
+    const limit = Math.max(MIN_UNPAID_WRITES, this.index.size * UNPAID_SHARE);
+    if (this.#unpaidWrites > limit) this.clear();
+  }
+
+  /** Forgets all entries, and gives their memory back. */
+  clear(): void {
+    const segments = [...this.small.splice(0), ...this.main.splice(0)];
+    for (const segment of segments) this.entries.removeSegment(segment);
+    this.#budget.leave(this, segments.length);
+    this.#index = undefined;
+    this.#unpaidWrites = 0;
   }
 
   /** @returns the entry of the probe's key, valid until the next call that adds; 0 when there is none */
   find(probe: KeyProbe): Address {
-    return this.index.find(probe);
+    return this.#index === undefined ? 0 : this.#index.find(probe);
   }
 
   /** When the key of an entry expires, in ms since the Unix epoch; 0 for never. */
@@ -108,6 +135,7 @@ export class ValueCache {
    * @returns how many those are
    */
   touch(hashes: Int32Array, count: number): number {
+    if (this.isEmpty) return count;
     const { ahead, entries } = this;
     this.index.guess(hashes, count, ahead);
     let missing = 0;
@@ -122,13 +150,14 @@ export class ValueCache {
 
   /** Takes a copy of the newest version of the probe's key. */
   add(probe: KeyProbe, version: CachedVersion): void {
-    this.addTo(this.ghosts.takeOut(probe.hash) ? this.main : this.small, probe, version);
+    this.addTo(this.#budget.ghosts.takeOut(probe.hash) ? this.main : this.small, probe, version);
   }
 
   private addTo(queue: Segment[], probe: KeyProbe, version: CachedVersion): void {
     const words = entryWords(probe, version);
     if (!this.mayKeep(probe, version, words)) return;
     const segment = this.makeRoom(queue, words);
+    if (version.expiresAt !== 0) this.hasExpiries = true;
     this.index.reserve(probe.hash);
     const isThere = this.index.find(probe) !== 0;
     const address = this.entries.append(segment, probe, version);
@@ -138,24 +167,27 @@ export class ValueCache {
 
   /** As {@link ValueCache.add}, unless something would have to go for it. */
   addToFreeRoom(probe: KeyProbe, version: CachedVersion): void {
+    // By default, a single pass over a store must not fill the memory.
+    if (this.#budget.isShared) return;
     const young = this.small.at(-1);
     const isFree =
-      this.free > 1 || (young !== undefined && this.fits(young, entryWords(probe, version)));
+      this.#budget.hasRoom() ||
+      (young !== undefined && this.fits(young, entryWords(probe, version)));
     if (isFree) this.addTo(this.small, probe, version);
   }
 
   /**
    * To be called when a key that has an entry gets a new version. One of the same size takes the place of
    * the old: what is read often stays a hit when it is written. Any other is left to a read.
+   * @param address the result of the latest `find`, if that was for this key
    */
-  replace(probe: KeyProbe, version: CachedVersion): void {
-    const address = this.index.find(probe);
+  replace(probe: KeyProbe, version: CachedVersion, address = this.find(probe)): void {
     if (address !== 0 && !this.entries.replace(address, version)) this.index.removeFound();
   }
 
   /** To be called when a key is deleted, or gets a version that is not at hand. */
   drop(probe: KeyProbe): void {
-    if (this.index.find(probe) !== 0) this.index.removeFound();
+    if (this.find(probe) !== 0) this.index.removeFound();
   }
 
   private mayKeep(probe: KeyProbe, { value }: CachedVersion, words: number): boolean {
@@ -163,14 +195,25 @@ export class ValueCache {
       value.length <= MAX_CACHED_VALUE_BYTES &&
       probe.length <= MAX_CACHED_KEY_BYTES &&
       4 * words <= this.segmentBytes &&
-      this.maxSegments >= MIN_SEGMENTS &&
+      this.#budget.isUsable &&
       this.index.canHold(1)
     );
   }
 
-  /** Segments in no queue. Invariant: at least one outside of `evict`, for what survives there. */
-  private get free(): number {
-    return this.vacant.length + this.maxSegments - this.entries.segmentCount;
+  private get index(): HashIndex {
+    this.#index ??= new HashIndex(this.entries, new MemoryBudget(Number.POSITIVE_INFINITY));
+    return this.#index;
+  }
+
+  get #segmentCount(): number {
+    return this.small.length + this.main.length;
+  }
+
+  /** The queue that has more than its share. */
+  get #evictionQueue(): Segment[] {
+    const { small, main } = this;
+    const isSmall = small.length > Math.max(1, this.#segmentCount * SMALL_SHARE);
+    return isSmall || main.length === 0 ? small : main;
   }
 
   private fits(segment: Segment, words: number): boolean {
@@ -182,29 +225,31 @@ export class ValueCache {
     for (let emptied = 0; ; emptied++) {
       const young = queue.at(-1);
       if (young !== undefined && this.fits(young, words)) return young;
-      if (this.free > 1) return this.nextSegment(queue);
-      this.evict(emptied < MAX_SIFTED);
+      if (this.#budget.hasRoom()) return this.nextSegment(queue);
+      this.#budget.evictFor(this, emptied < MAX_SIFTED);
     }
   }
 
   private nextSegment(queue: Segment[]): Segment {
-    if (this.free === 0) throw new Error("assertion: no segment left");
-    const segment = this.vacant.pop() ?? this.entries.addSegment();
+    const memory = this.#budget.take();
+    const segment = this.entries.addSegment(memory, this.#budget.tick);
+    this.#budget.members.add(this);
     queue.push(segment);
     return segment;
   }
 
-  /** Empties the oldest segment of the queue that has more than its share. @param isSifted what was read stays */
-  private evict(isSifted: boolean): void {
-    const isSmall = this.small.length > 1 && this.small.length > this.maxSegments * SMALL_SHARE;
-    const queue = isSmall || this.main.length === 0 ? this.small : this.main;
+  /** Empties the oldest segment of the queue that has more than its share. */
+  evict(isSifted: boolean, asker: BudgetMember): void {
+    const queue = this.#evictionQueue;
     const segment = queue.shift();
     if (segment === undefined) throw new Error("assertion: nothing to evict");
     for (let at = 0; at < segment.filled; at += wordsOfEntry(segment.words[at] as number)) {
       this.release(segment, at, { isSmall: queue === this.small, isSifted });
     }
-    segment.filled = 0;
-    this.vacant.push(segment);
+    this.entries.removeSegment(segment);
+    this.#budget.recycle(segment.source);
+    // An index never shrinks, so a cache that has lost most of its memory to others starts over.
+    if (asker !== this && (this.#segmentCount === 0 || this.index.isSparse)) this.clear();
   }
 
   /** Lets an entry go, or moves it to the youngest of the main queue when it was read. */
@@ -221,7 +266,7 @@ export class ValueCache {
     const reads = readsOf(state);
     if (reads === 0 || !isSifted) {
       index.removeFound();
-      if (isSmall) this.ghosts.add(leaving.hash);
+      if (isSmall) this.#budget.ghosts.add(leaving.hash);
       return;
     }
     const young = this.main.at(-1);
@@ -230,12 +275,4 @@ export class ValueCache {
     // Those of the small queue begin anew; each turn in the main one takes a read away.
     index.replaceFound(entries.move(segment, at, target, isSmall ? 0 : reads - 1));
   }
-}
-
-/** A power of two. */
-function segmentBytesFor(maxBytes: number): number {
-  // Small caches have fewer segments, so that each holds a value of the largest size and its key.
-  const forLargest = Math.min(maxBytes / MIN_SEGMENTS, 2 * MAX_CACHED_VALUE_BYTES);
-  const wanted = Math.max(maxBytes / WANTED_SEGMENTS, forLargest, MIN_SEGMENT_BYTES);
-  return Math.min(1 << (31 - Math.clz32(wanted)), MAX_SEGMENT_BYTES);
 }

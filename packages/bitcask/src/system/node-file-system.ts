@@ -75,13 +75,13 @@ export class NodeFileSystem implements FileSystem {
   async open(path: string, mode: OpenMode): Promise<FileHandle> {
     const descriptor = await openAsync(path, OPEN_FLAGS[mode], FILE_MODE);
     if (mode === "create-exclusive") leaveToOwner(descriptor, path);
-    return new NodeFileHandle(descriptor);
+    return new NodeFileHandle(descriptor, mode);
   }
 
   openSync(path: string, mode: OpenMode): FileHandle {
     const descriptor = fs.openSync(path, OPEN_FLAGS[mode], FILE_MODE);
     if (mode === "create-exclusive") leaveToOwner(descriptor, path);
-    return new NodeFileHandle(descriptor);
+    return new NodeFileHandle(descriptor, mode);
   }
 
   list(directory: string): Promise<readonly string[]> {
@@ -166,8 +166,17 @@ export class NodeFileSystem implements FileSystem {
 class NodeFileHandle implements FileHandle {
   private readonly descriptor: number;
   private isOpen = true;
+  /** `"written-through"`: every write since the last sync was durable by itself. */
+  #state: "dirty" | "synced" | "written-through" = "dirty";
+  /** The same file, opened with `O_DSYNC`. */
+  #durableDescriptor: number | undefined;
+  /** Under way in the thread pool. That descriptor stays open for them. */
+  #durableWrites = 0;
+  #canWriteThrough: boolean;
 
-  constructor(descriptor: number) {
+  constructor(descriptor: number, mode: OpenMode) {
+    // On macOS, `O_DSYNC` does not flush the drive's cache as Node's fdatasync does.
+    this.#canWriteThrough = process.platform === "linux" && mode !== "read";
     this.descriptor = descriptor;
   }
 
@@ -194,32 +203,47 @@ class NodeFileHandle implements FileHandle {
     return at - from;
   }
 
-  async write(chunk: Uint8Array, position: number): Promise<void> {
+  write(chunk: Uint8Array, position: number): Promise<void> {
+    return this.#writeTo(this.descriptor, chunk, position);
+  }
+
+  async writeDurably(chunk: Uint8Array, position: number): Promise<void> {
+    this.assertOpen();
+    const durable = this.#openDurable();
+    this.#durableWrites += 1;
+    try {
+      await this.#writeTo(durable ?? this.descriptor, chunk, position);
+    } finally {
+      this.#durableWrites -= 1;
+      if (!this.isOpen) this.#closeDurable();
+    }
+    if (durable === undefined) await this.sync();
+  }
+
+  async #writeTo(descriptor: number, chunk: Uint8Array, position: number): Promise<void> {
     this.assertOpen();
     let done = 0;
     while (done < chunk.length) {
       const left = chunk.length - done;
-      const { bytesWritten } = await writeAsync(
-        this.descriptor,
-        chunk,
-        done,
-        left,
-        position + done,
-      );
+      const { bytesWritten } = await writeAsync(descriptor, chunk, done, left, position + done);
+      this.#state = "dirty";
       assertProgress(bytesWritten);
       done += bytesWritten;
     }
   }
 
-  writeSync(chunk: Uint8Array, position: number): void {
+  writeSync(chunk: Uint8Array, position: number, isSyncNext = false): void {
     this.assertOpen();
+    const durable = isSyncNext && this.#state === "synced" ? this.#openDurable() : undefined;
+    this.#state = "dirty";
     let done = 0;
     while (done < chunk.length) {
       const left = chunk.length - done;
-      const count = fs.writeSync(this.descriptor, chunk, done, left, position + done);
+      const count = fs.writeSync(durable ?? this.descriptor, chunk, done, left, position + done);
       assertProgress(count);
       done += count;
     }
+    if (durable !== undefined) this.#state = "written-through";
   }
 
   async sync(): Promise<void> {
@@ -229,12 +253,16 @@ class NodeFileHandle implements FileHandle {
 
   syncSync(): void {
     this.assertOpen();
-    fs.fdatasyncSync(this.descriptor);
+    if (this.#state !== "written-through") fs.fdatasyncSync(this.descriptor);
+    this.#state = "synced";
   }
 
   async truncate(size: number): Promise<void> {
     this.assertOpen();
+    // Files are cut when they are sealed, and need no second descriptor after that.
+    this.#closeDurable();
     await ftruncateAsync(this.descriptor, size);
+    this.#state = "dirty";
   }
 
   async size(): Promise<number> {
@@ -245,13 +273,38 @@ class NodeFileHandle implements FileHandle {
   async close(): Promise<void> {
     if (!this.isOpen) return;
     this.isOpen = false;
+    this.#closeDurable();
     await closeAsync(this.descriptor);
   }
 
   closeSync(): void {
     if (!this.isOpen) return;
     this.isOpen = false;
+    this.#closeDurable();
     fs.closeSync(this.descriptor);
+  }
+
+  #openDurable(): number | undefined {
+    if (!this.#canWriteThrough) return undefined;
+    try {
+      const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
+      this.#durableDescriptor ??= fs.openSync(`/proc/self/fd/${this.descriptor}`, flags);
+    } catch {
+      // Without /proc or a free descriptor, a write and a sync do the same.
+      this.#canWriteThrough = false;
+    }
+    return this.#durableDescriptor;
+  }
+
+  #closeDurable(): void {
+    if (this.#durableWrites > 0) return;
+    const descriptor = this.#durableDescriptor;
+    this.#durableDescriptor = undefined;
+    try {
+      if (descriptor !== undefined) fs.closeSync(descriptor);
+    } catch {
+      // Each write through it has reported its own result, and the descriptor is released anyway.
+    }
   }
 
   /** A closed number may already name another file: using it could damage a stranger. */

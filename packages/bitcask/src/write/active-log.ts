@@ -29,6 +29,8 @@ export interface ActiveLogDependencies extends DiskRoomDependencies {
   readonly keys: KeyRing;
 }
 
+export type NextSync = "none" | "blocking" | "pooled";
+
 export class ActiveLog {
   private readonly dependencies: ActiveLogDependencies;
   private activeFile: DataFile | undefined;
@@ -42,8 +44,8 @@ export class ActiveLog {
   private nextLookAt = LEAST_LOOK_BYTES;
   readonly disk: DiskRoom;
   syncCount = 0;
-  /** Told once, when the first records have been written. */
-  onFirstAppend: (() => void) | undefined;
+  /** Told of written records, for as long as it returns true. */
+  onAppend: ((recordCount: number, bytes: number) => boolean) | undefined;
   /** Whether the active file had better give way although it has room. */
   isWornOut: () => boolean = () => false;
   /** Told when something found no room on the disk. */
@@ -118,15 +120,15 @@ export class ActiveLog {
 
   /**
    * Appends sealed records, blocking.
-   * @param isSynced whether a sync follows at once
+   * @param sync the kind of sync that follows at once
    * @throws BitcaskError
    */
-  appendSync(records: Uint8Array, recordCount: number, isSynced: boolean): void {
+  appendSync(records: Uint8Array, recordCount: number, sync: NextSync): void {
     const { file, handle } = this;
     const end = file.size + records.length;
     try {
-      handle.writeSync(records, file.size);
-      if (isSynced && this.reserve.isWanted(file, records.length, end)) {
+      handle.writeSync(records, file.size, sync === "blocking" && end <= file.reservedSize);
+      if (sync !== "none" && this.reserve.isWanted(file, records.length, end)) {
         this.reserve.extend(file, handle, end);
       }
     } catch (error) {
@@ -262,9 +264,7 @@ export class ActiveLog {
       this.nextLookAt = file.size + Math.max(LEAST_LOOK_BYTES, this.disk.bytesUntilLook);
       void this.disk.look();
     }
-    if (this.onFirstAppend === undefined) return;
-    this.onFirstAppend();
-    this.onFirstAppend = undefined;
+    if (this.onAppend?.(recordCount, bytes) === false) this.onAppend = undefined;
   }
 
   private async createFile(): Promise<DataFile> {

@@ -9,7 +9,7 @@ import { CONTROL, createRecordHeader, TOMBSTONE } from "../format/record-format.
 import type { Health } from "../health.js";
 import type { Clock } from "../ports.js";
 import { isFileTooLarge, isOutOfSpace } from "../system/io-errors.js";
-import type { ActiveLog } from "./active-log.js";
+import type { ActiveLog, NextSync } from "./active-log.js";
 import type { WriteApplier } from "./write-applier.js";
 import type { WriteCohort } from "./write-cohort.js";
 import { WritePace } from "./write-pace.js";
@@ -70,7 +70,7 @@ export class GroupCommitter {
     }
     try {
       const startedAt = this.pace.started();
-      this.writeSync(group);
+      this.writeSync(group, "blocking");
       if (group.mustSync) this.log.syncSync(group.position);
       this.pace.ended(startedAt);
     } catch (error) {
@@ -131,7 +131,7 @@ export class GroupCommitter {
     if (this.health.isPoisoned) throw this.health.refusal("not-applied");
     // Into the page cache, a small write takes less time than its way through the thread pool.
     if (isPooled) await this.write(group);
-    else this.writeSync(group);
+    else this.writeSync(group, "pooled");
     this.assertStillSound();
     if (!isSynced) return;
     const startedAt = this.pace.started();
@@ -148,12 +148,12 @@ export class GroupCommitter {
     this.recordCount += count;
   }
 
-  private writeSync(group: Group): void {
+  private writeSync(group: Group, sync: NextSync): void {
     const { segment, from, to, mustSync } = group;
     if (to === from) return;
     group.position = this.log.file.size;
     const count = this.log.seal(segment.records, from, to);
-    this.log.appendSync(segment.records.sealed(from, to), count, mustSync);
+    this.log.appendSync(segment.records.sealed(from, to), count, mustSync ? sync : "none");
     this.recordCount += count;
   }
 

@@ -129,6 +129,11 @@ export class RecordBuffer {
     return source.bytes.subarray(from, to);
   }
 
+  /** Some of the bytes, not copied. It is faster than `subarray` of a `Buffer`. */
+  viewOf(from: number, size: number): Uint8Array {
+    return new Uint8Array(this.memory.buffer, this.memory.byteOffset + from, size);
+  }
+
   /** Decodes the header of the sealed record at `at`. */
   readHeader(at: number, out: RecordHeader): void {
     decodeRecordHeader(this.memory, at, out);

@@ -33,6 +33,8 @@ export class WriteApplier {
   private readonly key = new KeySlice();
   private readonly ahead = Array.from({ length: LOOK_AHEAD_KEYS }, () => new KeySlice());
 
+  /** Whether the latest records needed the cache. Fresh keys do not, so it is not prefetched. */
+  #hasAskedCache = false;
   /** Since the store was opened; for records that were on their way to disk then. */
   private corrections: readonly ExpiryCorrection[] = [];
 
@@ -68,6 +70,8 @@ export class WriteApplier {
   ): boolean {
     const { header, location, key } = this;
     key.bytes = records.bytes;
+    const cache = this.cache?.isEmpty === false ? this.cache : undefined;
+    let lookups = 0;
     let existed = false;
     let fetchedUpTo = from;
     for (let at = from; at < to; at += header.recordSize) {
@@ -81,6 +85,7 @@ export class WriteApplier {
       key.start = keyStart;
       key.length = header.keySize;
       if (header.flags & TOMBSTONE) {
+        lookups += 1;
         existed = this.remove(key, header.sequence);
         continue;
       }
@@ -92,11 +97,15 @@ export class WriteApplier {
       location.size = header.recordSize;
       location.sequence = header.sequence;
       location.expiresAt = header.expiresAt;
-      if (this.keydir.set(key, location, this.displaced) === "location") this.discount();
+      const isOverwrite = this.keydir.set(key, location, this.displaced) === "location";
+      if (isOverwrite) this.discount();
       if (header.expiresAt !== 0) this.onExpiring?.(header.expiresAt);
       file.liveBytes += header.recordSize;
-      if (this.cache !== undefined) this.refresh(this.cache, records.bytes, at);
+      if (cache === undefined || !(isOverwrite || cache.hasExpiries)) continue;
+      this.refresh(cache, records, at);
+      lookups += 1;
     }
+    cache?.noteWrites(lookups);
     return existed;
   }
 
@@ -120,23 +129,27 @@ export class WriteApplier {
     }
     if (count >= LEAST_AHEAD) {
       const hashes = this.keydir.ahead.fetch(ahead, 0, count);
-      this.cache?.touch(hashes, count);
+      if (this.#hasAskedCache) this.cache?.touch(hashes, count);
+      this.#hasAskedCache = false;
     }
     return at;
   }
 
   /** Keeps the cache true to the key that was just set. A value that is read often stays there. */
-  private refresh(cache: ValueCache, bytes: Uint8Array, at: number): void {
+  private refresh(cache: ValueCache, records: RecordBuffer, at: number): void {
     const { probe } = this.keydir;
-    if (cache.find(probe) === 0) return;
+    this.#hasAskedCache = true;
+    const address = cache.find(probe);
+    if (address === 0) return;
     const { flags, keyStart, keySize, valueSize, expiresAt } = this.header;
     const from = at + keyStart + keySize;
     if (flags & (COMPRESSED | ENCRYPTED)) cache.drop(probe);
-    else cache.replace(probe, { value: bytes.subarray(from, from + valueSize), expiresAt });
+    else cache.replace(probe, { value: records.viewOf(from, valueSize), expiresAt }, address);
   }
 
   private remove(key: KeySlice, sequence: number): boolean {
     const was = this.keydir.delete(key, sequence, this.displaced);
+    this.#hasAskedCache = true;
     this.cache?.drop(this.keydir.probe);
     if (was === "none") return false;
     this.discount();

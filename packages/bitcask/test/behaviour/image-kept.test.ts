@@ -17,10 +17,8 @@ test("a store in which nothing was written leaves its image as it lies there, an
     expect(shown(db)).toEqual(seen);
     await db.close();
   }
-  expect(written).toEqual([64, 64, 64]);
-  const after = await bench.read(IMAGE);
-  expect(after.subarray(64).equals(before.subarray(64))).toBe(true);
-  expect(after.equals(before)).toBe(false);
+  expect(written).toEqual([]);
+  expect((await bench.read(IMAGE)).equals(before)).toBe(true);
 });
 
 test("whatever has changed, no image of before counts", async () => {

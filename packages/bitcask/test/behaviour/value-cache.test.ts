@@ -1,5 +1,6 @@
 /** Reads through the value cache, and of many keys at once. */
 import { expect, test } from "vitest";
+import { deflateCodec } from "../../src/index.js";
 import { Bench, text } from "./bench-store.js";
 
 test("what the cache serves follows overwriting, deleting, expiry and merging", async () => {
@@ -56,4 +57,54 @@ test("getMany gives values in order, all as of the call, small and large", async
   await expect(db.getMany(["\ud800"])).rejects.toMatchObject({ code: "BITCASK_INVALID_STRING" });
   await db.close();
   await expect(db.getMany(["small"])).rejects.toMatchObject({ code: "BITCASK_CLOSED" });
+});
+
+test("by default gets are cached, writes and scans take no memory, and 0 turns it off", async () => {
+  const bench = new Bench();
+  const db = await bench.open();
+  await db.put("a", "1");
+  expect([...db.entriesSync()]).toHaveLength(1);
+  expect(db.stats().cache.bytes).toBe(0);
+  for (let round = 0; round < 2; round++) db.getSync("a")?.fill(0);
+  expect(text(db.getSync("a"))).toBe("1");
+  expect(db.stats().cache.hits).toBe(2);
+  await db.close();
+  await using off = await bench.open({ valueCacheBytes: 0 });
+  off.getSync("a");
+  expect(off.stats().cache).toEqual({ bytes: 0, hits: 0, misses: 0 });
+});
+
+test("a cached value has the class that a read from the disk gives", async () => {
+  await using db = await new Bench().open({ compression: { codec: deflateCodec() } });
+  await db.put("compressed", "x".repeat(5000));
+  await db.put("expiring", "x".repeat(5000), { ttlMs: 1000 });
+  await db.put("plain", "x");
+  for (const key of ["compressed", "expiring", "plain"]) {
+    expect(db.getSync(key)).toStrictEqual(db.getSync(key));
+  }
+  expect(db.stats().cache.hits).toBe(3);
+});
+
+test("a key that expired and was forgotten does not get its cached value back", async () => {
+  const bench = new Bench();
+  await using db = await bench.open();
+  await db.put("a", "old", { ttlMs: 10 });
+  db.getSync("a");
+  bench.clock.advance(5000);
+  await db.merge();
+  expect(db.stats().keys).toBe(0);
+  await db.put("a", "new");
+  expect(text(db.getSync("a"))).toBe("new");
+});
+
+test("the default cache stays beside readers, and is emptied by overwrites alone", async () => {
+  await using db = await new Bench().open({ sync: "never" });
+  for (const readCount of [300, 0]) {
+    for (let round = 0; round < 6; round++) {
+      await Promise.all(Array.from({ length: 1000 }, () => db.put("a", `${round}`)));
+      await db.getMany(Array.from({ length: readCount }, () => "a"));
+    }
+    expect(db.stats().cache.misses).toBe(1);
+  }
+  expect(db.stats().cache.bytes).toBe(0);
 });

@@ -1,0 +1,130 @@
+/** The memory of one or more value caches, handed out in segments as they fill. */
+import { totalmem } from "node:os";
+import { isMainThread } from "node:worker_threads";
+import { ByteView } from "../format/byte-view.js";
+import { MAX_CACHED_VALUE_BYTES } from "./cache-entries.js";
+import { GhostTable } from "./ghost-table.js";
+
+/** Emptying one, entry by entry, takes a millisecond when values are small. */
+const MAX_SEGMENT_BYTES = 1024 * 1024;
+/** Each store that has been read holds one segment, so shared ones are smaller. */
+const MAX_SHARED_SEGMENT_BYTES = 256 * 1024;
+const MIN_SEGMENT_BYTES = 64;
+/** Fewer would make the small queue too coarse. */
+const MIN_SEGMENTS = 16;
+/** With as many, segments that are free or half full are a hundredth of the whole. */
+const WANTED_SEGMENTS = 128;
+const MAX_DEFAULT_BYTES = 1024 ** 3;
+/** The ESM and CommonJS builds meet here. The number changes with the interface of the budget. */
+const SHARED = Symbol.for("@titan/bitcask.cacheBudget.1");
+
+/** A cache that holds segments. */
+export interface BudgetMember {
+  /** The budget's `tick` when the segment that it would evict next was taken. */
+  readonly nextEvictionTick: number;
+  /** @param isSifted whether entries that were read stay */
+  evict(isSifted: boolean, asker: BudgetMember): void;
+}
+
+export class CacheBudget {
+  readonly segmentBytes: number;
+  /** Whether it is large enough to cache anything. */
+  readonly isUsable: boolean;
+  readonly ghosts: GhostTable;
+  readonly members = new Set<BudgetMember>();
+  /** Counts the segments that were taken. */
+  tick = 0;
+  readonly #maxSegments: number;
+  readonly #mayGrow: (() => boolean) | undefined;
+  readonly #vacant: ByteView[] = [];
+  #used = 0;
+
+  /** @param mayGrow makes it a shared budget, and is asked before more memory is allocated */
+  constructor(maxBytes: number, mayGrow?: () => boolean) {
+    const largest = mayGrow === undefined ? MAX_SEGMENT_BYTES : MAX_SHARED_SEGMENT_BYTES;
+    this.segmentBytes = Math.min(segmentBytesFor(maxBytes), largest);
+    this.#maxSegments = Math.floor(maxBytes / this.segmentBytes);
+    this.isUsable = this.#maxSegments >= MIN_SEGMENTS;
+    this.ghosts = new GhostTable(maxBytes / 512);
+    this.#mayGrow = mayGrow;
+  }
+
+  get isShared(): boolean {
+    return this.#mayGrow !== undefined;
+  }
+
+  /** Whether a segment is free. The last one is kept for entries that survive an eviction. */
+  hasRoom(): boolean {
+    if (this.#used + 1 >= this.#maxSegments) return false;
+    return this.#used < MIN_SEGMENTS || this.#vacant.length > 1 || (this.#mayGrow?.() ?? true);
+  }
+
+  take(): ByteView {
+    if (this.#used === this.#maxSegments) throw new Error("assertion: no segment left");
+    const memory = this.#vacant.pop() ?? ByteView.allocate(this.segmentBytes);
+    this.#used += 1;
+    this.tick += 1;
+    return memory;
+  }
+
+  /** Takes back a segment for reuse. */
+  recycle(memory: ByteView): void {
+    this.#used -= 1;
+    this.#vacant.push(memory);
+  }
+
+  /** Forgets a member, whose segments are left to the garbage collector. */
+  leave(member: BudgetMember, segmentCount: number): void {
+    this.#used -= segmentCount;
+    this.members.delete(member);
+  }
+
+  /** Evicts the oldest segment of all members, so that memory moves from idle to busy stores. */
+  evictFor(asker: BudgetMember, isSifted: boolean): void {
+    let oldest = asker;
+    for (const member of this.members) {
+      if (member.nextEvictionTick < oldest.nextEvictionTick) oldest = member;
+    }
+    oldest.evict(isSifted, asker);
+  }
+}
+
+/** The budget of all stores that were given no `valueCacheBytes`. */
+export function sharedCacheBudget(): CacheBudget {
+  const holder = process as { [SHARED]?: CacheBudget };
+  // Without a limit, Node reports 0, `undefined` or a huge number, depending on its version.
+  holder[SHARED] ??= createDefaultBudget({
+    memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
+    isMainThread,
+    residentBytes: () => process.memoryUsage.rss(),
+  });
+  return holder[SHARED];
+}
+
+/**
+ * A sixteenth of the memory. Threads cannot evict each other's values, so a worker has a smaller
+ * budget of its own, and none grows once the process as a whole takes half of the memory.
+ */
+export function createDefaultBudget(machine: {
+  readonly memoryBytes: number;
+  readonly isMainThread: boolean;
+  readonly residentBytes: () => number;
+}): CacheBudget {
+  const bytes = Math.min(machine.memoryBytes / 16, MAX_DEFAULT_BYTES);
+  return new CacheBudget(machine.isMainThread ? bytes : bytes / 4, () => {
+    try {
+      return machine.residentBytes() < machine.memoryBytes / 2;
+    } catch {
+      // Linux needs a file descriptor to answer, and a read must not fail for lack of one.
+      return false;
+    }
+  });
+}
+
+/** A power of two. */
+function segmentBytesFor(maxBytes: number): number {
+  // Small caches have fewer segments, so that each holds a value of the largest size and its key.
+  const forLargest = Math.min(maxBytes / MIN_SEGMENTS, 2 * MAX_CACHED_VALUE_BYTES);
+  const wanted = Math.max(maxBytes / WANTED_SEGMENTS, forLargest, MIN_SEGMENT_BYTES);
+  return 1 << (31 - Math.clz32(wanted));
+}

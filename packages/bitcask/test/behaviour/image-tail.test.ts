@@ -1,0 +1,99 @@
+/** An image of the index stays while few records follow it, and opening replays those. */
+import { expect, test } from "vitest";
+import type { Bitcask } from "../../src/index.js";
+import type { InternalOptions } from "../../src/options.js";
+import { Bench, text } from "./bench-store.js";
+
+const IMAGE = "keydir.image";
+const OPTIONS: InternalOptions = { minImagedKeys: 0, autoMerge: false };
+
+function shown(db: Bitcask): unknown {
+  const { keys, files } = db.stats();
+  const rows = [...db.entriesSync()].map((row) => [
+    text(row.key),
+    text(row.value),
+    row.expiresAtMs,
+  ]);
+  return { keys, files, rows };
+}
+
+function putMany(db: Bitcask, count: number, value: string): Promise<unknown> {
+  return Promise.all(Array.from({ length: count }, (_, index) => db.put(`k${index}`, value)));
+}
+
+/** An open store with an image of 100 keys, and six records after it. */
+async function withTail(options = OPTIONS) {
+  const bench = new Bench();
+  const first = await bench.open(options);
+  await putMany(first, 100, "old");
+  await first.close();
+  const image = await bench.read(IMAGE);
+  const db = await bench.open(options);
+  await db.batch([
+    { type: "put", key: "k1", value: "batched" },
+    { type: "delete", key: "k2" },
+  ]);
+  await db.delete("k1");
+  await db.put("k2", "x".repeat(2000));
+  await db.put("fresh", "1", { ttlMs: 60_000 });
+  await db.put("k3", "new");
+  return { bench, db, image, seen: shown(db) };
+}
+
+test.each([
+  ["plain", {}],
+  ["in several files", { dataFileMaxBytes: 1024 }],
+  ["encrypted", { encryption: { keyId: 1, key: () => Buffer.alloc(32, 1) } }],
+])("a few writes are replayed after a close, a kill or a power cut: %s", async (_, more) => {
+  for (const end of ["close", "kill", "cutPower"] as const) {
+    const options = { ...OPTIONS, ...more };
+    const { bench, db, image, seen } = await withTail(options);
+    if (end === "close") await db.close();
+    else bench[end]();
+    // An image is not synced. This is the power cut that it survives.
+    if (end === "cutPower") await bench.write(IMAGE, image);
+    for (const readOnly of [true, false, false]) {
+      await using again = await bench.open({ ...options, readOnly });
+      expect(again.stats().open).toMatchObject({ recordsScanned: 6, hintEntriesLoaded: 100 });
+      expect(shown(again)).toEqual(seen);
+    }
+    expect((await bench.read(IMAGE)).equals(image)).toBe(true);
+  }
+});
+
+test("writes add up over openings until the image is written again", async () => {
+  const { bench, db } = await withTail();
+  await db.close();
+  for (const replayed of [6, 36, 0, 30]) {
+    await using again = await bench.open(OPTIONS);
+    expect(again.stats().open.recordsScanned).toBe(replayed);
+    await putMany(again, 30, "newer");
+  }
+});
+
+test.each([
+  ["a merge", (db: Bitcask) => db.merge()],
+  ["many records", (db: Bitcask) => putMany(db, 100, "newer")],
+  ["many bytes", (db: Bitcask) => db.put("large", "x".repeat(1024 * 1024))],
+])("an image that comes back after %s is not used", async (_, change) => {
+  const { bench, db, image } = await withTail();
+  await change(db);
+  const seen = shown(db);
+  bench.kill();
+  await bench.write(IMAGE, image);
+  await using again = await bench.open(OPTIONS);
+  expect(shown(again)).toEqual(seen);
+  expect(bench.names()).not.toContain(IMAGE);
+});
+
+test("an image that fails while records are replayed only costs time", async () => {
+  const { bench, db, seen } = await withTail();
+  await db.close();
+  const fault = { type: "error", code: "EIO" } as const;
+  await using again = await bench.open({
+    ...OPTIONS,
+    onOpenProgress: () => void bench.fileSystem.faults.add({ kind: "read", path: /image$/, fault }),
+  });
+  expect(again.stats().open.ignoredHints[0]?.reason).toMatch(/second time/);
+  expect(shown(again)).toEqual(seen);
+});
