@@ -8,6 +8,8 @@ import { ROWS, type Row } from "./rows.js";
 
 export const USAGE = `pnpm --filter @titan/bench bench:embedded [options]
   --quick          small stores, one round: shows that everything runs
+  --defaults       a short run of gets, durable puts, closing and recovery with default options;
+                   with --write it has a section of its own
   --stores a,b     of titan, ${PEERS.join(", ")}
   --before dir     beside them Titan as another commit has it: a checkout in which it is built
   --rows a,b       of ${ROWS.map(({ id }) => id).join(", ")};
@@ -33,12 +35,16 @@ export interface Arguments {
   readonly seconds: number;
   readonly seed: number;
   readonly directory: string;
+  readonly isOfDefaults: boolean;
   readonly mayWrite: boolean;
   /** As given, to be repeated by the report. */
   readonly given: string;
 }
 
 const QUICK = { rounds: 1, keys: 20_000, seconds: 0.1 };
+const SHORT = { rounds: 3, keys: 1_000_000, seconds: 0.5 };
+const DEFAULTS_ROWS =
+  "default-get-*,durable-put-1,durable-put-16,durable-put-256,recovery-stall,close,reopen";
 const FULL = { rounds: 5, keys: 1_000_000, seconds: 1 };
 /** Ten times as many must fit 32 bits, and a tenth must hold a scan of 100 from any start. */
 const KEYS = { least: 10_000, most: 100_000_000 };
@@ -49,6 +55,7 @@ export function parseArguments(args: readonly string[]): Arguments {
     args: [...args],
     options: {
       quick: { type: "boolean", default: false },
+      defaults: { type: "boolean", default: false },
       stores: { type: "string" },
       before: { type: "string" },
       rows: { type: "string" },
@@ -62,7 +69,7 @@ export function parseArguments(args: readonly string[]): Arguments {
       dry: { type: "boolean", default: false },
     },
   });
-  const size = values.quick ? QUICK : FULL;
+  const size = values.quick ? QUICK : values.defaults ? SHORT : FULL;
   const keys = integer("keys", values.keys, size.keys);
   if (keys < KEYS.least || keys > KEYS.most) {
     throw new TypeError(`--keys must be from ${KEYS.least} to ${KEYS.most}`);
@@ -73,7 +80,7 @@ export function parseArguments(args: readonly string[]): Arguments {
   const minutes = values.minutes === undefined ? Number.POSITIVE_INFINITY : Number(values.minutes);
   if (!(minutes > 0)) throw new TypeError("--minutes must be a positive number");
   const isFull =
-    !values.quick &&
+    size === FULL &&
     values.stores === undefined &&
     values.before === undefined &&
     values.rows === undefined &&
@@ -83,7 +90,8 @@ export function parseArguments(args: readonly string[]): Arguments {
   return {
     stores: chosenStores(values.stores, values.before !== undefined),
     before: checkoutAt(values.before),
-    rows: chosenRows(values.rows),
+    rows: chosenRows(values.rows ?? (values.defaults ? DEFAULTS_ROWS : undefined)),
+    isOfDefaults: values.defaults,
     rounds,
     minutes,
     keys,

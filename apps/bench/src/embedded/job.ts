@@ -9,6 +9,8 @@ export type Phase =
       readonly kind: "read";
       readonly keys: "uniform" | "zipf" | "missing";
       readonly cache: ValueCache;
+      /** Titan reads by `await get()` instead of `getSync()`. */
+      readonly isAwaited?: boolean;
     }
   | { readonly kind: "get-many"; readonly cache: ValueCache }
   /** Reads and updates, zipf, with a cache of a tenth. */
@@ -16,6 +18,8 @@ export type Phase =
   | { readonly kind: "scan" }
   | { readonly kind: "remove" }
   | { readonly kind: "open" }
+  | { readonly kind: "close" }
+  | { readonly kind: "recovery" }
   | { readonly kind: "space" }
   /** Durable puts and gets while garbage is collected, by the same without. */
   | { readonly kind: "merge-latency" }
@@ -27,7 +31,7 @@ export type Phase =
   | { readonly kind: "call-cost" };
 
 /** Share of the values that the value cache may hold. */
-export type ValueCache = "none" | "tenth" | "all";
+export type ValueCache = "none" | "tenth" | "all" | "default";
 
 export interface Job {
   readonly store: StoreName;

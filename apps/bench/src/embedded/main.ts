@@ -1,6 +1,6 @@
 /**
  * @titan/bitcask beside lmdb, classic-level, better-sqlite3 and rocksdb, one process per store and
- * phase, interleaved, with the targets of issue 3. `--help` says how to run less of it.
+ * phase, interleaved, with their targets. `--help` says how to run less of it.
  *
  *   pnpm --filter @titan/bench bench:embedded
  */
@@ -36,7 +36,8 @@ async function benchmark(options: Arguments): Promise<number> {
     const outcome = await new BenchmarkRun(options, stores, directory).run();
     const markdown = toMarkdown({ options, peers, outcome, circumstances: where });
     console.log(`${markdown}\n\n${toSummary(options.rows, outcome)}`);
-    if (options.mayWrite) writeSection("embedded", markdown);
+    const section = options.isOfDefaults ? "embedded-defaults" : "embedded";
+    if (options.mayWrite) writeSection(section, markdown);
     else console.log("docs/benchmarks.md is left as it is: the run is reduced, or --dry was given");
     return outcome.failures.length === 0 ? 0 : 1;
   } finally {

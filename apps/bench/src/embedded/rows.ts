@@ -1,5 +1,5 @@
-/** The rows of the table, with the targets that issue 3 sets. */
-import { isPeer, type StoreName } from "./engines/engine.js";
+/** The rows of the table, with the targets that they should meet. */
+import { isPeer, type PeerName, type StoreName } from "./engines/engine.js";
 import type { Phase, ValueCache } from "./job.js";
 import { atLeast, atMost, NO_TARGET, type Target } from "./targets.js";
 
@@ -25,6 +25,8 @@ export interface Row {
   readonly unit: Unit;
   /** About Titan alone: peers are not run for it. @default false */
   readonly isOwn?: boolean;
+  /** The only peer that is run for it. @default all */
+  readonly peer?: PeerName;
   readonly targets: readonly Target[];
 }
 
@@ -43,9 +45,9 @@ function read(keys: "uniform" | "zipf" | "missing", cache: ValueCache): Phase {
 }
 
 const DURABLE_TARGETS = new Map([
-  [1, atLeast(1.25, "best")],
-  [16, atLeast(1.7, "best")],
-  [256, atLeast(2, "best")],
+  [1, atLeast(1.3, "best")],
+  [16, atLeast(2, "best")],
+  [256, atLeast(2.5, "best")],
   [4096, atLeast(2.5, "best")],
 ]);
 
@@ -96,6 +98,21 @@ const GET_ROWS: readonly Omit<Row, "dataset">[] = [
     targets: [atLeast(1, "lmdb")],
   },
 ];
+
+function defaultGet(keys: "uniform" | "zipf", isAwaited: boolean): Row {
+  return {
+    id: `default-get-${keys}${isAwaited ? "-awaited" : ""}`,
+    label: `${isAwaited ? "await get" : "getSync"} ${keys}, default caches, each key read once before`,
+    dataset: SMALL,
+    phase: read(keys, "default"),
+    titanPhase: { kind: "read", keys, cache: "default", isAwaited },
+    ...RATE,
+    peer: "lmdb",
+    targets: [atLeast(1.5, "lmdb")],
+  };
+}
+
+const CLOSE = { dataset: HUGE, phase: { kind: "close" }, unit: "ms", isOwn: true } as const;
 
 const MANY_ROWS: readonly Row[] = [
   {
@@ -226,6 +243,10 @@ export const ROWS: readonly Row[] = [
   { ...OPEN, id: "open", label: "open to first get", dataset: SMALL, targets: [atMost(60)] },
   { ...FLOOR, dataset: SMALL },
   ...GET_ROWS.map((row) => ({ ...row, dataset: SMALL })),
+  defaultGet("uniform", false),
+  defaultGet("uniform", true),
+  defaultGet("zipf", false),
+  defaultGet("zipf", true),
   ...MANY_ROWS,
   ...scans(SMALL, "", 0.6),
   ...mixes(SMALL, ""),
@@ -259,6 +280,16 @@ export const ROWS: readonly Row[] = [
   ...ORDER_ROWS,
   ...COST_ROWS,
   ...LATENCY_ROWS,
+  {
+    id: "recovery-stall",
+    label: "longest stall of the event loop while the index is rebuilt, as after a crash",
+    dataset: SMALL,
+    phase: { kind: "recovery" },
+    metric: "stallMs",
+    unit: "ms",
+    isOwn: true,
+    targets: [atMost(20)],
+  },
   load(LARGE, "-4k"),
   ...durablePuts(LARGE, "-4k"),
   { ...FLOOR, id: "read-floor-4k", dataset: LARGE },
@@ -280,7 +311,13 @@ export const ROWS: readonly Row[] = [
     unit: "bytes",
     targets: [atMost(64)],
   },
+  { ...CLOSE, id: "close", label: "close after one put", metric: "closeMs", targets: [atMost(50)] },
+  { ...CLOSE, id: "reopen", label: "the next open", metric: "reopenMs", targets: [atMost(700)] },
 ];
+
+export function isMeasured(row: Row, store: StoreName): boolean {
+  return !isPeer(store) || (row.isOwn !== true && (row.peer ?? store) === store);
+}
 
 /** The phase by which `store` gets its figure of `row`. */
 export function phaseOf(row: Row, store: StoreName): Phase {

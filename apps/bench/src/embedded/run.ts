@@ -6,9 +6,9 @@ import { mkdir, rm } from "node:fs/promises";
 import { loadavg } from "node:os";
 import { join } from "node:path";
 import type { Arguments } from "./arguments.js";
-import { isPeer, type StoreName } from "./engines/engine.js";
+import type { StoreName } from "./engines/engine.js";
 import type { Job, Phase } from "./job.js";
-import { DATASETS, type Dataset, phaseOf, type Row } from "./rows.js";
+import { DATASETS, type Dataset, isMeasured, phaseOf, type Row } from "./rows.js";
 import { runInProcess } from "./worker-process.js";
 
 export interface Failure {
@@ -84,10 +84,10 @@ export class BenchmarkRun {
       const isOnce = (phase.kind === "load" && isKept) || ONCE.includes(phase.kind);
       if (isOnce && round > 0) continue;
       for (const store of rotated(this.stores, round)) {
-        const measured = rows.filter(
-          (row) => keyOf(phaseOf(row, store)) === keyOf(phase) && (!isPeer(store) || !row.isOwn),
-        );
-        if (measured.length > 0 || phase.kind === "load") {
+        const own = rows.filter((row) => isMeasured(row, store));
+        const measured = own.filter((row) => keyOf(phaseOf(row, store)) === keyOf(phase));
+        const needsData = own.some((row) => !FRESH.includes(row.phase.kind));
+        if (measured.length > 0 || (phase.kind === "load" && needsData)) {
           await this.runPhase({ store, dataset, phase, rows: measured });
         }
       }

@@ -10,6 +10,11 @@ import { judge, type Target, type Verdict } from "./targets.js";
 /** Load average that the benchmark itself makes at most: the store's thread and those it hands work to. */
 const OWN_LOAD = 2.5;
 
+const ABOUT_DEFAULTS =
+  "Keys of 16 B in no order, files in the page cache, figures per second unless said. A ratio is " +
+  "Titan's figure divided by the peer's; *best* is the fastest of the peers listed. lmdb reads by " +
+  "`getBinaryFast`, which is synchronous and reuses one buffer; Titan returns a copy.";
+
 interface Report {
   readonly options: Arguments;
   readonly peers: Peers;
@@ -22,18 +27,20 @@ export function toMarkdown(report: Report): string {
   const { options, peers, outcome } = report;
   const versions = [...peers.versions].map(([name, version]) => `${name} ${version}`).join(", ");
   const parts = [
-    "## @titan/bitcask beside native stores",
+    `## @titan/bitcask ${options.isOfDefaults ? "with default options" : "beside native stores"}`,
     `\`pnpm --filter @titan/bench bench:embedded${options.given && ` ${options.given}`}\`; medians of ` +
       `${outcome.loadAverages.length} interleaved rounds, one process per store and phase, ${options.seconds} s per ` +
       `measurement, seed ${options.seed}. ${report.circumstances}. ${versions || "No peers"}.`,
-    "Keys of 16 B in no order, values that do not compress, files in the page cache, figures per " +
-      "second unless said. A ratio is Titan's figure by the peer's; *best* is the fastest peer, " +
-      "*rest* the fastest but for lmdb. " +
-      `Peers have caches of ${PEER_CACHE_BYTES / 2 ** 20} MiB in every row and, where they sync once per ` +
-      "call, a group commit on the user's side. Titan's value cache is off (\"not cached\"), takes " +
-      "what the row says, or, in scans, as much as the peers'. Before a row with a cache of a tenth each " +
-      "store is used for 1.5 measurements, so that the cache knows what is popular. YCSB: 64 callers, writes unsynced. " +
-      "Disk is measured once.",
+    options.isOfDefaults
+      ? ABOUT_DEFAULTS
+      : "Keys of 16 B in no order, values that do not compress, files in the page cache, figures per " +
+        "second unless said. A ratio is Titan's figure by the peer's; *best* is the fastest peer, " +
+        "*rest* the fastest but for lmdb. " +
+        `Peers have caches of ${PEER_CACHE_BYTES / 2 ** 20} MiB in every row and, where they sync once per ` +
+        "call, a group commit on the user's side. Titan's value cache is off (\"not cached\"), takes " +
+        "what the row says, or, in scans, as much as the peers'. Before a row with a cache of a tenth each " +
+        "store is used for 1.5 measurements, so that the cache knows what is popular. YCSB: 64 callers, writes unsynced. " +
+        "Disk is measured once.",
     ...DATASETS.map((dataset) => datasetTable(report, dataset)).filter((table) => table !== ""),
     notes(report),
   ];

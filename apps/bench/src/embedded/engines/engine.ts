@@ -21,8 +21,8 @@ export interface EngineSettings {
   readonly isDurable: boolean;
   /** Callers that write at once, where the best setting depends on it. */
   readonly callers: number;
-  /** Bytes for cached values, when the store has such a cache; 0 for none. Peers keep 128 MiB. */
-  readonly valueCacheBytes: number;
+  /** Of Titan's value cache: 0 for none, `undefined` for its default. Peers keep 128 MiB. */
+  readonly valueCacheBytes: number | undefined;
   /** Whether keys are to be kept in order; of Titan. */
   readonly isOrdered: boolean;
   /** Whether an image of the index is to be left; of Titan. */

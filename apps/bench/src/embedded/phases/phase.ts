@@ -30,7 +30,8 @@ export function dataBytes({ keys, valueBytes }: Job): number {
   return keys * (KEY_BYTES + valueBytes);
 }
 
-export function valueCacheBytes(job: Job, cache: ValueCache): number {
+export function valueCacheBytes(job: Job, cache: ValueCache): number | undefined {
+  if (cache === "default") return undefined;
   if (cache === "none") return 0;
   // A cache that is to hold everything needs room for its own books.
   return cache === "all" ? dataBytes(job) * 2 : Math.ceil(dataBytes(job) / 10);

@@ -29,10 +29,10 @@ export function readKeys(phase: ReadPhase): PhaseRun {
     const length = phase.keys === "missing" ? 0 : job.valueBytes;
     const run = async (seconds: number) =>
       timed(context, pick, seconds, async (keys) => {
-        const bytes = await readChunk(engine, keys);
+        const bytes = await (phase.isAwaited === true ? awaitEach : readChunk)(engine, keys);
         assertCount(bytes, keys.length * length, "bytes read");
       });
-    if (phase.cache === "all") await readAll(context, engine);
+    if (phase.cache === "all" || phase.cache === "default") await readAll(context, engine);
     const warmUp = phase.cache === "tenth" ? PART_CACHE_WARM_UP_SHARE : WARM_UP_SHARE;
     await run(job.seconds * warmUp);
     const opsPerSecond = await run(job.seconds);
@@ -107,6 +107,12 @@ async function readChunk(engine: Engine, keys: readonly string[]): Promise<numbe
   }
   if (getAsync === undefined) throw new Error("the store has no way to read");
   return readConcurrently(getAsync, keys);
+}
+
+async function awaitEach({ get }: Engine, keys: readonly string[]): Promise<number> {
+  let bytes = 0;
+  for (const key of keys) bytes += (await get?.(key))?.length ?? 0;
+  return bytes;
 }
 
 function readConcurrently(

@@ -10,6 +10,7 @@ import type { PhaseRun } from "./phase.js";
 import { runReadFloor } from "./read-floor-phase.js";
 import { readKeys, readMany } from "./read-phase.js";
 import { runRemove } from "./remove-phase.js";
+import { runClose, runRecovery } from "./restart-phase.js";
 import { runScan } from "./scan-phase.js";
 import { runSpace } from "./space-phase.js";
 
@@ -32,6 +33,10 @@ export function phaseRun(phase: Phase): PhaseRun {
       return runRemove;
     case "open":
       return runOpen;
+    case "close":
+      return runClose;
+    case "recovery":
+      return runRecovery;
     case "space":
       return runSpace;
     case "merge-latency":
