@@ -75,7 +75,11 @@ async function rewriteLog(job: Job, used: readonly number[]): Promise<void> {
     await writeKeysInUse(fileSystem, directory.path, [...used, keys.currentId]);
     await removeTree(fileSystem, next);
     const copy = await openLog(next, job);
-    await copyLog(source.logs, copy.logs).finally(() => copy.wal.close());
+    try {
+      await copyLog(source.logs, copy.logs);
+    } finally {
+      await copy.wal.close();
+    }
   } finally {
     await source.wal.close();
   }
