@@ -8,9 +8,12 @@ const CODECS = { deflate: deflateCodec, brotli: brotliCodec };
 
 export function shardOptionsOf(settings: Settings, keys: DataKeys | undefined): ShardOptions {
   const { compression } = settings;
+  // All stores that get this `cacheGroup` share one budget.
+  const cache = { valueCacheBytes: settings.cacheBytes, cacheGroup: {} };
   return {
     dataFileMaxBytes: settings.dataFileBytes,
     store: {
+      ...cache,
       encryption: keys?.storeEncryption,
       compression: compression === "none" ? undefined : { codec: CODECS[compression]() },
       mergeDeadFraction: settings.mergeDeadFraction,
