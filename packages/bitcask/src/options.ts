@@ -120,7 +120,7 @@ export interface BitcaskOptions {
   readonly ports?: OptionalPorts | undefined;
 }
 
-/** Settings that only this package's own tests change. */
+/** Settings that only this package's own tests and Titan's server change. */
 export interface InternalOptions extends BitcaskOptions {
   /** Keys from which on closing writes an image of the index: fewer are read from hints, or records,
    *  as fast. @default 16_384 */
@@ -129,6 +129,8 @@ export interface InternalOptions extends BitcaskOptions {
   readonly minSpareBytes?: number | undefined;
   /** Most keys that `take` holds at once. @default 100_000 */
   readonly maxHolds?: number | undefined;
+  /** Stores that are given the same object share their `valueCacheBytes`. @default none */
+  readonly cacheGroup?: object | undefined;
 }
 
 /** Options of one write. */
@@ -204,6 +206,7 @@ export interface ResolvedOptions extends BitcaskPorts {
   readonly maxKeydirBytes: number;
   /** `undefined`: the shared budget. */
   readonly valueCacheBytes: number | undefined;
+  readonly cacheGroup: object | undefined;
   readonly indexImage: boolean;
   readonly minImagedKeys: number;
   readonly minSpareBytes: number;
@@ -255,7 +258,7 @@ const DEFAULTS = {
 };
 
 /** Options that are objects or functions, with checks of their own. */
-const SEPARATE = new Set(["ports", "encryption", "compression", "codecs", "onEvent"]);
+const SEPARATE = new Set(["ports", "encryption", "compression", "codecs", "onEvent", "cacheGroup"]);
 
 const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
   syncIntervalMs: [1, 86_400_000],
@@ -322,6 +325,7 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
     ...resolved,
     onEvent,
     valueCacheBytes,
+    cacheGroup: options.cacheGroup,
     ...resolveEncoding(options),
     ...resolvePorts(options.ports),
   };

@@ -25,7 +25,7 @@ import { type ImageSubject, IndexImageFile } from "./open/index-image-file.js";
 import { StoreLock } from "./open/lock-file.js";
 import { recoverFiles } from "./open/recovery.js";
 import type { ResolvedOptions } from "./options.js";
-import { CacheBudget, sharedCacheBudget } from "./read/cache-budget.js";
+import { budgetOf, sharedCacheBudget } from "./read/cache-budget.js";
 import { ReadSlab } from "./read/read-slab.js";
 import { RecordReader } from "./read/record-reader.js";
 import { ValueCache } from "./read/value-cache.js";
@@ -90,8 +90,8 @@ export class Store {
     this.lock = parts.lock;
     this.image = parts.image;
     this.report = parts.report;
-    const { valueCacheBytes, verifyChecksums } = options;
-    this.cache = createCache(valueCacheBytes, keydir);
+    const { verifyChecksums } = options;
+    this.cache = createCache(options, keydir);
     this.reader = new RecordReader({
       keydir,
       files,
@@ -264,9 +264,13 @@ export class Store {
   }
 }
 
-function createCache(bytes: number | undefined, { probe }: Keydir): ValueCache | undefined {
+function createCache(options: ResolvedOptions, { probe }: Keydir): ValueCache | undefined {
+  const { valueCacheBytes: bytes, cacheGroup } = options;
   if (bytes === 0) return undefined;
-  return new ValueCache(bytes === undefined ? sharedCacheBudget() : new CacheBudget(bytes), probe);
+  return new ValueCache(
+    bytes === undefined ? sharedCacheBudget() : budgetOf(bytes, cacheGroup),
+    probe,
+  );
 }
 
 /** Opens the store in the directory at `path`. @throws BitcaskError */

@@ -89,6 +89,16 @@ export class CacheBudget {
   }
 }
 
+const groupBudgets = new WeakMap<object, CacheBudget>();
+
+/** A store's own budget, or that of its `cacheGroup`. */
+export function budgetOf(maxBytes: number, group: object | undefined): CacheBudget {
+  if (group === undefined) return new CacheBudget(maxBytes);
+  const budget = groupBudgets.get(group) ?? new CacheBudget(maxBytes, () => true);
+  groupBudgets.set(group, budget);
+  return budget;
+}
+
 /** The budget of all stores that were given no `valueCacheBytes`. */
 export function sharedCacheBudget(): CacheBudget {
   const holder = process as { [SHARED]?: CacheBudget };
