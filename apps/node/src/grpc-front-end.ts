@@ -18,7 +18,7 @@ import { raiseFeatureLevel } from "./cluster/raise-feature-level.js";
 import { randomHex } from "./cluster/random-hex.js";
 import { advertisedAddress, raftListenAddress } from "./config/cluster-addresses.js";
 import type { PlacedSettings, Settings } from "./config/settings.js";
-import { type GrpcLimits, type GrpcServer, listenGrpc } from "./grpc-server.js";
+import { type GrpcLimits, type GrpcServer, listenGrpc, type Services } from "./grpc-server.js";
 import { KvError } from "./kv/kv-error.js";
 import { ClientRates } from "./limits/client-rates.js";
 import { createQuotaService } from "./limits/quota-service.js";
@@ -94,32 +94,21 @@ export async function openGrpcFrontEnd(
   const calls = new Calls(admission, errors, access.callerOf, deps.monitor);
   const adminCalls = new Calls(clusterAdmission, errors, access.callerOf, deps.monitor);
 
-  let cluster: Cluster | undefined;
-  let admin: ClusterAdmin | undefined;
-  let introduction: Introduction | undefined;
-  let shards: ServedShards | undefined;
-  /** Clients are served once the node is part of a cluster. */
-  const opened = (): ServedShards | undefined => (cluster === undefined ? undefined : shards);
+  const late: LateParts = {};
   const stopping = new AbortController();
   const { nodeId } = identity;
-  const status = statusOf({ nodeId, settings, admission, ports, access, cluster: () => cluster });
+  const status = statusOf({
+    nodeId,
+    settings,
+    admission,
+    ports,
+    access,
+    cluster: () => late.cluster,
+  });
   const raftPort = await reservePort(raftListenAddress(settings));
   const server = await listenGrpc(
     settings.grpcAddr,
-    {
-      kv: lateService(KvServiceDefinition, () => opened()?.kv, calls),
-      backup: lateService(BackupServiceDefinition, () => opened()?.backup, calls),
-      kvExtension: lateService(KvExtensionServiceDefinition, () => opened()?.kvExtension, calls),
-      quota: createQuotaService(() => there(cluster), adminCalls),
-      pipeline: createPipelineService(opened, calls, settings.requestTimeout),
-      access: access.service(adminCalls),
-      cluster: createClusterService(
-        { status, introduction: () => there(introduction), admin: () => there(admin) },
-        adminCalls,
-      ),
-      monitoring: createMonitoringService(() => there(cluster), adminCalls),
-      health,
-    },
+    servicesOf(late, { calls, adminCalls, access, status, health, settings }),
     grpcLimitsOf(settings),
     deps.tls,
   ).catch(async (error: unknown) => {
@@ -127,7 +116,7 @@ export async function openGrpcFrontEnd(
     throw error;
   });
   const self = selfOf(settings, identity, { grpc: server.address, raft: raftPort.address });
-  introduction = introductionOf(self, identity, settings, () => cluster?.map.current);
+  late.introduction = introductionOf(self, identity, settings, () => late.cluster?.map.current);
   let leave: () => void = () => undefined;
   const left = new Promise<"left">((resolve) => {
     leave = () => resolve("left");
@@ -140,19 +129,19 @@ export async function openGrpcFrontEnd(
     status,
     left,
     leave,
-    router: () => there(shards).router,
+    router: () => there(late.shards).router,
     serveParts: (parts) => {
       access.servePeers(parts);
       serveTransfers(parts);
-      const refreshMap = async (limits: CallLimits) => there(cluster).meta.refresh(limits);
-      const raiseLevel = async () => raiseFeatureLevel(there(cluster));
-      shards = serveShards(parts, settings, { ports, calls, refreshMap, raiseLevel });
+      const refreshMap = async (limits: CallLimits) => there(late.cluster).meta.refresh(limits);
+      const raiseLevel = async () => raiseFeatureLevel(there(late.cluster));
+      late.shards = serveShards(parts, settings, { ports, calls, refreshMap, raiseLevel });
     },
     open: (joined) => {
       access.open(joined, [server.address, raftPort.address]);
-      cluster = joined;
+      late.cluster = joined;
       admission.quotas = joined.quotas;
-      admin = new ClusterAdmin(joined, stopping.signal, dialer);
+      late.admin = new ClusterAdmin(joined, stopping.signal, dialer);
     },
     stop: () => {
       access.stop();
@@ -161,6 +150,41 @@ export async function openGrpcFrontEnd(
       admission.stop(refusal);
       clusterAdmission.stop(refusal);
     },
+  };
+}
+
+/** What comes into being after the server has begun to listen. */
+interface LateParts {
+  cluster?: Cluster;
+  admin?: ClusterAdmin;
+  introduction?: Introduction;
+  shards?: ServedShards;
+}
+
+interface ServiceDeps extends Pick<GrpcFrontEnd, "status" | "health"> {
+  readonly calls: Calls;
+  readonly adminCalls: Calls;
+  readonly access: AccessControl;
+  readonly settings: Settings;
+}
+
+function servicesOf(late: LateParts, deps: ServiceDeps): Services {
+  const { calls, adminCalls, access, status, health, settings } = deps;
+  // Clients are served once the node is part of a cluster.
+  const opened = (): ServedShards | undefined => late.cluster && late.shards;
+  return {
+    kv: lateService(KvServiceDefinition, () => opened()?.kv, calls),
+    backup: lateService(BackupServiceDefinition, () => opened()?.backup, calls),
+    kvExtension: lateService(KvExtensionServiceDefinition, () => opened()?.kvExtension, calls),
+    quota: createQuotaService(() => there(late.cluster), adminCalls),
+    pipeline: createPipelineService(opened, calls, settings.requestTimeout),
+    access: access.service(adminCalls),
+    cluster: createClusterService(
+      { status, introduction: () => there(late.introduction), admin: () => there(late.admin) },
+      adminCalls,
+    ),
+    monitoring: createMonitoringService(() => there(late.cluster), adminCalls),
+    health,
   };
 }
 

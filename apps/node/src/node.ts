@@ -68,85 +68,11 @@ export async function runNode(settings: Settings, deps: NodeDeps): Promise<Runni
 
 async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<RunningNode> {
   const { logger, signal } = deps;
-  const { clock, random } = deps.ports;
-  const tls = await openTls(given, { clock, logger: logger.of("tls") });
-  opened.add(async () => tls?.close());
-  const monitoring = await openMonitoring(given, { clock, logger, tls });
-  opened.add(async () => monitoring?.close());
-  const { dialer = createDialer(tls) } = deps;
-  const entryBytes = maxEntryBytes(given);
-  const data = await openData(given, entryBytes, loggingAs("store", deps));
-  opened.add(() => data.close());
-  const { path: dataDir, directory, log, ports } = data;
-  // Read once more: only now nobody else writes there.
-  const found = await directory.read();
-  if (found?.member === undefined) directory.assertUnused(log.groupIds());
-  const identity = await knowSelf(directory, found, given.nodeId, random);
-  const others = await directory.addressesOfOthers(identity);
-  const settings = await withReachableAddress({ ...given, dataDir }, others);
-  const failure = new StoreFailure(logger);
-  const access = await AccessControl.load(settings, { clock, logger, tls, directory });
-  const front = await openGrpcFrontEnd(settings, {
-    access,
-    ports,
-    logger,
-    failure,
-    identity,
-    dialer,
-    tls,
-    monitor: monitoring?.calls,
-  });
-  opened.add(() => front.server.close(0));
-  opened.add(() => front.raftPort.release());
-  const { self } = front;
-  const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
-  tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);
-  monitoring?.watch({ nodeId: self.id, failure, health: front.health, log });
-
-  const outside = { dialer, tls, clock, random, logger: logger.of("cluster"), signal };
-  const formerCaller = () => callerFromFormerCluster(front.raftPort, outside);
-  const entryDeps = {
-    self,
-    shape: settings,
-    ...outside,
-    dialer: access.joining(dialer),
-    formerCaller,
-  };
-  const entered = await enterCluster(directory, identity, settings, entryDeps);
-  const sync = withLogSync(
-    data.logs,
-    { mode: settings.sync, intervalMs: settings.syncInterval },
-    { clock, onFailed: (error) => failure.fail(error) },
-  );
-  opened.add(() => sync.close());
-  const cluster = await openCluster(
-    {
-      self,
-      directory,
-      ...entered,
-      log: sync.logs,
-      syncLog: async () => (settings.sync === "always" ? undefined : log.sync()),
-      maxEntryBytes: entryBytes,
-      clockReading: await readClockFile(ports.fileSystem, directory.path),
-      listen: front.raftPort,
-      ...clusterSettings(settings, data),
-    },
-    {
-      ports,
-      logger: outside.logger,
-      monitoring,
-      dialer,
-      tls,
-      onParts: (parts) => {
-        serveLogLevels(parts.calls, logger.levels);
-        front.serveParts(parts);
-      },
-      onLogFailed: (error) => failure.fail(error),
-      onGroupFailed: (error) => failure.failBy(error),
-      onLeft: leaveOnce(directory, front, logger),
-    },
-  );
-  opened.add(() => cluster.close());
+  const local = await openLocalParts(given, deps, opened);
+  const { cluster, sync } = await joinCluster(local, deps, opened);
+  const { settings, data, front, failure, tls, monitoring } = local;
+  const { path: dataDir, ports } = data;
+  const { clock } = ports;
   front.open(cluster);
   monitoring?.watch({ cluster, freeBytes: () => ports.fileSystem.freeBytes(dataDir) });
   const closeLog = async (): Promise<void> => {
@@ -173,12 +99,113 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   await whenReady(cluster, clock, signal);
   front.health.set("serving");
   const addresses = { address: front.server.address, raft: front.raftPort.address };
-  const { clusterId } = entered.member;
+  const { clusterId } = cluster.map.current;
   logger.info(
-    { ...addresses, nodeId: self.id, dataDir, sync: settings.sync, clusterId, version: VERSION },
+    {
+      ...addresses,
+      nodeId: node.nodeId,
+      dataDir,
+      sync: settings.sync,
+      clusterId,
+      version: VERSION,
+    },
     "serving",
   );
   return node;
+}
+
+type LocalParts = Awaited<ReturnType<typeof openLocalParts>>;
+
+/** Opens what needs no other node: certificates, the data directory and the ports. */
+async function openLocalParts(given: Settings, deps: NodeDeps, opened: Opened) {
+  const { logger } = deps;
+  const { clock, random } = deps.ports;
+  const tls = await openTls(given, { clock, logger: logger.of("tls") });
+  opened.add(async () => tls?.close());
+  const monitoring = await openMonitoring(given, { clock, logger, tls });
+  opened.add(async () => monitoring?.close());
+  const { dialer = createDialer(tls) } = deps;
+  const data = await openData(given, maxEntryBytes(given), loggingAs("store", deps));
+  opened.add(() => data.close());
+  const { path: dataDir, directory, log, ports } = data;
+  // Read once more: only now nobody else writes there.
+  const found = await directory.read();
+  if (found?.member === undefined) directory.assertUnused(log.groupIds());
+  const identity = await knowSelf(directory, found, given.nodeId, random);
+  const others = await directory.addressesOfOthers(identity);
+  const settings = await withReachableAddress({ ...given, dataDir }, others);
+  const failure = new StoreFailure(logger);
+  const access = await AccessControl.load(settings, { clock, logger, tls, directory });
+  const front = await openGrpcFrontEnd(settings, {
+    access,
+    ports,
+    logger,
+    failure,
+    identity,
+    dialer,
+    tls,
+    monitor: monitoring?.calls,
+  });
+  opened.add(() => front.server.close(0));
+  opened.add(() => front.raftPort.release());
+  const { self } = front;
+  const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
+  tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);
+  monitoring?.watch({ nodeId: self.id, failure, health: front.health, log });
+  return { settings, data, identity, front, failure, access, dialer, tls, monitoring };
+}
+
+/** Founds, joins or rejoins the cluster, and starts the Raft groups. */
+async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, opened: Opened) {
+  const { settings, data, identity, front, failure, access, dialer, tls, monitoring } = local;
+  const { directory, log, ports } = data;
+  const { clock, random } = ports;
+  const { self } = front;
+  const outside = { dialer, tls, clock, random, logger: logger.of("cluster"), signal };
+  const formerCaller = () => callerFromFormerCluster(front.raftPort, outside);
+  const entryDeps = {
+    self,
+    shape: settings,
+    ...outside,
+    dialer: access.joining(dialer),
+    formerCaller,
+  };
+  const entered = await enterCluster(directory, identity, settings, entryDeps);
+  const sync = withLogSync(
+    data.logs,
+    { mode: settings.sync, intervalMs: settings.syncInterval },
+    { clock, onFailed: (error) => failure.fail(error) },
+  );
+  opened.add(() => sync.close());
+  const cluster = await openCluster(
+    {
+      self,
+      directory,
+      ...entered,
+      log: sync.logs,
+      syncLog: async () => (settings.sync === "always" ? undefined : log.sync()),
+      maxEntryBytes: maxEntryBytes(settings),
+      clockReading: await readClockFile(ports.fileSystem, directory.path),
+      listen: front.raftPort,
+      ...clusterSettings(settings, data),
+    },
+    {
+      ports,
+      logger: outside.logger,
+      monitoring,
+      dialer,
+      tls,
+      onParts: (parts) => {
+        serveLogLevels(parts.calls, logger.levels);
+        front.serveParts(parts);
+      },
+      onLogFailed: (error) => failure.fail(error),
+      onGroupFailed: (error) => failure.failBy(error),
+      onLeft: leaveOnce(directory, front, logger),
+    },
+  );
+  opened.add(() => cluster.close());
+  return { cluster, sync };
 }
 
 function clusterSettings(settings: Settings, { shard, keys }: NodeData) {

@@ -2,69 +2,7 @@
  * What the client asks of the outside world. Everything that is not a pure function of its input enters
  * through these interfaces, so that a test can play the clock, the dice and the network.
  */
-import type {
-  AccessServiceDefinition,
-  BatchRequest,
-  BatchResponse,
-  CloseSessionRequest,
-  CloseSessionResponse,
-  CompareAndSetRequest,
-  CompareAndSetResponse,
-  CreateKeyspaceRequest,
-  CreateKeyspaceResponse,
-  DeleteRangeRequest,
-  DeleteRangeResponse,
-  DeleteRequest,
-  DeleteResponse,
-  DropKeyspaceRequest,
-  DropKeyspaceResponse,
-  ExpireRequest,
-  ExpireResponse,
-  GetClusterMapRequest,
-  GetClusterMapResponse,
-  GetLogLevelsRequest,
-  GetLogLevelsResponse,
-  GetRequest,
-  GetResponse,
-  GetStatusRequest,
-  GetStatusResponse,
-  IncrementRequest,
-  IncrementResponse,
-  LeaveRequest,
-  LeaveResponse,
-  ListKeyspacesRequest,
-  ListKeyspacesResponse,
-  ListQuotasRequest,
-  ListQuotasResponse,
-  OpenSessionRequest,
-  OpenSessionResponse,
-  PinShardsRequest,
-  PinShardsResponse,
-  PutRequest,
-  PutResponse,
-  ReadPinRequest,
-  ReadPinResponse,
-  RenewPinsRequest,
-  RenewPinsResponse,
-  RestoreEntriesRequest,
-  RestoreEntriesResponse,
-  ScanRequest,
-  ScanResponse,
-  SetBalancerRequest,
-  SetBalancerResponse,
-  SetLogLevelRequest,
-  SetLogLevelResponse,
-  SetQuotaRequest,
-  SetQuotaResponse,
-  TakeRequest,
-  TakeResponse,
-  TransferLeaderRequest,
-  TransferLeaderResponse,
-  TxnRequest,
-  TxnResponse,
-  WatchRequest,
-  WatchResponse,
-} from "@titan/proto";
+import type { Methods, ScanRequest, ScanResponse, WatchRequest, WatchResponse } from "@titan/proto";
 
 /** Time source. Tests pass a virtual one. */
 export interface Clock {
@@ -95,44 +33,52 @@ export interface Endpoint {
   readonly address: string;
 }
 
-type AccessMethods = AccessServiceDefinition["methods"];
-type AccessCalls = {
-  [M in keyof AccessMethods]: [
-    ReturnType<AccessMethods[M]["requestType"]["decode"]>,
-    ReturnType<AccessMethods[M]["responseType"]["decode"]>,
-  ];
-};
+type Call<Name extends keyof Methods> = [
+  ReturnType<Methods[Name]["requestType"]["decode"]>,
+  ReturnType<Methods[Name]["responseType"]["decode"]>,
+];
 
 /** Request and answer of each call that has one of each. */
-export interface UnaryCalls extends AccessCalls {
-  put: [PutRequest, PutResponse];
-  get: [GetRequest, GetResponse];
-  delete: [DeleteRequest, DeleteResponse];
-  batch: [BatchRequest, BatchResponse];
-  compareAndSet: [CompareAndSetRequest, CompareAndSetResponse];
-  increment: [IncrementRequest, IncrementResponse];
-  txn: [TxnRequest, TxnResponse];
-  expire: [ExpireRequest, ExpireResponse];
-  take: [TakeRequest, TakeResponse];
-  deleteRange: [DeleteRangeRequest, DeleteRangeResponse];
-  openSession: [OpenSessionRequest, OpenSessionResponse];
-  closeSession: [CloseSessionRequest, CloseSessionResponse];
-  pinShards: [PinShardsRequest, PinShardsResponse];
-  readPin: [ReadPinRequest, ReadPinResponse];
-  renewPins: [RenewPinsRequest, RenewPinsResponse];
-  restoreEntries: [RestoreEntriesRequest, RestoreEntriesResponse];
-  getStatus: [GetStatusRequest, GetStatusResponse];
-  getClusterMap: [GetClusterMapRequest, GetClusterMapResponse];
-  getLogLevels: [GetLogLevelsRequest, GetLogLevelsResponse];
-  setLogLevel: [SetLogLevelRequest, SetLogLevelResponse];
-  leave: [LeaveRequest, LeaveResponse];
-  setBalancer: [SetBalancerRequest, SetBalancerResponse];
-  transferLeader: [TransferLeaderRequest, TransferLeaderResponse];
-  listKeyspaces: [ListKeyspacesRequest, ListKeyspacesResponse];
-  setQuota: [SetQuotaRequest, SetQuotaResponse];
-  listQuotas: [ListQuotasRequest, ListQuotasResponse];
-  createKeyspace: [CreateKeyspaceRequest, CreateKeyspaceResponse];
-  dropKeyspace: [DropKeyspaceRequest, DropKeyspaceResponse];
+export interface UnaryCalls {
+  put: Call<"put">;
+  get: Call<"get">;
+  delete: Call<"delete">;
+  batch: Call<"batch">;
+  compareAndSet: Call<"compareAndSet">;
+  increment: Call<"increment">;
+  txn: Call<"txn">;
+  expire: Call<"expire">;
+  take: Call<"take">;
+  deleteRange: Call<"deleteRange">;
+  openSession: Call<"openSession">;
+  closeSession: Call<"closeSession">;
+  pinShards: Call<"pinShards">;
+  readPin: Call<"readPin">;
+  renewPins: Call<"renewPins">;
+  restoreEntries: Call<"restoreEntries">;
+  getStatus: Call<"getStatus">;
+  getClusterMap: Call<"getClusterMap">;
+  getLogLevels: Call<"getLogLevels">;
+  setLogLevel: Call<"setLogLevel">;
+  leave: Call<"leave">;
+  setBalancer: Call<"setBalancer">;
+  transferLeader: Call<"transferLeader">;
+  listKeyspaces: Call<"listKeyspaces">;
+  setQuota: Call<"setQuota">;
+  listQuotas: Call<"listQuotas">;
+  createKeyspace: Call<"createKeyspace">;
+  dropKeyspace: Call<"dropKeyspace">;
+  whoAmI: Call<"whoAmI">;
+  getAccess: Call<"getAccess">;
+  setAccessMode: Call<"setAccessMode">;
+  changeUser: Call<"changeUser">;
+  deleteUser: Call<"deleteUser">;
+  changeRole: Call<"changeRole">;
+  deleteRole: Call<"deleteRole">;
+  addToken: Call<"addToken">;
+  revokeToken: Call<"revokeToken">;
+  exportAccess: Call<"exportAccess">;
+  importAccess: Call<"importAccess">;
 }
 
 /**
