@@ -8,7 +8,7 @@ import { jsonBytes } from "./json-bytes.js";
 import { accessJson } from "./render-access.js";
 import type { Renderer, Rendering } from "./rendering.js";
 import type { ByteEntry, ByteKeyEntry, Report } from "./report.js";
-import type { StatusAnswer, StatusLook } from "./server-report.js";
+import type { ServerReport, StatusAnswer, StatusLook } from "./server-report.js";
 
 export const jsonRenderer: Renderer = {
   report(report: Report): Rendering {
@@ -105,6 +105,32 @@ function toJson(report: Exclude<Report, StatusLook>): object | undefined {
       return { type: report.event.type, ...jsonEntry(report.event), shard: report.event.shard };
     case "watched-to":
       return { type: "progress", position: report.position };
+    case "bench-ended":
+      return benchJson(report.result);
+    case "transacted": {
+      const { succeeded, revision, operationCount } = report;
+      return { succeeded, operations: operationCount, revision };
+    }
+    case "backup-summary":
+      return report.fields;
+    case "lock-not-released":
+      return { released: false, key: jsonBytes(report.key), error: report.failure };
+    case "status":
+    case "no-status":
+    case "members":
+    case "log-levels":
+    case "shards":
+    case "quotas":
+    case "keyspaces":
+    case "diagnosed":
+    case "access":
+    case "ordered":
+      return serverJson(report);
+  }
+}
+
+function serverJson(report: Exclude<ServerReport, StatusLook>): object | undefined {
+  switch (report.kind) {
     case "status":
     case "no-status":
       return answerJson(report);
@@ -122,18 +148,9 @@ function toJson(report: Exclude<Report, StatusLook>): object | undefined {
       const { findings, counts } = report.diagnosis;
       return { healthy: counts.problem === 0, counts, findings };
     }
-    case "bench-ended":
-      return benchJson(report.result);
-    case "transacted": {
-      const { succeeded, revision, operationCount } = report;
-      return { succeeded, operations: operationCount, revision };
-    }
     case "access":
       return accessJson(report);
-    case "backup-summary":
     case "ordered":
       return report.fields;
-    case "lock-not-released":
-      return { released: false, key: jsonBytes(report.key), error: report.failure };
   }
 }

@@ -25,9 +25,7 @@ function renderReport(report: Report, style: TextStyle): Rendering {
     case "stored":
       return ok(`Stored key ${name(report.key)}`);
     case "value":
-      return style.audience === "shell"
-        ? { out: `Value: ${valueText(report.entry.value, style).text}\n` }
-        : commandValue(report.entry.value, report.raw, style);
+      return renderValue(report.entry.value, report.raw, style);
     case "missing":
     case "missing-in-txn":
       return remark(`Key ${name(report.key)} not found`);
@@ -115,7 +113,8 @@ function valueText(value: Uint8Array, style: TextStyle): { text: string; isExact
 }
 
 /** A pipe gets the bytes and nothing else; a terminal gets text that ends in a line break. */
-function commandValue(value: Uint8Array, raw: boolean, style: TextStyle): Rendering {
+function renderValue(value: Uint8Array, raw: boolean, style: TextStyle): Rendering {
+  if (style.audience === "shell") return { out: `Value: ${valueText(value, style).text}\n` };
   if (raw) return { out: value };
   if (style.encodings.value !== "utf8")
     return { out: `${printable(value, style.encodings.value)}\n` };

@@ -160,15 +160,7 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
   const { clock, random } = ports;
   const self = init.member.number;
   const map = new MapSource(init.map);
-  const network = new PeerNetwork({
-    nodeNumber: self,
-    clock,
-    random,
-    logger: loggerOf(logger, "peer"),
-    monitor: deps.monitoring?.calls,
-    mayTrace: () => featureLevelOf(map.current) >= OPERATIONS_LEVEL,
-    transport: deps.transport?.(self) ?? tcpTransport(init, deps),
-  });
+  const network = peerNetwork(init, deps, map);
   const addresses = new PeerAddresses(self, network.transport, logger);
   addresses.take(map.current);
   map.onChange((next) => addresses.take(next));
@@ -226,6 +218,20 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
   });
   const clocks = { clusterClock, wallClocks };
   return { self, map, network, addresses, finder, ...clocks, replicas, reports, keyMemory, quotas };
+}
+
+function peerNetwork(init: OpenClusterInit, deps: OpenClusterDeps, map: MapSource): PeerNetwork {
+  const { clock, random } = deps.ports;
+  const self = init.member.number;
+  return new PeerNetwork({
+    nodeNumber: self,
+    clock,
+    random,
+    logger: loggerOf(deps.logger, "peer"),
+    monitor: deps.monitoring?.calls,
+    mayTrace: () => featureLevelOf(map.current) >= OPERATIONS_LEVEL,
+    transport: deps.transport?.(self) ?? tcpTransport(init, deps),
+  });
 }
 
 /** What this node tells the others of its own state. */
