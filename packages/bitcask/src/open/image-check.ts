@@ -2,12 +2,13 @@ import { crc32 } from "node:zlib";
 import { turnOfEventLoop } from "@titan/platform";
 import type { ReadableFile } from "../encryption/sealed-file.js";
 import { crc32Joiner } from "../format/crc32.js";
+import { bytesOf } from "../keydir/table-image.js";
 import type { Clock } from "../ports.js";
 
 /** Of one read: small pieces are read together. */
 const RUN_BYTES = 512 * 1024;
 /** The event loop turns after so many runs; a turn after each one slows opening down. */
-const RUNS_PER_TURN = 4;
+const RUNS_PER_TURN = 8;
 /** Making a joiner costs as much as summing so many pieces. */
 const LEAST_JOINED_PIECES = 32;
 /** As long as durable writes may hold up the event loop. From the page cache a run takes 1 ms at the most. */
@@ -35,14 +36,14 @@ export async function checkPieces(
   clock: Clock,
   onProgress: (checkedBytes: number) => void,
 ): Promise<string | undefined> {
-  const largest = sizes.reduce((most, size) => Math.max(most, size), 0);
-  const buffer = new Uint8Array(Math.max(RUN_BYTES, largest));
+  let buffer = new Uint8Array(RUN_BYTES);
   const isSound = runChecker();
   let isCached = true;
   let checked = 0;
   let piece = 0;
   for (let runs = 0; piece < sizes.length; runs++) {
     const run = runFrom(sizes, piece);
+    if (run.bytes > buffer.length) buffer = new Uint8Array(run.bytes);
     const bytes = buffer.subarray(0, run.bytes);
     const startedAt = clock.monotonicMs();
     const count = isCached
@@ -65,7 +66,7 @@ function runChecker(): (bytes: Uint8Array, sizes: Float64Array, sums: Float64Arr
   let joiner: { readonly size: number; readonly join: (sums: Float64Array) => number } | undefined;
   return (bytes, sizes, sums) => {
     const size = sizes[0] as number;
-    if (sizes.length >= LEAST_JOINED_PIECES && sizes.every((other) => other === size)) {
+    if (sizes.length >= LEAST_JOINED_PIECES && areEqual(sizes)) {
       if (joiner?.size !== size) joiner = { size, join: crc32Joiner(size) };
       return crc32(bytes) === joiner.join(sums);
     }
@@ -77,6 +78,11 @@ function runChecker(): (bytes: Uint8Array, sizes: Float64Array, sums: Float64Arr
   };
 }
 
+/** Compared natively: this code runs once, before it is compiled, and loops are slow then. */
+function areEqual(sizes: Float64Array): boolean {
+  return Buffer.compare(bytesOf(sizes, sizes.length - 1), bytesOf(sizes.subarray(1))) === 0;
+}
+
 /** As many pieces as fit {@link RUN_BYTES}, one at least. */
 function runFrom(
   sizes: Float64Array,
@@ -84,6 +90,9 @@ function runFrom(
 ): { readonly end: number; readonly bytes: number } {
   let end = from + 1;
   let bytes = sizes[from] as number;
+  const like = sizes.subarray(from, from + Math.floor(RUN_BYTES / bytes));
+  if (like.length > 1 && areEqual(like))
+    return { end: from + like.length, bytes: like.length * bytes };
   while (end < sizes.length && bytes + (sizes[end] as number) <= RUN_BYTES) {
     bytes += sizes[end++] as number;
   }
