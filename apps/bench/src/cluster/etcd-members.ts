@@ -59,6 +59,10 @@ export class EtcdMembers {
     }));
   }
 
+  get pids(): readonly number[] {
+    return [...this.#children.values()].flatMap(({ pid }) => pid ?? []);
+  }
+
   startMember(name: string): void {
     const at = NAMES.indexOf(name);
     const scheme = this.#tls === undefined ? "http" : "https";

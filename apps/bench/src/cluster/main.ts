@@ -2,7 +2,7 @@
  * Three nodes of Titan beside three of etcd, each a process on this machine with its defaults, asked in turn by the
  * same kind of client; and what faults and moves cost. Each part writes its own section of docs/benchmarks.md.
  *
- *   pnpm --filter @titan/bench bench:cluster [--parts unary,client,open-loop,capacity,failover,restart,transfer,move,idle,watches] [--rounds 3]
+ *   pnpm --filter @titan/bench bench:cluster [--parts unary,client,cost,cores,open-loop,capacity,failover,restart,transfer,move,idle,watches] [--rounds 3]
  *     [--seconds 1] [--trials 20] [--directory /tmp] [--no-etcd] [--dry]
  */
 import { mkdtemp, rm } from "node:fs/promises";
@@ -12,6 +12,8 @@ import { parseArgs } from "node:util";
 import { circumstances, writeSection } from "../report.js";
 import { capacityPart } from "./capacity-part.js";
 import { clientPart } from "./client-part.js";
+import { coresPart } from "./cores-part.js";
+import { costPart } from "./cost-part.js";
 import { etcdVersion } from "./etcd-members.js";
 import { failoverPart } from "./failover-part.js";
 import { idlePart } from "./idle-part.js";
@@ -27,6 +29,8 @@ import { watchesPart } from "./watches-part.js";
 const PARTS: Readonly<Record<string, Part>> = {
   unary: unaryPart,
   client: clientPart,
+  cost: costPart,
+  cores: coresPart,
   "open-loop": openLoopPart,
   capacity: capacityPart,
   failover: failoverPart,

@@ -30,11 +30,11 @@ export class TitanNodes {
   readonly #channels: Channel[] = [];
   readonly #nodes: TitanNode[] = [];
 
-  static async start(directory: string, args: readonly string[]): Promise<TitanNodes> {
+  static async start(directory: string, args: readonly string[], count = 3): Promise<TitanNodes> {
     const cluster = await ProcessCluster.start({
       script: SCRIPT,
       directory,
-      nodes: 3,
+      nodes: count,
       args: ["--log-level", "info", ...args],
     });
     const nodes = new TitanNodes(cluster);
