@@ -1,0 +1,205 @@
+/** Causes the failures that the runbooks of docs/operating.md mend, and checks their outcomes. */
+import assert from "node:assert/strict";
+import { X509Certificate } from "node:crypto";
+import { once } from "node:events";
+import { readdirSync, readFileSync, rmSync, statfsSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "node:tls";
+import { TitanClient } from "@titan/client";
+import { readBackup } from "@titan/client/backup";
+import { installRelease } from "../test/releases/install-release.mjs";
+import {
+  allServing,
+  endNode,
+  folder,
+  mountDisk,
+  NETWORK,
+  nodes,
+  start,
+  startNode,
+  stopNodes,
+  until,
+  untilSaid,
+} from "./manual-machines.mjs";
+
+const MIB = 1024 * 1024;
+const MACHINES = [1, 2, 3].map((number) => NETWORK + number);
+const [FIRST] = MACHINES;
+const SMALL_DISKS = MACHINES.slice(0, 2);
+const CA_FILE = join(folder, "certs", "ca.crt");
+
+let credentials = { tls: { caFile: CA_FILE }, tokenFile: join(folder, "admin.token") };
+let oldServer;
+/** What the cluster has acknowledged. Each key is its own value. */
+const written = new Set();
+
+async function ask(machine, call, options = {}) {
+  const endpoints = [`${machine}:7420`];
+  const client = new TitanClient({
+    endpoints,
+    discovery: false,
+    timeoutMs: 60_000,
+    ...credentials,
+    ...options,
+  });
+  try {
+    return await call(client);
+  } finally {
+    await client.close();
+  }
+}
+
+/** @returns why the first node refuses a call, or "OK" */
+function answerTo(call, options = {}) {
+  return ask(FIRST, call, { ...options, retry: { maxAttempts: 1 } }).then(
+    () => "OK",
+    (error) => error.reason,
+  );
+}
+
+async function writeMore() {
+  const keys = Array.from({ length: 100 }, (_, at) => `data/${written.size + at}`);
+  await ask(FIRST, (client) => Promise.all(keys.map((key) => client.put(key, key))));
+  for (const key of keys) written.add(key);
+}
+
+async function assertComplete(entries) {
+  const found = new Set();
+  for await (const entry of entries) {
+    const [key, value] = [entry.key, entry.value].map((part) => Buffer.from(part).toString());
+    if (key === value) found.add(key);
+  }
+  assert.deepEqual(found, written);
+}
+
+/** The cluster takes writes, and each node serves all that was ever written. */
+async function assertServing() {
+  await writeMore();
+  for (const machine of MACHINES) await ask(machine, (client) => assertComplete(client.scan()));
+}
+
+async function assertServingUsersOnly() {
+  await assertServing();
+  const answer = await answerTo((client) => client.get("greeting"), { tokenFile: undefined });
+  assert.equal(answer, "UNAUTHENTICATED");
+}
+
+function wipe(machine) {
+  const disk = join(folder, machine);
+  for (const file of readdirSync(disk)) rmSync(join(disk, file), { recursive: true });
+}
+
+async function destroy(machine) {
+  await endNode(machine, "SIGKILL");
+  wipe(machine);
+}
+
+async function loseMajority(...machines) {
+  await Promise.all(machines.map(destroy));
+  // An operator arrives after the survivor has stopped trusting ordinary tokens.
+  const read = (client) => client.get("greeting", { consistency: "stale" });
+  await until(async () => (await answerTo(read)) === "NOT_SERVING");
+}
+
+/** Any node may lead the shard that is written next, so each has to know. */
+async function untilDisksFull(count) {
+  const isFull = ({ troubles = [] }) => troubles.some((trouble) => trouble.includes("disk"));
+  for (const machine of MACHINES) {
+    await until(async () => {
+      const { nodes: all } = (await ask(machine, (client) => client.status())).cluster;
+      const answering = all.filter(({ reachable, state }) => reachable && state !== "left");
+      return answering.length === MACHINES.length && answering.filter(isFull).length === count;
+    });
+  }
+}
+
+async function fillDisks(...machines) {
+  assert.deepEqual(machines, SMALL_DISKS);
+  await ask(FIRST, (client) => client.put("cache/page", "old"));
+  for (const machine of machines) {
+    const { bavail, bsize } = statfsSync(join(folder, machine));
+    writeFileSync(join(folder, machine, "ballast"), Buffer.alloc(bavail * bsize - 200 * MIB));
+  }
+  await untilDisksFull(machines.length);
+}
+
+async function freeDisks() {
+  assert.equal(await ask(FIRST, (client) => client.get("cache/page")), undefined);
+  for (const machine of SMALL_DISKS) rmSync(join(folder, machine, "ballast"));
+  await untilDisksFull(0);
+}
+
+async function assertReplaced() {
+  const { cluster } = await ask(FIRST, (client) => client.status());
+  const members = cluster.nodes.filter(({ state }) => state !== "left");
+  assert.deepEqual(members.map(({ nodeId }) => nodeId).join(), "n1,n2,n4");
+  await assertServing();
+}
+
+async function assertRenewed() {
+  for (const [host, node] of nodes) {
+    await untilSaid(node, /reloaded the TLS files/);
+    const socket = connect({ host, port: 7420, ca: readFileSync(CA_FILE), ALPNProtocols: ["h2"] });
+    await once(socket, "secureConnect");
+    const issued = new X509Certificate(readFileSync(join(folder, host, "node.crt")));
+    assert.equal(socket.getPeerCertificate().fingerprint256, issued.fingerprint256);
+    socket.destroy();
+  }
+  await assertServing();
+}
+
+async function assertRescued() {
+  for (const name of ["rescue", "rescue-2"]) await assertComplete(readBackup(join(folder, name)));
+}
+
+/** The first release does not take the addresses to listen on from `--peers`. */
+function oldNode(machine) {
+  return `"${oldServer}" --grpc-addr ${machine}:7420 --raft-addr ${machine}:7421`;
+}
+
+async function startRelease(release, profile) {
+  await stopNodes();
+  oldServer = installRelease(release, join(folder, release)).server;
+  for (const [at, machine] of MACHINES.entries()) {
+    wipe(machine);
+    startNode(machine, `${oldNode(machine)} --node-id n${at + 1} --peers $PEERS`, profile);
+  }
+  await allServing();
+  credentials = {};
+  written.clear();
+  await writeMore();
+}
+
+async function assertUpgraded() {
+  await assertComplete(readBackup(join(folder, "upgraded")));
+  await assertServing();
+  await stopNodes();
+  const old = start(`${oldNode(FIRST)} || true`, { machine: FIRST });
+  assert.match(await old.ended, /run a newer titan-node/);
+}
+
+/** @returns steps for the runbooks' comments, and by section its check or why it cannot run */
+export function prepareRunbooks(nodeProfile) {
+  // Replicas move one after the other, so fewer shards save time.
+  nodeProfile.push("export TITAN_SHARDS=4");
+  const hasDisks = SMALL_DISKS.every((machine) => mountDisk(machine, 400 * MIB));
+  return {
+    events: [
+      [/^# the node on (\S+) has died$/, destroy],
+      [/^# the nodes on (\S+) and (\S+) are lost for good$/, loseMajority],
+      [/^# the disks of (\S+) and (\S+) have filled up$/, fillDisks],
+      [/^# the disks have room again$/, freeDisks],
+      [/^# .* run a cluster of release (\w+)$/, (release) => startRelease(release, nodeProfile)],
+    ],
+    outcomes: new Map([
+      ["Prepare", assertServingUsersOnly],
+      ["Lost node", assertReplaced],
+      ["Full disk", assertServing],
+      ["Certificates", assertRenewed],
+      ["Lost majority", assertRescued],
+      ["Restore", assertServingUsersOnly],
+      ["Upgrade", assertUpgraded],
+    ]),
+    skipped: new Map(hasDisks ? [] : [["Full disk", "mounting a tmpfs is not allowed here"]]),
+  };
+}
