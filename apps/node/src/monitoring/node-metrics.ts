@@ -84,7 +84,7 @@ function declareDisk(add: Sampler<Watched>, disk: DiskSpace, reserveBytes: numbe
   add.one("titan_disk_reserve_bytes", "The watermark, --min-free-bytes.", () => reserveBytes);
   add.one(
     "titan_disk_full",
-    "1 while writes are refused for lack of space.",
+    "1 while this node is short of disk space.",
     ({ cluster }) => cluster?.host.status().isShortOfSpace,
   );
 }

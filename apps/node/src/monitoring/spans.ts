@@ -94,7 +94,8 @@ export class OpenSpan {
   /** Only the code of an error is recorded, because its message may quote a key. */
   end(atMs: number, code: string, attributes: Attributes): void {
     this.#span.setAttributes(attributes);
-    if (code !== "OK") {
+    // Every watch ends by being cancelled, which is no failure of the node.
+    if (code !== "OK" && code !== "CANCELLED") {
       this.#span.setAttribute("error.type", code).setStatus({ code: SpanStatusCode.ERROR });
     }
     this.#span.end(this.#originMs + atMs);

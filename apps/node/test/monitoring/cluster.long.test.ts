@@ -1,4 +1,4 @@
-import { trace } from "@opentelemetry/api";
+import { SpanStatusCode, trace } from "@opentelemetry/api";
 import {
   AlwaysOffSampler,
   BasicTracerProvider,
@@ -77,7 +77,7 @@ test.each([true, false])(
       count(/^put > titan.put > peer.call > titan.peer.propose > raft.propose > store.apply$/),
     ).toBe(2);
     expect(count(/^get > titan.get > .*store.read$/)).toBe(2);
-    await expect.poll(() => count(/^titan.scan > .*store.read$/), PATIENT).toBe(1);
+    await expect.poll(() => count(/^scan > titan.scan > .*store.read$/), PATIENT).toBe(1);
     const attributes = exporter.getFinishedSpans().map((span) => span.attributes);
     expect(JSON.stringify([attributes, lines, await scrape()])).not.toContain("secret-");
   },
@@ -111,6 +111,23 @@ test("calls are counted by method and code, and watches while they are open", as
   expect(page).toContain('titan_call_duration_seconds_count{method="increment"} 2\n');
   expect(page).toMatch(/^titan_log_write_duration_seconds_count [1-9]/m);
   expect(page).toMatch(/^titan_disk_free_bytes [1-9]/m);
+});
+
+test("a watch is traced from the SDK, and leaving it is no error", async () => {
+  await using client = new TitanClient({ ...viaFollower(), interceptors: [openTelemetry()] });
+  await using watch = client.watch({ key: "watched" });
+  await watch.next();
+  await watch.return?.();
+  await expect.poll(paths, PATIENT).toContain("watch > titan.watch");
+  const spans = exporter.getFinishedSpans().filter(({ name }) => name.endsWith("watch"));
+  expect(spans.map(({ status }) => status.code)).not.toContain(SpanStatusCode.ERROR);
+});
+
+test("a scan that fails says so in its span", async () => {
+  await using client = new TitanClient({ ...viaFollower(), interceptors: [openTelemetry()] });
+  await expect(client.keyspace("missing").keys().next()).rejects.toThrow("missing");
+  const span = exporter.getFinishedSpans().find(({ name }) => name === "scan missing");
+  expect(span?.status.code).toBe(SpanStatusCode.ERROR);
 });
 
 test("a quota is reported with its use", async () => {

@@ -18,6 +18,7 @@ import {
 import { isError, reasonOf } from "@titan/platform";
 import { isClientError } from "../errors.js";
 import type { CallSummary, InterceptedCall, Interceptor } from "../interceptors.js";
+import type { StreamCall, StreamTracer } from "../stream-tracing.js";
 
 export interface OpenTelemetryOptions {
   /** @default the global provider's, named `@titan/client` */
@@ -33,7 +34,8 @@ const BOUNDARIES = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
 /**
  * An interceptor that makes a span of each call, a child of the active one, and counts its duration in
  * `db.client.operation.duration`. Keys and values are not recorded. Nodes that run with
- * `--tracing` continue the trace.
+ * `--tracing` continue the trace. A scan or watch has one span for as long as it is open, and no
+ * duration in the histogram.
  * `new TitanClient({ interceptors: [openTelemetry()] })`
  */
 export function openTelemetry(options: OpenTelemetryOptions = {}): Interceptor {
@@ -44,11 +46,10 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): Interceptor {
     description: "Duration of calls, retries included",
     advice: { explicitBucketBoundaries: BOUNDARIES },
   });
-  return async (call, next) => {
+  const interceptor: Interceptor = async (call, next) => {
     const attributes = attributesOf(call);
-    const name = call.keyspace === undefined ? call.method : `${call.method} ${call.keyspace}`;
     const startedMs = performance.now();
-    const span = tracer.startSpan(name, { kind: SpanKind.CLIENT, attributes });
+    const span = tracer.startSpan(nameOf(call), { kind: SpanKind.CLIENT, attributes });
     call.traceparent = traceparentOf(span);
     let found: Attributes = {};
     try {
@@ -63,6 +64,29 @@ export function openTelemetry(options: OpenTelemetryOptions = {}): Interceptor {
       duration.record((performance.now() - startedMs) / 1_000, { ...attributes, ...found });
     }
   };
+  return Object.assign(interceptor, streamTracer(tracer));
+}
+
+function streamTracer(tracer: Tracer): StreamTracer {
+  return {
+    async *traceStream(call, open) {
+      const attributes = attributesOf(call);
+      const span = tracer.startSpan(nameOf(call), { kind: SpanKind.CLIENT, attributes });
+      try {
+        return yield* open(traceparentOf(span));
+      } catch (error) {
+        // These are the ordinary ways to end a watch.
+        if (!["CLIENT_ABORTED", "CLIENT_CLOSED"].includes(typeOf(error))) failed(span, error);
+        throw error;
+      } finally {
+        span.end();
+      }
+    },
+  };
+}
+
+function nameOf({ method, keyspace }: InterceptedCall | StreamCall): string {
+  return keyspace === undefined ? method : `${method} ${keyspace}`;
 }
 
 /** Also sent for a span that is not sampled, so that the nodes follow that decision. */
@@ -73,7 +97,7 @@ function traceparentOf(span: Span): string | undefined {
   return `00-${context.traceId}-${context.spanId}-0${context.traceFlags & TraceFlags.SAMPLED}`;
 }
 
-function attributesOf({ method, keyspace }: InterceptedCall): Attributes {
+function attributesOf({ method, keyspace }: InterceptedCall | StreamCall): Attributes {
   const attributes: Attributes = { "db.system.name": "titan", "db.operation.name": method };
   if (keyspace !== undefined) attributes["db.namespace"] = keyspace;
   return attributes;
