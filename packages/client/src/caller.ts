@@ -58,7 +58,7 @@ export class Caller {
   private closing: Promise<void> | undefined;
 
   constructor(
-    private readonly options: ResolvedOptions,
+    readonly options: ResolvedOptions,
     ports: ClientPorts,
   ) {
     const { retry } = options;

@@ -203,7 +203,8 @@ class GrpcConnection implements Connection {
     this.rpc = Object.assign({}, ...clients) as Rpc;
     const pipelines = createClient(PipelineServiceDefinition, channel);
     this.stream = {
-      open: (requests, signal) => this.frames((call) => pipelines.pipeline(requests, call), signal),
+      open: (requests, signal) =>
+        this.frames(requests, (call) => pipelines.pipeline(requests, call), signal),
     };
   }
 
@@ -279,6 +280,7 @@ class GrpcConnection implements Connection {
    *   so thousands of watches spread over connections, each of which has room for its streams and survives their end
    */
   private async *frames<Frame>(
+    request: object,
     open: (options: CallOptions) => AsyncIterable<Frame>,
     signal: AbortSignal,
     isEndless = false,
@@ -292,6 +294,8 @@ class GrpcConnection implements Connection {
         trailer = received;
       },
     };
+    const traceparent = traceparentOf(request);
+    if (traceparent !== undefined) options.metadata.set("traceparent", traceparent);
     const authorization = this.credentials.addTo(options.metadata);
     let isOver = false;
     const end = (isCut: boolean): void => {
@@ -327,11 +331,11 @@ class GrpcConnection implements Connection {
   }
 
   scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
-    return this.frames((options) => this.rpc.scan(request, options), signal);
+    return this.frames(request, (options) => this.rpc.scan(request, options), signal);
   }
 
   watch(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchResponse, void> {
-    return this.frames((options) => this.rpc.watch(request, options), signal, true);
+    return this.frames(request, (options) => this.rpc.watch(request, options), signal, true);
   }
 
   isUp(): boolean {

@@ -16,6 +16,7 @@ import type { Route } from "./endpoint-pool.js";
 import { ClientError } from "./errors.js";
 import { RpcFailure } from "./ports.js";
 import type { CallOptions } from "./requests.js";
+import { tracedStream } from "./stream-tracing.js";
 
 const UNAVAILABLE = 14;
 /** Milliseconds that a server may take to end a stream behind its last page. */
@@ -52,7 +53,9 @@ export class Scanner {
       if (this.open >= this.maxConcurrent) throw this.tooMany();
       this.open += 1;
       try {
-        yield* new ScanRun(this.caller, scope, request).pages();
+        yield* tracedStream(this.caller.options.interceptors, "scan", request, (traced) =>
+          new ScanRun(this.caller, scope, traced).pages(),
+        );
       } finally {
         this.open -= 1;
       }

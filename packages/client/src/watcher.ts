@@ -13,6 +13,7 @@ import type { CallScope } from "./call-scope.js";
 import { type Caller, READ } from "./caller.js";
 import { ClientError, type ClientErrorCode, isClientError } from "./errors.js";
 import type { HistoryPlaces } from "./history-places.js";
+import { tracedStream } from "./stream-tracing.js";
 
 /** Changes, in order within each shard, or only how far all has been told. */
 export interface ChangeGroup {
@@ -95,7 +96,9 @@ export class Watcher {
     bounds: WatchBounds,
   ): AsyncGenerator<ChangeGroup, never> {
     const { caller, beginnings } = this;
-    return new WatchRun(caller, request, places, { ...bounds, beginnings }).groups();
+    return tracedStream(caller.options.interceptors, "watch", request, (traced) =>
+      new WatchRun(caller, traced, places, { ...bounds, beginnings }).groups(),
+    );
   }
 
   /**

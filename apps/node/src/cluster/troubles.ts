@@ -13,7 +13,7 @@ export function troublesOf(
   const troubles: string[] = [];
   if (host?.isShortOfSpace === true) {
     troubles.push(
-      "its disk is full to the reserve (--min-free-bytes): writes are refused, but deletes",
+      "its disk is full to the reserve (--min-free-bytes): reads and deletes still work",
     );
   } else if (host?.isFit === false) {
     troubles.push("its disk takes long to write, so it leads only where nobody else does");
