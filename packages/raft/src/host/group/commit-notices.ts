@@ -1,9 +1,9 @@
 /**
  * Holds back the two messages that nobody usually waits for: a leader's append without entries,
  * which only announces the commit index, and a follower's repeated acknowledgement, which answers
- * it. The group's next message to that peer replaces the held one or takes it along. Otherwise it
- * is sent after `commitNoticeDelayMs`. To the protocol this is a network that delays or loses a
- * message, so safety does not depend on anything here.
+ * it. The group's next message to that peer replaces the held one or takes it along. A notice
+ * waits for `commitNoticeDelayMs` at most. To the protocol this is a network that delays or loses
+ * a message, so safety does not depend on anything here.
  *
  * A follower where somebody does wait for commits says so with a `notice-request` in every tick,
  * and is then notified at once.
@@ -46,7 +46,8 @@ export class CommitNotices {
     if (held !== undefined && held.type !== message.type) this.#deps.send(held);
     if (this.#canWait(message)) {
       this.#held.set(message.to, message);
-      this.#deps.flushLater();
+      // An acknowledgement leaves with the answer to the next heartbeat at the latest.
+      if (message.type === "append-request") this.#deps.flushLater();
       return;
     }
     if (held !== undefined) this.#held.set(message.to, undefined);
