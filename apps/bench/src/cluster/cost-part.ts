@@ -22,7 +22,7 @@ const LOADS: readonly Load[] = [
   { callers: 1024 },
 ];
 /** Until then, compiling takes much of a node's processor time. */
-const WARM_UP_SECONDS = 15;
+const WARM_UP_PUTS = 150_000;
 
 interface Store {
   readonly pids: readonly number[];
@@ -45,7 +45,10 @@ export const costPart: Part = async (options) => {
     };
     const theirs = etcd && etcdStore(etcd, directory);
     await theirs?.put(64, 1);
-    await ours.put(64, WARM_UP_SECONDS);
+    for (let puts = 0; puts < WARM_UP_PUTS; ) {
+      puts += await ours.put(1, 0.5);
+      puts += await ours.put(64, 1);
+    }
     const rows: string[][] = [];
     for (const load of LOADS) {
       rows.push(await compare(ours, theirs, load, options));
@@ -61,7 +64,7 @@ export const costPart: Part = async (options) => {
       "Titan's most frequent",
     ];
     return `What one put costs the three servers together, heartbeats included and clients not; etcd by its Go
-client. Processor time is the median of the rounds, after ${WARM_UP_SECONDS} s of warming up. System calls are
+client. Processor time is the median of the rounds, after ${WARM_UP_PUTS} puts to warm up. System calls are
 counted in a further round by strace, which slows the servers.
 
 ${table(head, rows)}`;
