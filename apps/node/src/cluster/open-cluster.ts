@@ -117,7 +117,7 @@ const LEAST_FRAME_BYTES = 32 * MIB;
 /** What a frame may hold beside the largest entry. */
 const FRAME_ROOM_BYTES = MIB;
 /** How much later a follower that nobody reads from or watches may apply a write. */
-const COMMIT_NOTICE_DELAY_MS = 20;
+const COMMIT_NOTICE_DELAY_MS = 50;
 
 /** What comes into being one after the other, while others hold on to it already. */
 interface Late {
