@@ -1,6 +1,7 @@
 /** Writes to a cluster and records each acknowledged write, to know its state at any revision. */
 import assert from "node:assert/strict";
 import { randomBytes, randomInt } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import type { BackupManifest } from "@titan/client/backup";
 
@@ -42,13 +43,20 @@ export class Ledger {
     await Promise.all(Array.from({ length: 8 }, fillGroups));
   }
 
-  /** Overwrites, adds and deletes three keys at a time, as fast as it can, while `work` runs. */
-  async underLoad<Result>(writers: number, work: () => Promise<Result>): Promise<Result> {
+  /**
+   * Overwrites, adds and deletes three keys at a time while `work` runs.
+   * @param rate batches per second of all writers together, at most
+   */
+  async underLoad<Result>(
+    writers: number,
+    work: () => Promise<Result>,
+    rate = Number.POSITIVE_INFINITY,
+  ): Promise<Result> {
     const state = { isOver: false };
     const write = async () => {
       while (!state.isOver) {
         const keys = keysOf(randomInt(this.#groups), randomInt(GROUP_KEYS + 8), 3);
-        await this.#write(keys, randomInt(8) === 0);
+        await Promise.all([this.#write(keys, randomInt(8) === 0), sleep((1000 * writers) / rate)]);
       }
     };
     const load = Promise.all(Array.from({ length: writers }, write));
@@ -97,7 +105,7 @@ export class Ledger {
   }
 
   #value(version: number, index: number): Buffer {
-    const start = ((version * GROUP_KEYS + index) * 4099) % NOISE_BYTES;
+    const start = ((version * GROUP_KEYS + index) * (this.#valueBytes + 3)) % NOISE_BYTES;
     return this.#noise.subarray(start, start + this.#valueBytes);
   }
 

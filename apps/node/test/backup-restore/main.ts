@@ -8,6 +8,7 @@ import { randomBytes } from "node:crypto";
 import { stat } from "node:fs/promises";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { setFlagsFromString } from "node:v8";
 import { TitanClient } from "@titan/client";
 import { backup, readBackup, restore } from "@titan/client/backup";
 import { ProcessCluster, waitUntil, withTemporaryDirectory } from "@titan/testkit";
@@ -18,8 +19,12 @@ const { values: flags } = parseArgs({
     megabytes: { type: "string", default: "1024" },
     "value-bytes": { type: "string", default: "4096" },
     writers: { type: "string", default: "16" },
+    rate: { type: "string", default: "100" },
   },
 });
+
+// With a small heap and many large buffers, Node 20 would run a full collection every few pages.
+setFlagsFromString("--heap-growing-percent=300");
 
 const MIB = 1024 * 1024;
 const timeoutMs = 120_000;
@@ -77,11 +82,12 @@ async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [str
     );
     return manifest;
   };
-  return await ledger.underLoad(Number(flags.writers), async () => ({
+  const takeBoth = async () => ({
     ledger,
     full: await take("full backup", paths[0]),
     incremental: await take("incremental backup", paths[1], paths[0]),
-  }));
+  });
+  return await ledger.underLoad(Number(flags.writers), takeBoth, Number(flags.rate));
 }
 
 await withTemporaryDirectory("titan-backups", async (directory) => {
