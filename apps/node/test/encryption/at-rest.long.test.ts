@@ -88,6 +88,25 @@ test("encryption that is interrupted at any step goes on at the next start", PAT
   }),
 );
 
+test("checkpoints leave nothing in the clear, and take a new key", PATIENT, () =>
+  withNodes(async (nodes) => {
+    const directory = nodes.dataDir("n1");
+    const options = await withKeys(nodes, OLD);
+    await visit(nodes, options);
+    const node = await nodes.start({ nodeId: "n1", ...options });
+    await using client = new TitanClient({ endpoints: [node.address], timeoutMs: 60_000 });
+    // Enough entries for checkpoints that cut the log.
+    await Promise.all(Array.from({ length: 5_100 }, () => client.increment(MARKER)));
+    await client.close();
+    await node.close();
+    expect(await leaksIn(directory)).toBe("");
+
+    expect(await visit(nodes, await withKeys(nodes, NEW, OLD))).toBe(5_102);
+    expect(await visit(nodes, await withKeys(nodes, NEW))).toBe(5_103);
+    expect(await leaksIn(directory)).toBe("");
+  }),
+);
+
 test("a snapshot from a node without encryption ends up encrypted", PATIENT, () =>
   withNodes(async (nodes) => {
     const first = await nodes.start({ nodeId: "n1", shards: 1, compression: "deflate" });
