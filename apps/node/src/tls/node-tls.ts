@@ -1,7 +1,7 @@
 /** A node's TLS: its current certificates, and how each port and each dialer uses them. */
 import { readFile } from "node:fs/promises";
 import type { Server, Socket } from "node:net";
-import { checkServerIdentity, type PeerCertificate, type SecureContext } from "node:tls";
+import { checkServerIdentity, type PeerCertificate, type SecureContext, TLSSocket } from "node:tls";
 import type { Clock } from "@titan/bitcask";
 import { reasonOf } from "@titan/platform";
 import { explainHandshake, serverNameIndication } from "@titan/platform/tls";
@@ -15,6 +15,7 @@ import { type CertificatePorts, type Certificates, loadCertificates } from "./ce
 import { type ConnectionVerdict, judgeConnection } from "./connection-policy.js";
 import { Handshakes } from "./handshakes.js";
 import { NewConnections } from "./new-connections.js";
+import { VerifiedConnections } from "./verified-connections.js";
 
 export interface NodeTlsDeps {
   readonly clock: Pick<Clock, "schedule" | "monotonicMs">;
@@ -40,6 +41,8 @@ export interface DialOptions {
 
 /** Polling also notices swapped symbolic links and network file systems, unlike `fs.watch`. */
 const RELOAD_MS = 1_000;
+/** How long calls may go on over a connection whose certificate needs a new check. */
+export const DRAIN_MS = 30_000;
 const REFUSAL_LOG_MS = 10_000;
 const DAY_MS = 86_400_000;
 const EXPIRY_WARNING_MS = 14 * DAY_MS;
@@ -69,6 +72,7 @@ export class NodeTls {
   readonly #deps: Required<NodeTlsDeps>;
   readonly #handshakes: Handshakes[] = [];
   readonly #warnedAtMs = new Map<string, number>();
+  readonly #verified: VerifiedConnections;
   #current: Certificates;
   #hosts: readonly string[] = [];
   #reloadProblem: string | undefined;
@@ -81,6 +85,7 @@ export class NodeTls {
     this.#settings = settings;
     this.#current = certificates;
     this.#deps = deps;
+    this.#verified = new VerifiedConnections(deps.files.wallMs);
     this.#reloadLater();
     if (this.mode === "require") return;
     const message = "plaintext is still accepted from anyone: finish with --tls-mode require";
@@ -154,6 +159,7 @@ export class NodeTls {
     const gate = this.gate("http/1.1", (socket) => {
       for (const listener of listeners) listener.call(server, socket);
       socket.resume();
+      return undefined;
     });
     server.removeAllListeners("connection").on("connection", gate.accept);
     // The server would wait for silent connections, which it does not know of.
@@ -167,10 +173,11 @@ export class NodeTls {
   /**
    * The entrance of a port for clients. Refused connections reach `serve` too, so that they can
    * be told why, and are closed soon afterwards.
+   * @param serve may return how to drain the connection once its certificate needs a new check
    */
   gate(
     alpn: "h2" | "http/1.1",
-    serve: (socket: Socket, verdict: ConnectionVerdict) => void,
+    serve: (socket: Socket, verdict: ConnectionVerdict) => (() => void) | undefined,
   ): { readonly accept: (raw: Socket) => void; readonly close: () => void } {
     // Nodes call the gRPC port too, so it asks for a certificate under every policy.
     const requestCert = alpn === "h2" || this.#settings.tlsClientAuth !== "NoClientCert";
@@ -178,10 +185,17 @@ export class NodeTls {
     const connections = new NewConnections(this.#deps.clock);
     const accept = (raw: Socket): void => {
       connections.add(raw);
+      const { generation } = this.#verified;
       handshakes.accept(raw, (socket) => {
         const verdict = judgeConnection(socket, this.#settings);
         if (verdict.refusal === undefined) connections.accept(raw, socket);
-        serve(socket, verdict);
+        const drain = serve(socket, verdict);
+        if (drain === undefined || !(socket instanceof TLSSocket)) return;
+        this.#verified.add(socket, generation, () => {
+          drain();
+          const cancel = this.#deps.clock.schedule(DRAIN_MS, () => socket.destroy());
+          socket.once("close", cancel);
+        });
       });
     };
     return { accept, close: () => connections.close() };
@@ -228,6 +242,7 @@ export class NodeTls {
       }
       this.#reloadProblem = problem;
     }
+    this.#verified.drainOutdated();
     const { expiresAtMs, caExpiresAtMs = expiresAtMs } = this.#current;
     const endMs = Math.min(expiresAtMs, caExpiresAtMs);
     if (endMs - files.wallMs() < EXPIRY_WARNING_MS) {
@@ -243,6 +258,9 @@ export class NodeTls {
     const wasAccepted = this.#peerProblem(this.#current) === undefined;
     if (problem !== undefined && wasAccepted) throw new Error(problem);
     for (const handshakes of this.#handshakes) handshakes.use(next.options);
+    if (this.#current.options.ca.some((ca) => !next.options.ca.includes(ca))) {
+      this.#verified.noteRemovedAuthority();
+    }
     this.#current = next;
     const expires = new Date(next.expiresAtMs).toISOString();
     this.#deps.logger.info({ serial: next.own.serialNumber, expires }, "reloaded the TLS files");

@@ -24,6 +24,7 @@ export class SecureGrpcPort {
   readonly #gate: ReturnType<NodeTls["gate"]>;
   readonly #listeners: Server[] = [];
   readonly #noted = new WeakSet<ConnectionVerdict>();
+  #newInjector: (() => ConnectionInjector) | undefined;
   #injector: ConnectionInjector | undefined;
 
   constructor(tls: NodeTls) {
@@ -42,7 +43,8 @@ export class SecureGrpcPort {
 
   /** Listens on each address of the host that this machine has. @returns the port */
   async listen(server: NiceServer, address: string): Promise<number> {
-    this.#injector = await startWithoutPort(server);
+    this.#newInjector = await startWithoutPort(server);
+    this.#injector = this.#newInjector();
     let { port } = splitAddress(address);
     let failure: unknown;
     const found = await lookup(hostOf(address), { all: true });
@@ -70,17 +72,27 @@ export class SecureGrpcPort {
     await Promise.all(closed);
   }
 
-  #serve(socket: Socket, verdict: ConnectionVerdict): void {
+  /** @returns for a connection with a certificate, what sends it a GOAWAY */
+  #serve(socket: Socket, verdict: ConnectionVerdict): (() => void) | undefined {
     const connections = this.#tls.grpcConnections;
     const peer = `${socket.remoteAddress}:${socket.remotePort}`;
     // One remote port can connect to two local addresses. They must not share an identity.
     if (connections.has(peer)) {
       socket.destroy();
-      return;
+      return undefined;
     }
     connections.set(peer, verdict);
     socket.once("close", () => connections.delete(peer));
-    this.#injector?.injectConnection(socket);
+    if (verdict.certificate === undefined) {
+      this.#injector?.injectConnection(socket);
+      return undefined;
+    }
+    // grpc-js can only drain all connections of an injector at once.
+    const injector = this.#newInjector?.();
+    const drain = (): void => injector?.destroy();
+    injector?.injectConnection(socket);
+    socket.once("close", drain);
+    return drain;
   }
 
   #refusalOf(path: string, peer: string): ReturnType<typeof richStatus> | undefined {
@@ -110,20 +122,20 @@ function refuse(message: string) {
  * `bindAsync` is replaced for that one synchronous step. Should that ever miss, the address is
  * invalid, and the start fails rather than serve plaintext.
  */
-async function startWithoutPort(server: NiceServer): Promise<ConnectionInjector> {
+async function startWithoutPort(server: NiceServer): Promise<() => ConnectionInjector> {
   const { prototype } = GrpcJsServer;
   // eslint-disable-next-line typescript/unbound-method -- it is only put back
   const { bindAsync } = prototype;
-  let injector: ConnectionInjector | undefined;
+  let newInjector: (() => ConnectionInjector) | undefined;
   prototype.bindAsync = function (this: GrpcJsServer, _address, _credentials, onBound) {
-    injector = this.createConnectionInjector(ServerCredentials.createInsecure());
+    newInjector = () => this.createConnectionInjector(ServerCredentials.createInsecure());
     onBound(null, 0);
   };
   const started = server.listen("ipv4:none");
   prototype.bindAsync = bindAsync;
   await started.catch((error: unknown) => {
-    if (injector !== undefined) throw error;
+    if (newInjector !== undefined) throw error;
   });
-  if (injector !== undefined) return injector;
+  if (newInjector !== undefined) return newInjector;
   throw new Error("TLS needs nice-grpc and Titan to share one @grpc/grpc-js: run npm dedupe");
 }

@@ -1,9 +1,10 @@
 import { once } from "node:events";
 import { copyFileSync, readFileSync, writeFileSync } from "node:fs";
+import { readFile } from "node:fs/promises";
 import { createServer as createHttpServer } from "node:http";
 import { createSecureServer } from "node:http2";
 import { get } from "node:https";
-import { type AddressInfo, connect, type Socket } from "node:net";
+import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { connect as connectTls } from "node:tls";
 import type { TlsOptions } from "@titan/client";
@@ -19,7 +20,7 @@ import { partsOf, type RunningNode } from "../../src/running-node.js";
 import { nodePorts } from "../../src/store-ports.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { MAX_NEW_CONNECTIONS, NEW_CONNECTION_MS } from "../../src/tls/new-connections.js";
-import { type NodeTlsDeps, openTls } from "../../src/tls/node-tls.js";
+import { DRAIN_MS, type NodeTlsDeps, openTls } from "../../src/tls/node-tls.js";
 import { loggerInto, PATIENCE_MS, TlsRig, until } from "./rig.js";
 
 vi.setConfig({ testTimeout: PATIENCE_MS });
@@ -295,6 +296,44 @@ describe("handshakes", () => {
     expect(await dialRaft(target, asClient(files))).toBe("up");
     await target.close();
     expect(rig.log.join()).not.toContain("calls were cut off");
+  });
+
+  test("hold until the certificate expires; then the connection is drained and cut", async () => {
+    const timers = new Map<number, () => void>();
+    const schedule = (delayMs: number, callback: () => void) => {
+      timers.set(delayMs, callback);
+      return () => undefined;
+    };
+    let nowMs = Date.now();
+    const tls = await openTls(settingsSchema.parse(files), {
+      clock: { schedule, monotonicMs: () => 0 },
+      logger: loggerInto([]),
+      files: { readFile, wallMs: () => nowMs },
+    });
+    const [reload] = timers.values();
+    const states: Record<string, string> = {};
+    const gate = tls!.gate("h2", (socket, { certificate }) => {
+      const name = certificate!.names[0]!;
+      kept(socket);
+      states[name] = "served";
+      return () => {
+        states[name] = "drained";
+      };
+    });
+    const server = createServer(gate.accept).listen(0, host);
+    onTestFinished(() => void server.close());
+    await once(server, "listening");
+    const { port } = server.address() as AddressInfo;
+    const [bob] = [await ca.client("bob", { days: [-1, 1] }), alice].map((shown) =>
+      kept(connectTls({ host, port, ...pemOf(shown) })),
+    );
+    await until(() => Object.keys(states).length === 2);
+    nowMs += 2 * 86_400_000;
+    reload!();
+    await until(() => timers.has(DRAIN_MS));
+    expect(states).toEqual({ alice: "served", bob: "drained" });
+    timers.get(DRAIN_MS)!();
+    await until(() => bob!.closed);
   });
 
   test("on the HTTP port end in time, unless a request follows", async () => {

@@ -100,10 +100,11 @@ test("certificates and then the CA are replaced, and no call fails", async () =>
   writeFileSync(ca.caFile, ca.pem + next.pem);
   await reloaded();
   await renew(next);
+  const outdated = rig.client({ endpoints, tls: await ca.client("bob") });
+  await outdated.get("k");
   writeFileSync(ca.caFile, next.pem);
   await reloaded();
 
-  const outdated = rig.client({ endpoints, tls: await ca.client("bob") });
   await expect(outdated.get("k")).rejects.toThrow(/client certificate is not signed/);
   // Restarts force every link through a handshake with the reloaded files.
   await restartAll(secure, load);
