@@ -53,7 +53,6 @@ export class AccessAdmin {
    * @throws KvError `CLUSTER_STATE`
    */
   async switchOn(): Promise<void> {
-    await this.#requireLevel();
     const away = await this.#syncAll(SWITCH_ON_MS);
     if (away.length > 0) {
       const message =
@@ -71,13 +70,14 @@ export class AccessAdmin {
   }
 
   async #commit(change: AccessChange): Promise<void> {
-    await this.#requireLevel();
+    await this.requireLevel();
     const { cluster, hasRootToken } = this.#gate;
     const nowMs = cluster.clusterClock.nowMs();
     await cluster.meta.change({ type: "change-access", change, nowMs, hasRootToken }, CHANGE);
   }
 
-  async #requireLevel(): Promise<void> {
+  /** @throws KvError `CLUSTER_STATE` while a node may not know access control */
+  async requireLevel(): Promise<void> {
     const { cluster } = this.#gate;
     const isReached = (): boolean => featureLevelOf(cluster.map.current) >= OPERATIONS_LEVEL;
     if (!isReached()) await raiseFeatureLevel(cluster);

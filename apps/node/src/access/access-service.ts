@@ -48,6 +48,7 @@ export function createAccessService(
       roles: allRoles(state()).map(fromRole),
     })),
     setAccessMode: calls.write(weightless, async ({ mode, adminToken, force }, context) => {
+      await admin.requireLevel();
       if (mode === "on") await requireAdmin(gate, new CheckedCaller(gate, context), adminToken);
       await (mode === "on" && !force ? admin.switchOn() : change({ kind: "set-mode", mode }));
       return {};

@@ -26,7 +26,7 @@ export interface UpgradedCluster {
   /** Starts a node that is stopped. */
   readonly start: (node: ClusterNode, release: Release) => void;
   /** Stops a node, starts it as `release`, and waits until it serves and the load goes on. */
-  readonly replace: (node: ClusterNode, release: Release) => Promise<void>;
+  readonly replace: (node: ClusterNode, release: Release, flags?: string[]) => Promise<void>;
 }
 
 /** Counts, so that a write which is lost or applied twice shows in the next answer. */
@@ -77,9 +77,10 @@ export function withUpgradedCluster(
   return withTemporaryDirectory("titan-upgrade", async (directory) => {
     const old = installRelease("e77ed7d", directory);
     const script = join(directory, "installed.mjs");
-    const install = (release: Release): void => {
+    const install = (release: Release, flags: string[] = []): void => {
       const { href } = pathToFileURL(release === "today" ? TODAY : old.server);
-      writeFileSync(script, `import ${JSON.stringify(href)};`);
+      const addFlags = `process.argv.push(...${JSON.stringify(flags)});`;
+      writeFileSync(script, `${addFlags} await import(${JSON.stringify(href)});`);
     };
     install("e77ed7d");
     const sdk = (await import(old.sdk)) as { TitanClient: typeof TitanClient };
@@ -106,13 +107,17 @@ export function withUpgradedCluster(
           await waitUntil(() => load.rounds >= goal, { what: "the load to go on" });
         }
       };
-      const start = (node: ClusterNode, release: Release): void => {
-        install(release);
+      const start = (node: ClusterNode, release: Release, flags?: string[]): void => {
+        install(release, flags);
         node.process.start();
       };
-      const replace = async (node: ClusterNode, release: Release): Promise<void> => {
+      const replace = async (
+        node: ClusterNode,
+        release: Release,
+        flags?: string[],
+      ): Promise<void> => {
         await node.process.terminate();
-        start(node, release);
+        start(node, release, flags);
         await node.process.listening();
         await progress();
       };
