@@ -115,16 +115,16 @@ export class NodeReports {
   }
 
   /**
-   * Refuses a write that would use up the disk reserve of a replica. Without that reserve, it could
-   * not even apply the deletes that make room. A peer that does not answer holds up no writes.
+   * Refuses a write that a majority could only commit out of its disks' reserves. Once those are
+   * used up, not even a delete could be committed.
    */
   diskRefusalOf(shard: number, command: Uint8Array): KvError | undefined {
     if (this.#lowDiskPeers.size === 0) return undefined;
-    const map = this.#deps.map.current;
-    const low = map.shards[shard]?.replicas.find((node) => this.#lowDiskPeers.has(node));
-    if (low === undefined || writesNothing(command)) return undefined;
+    const replicas = this.#deps.map.current.shards[shard]?.replicas ?? [];
+    const low = replicas.filter((node) => this.#lowDiskPeers.has(node)).length;
+    if (2 * low < replicas.length || writesNothing(command)) return undefined;
     const message =
-      `node ${nodeOf(map, low)?.id}, which keeps shard ${shard}, is short of disk space ` +
+      `${low} of the ${replicas.length} nodes that keep shard ${shard} are short of disk space ` +
       "(--min-free-bytes): delete keys, or make room there";
     return new KvError({ code: "DISK_FULL", message });
   }

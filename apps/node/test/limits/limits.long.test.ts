@@ -91,30 +91,25 @@ test("a client that floods a node does not get another client refused", PATIENT,
   ),
 );
 
-test("puts stop while a replica is short of disk space, and deletes go on", PATIENT, () =>
+test("puts stop while a majority is short of disk space, and deletes go on", PATIENT, () =>
   withNodes(async (nodes) => {
     const peers = [...(await nodes.peers(["n1", "n2", "n3"]))];
-    const low = new Set(["n3"]);
+    const low = new Set(["n2", "n3"]);
     const starts = peers.map(({ id }) => {
       const { fileSystem } = nodePorts();
       fileSystem.freeBytes = () => Promise.resolve(low.has(id) ? 1e8 : 1e12);
       return nodes.start({ nodeId: id, peers, shards: 1, ports: { fileSystem } });
     });
-    const [, second] = await Promise.all(starts);
+    await Promise.all(starts);
     await using client = clientOf(peers[0]?.grpcAddr ?? "");
     const put = () => client.put("key", "value").catch((error: unknown) => error);
     await expect.poll(put, PATIENT).toMatchObject({
       reason: "DISK_FULL",
       outcome: "not-applied",
-      message: expect.stringContaining("node n3, which keeps shard 0"),
+      message: expect.stringContaining("2 of the 3 nodes"),
     });
     await client.delete("key");
-    low.delete("n3");
-    await expect.poll(put, PATIENT).toHaveProperty("revision");
-
-    low.add("n2");
-    await expect.poll(put, PATIENT).toMatchObject({ message: expect.stringContaining("node n2,") });
-    await second?.close();
+    low.delete("n2");
     await expect.poll(put, PATIENT).toHaveProperty("revision");
   }),
 );
