@@ -63,7 +63,7 @@ describe("a topology", () => {
   test("does without a node whose address is none", () => {
     const map = clusterMap({ leaders: [1, 2] });
     const [first] = map.nodes;
-    if (first !== undefined) first.grpcAddr = "https://n1";
+    if (first !== undefined) first.grpcAddr = "ftp://n1";
     const topology = learned(map);
     expect(leadersOf(topology)).toEqual([undefined, "n2:7420"]);
     expect(topology.endpoints.map(({ address }) => address)).toEqual(["n2:7420", "n3:7420"]);

@@ -7,9 +7,13 @@ import * as codec from "../src/gen/titan/v1/codec.js";
 import type { MessageType } from "../src/message-type.js";
 import { arbitraryMessage, MESSAGE_TYPES } from "./arbitrary-message.js";
 import * as referenceReflection from "./gen/grpc/reflection/v1/reflection.js";
+import * as referenceAccess from "./gen/titan/v1/access.js";
+import * as referenceBackup from "./gen/titan/v1/backup.js";
 import * as referenceCluster from "./gen/titan/v1/cluster.js";
 import * as referenceKv from "./gen/titan/v1/kv.js";
+import * as referenceMonitoring from "./gen/titan/v1/monitoring.js";
 import * as referencePipeline from "./gen/titan/v1/pipeline.js";
+import * as referenceQuota from "./gen/titan/v1/quota.js";
 
 type Fields = Record<string, unknown>;
 type Codec = Pick<MessageType<Fields, Fields>, "encode" | "decode" | "fromPartial">;
@@ -21,6 +25,10 @@ const check = (property: fc.IProperty<unknown>) => fc.assert(property, { seed, n
 
 const ours = { ...codec, ...reflection } as unknown as Record<string, Codec>;
 const theirs = {
+  ...referenceAccess,
+  ...referenceBackup,
+  ...referenceMonitoring,
+  ...referenceQuota,
   ...referenceCluster,
   ...referenceKv,
   ...referencePipeline,

@@ -8,7 +8,8 @@ export const runClose: PhaseRun = async ({ job, keySpace, open }) => {
   // Otherwise the system would still be writing out the loaded store during the measurement.
   for (const name of await readdir(job.directory)) {
     const file = await openFile(join(job.directory, name), "r+");
-    await file.sync().finally(() => file.close());
+    await file.sync();
+    await file.close();
   }
   const key = keySpace.key(0);
   const engine = await open({ isDurable: true });
