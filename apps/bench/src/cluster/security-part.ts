@@ -15,7 +15,9 @@ import { SCRIPT } from "./titan-nodes.js";
 const WORKS = (["put", "get"] as const).flatMap((operation) =>
   [1, 64, 256].map((callers) => ({ operation, callers })),
 );
-const WARM_UP_MS = 1_500;
+/** Six nodes on few cores take long to compile their hot code. */
+const WARM_UP_MS = 5_000;
+const ETCD_TURN_MS = 500;
 /** Short turns let both clusters of Titan meet the same drift in the machine's speed. */
 const TURNS = 8;
 const LEAST_RATIO = 0.85;
@@ -120,7 +122,7 @@ export const securityPart: Part = async ({ directory, rounds, seconds, hasEtcd, 
     for (const work of WORKS.toReversed()) await inTurns(titan, work, 1, WARM_UP_MS);
     for (const work of WORKS) {
       const ours = await inTurns(titan, work, rounds * TURNS, (seconds * 1_000) / TURNS);
-      rows.push(row(work, [...ours, ...(await inTurns(etcd, work, rounds, seconds * 1_000))]));
+      rows.push(row(work, [...ours, ...(await inTurns(etcd, work, rounds, ETCD_TURN_MS))]));
       log(`security: ${rows.at(-1)?.join(" | ")}`);
     }
   } finally {
@@ -131,6 +133,7 @@ export const securityPart: Part = async ({ directory, rounds, seconds, hasEtcd, 
   return `Calls per second (p50 / p99 ms) by \`@titan/client\` and by etcd's Go client; ${VALUE.length}-byte values.
 Secured: TLS to clients, mutual TLS between nodes, and the token of a user whose role covers one prefix.
 Titan's two clusters take ${rounds * TURNS} turns each; their ratio is the median over these pairs.
+etcd's take ${rounds} turns of ${ETCD_TURN_MS} ms.
 
 ${table(["work", "callers", ...stores, ...ratios], rows)}`;
 };
