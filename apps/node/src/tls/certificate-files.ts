@@ -26,7 +26,7 @@ export interface CertificatePorts {
 /** The files at one moment. */
 export interface Certificates {
   readonly content: string;
-  readonly options: SecureContextOptions & { readonly ca: string[] };
+  readonly options: Omit<SecureContextOptions, "ca"> & { readonly ca: string[] };
   readonly context: SecureContext;
   readonly own: PeerCertificate;
   readonly expiresAtMs: number;
