@@ -26,7 +26,7 @@ export async function sizeOf(path: string): Promise<number | undefined> {
  * Begins a file that is to be at `path`, under another name in the same folder. What is there already and is no file,
  * such as /dev/null or a pipe, is written to as it is.
  */
-export async function createFile(path: string): Promise<NewFile> {
+export async function createFile(path: string, { isSecret = false } = {}): Promise<NewFile> {
   try {
     // A link stays one, and leads to the new file.
     const target = await realpath(path).catch(() => path);
@@ -34,8 +34,9 @@ export async function createFile(path: string): Promise<NewFile> {
     if (old?.isDirectory()) throw new Error("it is a folder");
     if (old?.isFile() === false) return new OpenFile(await open(target, "w"));
     const temporary = `${target}.${randomUUID()}.tmp`;
-    // Data is its owner's to read. A file that is there keeps the mode that it was given.
-    const mode = old === undefined ? 0o600 : old.mode & 0o777;
+    // Data is its owner's to read. A file that is there keeps the mode that it was given,
+    // but a secret is never open to everybody.
+    const mode = old === undefined ? 0o600 : old.mode & (isSecret ? 0o770 : 0o777);
     return new OpenFile(await open(temporary, "wx", mode), { temporary, target });
   } catch (error) {
     const why = error instanceof Error ? error.message : String(error);

@@ -73,7 +73,7 @@ export interface CliPorts {
   /** Bytes in the file at `path`, or in what `"-"` reads from; `undefined` when only reading it tells. */
   readonly sizeOf: (path: string) => Promise<number | undefined>;
   /** Begins a file that is to be at `path` once it is whole. @throws UsageError when it cannot */
-  readonly createFile: (path: string) => Promise<NewFile>;
+  readonly createFile: (path: string, options?: { isSecret: boolean }) => Promise<NewFile>;
   /** Runs a command with our environment, and `env` on top of it. */
   readonly runProcess: (
     command: string,

@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-import { mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
@@ -29,6 +29,14 @@ test("a node's certificate is marked and names its hosts, and a client's cannot 
   expect(client.keyUsage).toEqual(["1.3.6.1.5.5.7.3.2"]);
   expect(client.validTo).toBe(ca.validTo);
   expect(statSync(join(dir, "ca.key")).mode & 0o777).toBe(0o600);
+});
+
+test("a key that replaces a world-readable file is not world-readable", async () => {
+  const key = join(dir, "client-carol.key");
+  await certs("client carol");
+  chmodSync(key, 0o604);
+  await certs("client carol --overwrite");
+  expect(statSync(key).mode & 0o777).toBe(0o600);
 });
 
 test.each([

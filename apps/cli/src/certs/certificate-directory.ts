@@ -61,7 +61,7 @@ export class CertificateDirectory {
 }
 
 async function replace(path: string, text: string): Promise<void> {
-  const file = await createFile(path);
+  const file = await createFile(path, { isSecret: path.endsWith(".key") });
   try {
     await file.write(text);
     await file.commit();

@@ -156,7 +156,7 @@ async function* createToken(
   { ttl, output }: Flags,
 ): AsyncGenerator<Report, string> {
   const path = output === "-" ? undefined : output;
-  const file = path === undefined ? undefined : await ports.createFile(path);
+  const file = path === undefined ? undefined : await ports.createFile(path, { isSecret: true });
   try {
     const made = await client.access.createToken(user, { ...call, ttlMs: ttl });
     await file?.write(`${made.token}\n`);
