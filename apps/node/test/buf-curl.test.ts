@@ -25,11 +25,14 @@ test(
       const services = (await bufCurl(node.address, "--list-services", "")).trim().split("\n");
       expect(services.sort()).toEqual([
         "grpc.health.v1.Health",
+        "titan.v1.AccessService",
         "titan.v1.BackupService",
         "titan.v1.ClusterService",
         "titan.v1.KvExtensionService",
         "titan.v1.KvService",
+        "titan.v1.MonitoringService",
         "titan.v1.PipelineService",
+        "titan.v1.QuotaService",
       ]);
       const call = async (method: string, request: object): Promise<unknown> =>
         JSON.parse(await bufCurl(node.address, "-d", JSON.stringify(request), method));
