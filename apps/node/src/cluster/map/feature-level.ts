@@ -9,7 +9,7 @@
  * | 0 | the map has no level; fields that are not known stop a node |
  * | 1 | the map has a level; fields that are not known are kept as they are |
  * | 2 | shards know set-ttl, take with its holds, delete-range, and writes that keep an expiry |
- * | 3 | the map has users, roles and quotas; peers know backups and traced calls |
+ * | 3 | the map has users, roles and quotas; peers know traced calls |
  */
 import { NodeError } from "../../node-error.js";
 import type { ClusterMap } from "./cluster-map.js";
@@ -18,7 +18,7 @@ import type { ClusterMap } from "./cluster-map.js";
 export const FEATURE_LEVEL = 3;
 /** The level that Expire, Take, DeleteRange and `keep_ttl` need. */
 export const EXPIRE_AND_TAKE_LEVEL = 2;
-/** The level that access control, quotas, backups and traces across nodes need. */
+/** The level that access control, quotas and traces across nodes need. */
 export const OPERATIONS_LEVEL = 3;
 
 /** What may be used in the cluster of this map. */
