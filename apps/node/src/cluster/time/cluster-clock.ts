@@ -59,6 +59,7 @@ const MAX_ROUND_TRIP_MS = 1_000;
 const SAMPLE_LIFE_MS = 120_000;
 /** The uptime is exact to a hundredth of a second; less than this is no sleep. */
 const LEAST_SLEEP_MS = 500;
+const LEAP_MS = 50;
 /** A kept reading that is off by more is replaced. */
 const KEPT_EXACT_MS = 500;
 /** So long after its start a node makes do with those who have answered. */
@@ -74,6 +75,7 @@ export class ClusterClock implements ClusterTime {
   #isAgreed: boolean;
   #isGuess: boolean;
   #sleptMs = 0;
+  #wallLeadMs = 0;
   /** The uptime beyond the monotonic clock when the node started. */
   readonly #uptimeLeadMs: number;
   #kept: ClockReading | undefined;
@@ -111,7 +113,14 @@ export class ClusterClock implements ClusterTime {
   }
 
   steadyMs(): number {
-    return this.#deps.clock.monotonicMs() + this.#sleptMs;
+    const { clock } = this.#deps;
+    const monotonicMs = clock.monotonicMs();
+    // A write right after waking needs the sleep counted. Reading the uptime costs system calls,
+    // so it is read only when the wall clock has leapt.
+    const wallLeadMs = clock.wallMs() - monotonicMs;
+    if (Math.abs(wallLeadMs - this.#wallLeadMs) > LEAP_MS) this.noticeSleep();
+    this.#wallLeadMs = wallLeadMs;
+    return monotonicMs + this.#sleptMs;
   }
 
   /** How far the cluster's time is ahead of this node's wall clock. */
