@@ -330,6 +330,36 @@ importers:
         specifier: 'catalog:'
         version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
 
+  apps/sim:
+    devDependencies:
+      '@titan/bitcask':
+        specifier: workspace:^
+        version: link:../../packages/bitcask
+      '@titan/client':
+        specifier: workspace:^
+        version: link:../../packages/client
+      '@titan/node':
+        specifier: workspace:^
+        version: link:../node
+      '@titan/raft':
+        specifier: workspace:^
+        version: link:../../packages/raft
+      '@titan/testkit':
+        specifier: workspace:^
+        version: link:../../packages/testkit
+      '@types/node':
+        specifier: 'catalog:'
+        version: 20.19.43
+      esbuild:
+        specifier: 'catalog:'
+        version: 0.27.7
+      nice-grpc-common:
+        specifier: 'catalog:'
+        version: 2.0.4
+      vitest:
+        specifier: 'catalog:'
+        version: 4.1.12(@opentelemetry/api@1.10.0)(@types/node@20.19.43)(@vitest/coverage-v8@4.1.12)(vite@8.3.8(@types/node@20.19.43)(esbuild@0.27.7)(jiti@2.7.0)(yaml@2.9.1))
+
   examples:
     devDependencies:
       '@titan/bitcask':
@@ -548,6 +578,12 @@ importers:
       '@peculiar/x509':
         specifier: 'catalog:'
         version: 3.1.0(@peculiar/asn1-schema@3.1.1(asn1js@4.1.0))(asn1js@4.1.0)
+      '@titan/bitcask':
+        specifier: workspace:^
+        version: link:../bitcask
+      nice-grpc-common:
+        specifier: 'catalog:'
+        version: 2.0.4
       reflect-metadata:
         specifier: 'catalog:'
         version: 0.2.2

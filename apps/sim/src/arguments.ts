@@ -1,0 +1,93 @@
+/** The command line of `pnpm sim`. */
+import { randomInt } from "node:crypto";
+import { availableParallelism } from "node:os";
+import { parseArgs } from "node:util";
+import { PLANTED_BUGS } from "./planted/bugs.js";
+import { WORKLOADS } from "./workloads/all.js";
+
+export const HELP = `Runs whole clusters under faults, in virtual time. See docs/simulation.md.
+
+  pnpm sim --seed N         one seed; a failure is shrunk and explained
+  pnpm sim --seeds A..B     a range, or a list such as 3,17,100..200
+  pnpm sim --minutes M      fresh seeds for so long; with --seeds, a time limit
+  pnpm sim --planted        finds every planted bug, and prints the table
+
+  --history                 prints all that happened, and does not shrink
+  --faults 1,3 | none       keeps only these faults of the schedule
+  --workloads a,b | none    keeps only these of its workloads
+  --plant NAME              plants one bug; with --planted, looks only for that one
+  --record                  with --planted: saves the seeds, to be tried first next time
+  --twice                   runs each seed twice, and compares the traces
+  --keep-going              lists all failing seeds, and explains none
+  --coverage                counts the faults and calls
+  --jobs N                  processes to use [default: all cores]
+
+Exits with 0 if all is well, 1 after a violation, and 2 for a wrong command line.`;
+
+const MAX_SEED = 2 ** 32 - 1;
+const TEXT = { type: "string" } as const;
+const SWITCH = { type: "boolean", default: false } as const;
+const OPTIONS = {
+  seed: TEXT,
+  seeds: TEXT,
+  minutes: TEXT,
+  faults: TEXT,
+  workloads: TEXT,
+  plant: TEXT,
+  jobs: TEXT,
+  planted: SWITCH,
+  record: SWITCH,
+  history: SWITCH,
+  twice: SWITCH,
+  "keep-going": SWITCH,
+  coverage: SWITCH,
+  help: SWITCH,
+};
+
+export type Arguments = ReturnType<typeof parseArguments>;
+
+/** @throws an error whose message says what is wrong */
+export function parseArguments(args: string[]) {
+  const { values } = parseArgs({ args, options: OPTIONS });
+  const { seed, seeds = seed, minutes, jobs, plant } = values;
+  if (seed !== undefined && seeds !== seed) throw new Error("give --seed or --seeds, not both");
+  if (minutes !== undefined && !(Number(minutes) > 0)) {
+    throw new Error(`--minutes takes a number above 0, not "${minutes}"`);
+  }
+  if ((seeds ?? minutes) === undefined && !values.planted && !values.help) {
+    throw new Error("say what to run: --seed, --seeds, --minutes or --planted");
+  }
+  const bugNames = PLANTED_BUGS.map(({ name }) => name);
+  return {
+    ...values,
+    ranges: (seeds ?? `${randomInt(2 ** 31)}..${MAX_SEED}`).split(",").map(toRange),
+    minutes: Number(minutes ?? Infinity),
+    jobs: jobs === undefined ? availableParallelism() : toWhole("--jobs", jobs, 1, 1_024),
+    faults: toList(values.faults)?.map((text) => toWhole("--faults", text, 1, 100)),
+    workloads: toList(values.workloads)?.map((name) => oneOf(name, Object.keys(WORKLOADS))),
+    bug: plant === undefined ? undefined : PLANTED_BUGS[bugNames.indexOf(oneOf(plant, bugNames))],
+  };
+}
+
+function toRange(text: string): readonly [first: number, last: number] {
+  const [from = "", ...rest] = text.split("..");
+  const first = toWhole("a seed", from, 0, MAX_SEED);
+  return [
+    first,
+    rest.length === 0 ? first : toWhole("a range's end", rest.join(".."), first, MAX_SEED),
+  ];
+}
+
+function toWhole(what: string, text: string, least: number, most: number): number {
+  if (/^\d+$/.test(text) && Number(text) >= least && Number(text) <= most) return Number(text);
+  throw new Error(`${what} must be a whole number from ${least} to ${most}, not "${text}"`);
+}
+
+function toList(text: string | undefined): string[] | undefined {
+  return text === "none" ? [] : text?.split(",");
+}
+
+function oneOf(name: string, names: readonly string[]): string {
+  if (names.includes(name)) return name;
+  throw new Error(`"${name}" is none of: ${names.join(", ")}`);
+}

@@ -1,0 +1,60 @@
+/** Bundles the server and the SDK into one file each for this checkout and for the first release. */
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
+import { type BuildOptions, build, type Plugin } from "esbuild";
+import { ROOT, SCRATCH, SIM } from "./folders.js";
+import { type PlantedBug, plant } from "./planted/plant.js";
+
+const ENTRY = join(SIM, "src", "product.ts");
+
+async function bundle(name: string, options: BuildOptions): Promise<string> {
+  const outfile = join(SCRATCH, `${name}.cjs`);
+  await build({
+    absWorkingDir: ROOT,
+    bundle: true,
+    platform: "node",
+    format: "cjs",
+    target: "node20",
+    // A real `import()` would get past the sandbox.
+    supported: { "dynamic-import": false },
+    logLevel: "silent",
+    outfile,
+    ...options,
+  });
+  return outfile;
+}
+
+/** @returns the path of the bundle */
+export function bundleCheckout(bug?: PlantedBug): Promise<string> {
+  return bundle(bug?.name ?? "checkout", {
+    entryPoints: [ENTRY],
+    tsconfig: join(SIM, "tsconfig.sources.json"),
+    packages: "external",
+    plugins: bug === undefined ? [] : [planting(bug)],
+  });
+}
+
+/** @returns the path of the bundle */
+export async function bundleFirstRelease(): Promise<string> {
+  const installer = pathToFileURL(join(ROOT, "apps/node/test/releases/install-release.mjs"));
+  const { installRelease } = (await import(installer.href)) as {
+    installRelease: (release: string, folder: string) => void;
+  };
+  const resolveDir = join(SCRATCH, "release");
+  installRelease("e77ed7d", resolveDir);
+  return bundle("e77ed7d", {
+    stdin: { contents: readFileSync(ENTRY, "utf8"), resolveDir },
+    external: ["@bufbuild/*", "@grpc/*", "nice-grpc*", "pino", "zod"],
+  });
+}
+
+function planting(bug: PlantedBug): Plugin {
+  const path = join(ROOT, bug.file);
+  const contents = plant(bug, readFileSync(path, "utf8"));
+  const filter = new RegExp(`${bug.file.replaceAll("/", ".")}$`);
+  return {
+    name: "planted bug",
+    setup: (bundler) => bundler.onLoad({ filter }, () => ({ contents, loader: "ts" })),
+  };
+}

@@ -1,0 +1,326 @@
+/** Everything that goes wrong. A fault resolves when it is over; faults overlap freely. */
+import { type Dice, Machine } from "@titan/testkit/world";
+import { MAX_DRIFT } from "./judges/time.js";
+import { SimClient } from "./sim-client.js";
+import type { SimCluster } from "./sim-cluster.js";
+import type { SimNode } from "./sim-node.js";
+
+export interface Strike {
+  readonly cluster: SimCluster;
+  readonly dice: Dice;
+  /** The node to hit, more often than not a leader. */
+  readonly node: SimNode;
+  /** Waits for as long as the fault lasts. */
+  readonly last: () => Promise<void>;
+  /** Says what is done. A fault that would be more than the cluster can bear says nothing. */
+  readonly tell: (what: string) => void;
+}
+
+const ENDINGS = ["kill", "power cut", "stop"] as const;
+const DAY_MS = 86_400_000;
+const MAX_NODES = 6;
+
+const ending = (how: (typeof ENDINGS)[number]) => (strike: Strike) => {
+  strike.tell(strike.node.id);
+  return strike.node.restart(how, strike.last);
+};
+
+/** One node, or now and then all of them. */
+function oneOrAll({ cluster, dice, node }: Strike): SimNode[] {
+  return dice.chance(0.3) ? cluster.nodes : [node];
+}
+
+function allMachines({ nodes, clients }: SimCluster): Machine[] {
+  return [...nodes, ...clients.map(({ process }) => process)].map(({ machine }) => machine);
+}
+
+/** Mostly the machine of the node; else that of a client, or all there are. */
+function someMachines({ cluster, dice, node }: Strike): Machine[] {
+  const all = allMachines(cluster);
+  return dice.pick([[node.machine], [node.machine], [dice.pick(all)], all]);
+}
+
+function names(machines: readonly Machine[]): string {
+  return machines.map(({ name }) => name).join(" ");
+}
+
+async function cut(
+  strike: Strike,
+  from: Machine[],
+  to: Machine[],
+  isMutual: boolean,
+): Promise<void> {
+  const { network } = strike.cluster.world;
+  const links = from.flatMap((a) =>
+    to.flatMap((b) => [network.link(a, b), ...(isMutual ? [network.link(b, a)] : [])]),
+  );
+  if (links.length > 0) strike.tell(`${names(from)} ${isMutual ? "<" : ""}-/-> ${names(to)}`);
+  for (const link of links) link.cuts += 1;
+  await strike.last();
+  for (const link of links) link.cuts -= 1;
+  network.retransmit();
+}
+
+const PROCESS_FAULTS = {
+  kill: ending("kill"),
+  "power cut": ending("power cut"),
+  stop: ending("stop"),
+
+  async "all stop"({ cluster, dice, last, tell }: Strike) {
+    const how = dice.pick(ENDINGS);
+    tell(how);
+    const down = () => last().then(() => cluster.world.sleep(dice.pick([0, 100, 7_000])));
+    await Promise.all(cluster.nodes.map((node) => node.restart(how, down)));
+  },
+
+  async "crash in a write"({ cluster, dice, node, last, tell }: Strike) {
+    const { disk } = node.machine;
+    const kinds = dice.pick([/write|sync/, /create|rename|link|directory|truncate/]);
+    let left = 1 + dice.nextInt(dice.pick([3, 30]));
+    const reached = new Promise<string>((resolve) => {
+      disk.onOperation = ({ kind, path }) => {
+        if (kinds.test(kind) && --left === 0)
+          cluster.world.after(0, () => resolve(`${kind} ${path}`));
+      };
+    });
+    // Stopping and starting is when most files change.
+    const restarted = dice.chance(0.4) && node.restart(dice.pick(ENDINGS), async () => undefined);
+    const where = await Promise.race([reached, cluster.world.sleep(4_000)]);
+    const how = dice.pick(["kill", "power cut", "power cut"]);
+    tell(`${how} of ${node.id} at ${where ?? "rest"}`);
+    await node.restart(how, last);
+    await restarted;
+  },
+
+  async freeze(strike: Strike) {
+    const machines = someMachines(strike);
+    strike.tell(names(machines));
+    for (const { process } of machines) process?.freeze();
+    await strike.last();
+    for (const { process } of machines) process?.thaw();
+  },
+
+  async "client dies"({ cluster, dice, tell }: Strike) {
+    const alive = cluster.clients.filter(({ process }) => process.isAlive);
+    if (alive.length < 2) return;
+    const { name, process } = dice.pick(alive);
+    tell(name);
+    if (dice.chance(0.5)) process.kill();
+    else process.machine.cutPower();
+  },
+};
+
+const NETWORK_FAULTS = {
+  partition(strike: Strike) {
+    const { cluster, dice, node } = strike;
+    // Clients often still reach both sides, which is how stale leaders come to be asked.
+    const all = dice.chance(0.6) ? cluster.nodes.map((one) => one.machine) : allMachines(cluster);
+    const side = all.filter((machine) => machine === node.machine || dice.chance(0.2));
+    const rest = all.filter((machine) => !side.includes(machine));
+    return cut(strike, side, rest, true);
+  },
+
+  "broken link"(strike: Strike) {
+    const { cluster, dice, node } = strike;
+    const others = allMachines(cluster).filter((one) => one !== node.machine && dice.chance(0.6));
+    if (dice.chance(0.5)) return cut(strike, others, [node.machine], false);
+    return cut(strike, [node.machine], others, dice.chance(0.3));
+  },
+
+  async "slow links"({ cluster, dice, node, last, tell }: Strike) {
+    const { network } = cluster.world;
+    const delayMs = dice.pick([50, 400, 3_000]);
+    tell(`${node.id}, up to ${delayMs} ms`);
+    const links = allMachines(cluster)
+      .flatMap((other) => [network.link(node.machine, other), network.link(other, node.machine)])
+      .filter(() => dice.chance(0.7));
+    for (const link of links) link.delayMs += delayMs;
+    await last();
+    for (const link of links) link.delayMs -= delayMs;
+  },
+
+  async "lossy frames"(strike: Strike) {
+    const nodes = oneOrAll(strike);
+    const rate = strike.dice.pick([0.05, 0.3, 0.7]);
+    strike.tell(`${rate} of those from ${nodes.map(({ id }) => id).join(" ")}`);
+    for (const node of nodes) node.lossRate = rate;
+    await strike.last();
+    for (const node of nodes) node.lossRate = 0;
+  },
+
+  async "reset connections"({ dice, node, tell }: Strike) {
+    tell(node.id);
+    for (const endpoint of node.machine.process?.endpoints ?? []) {
+      if (dice.chance(0.6)) endpoint.reset();
+      if (dice.chance(0.6)) endpoint.peer?.reset();
+    }
+  },
+};
+
+const CLOCK_FAULTS = {
+  async "clock jump"(strike: Strike) {
+    const { dice } = strike;
+    const machines = someMachines(strike);
+    const byMs = dice.pick([-1, 1]) * dice.pick([5_000, 3_600_000, 3_650 * DAY_MS]);
+    strike.tell(`${names(machines)} by ${byMs} ms`);
+    for (const machine of machines) strike.cluster.time.setWallClock(machine, byMs);
+    await strike.last();
+    if (dice.chance(0.5))
+      for (const machine of machines) strike.cluster.time.setWallClock(machine, 0);
+  },
+
+  async "clock drift"({ cluster, dice, tell }: Strike) {
+    tell("all machines");
+    for (const machine of allMachines(cluster)) machine.rate = 1 + dice.between(-1, 1) * MAX_DRIFT;
+  },
+
+  async sleep(strike: Strike) {
+    const machines = someMachines(strike);
+    strike.tell(names(machines));
+    for (const machine of machines) machine.suspend();
+    await strike.last();
+    for (const machine of machines) machine.wake();
+  },
+};
+
+const DISK_FAULTS = {
+  async "slow disk"(strike: Strike) {
+    const machines = oneOrAll(strike).map(({ machine }) => machine);
+    const extraMs = strike.dice.pick([100, 1_000, 5_000]);
+    strike.tell(`${names(machines)}, syncs up to ${extraMs} ms`);
+    for (const { disk } of machines) disk.syncMs += extraMs;
+    await strike.last();
+    for (const { disk } of machines) disk.syncMs -= extraMs;
+  },
+
+  async "full disk"(strike: Strike) {
+    const nodes = oneOrAll(strike);
+    const machines = nodes.map(({ machine }) => machine);
+    const freeBytes = strike.dice.pick([0, 300, 10_000, 100_000_000]);
+    strike.tell(`${names(machines)}, ${freeBytes} bytes free`);
+    for (const node of nodes) node.hadDiskErrors = true;
+    for (const { disk } of machines) disk.leaveFree(freeBytes);
+    await strike.last();
+    for (const { disk } of machines) disk.leaveFree(Infinity);
+  },
+
+  async "failed write"({ dice, node, last, tell }: Strike) {
+    const kind = dice.pick(["sync", "sync", "write", "sync-directory"]);
+    const pages = dice.pick(["dropped", "marked-clean", "written"]);
+    const path = dice.pick([/./, /shards/]);
+    tell(`a ${kind} of ${node.id} in ${path}, pages ${pages}`);
+    node.hadDiskErrors = true;
+    const fault = { type: "error", code: "EIO", pages, writtenBytes: dice.nextInt(60) } as const;
+    await last().finally(node.machine.disk.files.faults.add({ kind, path, fault }));
+  },
+
+  async "failed read"({ cluster, dice, node, last, tell }: Strike) {
+    if (!cluster.sacrifice(node)) return;
+    const times = dice.pick([1, 3, 1_000]);
+    tell(`${node.id}, ${times} times`);
+    node.hadDiskErrors = true;
+    const fault = { type: "error", code: "EIO" } as const;
+    await last().finally(node.machine.disk.files.faults.add({ kind: "read", fault, times }));
+  },
+
+  async "damaged byte"({ cluster, dice, node, last, tell }: Strike) {
+    const { files } = node.machine.disk;
+    const where = dice.pick([/./, /shards.*\.data$/]);
+    const usedBytes = (path: string) => files.contents(path).findLastIndex((byte) => byte > 0) + 1;
+    const paths = files.paths().filter((path) => where.test(path) && usedBytes(path) > 0);
+    if (paths.length === 0 || !cluster.sacrifice(node)) return;
+    const path = dice.pick(paths);
+    const bytes = usedBytes(path);
+    // The records that are still in use are mostly the last ones.
+    const offset = bytes - 1 - dice.nextInt(Math.min(bytes, dice.pick([200, bytes])));
+    tell(`${node.id}, ${path} at ${offset} of ${bytes}`);
+    node.hadDiskErrors = true;
+    files.flipBit(path, offset, dice.nextInt(8));
+    if (dice.chance(0.4)) await node.restart(dice.pick(ENDINGS), last);
+  },
+
+  async "wiped folder"({ cluster, node, last, tell }: Strike) {
+    if (!cluster.sacrifice(node)) return;
+    tell(node.id);
+    await node.restart("kill", () => {
+      node.machine.disk.wipe();
+      return last();
+    });
+  },
+
+  async "copied folder"({ cluster, dice, node, last, tell }: Strike) {
+    if (cluster.entryOf(node) === undefined) return;
+    tell(`${node.id} goes on from a copy on another machine`);
+    await node.restart(dice.pick(ENDINGS), () => {
+      const { disk, name } = node.machine;
+      node.machine = new Machine(cluster.world, `${name}'`);
+      node.machine.disk.copyFrom(disk);
+      if (!node.isRetired) cluster.place(node, dice.chance(0.5) ? node.host : undefined);
+      return last();
+    });
+  },
+};
+
+const OPERATIONS = {
+  async join({ cluster, tell }: Strike) {
+    if (cluster.nodes.length < MAX_NODES) tell(cluster.add("join").id);
+  },
+
+  async leave({ cluster, node, tell }: Strike) {
+    const { members, victim } = cluster;
+    if (!members.includes(node) || members.length <= (victim === undefined ? 1 : 3)) return;
+    tell(node.id);
+    cluster.dismiss(node);
+  },
+
+  async "lost machine"({ cluster, node, last, tell }: Strike) {
+    if (!cluster.sacrifice(node)) return;
+    tell(node.id);
+    await node.restart("power cut", () => last().then(() => cluster.replace(node)));
+  },
+
+  async "new address"(strike: Strike) {
+    const { cluster, dice } = strike;
+    // A node that has yet to be admitted knows the others only by its command line.
+    if (cluster.nodes.some((node) => cluster.entryOf(node) === undefined)) return;
+    const nodes = oneOrAll(strike);
+    strike.tell(nodes.map(({ id }) => id).join(" "));
+    const move = (node: SimNode) =>
+      node.restart(dice.pick(ENDINGS), () => {
+        if (!node.isRetired) cluster.place(node);
+        return strike.last();
+      });
+    await Promise.all(nodes.map(move));
+  },
+
+  async "transfer leader"({ cluster, dice, tell }: Strike) {
+    const shard = dice.nextInt(cluster.scenario.settings.shards);
+    const { id } = dice.pick(cluster.nodes);
+    tell(`shard ${shard} to ${id}`);
+    const operator = new SimClient(cluster, "operator");
+    operator.run(async () => {
+      await operator.call("transfer", (sdk) => sdk.admin.transferLeader(shard, id));
+      await operator.close();
+    });
+  },
+
+  async upgrade({ cluster, dice, last, tell }: Strike) {
+    const node = cluster.nodes.find(({ isUpgraded }) => !isUpgraded);
+    if (node === undefined) return;
+    tell(node.id);
+    await node.restart(dice.pick(["stop", "kill"]), () => {
+      node.isUpgraded = true;
+      return last();
+    });
+  },
+};
+
+export const FAULTS = {
+  ...PROCESS_FAULTS,
+  ...NETWORK_FAULTS,
+  ...CLOCK_FAULTS,
+  ...DISK_FAULTS,
+  ...OPERATIONS,
+} satisfies Record<string, (strike: Strike) => Promise<void>>;
+
+export type FaultName = keyof typeof FAULTS;

@@ -1,0 +1,93 @@
+/** What a cluster must come to by itself once the faults are over. */
+import type { SimCluster } from "../sim-cluster.js";
+import type { SimNode } from "../sim-node.js";
+import { type ClusterMap, FIRST_SHARD_GROUP, insideOf, META_GROUP } from "./replicas.js";
+
+/** The first thing that is not yet as it should be; undefined when the cluster is settled. */
+export function unsettled(cluster: SimCluster): string | undefined {
+  const [problem] = problemsOf(cluster);
+  return problem;
+}
+
+function* problemsOf(cluster: SimCluster): Generator<string, void> {
+  const { nodes, replicas } = cluster;
+  const { map } = replicas;
+  for (const node of nodes) if (node.running === undefined) yield `${node.id} does not serve`;
+  if (map === undefined) {
+    yield "there is no cluster map";
+    return;
+  }
+  for (const { id, state } of map.nodes) {
+    const stays = nodes.some((node) => node.id === id && !node.isLeaving);
+    if (state !== "left" && !(stays && state === "active")) yield `${id} has yet to leave`;
+  }
+  for (const node of nodes) {
+    const entry = cluster.entryOf(node);
+    if (entry?.state === "left") yield `${node.id} does not know that it has left`;
+    if (entry?.grpcAddr !== node.address) yield `the map lacks the address of ${node.id}`;
+    if (insideOf(node, META_GROUP)?.map?.epoch !== map.epoch) yield `${node.id} has an old map`;
+    if (node.raft?.status().failedGroups !== 0) yield `a group has failed on ${node.id}`;
+  }
+  if (map.featureLevel === undefined && nodes.every(({ isUpgraded }) => isUpgraded)) {
+    yield "the feature level has not risen";
+  }
+  const voters = Math.min(5, nodes.length - 1 + (nodes.length % 2));
+  yield* groupProblems("the meta group", META_GROUP, nodes, voters);
+  for (const shard of map.shards.keys()) yield* shardProblems(cluster, map, shard);
+}
+
+function* shardProblems(cluster: SimCluster, map: ClusterMap, shard: number): Generator<string> {
+  const { nodes, scenario } = cluster;
+  const { replicas, move } = map.shards[shard] as ClusterMap["shards"][number];
+  const group = FIRST_SHARD_GROUP + shard;
+  const wanted = Math.min(nodes.length, scenario.settings.replicationFactor);
+  if (move !== undefined) yield `shard ${shard} is moving`;
+  if (replicas.length !== wanted)
+    yield `shard ${shard} has ${replicas.length} of ${wanted} replicas`;
+  const holders = nodes.filter(({ raft }) => replicas.includes(raft?.nodeId ?? 0));
+  for (const node of nodes) {
+    const isKept = node.raft?.group(group) !== undefined;
+    if (isKept !== holders.includes(node))
+      yield `${node.id} ${isKept ? "keeps" : "lacks"} shard ${shard}`;
+    if (isKept && insideOf(node, group)?.loss) yield `${node.id} has lost shard ${shard}`;
+  }
+  yield* groupProblems(`shard ${shard}`, group, holders, wanted);
+  if (holders[0]?.raft?.group(group)?.leader !== replicas[0]) {
+    yield `shard ${shard} is not led by the node that the map prefers`;
+  }
+}
+
+function* groupProblems(
+  name: string,
+  group: number,
+  holders: readonly SimNode[],
+  voters: number,
+): Generator<string, void> {
+  const views = holders.map(({ raft }) => raft?.group(group)?.status());
+  const leader = views.find((view) => view?.role === "leader");
+  if (leader === undefined) {
+    yield `${name} has no leader`;
+    return;
+  }
+  const { config } = leader;
+  const members = config.voters.length + config.votersOutgoing.length + config.learners.length;
+  if (config.voters.length !== voters || members !== holders.length) {
+    yield `${name} has the members ${JSON.stringify(config)}`;
+  }
+  for (const [at, view] of views.entries()) {
+    if (view?.appliedIndex !== leader.lastIndex) yield `${holders[at]?.id} lags in ${name}`;
+  }
+}
+
+/** How each node sees its groups, for the report of a failure. */
+export function describeGroups({ nodes }: SimCluster): string {
+  const lines = nodes.flatMap(({ id, raft }) =>
+    (raft?.groups() ?? []).map((group) => {
+      const { role, term, leader, appliedIndex, commitIndex, lastIndex, config } = group.status();
+      const log = `applied ${appliedIndex}, committed ${commitIndex}, last ${lastIndex}`;
+      const view = `${role} in term ${term}, leader ${leader}, ${log}, ${JSON.stringify(config)}`;
+      return `  group ${group.id} on ${id} (number ${raft?.nodeId}): ${view}`;
+    }),
+  );
+  return lines.sort().join("\n");
+}

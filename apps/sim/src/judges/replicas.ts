@@ -1,0 +1,130 @@
+/**
+ * Watches every state machine. At the same index all replicas must get the same command, give the
+ * same result and hold the same records, and all maps must be of one cluster.
+ */
+import { crc32 } from "node:zlib";
+import type { ApplyResults, Command, StateMachine } from "@titan/raft";
+import type { SimCluster } from "../sim-cluster.js";
+import type { SimNode } from "../sim-node.js";
+
+export const META_GROUP = 1;
+export const FIRST_SHARD_GROUP = 2;
+const DIGEST_EVERY = 32;
+
+/** What the judges read of the node's cluster map. */
+export interface ClusterMap {
+  readonly clusterId: string;
+  readonly epoch: number;
+  readonly featureLevel?: number;
+  readonly nodes: readonly {
+    readonly id: string;
+    readonly number: number;
+    readonly grpcAddr: string;
+    readonly state: "active" | "draining" | "left";
+  }[];
+  readonly shards: readonly { readonly replicas: readonly number[]; readonly move?: object }[];
+}
+
+/** What they read of the node's `MetaMachine` and `ShardMachine`. */
+export interface Inside {
+  readonly map?: ClusterMap;
+  readonly loss?: Error;
+  readonly appliedIndex: number;
+  readonly db: { entriesSync(range: object): Iterable<{ key: Uint8Array; value: Uint8Array }> };
+}
+
+export function insideOf(node: SimNode, group: number): Inside | undefined {
+  return node.stateMachines.get(group) as Inside | undefined;
+}
+
+export class ReplicaJudge {
+  /** The newest map that any node has applied. */
+  map: ClusterMap | undefined;
+  readonly #cluster: SimCluster;
+  readonly #seen = new Map<string, { readonly by: string; readonly hash: number }>();
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+  }
+
+  watch(node: SimNode, group: number, machine: StateMachine): void {
+    node.stateMachines.set(group, machine);
+    const apply = machine.apply.bind(machine);
+    machine.apply = (commands) => {
+      const judge = (results: ApplyResults) => this.#onApplied(node, group, commands, results);
+      const results = apply(commands);
+      return results instanceof Promise ? results.then(judge) : judge(results);
+    };
+    const restore = machine.restore.bind(machine) as (snapshot: unknown) => Promise<void>;
+    machine.restore = (snapshot: unknown) => {
+      if (group !== META_GROUP) this.#cluster.count("snapshots installed");
+      return restore(snapshot);
+    };
+  }
+
+  /** Compares the records of a shard's replica with what others held at its index. */
+  compareState(node: SimNode, group: number): void {
+    const inside = insideOf(node, group);
+    // Reading a damaged store would find the damage on the node's behalf.
+    if (inside === undefined || node === this.#cluster.victim || !node.isUpgraded) return;
+    let hash = 0;
+    for (const { key, value } of inside.db.entriesSync({})) {
+      if (!isHead(key)) hash = crc32(Buffer.concat([key, value]), hash);
+    }
+    this.#agree(node, `the records of group ${group} at index ${inside.appliedIndex}`, hash);
+  }
+
+  /** Whether all groups have three voters or more, as every running node sees them. */
+  survivesAnyLoss(): boolean {
+    const groups = this.#cluster.nodes.flatMap(({ raft }) => raft?.groups() ?? []);
+    const configs = groups.map((group) => group.status().config);
+    return (
+      this.map?.shards.every(({ replicas }) => replicas.length >= 3) === true &&
+      groups.some(({ id, role }) => id === META_GROUP && role === "leader") &&
+      configs.every(
+        ({ voters, votersOutgoing }) => voters.length >= 3 && votersOutgoing.length === 0,
+      )
+    );
+  }
+
+  #onApplied(node: SimNode, group: number, commands: readonly Command[], results: ApplyResults) {
+    for (const [at, { index, data }] of commands.entries()) {
+      this.#agree(node, `command ${index} of group ${group}`, crc32(data));
+      const result = results[at];
+      if (result !== undefined)
+        this.#agree(node, `result ${index} of group ${group}`, crc32(result));
+    }
+    if (group === META_GROUP) this.#onMap(node);
+    else if (!node.hadDiskErrors && commands.some(({ index }) => index % DIGEST_EVERY === 0)) {
+      this.compareState(node, group);
+    }
+    return results;
+  }
+
+  #onMap(node: SimNode): void {
+    const map = insideOf(node, META_GROUP)?.map;
+    if (map === undefined) return;
+    const { world } = this.#cluster;
+    if (map.clusterId !== (this.map ?? map).clusterId) {
+      world.fail("one cluster", `${node.id} belongs to a second cluster`);
+    }
+    if (map.epoch <= (this.map?.epoch ?? 0)) return;
+    this.map = map;
+    const nodes = map.nodes.map(({ id, number, state }) => `${number}=${id} ${state}`).join(", ");
+    const shards = map.shards.map(({ replicas, move }) => ({ replicas, move }));
+    world.note("map", `epoch ${map.epoch}: ${nodes}`, shards);
+  }
+
+  #agree({ id }: SimNode, what: string, hash: number): void {
+    const first = this.#seen.get(what);
+    if (first === undefined) this.#seen.set(what, { by: id, hash });
+    else if (first.hash !== hash) {
+      this.#cluster.world.fail("equal replicas", `${id} and ${first.by} differ in ${what}`);
+    }
+  }
+}
+
+/** The head says how far the store is written, and replicas write at different times. */
+function isHead(key: Uint8Array): boolean {
+  return key.length === 3 && key[0] === 0 && key[1] === 0;
+}

@@ -1,0 +1,46 @@
+/** How exact the cluster's time has to be, by the rules on time in `docs/guarantees.md`. */
+import type { Machine } from "@titan/testkit/world";
+import type { SimCluster } from "../sim-cluster.js";
+
+/** The share by which a monotonic clock runs fast or slow: twenty times that of a poor quartz. */
+export const MAX_DRIFT = 0.002;
+/** Nodes compare clocks over round trips of up to a second, and ignore sleeps under half of one. */
+const RESOLUTION_MS = 1_000;
+
+export class TimeJudge {
+  readonly #cluster: SimCluster;
+  readonly #wereSet = new Set<Machine>();
+  /** Machines that had only a wrong wall clock to tell how long they were off. */
+  readonly #misled = new Set<Machine>();
+  #isKnowable = true;
+
+  constructor(cluster: SimCluster) {
+    this.#cluster = cluster;
+  }
+
+  /** How much too early a time to live may end. Infinity once wrong clocks may have been believed. */
+  get toleranceMs(): number {
+    return this.#isKnowable ? RESOLUTION_MS + 2 * MAX_DRIFT * this.#cluster.world.nowMs : Infinity;
+  }
+
+  setWallClock(machine: Machine, offsetMs: number): void {
+    machine.wallOffsetMs = offsetMs;
+    this.#wereSet.add(machine);
+    this.noteStart(machine);
+  }
+
+  wasSet(machine: Machine): boolean {
+    return this.#wereSet.has(machine);
+  }
+
+  noteStart(machine: Machine): void {
+    const { nodes, members, scenario } = this.#cluster;
+    // A copied folder brings along the last reading of the machine that it came from.
+    const isCopy = machine.name.endsWith("'") && this.#wereSet.size > 0;
+    const hasBooted = machine.boots > 1 || scenario.startsEarly;
+    const isNode = nodes.some((node) => node.machine === machine);
+    if (!isNode || !(isCopy || (hasBooted && this.wasSet(machine)))) return;
+    this.#misled.add(machine);
+    if (this.#misled.size > 1 || members.length < 3) this.#isKnowable = false;
+  }
+}

@@ -1,0 +1,101 @@
+/** `pnpm sim`: runs seeds on all cores, and sums up. */
+import { type Arguments, HELP, parseArguments } from "./arguments.js";
+import { bundleCheckout, bundleFirstRelease } from "./bundle.js";
+import { commandOf, describe, explain } from "./explain.js";
+import { huntPlantedBugs } from "./planted/hunt.js";
+import { type Bundles, Runner } from "./runner.js";
+import type { Job, Report } from "./worker.js";
+
+const PROGRESS_EVERY = 500;
+
+class Totals {
+  readonly counts = new Map<string, number>();
+  seeds = 0;
+  failures = 0;
+  #simulatedMs = 0;
+  /** A sum, so that the order in which seeds end does not matter. */
+  #trace = 0;
+
+  add({ violation, simulatedMs, trace, counts }: Report): void {
+    this.seeds += 1;
+    if (violation !== undefined) this.failures += 1;
+    this.#simulatedMs += simulatedMs;
+    this.#trace = (this.#trace + Number.parseInt(trace, 16)) >>> 0;
+    for (const [name, count] of Object.entries(counts)) {
+      this.counts.set(name, (this.counts.get(name) ?? 0) + count);
+    }
+  }
+
+  summary(): string {
+    const hours = (this.#simulatedMs / 3_600_000).toFixed(2);
+    const time = `${hours} simulated hours in ${process.uptime().toFixed(0)} s`;
+    return `seeds: ${this.seeds}, failed: ${this.failures}, ${time}, trace ${this.#trace.toString(16)}`;
+  }
+}
+
+function* jobsOf({ ranges, minutes, faults, workloads, history }: Arguments): Generator<Job> {
+  const endMs = performance.now() + minutes * 60_000;
+  for (const [first, last] of ranges) {
+    for (let seed = first; seed <= last && performance.now() < endMs; seed++) {
+      yield { seed, faults, workloads, isVerbose: history };
+    }
+  }
+}
+
+async function runTwice(runner: Runner, job: Job): Promise<Report> {
+  const first = await runner.run(job);
+  const { trace } = await runner.run(job);
+  if (trace === first.trace) return first;
+  const message = `two runs left the traces ${first.trace} and ${trace}`;
+  return { ...first, violation: { judge: "repeatable", message, atMs: 0 } };
+}
+
+/** @returns whether all seeds passed */
+async function runSeeds(args: Arguments, bundles: Bundles): Promise<boolean> {
+  const totals = new Totals();
+  // All runners draw from this one, so the first that leaves its loop ends it for the others.
+  const jobs = jobsOf(args);
+  let failed: { readonly job: Job; readonly judge: string; readonly runner: Runner } | undefined;
+  const work = async (runner: Runner): Promise<void> => {
+    for (const job of jobs) {
+      const report = await (args.twice ? runTwice(runner, job) : runner.run(job));
+      if (totals.seeds > 0 && totals.seeds % PROGRESS_EVERY === 0) console.log(totals.summary());
+      totals.add(report);
+      if (args.history) console.log(describe(job, report));
+      if (report.violation === undefined) continue;
+      const { judge, message } = report.violation;
+      console.log(`FAILED: ${commandOf(job, args.plant)}  # ${judge}: ${message.split("\n")[0]}`);
+      if (args["keep-going"]) continue;
+      failed ??= { job, judge, runner };
+      return;
+    }
+  };
+  const runners = Array.from({ length: args.jobs }, () => new Runner(bundles));
+  await Promise.all(runners.map(work));
+  if (failed !== undefined && !args.history && !["worker", "repeatable"].includes(failed.judge)) {
+    console.log(await explain(failed.runner, failed.job, failed.judge, args.plant));
+  }
+  for (const runner of runners) runner.close();
+  for (const name of args.coverage ? [...totals.counts.keys()].sort() : []) {
+    console.log(`${String(totals.counts.get(name)).padStart(12)}  ${name}`);
+  }
+  console.log(totals.summary());
+  return totals.failures === 0;
+}
+
+async function main(args: Arguments): Promise<boolean> {
+  if (args.help) {
+    console.log(HELP);
+    return true;
+  }
+  const bug = args.planted ? undefined : args.bug;
+  const bundles = await Promise.all([bundleCheckout(bug), bundleFirstRelease()]);
+  return args.planted ? huntPlantedBugs(args, bundles) : runSeeds(args, bundles);
+}
+
+try {
+  process.exitCode = (await main(parseArguments(process.argv.slice(2)))) ? 0 : 1;
+} catch (error) {
+  console.error(`sim: ${(error as Error).message}\nSee pnpm sim --help.`);
+  process.exit(2);
+}

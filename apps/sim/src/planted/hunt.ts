@@ -1,0 +1,70 @@
+/** `pnpm sim --planted`: finds a seed that shows each planted bug, and prints the table. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Arguments } from "../arguments.js";
+import { bundleCheckout } from "../bundle.js";
+import { SIM } from "../folders.js";
+import { type Bundles, Runner } from "../runner.js";
+import { scenarioOf } from "../scenario.js";
+import { PLANTED_BUGS } from "./bugs.js";
+import type { PlantedBug } from "./plant.js";
+
+const MAX_SEED = 1_000;
+const RECORD = join(SIM, "src", "planted", "seeds.json");
+
+/** @returns whether all were found */
+export async function huntPlantedBugs(args: Arguments, bundles: Bundles): Promise<boolean> {
+  const read = () => JSON.parse(readFileSync(RECORD, "utf8")) as Record<string, number>;
+  const bugs = args.bug === undefined ? PLANTED_BUGS : [args.bug];
+  const waiting = bugs.values();
+  let found = 0;
+  console.log("| planted bug | part | was real | seed | found by |\n|---|---|---|---|---|");
+  const work = async (): Promise<void> => {
+    const sound = new Runner(bundles);
+    for (const bug of waiting) {
+      const planted = new Runner([await bundleCheckout(bug), bundles[1]]);
+      const finding = await find(seedsFor(bug, read()[bug.name]), planted, sound);
+      planted.close();
+      const cells = [
+        bug.name,
+        bug.part,
+        bug.wasReal ? "yes" : "",
+        ...(finding ?? ["", "NOT FOUND"]),
+      ];
+      console.log(`| ${cells.join(" | ")} |`);
+      if (finding === undefined) continue;
+      found += 1;
+      if (!args.record) continue;
+      const names = PLANTED_BUGS.map(({ name }) => name);
+      writeFileSync(RECORD, `${JSON.stringify({ ...read(), [bug.name]: finding[0] }, names, 2)}\n`);
+    }
+    sound.close();
+  };
+  await Promise.all(Array.from({ length: args.jobs }, work));
+  console.log(`\n${found} of ${bugs.length} found within seeds 1..${MAX_SEED}.`);
+  return found === bugs.length;
+}
+
+/** All of 1 to 1,000: first the recorded one, then those that have most of what the bug needs. */
+function seedsFor({ needs = [] }: PlantedBug, recorded: number | undefined): number[] {
+  const ranked = Array.from({ length: MAX_SEED }, (_, index) => {
+    const { seed, faults, workloads } = scenarioOf(index + 1);
+    const has: string[] = [...workloads, ...faults.map(({ name }) => name)];
+    return {
+      seed,
+      rank: seed === recorded ? -1 : needs.filter((need) => !has.includes(need)).length,
+    };
+  });
+  return ranked.sort((a, b) => a.rank - b.rank).map(({ seed }) => seed);
+}
+
+/** A seed counts only if it passes without the bug. */
+async function find(seeds: readonly number[], planted: Runner, sound: Runner) {
+  for (const seed of seeds) {
+    const { violation } = await planted.run({ seed });
+    if (violation?.judge === "worker") return undefined;
+    if (violation === undefined || (await sound.run({ seed })).violation !== undefined) continue;
+    return [seed, violation.judge] as const;
+  }
+  return undefined;
+}

@@ -1,0 +1,27 @@
+import type { FaultName } from "../faults.js";
+import type { WorkloadName } from "../workloads/all.js";
+
+/** A deliberate bug that the simulator has to find. It is planted in the bundle, not on disk. */
+export interface PlantedBug {
+  readonly name: string;
+  readonly part: "node" | "balancer" | "state machine" | "watches" | "leases" | "client";
+  /** From the root of the repository. */
+  readonly file: string;
+  /** Source text that occurs exactly once in the file, and what replaces it. */
+  readonly before: string;
+  readonly after: string;
+  /** Seeds that have these are tried first, which only saves time. */
+  readonly needs?: readonly (FaultName | WorkloadName)[];
+  /** Titan once had this bug. */
+  readonly wasReal?: true;
+}
+
+/** @throws if the source has changed so that the bug no longer fits */
+export function plant({ name, file, before, after }: PlantedBug, source: string): string {
+  const parts = source.split(before);
+  if (parts.length === 2) return parts.join(after);
+  throw new Error(
+    `the planted bug ${name} fits ${parts.length - 1} places in ${file}: ` +
+      "update its `before` and `after` in apps/sim/src/planted",
+  );
+}

@@ -1,0 +1,84 @@
+/**
+ * Loads a bundle into the sandbox, and wraps the few library calls through which the simulator
+ * watches a node and shrinks its thresholds. All of them are public, so any release will do.
+ */
+import { readFileSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { currentProcess, loadProgram, type Process } from "@titan/testkit/world";
+import { ROOT } from "./folders.js";
+import type * as Product from "./product.js";
+import type { SimNode } from "./sim-node.js";
+
+export type Release = typeof Product;
+
+/** The node that each server process belongs to. */
+export const NODES = new WeakMap<Process, SimNode>();
+
+const PURE_LIBRARIES = /^(zod|nice-grpc-.*|xxhash-wasm|@bufbuild\/.*|protobufjs.*)$/;
+const USERS = ["apps/node", "packages/client", "packages/proto", "packages/ring"];
+const require = createRequire(import.meta.url);
+
+function library(name: string): unknown {
+  if (!PURE_LIBRARIES.test(name)) return undefined;
+  return require(require.resolve(name, { paths: USERS.map((folder) => join(ROOT, folder)) }));
+}
+
+export function loadRelease(path: string): Release {
+  const release = loadProgram(readFileSync(path, "utf8"), path, library) as Release;
+  shrinkFiles(release);
+  watchHosts(release);
+  disturbFrames(release);
+  return release;
+}
+
+function currentNode(): SimNode {
+  return NODES.get(currentProcess()) as SimNode;
+}
+
+/** With small files, a few hundred writes fill segments and start merges. */
+function shrinkFiles({ RaftWal, Bitcask }: Release): void {
+  const openLog = RaftWal.open.bind(RaftWal);
+  RaftWal.open = (path, ports, options) =>
+    openLog(path, ports, { ...options, ...currentNode().cluster.scenario.log });
+  const openStore = Bitcask.open.bind(Bitcask);
+  Bitcask.open = ((path: string, options: object) => {
+    const node = currentNode();
+    const spare = node.isUpgraded ? { minSpareBytes: 4096 } : {};
+    return openStore(path, { ...options, ...spare, ...node.cluster.scenario.store });
+  }) as typeof Bitcask.open;
+}
+
+function watchHosts({ RaftHost }: Release): void {
+  const start = RaftHost.start.bind(RaftHost);
+  RaftHost.start = async (deps, options) => {
+    const node = currentNode();
+    const { scenario, replicas } = node.cluster;
+    const { clock, random } = currentProcess().ports;
+    const host = await start({ ...deps, ports: { ...deps.ports, clock, random } }, options);
+    const openGroup = host.openGroup.bind(host);
+    host.openGroup = (init) => {
+      replicas.watch(node, init.group, init.stateMachine);
+      const compaction = { ...init.options?.compaction, ...scenario.compaction };
+      const maxEntryBytes = scenario.log.maxBatchBytes / 2;
+      return openGroup({ ...init, options: { ...init.options, compaction, maxEntryBytes } });
+    };
+    node.raft = host;
+    return host;
+  };
+}
+
+/** TCP never loses, repeats or reorders, but Raft's transports may, so that is done above it. */
+function disturbFrames({ TcpTransport }: Release): void {
+  // oxlint-disable-next-line typescript/unbound-method
+  const { send } = TcpTransport.prototype;
+  TcpTransport.prototype.send = function disturbed(to, frame) {
+    const { lossRate, machine } = currentNode();
+    if (!machine.dice.chance(lossRate)) return send.call(this, to, frame);
+    for (let copies = machine.dice.nextInt(3); copies > 0; copies--) {
+      const delayMs = machine.dice.between(0, machine.dice.pick([5, 100, 3_000]));
+      currentProcess().post(() => send.call(this, to, frame), delayMs);
+    }
+    return true;
+  };
+}

@@ -1,0 +1,112 @@
+/** One run: found a cluster, work under faults, heal, and judge. */
+import { Dice } from "@titan/testkit/world";
+import { FAULTS } from "./faults.js";
+import { describeGroups, unsettled } from "./judges/placement.js";
+import { META_GROUP } from "./judges/replicas.js";
+import type { PlannedFault, Scenario } from "./scenario.js";
+import { SimClient } from "./sim-client.js";
+import { type Releases, SimCluster } from "./sim-cluster.js";
+import { WORKLOADS } from "./workloads/all.js";
+
+const HEAL_WITHIN_MS = 120_000;
+/** On a quiet node, beside those for each of its groups. */
+const MAX_IDLE_TIMERS = 60;
+/** Between them, these lie on every shard of a cluster with up to three. */
+const PROBE_KEYS = ["a", "b", "c", "d", "e", "f", "g", "h"];
+
+export async function runScenario(scenario: Scenario, releases: Releases): Promise<SimCluster> {
+  const cluster = new SimCluster(scenario, releases);
+  const { world, clients } = cluster;
+  await world.run(async () => {
+    cluster.found();
+    if (!scenario.startsEarly) await settle(cluster);
+    cluster.beganMs = world.nowMs;
+    addClients(cluster);
+    const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
+    await Promise.all(scenario.faults.map((fault) => strike(cluster, fault)));
+    for (const node of cluster.nodes.filter(({ isUpgraded }) => !isUpgraded)) {
+      await node.restart("stop", async () => void (node.isUpgraded = true));
+    }
+    await cluster.until(() => world.nowMs >= cluster.beganMs + (scenario.burstsMs.at(-1) ?? 0));
+    world.note("world", "the faults are over");
+    await settle(cluster);
+    await finish(cluster, clients);
+    const judge = new SimClient(cluster, "judge", { discovery: false });
+    for (const verdict of verdicts) judge.run(() => verdict(judge));
+    await finish(cluster, [judge]);
+    await closeClients(cluster, [...clients, judge]);
+    await settle(cluster);
+    await probeNodes(cluster);
+  });
+  return cluster;
+}
+
+function addClients(cluster: SimCluster): void {
+  const { dice } = cluster.world;
+  for (const name of ["c1", "c2"]) {
+    const options = {
+      pipelining: dice.chance(0.8),
+      discovery: dice.chance(0.5),
+      exactlyOnce: dice.chance(0.4),
+    };
+    const client = new SimClient(cluster, name, options);
+    client.impatience = dice.pick([0, 0, 0.2]);
+    cluster.world.note(name, "connects", options);
+    cluster.clients.push(client);
+  }
+}
+
+async function strike(cluster: SimCluster, fault: PlannedFault): Promise<void> {
+  const { world } = cluster;
+  await world.sleep(fault.atMs);
+  const dice = new Dice(fault.seed);
+  const leaders = cluster.nodes.filter(({ raft }) => (raft?.status().leads ?? 0) > 0);
+  const node = dice.pick([...cluster.nodes, ...leaders]);
+  const who = `FAULT ${fault.number}`;
+  const tell = (what: string): void => {
+    cluster.count(`fault: ${fault.name}`);
+    world.note(who, `${fault.name}: ${what}`);
+  };
+  await FAULTS[fault.name]({ cluster, dice, node, tell, last: () => world.sleep(fault.forMs) });
+  world.note(who, "is over");
+}
+
+async function settle(cluster: SimCluster): Promise<void> {
+  if (await cluster.until(() => unsettled(cluster) === undefined, HEAL_WITHIN_MS)) return;
+  const problem = `after ${HEAL_WITHIN_MS / 1_000} s without faults, ${unsettled(cluster)}`;
+  cluster.world.fail("heals", `${problem}\n${describeGroups(cluster)}`);
+}
+
+async function finish(cluster: SimCluster, clients: readonly SimClient[]): Promise<void> {
+  const withinMs = HEAL_WITHIN_MS + (cluster.scenario.burstsMs.at(-1) ?? 0);
+  await cluster.until(() => !clients.some(({ isBusy }) => isBusy), withinMs);
+  clients.find(({ isBusy }) => isBusy)?.fail("deadlines", "its work never ends");
+}
+
+/** A closed client must let its process end. */
+async function closeClients(cluster: SimCluster, clients: readonly SimClient[]): Promise<void> {
+  for (const client of clients) client.run(() => client.close());
+  await finish(cluster, clients);
+  const lingers = ({ process }: SimClient): boolean =>
+    process.isAlive && process.timers + process.endpoints.size > 0;
+  if (clients.some(lingers)) await cluster.until(() => !clients.some(lingers), 2_000);
+  clients.find(lingers)?.fail("bounded", "timers or connections outlive close()");
+}
+
+/** Every node must take writes for every shard, hold what the others hold, and have nothing left over. */
+async function probeNodes(cluster: SimCluster): Promise<void> {
+  const writes = PROBE_KEYS.map((key) => ({ type: "delete", key }) as const);
+  const probes = cluster.nodes.map((node) => {
+    const groups = node.raft?.groups() ?? [];
+    for (const { id } of groups) if (id !== META_GROUP) cluster.replicas.compareState(node, id);
+    const options = { endpoints: [node.address], discovery: false, pipelining: false };
+    const probe = new SimClient(cluster, `at ${node.id}`, options);
+    probe.run(async () => {
+      await probe.insist("write", (sdk) => sdk.batch(writes, { allowNonAtomic: true }));
+      const timers = node.machine.process?.timers ?? 0;
+      if (timers > MAX_IDLE_TIMERS + 5 * groups.length) probe.fail("bounded", `${timers} timers`);
+    });
+    return probe;
+  });
+  await finish(cluster, probes);
+}

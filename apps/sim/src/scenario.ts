@@ -1,0 +1,109 @@
+/**
+ * What a seed stands for: a cluster, its settings, workloads and a schedule of faults. Each seed
+ * uses only a few kinds of faults and workloads, since a mix of all would hide most situations
+ * (Groce et al., "Swarm Testing", 2012).
+ */
+import type { NodeOptions } from "@titan/node";
+import type { CompactionOptions } from "@titan/raft";
+import { Dice } from "@titan/testkit/world";
+import { FAULTS, type FaultName } from "./faults.js";
+import { WORKLOADS, type WorkloadName } from "./workloads/all.js";
+
+export interface PlannedFault {
+  /** Its place in the whole schedule, which stays when others are left out. */
+  readonly number: number;
+  readonly name: FaultName;
+  /** From the moment at which the workloads begin. */
+  readonly atMs: number;
+  readonly forMs: number;
+  readonly seed: number;
+}
+
+export interface Scenario {
+  readonly seed: number;
+  readonly nodes: number;
+  /** Whether the nodes found the cluster together, or one does and the others join it. */
+  readonly founding: "peers" | "join";
+  /** Whether the faults begin while the cluster is still being founded. */
+  readonly startsEarly: boolean;
+  /** Whether the nodes begin on the first release. */
+  readonly isUpgrade: boolean;
+  readonly latencyMs: number;
+  readonly settings: NodeOptions & { readonly shards: number; readonly replicationFactor: number };
+  readonly log: { readonly segmentBytes: number; readonly maxBatchBytes: number };
+  readonly store: { readonly dataFileMaxBytes?: number };
+  readonly compaction: CompactionOptions;
+  readonly workloads: readonly WorkloadName[];
+  readonly faults: readonly PlannedFault[];
+  /** Clients call mostly around these times, when faults begin and end. Ascending. */
+  readonly burstsMs: readonly number[];
+}
+
+/** The part of a scenario that is run; all of it by default. */
+export interface Selection {
+  readonly faults?: readonly number[] | undefined;
+  readonly workloads?: readonly string[] | undefined;
+}
+
+/** The first release has known bugs under the other faults, and lacks the other calls. */
+const UPGRADE_FAULTS: readonly FaultName[] = ["upgrade", "upgrade", "upgrade", "kill", "partition"];
+const UPGRADE_WORKLOADS: readonly WorkloadName[] = ["registers", "transactions"];
+
+export function scenarioOf(seed: number, { faults, workloads }: Selection = {}): Scenario {
+  // The world's own dice start from the seed itself.
+  const dice = new Dice(~seed);
+  const isUpgrade = dice.chance(0.02);
+  const some = <Item>(items: readonly Item[], most: number): Item[] => [
+    ...new Set(Array.from({ length: 1 + dice.nextInt(most) }, () => dice.pick(items))),
+  ];
+  const usual = (Object.keys(FAULTS) as FaultName[]).filter((name) => name !== "upgrade");
+  const schedule = scheduleOf(dice.fork(), isUpgrade ? UPGRADE_FAULTS : some(usual, 5));
+  const chosen = some(
+    isUpgrade ? UPGRADE_WORKLOADS : (Object.keys(WORKLOADS) as WorkloadName[]),
+    2,
+  );
+  const everyEntries = dice.pick([8, 20, 50]);
+  const keepEntries = dice.pick([0, 4, 30]);
+  return {
+    seed,
+    nodes: isUpgrade ? 3 : dice.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 4, 4, 5]),
+    founding: !isUpgrade && dice.chance(0.15) ? "join" : "peers",
+    startsEarly: !isUpgrade && dice.chance(0.1),
+    isUpgrade,
+    latencyMs: dice.pick([0.3, 2, 20]),
+    settings: {
+      shards: dice.pick([1, 1, 1, 2, 2, 3]),
+      replicationFactor: dice.pick([1, 2, 3, 3, 3, 3, 3, 3, 3, 5]),
+      virtualNodes: 4,
+      leaderLease: dice.chance(0.2),
+      auditInterval: dice.pick([5_000, 60_000, 60_000]),
+      replaceAfter: dice.pick([8_000, 1_800_000, 1_800_000]),
+      scanPageKeys: dice.pick([3, 1_000]),
+      maxConcurrentRequests: dice.pick([8, 1_024]),
+      ...(!isUpgrade && { cacheBytes: dice.pick([0, 0, 65_536]) }),
+    },
+    log: { segmentBytes: 12_288, maxBatchBytes: 8_192 },
+    store: dice.chance(0.3) ? { dataFileMaxBytes: 4_096 } : {},
+    compaction: dice.pick([
+      {},
+      { everyEntries, keepEntries },
+      { everyEntries: 4 * everyEntries, checkpointEntries: everyEntries, keepEntries },
+    ]),
+    workloads: chosen.filter((name) => workloads?.includes(name) ?? true),
+    faults: schedule.filter(({ number }) => faults?.includes(number) ?? true),
+    burstsMs: [0, ...schedule.flatMap(({ atMs, forMs }) => [atMs, atMs + forMs])].sort(
+      (a, b) => a - b,
+    ),
+  };
+}
+
+function scheduleOf(dice: Dice, names: readonly FaultName[]): PlannedFault[] {
+  // Groups fall asleep, sessions end and lost nodes are replaced only when much time passes.
+  const longMs = dice.pick([8_000, 8_000, 8_000, 8_000, 20_000, 150_000]);
+  let atMs = 0;
+  return Array.from({ length: 2 + dice.nextInt(5) }, (_, index) => {
+    atMs += dice.nextInt(dice.pick([50, 1_000, 1_000, 3_000, longMs]));
+    const forMs = dice.nextInt(dice.pick([300, 2_000, 5_000, longMs]));
+    return { number: index + 1, name: dice.pick(names), atMs, forMs, seed: dice.fork().seed };
+  });
+}

@@ -1,0 +1,146 @@
+/** An application on a machine of its own, with the SDK. Every call is noted in the history. */
+import type { CallOptions, ClientOptions, TitanClient } from "@titan/client";
+import { type Dice, Machine, type Process } from "@titan/testkit/world";
+import type { SimCluster } from "./sim-cluster.js";
+
+export type Result<Answer> =
+  | { readonly outcome: "ok"; readonly answer: Answer }
+  | { readonly outcome: "not-applied" | "unknown"; readonly code: string };
+
+type Call<Answer> = (sdk: TitanClient, options: CallOptions) => Promise<Answer>;
+
+/** No fault explains these. */
+const DEFECTS = /^CLIENT_(INTERNAL|PROTOCOL|INVALID_ARGUMENT|DECODE_FAILED|PERMISSION_DENIED)$/;
+const CALLS_PER_BURST = 3;
+const ANSWER_WITHIN_MS = 30_000;
+
+export class SimClient {
+  readonly cluster: SimCluster;
+  readonly name: string;
+  readonly process: Process;
+  readonly dice: Dice;
+  readonly options: ClientOptions<"string", "string">;
+  /** Functions given to `run` that have not ended. */
+  tasks = 0;
+  /** The share of calls that it gives up half-way. */
+  impatience = 0;
+  /** Every SDK that it has made, the current one last. */
+  readonly #sdks: TitanClient[] = [];
+  #endpoints: readonly string[] = [];
+  #values = 0;
+
+  constructor(cluster: SimCluster, name: string, options: SimClient["options"] = {}) {
+    this.cluster = cluster;
+    this.name = name;
+    this.options = options;
+    this.process = new Machine(cluster.world, name).spawn();
+    this.dice = this.process.machine.dice.fork();
+  }
+
+  get nowMs(): number {
+    return this.cluster.world.nowMs;
+  }
+
+  get isBusy(): boolean {
+    return this.tasks > 0 && this.process.isAlive;
+  }
+
+  /** Once no node is left at any of its endpoints, the application is given the new addresses. */
+  get sdk(): TitanClient {
+    const addresses = this.cluster.nodes.map(({ address }) => address);
+    if (!this.#endpoints.some((address) => addresses.includes(address))) {
+      const first = this.dice.nextInt(addresses.length);
+      const endpoints = [...addresses.slice(first), ...addresses.slice(0, first)];
+      const { clock, random } = this.process.ports;
+      const { TitanClient: Client } = this.cluster.releases.checkout;
+      this.#endpoints = endpoints;
+      this.#sdks.push(new Client({ endpoints, ...this.options }, { clock, random }));
+    }
+    return this.#sdks.at(-1) as TitanClient;
+  }
+
+  /** A value that nobody else ever writes. */
+  unique(): string {
+    return `${this.name}.${++this.#values}`;
+  }
+
+  run(task: () => Promise<void>): void {
+    this.tasks += 1;
+    this.process.post(async () => {
+      await task();
+      this.tasks -= 1;
+    });
+  }
+
+  /** Repeats `step` a few times around each beginning and end of a fault, where the bugs are. */
+  repeat(step: () => Promise<void>): void {
+    const { scenario, beganMs } = this.cluster;
+    this.run(async () => {
+      for (const burstMs of scenario.burstsMs) {
+        const waitMs = beganMs + burstMs - this.nowMs;
+        if (waitMs < -2_000) continue;
+        await this.process.sleep(waitMs - this.dice.between(0, 4 * scenario.latencyMs + 4));
+        for (let count = 0; count < CALLS_PER_BURST; count++) {
+          await step();
+          await this.process.sleep(this.dice.between(0, this.dice.pick([1, 20, 1_000])));
+        }
+      }
+    });
+  }
+
+  /** Makes a call that may fail, and judges how and when it does. */
+  async call<Answer>(what: string, call: Call<Answer>): Promise<Result<Answer>> {
+    const { world, releases } = this.cluster;
+    const options = this.#limits();
+    const beganMs = this.nowMs;
+    world.note(this.name, `${what} ...`);
+    const cancel = this.process.schedule(ANSWER_WITHIN_MS, () => {
+      if (this.process.runningSinceMs > beganMs) return;
+      world.fail("deadlines", `${this.name}: ${what} is still under way long after its deadline`);
+    });
+    try {
+      const answer = await call(this.sdk, options);
+      world.note(this.name, `${what}: ok`, answer);
+      this.cluster.count("calls answered");
+      return { outcome: "ok", answer };
+    } catch (error) {
+      if (!releases.checkout.isClientError(error)) throw error;
+      const { code, outcome, message } = error;
+      world.note(this.name, `${what}: ${outcome}`, error);
+      this.cluster.count(`calls ${outcome}`);
+      if (DEFECTS.test(code)) world.fail("errors", `${this.name}: ${what}: ${code}: ${message}`);
+      return { outcome, code };
+    } finally {
+      cancel();
+    }
+  }
+
+  /** Makes a call that has to succeed, since the cluster has healed. It must be safe to repeat. */
+  async insist<Answer>(what: string, call: (sdk: TitanClient) => Promise<Answer>): Promise<Answer> {
+    const endMs = this.nowMs + ANSWER_WITHIN_MS;
+    for (;;) {
+      const result = await this.call(what, call);
+      if (result.outcome === "ok") return result.answer;
+      if (this.nowMs > endMs) this.fail("serves", `${what} keeps failing with ${result.code}`);
+      await this.process.sleep(500);
+    }
+  }
+
+  fail(judge: string, message: string): void {
+    this.cluster.world.fail(judge, `${this.name}: ${message}`);
+  }
+
+  async close(): Promise<void> {
+    for (const sdk of this.#sdks) await sdk.close();
+  }
+
+  #limits(): CallOptions {
+    const { dice } = this;
+    if (!dice.chance(this.impatience)) return { timeoutMs: dice.pick([700, 2_000, 5_000]) };
+    const afterMs = Math.ceil(dice.between(0.5, 4 * this.cluster.scenario.latencyMs + 2));
+    if (dice.chance(0.5)) return { timeoutMs: afterMs };
+    const controller = new AbortController();
+    this.process.post(() => controller.abort(), afterMs);
+    return { signal: controller.signal };
+  }
+}

@@ -1,0 +1,142 @@
+/** The nodes and clients of a run, and the operator who follows `docs/operating.md`. */
+import type { NodeOptions } from "@titan/node";
+import { World } from "@titan/testkit/world";
+import { type ClusterMap, ReplicaJudge } from "./judges/replicas.js";
+import { TimeJudge } from "./judges/time.js";
+import type { Release } from "./release.js";
+import type { Scenario } from "./scenario.js";
+import { SimClient } from "./sim-client.js";
+import { RAFT_PORT, SimNode } from "./sim-node.js";
+
+export interface Releases {
+  readonly checkout: Release;
+  readonly first: () => Release;
+}
+
+export class SimCluster {
+  readonly world: World;
+  readonly scenario: Scenario;
+  readonly releases: Releases;
+  readonly replicas: ReplicaJudge = new ReplicaJudge(this);
+  readonly time: TimeJudge = new TimeJudge(this);
+  /** The clients of the workloads. */
+  readonly clients: SimClient[] = [];
+  /** How often each thing happened, to show what the seeds have covered. */
+  readonly counts: Record<string, number> = {};
+  /** The one node that may lose data in this run. A second could take a majority with it. */
+  victim: SimNode | undefined;
+  /** When the workloads and the schedule of faults began. */
+  beganMs = 0;
+  readonly #all: SimNode[] = [];
+  #lastHost = 0;
+
+  constructor(scenario: Scenario, releases: Releases) {
+    this.scenario = scenario;
+    this.releases = releases;
+    this.world = new World(scenario.seed);
+    this.world.network.latencyMs = scenario.latencyMs;
+  }
+
+  /** All that run, or will run again. */
+  get nodes(): SimNode[] {
+    return this.#all.filter((node) => !node.isRetired);
+  }
+
+  /** Those that the map has as active, and that nobody has asked to leave. */
+  get members(): SimNode[] {
+    return this.#all.filter((node) => !node.isLeaving && this.entryOf(node)?.state === "active");
+  }
+
+  count(what: string): void {
+    this.counts[what] = (this.counts[what] ?? 0) + 1;
+  }
+
+  entryOf({ id }: SimNode): ClusterMap["nodes"][number] | undefined {
+    return this.replicas.map?.nodes.find((node) => node.id === id);
+  }
+
+  found(): void {
+    const { nodes, founding } = this.scenario;
+    this.add(founding === "peers" && nodes > 1 ? "peers" : "alone");
+    while (this.#all.length < nodes) this.add(founding);
+  }
+
+  /** Adds a node, which starts in a moment. */
+  add(entry: SimNode["entry"], host?: string): SimNode {
+    const node = new SimNode(this, `n${this.#all.length + 1}`, entry);
+    this.#all.push(node);
+    this.place(node, host);
+    this.world.after(node.machine.dice.between(0, 5), () => node.start());
+    return node;
+  }
+
+  /** Gives a node's machine an address, by default one that was never used. */
+  place(node: SimNode, host = `10.0.0.${++this.#lastHost}`): void {
+    const { hosts } = this.world.network;
+    hosts.delete(node.host);
+    hosts.set(host, node.machine);
+    node.host = host;
+  }
+
+  /** `--peers` or `--join` for a start, with the addresses as they are now. */
+  seedsFor(node: SimNode): NodeOptions {
+    const founders = this.#all.filter(({ entry }) => entry === "peers");
+    const others = this.nodes.filter((other) => other !== node);
+    if (node.entry === "peers" && founders.every((one) => !one.isRetired)) {
+      return { peers: founders.map((one) => `${one.id}|${one.address}|${one.host}:${RAFT_PORT}`) };
+    }
+    const isFounding = node.entry === "alone" && this.entryOf(node) === undefined;
+    return isFounding ? {} : { join: others.map(({ address }) => address) };
+  }
+
+  /** Whether the node may lose its data: every group has a majority without it. If so, it is the victim. */
+  sacrifice(node: SimNode): boolean {
+    if (this.victim !== undefined) return this.victim === node;
+    const isStable = this.members.length === this.nodes.length && this.members.length >= 3;
+    if (!isStable || !this.replicas.survivesAnyLoss()) return false;
+    this.victim = node;
+    return true;
+  }
+
+  /** `titan leave`, repeated until the cluster has taken note. */
+  dismiss(node: SimNode): void {
+    node.isLeaving = true;
+    const operator = new SimClient(this, "operator");
+    operator.run(async () => {
+      while (this.entryOf(node)?.state === "active") {
+        await operator.call(`leave ${node.id}`, (sdk) => sdk.admin.leave(node.id));
+        await operator.process.sleep(1_000);
+      }
+      await operator.sdk.close();
+    });
+  }
+
+  /** The runbook for a lost node. The new one may get its address. */
+  replace(node: SimNode): void {
+    if (node.isRetired) return;
+    this.world.note("operator", `replaces ${node.id}`);
+    this.count("nodes replaced");
+    node.retire();
+    this.dismiss(node);
+    const { dice } = node.machine;
+    void this.until(() => this.entryOf(node)?.state !== "active").then(() => {
+      this.add("join", dice.chance(0.5) ? node.host : undefined);
+    });
+  }
+
+  onLeft(node: SimNode): void {
+    if (!node.isLeaving && this.world.nowMs < Number(this.scenario.settings.replaceAfter)) {
+      this.world.fail("placement", `${node.id} was taken out before --replace-after`);
+    }
+    this.count("nodes that left");
+    node.retire();
+  }
+
+  /** Waits in the script. @returns false if the time ran out */
+  async until(isDone: () => boolean, withinMs = Infinity): Promise<boolean> {
+    const endMs = this.world.nowMs + withinMs;
+    do await this.world.sleep(200);
+    while (!isDone() && this.world.nowMs < endMs);
+    return isDone();
+  }
+}

@@ -1,0 +1,170 @@
+/** A node on its machine, under a supervisor that starts it again whenever it ends by itself. */
+import { inspect } from "node:util";
+import type { Logger, NodeOptions, RunningNode } from "@titan/node";
+import type { RaftHost, StateMachine } from "@titan/raft";
+import { Machine, type Process } from "@titan/testkit/world";
+import { NODES } from "./release.js";
+import type { SimCluster } from "./sim-cluster.js";
+
+export const GRPC_PORT = 7420;
+export const RAFT_PORT = 7421;
+const RESTART_MS = 2_000;
+/** By the node's own clock. Containers allow 10 s, but a slow disk may add to that. */
+const STOP_WITHIN_MS = 60_000;
+
+/** Log messages by which a node says that it has met a bug. */
+const DEFECTS = /unexpected|does not expect|internal error|audit: .*(other|different) data/;
+
+export class SimNode {
+  readonly cluster: SimCluster;
+  readonly id: string;
+  /** How it finds its cluster at its first start. */
+  readonly entry: "peers" | "join" | "alone";
+  machine: Machine;
+  host = "";
+  /** Whether the next start runs this checkout, and not the first release. */
+  isUpgraded: boolean;
+  /** The share of its Raft frames that are lost, doubled or delayed. */
+  lossRate = 0;
+  /** Faults have made its disk refuse something, so it may end by itself. */
+  hadDiskErrors = false;
+  /** It was asked to leave, or has left. */
+  isLeaving = false;
+  /** It is never started again. */
+  isRetired = false;
+  // These belong to the current process.
+  running: RunningNode | undefined;
+  raft: RaftHost | undefined;
+  readonly stateMachines = new Map<number, StateMachine>();
+  #stopping = new AbortController();
+  #holds = 0;
+
+  constructor(cluster: SimCluster, id: string, entry: SimNode["entry"]) {
+    this.cluster = cluster;
+    this.id = id;
+    this.entry = entry;
+    this.machine = new Machine(cluster.world, id);
+    this.isUpgraded = !cluster.scenario.isUpgrade;
+  }
+
+  get address(): string {
+    return `${this.host}:${GRPC_PORT}`;
+  }
+
+  /** Does nothing if it runs, or is being kept down. */
+  start(): void {
+    if (this.#holds > 0 || this.isRetired || this.machine.process !== undefined) return;
+    const process = this.machine.spawn();
+    NODES.set(process, this);
+    this.#stopping = new AbortController();
+    this.cluster.time.noteStart(this.machine);
+    this.cluster.world.note(this.id, `starts at ${this.host}`);
+    process.post(() => this.#main(process));
+  }
+
+  /** Ends the process, and starts a new one once `meanwhile` is done. */
+  async restart(how: "kill" | "power cut" | "stop", meanwhile: () => Promise<void>): Promise<void> {
+    this.#holds += 1;
+    if (how === "stop") await this.#stop();
+    if (how === "power cut") this.machine.cutPower();
+    this.#end();
+    await meanwhile();
+    this.#holds -= 1;
+    this.start();
+  }
+
+  retire(): void {
+    this.isLeaving = true;
+    this.isRetired = true;
+    this.#end();
+  }
+
+  #end(): void {
+    this.machine.process?.kill();
+    this.running = undefined;
+    this.raft = undefined;
+    this.stateMachines.clear();
+  }
+
+  /** As SIGTERM. */
+  async #stop(): Promise<void> {
+    const { world } = this.cluster;
+    const { process, disk } = this.machine;
+    process?.post(() => this.#stopping.abort());
+    let waitedMs = 0;
+    while (process?.isAlive === true) {
+      await world.sleep(100);
+      if (process.runningSinceMs < world.nowMs && disk.syncMs < 100) waitedMs += 100;
+      if (waitedMs < STOP_WITHIN_MS) continue;
+      if (this.isUpgraded) world.fail("stops", `${this.id} does not end after SIGTERM`);
+      return;
+    }
+  }
+
+  /** Does what the `titan-node` command does. */
+  async #main(process: Process): Promise<void> {
+    const { world, releases } = this.cluster;
+    const { signal } = this.#stopping;
+    const stopped = new Promise((resolve) => signal.addEventListener("abort", resolve));
+    const release = this.isUpgraded ? releases.checkout : releases.first();
+    try {
+      const node = await release.startNode({ ...this.#options(process), signal });
+      this.running = node;
+      const why = await Promise.race([stopped, node.storeFailed, node.left]);
+      this.running = undefined;
+      await node.close();
+      if (why instanceof Error) throw why;
+      if (why === "left") this.cluster.onLeft(this);
+      const handles = this.machine.disk.files.openHandleCount;
+      if (handles > 0 && this.isUpgraded && !this.hadDiskErrors) {
+        world.fail("bounded", `${this.id} has stopped with ${handles} files open`);
+      }
+    } catch (error) {
+      this.#onError(error as Error & { readonly code?: string });
+    }
+    this.#end();
+    world.after(RESTART_MS, () => this.start());
+  }
+
+  #onError(error: Error & { readonly code?: string }): void {
+    const { cluster } = this;
+    cluster.world.note(this.id, "ends", error);
+    if (error.code === "NODE_STOPPED") return;
+    if (error.code === "NODE_CLUSTER_REFUSED" && cluster.entryOf(this)?.state === "left") {
+      cluster.onLeft(this);
+    } else if (/^NODE_(DATA_|CLUSTER_REFUSED|CONFIG)/.test(error.code ?? "")) {
+      if (cluster.victim === this) cluster.replace(this);
+      else cluster.world.fail("starts", `${this.id} does not start: ${inspect(error)}`);
+    } else if (!this.hadDiskErrors || error.code === undefined) {
+      cluster.world.fail("no crash", `${this.id} has ended: ${inspect(error)}`);
+    }
+  }
+
+  #options({ ports, machine }: Process): NodeOptions {
+    const machineTime = {
+      bootId: `${machine.name}-${machine.boots}`,
+      awakeMs: () => Math.floor(machine.monotonicMs()),
+      uptimeMs: () => Math.floor(machine.uptimeMs()),
+    };
+    return {
+      ...this.cluster.scenario.settings,
+      ...this.cluster.seedsFor(this),
+      nodeId: this.id,
+      dataDir: "/data",
+      grpcAddr: this.address,
+      ports: { ...ports, machineTime },
+      logger: this.#logger(),
+    };
+  }
+
+  #logger(): Logger {
+    const { world } = this.cluster;
+    const log = (fields: object, message: string): void => world.note(this.id, message, fields);
+    const error = (fields: object, message: string): void => {
+      log(fields, message);
+      if (!DEFECTS.test(message)) return;
+      world.fail("no defect logged", `${this.id}: ${message}: ${inspect(fields, { depth: 4 })}`);
+    };
+    return { debug: log, info: log, warn: log, error };
+  }
+}

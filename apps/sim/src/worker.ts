@@ -1,0 +1,40 @@
+/** A process that runs seeds, one at a time, as `runner.ts` asks. */
+import type { Violation } from "@titan/testkit/world";
+import { renderNote } from "./history.js";
+import { loadRelease, type Release } from "./release.js";
+import { runScenario } from "./run-seed.js";
+import { type Selection, scenarioOf } from "./scenario.js";
+
+export interface Job extends Selection {
+  readonly seed: number;
+  /** Adds the history, and stack traces to errors. Both take time. */
+  readonly isVerbose?: boolean;
+}
+
+export interface Report {
+  readonly violation: Violation | undefined;
+  readonly trace: string;
+  readonly simulatedMs: number;
+  readonly counts: Readonly<Record<string, number>>;
+  readonly history: readonly string[];
+}
+
+const [checkoutPath = "", firstPath = ""] = process.argv.slice(2);
+const checkout = loadRelease(checkoutPath);
+let first: Release | undefined;
+
+async function run(job: Job): Promise<Report> {
+  const scenario = scenarioOf(job.seed, job);
+  if (scenario.isUpgrade) first ??= loadRelease(firstPath);
+  Error.stackTraceLimit = job.isVerbose ? 12 : 0;
+  const { world, counts } = await runScenario(scenario, {
+    checkout,
+    first: () => first as Release,
+  });
+  const { violation, trace, nowMs: simulatedMs, events } = world;
+  const history = job.isVerbose ? world.history.map(renderNote) : [];
+  return { violation, trace, simulatedMs, counts: { ...counts, events }, history };
+}
+
+process.on("message", (job: Job) => void run(job).then((report) => process.send?.(report)));
+process.on("disconnect", () => process.exit());

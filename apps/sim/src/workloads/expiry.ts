@@ -1,0 +1,125 @@
+/** What ends by itself: times to live, locks and leases. Judged by the true time of the world. */
+import type { Lock } from "@titan/client";
+import type { SimClient } from "../sim-client.js";
+import { scanAll, type Workload } from "./workload.js";
+
+const TTLS_MS = [2_000, 4_000, 8_000];
+const HOUR_MS = 3_600_000;
+/** A holder learns within two seconds of waking that its time is over. */
+const WAKING_MS = 2_100;
+/** From healing on: the longest time to live, and time for a leader to see that it is over. */
+const GONE_WITHIN_MS = 20_000;
+
+async function judgeGone(judge: SimClient, prefix: string): Promise<void> {
+  const endMs = judge.nowMs + GONE_WITHIN_MS;
+  for (;;) {
+    const isLate = judge.nowMs > endMs;
+    const [left] = await judge.insist(`scan ${prefix}`, (sdk) => scanAll(sdk, prefix));
+    if (left === undefined) return;
+    if (isLate) judge.fail("not for ever", `${left[0]} does not expire`);
+    await judge.process.sleep(3_000);
+  }
+}
+
+/** Whether the client has had the chance to learn that what it holds is lost. */
+function isAlert({ process, nowMs, cluster }: SimClient): boolean {
+  // Only the wall clock tells a client how long it has slept.
+  const isMisled = cluster.time.wasSet(process.machine) && process.runningSinceMs > cluster.beganMs;
+  return process.runningSinceMs + WAKING_MS < nowMs && !isMisled;
+}
+
+export const timesToLive: Workload = ({ clients, time }) => {
+  /** The true time until which each key has to be there. */
+  const promised = new Map<string, number>();
+  const judgeAbsent = (client: SimClient, key: string): void => {
+    const earlyMs = (promised.get(key) ?? 0) - client.nowMs;
+    if (earlyMs > time.toleranceMs) client.fail("not early", `${key} is gone ${earlyMs} ms early`);
+  };
+  const put = async (client: SimClient, key: string, ttlMs?: number): Promise<boolean> => {
+    const untilMs = client.nowMs + (ttlMs ?? Infinity);
+    const { outcome } = await client.call(`put ${key} for ${ttlMs ?? "ever"}`, (sdk, options) =>
+      sdk.put(key, "", { ...options, ttlMs }),
+    );
+    if (outcome === "ok") promised.set(key, untilMs);
+    return outcome === "ok";
+  };
+  for (const client of clients) {
+    client.repeat(async () => {
+      const { dice } = client;
+      if (dice.chance(0.6)) return;
+      const ttlMs = dice.pick(TTLS_MS);
+      const isExtended = dice.chance(0.3);
+      const key = `${isExtended ? "extended" : "brief"}/${client.unique()}`;
+      if (!(await put(client, key, ttlMs))) return;
+      if (isExtended) await put(client, key, dice.pick([HOUR_MS, undefined]));
+      client.run(async () => {
+        await client.process.sleep(ttlMs - 1_500);
+        const read = await client.call(`has ${key}`, (sdk) => sdk.has(key));
+        if (read.outcome === "ok" && !read.answer) judgeAbsent(client, key);
+      });
+    });
+  }
+  return async (judge) => {
+    await judgeGone(judge, "brief/");
+    const found = new Map(await judge.insist("scan", (sdk) => scanAll(sdk, "extended/")));
+    for (const key of promised.keys()) if (!found.has(key)) judgeAbsent(judge, key);
+  };
+};
+
+export const locks: Workload = ({ clients, time, world }) => {
+  const grants: { readonly client: SimClient; readonly lock: Lock }[] = [];
+  const judgeEarlier = (client: SimClient, token: number): void => {
+    for (const { client: other, lock } of grants) {
+      if (lock.token >= token || lock.signal.aborted || !isAlert(other)) continue;
+      client.fail(
+        "one owner",
+        `got token ${token}, while ${other.name} still trusts ${lock.token}`,
+      );
+    }
+  };
+  for (const client of clients) {
+    client.repeat(async () => {
+      const ttlMs = client.dice.pick(TTLS_MS);
+      const highest = Math.max(0, ...grants.map(({ lock }) => lock.token));
+      const result = await client.call(`lock for ${ttlMs}`, (sdk, options) =>
+        sdk.lock("locks/one", { ...options, ttlMs }),
+      );
+      if (result.outcome !== "ok") return;
+      const { answer: lock } = result;
+      const { token } = lock;
+      if (token <= highest || grants.some((grant) => grant.lock.token === token)) {
+        client.fail("tokens grow", `got token ${token} after ${highest}`);
+      }
+      grants.push({ client, lock });
+      world.after(time.toleranceMs, () => judgeEarlier(client, token));
+      await client.process.sleep(client.dice.pick([10, 10, 1_500, 6_000]));
+      await client.call(`release ${token}`, () => lock.release());
+    });
+  }
+  return (judge) => judgeGone(judge, "locks/");
+};
+
+export const leases: Workload = ({ clients, time }) => {
+  const hold = async (client: SimClient): Promise<void> => {
+    const lease = client.sdk.lease({ ttlMs: client.dice.pick(TTLS_MS) });
+    const key = `leased/${client.unique()}`;
+    const put = await client.call(`lease ${key} for ${lease.ttlMs}`, (_sdk, options) =>
+      lease.put(key, "here", options),
+    );
+    await client.process.sleep(client.dice.between(0, 8_000));
+    const read = await client.call(`has ${key}`, (sdk) => sdk.has(key));
+    if (put.outcome === "ok" && read.outcome === "ok" && !read.answer) {
+      await client.process.sleep(Math.min(time.toleranceMs, lease.ttlMs));
+      if (!lease.signal.aborted && isAlert(client) && time.toleranceMs < lease.ttlMs) {
+        client.fail("leases hold", `${key} is gone, but its lease does not say so`);
+      }
+    }
+    await client.call(`revoke ${key}`, () => lease.revoke());
+  };
+  for (const client of clients) {
+    client.repeat(async () => {
+      if (client.dice.chance(0.15)) client.run(() => hold(client));
+    });
+  }
+  return (judge) => judgeGone(judge, "leased/");
+};

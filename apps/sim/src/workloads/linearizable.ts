@@ -1,0 +1,133 @@
+/** Histories that one order of the calls must explain: of single keys, and of transactions. */
+import type { CallOptions, TitanClient, TxnResult } from "@titan/client";
+import {
+  type Action,
+  type Answer,
+  checkHistory,
+  History,
+  renderCounterexample,
+} from "@titan/testkit/history";
+import type { SimClient } from "../sim-client.js";
+import type { Workload } from "./workload.js";
+
+type Perform = (
+  sdk: TitanClient,
+  key: string,
+  action: Action,
+  options: CallOptions,
+) => Promise<Answer>;
+
+/** Records calls on `keys`, reads them all in the end, and checks the history. */
+function judged(
+  judgeName: string,
+  keys: readonly string[],
+  choose: (client: SimClient, key: string, likely: string | undefined) => Action,
+  perform: Perform,
+): Workload {
+  return ({ clients }) => {
+    const history = new History();
+    const likely = new Map<string, string | undefined>();
+    for (const client of clients) {
+      client.repeat(async () => {
+        const key = client.dice.pick(keys);
+        const action = choose(client, key, likely.get(key));
+        const call = history.invoke(client.name, key, action);
+        const what = `${key}: ${Object.values(action).map(String).join(" ")}`;
+        const result = await client.call(what, (sdk, options) =>
+          perform(sdk, key, action, options),
+        );
+        if (result.outcome === "ok") {
+          call.answered(result.answer);
+          likely.set(key, (result.answer.current ?? { ...action, ...result.answer }).value);
+        } else if (result.outcome === "unknown") call.unknown();
+        else call.notApplied();
+      });
+    }
+    return async (judge) => {
+      for (const key of keys) {
+        const call = history.invoke(judge.name, key, GET);
+        call.answered(await judge.insist(`${key}: get`, (sdk) => perform(sdk, key, GET, {})));
+      }
+      const { violations, undecided } = checkHistory(history.operations());
+      for (const violation of violations) judge.fail(judgeName, renderCounterexample(violation));
+      for (const key of undecided)
+        judge.fail(judgeName, `the history of ${key} is too hard to check`);
+    };
+  };
+}
+
+const GET = { kind: "get" } as const;
+
+export const registers: Workload = judged(
+  "linearizable",
+  ["x", "y", "counter"],
+  (client, key, expected) => {
+    if (client.dice.chance(0.45)) return GET;
+    if (key === "counter") return { kind: "increment", delta: 1 + client.dice.nextInt(1_000) };
+    const put = { kind: "put", value: client.unique() } as const;
+    const cas = { kind: "cas", expected, value: put.value } as const;
+    return client.dice.pick([put, put, cas, cas, { kind: "delete" }]);
+  },
+  async (sdk, key, action, options) => {
+    switch (action.kind) {
+      case "get":
+        return { value: await sdk.get(key, options) };
+      case "put":
+        await sdk.put(key, action.value, options);
+        return {};
+      case "delete":
+        return { existed: await sdk.delete(key, options) };
+      case "increment":
+        return { value: String((await sdk.increment(key, action.delta, options)).value) };
+      case "cas": {
+        const expected = action.expected === undefined ? "absent" : { value: action.expected };
+        const result = await sdk.cas(key, { expected, value: action.value ?? "" }, options);
+        if (result.applied) return { applied: true };
+        return { applied: false, current: { value: result.current?.value } };
+      }
+    }
+  },
+);
+
+const COLUMNS = ["a", "b", "c"];
+
+/**
+ * Three keys of one shard are judged as one register, whose value is theirs joined by "|".
+ * Transactions on them are strictly serializable exactly if that register is linearizable.
+ */
+export const transactions: Workload = judged(
+  "strictly serializable",
+  ["{row}"],
+  (client, _key, expected) => {
+    if (client.dice.chance(0.3)) return GET;
+    const fresh = COLUMNS.map(() => client.unique());
+    if (client.dice.chance(0.3)) return { kind: "put", value: fresh.join("|") };
+    const kept = client.dice.nextInt(COLUMNS.length);
+    const value = fresh.with(kept, expected?.split("|")[kept] ?? "").join("|");
+    return { kind: "cas", expected, value };
+  },
+  async (sdk, row, action, options) => {
+    const cells = (joined = "") =>
+      COLUMNS.map((column, at) => ({ key: row + column, value: joined.split("|")[at] ?? "" }));
+    const puts = (joined?: string) =>
+      cells(joined).map((cell) => ({ type: "put", ...cell }) as const);
+    const gets = cells().map(({ key }) => ({ type: "get", key }) as const);
+    if (action.kind === "put") return sdk.batch(puts(action.value), options).then(() => ({}));
+    if (action.kind !== "cas") return { value: rowOf(await sdk.txn({ then: gets }, options)) };
+    const before = cells(action.expected);
+    const request = {
+      if: before.map((cell) => (cell.value === "" ? { key: cell.key, exists: false } : cell)),
+      then: puts(action.value).filter(({ value }, at) => value !== before[at]?.value),
+      otherwise: gets,
+    };
+    const result = await sdk.txn(request, options);
+    return result.succeeded
+      ? { applied: true }
+      : { applied: false, current: { value: rowOf(result) } };
+  },
+);
+
+function rowOf({ answers }: TxnResult<string>): string | undefined {
+  const values = answers.map((answer) => (answer.type === "get" ? answer.entry?.value : undefined));
+  return values.some((value) => value !== undefined) ? values.join("|") : undefined;
+}

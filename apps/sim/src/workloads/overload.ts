@@ -1,0 +1,50 @@
+/** More calls at once than a node admits. It must stay within its bound, and give all places back. */
+import type { SimClient } from "../sim-client.js";
+import { judgeOutcomes, type Outcomes } from "./exactly-once.js";
+import { scanAll, type Workload } from "./workload.js";
+
+const CALLS_AT_ONCE = 14;
+/** Longer than a node works on a call, and than it keeps the connection of a dead client. */
+const DRAIN_WITHIN_MS = 90_000;
+
+export const overload: Workload = (cluster) => {
+  const outcomes: Outcomes = new Map();
+  // The quarter on top is the reserve for clients that are below their share.
+  const bound = 1.25 * Number(cluster.scenario.settings.maxConcurrentRequests);
+  const inFlight = new Map<string, number>();
+  const askNodes = (): void => {
+    for (const { id, machine, running } of cluster.nodes) {
+      machine.process?.post(async () => {
+        const { requestsInFlight = 0 } = (await running?.status().catch(() => undefined)) ?? {};
+        inFlight.set(id, requestsInFlight);
+        if (requestsInFlight <= bound) return;
+        cluster.world.fail("bounded", `${id} works on ${requestsInFlight} calls at once`);
+      });
+    }
+  };
+  const increment = async (client: SimClient): Promise<void> => {
+    const key = `flood/${client.unique()}`;
+    const { outcome } = await client.call(`increment ${key}`, (sdk, options) =>
+      sdk.increment(key, 1, options),
+    );
+    outcomes.set(key, outcome);
+  };
+  for (const client of cluster.clients) {
+    client.repeat(async () => {
+      if (!client.dice.chance(0.08)) return;
+      cluster.world.after(cluster.scenario.latencyMs, askNodes);
+      await Promise.all(Array.from({ length: CALLS_AT_ONCE }, () => increment(client)));
+    });
+  }
+  return async (judge) => {
+    const found = new Map(await judge.insist("scan", (sdk) => scanAll(sdk, "flood/")));
+    judgeOutcomes(judge, outcomes, (key) => Number(found.get(key) ?? 0));
+    const endMs = judge.nowMs + DRAIN_WITHIN_MS;
+    do {
+      if (judge.nowMs > endMs) judge.fail("bounded", `calls never end: ${[...inFlight].join(" ")}`);
+      inFlight.clear();
+      askNodes();
+      await judge.process.sleep(500);
+    } while (cluster.nodes.some(({ id }) => inFlight.get(id) !== 0));
+  };
+};

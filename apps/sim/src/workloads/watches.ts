@@ -1,0 +1,167 @@
+/** Watches must tell every change once and in order, and mirrors must end up equal to the cluster. */
+import { isDeepStrictEqual } from "node:util";
+import type { Mirror, TitanClient, WatchEvent, WatchPosition } from "@titan/client";
+import type { SimClient } from "../sim-client.js";
+import { scanAll, type Workload } from "./workload.js";
+
+const CATCH_UP_WITHIN_MS = 60_000;
+
+/** An acknowledged change. */
+interface Change {
+  readonly key: string;
+  readonly shard: number;
+  readonly revision: number;
+  readonly value: string;
+  readonly beganMs: number;
+}
+
+async function eventually(
+  judge: SimClient,
+  name: string,
+  problem: () => Promise<string | undefined>,
+) {
+  const endMs = judge.nowMs + CATCH_UP_WITHIN_MS;
+  for (let found = await problem(); found !== undefined; found = await problem()) {
+    if (judge.nowMs > endMs) judge.fail(name, found);
+    await judge.process.sleep(1_000);
+  }
+}
+
+/** One unbroken history, read by watches that each go on where the last one was left. */
+class Follower {
+  readonly #client: SimClient;
+  readonly #values = new Map<string, string>();
+  readonly #revisions = new Map<number, number>();
+  #position: WatchPosition = [];
+  #begunMs = Infinity;
+  #isCompacted = false;
+
+  constructor(client: SimClient) {
+    this.#client = client;
+  }
+
+  /** @returns true if the history is gone, false once the client is closed */
+  async follow(): Promise<boolean> {
+    const { cluster, name } = this.#client;
+    for (;;) {
+      try {
+        await this.#watchForAWhile();
+      } catch (error) {
+        if (!cluster.releases.checkout.isClientError(error)) throw error;
+        cluster.world.note(name, "the watch ends", error);
+        if (error.code === "CLIENT_CLOSED") return false;
+        this.#isCompacted = error.code === "CLIENT_COMPACTED";
+        if (this.#isCompacted) return true;
+        await this.#client.process.sleep(500);
+      }
+    }
+  }
+
+  /** The first change that it should have been told by now, and was not. */
+  missing(changes: readonly Change[]): Change | undefined {
+    const hasEnded = this.#isCompacted || !this.#client.process.isAlive;
+    return changes.find(({ key, shard, revision, value, beganMs }) => {
+      const isPassed = revision < (this.#revisions.get(shard) ?? 0);
+      const isDue = beganMs > this.#begunMs && (isPassed || !hasEnded);
+      return isDue && this.#values.get(`${key}@${revision}`) !== value;
+    });
+  }
+
+  async #watchForAWhile(): Promise<void> {
+    const { sdk, dice } = this.#client;
+    const watch = sdk.watch({ prefix: "watched/", from: this.#position, giveUpAfterMs: 15_000 });
+    try {
+      for await (const event of watch) {
+        // An event counts as taken only when the next is asked for, so this one comes again.
+        if (event.type !== "progress" && dice.chance(0.05)) return;
+        this.#take(event);
+      }
+    } finally {
+      this.#position = watch.position;
+    }
+  }
+
+  #take(event: WatchEvent<string>): void {
+    const client = this.#client;
+    client.cluster.world.note(client.name, "is told", event);
+    if (event.type === "progress") {
+      this.#begunMs = Math.min(this.#begunMs, client.nowMs);
+      return;
+    }
+    const { key, shard, revision } = event;
+    const name = `${key}@${revision}`;
+    if (this.#values.has(name)) client.fail("watches in order", `${name} is told twice`);
+    if (revision < (this.#revisions.get(shard) ?? 0))
+      client.fail("watches in order", `${name} is late`);
+    if (!key.startsWith("watched/")) client.fail("watches whole", `${name} is outside the range`);
+    this.#revisions.set(shard, revision);
+    this.#values.set(name, event.type === "put" ? event.value : "");
+    client.cluster.count("changes watched");
+  }
+}
+
+export const watches: Workload = (cluster) => {
+  const changes: Change[] = [];
+  const followers: Follower[] = [];
+  const watcher = cluster.world.dice.pick(cluster.clients);
+  watcher.process.post(async () => {
+    for (;;) {
+      const follower = new Follower(watcher);
+      followers.push(follower);
+      if (!(await follower.follow())) return;
+      cluster.count("watches compacted");
+    }
+  });
+  for (const client of cluster.clients) {
+    client.repeat(async () => {
+      const { dice, nowMs: beganMs } = client;
+      const row = `watched/{${dice.nextInt(4)}}`;
+      const value = client.unique();
+      const keys = dice.pick([["a"], ["b"], ["a", "b", "c"]]).map((column) => row + column);
+      const puts = keys.map((key) => ({ type: "put", key, value }) as const);
+      const result = await client.call(`put ${keys.join(" ")} = ${value}`, (sdk, options) =>
+        sdk.batch(puts, options),
+      );
+      for (const place of result.outcome === "ok" ? result.answer.revisions : []) {
+        changes.push(...keys.map((key) => ({ key, value, beganMs, ...place })));
+      }
+    });
+  }
+  return (judge) =>
+    eventually(judge, "watches whole", async () => {
+      const [change] = followers.flatMap((follower) => follower.missing(changes) ?? []);
+      return change && `${watcher.name} was never told ${change.key}@${change.revision}`;
+    });
+};
+
+export const mirrors: Workload = (cluster) => {
+  const owner = cluster.world.dice.pick(cluster.clients);
+  let opened: { readonly mirror: Mirror; readonly sdk: TitanClient } | undefined;
+  owner.run(async () => {
+    await owner.process.sleep(owner.dice.pick(cluster.scenario.burstsMs.slice(0, 4)));
+    await owner.call("mirror", async (sdk) => {
+      opened = { sdk, mirror: await sdk.mirror({ prefix: "mirrored/" }) };
+    });
+  });
+  for (const client of cluster.clients) {
+    client.repeat(async () => {
+      const key = `mirrored/${client.dice.nextInt(16)}`;
+      const value = client.unique();
+      const ttlMs = client.dice.chance(0.2) ? 1_000 : undefined;
+      await (client.dice.chance(0.3)
+        ? client.call(`delete ${key}`, (sdk, options) => sdk.delete(key, options))
+        : client.call(`put ${key} = ${value}`, (sdk, options) =>
+            sdk.put(key, value, { ...options, ttlMs }),
+          ));
+    });
+  }
+  return (judge) =>
+    eventually(judge, "mirrors equal", async () => {
+      // A mirror whose nodes have all moved away cannot follow.
+      if (opened === undefined || !owner.process.isAlive || opened.sdk !== owner.sdk)
+        return undefined;
+      const stored = await judge.insist("scan", (sdk) => scanAll(sdk, "mirrored/"));
+      if (isDeepStrictEqual(new Map(opened.mirror), new Map(stored))) return undefined;
+      return `the mirror holds ${[...opened.mirror].join(" ")}, the cluster ${stored.join(" ")}`;
+    });
+};

@@ -1,0 +1,14 @@
+import type { TitanClient } from "@titan/client";
+import type { SimClient } from "../sim-client.js";
+import type { SimCluster } from "../sim-cluster.js";
+
+/** Sets the cluster's clients to work. @returns the verdict, for when the cluster has healed */
+export type Workload = (cluster: SimCluster) => (judge: SimClient) => Promise<void>;
+
+/** Keys and values in the order in which a scan gives them. */
+export async function scanAll(sdk: TitanClient, prefix: string): Promise<[string, string][]> {
+  const entries: [string, string][] = [];
+  const options = { prefix, timeoutMs: 2_000 };
+  for await (const { key, value } of sdk.entries(options)) entries.push([key, value]);
+  return entries;
+}

@@ -1,0 +1,85 @@
+/** A machine's disk: the store's file system in memory, with latency, that outlives processes. */
+import { MemoryDisk, MemoryFileSystem, type Operation } from "@titan/bitcask/testing";
+import type { Dice } from "./dice.js";
+
+const SIZE_BYTES = 1e12;
+
+class Mount extends MemoryFileSystem {
+  override async freeBytes(path: string): Promise<number> {
+    return Math.min(SIZE_BYTES, await super.freeBytes(path));
+  }
+}
+
+export class Disk {
+  /** The longest time that a sync takes. */
+  syncMs = 2;
+  /** Called before each operation of a process. */
+  onOperation: ((operation: Operation) => void) | undefined;
+  readonly #dice: Dice;
+  #files: MemoryFileSystem = new Mount();
+
+  constructor(dice: Dice) {
+    this.#dice = dice;
+  }
+
+  /** The files as the latest process sees them. Faults planted here end with that process. */
+  get files(): MemoryFileSystem {
+    return this.#files;
+  }
+
+  /** The file system for a new process. The page cache stays as the last one left it. */
+  mount(after: (delayMs: number, run: () => void) => void): MemoryFileSystem {
+    const defer = ({ kind }: Operation): Promise<void> => {
+      const mostMs = kind === "sync" || kind === "sync-directory" ? this.syncMs : 0.2;
+      return new Promise((resolve) => after(this.#dice.between(0.02, mostMs), resolve));
+    };
+    const { capacityBytes } = this.#files;
+    this.#files = new Mount({ defer, capacityBytes }, this.#files.snapshot());
+    this.#files.onOperation = (operation) => this.onOperation?.(operation);
+    return this.#files;
+  }
+
+  /** Each unsynced name, size and sector is lost, kept, or left at a state in between. */
+  cutPower(): void {
+    const dice = this.#dice;
+    const [lost, kept] = dice.pick([
+      [1, 0],
+      [0, 0],
+      [0, 0.9],
+    ]);
+    const choice = this.#files.crashDecisions().map(({ options }) => {
+      if (dice.chance(lost)) return 0;
+      return dice.chance(kept) ? options - 1 : dice.nextInt(options);
+    });
+    this.#files = this.#files.crash(choice, { capacityBytes: this.#files.capacityBytes });
+  }
+
+  /** Lets other programs take all but so many bytes. Infinity gives the space back. */
+  leaveFree(bytes: number): void {
+    this.#files.capacityBytes = this.#files.snapshot().usedBytes() + bytes;
+  }
+
+  wipe(): void {
+    this.#files = new Mount();
+  }
+
+  /** Replaces the contents by a synced copy of another disk's files, as `cp -r` would make it. */
+  copyFrom({ files }: Disk): void {
+    const source = files.snapshot();
+    const copy = new MemoryDisk();
+    const copyDirectory = (directory: string): void => {
+      copy.makeDirectory(directory);
+      for (const path of source.list(directory).map((name) => directory + name)) {
+        if (source.stat(path)?.kind === "directory") copyDirectory(`${path}/`);
+        else {
+          const file = copy.create(path);
+          file.write(files.contents(path), 0);
+          file.sync();
+        }
+      }
+      copy.syncDirectory(directory);
+    };
+    copyDirectory("/");
+    this.#files = new Mount({}, copy);
+  }
+}

@@ -1,0 +1,169 @@
+/**
+ * Loads a program so that it lives in the world. Its timers, sockets and gRPC are those of the
+ * current simulated process. Of the rest of Node it gets what only computes; calling anything else
+ * fails the run, even if the program catches the error. This guards against mistakes, not malice.
+ */
+import { createRequire, isBuiltin } from "node:module";
+import { compileFunction } from "node:vm";
+import { ClientError, Metadata, ServerError, Status } from "nice-grpc-common";
+import { connectivityState, grpcClient } from "./grpc-client.js";
+import { grpcServer } from "./grpc-server.js";
+import { net } from "./sockets.js";
+import { currentProcess, currentWorld } from "./world.js";
+
+const requireBuiltin = createRequire(import.meta.url);
+const MEMORY_BYTES = 8 * 1024 * 1024 * 1024;
+
+const PURE_MODULES = /^(assert|async_hooks|buffer|events|path|stream|url|util)\b/;
+const PURE_FUNCTIONS =
+  /^(zlib\.(crc32|\w+Sync)|crypto\.(createHash|timingSafeEqual)|process\.nextTick|\w+\.markAsUntransferable)$/;
+
+class Timer {
+  cancel: () => void;
+
+  constructor(callback: () => void, delayMs: number, repeats: boolean) {
+    const owner = currentProcess();
+    const fire = (): void => {
+      if (repeats) this.cancel = owner.schedule(delayMs, fire);
+      callback();
+    };
+    this.cancel = owner.schedule(delayMs, fire);
+  }
+
+  unref(): this {
+    return this;
+  }
+}
+
+const timers = {
+  setTimeout: (callback: () => void, delayMs = 0) => new Timer(callback, delayMs, false),
+  setInterval: (callback: () => void, delayMs = 0) => new Timer(callback, delayMs, true),
+  clearTimeout: (timer?: Timer) => timer?.cancel(),
+  clearInterval: (timer?: Timer) => timer?.cancel(),
+  setImmediate: (callback: () => void) => currentProcess().post(callback),
+};
+
+const nextTurn = (): Promise<void> => new Promise((resolve) => timers.setImmediate(resolve));
+const ignore = (): undefined => undefined;
+
+const STAND_INS: Readonly<Record<string, object>> = {
+  net,
+  timers,
+  "timers/promises": {
+    scheduler: { yield: nextTurn },
+    setImmediate: nextTurn,
+    setTimeout: (delayMs: number) => currentProcess().sleep(delayMs),
+  },
+  os: { hostname: () => currentProcess().machine.name, totalmem: () => MEMORY_BYTES },
+  fs: {
+    readFileSync: (path: string) => {
+      if (!path.startsWith("/proc/")) trip("fs.readFileSync");
+      throw Object.assign(new Error("simulated machines have no /proc"), { code: "ENOENT" });
+    },
+  },
+  diagnostics_channel: { subscribe: ignore, unsubscribe: ignore },
+  "nice-grpc": { ...grpcClient, ...grpcServer, ClientError, Metadata, ServerError, Status },
+  "@grpc/grpc-js": { connectivityState, Metadata: Map, status: Status },
+};
+
+function trip(name: string): never {
+  const error = new Error(`${name} reaches outside the simulated world`);
+  currentWorld()?.fail("guard", error.stack ?? error.message);
+  throw error;
+}
+
+/** Modules may read a clock as they load, before any run. They all get the same answer. */
+function clockAtLoad<Value>(name: string, value: Value): () => Value {
+  return () => (currentWorld() === undefined ? value : trip(name));
+}
+
+/** A copy of a module in which functions trip the guard, unless they are known to be pure. */
+function guarded(name: string, real: object): object {
+  const copy: Record<string, unknown> = {};
+  for (const [key, { value, enumerable }] of Object.entries(
+    Object.getOwnPropertyDescriptors(real),
+  )) {
+    if (enumerable !== true) continue;
+    const path = `${name}.${key}`;
+    const isHarmless = key === "constants" || (value !== undefined && Object(value) !== value);
+    copy[key] = isHarmless || PURE_FUNCTIONS.test(path) ? value : tripwire(path);
+  }
+  return copy;
+}
+
+/** Trips when it, or anything reached through it, is called or constructed. */
+function tripwire(path: string): object {
+  return new Proxy(function wire() {}, {
+    get: (target, key) =>
+      typeof key === "symbol" || key in target
+        ? Reflect.get(target, key)
+        : tripwire(`${path}.${key}`),
+    apply: () => trip(path),
+    construct: () => trip(path),
+  });
+}
+
+function timeoutSignal(delayMs: number): AbortSignal {
+  const controller = new AbortController();
+  timers.setTimeout(() => controller.abort(new DOMException("timed out", "TimeoutError")), delayMs);
+  return controller.signal;
+}
+
+function globals(): Record<string, unknown> {
+  const wallMs = (): number => currentProcess().machine.wallMs();
+  const own = {
+    ...timers,
+    Date: class extends Date {
+      static override now = wallMs;
+      constructor(value: number | string = wallMs()) {
+        super(value);
+      }
+    },
+    Math: Object.create(Math, { random: { value: tripwire("Math.random") } }) as object,
+    AbortSignal: new Proxy(AbortSignal, {
+      get: (target, key) => (key === "timeout" ? timeoutSignal : Reflect.get(target, key)),
+    }),
+    // The garbage collector runs when it likes.
+    FinalizationRegistry: class {
+      register = ignore;
+      unregister = ignore;
+    },
+    WeakRef: tripwire("WeakRef"),
+    crypto: tripwire("crypto"),
+    fetch: tripwire("fetch"),
+    performance: { now: clockAtLoad("performance.now", 0) },
+    process: {
+      ...guarded("process", process),
+      env: {},
+      pid: 1,
+      platform: "linux",
+      hrtime: { bigint: clockAtLoad("process.hrtime", 0n) },
+      constrainedMemory: () => MEMORY_BYTES,
+      emitWarning: ignore,
+    },
+  };
+  return { ...own, globalThis: own, global: own };
+}
+
+/**
+ * Runs a CommonJS bundle and returns its exports, which any number of worlds may use in turn.
+ * @param library gives an npm package that only computes; undefined for one that must not be used
+ */
+export function loadProgram(
+  code: string,
+  filename: string,
+  library: (name: string) => unknown = ignore,
+): unknown {
+  const loaded = new Map<string, unknown>();
+  const load = (id: string): unknown => {
+    const name = id.replace(/^node:/, "");
+    if (!isBuiltin(id)) return STAND_INS[name] ?? library(name) ?? tripwire(name);
+    const real = requireBuiltin(id) as object;
+    return PURE_MODULES.test(name) ? real : { ...guarded(name, real), ...STAND_INS[name] };
+  };
+  const require = (id: string): unknown => loaded.get(id) ?? loaded.set(id, load(id)).get(id);
+  const module = { exports: {} };
+  const scope = { ...globals(), require, module };
+  compileFunction(code, Object.keys(scope), { filename })(...Object.values(scope));
+  return module.exports;
+}

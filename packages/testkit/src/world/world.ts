@@ -1,0 +1,130 @@
+/**
+ * Virtual time. The world runs one event, lets every promise that it has settled run to its end,
+ * and only then takes the next one. So a run depends on nothing but its seed.
+ *
+ * An event belongs to one process, and so does all that it sets off. Processes must therefore never
+ * share a promise: they reach each other through the network, or by `Process.post`.
+ */
+import { inspect } from "node:util";
+import { Agenda } from "./agenda.js";
+import { Dice } from "./dice.js";
+import type { Process } from "./machine.js";
+import { Network } from "./network.js";
+
+export interface Violation {
+  /** The name of the rule that was broken. */
+  readonly judge: string;
+  readonly message: string;
+  readonly atMs: number;
+}
+
+/** A line of the history. `details` are formatted only if somebody reads it. */
+export interface Note {
+  readonly atMs: number;
+  readonly who: string;
+  readonly text: string;
+  readonly details: unknown;
+}
+
+/** Node drains promises between immediates. Many in one turn save a system call for each. */
+const EVENTS_PER_TURN = 512;
+const MAX_EVENTS_PER_SECOND = 200_000;
+const FNV_PRIME = 0x0100_0193;
+
+let running: World | undefined;
+
+export function currentWorld(): World | undefined {
+  return running;
+}
+
+/** The process whose code is running. */
+export function currentProcess(): Process {
+  if (running?.process === undefined) throw new Error("this code runs in no simulated process");
+  return running.process;
+}
+
+export class World {
+  readonly dice: Dice;
+  readonly network: Network = new Network(this);
+  readonly history: Note[] = [];
+  /** The true time since the run began, which no machine can read. */
+  nowMs = 0;
+  events = 0;
+  /** The owner of the current event; undefined for the script and the network. */
+  process: Process | undefined;
+  /** The first one ends the run. */
+  violation: Violation | undefined;
+  readonly #agenda = new Agenda();
+  #trace = 0;
+  #isOver = false;
+  #checkedMs = 0;
+
+  constructor(seed: number) {
+    this.dice = new Dice(seed);
+  }
+
+  /** A hash of the time of every event and the bytes of every message so far. */
+  get trace(): string {
+    return (this.#trace >>> 0).toString(16).padStart(8, "0");
+  }
+
+  traceBytes(bytes: Uint8Array): void {
+    let trace = this.#trace;
+    for (let at = 0; at < bytes.length; at++) {
+      trace = Math.imul(trace ^ (bytes[at] as number), FNV_PRIME);
+    }
+    this.#trace = trace;
+  }
+
+  after(delayMs: number, run: () => void): void {
+    this.#agenda.add(this.nowMs + delayMs, run);
+  }
+
+  /** For the script. Code in a process uses `Process.sleep`. */
+  sleep(delayMs: number): Promise<void> {
+    return new Promise((resolve) => this.after(delayMs, resolve));
+  }
+
+  note(who: string, text: string, details?: unknown): void {
+    this.history.push({ atMs: this.nowMs, who, text, details });
+  }
+
+  fail(judge: string, message: string): void {
+    this.violation ??= { judge, message, atMs: this.nowMs };
+    this.#isOver = true;
+  }
+
+  /** Runs events until `script` has ended or a rule is broken. One world runs at a time. */
+  async run(script: () => Promise<void>): Promise<void> {
+    if (running !== undefined) throw new Error("another world is running");
+    // oxlint-disable-next-line typescript/no-this-alias
+    running = this;
+    const crash = (error: unknown): void => {
+      this.fail("no crash", `${this.process?.machine.name ?? "the script"}: ${inspect(error)}`);
+    };
+    process.on("uncaughtException", crash).on("unhandledRejection", crash);
+    this.after(0, () => {
+      script().then(() => (this.#isOver = true), crash);
+    });
+    while (!this.#isOver) {
+      for (let count = 0; count < EVENTS_PER_TURN; count++) setImmediate(this.#step);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+    process.off("uncaughtException", crash).off("unhandledRejection", crash);
+    running = undefined;
+  }
+
+  readonly #step = (): void => {
+    if (this.#isOver) return;
+    const due = this.#agenda.take();
+    if (due === undefined) return this.fail("progress", "the script waits, but nothing is due");
+    this.nowMs = due.atMs;
+    this.#trace = Math.imul(this.#trace ^ (due.atMs * 1_000), FNV_PRIME);
+    if (++this.events % MAX_EVENTS_PER_SECOND === 0) {
+      if (this.nowMs - this.#checkedMs < 1_000) this.fail("progress", "something spins");
+      this.#checkedMs = this.nowMs;
+    }
+    this.process = undefined;
+    due.run();
+  };
+}
