@@ -67,6 +67,7 @@ export async function enterCluster(
     if (map !== undefined) {
       const own = map.nodes.find(({ number }) => number === member.number);
       if (own?.state === "left") throw hasLeft(identity.nodeId, member.clusterId);
+      directory.assertMemberOf(map, identity);
       tellOfUnknownPeers(map, settings, deps);
       return { member, map };
     }

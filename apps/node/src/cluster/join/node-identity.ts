@@ -14,6 +14,7 @@ import type { FileSystem } from "@titan/bitcask";
 import { readSmallFile, replaceFile } from "@titan/platform";
 import { z } from "zod";
 import { NodeError } from "../../node-error.js";
+import { withChecksum, withoutChecksum } from "../checked-json.js";
 import type { ClusterMap } from "../map/cluster-map.js";
 import { decodeMap, encodeMap } from "../map/map-schema.js";
 
@@ -117,11 +118,22 @@ export class NodeDirectory {
     const bytes = await readSmallFile(this.#fileSystem, this.#join(MAP_FILE));
     if (bytes === undefined) return undefined;
     try {
-      return decodeMap(bytes);
+      return decodeMap(withoutChecksum(bytes));
     } catch (error) {
       if (error instanceof NodeError) throw error;
       throw this.#damaged(`${MAP_FILE} is not readable`, error);
     }
+  }
+
+  /**
+   * With one changed digit in its identity, a node would vote in another's name.
+   * @throws NodeError `NODE_DATA_DAMAGED`
+   */
+  assertMemberOf(map: ClusterMap, { nodeId, joinToken, member }: NodeIdentity): void {
+    const own = map.nodes.find(({ number }) => number === member?.number);
+    const isSameNode = own?.id === nodeId && own.joinToken === joinToken;
+    if (isSameNode && map.clusterId === member?.clusterId) return;
+    throw this.#damaged(`${IDENTITY_FILE} and ${MAP_FILE} disagree on who this node is`);
   }
 
   /** Notes for good that the node has left its cluster. Resolves once it is durable. */
@@ -147,8 +159,10 @@ export class NodeDirectory {
   /** Resolves once it is durable. */
   writeMap(map: ClusterMap): Promise<void> {
     return this.#inTurn(async () => {
-      if (map.featureLevel !== undefined) await this.#raiseLayout();
-      await this.#replace(MAP_FILE, encodeMap(map));
+      // Release e77ed7d, which may still come back, refuses fields that it does not know.
+      if (map.featureLevel === undefined) return this.#replace(MAP_FILE, encodeMap(map));
+      await this.#raiseLayout();
+      await this.#replace(MAP_FILE, withChecksum(encodeMap(map)));
     });
   }
 

@@ -5,6 +5,7 @@
 import type { FileSystem } from "@titan/bitcask";
 import { readSmallFile, replaceFile } from "@titan/platform";
 import { z } from "zod";
+import { withChecksum, withoutChecksum } from "../checked-json.js";
 
 const CLOCK_FILE = "clock.json";
 
@@ -27,7 +28,7 @@ export async function readClockFile(
   const bytes = await readSmallFile(fileSystem, fileSystem.join(directory, CLOCK_FILE));
   if (bytes === undefined) return undefined;
   try {
-    return schema.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
+    return schema.parse(JSON.parse(withoutChecksum(bytes).toString("utf8")));
   } catch {
     return undefined;
   }
@@ -40,5 +41,5 @@ export function writeClockFile(
   reading: ClockReading,
 ): Promise<void> {
   const content = Buffer.from(`${JSON.stringify(reading)}\n`);
-  return replaceFile(fileSystem, directory, CLOCK_FILE, content);
+  return replaceFile(fileSystem, directory, CLOCK_FILE, withChecksum(content));
 }
