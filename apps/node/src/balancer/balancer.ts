@@ -74,6 +74,8 @@ export class Balancer {
   #steps = 0;
   /** Steps in a row that came too early. */
   #earlySteps = 0;
+  /** Looks in a row after which there was only waiting to do. */
+  #waits = 0;
   #failure: string | undefined;
   #cancel: (() => void) | undefined;
   #turn: Promise<void> | undefined;
@@ -147,7 +149,10 @@ export class Balancer {
     if (this.#isStopped || !this.#port.isInCharge) return idleMs;
     const plan = planNext({ ...facts, settling: this.#settling() }, this.#options);
     this.#plan = plan;
-    if (plan.type !== "step") return plan.type === "wait" ? stepMs : idleMs;
+    this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;
+    if (plan.type === "even") return idleMs;
+    // Each look asks every node, and a wait may last for hours.
+    if (plan.type === "wait") return Math.min(idleMs, stepMs * Math.ceil(this.#waits / 2));
     const { step } = plan;
     if (step.type === "transfer-leader") this.#transfers.set(step.shard, this.#port.monotonicMs());
     try {

@@ -35,6 +35,7 @@ export interface MembershipDeps {
 
 const CLUSTER_ID_DIGITS = 32;
 const RETRY_MS = { least: 100, spread: 100 };
+const MOST_PAUSES = 8;
 const REPORT_MS = 10_000;
 
 /**
@@ -103,7 +104,7 @@ export async function joinCluster(
 ): Promise<ClusterMap> {
   const { self, dialer } = deps;
   const waiting = new WaitingLog(deps, "waiting to be admitted to the cluster");
-  for (;;) {
+  for (let round = 1; ; round++) {
     const problems: object[] = [];
     for (const address of addresses) {
       try {
@@ -119,7 +120,8 @@ export async function joinCluster(
       }
     }
     waiting.report(problems);
-    await pause(deps);
+    // Each refusal may be an entry in the meta group's log.
+    await pause(deps, Math.min(round, MOST_PAUSES));
   }
 }
 
@@ -173,8 +175,8 @@ function toFounder(peer: StaticPeer, answer: HelloResponse | undefined): Founder
 }
 
 /** Resolves after a moment. @throws NodeError `NODE_STOPPED`, so that what nobody waits for goes on no further */
-async function pause({ clock, random, signal }: MembershipDeps): Promise<void> {
-  const delayMs = RETRY_MS.least + random.nextInt(RETRY_MS.spread);
+async function pause({ clock, random, signal }: MembershipDeps, times = 1): Promise<void> {
+  const delayMs = times * (RETRY_MS.least + random.nextInt(RETRY_MS.spread));
   await new Promise<void>((resolve) => {
     clock.schedule(delayMs, resolve);
   });
