@@ -199,8 +199,7 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
         serveLogLevels(parts.calls, logger.levels);
         front.serveParts(parts);
       },
-      onLogFailed: (error) => failure.fail(error),
-      onGroupFailed: (error) => failure.failBy(error),
+      failure,
       onLeft: leaveOnce(directory, front, logger),
     },
   );

@@ -59,6 +59,12 @@ export function toNodeError(error: unknown, dataDir: string): NodeError | undefi
   return new NodeError(code, message, { cause: error });
 }
 
+/** Whether the disk refused a read or a write, which says nothing against the data on it. */
+export function isDiskError(error: unknown): boolean {
+  if (!(error instanceof Error)) return false;
+  return hintOf(error)?.[0] === "NODE_DISK" || isDiskError(error.cause);
+}
+
 function hintOf(error: Error): readonly [NodeErrorCode, string] | undefined {
   if (isBitcaskError(error) || isRaftWalError(error)) return HINTS.get(error.code);
   if (isRaftHostError(error)) {

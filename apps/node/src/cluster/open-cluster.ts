@@ -23,10 +23,12 @@ import { Quotas } from "../limits/quotas.js";
 import type { Logger } from "../logger.js";
 import { loggerOf, loggingAs } from "../monitoring/log-levels.js";
 import type { Monitoring } from "../monitoring/monitoring.js";
+import { isDiskError } from "../open-failure.js";
 import { PeerNetwork } from "../peer/peer-network.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
 import { RecentValues } from "../shard/recent-values.js";
 import type { ShardOptions } from "../shard/shard-options.js";
+import type { StoreFailure } from "../store-failure.js";
 import type { StorePorts } from "../store-ports.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { VERSION } from "../version.js";
@@ -40,7 +42,13 @@ import { PeerAddresses } from "./join/peer-addresses.js";
 import { PeerFinder } from "./join/peer-finder.js";
 import { cannotListen, type ReservedPort } from "./join/reserved-port.js";
 import { KeyMemory } from "./key-memory.js";
-import { type ClusterMap, groupOfShard, META_GROUP, nodeOf } from "./map/cluster-map.js";
+import {
+  type ClusterMap,
+  groupOfShard,
+  META_GROUP,
+  nodeOf,
+  shardOfGroup,
+} from "./map/cluster-map.js";
 import { featureLevelOf, OPERATIONS_LEVEL } from "./map/feature-level.js";
 import { MapSource } from "./map/map-source.js";
 import { DroppedKeyspaces } from "./meta/dropped-keyspaces.js";
@@ -104,10 +112,7 @@ export interface OpenClusterDeps {
   readonly monitoring?: Monitoring | undefined;
   /** To serve calls of peers beside those of the cluster itself; called before the first can come. */
   readonly onParts?: (parts: ClusterFoundation) => void;
-  /** The log failed: all groups have stopped. */
-  readonly onLogFailed: (error: unknown) => void;
-  /** A group has stopped on this node. */
-  readonly onGroupFailed: (error: unknown) => void;
+  readonly failure: StoreFailure;
   /** The node has left the cluster for good. */
   readonly onLeft: () => void;
 }
@@ -144,7 +149,7 @@ export async function openCluster(init: OpenClusterInit, deps: OpenClusterDeps):
   serveAudits(network, replicas, (shard) => late.auditor?.request(shard));
   deps.onParts?.({ calls: network, replicas, map, self, clusterClock: foundation.clusterClock });
   // The host starts last, as calls come in from then on.
-  const host = await startHost(init, deps, network);
+  const host = await startHost(init, deps, foundation);
   late.host = host;
   try {
     return await startWork(init, deps, foundation, host, late);
@@ -239,8 +244,7 @@ function findingsOf(late: Late, map: MapSource, replicas: ReplicaReconciler, key
   return {
     balancer: late.balancer === undefined ? "" : describeBalancer(late.balancer.status()),
     troubles: troublesOf(late.host?.status(), replicas, keyMemory),
-    // A replica without state can lead, but not write.
-    isFit: (late.host?.status().isFit ?? true) && replicas.replicas().every((one) => one.hasState),
+    isFit: (late.host?.status().isFit ?? true) && replicas.canAllLead,
     divergent: late.auditor?.divergent ?? [],
     fullKeyspaces: map.current.droppedKeyspaces.filter((keyspace) =>
       replicas.replicas().some((replica) => replica.isLeader && mayHold(replica, keyspace)),
@@ -270,9 +274,20 @@ function openClock(
 async function startHost(
   { member, log, directory, listen, host }: OpenClusterInit,
   deps: OpenClusterDeps,
-  { transport }: PeerNetwork,
+  { network: { transport }, replicas }: Foundation,
 ): Promise<RaftHost> {
   const { fileSystem } = deps.ports;
+  const { failure } = deps;
+  const told = {
+    onLogFailed: (error: unknown) => failure.fail(error),
+    onGroupFailed: (group: number, error: unknown) => {
+      failure.failBy(error);
+      if (failure.hasFailed || !isDiskError(error)) return;
+      // Everything holds on to the meta group, so only a new process can open it again.
+      if (group === META_GROUP) failure.fail(error);
+      else replicas.reopen(shardOfGroup(group));
+    },
+  };
   await listen.release();
   try {
     return await RaftHost.start(
@@ -286,7 +301,7 @@ async function startHost(
       },
       {
         ...host,
-        observer: hostObserver(loggerOf(deps.logger, "raft"), deps, deps.monitoring?.raft),
+        observer: hostObserver(loggerOf(deps.logger, "raft"), told, deps.monitoring?.raft),
       },
     );
   } catch (error) {

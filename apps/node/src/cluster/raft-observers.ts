@@ -4,7 +4,7 @@ import type { Clock } from "@titan/bitcask";
 import type { HostObserver } from "@titan/raft";
 import type { TcpFault, TcpTransportObserver } from "@titan/raft/transport";
 import type { Logger } from "../logger.js";
-import { META_GROUP } from "./map/cluster-map.js";
+import { META_GROUP, shardOfGroup } from "./map/cluster-map.js";
 
 const QUIET_MS = 10_000;
 /** What peers may cause by coming and going. */
@@ -23,7 +23,7 @@ export function hostObserver(
   told: {
     /** The log of all groups failed: the node cannot go on. */
     readonly onLogFailed: (error: unknown) => void;
-    readonly onGroupFailed: (error: unknown) => void;
+    readonly onGroupFailed: (group: number, error: unknown) => void;
   },
   metrics: HostObserver = {},
 ): HostObserver {
@@ -40,7 +40,7 @@ export function hostObserver(
         { ...nameOf(group), error },
         "a replica has stopped on this node, and others go on without it; see docs/raft-operations.md",
       );
-      told.onGroupFailed(error);
+      told.onGroupFailed(group, error);
     },
     onSpace: (isShort) => {
       if (isShort)
@@ -89,5 +89,5 @@ export function transportObserver(logger: Logger, clock: Clock): TcpTransportObs
 }
 
 function nameOf(group: number): object {
-  return group === META_GROUP ? { group: "meta" } : { shard: group - META_GROUP - 1 };
+  return group === META_GROUP ? { group: "meta" } : { shard: shardOfGroup(group) };
 }

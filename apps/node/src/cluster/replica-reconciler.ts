@@ -40,12 +40,15 @@ interface Slot {
 const RETRY = { leastMs: 100, mostMs: 10_000 };
 /** Opening and closing work on files: a few at a time, so that the first of many are not held up by the rest. */
 const AT_ONCE = 8;
+const REOPEN_MS = 5_000;
 
 export class ReplicaReconciler {
   readonly #deps: ReplicaReconcilerDeps;
   readonly #slots = new Map<number, Slot>();
   /** Shards of which this node has files, though the map may not give it a replica. */
   readonly #leftOver = new Set<number>();
+  /** What cancels the timers of {@link ReplicaReconciler.reopen}, by shard. */
+  readonly #reopenings = new Map<number, () => void>();
   readonly #gate = new Semaphore(AT_ONCE);
   #endListening: () => void = () => undefined;
   #isStopped = false;
@@ -82,6 +85,28 @@ export class ReplicaReconciler {
     );
   }
 
+  /** A shard takes no writes while it is being handed to a replica that cannot serve them. */
+  get canAllLead(): boolean {
+    const works = (one: OpenShardReplica) => one.hasState && one.group.status().state === "running";
+    return this.unopened().size === 0 && this.replicas().every(works);
+  }
+
+  /** A replica has stopped for a reason that may pass: after a pause, opens it again from its log. */
+  reopen(shard: number): void {
+    if (this.#isStopped) return;
+    this.#reopenings.get(shard)?.();
+    const cancel = this.#deps.clock.schedule(REOPEN_MS, () => {
+      const slot = this.#slots.get(shard);
+      if (slot?.turn !== undefined) return this.reopen(shard);
+      if (slot?.replica?.group.status().state !== "failed") return;
+      slot.turn = this.#closeReplica(slot).then(() => {
+        slot.turn = undefined;
+        this.#wake(shard);
+      });
+    });
+    this.#reopenings.set(shard, cancel);
+  }
+
   /** Why replicas are not open that should be, of those that were tried. */
   failures(): readonly unknown[] {
     return [...this.unopened().values()];
@@ -97,6 +122,7 @@ export class ReplicaReconciler {
   async close(): Promise<void> {
     this.#isStopped = true;
     this.#endListening();
+    for (const cancel of this.#reopenings.values()) cancel();
     for (const slot of this.#slots.values()) slot.cancel?.();
     for (const slot of this.#slots.values()) await slot.turn;
     // Each syncs files of its own, which a disk does best several at a time.

@@ -110,8 +110,9 @@ const CHECKPOINTS = { checkpointEntries: 2048 } as const;
 export async function openShardReplica(
   host: RaftHost,
   init: ShardReplicaInit,
+  lostBy?: Error,
 ): Promise<OpenShardReplica> {
-  const machine = new ShardMachine({ ...init, options: resolveShardOptions(init.options) });
+  const machine = new ShardMachine({ ...init, lostBy, options: resolveShardOptions(init.options) });
   const { founders } = init;
   let group: RaftGroup;
   try {
@@ -124,6 +125,12 @@ export async function openShardReplica(
   } catch (error) {
     // The host closes only what it has opened.
     await machine.close();
+    // Damage at the end of a store looks like a torn write and is cut off. If the log no longer has
+    // those commands, the other replicas have. A store ahead of its log is another matter: then the
+    // log has lost what it acknowledged.
+    const isMismatch = isRaftHostError(error) && error.code === "RAFT_HOST_STATE_MISMATCH";
+    const isBehind = isMismatch && machine.appliedIndex < (init.committed?.() ?? 0);
+    if (isBehind && !lostBy && !init.isAlone?.()) return openShardReplica(host, init, error);
     throw error;
   }
   return new RaftShardReplica({ host, init, machine, group });

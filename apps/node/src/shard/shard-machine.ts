@@ -38,6 +38,8 @@ export interface ShardMachineDeps {
   readonly options: ResolvedShardOptions;
   /** Whether there is no other replica that could take this one's place. @default there is one */
   readonly isAlone?: () => boolean;
+  /** Set if the store is known to be of no use: the machine then opens without state. */
+  readonly lostBy?: Error | undefined;
   /** All commands up to here are committed, as the group's log knows. @default 0 */
   readonly committed?: () => number;
   /** The latest commands up to an index, as far as the group's log has them, the newest first. @default none */
@@ -188,13 +190,16 @@ export class ShardMachine implements OnDiskStateMachine {
 
   async open(fail?: (error: unknown) => void): Promise<number> {
     this.#failGroup = fail;
+    let cause: unknown = this.#deps.lostBy;
     try {
-      return await this.#open();
+      if (cause === undefined) return await this.#open();
+      await this.#directory.open();
     } catch (error) {
       if (!isLoss(error) || this.#isAlone) throw error;
-      await this.#lose(error);
-      return this.#deps.committed?.() ?? 0;
+      cause = error;
     }
+    await this.#lose(cause);
+    return this.#deps.committed?.() ?? 0;
   }
 
   /** Answers at once, unless the buffer has to be written first. */

@@ -91,6 +91,10 @@ export function groupOfShard(shard: number): number {
   return shard + META_GROUP + 1;
 }
 
+export function shardOfGroup(group: number): number {
+  return group - META_GROUP - 1;
+}
+
 /** The node of that number, whatever its state. */
 export function nodeOf(map: ClusterMap, number: number): MapNode | undefined {
   return map.nodes.find((node) => node.number === number);
