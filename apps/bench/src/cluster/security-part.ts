@@ -17,6 +17,8 @@ const WORKS = (["put", "get"] as const).flatMap((operation) =>
 );
 /** Six nodes on few cores take long to compile their hot code. */
 const WARM_UP_MS = 5_000;
+/** Puts come first, so that the gets find their keys, as they do when they are measured. */
+const WARM_UP = WORKS.toSorted((a, b) => b.callers - a.callers);
 const ETCD_TURN_MS = 500;
 /** Short turns let both clusters of Titan meet the same drift in the machine's speed. */
 const TURNS = 8;
@@ -119,7 +121,7 @@ export const securityPart: Part = async ({ directory, rounds, seconds, hasEtcd, 
       titan.push(await startTitan(join(directory, `titan-${at}`), tls));
       if (hasEtcd) etcd.push(await startEtcd(join(directory, `etcd-${at}`), tls));
     }
-    for (const work of WORKS.toReversed()) await inTurns(titan, work, 1, WARM_UP_MS);
+    for (const work of WARM_UP) await inTurns(titan, work, 1, WARM_UP_MS);
     for (const work of WORKS) {
       const ours = await inTurns(titan, work, rounds * TURNS, (seconds * 1_000) / TURNS);
       rows.push(row(work, [...ours, ...(await inTurns(etcd, work, rounds, ETCD_TURN_MS))]));
