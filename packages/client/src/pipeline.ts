@@ -8,7 +8,7 @@
  *
  * Large values go by calls of their own: in a stream they would hold up what is behind them.
  */
-import { isError, nextTick, onAbort } from "@titan/platform";
+import { isError, nextTick, onAbort, turnOfEventLoop } from "@titan/platform";
 import type {
   DeepPartial,
   PipelineAnswer,
@@ -189,14 +189,20 @@ export class Pipeline {
     }
   }
 
-  /** Behind all calls that are made in the same turn. */
+  /**
+   * An idle stream sends at once. A busy one first lets the event loop read all answers that have
+   * arrived, so that the calls which follow them share a frame. gRPC writes each frame separately,
+   * at the cost of a system call and a TLS record.
+   */
   private wakeSoon(): void {
     if (this.isWakeDue) return;
     this.isWakeDue = true;
-    nextTick(() => {
+    const wake = (): void => {
       this.isWakeDue = false;
       this.wake();
-    });
+    };
+    if (this.waiting.size > 1) void turnOfEventLoop().then(wake);
+    else nextTick(wake);
   }
 
   private async *frames(): AsyncGenerator<DeepPartial<PipelineRequest>, void> {

@@ -84,6 +84,19 @@ describe("calls", () => {
     ]);
   });
 
+  test("leave an idle stream at once, and a busy one together after the turn", async () => {
+    const { frames, ask } = rig();
+    await settle();
+    for (const key of ["a", "b", "c", "d"]) {
+      void ask(key);
+      await new Promise((resolve) => process.nextTick(resolve));
+      await new Promise((resolve) => process.nextTick(resolve));
+    }
+    expect(frames).toEqual([[1]]);
+    await settle();
+    expect(frames).toEqual([[1], [2, 3, 4]]);
+  });
+
   test("are answered in any order, each with its own", async () => {
     const { ask, answer } = rig();
     const calls = ["a", "b", "c"].map((key) => ask(key));
