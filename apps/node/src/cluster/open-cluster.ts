@@ -121,8 +121,12 @@ const MIB = 1024 * 1024;
 const LEAST_FRAME_BYTES = 32 * MIB;
 /** What a frame may hold beside the largest entry. */
 const FRAME_ROOM_BYTES = MIB;
-/** How much later a follower that nobody reads from or watches may apply a write. */
-const COMMIT_NOTICE_DELAY_MS = 50;
+const MESSAGE_DELAYS = {
+  /** How much later a follower that nobody reads from or watches may apply a write. */
+  commitNoticeDelayMs: 50,
+  /** How much longer a read takes when the follower that was quickest so far stalls. */
+  readProbeDelayMs: 10,
+};
 
 /** What comes into being one after the other, while others hold on to it already. */
 interface Late {
@@ -194,7 +198,7 @@ function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late)
         commands: (through) => latestCommands(init.log.storage(groupOfShard(shard)), through),
         isMemoryFull: () => keyMemory.isFull || reports.hasFullPeer(shard),
         refusalOf: (bytes) => reports.diskRefusalOf(shard, bytes) ?? quotas.refusalOf(shard, bytes),
-        group: { commitNoticeDelayMs: COMMIT_NOTICE_DELAY_MS, maxEntryBytes: init.maxEntryBytes },
+        group: { ...MESSAGE_DELAYS, maxEntryBytes: init.maxEntryBytes },
         options: { recentValues, ...init.shard },
         onStalled: (error) => logger.error({ error, shard }, "a full disk holds up a replica"),
       }),

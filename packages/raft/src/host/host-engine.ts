@@ -15,13 +15,14 @@ import { whyDropped } from "./admission.js";
 import { ByteBudget } from "./byte-budget.js";
 import { DiskPace } from "./disk-pace.js";
 import { RaftHostError } from "./errors.js";
+import { FlushTimer } from "./flush-timer.js";
 import type { CommitNotices } from "./group/commit-notices.js";
 import type { GroupContext } from "./group/group-context.js";
 import type { HostedGroup } from "./group/hosted-group.js";
+import { PeerRanking } from "./group/read-probes.js";
 import { Inbox } from "./inbox.js";
 import { LogWriter, type WriteJob } from "./log-writer.js";
 import { makeRoom } from "./make-room.js";
-import { NoticeTimer } from "./notice-timer.js";
 import type { HostObserver } from "./observer.js";
 import type { ResolvedHostOptions } from "./options.js";
 import { type FrameSender, Outbox } from "./outbox.js";
@@ -50,12 +51,14 @@ export class HostEngine implements GroupContext {
   readonly options: ResolvedHostOptions;
   readonly ports: HostPorts;
   readonly budget: ByteBudget;
+  readonly ranking = new PeerRanking();
+  readonly probeTimer: FlushTimer;
   readonly groups = new Map<number, HostedGroup>();
   readonly #deps: HostEngineDeps;
   readonly #observer: HostObserver;
   readonly #inbox: Inbox;
   readonly #outbox: Outbox;
-  readonly #notices: NoticeTimer;
+  readonly #notices: FlushTimer;
   readonly #writer: LogWriter;
   readonly #ticker: Ticker;
   readonly #space: SpaceWatch | undefined;
@@ -82,7 +85,8 @@ export class HostEngine implements GroupContext {
     this.budget = new ByteBudget(options.maxQueuedProposalBytes);
     this.#inbox = new Inbox(options.maxInboxBytes);
     this.#outbox = new Outbox(transport, options.maxFrameBytes, this.#observer);
-    this.#notices = new NoticeTimer(ports.clock, () => this.#outbox.flush());
+    this.#notices = new FlushTimer(ports.clock, () => this.#outbox.flush());
+    this.probeTimer = new FlushTimer(ports.clock, () => this.#outbox.flush());
     this.#pace = new DiskPace(options.diskStallMs);
     this.#writer = new LogWriter({
       log,
@@ -159,6 +163,7 @@ export class HostEngine implements GroupContext {
   /** Takes a group out; what it had still to write is dropped. */
   delete(group: HostedGroup): void {
     this.#notices.flush();
+    this.probeTimer.flush();
     if (this.groups.get(group.group) === group) this.groups.delete(group.group);
     this.#dirty.delete(group);
     this.#writer.drop(group.group);
@@ -182,6 +187,7 @@ export class HostEngine implements GroupContext {
       return;
     }
     this.#upPeers.delete(peer);
+    this.ranking.forget(peer);
     for (const group of this.groups.values()) {
       const { role, leader } = group.core;
       if (role === "leader") group.reportUnreachable(peer);
@@ -204,6 +210,7 @@ export class HostEngine implements GroupContext {
   async stop(): Promise<void> {
     this.#isRunning = false;
     this.#notices.flush();
+    this.probeTimer.flush();
     this.#ticker.stop();
     this.#space?.stop();
     for (const group of this.groups.values()) {

@@ -94,6 +94,12 @@ export interface GroupOptions
    * slowed; see also `RaftGroup.expectCommits`. @default 0
    */
   readonly commitNoticeDelayMs?: number;
+  /**
+   * Above 0, a leader confirms a read with only as many members as a majority needs, those that
+   * have been quickest. It asks the others if these have not answered within so many milliseconds,
+   * which is the most that a read can lose. This halves the messages of reads. @default 0
+   */
+  readonly readProbeDelayMs?: number;
 }
 
 /** What an entry may need in a batch beside its data. */
@@ -108,7 +114,8 @@ export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number
   const room = maxBatchBytes - ENTRY_ROOM_BYTES;
   const { compaction, ...limits } = given(options);
   const { maxEntryBytes = Math.min(GROUP_DEFAULTS.maxEntryBytes, room) } = limits;
-  const { commitNoticeDelayMs = 0 } = limits;
+  const { commitNoticeDelayMs = 0, readProbeDelayMs = 0 } = limits;
+  if (readProbeDelayMs !== 0) requirePositive("readProbeDelayMs", readProbeDelayMs);
   if (commitNoticeDelayMs !== 0) requirePositive("commitNoticeDelayMs", commitNoticeDelayMs);
   if (maxEntryBytes > room) {
     throw new RangeError(`maxEntryBytes ${maxEntryBytes}, but the log's batches take ${room}`);

@@ -201,7 +201,11 @@ class Chaos {
     const compaction = { everyEntries: 8, keepEntries: 3 };
     await this.#world.open(id, machine, {
       founders: { voters: this.#ids },
-      options: { compaction, commitNoticeDelayMs: id === 1 ? 0 : 20 },
+      options: {
+        compaction,
+        commitNoticeDelayMs: id === 1 ? 0 : 20,
+        readProbeDelayMs: 5 * (id - 1),
+      },
     });
   }
 

@@ -7,6 +7,7 @@ import type { PeerMessage, SnapshotRequest } from "../../core/message.js";
 import type { RaftCore } from "../../core/raft-core.js";
 import type { Snapshot } from "../../core/storage.js";
 import type { ByteBudget } from "../byte-budget.js";
+import type { FlushTimer } from "../flush-timer.js";
 import type { WriteJob } from "../log-writer.js";
 import type { ResolvedHostOptions } from "../options.js";
 import type { HostPorts } from "../ports.js";
@@ -17,9 +18,12 @@ import type { CommitNotices } from "./commit-notices.js";
 import type { Compaction } from "./compaction.js";
 import type { HostedGroup } from "./hosted-group.js";
 import type { TimedLease } from "./leader-lease.js";
+import type { PeerRanking } from "./read-probes.js";
 
 /** The host, as its groups see it. Nothing that it is asked here happens before the turn's end. */
 export interface GroupContext {
+  readonly ranking: PeerRanking;
+  readonly probeTimer: FlushTimer;
   readonly nodeId: NodeId;
   readonly options: ResolvedHostOptions;
   readonly ports: HostPorts;
@@ -59,6 +63,7 @@ export interface GroupParts {
     readonly maxAppendBytes: number;
     readonly maxEntryBytes: number;
     readonly commitNoticeDelayMs?: number;
+    readonly readProbeDelayMs?: number;
   };
   readonly compaction: Compaction;
   /** Undefined when there are none. */

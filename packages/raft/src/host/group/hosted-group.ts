@@ -34,6 +34,7 @@ import { GroupMeter } from "./group-meter.js";
 import { HandOver, Retreat } from "./hand-over.js";
 import type { AppliedConfig, Proposals } from "./proposals.js";
 import { Quiescence } from "./quiescence.js";
+import { ReadProbes } from "./read-probes.js";
 import type { Reads } from "./reads.js";
 import { type TakenState, takeState } from "./take-state.js";
 
@@ -50,6 +51,9 @@ export class HostedGroup {
   readonly #appends: AppendTasks;
   readonly #quiescence: Quiescence;
   readonly #notices: CommitNotices | undefined;
+  readonly #probes: ReadProbes | undefined;
+  /** Whether the next turn may send the heartbeats of a tick. */
+  #hasTicked = false;
   readonly #meter: GroupMeter;
   #state: GroupState = "running";
   #failure: RaftHostError | undefined;
@@ -88,6 +92,7 @@ export class HostedGroup {
       send: (message) => context.send(this, message),
     });
     this.#notices = this.#createNotices(parts.limits.commitNoticeDelayMs ?? 0);
+    this.#probes = this.#createProbes(parts.limits.readProbeDelayMs ?? 0);
     this.#pipeline = new ApplyPipeline({
       machine: parts.machine,
       skipThrough: parts.start.skipThrough,
@@ -159,6 +164,7 @@ export class HostedGroup {
         return;
       }
       this.#quiescence.hearPeer(message);
+      if (message.type === "heartbeat-response") this.#probes?.hear(message);
       const code = this.core.step(message);
       if (code !== undefined) this.#context.onRefused(message, code);
     });
@@ -170,6 +176,7 @@ export class HostedGroup {
     this.#guard(() => {
       const { core } = this;
       core.tick();
+      this.#hasTicked = core.hasReady;
       this.#notices?.tick();
       this.proposals.expire(nowMs);
       this.reads.tick(core, nowMs);
@@ -284,6 +291,7 @@ export class HostedGroup {
       this.proposals.submit(core, nowMs);
       this.reads.submit(core, nowMs);
       while (core.hasReady && this.#state === "running") this.#collect();
+      this.#hasTicked = false;
       this.#handOver.look(core);
       if (!this.#isSnapshotWanted) return;
       this.#isSnapshotWanted = false;
@@ -339,6 +347,8 @@ export class HostedGroup {
 
   #send(message: PeerMessage): void {
     if (this.#quiescence.holdsBack(message)) return;
+    const isProbe = message.type === "heartbeat-request" && !this.#hasTicked;
+    if (isProbe && this.#probes?.holds(message) === true) return;
     if (message.type === "snapshot-request") this.#context.sendSnapshot(this, message);
     else if (this.#notices === undefined) this.#context.send(this, message);
     else this.#notices.send(message);
@@ -406,6 +416,18 @@ export class HostedGroup {
       flushLater: () => context.flushLater(notices, delayMs),
     });
     return notices;
+  }
+
+  #createProbes(delayMs: number): ReadProbes | undefined {
+    if (delayMs === 0) return undefined;
+    const context = this.#context;
+    const probes: ReadProbes = new ReadProbes({
+      ranking: context.ranking,
+      config: () => this.#config,
+      send: (message) => context.send(this, message),
+      flushLater: () => context.probeTimer.add(probes, delayMs),
+    });
+    return probes;
   }
 
   /** Whether somebody waits for this member, or it for a successor. */

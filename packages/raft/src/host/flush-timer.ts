@@ -1,12 +1,15 @@
-/** One timer for the commit notices that all groups of a host hold, so that they share frames. */
+/** One timer for messages that the groups of a host hold back, so that they share frames. */
 
 import type { Clock } from "../wal/ports.js";
-import type { CommitNotices } from "./group/commit-notices.js";
 
-export class NoticeTimer {
+export interface Holder {
+  flush(): void;
+}
+
+export class FlushTimer {
   readonly #clock: Clock;
   readonly #onFlushed: () => void;
-  readonly #holders = new Set<CommitNotices>();
+  readonly #holders = new Set<Holder>();
   #delayMs = Number.POSITIVE_INFINITY;
   #cancel: (() => void) | undefined;
 
@@ -16,7 +19,7 @@ export class NoticeTimer {
   }
 
   /** Flushes `holder` after `delayMs` at the latest. */
-  add(holder: CommitNotices, delayMs: number): void {
+  add(holder: Holder, delayMs: number): void {
     // The running timer may be too late for a group with a shorter delay.
     if (this.#cancel !== undefined && delayMs < this.#delayMs) this.flush();
     this.#delayMs = Math.min(this.#delayMs, delayMs);

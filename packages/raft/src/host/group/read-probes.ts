@@ -1,0 +1,90 @@
+/**
+ * Confirms reads with no more members than a majority needs. The heartbeat that a read causes goes
+ * at once to the peers that have been quickest, and to the others only if it is still unanswered
+ * when the host's timer fires. To the protocol this is a network that delays or loses a message, so
+ * safety does not depend on anything here. The heartbeats of a tick always reach everybody.
+ *
+ * Bound: one held message per member.
+ */
+import type { ConfigState } from "../../core/configuration.js";
+import type { NodeId } from "../../core/ids.js";
+import type { HeartbeatRequest, HeartbeatResponse } from "../../core/message.js";
+
+/** Which peers were last among the first to answer. One for all groups, so that they share frames. */
+export class PeerRanking {
+  readonly #stamps = new Map<NodeId, number>();
+  #latest = 0;
+
+  promote(peer: NodeId): void {
+    this.#stamps.set(peer, ++this.#latest);
+  }
+
+  forget(peer: NodeId): void {
+    this.#stamps.delete(peer);
+  }
+
+  /** How many of `peers` rank before `peer`. Those that have never been promoted rank last. */
+  placeOf(peer: NodeId, peers: readonly NodeId[]): number {
+    const own = this.#stamps.get(peer) ?? 0;
+    let place = 0;
+    for (const other of peers) if ((this.#stamps.get(other) ?? 0) > own) place += 1;
+    return place;
+  }
+}
+
+export interface ReadProbesDeps {
+  readonly ranking: PeerRanking;
+  readonly config: () => Pick<ConfigState, "voters" | "votersOutgoing">;
+  readonly send: (message: HeartbeatRequest) => void;
+  /** Asks for a call of {@link ReadProbes.flush} within the delay. */
+  readonly flushLater: () => void;
+}
+
+export class ReadProbes {
+  readonly #deps: ReadProbesDeps;
+  readonly #held = new Map<NodeId, HeartbeatRequest>();
+  /** The highest read position that each voter has confirmed in `#term`. */
+  readonly #confirmed = new Map<NodeId, number>();
+  #term = 0;
+
+  constructor(deps: ReadProbesDeps) {
+    this.#deps = deps;
+  }
+
+  /** @returns whether it has taken the message, to send it later or never */
+  holds(message: HeartbeatRequest): boolean {
+    const { voters, votersOutgoing } = this.#deps.config();
+    const { readPosition, from, to } = message;
+    if (readPosition === 0 || votersOutgoing.length > 0 || !voters.includes(from)) return false;
+    if (voters.includes(to) && this.#deps.ranking.placeOf(to, voters) < this.#needed) return false;
+    this.#held.set(to, message);
+    this.#deps.flushLater();
+    return true;
+  }
+
+  hear(response: HeartbeatResponse): void {
+    const { from, term, readPosition } = response;
+    if (readPosition === 0 || term < this.#term) return;
+    if (!this.#deps.config().voters.includes(from)) return;
+    if (term > this.#term) this.#confirmed.clear();
+    this.#term = term;
+    if (!this.#isConfirmed(response)) this.#deps.ranking.promote(from);
+    this.#confirmed.set(from, readPosition);
+  }
+
+  flush(): void {
+    for (const held of this.#held.values()) if (!this.#isConfirmed(held)) this.#deps.send(held);
+    this.#held.clear();
+  }
+
+  /** Peers that make a majority together with the leader. */
+  get #needed(): number {
+    return Math.floor(this.#deps.config().voters.length / 2);
+  }
+
+  #isConfirmed({ term, readPosition }: HeartbeatRequest | HeartbeatResponse): boolean {
+    let count = 0;
+    for (const position of this.#confirmed.values()) if (position >= readPosition) count += 1;
+    return term === this.#term && count >= this.#needed;
+  }
+}
