@@ -379,7 +379,8 @@ export class HostedGroup {
     // A member refuses to take over as leader until it has applied this change.
     this.#notices?.suspend();
     await this.#handOver.before(entry, this.core, this.#context.options.electionTicks);
-    await this.#appends.settleCommit();
+    // Nothing is written for a group that has ended meanwhile, so its closing would wait for ever.
+    if (this.#state === "running") await this.#appends.settleCommit();
     if (this.#state !== "running") return;
     this.#config = this.core.applyConfigChange(entry);
     this.#parts.lease?.reconfigure(this.core, this.#config);
