@@ -26,6 +26,7 @@ export interface ClusterBalancerDeps {
   readonly map: MapView;
   readonly meta: {
     readonly isLeader: boolean;
+    readonly voters: readonly number[];
     change(command: MapCommand, limits: CallLimits): Promise<unknown>;
   };
   readonly reports: { all(): Promise<ReadonlyMap<number, NodeReport>> };
@@ -96,8 +97,15 @@ class ClusterPort implements BalancerPort {
     const shards = leadersOf(byNode);
     this.#leaders.clear();
     for (const [shard, { leader }] of shards) this.#leaders.set(shard, leader);
-    const commonLevelOf = commonLevel(map.current, byNode);
-    return { map: map.current, shards, reachable, silentMs, unfit, commonLevel: commonLevelOf };
+    return {
+      map: map.current,
+      shards,
+      reachable,
+      silentMs,
+      unfit,
+      commonLevel: commonLevel(map.current, byNode),
+      metaVoters: this.#deps.meta.voters,
+    };
   }
 
   async perform(step: Step): Promise<void> {

@@ -15,6 +15,8 @@ export interface ShardFacts {
 
 /** The cluster at one moment, as the meta leader sees it. */
 export interface ClusterFacts {
+  /** Nodes whose votes the meta group counts. @default none */
+  readonly metaVoters?: readonly number[];
   readonly map: ClusterMap;
   /** By number; a shard whose leader did not answer is not there. */
   readonly shards: ReadonlyMap<number, ShardFacts>;

@@ -31,10 +31,11 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   const possible = moves.filter((move) => isPossible(move, facts));
   return (
     mostUrgent(possible, map) ??
-    nodeThatMayGo(map) ??
+    nodeThatMayGo(facts) ??
     nextPreference(map, target) ??
     nextTransfer(facts) ??
     heldUp(moves) ??
+    waitForVote(facts) ??
     EVEN
   );
 }
@@ -90,11 +91,22 @@ function urgency({ add, remove }: Move, map: ClusterMap): number {
   return remove === undefined ? 2 : 3;
 }
 
-/** A node that is to leave and keeps nothing any more. */
-function nodeThatMayGo(map: ClusterMap): Plan | undefined {
+function waitForVote({ map, metaVoters = [] }: ClusterFacts): Plan | undefined {
+  const node = metaVoters.find((number) => stateOf(map, number) === "draining");
+  if (node === undefined) return undefined;
+  return { type: "wait", reason: `node ${node} hands over its vote on the cluster map` };
+}
+
+/**
+ * A node that is to leave, and has neither a replica nor a vote any more. It ends as soon as it has
+ * left, and a meta group that still needed its vote would never have a leader again.
+ */
+function nodeThatMayGo({ map, metaVoters = [] }: ClusterFacts): Plan | undefined {
   const node = map.nodes.find(
     ({ state, number }) =>
-      state === "draining" && map.shards.every(({ replicas }) => !replicas.includes(number)),
+      state === "draining" &&
+      !metaVoters.includes(number) &&
+      map.shards.every(({ replicas }) => !replicas.includes(number)),
   );
   return node === undefined ? undefined : step({ type: "mark-left", node: node.number });
 }

@@ -70,6 +70,12 @@ export class MetaGroup {
     return this.#deps.group.leader;
   }
 
+  /** Nodes whose votes count, those on their way out included. */
+  get voters(): readonly number[] {
+    const { voters, votersOutgoing } = this.#deps.group.status().config;
+    return [...voters, ...votersOutgoing];
+  }
+
   /** The node is stopping: what waits for a leader or a map waits no more. Idempotent. */
   close(): void {
     this.#closing.abort();

@@ -93,3 +93,11 @@ test("nobody gets a vote before it has caught up, and no change is made in the m
   const joint = { ...config, votersOutgoing: [1] } as unknown as ConfigState;
   expect(nextMetaChange(map, { config: joint, caughtUp: new Set([2, 3]) })).toBeUndefined();
 });
+
+test("the last vote goes to a node that answers, or the change waits", () => {
+  const map = mapOf("active", "active", "draining");
+  const config = { voters: [1, 2, 3], learners: [], votersOutgoing: [] } as unknown as ConfigState;
+  const changes = nextMetaChange(map, { config, caughtUp: new Set([2, 3]) });
+  expect(changes).toEqual([1, 3].map((node) => ({ operation: "add-learner", node })));
+  expect(nextMetaChange(map, { config, caughtUp: new Set([3]) })).toBeUndefined();
+});

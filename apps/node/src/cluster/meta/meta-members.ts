@@ -47,13 +47,18 @@ export function nextMetaChange(
 
   const active = map.nodes.filter(({ state }) => state === "active").map(({ number }) => number);
   const ready = active.filter((number) => voters.has(number) || caughtUp.has(number));
+  // Voters stay. Where some must go, those that do not answer go first.
+  const rank = (number: number): number => (voters.has(number) ? Number(!caughtUp.has(number)) : 2);
   const wanted = new Set(
-    [...ready.filter((number) => voters.has(number)), ...ready.filter((one) => !voters.has(one))]
+    ready
+      .toSorted((a, b) => rank(a) - rank(b))
       // The count that the nodes call for, or, while some are not ready, an odd one of those that are.
       .slice(0, Math.min(metaVoterCount(active.length), metaVoterCount(ready.length))),
   );
   const votes = voteChanges(voters, wanted, present);
-  if (votes.length > 0) return votes;
+  // A change to voters of whom no majority answers could neither end nor be taken back.
+  const answering = [...wanted].filter((number) => caughtUp.has(number)).length;
+  if (votes.length > 0) return 2 * answering > wanted.size ? votes : undefined;
 
   const gone = [...learners].find((number) => !present.includes(number));
   return gone === undefined ? undefined : [{ operation: "remove", node: toNodeId(gone) }];

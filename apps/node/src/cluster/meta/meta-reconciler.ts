@@ -19,8 +19,11 @@ export interface MetaReconcilerDeps {
   readonly logger: Logger;
 }
 
-/** Between looks, while nothing is known to have changed. It costs a look into memory. */
-const LOOK_MS = 500;
+/**
+ * Between looks, while nothing is known to have changed. Raft forgets who has answered once in each
+ * election timeout, so looks in step with that could always fall into the same blind moment.
+ */
+const LOOK_MS = 430;
 const CALL = { timeoutMs: 5_000 };
 /** Entries that a learner may lack to be given a vote. */
 const MAX_LAG = 500;
