@@ -235,6 +235,7 @@ const DISK_FAULTS = {
     const offset = bytes - 1 - dice.nextInt(Math.min(bytes, dice.pick([200, bytes])));
     tell(`${node.id}, ${path} at ${offset} of ${bytes}`);
     node.hadDiskErrors = true;
+    node.hasDamagedLog ||= path.startsWith("/data/raft/");
     files.flipBit(path, offset, dice.nextInt(8));
     if (dice.chance(0.4)) await node.restart(dice.pick(ENDINGS), last);
   },

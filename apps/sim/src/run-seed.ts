@@ -72,6 +72,11 @@ async function strike(cluster: SimCluster, fault: PlannedFault): Promise<void> {
 }
 
 async function settle(cluster: SimCluster): Promise<void> {
+  const { victim } = cluster;
+  // A node whose log is damaged may have forgotten promises. Only a person may decide on it.
+  if (victim?.hasDamagedLog && !(await cluster.until(() => !unsettled(cluster), 20_000))) {
+    cluster.replace(victim);
+  }
   if (await cluster.until(() => unsettled(cluster) === undefined, HEAL_WITHIN_MS)) return;
   const problem = `after ${HEAL_WITHIN_MS / 1_000} s without faults, ${unsettled(cluster)}`;
   cluster.world.fail("heals", `${problem}\n${describeGroups(cluster)}`);
@@ -102,7 +107,10 @@ async function probeNodes(cluster: SimCluster): Promise<void> {
     const options = { endpoints: [node.address], discovery: false, pipelining: false };
     const probe = new SimClient(cluster, `at ${node.id}`, options);
     probe.run(async () => {
-      await probe.insist("write", (sdk) => sdk.batch(writes, { allowNonAtomic: true }));
+      await probe.insist("write", async (sdk) => {
+        // One that was away for --replace-after may be taken out just as it comes back.
+        if (!node.isRetired) await sdk.batch(writes, { allowNonAtomic: true });
+      });
       const timers = node.machine.process?.timers ?? 0;
       if (timers > MAX_IDLE_TIMERS + 5 * groups.length) probe.fail("bounded", `${timers} timers`);
     });

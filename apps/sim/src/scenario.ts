@@ -30,6 +30,8 @@ export interface Scenario {
   readonly isUpgrade: boolean;
   readonly latencyMs: number;
   readonly settings: NodeOptions & { readonly shards: number; readonly replicationFactor: number };
+  /** Always set, since the default cache is shared by all stores of a real process. */
+  readonly cacheBytes: number;
   readonly log: { readonly segmentBytes: number; readonly maxBatchBytes: number };
   readonly store: { readonly dataFileMaxBytes?: number };
   readonly compaction: CompactionOptions;
@@ -80,8 +82,8 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
       replaceAfter: dice.pick([8_000, 1_800_000, 1_800_000]),
       scanPageKeys: dice.pick([3, 1_000]),
       maxConcurrentRequests: dice.pick([8, 1_024]),
-      ...(!isUpgrade && { cacheBytes: dice.pick([0, 0, 65_536]) }),
     },
+    cacheBytes: dice.pick([0, 0, 65_536]),
     log: { segmentBytes: 12_288, maxBatchBytes: 8_192 },
     store: dice.chance(0.3) ? { dataFileMaxBytes: 4_096 } : {},
     compaction: dice.pick([

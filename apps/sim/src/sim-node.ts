@@ -28,6 +28,7 @@ export class SimNode {
   lossRate = 0;
   /** Faults have made its disk refuse something, so it may end by itself. */
   hadDiskErrors = false;
+  hasDamagedLog = false;
   /** It was asked to leave, or has left. */
   isLeaving = false;
   /** It is never started again. */
@@ -149,6 +150,7 @@ export class SimNode {
     return {
       ...this.cluster.scenario.settings,
       ...this.cluster.seedsFor(this),
+      ...(this.isUpgraded && { cacheBytes: this.cluster.scenario.cacheBytes }),
       nodeId: this.id,
       dataDir: "/data",
       grpcAddr: this.address,
