@@ -40,7 +40,7 @@ export interface NodeReportsDeps {
   readonly onLeft: () => void;
   /**
    * Twice in a row no peer answers, or only some and with a newer map: they may have taken this node
-   * out, or moved. Never rejects.
+   * out, or moved. Or one is silent for long, and may have missed that this node moved. Never rejects.
    * @param signal of the end of this work
    */
   readonly onSilence: (signal: AbortSignal) => Promise<void>;
@@ -60,6 +60,7 @@ const ASK_MS = 1_000;
  */
 const ROUND_MS = { usual: 10_000, often: 1_000, untilAgreed: 100 };
 const FIRST_ROUNDS = 5;
+const LONG_SILENCE_MS = 25_000;
 
 export class NodeReports {
   readonly #deps: NodeReportsDeps;
@@ -242,7 +243,8 @@ export class NodeReports {
     this.#silentRounds = isLost && wasAgreed ? this.#silentRounds + 1 : 0;
     const { signal } = this.#stopping;
     // Once may be a moment in which the connections are made anew.
-    if (this.#silentRounds >= 2 && !signal.aborted) await onSilence(signal);
+    const isLong = [...this.#silent()].some(([, ms]) => ms >= LONG_SILENCE_MS);
+    if ((this.#silentRounds >= 2 || isLong) && !signal.aborted) await onSilence(signal);
     this.#rounds += 1;
     if (signal.aborted) return;
     const isOften =

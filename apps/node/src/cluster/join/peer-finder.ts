@@ -7,11 +7,11 @@ import type { Clock } from "@titan/bitcask";
 import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../logger.js";
 import { sharedController } from "../../routing/shared-end.js";
-import { nodeOf } from "../map/cluster-map.js";
+import { type ClusterMap, nodeOf } from "../map/cluster-map.js";
 import { decodeMap } from "../map/map-schema.js";
 import type { MapSource } from "../map/map-source.js";
 import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
-import type { Self } from "./introduction.js";
+import { joinRequest, type Self } from "./introduction.js";
 import type { PeerAddresses } from "./peer-addresses.js";
 
 export interface PeerFinderDeps {
@@ -92,7 +92,7 @@ export class PeerFinder {
         const answer = await dialer.hello(address, request, signal);
         if (answer.clusterId === "" || signal.aborted) return;
         silent.delete(address);
-        this.#take(address, answer);
+        await this.#take(address, answer);
       } catch (error) {
         // Another one may answer, and sense.
         if (error instanceof DialFailure) return;
@@ -103,8 +103,9 @@ export class PeerFinder {
     return [...silent];
   }
 
-  #take(address: string, { clusterId, nodeId, map: bytes, self: there }: HelloResponse): void {
-    const { map, number, addresses, logger } = this.#deps;
+  async #take(address: string, answer: HelloResponse): Promise<void> {
+    const { clusterId, nodeId, map: bytes, self: there } = answer;
+    const { self, map, number, addresses, dialer, logger } = this.#deps;
     const known = map.current;
     if (clusterId !== known.clusterId) {
       if (this.#strange.has(address)) return;
@@ -121,6 +122,11 @@ export class PeerFinder {
     if (node !== undefined && there !== undefined) addresses.hear(node.number, there.raftAddr);
     if (bytes.length === 0) return;
     const newer = decodeMap(bytes);
+    const isAt = (one: ClusterMap): boolean => nodeOf(one, number)?.raftAddr === self.raftAddr;
+    // The peer missed this node's move. It answers to the old address, so the log never reaches it.
+    if (newer.epoch < known.epoch && isAt(known) && !isAt(newer)) {
+      await dialer.join(address, joinRequest(self, clusterId), this.#stopping.signal);
+    }
     if (newer.epoch <= known.epoch) return;
     const hasLeft = nodeOf(newer, number)?.state === "left";
     logger.info(
