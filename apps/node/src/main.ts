@@ -1,8 +1,18 @@
 /** The command `titan-node`. */
+import { setFlagsFromString } from "node:v8";
 import { processIo, runCommand } from "./command.js";
 import { devIo, runDev } from "./dev/run-dev.js";
 import { EXIT_CRASH } from "./exit-code.js";
 import { holdProcess } from "./hold-process.js";
+
+// V8 leaves a small heap so little room that a busy node runs a full collection every few seconds,
+// and each one drops code that has not run lately. These trade some memory for that time.
+for (const [flag, isGiven] of [
+  ["--heap-growing-percent=200", /heap.growing.percent/],
+  ["--no-flush-bytecode", /flush.bytecode/],
+] as const) {
+  if (!isGiven.test(process.execArgv.join(" "))) setFlagsFromString(flag);
+}
 
 const words = process.argv.slice(2);
 const running =
