@@ -24,9 +24,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     addClients(cluster);
     const verdicts = scenario.workloads.map((name) => WORKLOADS[name](cluster));
     await Promise.all(scenario.faults.map((fault) => strike(cluster, fault)));
-    for (const node of cluster.nodes.filter(({ isUpgraded }) => !isUpgraded)) {
-      await node.restart("stop", async () => void (node.isUpgraded = true));
-    }
+    await cluster.finishChanges();
     await cluster.until(() => world.nowMs >= cluster.beganMs + (scenario.burstsMs.at(-1) ?? 0));
     world.note("world", "the faults are over");
     await settle(cluster);

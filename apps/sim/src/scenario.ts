@@ -47,6 +47,16 @@ export interface Selection {
   readonly workloads?: readonly string[] | undefined;
 }
 
+/** Most bugs need a change of members or a restart beside some other fault. */
+const FAVOURED: readonly FaultName[] = [
+  "join",
+  "join",
+  "leave",
+  "leave",
+  "leave",
+  "stop",
+  "crash in a write",
+];
 /** The first release has known bugs under the other faults, and lacks the other calls. */
 const UPGRADE_FAULTS: readonly FaultName[] = ["upgrade", "upgrade", "upgrade", "kill", "partition"];
 const UPGRADE_WORKLOADS: readonly WorkloadName[] = ["registers", "transactions"];
@@ -59,7 +69,10 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
     ...new Set(Array.from({ length: 1 + dice.nextInt(most) }, () => dice.pick(items))),
   ];
   const usual = (Object.keys(FAULTS) as FaultName[]).filter((name) => name !== "upgrade");
-  const schedule = scheduleOf(dice.fork(), isUpgrade ? UPGRADE_FAULTS : some(usual, 5));
+  const schedule = scheduleOf(
+    dice.fork(),
+    isUpgrade ? UPGRADE_FAULTS : some([...usual, ...FAVOURED], 5),
+  );
   const chosen = some(
     isUpgrade ? UPGRADE_WORKLOADS : (Object.keys(WORKLOADS) as WorkloadName[]),
     2,

@@ -25,6 +25,8 @@ export class SimCluster {
   readonly counts: Record<string, number> = {};
   /** The one node that may lose data in this run. A second could take a majority with it. */
   victim: SimNode | undefined;
+  /** Whether any node has changed its address. */
+  hasMoved = false;
   /** When the workloads and the schedule of faults began. */
   beganMs = 0;
   readonly #all: SimNode[] = [];
@@ -73,6 +75,7 @@ export class SimCluster {
   /** Gives a node's machine an address, by default one that was never used. */
   place(node: SimNode, host = `10.0.0.${++this.#lastHost}`): void {
     const { hosts } = this.world.network;
+    if (node.host !== "" && node.host !== host) this.hasMoved = true;
     hosts.delete(node.host);
     hosts.set(host, node.machine);
     node.host = host;
@@ -122,6 +125,16 @@ export class SimCluster {
     void this.until(() => this.entryOf(node)?.state !== "active").then(() => {
       this.add("join", dice.chance(0.5) ? node.host : undefined);
     });
+  }
+
+  /** Completes an upgrade, and corrects `--join` where it may name only nodes that have gone. */
+  async finishChanges(): Promise<void> {
+    const hasChanged = this.hasMoved || this.#all.some(({ isLeaving }) => isLeaving);
+    for (const node of this.nodes) {
+      const isStranded = hasChanged && node.raft === undefined && node.startedMs < this.world.nowMs;
+      if (node.isUpgraded && !isStranded) continue;
+      await node.restart("stop", async () => void (node.isUpgraded = true));
+    }
   }
 
   onLeft(node: SimNode): void {

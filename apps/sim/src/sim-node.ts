@@ -34,6 +34,7 @@ export class SimNode {
   /** It is never started again. */
   isRetired = false;
   // These belong to the current process.
+  startedMs = 0;
   running: RunningNode | undefined;
   raft: RaftHost | undefined;
   readonly stateMachines = new Map<number, StateMachine>();
@@ -56,6 +57,7 @@ export class SimNode {
   start(): void {
     if (this.#holds > 0 || this.isRetired || this.machine.process !== undefined) return;
     const process = this.machine.spawn();
+    this.startedMs = this.cluster.world.nowMs;
     NODES.set(process, this);
     this.#stopping = new AbortController();
     this.cluster.time.noteStart(this.machine);
