@@ -19,7 +19,6 @@ export default preset({
     "test/testing/damaged-files.test.ts",
     "test/testing/divergence.test.ts",
     "test/testing/election.test.ts",
-    "test/testing/lock.test.ts",
     "test/testing/majority.test.ts",
     "test/testing/members.test.ts",
     "test/testing/time.test.ts",
