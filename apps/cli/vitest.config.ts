@@ -1,7 +1,13 @@
 import { preset } from "../../scripts/vitest-preset.js";
 
 export default preset({
-  long: ["test/real-server.test.ts"],
+  long: [
+    "test/certs-command.test.ts",
+    "test/expire-and-take.test.ts",
+    "test/import-command.test.ts",
+    "test/no-server.test.ts",
+    "test/real-server.test.ts",
+  ],
   // Node's readline edits lines only where the terminal can.
   env: { TERM: "xterm" },
 });

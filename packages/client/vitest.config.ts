@@ -1,5 +1,11 @@
 import { preset } from "../../scripts/vitest-preset.js";
 
 export default preset({
-  long: ["test/waiting-in-line.test.ts"],
+  long: [
+    "test/deadlines.test.ts",
+    "test/faults.test.ts",
+    "test/giving-back.test.ts",
+    "test/outcomes.test.ts",
+    "test/waiting-in-line.test.ts",
+  ],
 });

@@ -2,7 +2,13 @@ import { preset } from "../../scripts/vitest-preset.js";
 
 export default preset({
   long: [
+    "test/host/lease.test.ts",
+    "test/host/random-faults.test.ts",
+    "test/host/snapshots.test.ts",
+    "test/mutants/mutants.test.ts",
     "test/sim/own-machine.test.ts",
+    "test/sim/simulator.test.ts",
+    "test/transport/conformance.test.ts",
     "test/wal/crash.test.ts",
     "test/wal/damage.test.ts",
     "test/wal/faults.test.ts",

@@ -1,3 +1,5 @@
 import { preset } from "../../scripts/vitest-preset.js";
 
-export default preset();
+export default preset({
+  long: ["test/linearizability-twin.test.ts", "test/simulated-register.test.ts"],
+});

@@ -49,7 +49,8 @@ export class Machine {
   async open(): Promise<Bitcask> {
     const { fileSystem, clock, process } = this;
     const ports = { fileSystem, clock, processes: process, random: process };
-    return Bitcask.open(DIRECTORY, { ...this.options, ports });
+    // Crashed stores are never closed, so the cache that stores share would keep them all alive.
+    return Bitcask.open(DIRECTORY, { valueCacheBytes: 16_384, ...this.options, ports });
   }
 
   /** Ends the process, and with the power its reach to the disk. */
