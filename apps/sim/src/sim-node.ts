@@ -93,9 +93,10 @@ export class SimNode {
   async #stop(): Promise<void> {
     const { world } = this.cluster;
     const { process, disk } = this.machine;
-    process?.post(() => this.#stopping.abort());
+    if (process === undefined) return;
+    process.post(() => this.#stopping.abort());
     let waitedMs = 0;
-    while (process?.isAlive === true) {
+    while (process.isAlive) {
       await world.sleep(100);
       if (process.runningSinceMs < world.nowMs && disk.syncMs < 100) waitedMs += 100;
       if (waitedMs < STOP_WITHIN_MS) continue;

@@ -1,0 +1,92 @@
+import { expect, test } from "vitest";
+import { loadProgram, Machine, World } from "../src/world/index.js";
+
+/** An async function of `tell` with this body, in the sandbox. */
+function program(body: string) {
+  const code = `const net = require("node:net"); module.exports = async (tell) => { ${body} }`;
+  return loadProgram(code, "program.js") as (tell: (what: unknown) => void) => Promise<void>;
+}
+
+async function run(bodies: string[], script?: (...machines: Machine[]) => Promise<void>, seed = 1) {
+  const world = new World(seed);
+  const told: [second: number, what: unknown][] = [];
+  const machines = bodies.map(program).map((main, at) => {
+    const machine = new Machine(world, `m${at}`);
+    world.network.hosts.set(machine.name, machine);
+    machine.spawn().post(() => main((what) => told.push([Math.round(world.nowMs / 1_000), what])));
+    return machine;
+  });
+  await world.run(async () => {
+    await world.sleep(100);
+    await script?.(...machines);
+    await world.sleep(60_000);
+  });
+  return { world, told };
+}
+
+test.each([
+  "Math.random()",
+  "globalThis.performance.now()",
+  "process.hrtime.bigint()",
+  "process.memoryUsage.rss()",
+  "crypto.randomUUID()",
+  'require("node:crypto").randomInt(6)',
+  'require("node:os").uptime()',
+  'require("node:fs").readFileSync("package.json")',
+  'require("node:fs").promises.stat(".")',
+  'require("node:zlib").gzip("", () => {})',
+  'require("some-package").start()',
+])("%s fails the run, though the program catches the error", async (call) => {
+  const { world } = await run([`try { ${call} } catch {}`]);
+  expect(world.violation?.judge).toBe("guard");
+});
+
+test("timers stand still while a machine sleeps, and not while a process is frozen", async () => {
+  const timer = (name: string) => `setTimeout(() => tell("${name}"), 5_000)`;
+  const { told } = await run(["slept", "frozen", "killed"].map(timer), async (a, b, c) => {
+    a.suspend();
+    b.process!.freeze();
+    c.process!.kill();
+    await a.world.sleep(10_000);
+    a.wake();
+    b.process!.thaw();
+  });
+  expect(told).toEqual([
+    [10, "frozen"],
+    [15, "slept"],
+  ]);
+});
+
+const SERVER = `net.createServer((socket) => socket.on("data", (data) => tell(String(data))))
+  .listen({ host: "m0", port: 1 }, () => {})`;
+const CLIENT = `const socket = net.connect({ host: "m0", port: 1 }).on("close", () => tell("closed"));
+  setTimeout(() => { for (const text of "abcd") socket.write(Buffer.from(text)); }, 1_000)`;
+
+test("a connection delivers in order once its link is back", async () => {
+  const { told } = await run([SERVER, CLIENT], async (server, client) => {
+    const { world } = server;
+    world.network.link(client, server).cuts = 1;
+    await world.sleep(5_000);
+    world.network.link(client, server).cuts = 0;
+    world.network.retransmit();
+  });
+  expect(told).toEqual(["a", "b", "c", "d"].map((text) => [5, text]));
+});
+
+test("peers learn of a kill at once, and of a power cut only after the next boot", async () => {
+  const killed = await run([SERVER, CLIENT], async (server) => server.process!.kill());
+  expect(killed.told).toEqual([[0, "closed"]]);
+  const cut = await run([SERVER, CLIENT], async (server) => {
+    server.cutPower();
+    await server.world.sleep(20_000);
+    server.spawn();
+  });
+  expect(cut.told).toEqual([[20, "closed"]]);
+});
+
+test("the trace depends on the seed, and on nothing else", async () => {
+  const traceOf = async (seed: number) =>
+    (await run([SERVER, CLIENT], undefined, seed)).world.trace;
+  expect(await traceOf(1)).toBe(await traceOf(1));
+  expect(await traceOf(1)).not.toBe(await traceOf(2));
+});
