@@ -13,6 +13,9 @@ import { toShardError } from "./raft-failure.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { CallLimits, Freshness } from "./shard-replica.js";
 
+/** An audit may take minutes, and all that time each write would cost two more messages. */
+const MAX_EXPECTING_MS = 2_000;
+
 /** By both clocks, as a machine that sleeps may stop its monotonic one. */
 interface Moment {
   readonly monotonicMs: number;
@@ -54,7 +57,7 @@ export class ReadBarrier {
       await unlessCancelled(this.#prove(limits.timeoutMs), limits, "not-applied");
       return;
     }
-    this.#group.expectCommits(limits.timeoutMs);
+    this.#group.expectCommits(Math.min(limits.timeoutMs, MAX_EXPECTING_MS));
     const { maxStalenessMs, atLeast } = freshness;
     if (maxStalenessMs > 0 && this.stalenessMs > maxStalenessMs) {
       await this.#refresh(maxStalenessMs, limits);
