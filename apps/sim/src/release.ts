@@ -55,7 +55,10 @@ function watchHosts({ RaftHost }: Release): void {
     const node = currentNode();
     const { scenario, replicas } = node.cluster;
     const { clock, random } = currentProcess().ports;
-    const host = await start({ ...deps, ports: { ...deps.ports, clock, random } }, options);
+    const host = await start(
+      { ...deps, ports: { ...deps.ports, clock, random } },
+      { ...options, ...scenario.ticks },
+    );
     const openGroup = host.openGroup.bind(host);
     host.openGroup = (init) => {
       replicas.watch(node, init.group, init.stateMachine);

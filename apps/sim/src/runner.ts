@@ -1,5 +1,5 @@
 /** Runs seeds in a process of their own, so that an endless loop is a finding like any other. */
-import { type ChildProcess, fork } from "node:child_process";
+import { type ChildProcess, execFileSync, fork } from "node:child_process";
 import { join } from "node:path";
 import { SCRATCH } from "./folders.js";
 import type { Job, Report } from "./worker.js";
@@ -9,12 +9,23 @@ export type Bundles = readonly [checkout: string, first: string];
 
 /** Of real time. A seed takes about a second. */
 const GIVE_UP_MS = 300_000;
-/** Nearly all that a seed allocates dies with it, so a large young generation saves copying. */
+/** Stores allocate large buffers, for which V8 would run a full collection every few seeds. */
 const V8_FLAGS = [
-  "--min-semi-space-size=64",
-  "--max-semi-space-size=64",
-  "--single-threaded-gc",
+  "--external-memory-accounted-in-global-limit",
+  "--initial-old-space-size=1000",
+  "--min-semi-space-size=16",
+  "--max-semi-space-size=16",
+  "--retain-maps-for-n-gc=50",
   "--no-flush-bytecode",
+  "--no-memory-reducer",
+  "--single-threaded-gc",
+];
+/** Lets the kernel provide those buffers' zeros, and only for the pages that are used. */
+const env = { GLIBC_TUNABLES: "glibc.malloc.mmap_threshold=65536", ...process.env };
+const KNOWN_FLAGS = execFileSync(process.execPath, ["--v8-options"], { encoding: "utf8" });
+const execArgv = [
+  ...V8_FLAGS.filter((flag) => KNOWN_FLAGS.includes(`--${flag.replaceAll(/^--(no-)?|=.*/g, "")} `)),
+  ...process.execArgv,
 ];
 
 export class Runner {
@@ -27,8 +38,7 @@ export class Runner {
 
   /** One job at a time. */
   run(job: Job): Promise<Report> {
-    const execArgv = [...V8_FLAGS, ...process.execArgv];
-    this.#child ??= fork(join(SCRATCH, "worker.mjs"), this.#bundles, { execArgv });
+    this.#child ??= fork(join(SCRATCH, "worker.mjs"), this.#bundles, { execArgv, env });
     const child = this.#child;
     return new Promise((resolve) => {
       const kill = (): void => void child.kill("SIGKILL");

@@ -4,7 +4,7 @@
  * (Groce et al., "Swarm Testing", 2012).
  */
 import type { NodeOptions } from "@titan/node";
-import type { CompactionOptions } from "@titan/raft";
+import type { CompactionOptions, RaftHostOptions } from "@titan/raft";
 import { Dice } from "@titan/testkit/world";
 import { FAULTS, type FaultName } from "./faults.js";
 import { WORKLOADS, type WorkloadName } from "./workloads/all.js";
@@ -28,12 +28,15 @@ export interface Scenario {
   readonly startsEarly: boolean;
   /** Whether the nodes begin on the first release. */
   readonly isUpgrade: boolean;
+  /** Whether it lasts for hours, which drifting clocks and slow leaks need to show. */
+  readonly isLong: boolean;
   readonly latencyMs: number;
   readonly settings: NodeOptions & { readonly shards: number; readonly replicationFactor: number };
   /** Always set, since the default cache is shared by all stores of a real process. */
   readonly cacheBytes: number;
   readonly log: { readonly segmentBytes: number; readonly maxBatchBytes: number };
   readonly store: { readonly dataFileMaxBytes?: number };
+  readonly ticks: RaftHostOptions;
   readonly compaction: CompactionOptions;
   readonly workloads: readonly WorkloadName[];
   readonly faults: readonly PlannedFault[];
@@ -57,6 +60,11 @@ const FAVOURED: readonly FaultName[] = [
   "stop",
   "crash in a write",
 ];
+const LONG_EVERY = 20;
+const LONGEST_CALM_MS = 3_600_000;
+/** Calm hours cost little else than ticks and audits, so long runs have fewer of both. */
+const LONG_SETTINGS = { electionTimeout: 1_500, heartbeatInterval: 250, auditInterval: 900_000 };
+const LONG_TICKS = { tickMs: 250, electionTicks: 6, heartbeatTicks: 1, quiesceTicks: 60 };
 /** The first release has known bugs under the other faults, and lacks the other calls. */
 const UPGRADE_FAULTS: readonly FaultName[] = ["upgrade", "upgrade", "upgrade", "kill", "partition"];
 const UPGRADE_WORKLOADS: readonly WorkloadName[] = ["registers", "transactions"];
@@ -65,12 +73,14 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
   // The world's own dice start from the seed itself.
   const dice = new Dice(~seed);
   const isUpgrade = dice.chance(0.02);
+  const isLong = !isUpgrade && seed % LONG_EVERY === 0;
   const some = <Item>(items: readonly Item[], most: number): Item[] => [
     ...new Set(Array.from({ length: 1 + dice.nextInt(most) }, () => dice.pick(items))),
   ];
   const usual = (Object.keys(FAULTS) as FaultName[]).filter((name) => name !== "upgrade");
   const schedule = scheduleOf(
     dice.fork(),
+    isLong,
     isUpgrade ? UPGRADE_FAULTS : some([...usual, ...FAVOURED], 5),
   );
   const chosen = some(
@@ -85,6 +95,7 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
     founding: !isUpgrade && dice.chance(0.15) ? "join" : "peers",
     startsEarly: !isUpgrade && dice.chance(0.1),
     isUpgrade,
+    isLong,
     latencyMs: dice.pick([0.3, 2, 20]),
     settings: {
       shards: dice.pick([1, 1, 1, 2, 2, 3]),
@@ -95,7 +106,9 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
       replaceAfter: dice.pick([8_000, 1_800_000, 1_800_000]),
       scanPageKeys: dice.pick([3, 1_000]),
       maxConcurrentRequests: dice.pick([8, 1_024]),
+      ...(isLong && LONG_SETTINGS),
     },
+    ticks: isLong ? LONG_TICKS : {},
     cacheBytes: dice.pick([0, 0, 65_536]),
     log: { segmentBytes: 12_288, maxBatchBytes: 8_192 },
     store: dice.chance(0.3) ? { dataFileMaxBytes: 4_096 } : {},
@@ -112,12 +125,13 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
   };
 }
 
-function scheduleOf(dice: Dice, names: readonly FaultName[]): PlannedFault[] {
+function scheduleOf(dice: Dice, isLong: boolean, names: readonly FaultName[]): PlannedFault[] {
   // Groups fall asleep, sessions end and lost nodes are replaced only when much time passes.
   const longMs = dice.pick([8_000, 8_000, 8_000, 8_000, 20_000, 150_000]);
   let atMs = 0;
   return Array.from({ length: 2 + dice.nextInt(5) }, (_, index) => {
     atMs += dice.nextInt(dice.pick([50, 1_000, 1_000, 3_000, longMs]));
+    if (isLong) atMs += dice.nextInt(LONGEST_CALM_MS);
     const forMs = dice.nextInt(dice.pick([300, 2_000, 5_000, longMs]));
     return { number: index + 1, name: dice.pick(names), atMs, forMs, seed: dice.fork().seed };
   });

@@ -3,6 +3,7 @@ import { inspect } from "node:util";
 import type { Logger, NodeOptions, RunningNode } from "@titan/node";
 import type { RaftHost, StateMachine } from "@titan/raft";
 import { Machine, type Process } from "@titan/testkit/world";
+import { MAX_DRIFT } from "./judges/time.js";
 import { NODES } from "./release.js";
 import type { SimCluster } from "./sim-cluster.js";
 
@@ -46,6 +47,7 @@ export class SimNode {
     this.id = id;
     this.entry = entry;
     this.machine = new Machine(cluster.world, id);
+    if (cluster.scenario.isLong) this.machine.rate += this.machine.dice.between(-1, 1) * MAX_DRIFT;
     this.isUpgraded = !cluster.scenario.isUpgrade;
   }
 

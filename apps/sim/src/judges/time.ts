@@ -2,8 +2,8 @@
 import type { Machine } from "@titan/testkit/world";
 import type { SimCluster } from "../sim-cluster.js";
 
-/** The share by which a monotonic clock runs fast or slow: twenty times that of a poor quartz. */
-export const MAX_DRIFT = 0.002;
+/** The share by which a monotonic clock runs fast or slow: five times that of a poor quartz. */
+export const MAX_DRIFT = 0.0005;
 /** Nodes compare clocks over round trips of up to a second, and ignore sleeps under half of one. */
 const RESOLUTION_MS = 1_000;
 
@@ -20,7 +20,7 @@ export class TimeJudge {
 
   /** How much too early a time to live may end. Infinity once wrong clocks may have been believed. */
   get toleranceMs(): number {
-    return this.#isKnowable ? RESOLUTION_MS + 2 * MAX_DRIFT * this.#cluster.world.nowMs : Infinity;
+    return this.#isKnowable ? RESOLUTION_MS : Infinity;
   }
 
   setWallClock(machine: Machine, offsetMs: number): void {
