@@ -11,7 +11,7 @@ import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 export class ShardClock {
   readonly #time: ClusterTime;
   #knownMs: number;
-  /** Steady time at which the shard's clock stood at `#knownMs`. */
+  /** Paced time at which the shard's clock stood at `#knownMs`. */
   #atMs: number;
   /** Whether the time in which the replica was closed has been counted. */
   #isCurrent = false;
@@ -20,17 +20,17 @@ export class ShardClock {
   constructor(time: ClusterTime, logMs: number) {
     this.#time = time;
     this.#knownMs = logMs;
-    this.#atMs = time.steadyMs();
+    this.#atMs = this.#pacedMs();
   }
 
   /** Commands up to this time were applied. */
   hear(logMs: number): void {
     if (logMs <= this.#elapsedMs()) return;
     this.#knownMs = logMs;
-    this.#atMs = this.#time.steadyMs();
+    this.#atMs = this.#pacedMs();
   }
 
-  /** Milliseconds, whole; never goes back. */
+  /** Milliseconds, whole. It goes back only by corrections of drift, and the log's time never does. */
   nowMs(): number {
     // A guess never counts: one machine's wrong clock would end what the shard keeps for a time.
     if (!this.#isCurrent && this.#time.isAgreed && !this.#time.isGuess) {
@@ -45,7 +45,15 @@ export class ShardClock {
     return this.nowMs() - this.#time.nowMs();
   }
 
+  /**
+   * Runs at the cluster's pace. By its own quartz a follower would gain seconds a day on the leader,
+   * and end all locks early on taking over.
+   */
+  #pacedMs(): number {
+    return this.#time.steadyMs() + (this.#time.driftMs ?? 0);
+  }
+
   #elapsedMs(): number {
-    return this.#knownMs + this.#time.steadyMs() - this.#atMs;
+    return this.#knownMs + this.#pacedMs() - this.#atMs;
   }
 }

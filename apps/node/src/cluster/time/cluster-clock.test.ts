@@ -1,4 +1,5 @@
 import { expect, test } from "vitest";
+import { ShardClock } from "../../shard/shard-clock.js";
 import type { ClockReading } from "./clock-file.js";
 import { ClusterClock } from "./cluster-clock.js";
 
@@ -185,4 +186,27 @@ test("answers that took long do not count", () => {
   clock.observe(2, told(guess - HOUR), askedMs);
   clock.agree(PEERS);
   expect(clock.isAgreed).toBe(false);
+});
+
+test("the first reading after a sleep counts it", () => {
+  const machine = new Machine();
+  const clock = machine.startAlone();
+  const beforeMs = clock.nowMs();
+  machine.sleep(HOUR);
+  expect(clock.nowMs()).toBe(beforeMs + HOUR);
+});
+
+test("a replica on a machine whose quartz is fast does not run ahead of the others", () => {
+  const machine = new Machine();
+  const clock = machine.startAlone();
+  let nowMs = clock.nowMs();
+  const replica = new ShardClock(clock, nowMs);
+  for (let round = 0; round < 5_000; round++) {
+    nowMs += 10_000;
+    machine.pass(10_001);
+    for (const peer of [2, 3]) clock.observe(peer, { nowMs, isAgreed: true }, clock.steadyMs());
+    clock.agree(new Set([2, 3]));
+    replica.hear(nowMs);
+  }
+  expect(Math.abs(replica.nowMs() - nowMs)).toBeLessThan(5);
 });

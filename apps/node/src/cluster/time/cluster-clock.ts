@@ -19,6 +19,8 @@ export interface ClusterTime {
   nowMs(): number;
   /** For durations: milliseconds from an arbitrary origin, with those in which the machine slept. Never goes back. */
   steadyMs(): number;
+  /** What `steadyMs` has lost against the other nodes' clocks so far. @default 0 */
+  readonly driftMs?: number;
   /** Whether `nowMs` may be used: other nodes have confirmed it, or do not answer. */
   readonly isAgreed: boolean;
   /** Whether it is agreed only because too few nodes answered: the others may still correct it. */
@@ -60,6 +62,8 @@ const SAMPLE_LIFE_MS = 120_000;
 /** The uptime is exact to a hundredth of a second; less than this is no sleep. */
 const LEAST_SLEEP_MS = 500;
 const LEAP_MS = 50;
+/** No quartz explains a larger correction, so it must not move deadlines. */
+const MAX_DRIFT_STEP_MS = 5_000;
 /** A kept reading that is off by more is replaced. */
 const KEPT_EXACT_MS = 500;
 /** So long after its start a node makes do with those who have answered. */
@@ -67,6 +71,7 @@ const PATIENCE_MS = 5_000;
 
 export class ClusterClock implements ClusterTime {
   readonly agreed: Promise<void>;
+  driftMs = 0;
   readonly #deps: ClusterClockDeps;
   readonly #startedMs: number;
   #tellAgreed: () => void = () => undefined;
@@ -144,9 +149,13 @@ export class ClusterClock implements ClusterTime {
   agree(peers: ReadonlySet<number>): void {
     this.noticeSleep();
     for (const peer of this.#samples.keys()) if (!peers.has(peer)) this.#samples.delete(peer);
+    const wasGuess = this.#isGuess;
     const votes = this.#votes(peers.size + 1);
     if (votes.length > 0) {
-      this.#baseMs = middleOf(votes);
+      const baseMs = middleOf(votes);
+      const stepMs = baseMs - this.#baseMs;
+      if (!wasGuess && Math.abs(stepMs) <= MAX_DRIFT_STEP_MS) this.driftMs += stepMs;
+      this.#baseMs = baseMs;
       this.#isAgreed = true;
       this.#tellAgreed();
     }
