@@ -46,6 +46,14 @@ describe("an idle group", () => {
     await world.until(() => sleepers() === 3);
   });
 
+  test("sleeps again whichever tick of the election timeout it fell idle in", async () => {
+    const { leader } = await asleep();
+    for (let round = 0; round < 10; round++) {
+      await world.settled(leader.propose(bytes("again")));
+      await world.until(() => sleepers() === 3, 35_000);
+    }
+  });
+
   test("wakes for a read at a follower", async () => {
     const { groups, leader } = await asleep();
     const follower = groups.find((group) => group !== leader)!;

@@ -141,7 +141,12 @@ export class Quiescence {
       others.every(({ id, match, recentActive }) => {
         return match === lastIndex && recentActive && this.#options.isUp(id);
       });
-    if (!isSettled) return;
+    if (!isSettled) {
+      // Members count as silent just after each check of the quorum. Where `idleTicks` is a multiple
+      // of its period, every later look would fall on such a tick again.
+      this.#idleTicks = 1;
+      return;
+    }
     const missing = new Set(others.map((member) => member.id));
     if (missing.size === 0) {
       this.#state = { kind: "asleep" };
