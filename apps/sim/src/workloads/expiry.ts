@@ -1,6 +1,6 @@
 /** What ends by itself: times to live, locks and leases. Judged by the true time of the world. */
 import type { Lock } from "@titan/client";
-import type { SimClient } from "../sim-client.js";
+import { SimClient } from "../sim-client.js";
 import { scanAll, type Workload } from "./workload.js";
 
 const TTLS_MS = [2_000, 4_000, 8_000];
@@ -26,6 +26,19 @@ function isAlert({ process, nowMs, cluster }: SimClient): boolean {
   // Only the wall clock tells a client how long it has slept.
   const isMisled = cluster.time.wasSet(process.machine) && process.runningSinceMs > cluster.beganMs;
   return process.runningSinceMs + WAKING_MS < nowMs && !isMisled;
+}
+
+/**
+ * Puts a holder's machine to sleep beyond its time to live, which the schedule of faults hardly
+ * ever does. Resolves when the holder has had time to notice.
+ */
+async function oversleep(client: SimClient, ttlMs: number): Promise<void> {
+  const { cluster, dice, name, process } = client;
+  const forMs = ttlMs + dice.between(0, 4_000);
+  cluster.world.note(name, `its machine sleeps for ${Math.round(forMs)} ms`);
+  cluster.world.after(0, () => process.machine.suspend());
+  cluster.world.after(forMs, () => process.machine.wake());
+  await process.sleep(WAKING_MS + 100);
 }
 
 export const timesToLive: Workload = ({ clients, time }) => {
@@ -66,34 +79,54 @@ export const timesToLive: Workload = ({ clients, time }) => {
   };
 };
 
-export const locks: Workload = ({ clients, time, world }) => {
+export const locks: Workload = (cluster) => {
+  const { clients, time, world } = cluster;
+  const rival = new SimClient(cluster, "rival");
   const grants: { readonly client: SimClient; readonly lock: Lock }[] = [];
-  const judgeEarlier = (client: SimClient, token: number): void => {
-    for (const { client: other, lock } of grants) {
-      if (lock.token >= token || lock.signal.aborted || !isAlert(other)) continue;
+  /** The highest token that was granted so long ago that all earlier holders must have given up. */
+  let settledToken = 0;
+  const judgeHolders = (token = 0): void => {
+    settledToken = Math.max(settledToken, token);
+    for (const { client, lock } of grants) {
+      if (lock.token >= settledToken || lock.signal.aborted || !isAlert(client)) continue;
       client.fail(
         "one owner",
-        `got token ${token}, while ${other.name} still trusts ${lock.token}`,
+        `still trusts token ${lock.token} after ${settledToken} was granted`,
       );
     }
   };
+  const withLock = async (client: SimClient, ttlMs: number, work: () => Promise<void>) => {
+    const highest = Math.max(0, ...grants.map(({ lock }) => lock.token));
+    const result = await client.call(`lock for ${ttlMs}`, (sdk, options) =>
+      sdk.lock("locks/one", { ...options, ttlMs }),
+    );
+    if (result.outcome !== "ok") return;
+    const { answer: lock } = result;
+    const { token } = lock;
+    if (token <= highest || grants.some((grant) => grant.lock.token === token)) {
+      client.fail("tokens grow", `got token ${token} after ${highest}`);
+    }
+    grants.push({ client, lock });
+    world.after(time.toleranceMs, () => judgeHolders(token));
+    await work();
+    judgeHolders();
+    await client.call(`release ${token}`, () => lock.release());
+  };
+  const hold = (client: SimClient, ttlMs: number): Promise<void> => {
+    const { dice, process } = client;
+    // A shorter lock is renewed so soon after waking that this alone would tell its holder.
+    const sleeps = ttlMs > 3 * WAKING_MS && dice.chance(0.2);
+    if (!sleeps) return process.sleep(dice.pick([10, 10, 1_500, 6_000]));
+    rival.run(async () => {
+      await rival.process.sleep(ttlMs);
+      await withLock(rival, ttlMs, () => rival.process.sleep(10));
+    });
+    return oversleep(client, ttlMs);
+  };
   for (const client of clients) {
-    client.repeat(async () => {
+    client.repeat(() => {
       const ttlMs = client.dice.pick(TTLS_MS);
-      const highest = Math.max(0, ...grants.map(({ lock }) => lock.token));
-      const result = await client.call(`lock for ${ttlMs}`, (sdk, options) =>
-        sdk.lock("locks/one", { ...options, ttlMs }),
-      );
-      if (result.outcome !== "ok") return;
-      const { answer: lock } = result;
-      const { token } = lock;
-      if (token <= highest || grants.some((grant) => grant.lock.token === token)) {
-        client.fail("tokens grow", `got token ${token} after ${highest}`);
-      }
-      grants.push({ client, lock });
-      world.after(time.toleranceMs, () => judgeEarlier(client, token));
-      await client.process.sleep(client.dice.pick([10, 10, 1_500, 6_000]));
-      await client.call(`release ${token}`, () => lock.release());
+      return withLock(client, ttlMs, () => hold(client, ttlMs));
     });
   }
   return (judge) => judgeGone(judge, "locks/");
@@ -106,6 +139,7 @@ export const leases: Workload = ({ clients, time }) => {
     const put = await client.call(`lease ${key} for ${lease.ttlMs}`, (_sdk, options) =>
       lease.put(key, "here", options),
     );
+    if (client.dice.chance(0.08)) await oversleep(client, lease.ttlMs);
     await client.process.sleep(client.dice.between(0, 8_000));
     const read = await client.call(`has ${key}`, (sdk) => sdk.has(key));
     if (put.outcome === "ok" && read.outcome === "ok" && !read.answer) {
@@ -114,12 +148,17 @@ export const leases: Workload = ({ clients, time }) => {
         client.fail("leases hold", `${key} is gone, but its lease does not say so`);
       }
     }
-    await client.call(`revoke ${key}`, () => lease.revoke());
+    // The keys of a lease that was lost have to go by themselves.
+    if (!lease.signal.aborted) await client.call(`revoke ${key}`, () => lease.revoke());
   };
   for (const client of clients) {
     client.repeat(async () => {
       if (client.dice.chance(0.15)) client.run(() => hold(client));
     });
   }
-  return (judge) => judgeGone(judge, "leased/");
+  return async (judge) => {
+    await judgeGone(judge, "leased/");
+    // This lease is left for `close()` to end.
+    await judge.insist("lease kept", (sdk) => sdk.lease({ ttlMs: HOUR_MS }).put("kept", ""));
+  };
 };

@@ -7,7 +7,8 @@ import {
   History,
   renderCounterexample,
 } from "@titan/testkit/history";
-import type { SimClient } from "../sim-client.js";
+import { SimClient } from "../sim-client.js";
+import type { SimCluster } from "../sim-cluster.js";
 import type { Workload } from "./workload.js";
 
 type Perform = (
@@ -17,30 +18,49 @@ type Perform = (
   options: CallOptions,
 ) => Promise<Answer>;
 
-/** Records calls on `keys`, reads them all in the end, and checks the history. */
+/** One client for each node, which reaches it through any partition and never asks another. */
+function readersOf(cluster: SimCluster): () => SimClient[] {
+  const readers = new Map<string, SimClient>();
+  return () =>
+    cluster.nodes.map(({ id, address }) => {
+      const options = { endpoints: [address], discovery: false, pipelining: false };
+      const reader = readers.get(address) ?? new SimClient(cluster, `via ${id}`, options);
+      readers.set(address, reader);
+      return reader;
+    });
+}
+
+/**
+ * Records calls on `keys`, reads them all in the end, and checks the history.
+ * @param readBackShare the share of answered writes whose key is then read at every node
+ */
 function judged(
   judgeName: string,
   keys: readonly string[],
+  readBackShare: number,
   choose: (client: SimClient, key: string, likely: string | undefined) => Action,
   perform: Perform,
 ): Workload {
-  return ({ clients }) => {
+  return (cluster) => {
     const history = new History();
     const likely = new Map<string, string | undefined>();
-    for (const client of clients) {
-      client.repeat(async () => {
+    const readers = readersOf(cluster);
+    const record = async (client: SimClient, key: string, action: Action): Promise<void> => {
+      const call = history.invoke(client.name, key, action);
+      const what = `${key}: ${Object.values(action).map(String).join(" ")}`;
+      const result = await client.call(what, (sdk, options) => perform(sdk, key, action, options));
+      if (result.outcome === "ok") {
+        call.answered(result.answer);
+        likely.set(key, (result.answer.current ?? { ...action, ...result.answer }).value);
+        if (action === GET || !client.dice.chance(readBackShare)) return;
+        for (const reader of readers()) reader.run(() => record(reader, key, GET));
+      } else if (result.outcome === "unknown") call.unknown();
+      else call.notApplied();
+    };
+    for (const client of cluster.clients) {
+      client.repeat(() => {
         const key = client.dice.pick(keys);
-        const action = choose(client, key, likely.get(key));
-        const call = history.invoke(client.name, key, action);
-        const what = `${key}: ${Object.values(action).map(String).join(" ")}`;
-        const result = await client.call(what, (sdk, options) =>
-          perform(sdk, key, action, options),
-        );
-        if (result.outcome === "ok") {
-          call.answered(result.answer);
-          likely.set(key, (result.answer.current ?? { ...action, ...result.answer }).value);
-        } else if (result.outcome === "unknown") call.unknown();
-        else call.notApplied();
+        return record(client, key, choose(client, key, likely.get(key)));
       });
     }
     return async (judge) => {
@@ -61,6 +81,7 @@ const GET = { kind: "get" } as const;
 export const registers: Workload = judged(
   "linearizable",
   ["x", "y", "counter"],
+  0.5,
   (client, key, expected) => {
     if (client.dice.chance(0.45)) return GET;
     if (key === "counter") return { kind: "increment", delta: 1 + client.dice.nextInt(1_000) };
@@ -98,6 +119,7 @@ const COLUMNS = ["a", "b", "c"];
 export const transactions: Workload = judged(
   "strictly serializable",
   ["{row}"],
+  0.1,
   (client, _key, expected) => {
     if (client.dice.chance(0.3)) return GET;
     const fresh = COLUMNS.map(() => client.unique());
