@@ -10,6 +10,8 @@ import { PLANTED_BUGS } from "./bugs.js";
 import type { PlantedBug } from "./plant.js";
 
 const MAX_SEED = 1_000;
+/** A longer fault shows no more bugs, and takes more time. */
+const LONG_FAULT_MS = 3_000;
 const RECORD = join(SIM, "src", "planted", "seeds.json");
 
 /** @returns whether all were found */
@@ -46,16 +48,18 @@ export async function huntPlantedBugs(args: Arguments, bundles: Bundles): Promis
 }
 
 /** All of 1 to 1,000: first the recorded one, then those that have most of what the bug needs. */
-function seedsFor({ needs = [] }: PlantedBug, recorded: number | undefined): number[] {
+function seedsFor({ needs = [], suits }: PlantedBug, recorded: number | undefined): number[] {
   const ranked = Array.from({ length: MAX_SEED }, (_, index) => {
-    const { seed, faults, workloads } = scenarioOf(index + 1);
-    const has: string[] = [...workloads, ...faults.map(({ name }) => name)];
-    return {
-      seed,
-      rank: seed === recorded ? -1 : needs.filter((need) => !has.includes(need)).length,
-    };
+    const scenario = scenarioOf(index + 1);
+    const { seed, faults, workloads } = scenario;
+    const hasWorkload = workloads.some((name) => needs.includes(name));
+    const fit = seed === recorded ? 3 : Number(hasWorkload) + Number(suits?.(scenario) === true);
+    const faultMs = faults
+      .filter(({ name }) => needs.includes(name))
+      .reduce((sum, { forMs }) => sum + Math.min(forMs, LONG_FAULT_MS), 0);
+    return { seed, fit, faultMs };
   });
-  return ranked.sort((a, b) => a.rank - b.rank).map(({ seed }) => seed);
+  return ranked.sort((a, b) => b.fit - a.fit || b.faultMs - a.faultMs).map(({ seed }) => seed);
 }
 
 /** A seed counts only if it passes without the bug. */

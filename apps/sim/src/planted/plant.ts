@@ -1,4 +1,5 @@
 import type { FaultName } from "../faults.js";
+import type { Scenario } from "../scenario.js";
 import type { WorkloadName } from "../workloads/all.js";
 
 /** A deliberate bug that the simulator has to find. It is planted in the bundle, not on disk. */
@@ -10,8 +11,10 @@ export interface PlantedBug {
   /** Source text that occurs exactly once in the file, and what replaces it. */
   readonly before: string;
   readonly after: string;
-  /** Seeds that have these are tried first, which only saves time. */
+  /** Seeds with one of these workloads and much of these faults are tried first, to save time. */
   readonly needs?: readonly (FaultName | WorkloadName)[];
+  /** The same for the cluster and its settings. */
+  readonly suits?: (scenario: Scenario) => boolean;
   /** Titan once had this bug. */
   readonly wasReal?: true;
 }
