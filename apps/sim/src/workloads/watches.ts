@@ -136,7 +136,7 @@ export const watches: Workload = (cluster) => {
 
 export const mirrors: Workload = (cluster) => {
   const owner = cluster.world.dice.pick(cluster.clients);
-  let opened: { readonly mirror: Mirror; readonly sdk: TitanClient } | undefined;
+  let opened: { readonly mirror: Mirror<string>; readonly sdk: TitanClient } | undefined;
   owner.run(async () => {
     await owner.process.sleep(owner.dice.pick(cluster.scenario.burstsMs.slice(0, 4)));
     await owner.call("mirror", async (sdk) => {
