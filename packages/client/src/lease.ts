@@ -265,14 +265,19 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     }
     leased.stored = stored;
     const { value, revision } = stored;
-    leased.unsure = [value];
+    // A write that got no answer may still arrive, even after the lookup.
+    const { unsure } = leased;
+    leased.unsure = [...unsure.filter((other) => !areEqual(other, value)), value].slice(
+      -MOST_UNSURE,
+    );
     const request = { expected: { revision }, value, ttlMs: this.ttlMs };
     try {
       const result = await calls.cas(key, request, options);
-      if (!result.applied) this.lose(name, leased);
-      else this.renewed(name, leased, { value, revision: result.revision }, asked);
+      if (result.applied) this.renewed(name, leased, { value, revision: result.revision }, asked);
+      else if (unsure.length > 0) this.renewIn(name, leased, 0);
+      else this.lose(name, leased);
     } catch (error) {
-      if (isClientError(error) && error.outcome === "not-applied") leased.unsure = [];
+      if (isClientError(error) && error.outcome === "not-applied") leased.unsure = unsure;
       throw error;
     }
   }

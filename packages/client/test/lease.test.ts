@@ -130,6 +130,20 @@ describe("a lease", () => {
     expect(lease.signal.aborted).toBe(true);
   });
 
+  test("keeps a key whose unanswered renewal arrives just before the next one", async () => {
+    await lease.put("a", "1");
+    store.fates.push("before");
+    const { getEntry } = store.calls;
+    store.calls.getEntry = async (key) => {
+      store.calls.getEntry = getEntry;
+      const entry = await getEntry(key);
+      store.put("a", Buffer.from("1"), TTL_MS);
+      return entry;
+    };
+    await store.clock.advance(60_000);
+    expect(store.valueOf("a")).toBe("1");
+  });
+
   test("its owner knows that the keys may be gone before they are", async () => {
     await lease.put("a", "1");
     forsake();
