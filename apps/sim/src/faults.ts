@@ -115,7 +115,8 @@ const NETWORK_FAULTS = {
     const { cluster, dice, node } = strike;
     // Clients often still reach both sides, which is how stale leaders come to be asked.
     const all = dice.chance(0.6) ? cluster.nodes.map((one) => one.machine) : allMachines(cluster);
-    const side = all.filter((machine) => machine === node.machine || dice.chance(0.2));
+    const first = dice.chance(0.7) ? node.machine : dice.pick(all);
+    const side = all.filter((machine) => machine === first || dice.chance(0.2));
     const rest = all.filter((machine) => !side.includes(machine));
     return cut(strike, side, rest, true);
   },
@@ -204,14 +205,16 @@ const DISK_FAULTS = {
     for (const { disk } of machines) disk.leaveFree(Infinity);
   },
 
-  async "failed write"({ dice, node, last, tell }: Strike) {
-    const kind = dice.pick(["sync", "sync", "write", "sync-directory"]);
+  async "failed write"({ cluster, dice, node, last, tell }: Strike) {
+    const kind = dice.pick(["sync", "sync", "write", "write", "sync-directory"]);
     const pages = dice.pick(["dropped", "marked-clean", "written"]);
     const path = dice.pick([/./, /shards/]);
     tell(`a ${kind} of ${node.id} in ${path}, pages ${pages}`);
     node.hadDiskErrors = true;
     const fault = { type: "error", code: "EIO", pages, writtenBytes: dice.nextInt(60) } as const;
-    await last().finally(node.machine.disk.files.faults.add({ kind, path, fault }));
+    const disarm = node.machine.disk.files.faults.add({ kind, path, fault });
+    // Stores are written a second late.
+    await Promise.all([last(), cluster.world.sleep(2_500)]).finally(disarm);
   },
 
   async "failed read"({ cluster, dice, node, last, tell }: Strike) {
@@ -243,9 +246,14 @@ const DISK_FAULTS = {
   async "wiped folder"({ cluster, node, last, tell }: Strike) {
     if (!cluster.sacrifice(node)) return;
     tell(node.id);
-    await node.restart("kill", () => {
+    await node.restart("kill", async () => {
       node.machine.disk.wipe();
-      return last();
+      await last();
+      const { isLong, settings, burstsMs } = cluster.scenario;
+      if (node.entry !== "alone" || isLong || Number(settings.replaceAfter) < 600_000) return;
+      // Without --join, only the calls of its peers keep it from founding again. They must get through.
+      await cluster.world.sleep((burstsMs.at(-1) ?? 0) + 20_000);
+      node.lacksJoin = !node.isLeaving && !cluster.hasMoved;
     });
   },
 

@@ -40,7 +40,7 @@ export interface Scenario {
   readonly compaction: CompactionOptions;
   readonly workloads: readonly WorkloadName[];
   readonly faults: readonly PlannedFault[];
-  /** Clients call mostly around these times, when faults begin and end. Ascending. */
+  /** Clients call mostly around these times, in ascending order. */
   readonly burstsMs: readonly number[];
 }
 
@@ -119,10 +119,13 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
     ]),
     workloads: chosen.filter((name) => workloads?.includes(name) ?? true),
     faults: schedule.filter(({ number }) => faults?.includes(number) ?? true),
-    burstsMs: [0, ...schedule.flatMap(({ atMs, forMs }) => [atMs, atMs + forMs])].sort(
-      (a, b) => a - b,
-    ),
+    burstsMs: [0, ...schedule.flatMap(burstsOf)].sort((a, b) => a - b),
   };
+}
+
+/** When a fault begins and ends, and in between once another node has had time to take over. */
+function burstsOf({ atMs, forMs }: PlannedFault): number[] {
+  return [atMs, atMs + forMs, ...(forMs > 2_500 ? [atMs + forMs - 1_000] : [])];
 }
 
 function scheduleOf(dice: Dice, isLong: boolean, names: readonly FaultName[]): PlannedFault[] {

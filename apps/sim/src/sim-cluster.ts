@@ -13,6 +13,9 @@ export interface Releases {
   readonly first: () => Release;
 }
 
+/** How long after a fault a node may still be out of reach. */
+const RECOVERY_MS = 60_000;
+
 export class SimCluster {
   readonly world: World;
   readonly scenario: Scenario;
@@ -89,7 +92,7 @@ export class SimCluster {
       return { peers: founders.map((one) => `${one.id}|${one.address}|${one.host}:${RAFT_PORT}`) };
     }
     const isFounding = node.entry === "alone" && this.entryOf(node) === undefined;
-    return isFounding ? {} : { join: others.map(({ address }) => address) };
+    return isFounding || node.lacksJoin ? {} : { join: others.map(({ address }) => address) };
   }
 
   /** Whether the node may lose its data: every group has a majority without it. If so, it is the victim. */
@@ -138,7 +141,10 @@ export class SimCluster {
   }
 
   onLeft(node: SimNode): void {
-    if (!node.isLeaving && this.world.nowMs < Number(this.scenario.settings.replaceAfter)) {
+    const { faults, settings } = this.scenario;
+    const awayMs = faults.reduce((sum, { forMs }) => sum + forMs + RECOVERY_MS, 0);
+    const mostSilentMs = Math.min(awayMs, this.world.nowMs - this.beganMs - (faults[0]?.atMs ?? 0));
+    if (!node.isLeaving && mostSilentMs < Number(settings.replaceAfter)) {
       this.world.fail("placement", `${node.id} was taken out before --replace-after`);
     }
     this.count("nodes that left");

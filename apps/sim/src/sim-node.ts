@@ -29,6 +29,8 @@ export class SimNode {
   lossRate = 0;
   /** Faults have made its disk refuse something, so it may end by itself. */
   hadDiskErrors = false;
+  /** It is started as at first, with neither `--peers` nor `--join`. */
+  lacksJoin = false;
   hasDamagedLog = false;
   /** It was asked to leave, or has left. */
   isLeaving = false;
@@ -70,6 +72,7 @@ export class SimNode {
   /** Ends the process, and starts a new one once `meanwhile` is done. */
   async restart(how: "kill" | "power cut" | "stop", meanwhile: () => Promise<void>): Promise<void> {
     this.#holds += 1;
+    if (how !== "stop") this.cluster.count("crashes");
     if (how === "stop") await this.#stop();
     if (how === "power cut") this.machine.cutPower();
     this.#end();

@@ -88,14 +88,18 @@ export class ReplicaJudge {
   }
 
   #onApplied(node: SimNode, group: number, commands: readonly Command[], results: ApplyResults) {
+    if (group === META_GROUP) this.#onMap(node);
     for (const [at, { index, data }] of commands.entries()) {
       this.#agree(node, `command ${index} of group ${group}`, crc32(data));
       const result = results[at];
       if (result !== undefined)
         this.#agree(node, `result ${index} of group ${group}`, crc32(result));
     }
-    if (group === META_GROUP) this.#onMap(node);
-    else if (!node.hadDiskErrors && commands.some(({ index }) => index % DIGEST_EVERY === 0)) {
+    if (
+      group !== META_GROUP &&
+      !node.hadDiskErrors &&
+      commands.some(({ index }) => index % DIGEST_EVERY === 0)
+    ) {
       this.compareState(node, group);
     }
     return results;

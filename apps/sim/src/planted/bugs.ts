@@ -65,6 +65,26 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     suits: ({ nodes }) => nodes >= 3,
   },
   {
+    name: "leader-reads-without-a-majority",
+    part: "node",
+    file: "apps/node/src/shard/read-barrier.ts",
+    before: "await this.#group.readIndex(",
+    after: 'if (this.#group.role !== "leader") await this.#group.readIndex(',
+    needs: ["registers", "freeze", "sleep", "partition"],
+    suits: ({ nodes, settings }) => nodes >= 3 && settings.replicationFactor >= 3,
+  },
+  {
+    name: "replica-stays-down-after-a-disk-error",
+    part: "node",
+    file: "apps/node/src/cluster/open-cluster.ts",
+    before: "else replicas.reopen(shardOfGroup(group));",
+    after: "",
+    needs: ["failed read"],
+    suits: ({ nodes, cacheBytes, settings }) =>
+      nodes === 3 && cacheBytes === 0 && settings.replicationFactor >= 3,
+    wasReal: true, // 2f43069
+  },
+  {
     name: "requests-are-admitted-without-limit",
     part: "node",
     file: "apps/node/src/services/admission.ts",

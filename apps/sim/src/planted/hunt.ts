@@ -57,7 +57,7 @@ function seedsFor({ needs = [], suits }: PlantedBug, recorded: number | undefine
     const faultMs = faults
       .filter(({ name }) => needs.includes(name))
       .reduce((sum, { forMs }) => sum + Math.min(forMs, LONG_FAULT_MS), 0);
-    return { seed, fit, faultMs };
+    return { seed, fit, faultMs: scenario.isLong ? -1 : faultMs };
   });
   return ranked.sort((a, b) => b.fit - a.fit || b.faultMs - a.faultMs).map(({ seed }) => seed);
 }
@@ -67,8 +67,10 @@ async function find(seeds: readonly number[], planted: Runner, sound: Runner) {
   for (const seed of seeds) {
     const { violation } = await planted.run({ seed });
     if (violation?.judge === "worker") return undefined;
-    if (violation === undefined || (await sound.run({ seed })).violation !== undefined) continue;
-    return [seed, violation.judge] as const;
+    if (violation === undefined) continue;
+    if ((await sound.run({ seed })).violation === undefined)
+      return [seed, violation.judge] as const;
+    console.error(`This fails without any planted bug: pnpm sim --seed ${seed}`);
   }
   return undefined;
 }

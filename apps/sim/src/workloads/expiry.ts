@@ -1,5 +1,6 @@
 /** What ends by itself: times to live, locks and leases. Judged by the true time of the world. */
 import type { Lock } from "@titan/client";
+import { MAX_DRIFT } from "../judges/time.js";
 import { SimClient } from "../sim-client.js";
 import { scanAll, type Workload } from "./workload.js";
 
@@ -49,7 +50,7 @@ export const timesToLive: Workload = ({ clients, time }) => {
     if (earlyMs > time.toleranceMs) client.fail("not early", `${key} is gone ${earlyMs} ms early`);
   };
   const put = async (client: SimClient, key: string, ttlMs?: number): Promise<boolean> => {
-    const untilMs = client.nowMs + (ttlMs ?? Infinity);
+    const untilMs = client.nowMs + (ttlMs ?? Infinity) / (1 + MAX_DRIFT);
     const { outcome } = await client.call(`put ${key} for ${ttlMs ?? "ever"}`, (sdk, options) =>
       sdk.put(key, "", { ...options, ttlMs }),
     );

@@ -57,6 +57,10 @@ class Follower {
     }
   }
 
+  wasTold(value: string): boolean {
+    return [...this.#values.values()].includes(value);
+  }
+
   /** The first change that it should have been told by now, and was not. */
   missing(changes: readonly Change[]): Change | undefined {
     const hasEnded = this.#isCompacted || !this.#client.process.isAlive;
@@ -102,6 +106,7 @@ class Follower {
 
 export const watches: Workload = (cluster) => {
   const changes: Change[] = [];
+  const refused: string[] = [];
   const followers: Follower[] = [];
   const watcher = cluster.world.dice.pick(cluster.clients);
   watcher.process.post(async () => {
@@ -110,6 +115,11 @@ export const watches: Workload = (cluster) => {
       followers.push(follower);
       if (!(await follower.follow())) return;
       cluster.count("watches compacted");
+      // The history is far from full, and survives everything but crashes and disk errors.
+      const hadErrors = cluster.victim || cluster.nodes.some((node) => node.hadDiskErrors);
+      if (cluster.counts["crashes"] === undefined && !hadErrors) {
+        watcher.fail("watches whole", "the history is gone, though no node has crashed");
+      }
     }
   });
   for (const client of cluster.clients) {
@@ -122,6 +132,7 @@ export const watches: Workload = (cluster) => {
       const result = await client.call(`put ${keys.join(" ")} = ${value}`, (sdk, options) =>
         sdk.batch(puts, options),
       );
+      if (result.outcome === "not-applied") refused.push(value);
       for (const place of result.outcome === "ok" ? result.answer.revisions : []) {
         changes.push(...keys.map((key) => ({ key, value, beganMs, ...place })));
       }
@@ -129,6 +140,9 @@ export const watches: Workload = (cluster) => {
   }
   return (judge) =>
     eventually(judge, "watches whole", async () => {
+      const phantom = refused.find((value) => followers.some((one) => one.wasTold(value)));
+      if (phantom !== undefined)
+        return `${watcher.name} was told ${phantom}, which was not applied`;
       const [change] = followers.flatMap((follower) => follower.missing(changes) ?? []);
       return change && `${watcher.name} was never told ${change.key}@${change.revision}`;
     });

@@ -153,6 +153,12 @@ export class Process {
     run();
   }
 
+  /** As `enter`, for a message. After a pause, Node reads its sockets in no particular order. */
+  receive(deliver: () => void): void {
+    if (this.#held === undefined) this.enter(deliver);
+    else this.#held.push(() => this.post(deliver, this.machine.dice.between(0.01, 2)));
+  }
+
   /** Runs code in this process after some true time. A turn of the event loop takes a little. */
   post(run: () => unknown, delayMs = 0.01): void {
     this.machine.world.after(delayMs, () => this.enter(run));

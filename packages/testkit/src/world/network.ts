@@ -121,7 +121,7 @@ export class Endpoint {
   }
 
   readonly #arrive = (): void => {
-    if (this.process.isAlive && !this.isClosed) this.process.enter(this.#deliver);
+    if (this.process.isAlive && !this.isClosed) this.process.receive(this.#deliver);
     else if (this.#incoming.shift() !== CLOSE && this.peer !== undefined) this.peer.#expect(CLOSE);
   };
 
