@@ -126,7 +126,8 @@ export class SimNode {
       if (why === "left") this.cluster.onLeft(this);
       const handles = this.machine.disk.files.openHandleCount;
       if (handles > 0 && this.isUpgraded && !this.hadDiskErrors) {
-        world.fail("bounded", `${this.id} has stopped with ${handles} files open`);
+        const paths = this.machine.disk.openPaths().join(" ");
+        world.fail("bounded", `${this.id} has stopped with ${handles} files open: ${paths}`);
       }
     } catch (error) {
       this.#onError(error as Error & { readonly code?: string });

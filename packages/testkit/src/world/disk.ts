@@ -17,6 +17,7 @@ export class Disk {
   onOperation: ((operation: Operation) => void) | undefined;
   readonly #dice: Dice;
   #files: MemoryFileSystem = new Mount();
+  #mounted = new MemoryDisk();
 
   constructor(dice: Dice) {
     this.#dice = dice;
@@ -34,9 +35,15 @@ export class Disk {
       return new Promise((resolve) => after(this.#dice.between(0.02, mostMs), resolve));
     };
     const { capacityBytes } = this.#files;
-    this.#files = new Mount({ defer, capacityBytes }, this.#files.snapshot());
+    this.#mounted = this.#files.snapshot();
+    this.#files = new Mount({ defer, capacityBytes }, this.#mounted);
     this.#files.onOperation = (operation) => this.onOperation?.(operation);
     return this.#files;
+  }
+
+  /** The files that the latest process has open, except for those that it has removed. */
+  openPaths(): string[] {
+    return this.#mounted.paths().filter((path) => this.#mounted.file(path).openHandles > 0);
   }
 
   /** Each unsynced name, size and sector is lost, kept, or left at a state in between. */
