@@ -62,11 +62,6 @@ export class PeerLink {
     return this.#isUp && !this.#isPeerStopping && !this.#queue.isPausing;
   }
 
-  /** Calls without an answer. */
-  get calls(): number {
-    return this.#calls.size;
-  }
-
   call(method: number, body: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
     const refusal = this.#refusal(body);
     if (refusal !== undefined) return Promise.reject(refusal);
@@ -92,9 +87,14 @@ export class PeerLink {
     });
   }
 
-  /** Gives up what has had its time. */
-  sweep(nowMs: number): void {
-    for (const call of this.#calls.values()) if (call.deadlineMs <= nowMs) call.timeOut();
+  /** Gives up what has had its time. @returns the next deadline; Infinity if no call is left */
+  sweep(nowMs: number): number {
+    let nextMs = Infinity;
+    for (const call of this.#calls.values()) {
+      if (call.deadlineMs <= nowMs) call.timeOut();
+      else nextMs = Math.min(nextMs, call.deadlineMs);
+    }
+    return nextMs;
   }
 
   onState(state: "up" | "down"): void {

@@ -37,7 +37,7 @@ export interface PeerNetworkDeps {
   readonly mayTrace?: () => boolean;
 }
 
-/** Between looks for calls whose time is over. */
+/** A call is given up at most so long after its deadline, which lets calls share a timer. */
 const SWEEP_MS = 25;
 const TWO_TO_32 = 2 ** 32;
 
@@ -51,6 +51,7 @@ export class PeerNetwork implements PeerCalls {
   readonly #handlers = new Map<number, PeerHandler>();
   readonly #links = new Map<number, PeerLink>();
   #cancelSweep: (() => void) | undefined;
+  #sweepAtMs = Infinity;
   #isClosed = false;
 
   constructor(deps: PeerNetworkDeps, limits: Partial<PeerLimits> = {}) {
@@ -83,7 +84,7 @@ export class PeerNetwork implements PeerCalls {
       const message = `node ${to} cannot be reached`;
       return Promise.reject(new KvError({ code: "PEER_UNREACHABLE", message }));
     }
-    this.#sweepLater();
+    this.#sweepAfter(this.#deps.clock.monotonicMs() + limits.timeoutMs);
     const step = limits.trace?.begin("peer.call", to);
     const answer =
       step?.traceparent !== undefined && this.#deps.mayTrace?.() === true
@@ -144,18 +145,15 @@ export class PeerNetwork implements PeerCalls {
     this.#links.delete(peer);
   }
 
-  #sweepLater(): void {
-    if (this.#cancelSweep !== undefined) return;
+  #sweepAfter(deadlineMs: number): void {
+    if (this.#sweepAtMs <= deadlineMs + SWEEP_MS) return;
     const { clock } = this.#deps;
-    this.#cancelSweep = clock.schedule(SWEEP_MS, () => {
-      this.#cancelSweep = undefined;
-      const nowMs = clock.monotonicMs();
-      let calls = 0;
-      for (const link of this.#links.values()) {
-        link.sweep(nowMs);
-        calls += link.calls;
-      }
-      if (calls > 0) this.#sweepLater();
+    const nowMs = clock.monotonicMs();
+    this.#cancelSweep?.();
+    this.#sweepAtMs = Math.max(deadlineMs, nowMs + SWEEP_MS);
+    this.#cancelSweep = clock.schedule(this.#sweepAtMs - nowMs, () => {
+      this.#sweepAtMs = Infinity;
+      for (const link of this.#links.values()) this.#sweepAfter(link.sweep(clock.monotonicMs()));
     });
   }
 
