@@ -232,6 +232,7 @@ export class NodeReports {
     const peers = this.#others();
     wallClocks.keepOnly(new Set(peers));
     const reports = await Promise.all(peers.map((peer) => this.ask(peer, "clock")));
+    if (this.#stopping.signal.aborted) return;
     clusterClock.agree(new Set(peers));
     const isAlone = peers.length > 0 && reports.every((report) => report === undefined);
     // The newer map may have the address of the silent peer, who may be the one to send that map.

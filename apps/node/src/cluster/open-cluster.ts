@@ -59,7 +59,7 @@ import { MetaReconciler } from "./meta/meta-reconciler.js";
 import { NodeReports } from "./node-reports.js";
 import { hostObserver, transportObserver } from "./raft-observers.js";
 import { ReplicaReconciler } from "./replica-reconciler.js";
-import { type ClockReading, writeClockFile } from "./time/clock-file.js";
+import type { ClockReading } from "./time/clock-file.js";
 import { ClusterClock } from "./time/cluster-clock.js";
 import { WallClocks } from "./time/wall-clocks.js";
 import { troublesOf } from "./troubles.js";
@@ -260,14 +260,14 @@ function openClock(
   { directory, clockReading, electionMs }: OpenClusterInit,
   { ports, logger }: OpenClusterDeps,
 ): ClusterClock {
-  const { clock, machineTime, fileSystem } = ports;
+  const { clock, machineTime } = ports;
   return new ClusterClock({
     clock,
     machine: machineTime,
     kept: clockReading,
     maxRoundTripMs: askTimeoutOf(electionMs),
     keep: (reading) => {
-      writeClockFile(fileSystem, directory.path, reading).catch((error: unknown) => {
+      directory.writeClock(reading).catch((error: unknown) => {
         // Only how long a stop of this machine takes rests on it, and other nodes know that, too.
         logger.warn({ error }, "the cluster's time could not be saved beside the data");
       });

@@ -69,7 +69,16 @@ export async function openData(
     const fileSystem = keys ? withSealedFiles(held.fileSystem, keys) : held.fileSystem;
     const directory = new NodeDirectory(fileSystem, path);
     if (keys !== undefined) await directory.raiseLayout();
-    return { path, directory, log, logs, keys, shard, ports: { ...ports, fileSystem }, close };
+    return {
+      path,
+      directory,
+      log,
+      logs,
+      keys,
+      shard,
+      ports: { ...ports, fileSystem },
+      close: () => directory.close().then(close),
+    };
   } catch (error) {
     await close();
     throw error;

@@ -17,6 +17,7 @@ import { NodeError } from "../../node-error.js";
 import { withChecksum, withoutChecksum } from "../checked-json.js";
 import type { ClusterMap } from "../map/cluster-map.js";
 import { decodeMap, encodeMap } from "../map/map-schema.js";
+import { type ClockReading, writeClockFile } from "../time/clock-file.js";
 
 const OLDEST_FORMAT = 2;
 const FORMAT = 3;
@@ -53,6 +54,7 @@ export class NodeDirectory {
   readonly path: string;
   readonly #fileSystem: FileSystem;
   #format = OLDEST_FORMAT;
+  #isClosed = false;
   /** Writes happen one after the other. */
   #writing: Promise<void> = Promise.resolve();
 
@@ -140,7 +142,7 @@ export class NodeDirectory {
   writeLeft(): Promise<void> {
     const text =
       "This node has left its cluster. The data beside this file is not needed any more.\n";
-    return this.#replace(LEFT_FILE, Buffer.from(text));
+    return this.#inTurn(() => this.#replace(LEFT_FILE, Buffer.from(text)));
   }
 
   async hasLeft(): Promise<boolean> {
@@ -166,7 +168,19 @@ export class NodeDirectory {
     });
   }
 
+  /** Resolves once it is durable. */
+  writeClock(reading: ClockReading): Promise<void> {
+    return this.#inTurn(() => writeClockFile(this.#fileSystem, this.path, reading));
+  }
+
+  /** Waits for the writes under way and takes no more, since another process may get the lock next. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#writing;
+  }
+
   #inTurn(write: () => Promise<void>): Promise<void> {
+    if (this.#isClosed) return Promise.reject(new Error("the data directory is closed"));
     const written = this.#writing.then(write);
     this.#writing = written.catch(() => undefined);
     return written;
