@@ -103,6 +103,36 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     suits: ({ nodes, settings }) => nodes >= 3 && settings.shards === 3,
   },
   {
+    name: "store-that-lost-its-end-never-opens",
+    part: "node",
+    file: "apps/node/src/shard/open-shard-replica.ts",
+    before: "isBehind && !lostBy",
+    after: "false",
+    needs: ["damaged byte"],
+    suits: ({ nodes, compaction }) => nodes >= 3 && (compaction.keepEntries ?? 30) < 30,
+    wasReal: true, // 2f43069
+  },
+  {
+    name: "peer-is-not-told-of-a-move",
+    part: "node",
+    file: "apps/node/src/cluster/join/peer-finder.ts",
+    before: "&& !isAt(newer)",
+    after: "&& false",
+    needs: ["new address", "copied folder"],
+    suits: ({ nodes }) => nodes === 2,
+    wasReal: true, // 3b31b9b
+  },
+  {
+    name: "node-leaves-with-its-vote",
+    part: "balancer",
+    file: "apps/node/src/balancer/plan.ts",
+    before: "!metaVoters.includes(number)",
+    after: "true",
+    needs: ["leave"],
+    suits: ({ nodes, settings }) => settings.replicationFactor === 1 && nodes > 1,
+    wasReal: true, // c4608de
+  },
+  {
     name: "silent-node-is-replaced-at-once",
     part: "balancer",
     file: "apps/node/src/balancer/plan.ts",

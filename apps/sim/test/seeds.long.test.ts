@@ -1,0 +1,37 @@
+import { expect, test } from "vitest";
+import recorded from "../src/planted/seeds.json" with { type: "json" };
+import { sim } from "./sim-command.js";
+
+/** Seeds that once found a bug. */
+const FOUND = {
+  1: "a write just after a machine woke expired early",
+  203: "a replica that a failed read had stopped stayed down",
+  249: "a replica whose store had lost its end never opened again",
+  594: "a node left while the map needed its vote, and could not stop",
+  795: "a peer never learnt a node's new address",
+  952: "the map was written after the directory was unlocked",
+  1689: "a lease took its own late renewal for somebody else's write",
+};
+
+test.each([
+  [
+    "seeds that found bugs pass, twice with the same trace",
+    `--twice --seeds ${Object.keys(FOUND).join()}`,
+  ],
+  ["the fixed seeds pass", "--seeds 1..79 --jobs 1"],
+  ["fresh seeds pass", "--minutes 0.3 --jobs 1"],
+  ["all planted bugs are found", "--planted"],
+])("%s", async (_title, words) => {
+  const { code, output } = await sim(words);
+  expect(code, output).toBe(0);
+});
+
+test("a failure prints its history and a smaller schedule, whose command fails too", async () => {
+  const bug = "log-is-not-synced";
+  const { code, output } = await sim(`--plant ${bug} --seed ${recorded[bug]}`);
+  expect(code).toBe(1);
+  expect(output).toMatch(/FAULT \d/);
+  const [, smallest] = /still fails: pnpm sim (.* --faults .*)/.exec(output)!;
+  const [violation] = /^VIOLATION.*? s:/m.exec(output)!;
+  expect((await sim(`${smallest} --history`)).output).toContain(violation);
+});

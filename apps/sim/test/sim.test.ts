@@ -1,0 +1,29 @@
+import { readFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { parseArguments } from "../src/arguments.js";
+import { PLANTED_BUGS } from "../src/planted/bugs.js";
+import { plant } from "../src/planted/plant.js";
+import { sim } from "./sim-command.js";
+
+test("a few seeds pass", async () => {
+  expect((await sim("--seeds 1..5 --jobs 1")).output).toContain("seeds: 5, failed: 0");
+});
+
+test.each(PLANTED_BUGS)("the planted bug $name fits its source", (bug) => {
+  const source = readFileSync(join(import.meta.dirname, "../../..", bug.file), "utf8");
+  expect(plant(bug, source)).not.toBe(source);
+});
+
+test.each([
+  ["--twice", /say what to run/],
+  ["--seed x", /whole number/],
+  ["--seeds 9..3", /from 9/],
+  ["--seed 1 --seeds 2", /not both/],
+  ["--minutes 0", /above 0/],
+  ["--seed 1 --workloads lock", /locks/],
+  ["--seed 1 --plant nothing", /log-is-not-synced/],
+  ["--sed 1", /--sed/],
+])("%s is refused", (words, message) => {
+  expect(() => parseArguments(words.split(" "))).toThrow(message);
+});
