@@ -49,3 +49,12 @@ test("a guess of the cluster's time does not count", () => {
   Object.assign(time, { aheadMs: 6_000, isGuess: false });
   expect(clock.nowMs()).toBe(6_000);
 });
+
+test.each([true, false])("time that the machine lost counts once (heard first: %s)", (isHeard) => {
+  const time = Object.assign(timeAt(5_000, true), { driftMs: 0 });
+  const clock = new ShardClock(time, 5_000);
+  expect(clock.nowMs()).toBe(5_000);
+  if (isHeard) clock.hear(9_000);
+  time.driftMs += 4_000;
+  expect(clock.nowMs()).toBe(9_000);
+});

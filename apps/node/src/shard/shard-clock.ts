@@ -10,24 +10,26 @@ import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 
 export class ShardClock {
   readonly #time: ClusterTime;
-  #knownMs: number;
-  /** Paced time at which the shard's clock stood at `#knownMs`. */
-  #atMs: number;
+  /** The shard's time less the steady time. */
+  #offsetMs: number;
+  /** What the offset would be by the cluster's pace alone, without what was heard from the log. */
+  #pacedOffsetMs: number;
+  #driftMs: number;
   /** Whether the time in which the replica was closed has been counted. */
   #isCurrent = false;
 
   /** @param logMs the latest time in the replica's state; 0 when it has seen no command */
   constructor(time: ClusterTime, logMs: number) {
     this.#time = time;
-    this.#knownMs = logMs;
-    this.#atMs = this.#pacedMs();
+    this.#offsetMs = logMs - time.steadyMs();
+    this.#pacedOffsetMs = this.#offsetMs;
+    this.#driftMs = time.driftMs ?? 0;
   }
 
   /** Commands up to this time were applied. */
   hear(logMs: number): void {
-    if (logMs <= this.#elapsedMs()) return;
-    this.#knownMs = logMs;
-    this.#atMs = this.#pacedMs();
+    const behindMs = logMs - this.#elapsedMs();
+    if (behindMs > 0) this.#offsetMs += behindMs;
   }
 
   /** Milliseconds, whole. It goes back only by corrections of drift, and the log's time never does. */
@@ -35,6 +37,7 @@ export class ShardClock {
     // A guess never counts: one machine's wrong clock would end what the shard keeps for a time.
     if (!this.#isCurrent && this.#time.isAgreed && !this.#time.isGuess) {
       this.hear(this.#time.nowMs());
+      this.#pacedOffsetMs = this.#offsetMs;
       this.#isCurrent = true;
     }
     return Math.floor(this.#elapsedMs());
@@ -49,11 +52,13 @@ export class ShardClock {
    * Runs at the cluster's pace. By its own quartz a follower would gain seconds a day on the leader,
    * and end all locks early on taking over.
    */
-  #pacedMs(): number {
-    return this.#time.steadyMs() + (this.#time.driftMs ?? 0);
-  }
-
   #elapsedMs(): number {
-    return this.#knownMs + this.#pacedMs() - this.#atMs;
+    const { driftMs = 0 } = this.#time;
+    const stepMs = driftMs - this.#driftMs;
+    this.#driftMs = driftMs;
+    this.#pacedOffsetMs += stepMs;
+    // Time that this machine has lost may have been made up from the log already.
+    this.#offsetMs = Math.max(this.#offsetMs + Math.min(0, stepMs), this.#pacedOffsetMs);
+    return this.#time.steadyMs() + this.#offsetMs;
   }
 }
