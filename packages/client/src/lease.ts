@@ -75,6 +75,8 @@ interface LeasedKey {
   stored: Stored | undefined;
   /** What may have been written since. Empty: `stored` is what is there, unless somebody else wrote. */
   unsure: readonly Uint8Array[];
+  /** Values of puts that got no answer. Unlike renewals, they may still arrive after later writes. */
+  unanswered: readonly Uint8Array[];
   /** When the last put or renewal that succeeded began; undefined before the first. */
   asked: Moment | undefined;
   /** Its writes and renewals follow each other, and wait for those of no other key. Never rejects. */
@@ -185,6 +187,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
       return { revision };
     } catch (error) {
       if (isClientError(error) && error.outcome === "unknown") {
+        leased.unanswered = [...leased.unanswered, value].slice(-MOST_UNSURE);
         // The next renewal finds out.
         this.renewIn(name, leased, this.ttlMs / RENEWALS);
       } else {
@@ -196,9 +199,9 @@ export class RenewedLease<V> implements Lease<V>, Holding {
   }
 
   private async remove(leased: LeasedKey, options?: CallOptions): Promise<boolean> {
-    const { key, stored, unsure } = leased;
+    const { key, stored } = leased;
     const known = stored === undefined ? [] : [{ revision: stored.revision }];
-    for (const expected of [...known, ...unsure.map((value) => ({ value }))]) {
+    for (const expected of [...known, ...ownValues(leased).map((value) => ({ value }))]) {
       const { applied } = await this.deps.calls.cas(key, { expected, remove: true }, options);
       if (applied) return true;
     }
@@ -274,7 +277,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     try {
       const result = await calls.cas(key, request, options);
       if (result.applied) this.renewed(name, leased, { value, revision: result.revision }, asked);
-      else if (unsure.length > 0) this.renewIn(name, leased, 0);
+      else if (unsure.length + leased.unanswered.length > 0) this.renewIn(name, leased, 0);
       else this.lose(name, leased);
     } catch (error) {
       if (isClientError(error) && error.outcome === "not-applied") leased.unsure = unsure;
@@ -283,15 +286,14 @@ export class RenewedLease<V> implements Lease<V>, Holding {
   }
 
   /** What the key holds, if that is the lease's: after writes of which nobody knows whether they happened it is looked up. */
-  private async ownState(
-    { key, stored, unsure }: LeasedKey,
-    options: CallOptions,
-  ): Promise<Stored | undefined> {
+  private async ownState(leased: LeasedKey, options: CallOptions): Promise<Stored | undefined> {
+    const { key, stored, unsure } = leased;
     if (unsure.length === 0) return stored;
     const entry = await this.deps.calls.getEntry(key, options);
     if (entry === undefined) return undefined;
     const isOwn =
-      entry.revision === stored?.revision || unsure.some((value) => areEqual(value, entry.value));
+      entry.revision === stored?.revision ||
+      ownValues(leased).some((value) => areEqual(value, entry.value));
     return isOwn ? { value: entry.value, revision: entry.revision } : undefined;
   }
 
@@ -348,7 +350,18 @@ const NEVER_WRITTEN = {
 } as const;
 
 function newKey(key: Key): LeasedKey {
-  return { key, ...NEVER_WRITTEN, turn: Promise.resolve(), puts: 0, cancelRenewal: nothing };
+  return {
+    key,
+    ...NEVER_WRITTEN,
+    unanswered: [],
+    turn: Promise.resolve(),
+    puts: 0,
+    cancelRenewal: nothing,
+  };
+}
+
+function ownValues({ unsure, unanswered }: LeasedKey): Uint8Array[] {
+  return [...new Set([...unsure, ...unanswered])];
 }
 
 function overloaded(message: string): ClientError {

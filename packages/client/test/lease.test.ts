@@ -144,6 +144,14 @@ describe("a lease", () => {
     expect(store.valueOf("a")).toBe("1");
   });
 
+  test("keeps a key whose unanswered put arrives after its repetition", async () => {
+    store.fates.push("before");
+    await lease.put("a", "1").catch(() => lease.put("a", "1"));
+    store.put("a", Buffer.from("1"), TTL_MS);
+    await store.clock.advance(60_000);
+    expect(store.valueOf("a")).toBe("1");
+  });
+
   test("its owner knows that the keys may be gone before they are", async () => {
     await lease.put("a", "1");
     forsake();
