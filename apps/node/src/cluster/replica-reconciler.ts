@@ -40,7 +40,8 @@ interface Slot {
 const RETRY = { leastMs: 100, mostMs: 10_000 };
 /** Opening and closing work on files: a few at a time, so that the first of many are not held up by the rest. */
 const AT_ONCE = 8;
-const REOPEN_MS = 5_000;
+/** The pause doubles while replicas keep stopping. After `calmMs` without a stop, the disk counts as well. */
+const REOPEN = { leastMs: 5_000, mostMs: 40_000, calmMs: 60_000 };
 
 export class ReplicaReconciler {
   readonly #deps: ReplicaReconcilerDeps;
@@ -52,6 +53,9 @@ export class ReplicaReconciler {
   readonly #gate = new Semaphore(AT_ONCE);
   #endListening: () => void = () => undefined;
   #isStopped = false;
+  #reopenMs = REOPEN.leastMs;
+  /** Until then, by the monotonic clock, the disk is not trusted. */
+  #sickUntilMs = -Infinity;
 
   constructor(deps: ReplicaReconcilerDeps) {
     this.#deps = deps;
@@ -88,16 +92,26 @@ export class ReplicaReconciler {
   /** A shard takes no writes while it is being handed to a replica that cannot serve them. */
   get canAllLead(): boolean {
     const works = (one: OpenShardReplica) => one.hasState && one.group.status().state === "running";
-    return this.unopened().size === 0 && this.replicas().every(works);
+    return !this.#isSick && this.unopened().size === 0 && this.replicas().every(works);
   }
 
   /** A replica has stopped for a reason that may pass: after a pause, opens it again from its log. */
   reopen(shard: number): void {
+    this.#reopenMs = this.#isSick ? Math.min(REOPEN.mostMs, 2 * this.#reopenMs) : REOPEN.leastMs;
+    this.#sickUntilMs = this.#deps.clock.monotonicMs() + REOPEN.calmMs;
+    this.#reopenIn(this.#reopenMs, shard);
+  }
+
+  get #isSick(): boolean {
+    return this.#deps.clock.monotonicMs() < this.#sickUntilMs;
+  }
+
+  #reopenIn(delayMs: number, shard: number): void {
     if (this.#isStopped) return;
     this.#reopenings.get(shard)?.();
-    const cancel = this.#deps.clock.schedule(REOPEN_MS, () => {
+    const cancel = this.#deps.clock.schedule(delayMs, () => {
       const slot = this.#slots.get(shard);
-      if (slot?.turn !== undefined) return this.reopen(shard);
+      if (slot?.turn !== undefined) return this.#reopenIn(RETRY.leastMs, shard);
       if (slot?.replica?.group.status().state !== "failed") return;
       slot.turn = this.#closeReplica(slot).then(() => {
         slot.turn = undefined;
