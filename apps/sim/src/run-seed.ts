@@ -36,6 +36,7 @@ export async function runScenario(scenario: Scenario, releases: Releases): Promi
     await settle(cluster);
     await probeNodes(cluster);
   });
+  if (cluster.time.toleranceMs === Infinity) cluster.count("runs whose time was not judged");
   return cluster;
 }
 

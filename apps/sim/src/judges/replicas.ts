@@ -65,11 +65,17 @@ export class ReplicaJudge {
   /** Compares the records of a shard's replica with what others held at its index. */
   compareState(node: SimNode, group: number): void {
     const inside = insideOf(node, group);
-    // Reading a damaged store would find the damage on the node's behalf.
-    if (inside === undefined || node === this.#cluster.victim || !node.isUpgraded) return;
+    if (inside === undefined || !node.isUpgraded) return;
     let hash = 0;
-    for (const { key, value } of inside.db.entriesSync({})) {
-      if (!isHead(key)) hash = crc32(Buffer.concat([key, value]), hash);
+    try {
+      for (const { key, value } of inside.db.entriesSync({})) {
+        if (!isHead(key)) hash = crc32(Buffer.concat([key, value]), hash);
+      }
+    } catch (error) {
+      // A damaged value that nobody has read waits for the next audit.
+      if (node === this.#cluster.victim && (error as { code?: string }).code === "BITCASK_CORRUPT")
+        return;
+      throw error;
     }
     this.#agree(node, `the records of group ${group} at index ${inside.appliedIndex}`, hash);
   }

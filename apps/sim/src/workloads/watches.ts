@@ -57,6 +57,10 @@ class Follower {
     }
   }
 
+  get hasBegun(): boolean {
+    return this.#begunMs < Infinity;
+  }
+
   wasTold(value: string): boolean {
     return [...this.#values.values()].includes(value);
   }
@@ -140,6 +144,7 @@ export const watches: Workload = (cluster) => {
   }
   return (judge) =>
     eventually(judge, "watches whole", async () => {
+      if (watcher.process.isAlive && !followers.at(-1)?.hasBegun) return "the watch never begins";
       const phantom = refused.find((value) => followers.some((one) => one.wasTold(value)));
       if (phantom !== undefined)
         return `${watcher.name} was told ${phantom}, which was not applied`;

@@ -100,6 +100,17 @@ describe("members", () => {
     await world.settled(next.propose(bytes("goes on")));
   });
 
+  test("a leader can be closed while it waits to hand over", async () => {
+    await start();
+    const leader = await world.leader();
+    const { id } = leader.status();
+    world.network.loses = () => leader.status().transferee !== undefined;
+    leader.changeConfig(change(`r${id}`)).catch(() => undefined);
+    await world.until(() => leader.status().transferee !== undefined);
+    await world.settled(world.host(id).close());
+    expect(leader.status().state).toBe("closed");
+  });
+
   test("replacing the leader through a joint configuration hands over as well", async () => {
     const machines = await start();
     const leader = await world.leader();

@@ -37,3 +37,12 @@ test("no flipped bit gives a node another identity, map or time", async () => {
     }
   }
 });
+
+test("closing waits for the writes under way, and refuses later ones", async () => {
+  const files = new MemoryFileSystem();
+  const directory = new NodeDirectory(files, "/data");
+  void directory.writeLeft();
+  await directory.close();
+  assert.deepEqual(files.paths(), ["/data/left-cluster"]);
+  await assert.rejects(directory.writeLeft(), /closed/);
+});
