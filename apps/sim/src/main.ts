@@ -6,12 +6,13 @@ import { huntPlantedBugs } from "./planted/hunt.js";
 import { type Bundles, Runner } from "./runner.js";
 import type { Job, Report } from "./worker.js";
 
-const PROGRESS_EVERY = 500;
+const PROGRESS_MS = 20_000;
 
 class Totals {
   readonly counts = new Map<string, number>();
   seeds = 0;
   failures = 0;
+  latestSeed = 0;
   #simulatedMs = 0;
   /** A sum, so that the order in which seeds end does not matter. */
   #trace = 0;
@@ -29,7 +30,7 @@ class Totals {
   summary(): string {
     const hours = (this.#simulatedMs / 3_600_000).toFixed(2);
     const time = `${hours} simulated hours in ${process.uptime().toFixed(0)} s`;
-    return `seeds: ${this.seeds}, failed: ${this.failures}, ${time}, trace ${this.#trace.toString(16)}`;
+    return `seeds: ${this.seeds}, failed: ${this.failures}, latest: ${this.latestSeed}, ${time}, trace ${this.#trace.toString(16)}`;
   }
 }
 
@@ -58,8 +59,8 @@ async function runSeeds(args: Arguments, bundles: Bundles): Promise<boolean> {
   let failed: { readonly job: Job; readonly judge: string; readonly runner: Runner } | undefined;
   const work = async (runner: Runner): Promise<void> => {
     for (const job of jobs) {
+      totals.latestSeed = job.seed;
       const report = await (args.twice ? runTwice(runner, job) : runner.run(job));
-      if (totals.seeds > 0 && totals.seeds % PROGRESS_EVERY === 0) console.log(totals.summary());
       totals.add(report);
       if (args.history) console.log(describe(job, report));
       if (report.violation === undefined) continue;
@@ -71,8 +72,11 @@ async function runSeeds(args: Arguments, bundles: Bundles): Promise<boolean> {
     }
   };
   const runners = Array.from({ length: args.jobs }, () => new Runner(bundles));
+  const progress = setInterval(() => console.error(`... ${totals.summary()}`), PROGRESS_MS);
   await Promise.all(runners.map(work));
+  clearInterval(progress);
   if (failed !== undefined && !args.history && !["worker", "repeatable"].includes(failed.judge)) {
+    console.error("... shrinking it");
     console.log(await explain(failed.runner, failed.job, failed.judge, args.plant));
   }
   for (const runner of runners) runner.close();

@@ -173,6 +173,13 @@ export class SimNode {
     const log = (fields: object, message: string): void => world.note(this.id, message, fields);
     const error = (fields: object, message: string): void => {
       log(fields, message);
+      // The other replicas would mend it, and so hide a bug that loses data on a single node.
+      if (message.includes("has lost data") && this.cluster.victim !== this) {
+        world.fail(
+          "nothing lost",
+          `${this.id} has lost data that nobody damaged: ${inspect(fields)}`,
+        );
+      }
       if (!DEFECTS.test(message)) return;
       world.fail("no defect logged", `${this.id}: ${message}: ${inspect(fields, { depth: 4 })}`);
     };
