@@ -11,6 +11,7 @@ const FOUND = {
   795: "a peer never learnt a node's new address",
   952: "the map was written after the directory was unlocked",
   1689: "a lease took its own late renewal for somebody else's write",
+  4193: "a node never learnt that it had left, as it asked its peers at their old addresses",
 };
 
 test.each([

@@ -131,7 +131,7 @@ export class ClusterAdmin {
     const facts = { grpcAddr, raftAddr, zone, weight };
     const known = map.current.nodes.find((one) => one.joinToken === joinToken);
     // Without it there may be no leader who could change the map.
-    if (known !== undefined && clusterId === own) addresses.hear(known.number, raftAddr);
+    if (known !== undefined && clusterId === own) addresses.hear(known.number, facts);
     // Nodes of level 0 do not know the field.
     const level = featureLevelOf(map.current) > 0 ? { featureLevel } : {};
     const add = { type: "add-node", id, joinToken, ...facts, ...level } as const;

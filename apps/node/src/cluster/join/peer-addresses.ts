@@ -2,7 +2,7 @@
 import { toNodeId } from "@titan/raft";
 import type { Transport } from "@titan/raft/transport";
 import type { Logger } from "../../logger.js";
-import type { ClusterMap } from "../map/cluster-map.js";
+import type { ClusterMap, MapNode } from "../map/cluster-map.js";
 
 /** What a node has said of its address while the map could not be changed. */
 interface Told {
@@ -12,6 +12,8 @@ interface Told {
 }
 
 export class PeerAddresses {
+  /** The gRPC addresses that nodes have announced, which the map may lack. One for each node. */
+  readonly announced = new Map<number, string>();
   readonly #self: number;
   readonly #transport: Pick<Transport, "setPeer" | "removePeer">;
   readonly #logger: Logger;
@@ -30,6 +32,7 @@ export class PeerAddresses {
       if (number === this.#self) continue;
       if (state === "left") {
         this.#mapped.delete(number);
+        this.announced.delete(number);
         if (this.#known.delete(number)) this.#transport.removePeer(toNodeId(number));
         continue;
       }
@@ -40,9 +43,10 @@ export class PeerAddresses {
   }
 
   /** A node of the cluster says where it is. */
-  hear(number: number, raftAddr: string): void {
+  hear(number: number, { grpcAddr, raftAddr }: Pick<MapNode, "grpcAddr" | "raftAddr">): void {
     const insteadOf = this.#mapped.get(number);
     if (insteadOf === undefined) return;
+    this.announced.set(number, grpcAddr);
     this.#told.set(number, { raftAddr, insteadOf });
     this.#use(number, raftAddr);
   }

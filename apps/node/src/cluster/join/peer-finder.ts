@@ -18,7 +18,7 @@ export interface PeerFinderDeps {
   readonly self: Self;
   readonly number: number;
   readonly map: MapSource;
-  readonly addresses: Pick<PeerAddresses, "hear">;
+  readonly addresses: Pick<PeerAddresses, "hear" | "announced">;
   /** gRPC addresses that the command line names. */
   readonly seeds: readonly string[];
   readonly dialer: ClusterDialer;
@@ -62,6 +62,7 @@ export class PeerFinder {
       (node) => node.state !== "left" && node.number !== number,
     );
     const all = new Set([...known.map(({ grpcAddr }) => grpcAddr), ...seeds]);
+    for (const address of this.#deps.addresses.announced.values()) all.add(address);
     all.delete(self.grpcAddr);
     return [...all].filter((address) => !this.#strange.has(address));
   }
@@ -119,7 +120,7 @@ export class PeerFinder {
     }
     this.#strange.delete(address);
     const node = known.nodes.find(({ id, state }) => id === nodeId && state !== "left");
-    if (node !== undefined && there !== undefined) addresses.hear(node.number, there.raftAddr);
+    if (node !== undefined && there !== undefined) addresses.hear(node.number, there);
     if (bytes.length === 0) return;
     const newer = decodeMap(bytes);
     const isAt = (one: ClusterMap): boolean => nodeOf(one, number)?.raftAddr === self.raftAddr;
