@@ -1,5 +1,6 @@
 /** Everything that goes wrong. A fault resolves when it is over; faults overlap freely. */
 import { type Dice, Machine } from "@titan/testkit/world";
+import { FIRST_SHARD_GROUP } from "./judges/replicas.js";
 import { MAX_DRIFT } from "./judges/time.js";
 import { SimClient } from "./sim-client.js";
 import type { SimCluster } from "./sim-cluster.js";
@@ -98,6 +99,18 @@ const PROCESS_FAULTS = {
     for (const { process } of machines) process?.freeze();
     await strike.last();
     for (const { process } of machines) process?.thaw();
+  },
+
+  async "frozen leader"({ cluster, last, tell }: Strike) {
+    const leader = cluster.nodes.find(
+      ({ raft }) => raft?.group(FIRST_SHARD_GROUP)?.role === "leader",
+    );
+    const process = leader?.machine.process;
+    if (process === undefined) return;
+    tell(process.machine.name);
+    process.freeze();
+    await last();
+    process.thaw();
   },
 
   async "client dies"({ cluster, dice, tell }: Strike) {

@@ -50,6 +50,7 @@ export interface Selection {
   readonly workloads?: readonly string[] | undefined;
 }
 
+const SPECIAL: readonly FaultName[] = ["upgrade", "frozen leader"];
 /** Most bugs need a change of members or a restart beside some other fault. */
 const FAVOURED: readonly FaultName[] = [
   "join",
@@ -77,7 +78,7 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
   const some = <Item>(items: readonly Item[], most: number): Item[] => [
     ...new Set(Array.from({ length: 1 + dice.nextInt(most) }, () => dice.pick(items))),
   ];
-  const usual = (Object.keys(FAULTS) as FaultName[]).filter((name) => name !== "upgrade");
+  const usual = (Object.keys(FAULTS) as FaultName[]).filter((name) => !SPECIAL.includes(name));
   const schedule = scheduleOf(
     dice.fork(),
     isLong,
@@ -87,6 +88,11 @@ export function scenarioOf(seed: number, { faults, workloads }: Selection = {}):
     isUpgrade ? UPGRADE_WORKLOADS : (Object.keys(WORKLOADS) as WorkloadName[]),
     2,
   );
+  // A stale read needs a leader that wakes up deposed, which chance alone hardly ever brings about.
+  if (chosen.includes("registers") && seed % 2 === 1 && !isUpgrade) {
+    const atMs = (schedule.at(-1)?.atMs ?? 0) + 2_000;
+    schedule.push({ number: schedule.length + 1, name: "frozen leader", atMs, forMs: 8_000, seed });
+  }
   const everyEntries = dice.pick([8, 20, 50]);
   const keepEntries = dice.pick([0, 4, 30]);
   return {

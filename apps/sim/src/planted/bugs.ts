@@ -31,9 +31,9 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "moved-nodes-look-only-at-old-addresses",
     part: "node",
-    file: "apps/node/src/cluster/join/peer-finder.ts",
-    before: ", ...seeds]",
-    after: "]",
+    file: "apps/node/src/cluster/open-cluster.ts",
+    before: "seeds: init.seeds",
+    after: "seeds: []",
     needs: ["new address"],
     suits: ({ nodes }) => nodes === 2 || nodes === 3,
     wasReal: true, // 08c3f24
@@ -70,7 +70,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     file: "apps/node/src/shard/read-barrier.ts",
     before: "await this.#group.readIndex(",
     after: 'if (this.#group.role !== "leader") await this.#group.readIndex(',
-    needs: ["registers", "freeze", "sleep", "partition"],
+    needs: ["frozen leader"],
     suits: ({ nodes, settings }) => nodes >= 3 && settings.replicationFactor >= 3,
   },
   {
@@ -79,7 +79,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     file: "apps/node/src/cluster/open-cluster.ts",
     before: "else replicas.reopen(shardOfGroup(group));",
     after: "",
-    needs: ["failed read"],
+    needs: ["failed read", "ledger", "transactions", "registers", "ttl"],
     suits: ({ nodes, cacheBytes, settings }) =>
       nodes === 3 && cacheBytes === 0 && settings.replicationFactor >= 3,
     wasReal: true, // 2f43069

@@ -126,6 +126,7 @@ export class Process {
   runningSinceMs: number;
   /** Set while it is frozen. */
   #held: (() => void)[] | undefined;
+  readonly #socketDelays = new Map<() => void, number>();
 
   constructor(machine: Machine, processes: BitcaskPorts["processes"]) {
     this.machine = machine;
@@ -155,8 +156,10 @@ export class Process {
 
   /** As `enter`, for a message. After a pause, Node reads its sockets in no particular order. */
   receive(deliver: () => void): void {
-    if (this.#held === undefined) this.enter(deliver);
-    else this.#held.push(() => this.post(deliver, this.machine.dice.between(0.01, 2)));
+    if (this.#held === undefined) return this.enter(deliver);
+    const delayMs = this.#socketDelays.get(deliver) ?? this.machine.dice.between(0.01, 2);
+    this.#socketDelays.set(deliver, delayMs);
+    this.#held.push(() => this.post(deliver, delayMs));
   }
 
   /** Runs code in this process after some true time. A turn of the event loop takes a little. */
@@ -201,6 +204,7 @@ export class Process {
     const held = this.#held;
     if (held === undefined || !this.isAlive || this.machine.state !== "on") return;
     this.#held = undefined;
+    this.#socketDelays.clear();
     this.runningSinceMs = this.machine.world.nowMs;
     for (const run of held) this.post(run, 0);
   }
