@@ -62,6 +62,22 @@ async function cut(
   network.retransmit();
 }
 
+/** Waits a while for an operation on the node's disk. @returns its kind and path, as matched */
+function nextOperation(
+  { cluster: { world }, node }: Strike,
+  pattern: RegExp,
+  skip = 0,
+): Promise<string> {
+  let left = skip;
+  return new Promise((resolve) => {
+    world.after(4_000, () => resolve("rest"));
+    node.machine.disk.onOperation = ({ kind, path }) => {
+      const name = `${kind} ${path}`;
+      if (pattern.test(name) && left-- === 0) world.after(0, () => resolve(name));
+    };
+  });
+}
+
 const PROCESS_FAULTS = {
   kill: ending("kill"),
   "power cut": ending("power cut"),
@@ -74,21 +90,15 @@ const PROCESS_FAULTS = {
     await Promise.all(cluster.nodes.map((node) => node.restart(how, down)));
   },
 
-  async "crash in a write"({ cluster, dice, node, last, tell }: Strike) {
-    const { disk } = node.machine;
-    const kinds = dice.pick([/write|sync/, /create|rename|link|directory|truncate/]);
-    let left = 1 + dice.nextInt(dice.pick([3, 30]));
-    const reached = new Promise<string>((resolve) => {
-      disk.onOperation = ({ kind, path }) => {
-        if (kinds.test(kind) && --left === 0)
-          cluster.world.after(0, () => resolve(`${kind} ${path}`));
-      };
-    });
+  async "crash in a write"(strike: Strike) {
+    const { dice, node, last, tell } = strike;
+    const kinds = dice.pick([/^(write|sync)/, /^\S*(create|rename|link|directory|truncate)/]);
+    const reached = nextOperation(strike, kinds, dice.nextInt(dice.pick([3, 30])));
     // Stopping and starting is when most files change.
     const restarted = dice.chance(0.4) && node.restart(dice.pick(ENDINGS), async () => undefined);
-    const where = await Promise.race([reached, cluster.world.sleep(4_000)]);
+    const where = await reached;
     const how = dice.pick(["kill", "power cut", "power cut"]);
-    tell(`${how} of ${node.id} at ${where ?? "rest"}`);
+    tell(`${how} of ${node.id} at ${where}`);
     await node.restart(how, last);
     await restarted;
   },
@@ -236,10 +246,19 @@ const DISK_FAULTS = {
     tell(`${node.id}, ${times} times`);
     node.hadDiskErrors = true;
     const fault = { type: "error", code: "EIO" } as const;
-    await last().finally(node.machine.disk.files.faults.add({ kind: "read", fault, times }));
+    const disarm = node.machine.disk.files.faults.add({ kind: "read", fault, times });
+    // Long enough to hit the replica's replacement, too.
+    await last()
+      .then(() => cluster.world.sleep(3_000))
+      .finally(disarm);
   },
 
-  async "damaged byte"({ cluster, dice, node, last, tell }: Strike) {
+  async "damaged byte"(strike: Strike) {
+    const { cluster, dice, node, last, tell } = strike;
+    const isBeforeCrash = dice.chance(0.4);
+    // Right after a sync, the log is cut behind the store's last records.
+    if (isBeforeCrash)
+      await nextOperation(strike, /^sync .*shards.*data$/).then(() => cluster.world.sleep(30));
     const { files } = node.machine.disk;
     const where = dice.pick([/./, /shards.*\.data$/]);
     const usedBytes = (path: string) => files.contents(path).findLastIndex((byte) => byte > 0) + 1;
@@ -253,7 +272,7 @@ const DISK_FAULTS = {
     node.hadDiskErrors = true;
     node.hasDamagedLog ||= path.startsWith("/data/raft/");
     files.flipBit(path, offset, dice.nextInt(8));
-    if (dice.chance(0.4)) await node.restart(dice.pick(ENDINGS), last);
+    if (isBeforeCrash) await node.restart(dice.pick(ENDINGS), last);
   },
 
   async "wiped folder"({ cluster, node, last, tell }: Strike) {

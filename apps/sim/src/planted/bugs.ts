@@ -79,9 +79,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     file: "apps/node/src/cluster/open-cluster.ts",
     before: "else replicas.reopen(shardOfGroup(group));",
     after: "",
-    needs: ["failed read", "ledger", "transactions", "registers", "ttl"],
-    suits: ({ nodes, cacheBytes, settings }) =>
-      nodes === 3 && cacheBytes === 0 && settings.replicationFactor >= 3,
+    needs: ["failed read"],
+    suits: ({ nodes, settings }) => nodes === 3 && settings.replicationFactor >= 3,
     wasReal: true, // 2f43069
   },
   {
