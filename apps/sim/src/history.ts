@@ -8,9 +8,13 @@ export function seconds(ms: number): string {
 }
 
 export function renderNote({ atMs, who, text, details }: Note): string {
-  const json = JSON.stringify(details, plain)?.replaceAll(/\\?"/g, "") ?? "";
-  const shown = json.length > MAX_DETAILS ? `${json.slice(0, MAX_DETAILS)}…` : json;
-  return `${seconds(atMs).padStart(11)}  ${who.padEnd(8)} ${text} ${shown === "{}" ? "" : shown}`.trimEnd();
+  return `${seconds(atMs).padStart(11)}  ${who.padEnd(8)} ${text} ${renderDetails(details)}`.trimEnd();
+}
+
+export function renderDetails(details: unknown = {}): string {
+  const json = JSON.stringify(details, plain).replaceAll(/\\?"/g, "");
+  if (json === "{}") return "";
+  return json.length > MAX_DETAILS ? `${json.slice(0, MAX_DETAILS)}…` : json;
 }
 
 function plain(key: string, value: unknown): unknown {

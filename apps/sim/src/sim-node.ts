@@ -3,6 +3,7 @@ import { inspect } from "node:util";
 import type { Logger, NodeOptions, RunningNode } from "@titan/node";
 import type { RaftHost, StateMachine } from "@titan/raft";
 import { Machine, type Process } from "@titan/testkit/world";
+import { renderDetails } from "./history.js";
 import { MAX_DRIFT } from "./judges/time.js";
 import { NODES } from "./release.js";
 import type { SimCluster } from "./sim-cluster.js";
@@ -176,8 +177,8 @@ export class SimNode {
       // The other replicas would mend it, and so hide a bug that loses data on a single node.
       if (message.includes("has lost data") && this.cluster.victim !== this) {
         world.fail(
-          "nothing lost",
-          `${this.id} has lost data that nobody damaged: ${inspect(fields)}`,
+          "stores whole",
+          `${this.id} has lost data that nobody damaged: ${renderDetails(fields)}`,
         );
       }
       if (!DEFECTS.test(message)) return;
