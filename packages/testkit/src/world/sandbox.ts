@@ -5,6 +5,7 @@
  */
 import { createRequire, isBuiltin } from "node:module";
 import { compileFunction } from "node:vm";
+import { constants, deflateRawSync, type ZlibOptions } from "node:zlib";
 import { ClientError, Metadata, ServerError, Status } from "nice-grpc-common";
 import { connectivityState, grpcClient } from "./grpc-client.js";
 import { grpcServer } from "./grpc-server.js";
@@ -60,6 +61,11 @@ const STAND_INS: Readonly<Record<string, object>> = {
       if (!path.startsWith("/proc/")) trip("fs.readFileSync");
       throw Object.assign(new Error("simulated machines have no /proc"), { code: "ENOENT" });
     },
+  },
+  zlib: {
+    // Builds of zlib find different matches, which would change the bytes of hint files.
+    deflateRawSync: (bytes: Uint8Array, options?: ZlibOptions) =>
+      deflateRawSync(bytes, { ...options, strategy: constants.Z_HUFFMAN_ONLY }),
   },
   diagnostics_channel: { subscribe: ignore, unsubscribe: ignore },
   "nice-grpc": { ...grpcClient, ...grpcServer, ClientError, Metadata, ServerError, Status },
