@@ -14,7 +14,7 @@ import { digestOfPeers, Introduction, type Self } from "./cluster/join/introduct
 import type { NodeIdentity } from "./cluster/join/node-identity.js";
 import { type ReservedPort, reservePort } from "./cluster/join/reserved-port.js";
 import type { ClusterFoundation } from "./cluster/open-cluster.js";
-import { raiseFeatureLevel } from "./cluster/raise-feature-level.js";
+import { raiseFeatureLevel, whileFounding } from "./cluster/raise-feature-level.js";
 import { randomHex } from "./cluster/random-hex.js";
 import { advertisedAddress, raftListenAddress } from "./config/cluster-addresses.js";
 import type { PlacedSettings, Settings } from "./config/settings.js";
@@ -96,9 +96,8 @@ export async function openGrpcFrontEnd(
 
   const late: LateParts = {};
   const stopping = new AbortController();
-  const { nodeId } = identity;
   const status = statusOf({
-    nodeId,
+    nodeId: identity.nodeId,
     settings,
     admission,
     ports,
@@ -134,7 +133,8 @@ export async function openGrpcFrontEnd(
       access.servePeers(parts);
       serveTransfers(parts);
       const refreshMap = async (limits: CallLimits) => there(late.cluster).meta.refresh(limits);
-      const raiseLevel = async () => raiseFeatureLevel(there(late.cluster));
+      const raise = async () => raiseFeatureLevel(there(late.cluster));
+      const raiseLevel = identity.member ? raise : whileFounding(raise, parts.map, ports.clock);
       late.shards = serveShards(parts, settings, { ports, calls, refreshMap, raiseLevel });
     },
     open: (joined) => {

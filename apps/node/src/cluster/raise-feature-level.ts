@@ -1,4 +1,5 @@
 /** Raises the cluster's feature level at once, rather than at the balancer's next look. */
+import type { Clock } from "@titan/bitcask";
 import { commonLevel } from "../balancer/cluster-balancer.js";
 import { KvError } from "../kv/kv-error.js";
 import type { ClusterParts } from "./cluster.js";
@@ -6,6 +7,7 @@ import { featureLevelOf } from "./map/feature-level.js";
 
 const LIMITS = { timeoutMs: 2_000 };
 const ATTEMPTS = 3;
+const FOUNDING = { withinMs: 10_000, pauseMs: 100 };
 
 /**
  * Raises it to the level that all nodes know. It stays as it is while the balancer is paused, a node
@@ -26,4 +28,24 @@ export async function raiseFeatureLevel({ map, meta, reports }: ClusterParts): P
       if (!(error instanceof KvError)) throw error;
     }
   }
+}
+
+/**
+ * For a node that has just founded its cluster. Shards may serve before the meta group has a leader
+ * or the last founder is connected, and a first call must not be refused for that.
+ * @returns `raise`, repeated during the first seconds until the map has changed
+ */
+export function whileFounding(
+  raise: () => Promise<void>,
+  map: { readonly current: { readonly epoch: number } },
+  clock: Clock,
+): () => Promise<void> {
+  const endMs = clock.monotonicMs() + FOUNDING.withinMs;
+  return async () => {
+    await raise();
+    while (map.current.epoch === 1 && clock.monotonicMs() < endMs) {
+      await new Promise<void>((resolve) => clock.schedule(FOUNDING.pauseMs, resolve));
+      await raise();
+    }
+  };
 }

@@ -73,6 +73,7 @@ async function run(directory: string): Promise<string[]> {
   const addresses = cluster.nodes.map(({ address }) => address);
   const callers = new Callers(addresses, new SeededRandom(Number(flags.seed), 1));
   try {
+    await cluster.listening();
     await untilServing(callers);
     const workloads = [...(await openMirroredLists(callers)), ...createQueues(callers)];
     const loops = workloads.flatMap(({ steps }) => steps.map((step) => callers.repeat(step)));
