@@ -40,7 +40,7 @@ interface Slot {
 const RETRY = { leastMs: 100, mostMs: 10_000 };
 /** Opening and closing work on files: a few at a time, so that the first of many are not held up by the rest. */
 const AT_ONCE = 8;
-/** The pause doubles while replicas keep stopping. After `calmMs` without a stop, the disk counts as well. */
+/** The pause doubles while replicas keep stopping. After `calmMs` without a stop, the disk is trusted again. */
 const REOPEN = { leastMs: 5_000, mostMs: 40_000, calmMs: 60_000 };
 
 export class ReplicaReconciler {

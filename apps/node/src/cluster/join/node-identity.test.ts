@@ -5,7 +5,7 @@ import { genesisMap } from "../map/genesis.js";
 import { readClockFile, writeClockFile } from "../time/clock-file.js";
 import { NodeDirectory } from "./node-identity.js";
 
-test("no flipped bit gives a node another identity, map or time", async () => {
+test("a flipped low bit in any byte gives a node no other identity, map or time", async () => {
   const files = new MemoryFileSystem();
   const directory = new NodeDirectory(files, "/data");
   const founders = [1, 2, 3].map((n) => {
