@@ -39,20 +39,20 @@ async function freeAddresses(count: number): Promise<string[]> {
 
 export class Workshop {
   readonly directory = mkdtempSync(join(tmpdir(), "titan-readme-"));
-  private server: ChildProcess | undefined;
-  private endpoint = "";
-  private peers: readonly string[] = DOCUMENTED_PEERS;
+  #server: ChildProcess | undefined;
+  #endpoint = "";
+  #peers: readonly string[] = DOCUMENTED_PEERS;
 
   async start(): Promise<void> {
-    this.installPackages();
-    this.peers = await freeAddresses(DOCUMENTED_PEERS.length);
+    this.#installPackages();
+    this.#peers = await freeAddresses(DOCUMENTED_PEERS.length);
     const server = spawn(
       join(ROOT, "node_modules", ".bin", "titan-node"),
       ["--grpc-addr", "127.0.0.1:0", "--data-dir", join(this.directory, "server-data")],
       { stdio: ["ignore", "ignore", "inherit", "ipc"] },
     );
-    this.server = server;
-    this.endpoint = await new Promise<string>((resolve, reject) => {
+    this.#server = server;
+    this.#endpoint = await new Promise<string>((resolve, reject) => {
       server.once("error", reject);
       server.once("exit", (code, signal) =>
         reject(new Error(`titan-node ended: ${String(code ?? signal)}`)),
@@ -64,7 +64,7 @@ export class Workshop {
   }
 
   /** Links every published package into node_modules with its peers, as `npm install` would. */
-  private installPackages(): void {
+  #installPackages(): void {
     const modules = join(this.directory, "node_modules");
     mkdirSync(join(modules, "@types"), { recursive: true });
     mkdirSync(join(modules, "@titan"));
@@ -90,10 +90,10 @@ export class Workshop {
   /** The code for this folder: the running node's address, and commands from the PATH without npx. */
   adapt(code: string): string {
     return DOCUMENTED_PEERS.reduce(
-      (text, address, at) => text.replaceAll(address, this.peers[at] ?? address),
+      (text, address, at) => text.replaceAll(address, this.#peers[at] ?? address),
       code,
     )
-      .replaceAll(DOCUMENTED_ENDPOINT, this.endpoint)
+      .replaceAll(DOCUMENTED_ENDPOINT, this.#endpoint)
       .replaceAll("npx @titan/cli", "titan")
       .replaceAll("npx @titan/node", "titan-node")
       .replaceAll(/\bnpx (titan[\w-]*)/g, "$1");
@@ -109,13 +109,13 @@ export class Workshop {
         ...process.env,
         NO_COLOR: "1",
         PATH: `${join(ROOT, "node_modules", ".bin")}:${process.env["PATH"] ?? ""}`,
-        TITAN_ENDPOINTS: this.endpoint,
+        TITAN_ENDPOINTS: this.#endpoint,
       },
     });
   }
 
   async stop(): Promise<void> {
-    const server = this.server;
+    const server = this.#server;
     if (server !== undefined && server.exitCode === null && server.signalCode === null) {
       const ended = new Promise((resolve) => server.once("exit", resolve));
       server.kill("SIGTERM");

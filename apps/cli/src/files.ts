@@ -45,42 +45,42 @@ export async function createFile(path: string, { isSecret = false } = {}): Promi
 }
 
 class OpenFile implements NewFile {
-  private readonly handle: FileHandle;
-  private readonly names: { readonly temporary: string; readonly target: string } | undefined;
-  private pending: string[] = [];
-  private length = 0;
-  private isOver = false;
+  readonly #handle: FileHandle;
+  readonly #names: { readonly temporary: string; readonly target: string } | undefined;
+  #pending: string[] = [];
+  #length = 0;
+  #isOver = false;
 
-  constructor(handle: FileHandle, names?: OpenFile["names"]) {
-    this.handle = handle;
-    this.names = names;
+  constructor(handle: FileHandle, names?: { temporary: string; target: string }) {
+    this.#handle = handle;
+    this.#names = names;
   }
 
   async write(text: string): Promise<void> {
-    this.pending.push(text);
-    this.length += text.length;
-    if (this.length >= BUFFER_LENGTH) await this.flush();
+    this.#pending.push(text);
+    this.#length += text.length;
+    if (this.#length >= BUFFER_LENGTH) await this.#flush();
   }
 
   async commit(): Promise<void> {
-    await this.flush();
-    if (this.names !== undefined) await orFail(place(this.handle, this.names));
-    else await orFail(this.handle.close());
-    this.isOver = true;
+    await this.#flush();
+    if (this.#names !== undefined) await orFail(place(this.#handle, this.#names));
+    else await orFail(this.#handle.close());
+    this.#isOver = true;
   }
 
   async discard(): Promise<void> {
-    if (this.isOver) return;
-    this.isOver = true;
-    await this.handle.close().catch(() => {});
-    if (this.names !== undefined) await rm(this.names.temporary, { force: true }).catch(() => {});
+    if (this.#isOver) return;
+    this.#isOver = true;
+    await this.#handle.close().catch(() => {});
+    if (this.#names !== undefined) await rm(this.#names.temporary, { force: true }).catch(() => {});
   }
 
-  private async flush(): Promise<void> {
-    const text = this.pending.join("");
-    this.pending = [];
-    this.length = 0;
-    await orFail(this.handle.appendFile(text));
+  async #flush(): Promise<void> {
+    const text = this.#pending.join("");
+    this.#pending = [];
+    this.#length = 0;
+    await orFail(this.#handle.appendFile(text));
   }
 }
 

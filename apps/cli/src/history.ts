@@ -23,14 +23,14 @@ export function historyPath(env: Environment, homeDirectory: string): string | u
 }
 
 export class History {
-  private readonly path: string | undefined;
-  private readonly lines: string[];
+  readonly #path: string | undefined;
+  readonly #lines: string[];
   /** Writes happen one after the other. Never rejects. */
-  private writing: Promise<void> = Promise.resolve();
+  #writing: Promise<void> = Promise.resolve();
 
   private constructor(path: string | undefined, lines: string[]) {
-    this.path = path;
-    this.lines = lines;
+    this.#path = path;
+    this.#lines = lines;
   }
 
   /** Reads the file at `path` and shortens it when it has grown to twice its bound. */
@@ -49,26 +49,26 @@ export class History {
 
   /** As readline wants it. */
   newestFirst(): string[] {
-    return this.lines.toReversed();
+    return this.#lines.toReversed();
   }
 
   /** Adds a line that was entered. */
   add(line: string): void {
     const isKept = line.trim() !== "" && !/^\s/.test(line) && line.length <= MAX_LINE_LENGTH;
-    if (!isKept || line === this.lines.at(-1)) return;
-    this.lines.push(line);
-    if (this.lines.length > HISTORY_LINES) this.lines.shift();
-    const { path } = this;
+    if (!isKept || line === this.#lines.at(-1)) return;
+    this.#lines.push(line);
+    if (this.#lines.length > HISTORY_LINES) this.#lines.shift();
+    const path = this.#path;
     if (path === undefined) return;
     // Appended line by line, so that shells side by side all keep theirs and a crash loses nothing.
-    this.writing = this.writing
+    this.#writing = this.#writing
       .then(() => appendFile(path, `${line}\n`, { mode: 0o600 }))
       .catch(() => {});
   }
 
   /** Resolves when all lines are in the file. */
   settled(): Promise<void> {
-    return this.writing;
+    return this.#writing;
   }
 }
 

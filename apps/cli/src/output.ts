@@ -19,21 +19,21 @@ export function isClosedPipe(error: unknown): boolean {
 }
 
 export class Output {
-  private readonly stream: Writable;
+  readonly #stream: Writable;
   // Invariant: `bytes` is the length of `pending`, and stays under BUFFER_BYTES between writes.
-  private pending: Uint8Array[] = [];
-  private bytes = 0;
-  private isFlushScheduled = false;
+  #pending: Uint8Array[] = [];
+  #bytes = 0;
+  #isFlushScheduled = false;
   /** Why nothing can be written any more. */
   failure: Error | undefined;
-  private readonly onFailure: () => void;
-  private readonly listener = (error: Error): void => this.fail(error);
+  readonly #onFailure: () => void;
+  readonly #listener = (error: Error): void => this.#fail(error);
 
   /** @param onFailure called once, as soon as the stream is found to be broken */
   constructor(stream: Writable, onFailure: () => void = () => {}) {
-    this.stream = stream;
-    this.onFailure = onFailure;
-    stream.on("error", this.listener);
+    this.#stream = stream;
+    this.#onFailure = onFailure;
+    stream.on("error", this.#listener);
   }
 
   /**
@@ -43,14 +43,14 @@ export class Output {
   async write(chunk: string | Uint8Array): Promise<void> {
     if (this.failure !== undefined) throw this.failure;
     const bytes = typeof chunk === "string" ? Buffer.from(chunk) : chunk;
-    this.pending.push(bytes);
-    this.bytes += bytes.length;
-    if (this.bytes >= BUFFER_BYTES) {
+    this.#pending.push(bytes);
+    this.#bytes += bytes.length;
+    if (this.#bytes >= BUFFER_BYTES) {
       await this.flush();
-    } else if (!this.isFlushScheduled) {
-      this.isFlushScheduled = true;
+    } else if (!this.#isFlushScheduled) {
+      this.#isFlushScheduled = true;
       setImmediate(() => {
-        this.isFlushScheduled = false;
+        this.#isFlushScheduled = false;
         // A failure is kept, and thrown by the next call.
         this.flush().catch(() => {});
       });
@@ -59,13 +59,13 @@ export class Output {
 
   /** Resolves when all that was written has left the process. @throws as {@link Output.write} */
   async flush(): Promise<void> {
-    const batch = Buffer.concat(this.pending);
-    this.pending = [];
-    this.bytes = 0;
+    const batch = Buffer.concat(this.#pending);
+    this.#pending = [];
+    this.#bytes = 0;
     if (this.failure === undefined) {
       await new Promise<void>((resolve) => {
-        this.stream.write(batch, (error) => {
-          if (error) this.fail(error);
+        this.#stream.write(batch, (error) => {
+          if (error) this.#fail(error);
           resolve();
         });
       });
@@ -75,14 +75,14 @@ export class Output {
 
   /** Stops listening to the stream, which stays open: it is the process's. */
   release(): void {
-    this.stream.off("error", this.listener);
+    this.#stream.off("error", this.#listener);
   }
 
-  private fail(error: Error): void {
+  #fail(error: Error): void {
     if (this.failure !== undefined) return;
     this.failure = isClosedPipe(error)
       ? new OutputClosed("nobody reads the output any more")
       : error;
-    this.onFailure();
+    this.#onFailure();
   }
 }

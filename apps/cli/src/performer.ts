@@ -20,20 +20,20 @@ type ParsedWork = Extract<Parsed, { kind: "work" }>;
 
 export class Performer {
   readonly out: Output;
-  private readonly err: Output;
-  private readonly status: StatusLine;
-  private readonly ports: CliPorts;
-  private readonly audience: Audience;
+  readonly #err: Output;
+  readonly #status: StatusLine;
+  readonly #ports: CliPorts;
+  readonly #audience: Audience;
 
   /** @param onBrokenOutput called once when standard output cannot be written any more */
   constructor(ports: CliPorts, audience: Audience, onBrokenOutput: () => void) {
-    this.ports = ports;
-    this.audience = audience;
+    this.#ports = ports;
+    this.#audience = audience;
     this.out = new Output(ports.stdout, onBrokenOutput);
-    this.err = new Output(ports.stderr);
+    this.#err = new Output(ports.stderr);
     const { isTTY, columns = 0 } = ports.stderr;
     const canShow = isTTY === true && ports.env["TERM"] !== "dumb";
-    this.status = new StatusLine(this.err, canShow ? columns : undefined);
+    this.#status = new StatusLine(this.#err, canShow ? columns : undefined);
   }
 
   /** Runs `parsed` to its end, shows reports and failures. Never rejects. */
@@ -42,7 +42,7 @@ export class Performer {
     context: Omit<CommandContext, "encodings">,
     place = "",
   ): Promise<ExitCode> {
-    const renderer = this.rendererFor(settings);
+    const renderer = this.#rendererFor(settings);
     // Each call under way listens to it; Node would take more than ten for a leak.
     setMaxListeners(0, context.call.signal);
     let exitCode: ExitCode = EXIT.ok;
@@ -51,12 +51,12 @@ export class Performer {
       const client = keyspace === undefined ? context.client : context.client.keyspace(keyspace);
       for await (const report of work({ ...context, client, encodings })) {
         const { out, note, status } = renderer.report(report);
-        if (status !== undefined) await this.status.show(status).catch(() => {});
-        if (out !== undefined) await this.answer(out);
-        if (note !== undefined) await this.remark(note);
+        if (status !== undefined) await this.#status.show(status).catch(() => {});
+        if (out !== undefined) await this.#answer(out);
+        if (note !== undefined) await this.#remark(note);
         if (exitCode === EXIT.ok) exitCode = exitCodeOf(report);
       }
-      await this.clearStatus();
+      await this.#clearStatus();
       await this.out.flush();
       return exitCode;
     } catch (error) {
@@ -76,14 +76,14 @@ export class Performer {
     }
   }
 
-  private async answer(out: string | Uint8Array): Promise<void> {
+  async #answer(out: string | Uint8Array): Promise<void> {
     // Elsewhere the two do not meet.
-    if (this.ports.stdout.isTTY === true) await this.clearStatus();
+    if (this.#ports.stdout.isTTY === true) await this.#clearStatus();
     await this.out.write(out);
   }
 
-  private async clearStatus(): Promise<void> {
-    await this.status.clear().catch(() => {});
+  async #clearStatus(): Promise<void> {
+    await this.#status.clear().catch(() => {});
   }
 
   /** Shows why something failed; gives the exit code. `place` goes before it: `"line 3: "`. */
@@ -94,37 +94,37 @@ export class Performer {
     if (broken instanceof OutputClosed && !needsAll) return EXIT.ok;
     const failure =
       broken === undefined ? failureOf(reason, settings.endpoints) : outputFailure(broken);
-    await this.show({ ...failure, message: `${place}${failure.message}` }, settings);
+    await this.#show({ ...failure, message: `${place}${failure.message}` }, settings);
     return failure.exitCode;
   }
 
   /** Ends the use of the streams. */
   release(): void {
     this.out.release();
-    this.err.release();
+    this.#err.release();
   }
 
-  private async show(failure: Failure, settings: Settings): Promise<void> {
-    await this.remark(this.rendererFor(settings).failure(failure));
+  async #show(failure: Failure, settings: Settings): Promise<void> {
+    await this.#remark(this.#rendererFor(settings).failure(failure));
   }
 
   /** Writes to standard error, after what standard output already has. There is no one to tell if it fails. */
-  private async remark(text: string): Promise<void> {
-    await this.clearStatus();
+  async #remark(text: string): Promise<void> {
+    await this.#clearStatus();
     await this.out.flush().catch(() => {});
     try {
-      await this.err.write(text);
-      await this.err.flush();
+      await this.#err.write(text);
+      await this.#err.flush();
     } catch {}
   }
 
-  private rendererFor(settings: Settings): Renderer {
+  #rendererFor(settings: Settings): Renderer {
     if (settings.json) return jsonRenderer;
     const { encodings, color } = settings;
-    const { stdout, stderr, env } = this.ports;
+    const { stdout, stderr, env } = this.#ports;
     const isTerminal = stdout.isTTY === true;
     return createTextRenderer({
-      audience: this.audience,
+      audience: this.#audience,
       isTerminal,
       screen: isTerminal && env["TERM"] !== "dumb" ? stdout : undefined,
       isNoteTerminal: stderr.isTTY === true,

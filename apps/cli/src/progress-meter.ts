@@ -8,16 +8,16 @@ const UPDATE_MS = 200;
 export class ProgressMeter {
   entries = 0;
   bytes = 0;
-  private readonly clock: Clock;
-  private readonly fixed: Pick<Progress, "totalBytes" | "isBesideAnswer">;
-  private readonly startedAtMs: number;
-  private shownAtMs: number;
+  readonly #clock: Clock;
+  readonly #fixed: Pick<Progress, "totalBytes" | "isBesideAnswer">;
+  readonly #startedAtMs: number;
+  #shownAtMs: number;
 
   constructor(clock: Clock, fixed: Pick<Progress, "totalBytes" | "isBesideAnswer">) {
-    this.clock = clock;
-    this.fixed = fixed;
-    this.startedAtMs = clock.monotonicMs();
-    this.shownAtMs = this.startedAtMs;
+    this.#clock = clock;
+    this.#fixed = fixed;
+    this.#startedAtMs = clock.monotonicMs();
+    this.#shownAtMs = this.#startedAtMs;
   }
 
   /** Passes chunks on and counts their bytes. */
@@ -30,10 +30,10 @@ export class ProgressMeter {
 
   /** How far it is, when somebody should be told. */
   update(): Progress | undefined {
-    const nowMs = this.clock.monotonicMs();
-    if (nowMs - this.shownAtMs < UPDATE_MS) return undefined;
-    this.shownAtMs = nowMs;
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#shownAtMs < UPDATE_MS) return undefined;
+    this.#shownAtMs = nowMs;
     const { entries, bytes } = this;
-    return { ...this.fixed, entries, bytes, elapsedMs: nowMs - this.startedAtMs };
+    return { ...this.#fixed, entries, bytes, elapsedMs: nowMs - this.#startedAtMs };
   }
 }

@@ -28,15 +28,15 @@ export class PutWindow {
   /** At most as many as were under way when the first one failed: none is begun after that. */
   readonly failures: LineFailure[] = [];
   // Invariant: `bytes` is the sum of the entries whose keys are in `underWay`.
-  private readonly underWay = new Set<string>();
-  private bytes = 0;
-  private wake: () => void = () => {};
-  private readonly client: Pick<ByteClient, "put">;
-  private readonly call: { readonly timeoutMs: number; readonly signal: AbortSignal };
+  readonly #underWay = new Set<string>();
+  #bytes = 0;
+  #wake: () => void = () => {};
+  readonly #client: Pick<ByteClient, "put">;
+  readonly #call: { readonly timeoutMs: number; readonly signal: AbortSignal };
 
-  constructor(client: PutWindow["client"], call: PutWindow["call"]) {
-    this.client = client;
-    this.call = call;
+  constructor(client: Pick<ByteClient, "put">, call: { timeoutMs: number; signal: AbortSignal }) {
+    this.#client = client;
+    this.#call = call;
     // Each put listens to it, and Node would take so many listeners for a leak.
     setMaxListeners(0, call.signal);
   }
@@ -46,14 +46,14 @@ export class PutWindow {
     const key = Buffer.from(put.key);
     const name = key.toString("latin1");
     const bytes = key.length + put.value.length;
-    while (!this.hasFailed && !this.hasRoomFor(name, bytes)) await this.untilNext();
+    while (!this.hasFailed && !this.#hasRoomFor(name, bytes)) await this.#untilNext();
     if (this.hasFailed) return;
-    this.underWay.add(name);
-    this.bytes += bytes;
-    void this.send(line, put).then(() => {
-      this.underWay.delete(name);
-      this.bytes -= bytes;
-      this.wake();
+    this.#underWay.add(name);
+    this.#bytes += bytes;
+    void this.#send(line, put).then(() => {
+      this.#underWay.delete(name);
+      this.#bytes -= bytes;
+      this.#wake();
     });
   }
 
@@ -63,24 +63,24 @@ export class PutWindow {
 
   /** Resolves when nothing is under way any more. */
   async settled(): Promise<void> {
-    while (this.underWay.size > 0) await this.untilNext();
+    while (this.#underWay.size > 0) await this.#untilNext();
   }
 
-  private hasRoomFor(name: string, bytes: number): boolean {
-    const { size } = this.underWay;
+  #hasRoomFor(name: string, bytes: number): boolean {
+    const { size } = this.#underWay;
     if (size === 0) return true;
-    return size < MAX_PUTS && this.bytes + bytes <= MAX_BYTES && !this.underWay.has(name);
+    return size < MAX_PUTS && this.#bytes + bytes <= MAX_BYTES && !this.#underWay.has(name);
   }
 
-  private untilNext(): Promise<void> {
-    return new Promise((resolve) => (this.wake = resolve));
+  #untilNext(): Promise<void> {
+    return new Promise((resolve) => (this.#wake = resolve));
   }
 
   /** Never rejects. */
-  private async send(line: number, { key, value, ttlMs }: Put): Promise<void> {
+  async #send(line: number, { key, value, ttlMs }: Put): Promise<void> {
     try {
       // The line says what the value is to be, however often it is written.
-      await this.client.put(key, value, { ...this.call, ttlMs, retryUnknown: true });
+      await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
       this.applied += 1;
     } catch (error) {
       this.failures.push({ line, error });

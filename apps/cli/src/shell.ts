@@ -21,18 +21,18 @@ export class Shell {
   readonly settings: Settings;
   readonly ports: CliPorts;
   readonly client: ByteClient;
-  private readonly performer: Performer;
+  readonly #performer: Performer;
 
   constructor(settings: Settings, ports: CliPorts, client: ByteClient, onBrokenOutput: () => void) {
     this.settings = settings;
     this.ports = ports;
     this.client = client;
-    this.performer = new Performer(ports, "shell", onBrokenOutput);
+    this.#performer = new Performer(ports, "shell", onBrokenOutput);
   }
 
   /** Whether anyone can read what is printed. */
   get isHeard(): boolean {
-    return this.performer.out.failure === undefined;
+    return this.#performer.out.failure === undefined;
   }
 
   /** Runs one line and prints what it has to say. `place` goes before errors. Never rejects. */
@@ -41,16 +41,16 @@ export class Shell {
     try {
       parsed = parseShellLine(line, this.settings);
     } catch (error) {
-      return this.notQuit(await this.performer.fail(error, this.settings, place));
+      return this.#notQuit(await this.#performer.fail(error, this.settings, place));
     }
     switch (parsed.kind) {
       case "nothing":
-        return this.notQuit(EXIT.ok);
+        return this.#notQuit(EXIT.ok);
       case "quit":
         await this.say("Goodbye!\n");
         return { exitCode: EXIT.ok, isQuit: true };
       case "text":
-        return this.notQuit(await this.say(parsed.text));
+        return this.#notQuit(await this.say(parsed.text));
       case "work": {
         const { endpoints, timeoutMs } = parsed.settings;
         const { ports } = this;
@@ -58,24 +58,24 @@ export class Shell {
         const inputs = { stdin: undefined, openFile, sizeOf };
         const call = { timeoutMs, signal };
         const context = { client: this.client, endpoints, inputs, ports, call };
-        return this.notQuit(await this.performer.perform(parsed, context, place));
+        return this.#notQuit(await this.#performer.perform(parsed, context, place));
       }
     }
   }
 
   say(text: string): Promise<ExitCode> {
-    return this.performer.say(text, this.settings);
+    return this.#performer.say(text, this.settings);
   }
 
   fail(error: unknown): Promise<ExitCode> {
-    return this.performer.fail(error, this.settings);
+    return this.#performer.fail(error, this.settings);
   }
 
   release(): void {
-    this.performer.release();
+    this.#performer.release();
   }
 
-  private notQuit(exitCode: ExitCode): LineResult {
+  #notQuit(exitCode: ExitCode): LineResult {
     return { exitCode, isQuit: false };
   }
 }

@@ -44,10 +44,10 @@ export class FakeClient implements ByteClient {
   cluster: ClusterStatus | undefined;
   /** What else it says in place of the usual. */
   nodeStatus: Partial<NodeStatus> = {};
-  private revision = 0;
+  #revision = 0;
 
   set(key: Bytes, value: Bytes, ttlMs?: number): WriteResult {
-    const revision = ++this.revision;
+    const revision = ++this.#revision;
     const entry = { key: Buffer.from(key), value: Buffer.from(value), revision };
     this.stored.set(hex(key), ttlMs === undefined ? entry : { ...entry, ttlMs });
     return { revision };
@@ -60,7 +60,7 @@ export class FakeClient implements ByteClient {
   }
 
   async put(key: Bytes, value: Uint8Array, options: PutOptions = {}): Promise<WriteResult> {
-    await this.enter(options);
+    await this.#enter(options);
     return this.set(key, value, options.ttlMs);
   }
 
@@ -69,12 +69,12 @@ export class FakeClient implements ByteClient {
   }
 
   async getEntry(key: Bytes, options: CallOptions = {}): Promise<ByteEntry | undefined> {
-    await this.enter(options);
+    await this.#enter(options);
     return this.stored.get(hex(key));
   }
 
   async delete(key: Bytes, options: CallOptions = {}): Promise<boolean> {
-    await this.enter(options);
+    await this.#enter(options);
     return this.stored.delete(hex(key));
   }
 
@@ -82,13 +82,13 @@ export class FakeClient implements ByteClient {
     operations: readonly BatchOperation<Uint8Array>[],
     options: CallOptions = {},
   ): Promise<BatchResult> {
-    await this.enter(options);
+    await this.#enter(options);
     this.batches += 1;
     for (const operation of operations) {
       if (operation.type === "put") this.set(operation.key, operation.value, operation.ttlMs);
       else this.stored.delete(hex(operation.key));
     }
-    return { revisions: [{ shard: 0, revision: this.revision }] };
+    return { revisions: [{ shard: 0, revision: this.#revision }] };
   }
 
   async cas(
@@ -96,16 +96,16 @@ export class FakeClient implements ByteClient {
     request: CasRequest<Uint8Array>,
     options: CallOptions = {},
   ): Promise<CasResult<Uint8Array, Uint8Array>> {
-    await this.enter(options);
+    await this.#enter(options);
     const current = this.stored.get(hex(key));
     if (!isAsExpected(current, request.expected)) return { applied: false, current };
     if (!request.remove) return { applied: true, ...this.set(key, request.value, request.ttlMs) };
     this.stored.delete(hex(key));
-    return { applied: true, revision: ++this.revision };
+    return { applied: true, revision: ++this.#revision };
   }
 
   async increment(key: Bytes, delta = 1, options: PutOptions = {}): Promise<IncrementResult> {
-    await this.enter(options);
+    await this.#enter(options);
     const value = Number(this.valueOf(key)?.toString() ?? 0) + delta;
     return { value, ...this.set(key, String(value)) };
   }
@@ -115,9 +115,9 @@ export class FakeClient implements ByteClient {
   readonly persist = notPlayed;
   readonly take = notPlayed;
 
-  readonly scan = ((options?: ScanOptions) => this.entries(options)) as ByteClient["scan"];
+  readonly scan = ((options?: ScanOptions) => this.#entries(options)) as ByteClient["scan"];
 
-  private async *entries(options: ScanOptions = {}): AsyncGenerator<ByteEntry | ByteKeyEntry> {
+  async *#entries(options: ScanOptions = {}): AsyncGenerator<ByteEntry | ByteKeyEntry> {
     const { prefix = "", start = "", end, reverse, limit, keysOnly } = options;
     const keys = [...this.stored.keys()]
       .filter((key) => key.startsWith(hex(prefix)) && key >= hex(start))
@@ -125,7 +125,7 @@ export class FakeClient implements ByteClient {
       .sort();
     if (reverse) keys.reverse();
     for (const key of keys.slice(0, limit)) {
-      await this.enter(options);
+      await this.#enter(options);
       const entry = this.stored.get(key);
       if (entry === undefined) continue;
       yield keysOnly ? { key: entry.key, revision: entry.revision } : entry;
@@ -141,17 +141,15 @@ export class FakeClient implements ByteClient {
   position: WatchPosition | undefined;
 
   readonly watch = ((options: WatchOptions = {}) =>
-    Object.assign(this.tell(options), {
+    Object.assign(this.#tell(options), {
       position: this.position,
     })) as unknown as ByteClient["watch"];
 
-  private async *tell(
-    options: WatchOptions,
-  ): AsyncGenerator<WatchEvent<Uint8Array, Uint8Array>, void> {
+  async *#tell(options: WatchOptions): AsyncGenerator<WatchEvent<Uint8Array, Uint8Array>, void> {
     const { signal, ...asked } = options;
     this.watches.push(asked);
     for (const change of this.changes) {
-      await this.enter({ signal });
+      await this.#enter({ signal });
       yield change;
     }
     await new Promise((_resolve, reject) => {
@@ -160,7 +158,7 @@ export class FakeClient implements ByteClient {
   }
 
   async status(endpoint = "127.0.0.1:7420", options: CallOptions = {}): Promise<NodeStatus> {
-    await this.enter(options);
+    await this.#enter(options);
     return { ...STATUS, endpoint, cluster: this.cluster, ...this.nodeStatus };
   }
 
@@ -180,24 +178,24 @@ export class FakeClient implements ByteClient {
 
   readonly admin: ByteClient["admin"] = {
     leave: async (nodeId, options = {}) => {
-      await this.order(`leave ${nodeId}`, options);
+      await this.#order(`leave ${nodeId}`, options);
       return { replicas: 5 };
     },
-    stay: (nodeId, options = {}) => this.order(`stay ${nodeId}`, options),
-    pauseBalancer: (options = {}) => this.order("pause", options),
-    resumeBalancer: (options = {}) => this.order("resume", options),
+    stay: (nodeId, options = {}) => this.#order(`stay ${nodeId}`, options),
+    pauseBalancer: (options = {}) => this.#order("pause", options),
+    resumeBalancer: (options = {}) => this.#order("resume", options),
     transferLeader: (shard, nodeId, options = {}) =>
-      this.order(`transfer ${shard} ${nodeId}`, options),
+      this.#order(`transfer ${shard} ${nodeId}`, options),
     listKeyspaces: async (options = {}) => {
-      await this.enter(options);
+      await this.#enter(options);
       return [
         { name: "default", defaultTtlMs: undefined },
         { name: "sessions", defaultTtlMs: 60_000 },
       ];
     },
     createKeyspace: (name, { defaultTtlMs, ...options } = {}) =>
-      this.order(`create ${name} ${defaultTtlMs ?? "for ever"}`, options),
-    dropKeyspace: (name, options = {}) => this.order(`drop ${name}`, options),
+      this.#order(`create ${name} ${defaultTtlMs ?? "for ever"}`, options),
+    dropKeyspace: (name, options = {}) => this.#order(`drop ${name}`, options),
   };
 
   /** Views of other keyspaces, by name. */
@@ -217,7 +215,7 @@ export class FakeClient implements ByteClient {
     request: TxnRequest<Uint8Array>,
     options: CallOptions = {},
   ): Promise<TxnResult<Uint8Array, Uint8Array>> {
-    await this.enter(options);
+    await this.#enter(options);
     this.txns.push(request);
     return this.txnResults.shift() ?? { succeeded: true, answers: [], revision: 1 };
   }
@@ -228,27 +226,27 @@ export class FakeClient implements ByteClient {
   readonly locks: (FakeLock & { readonly asked: LockOptions })[] = [];
 
   async tryLock(key: Bytes, { signal, ...asked }: LockOptions = {}): Promise<Lock | undefined> {
-    await this.enter({ signal });
-    return this.freed === undefined ? this.give(key, asked) : undefined;
+    await this.#enter({ signal });
+    return this.freed === undefined ? this.#give(key, asked) : undefined;
   }
 
   async lock(key: Bytes, { signal, ...asked }: LockOptions = {}): Promise<Lock> {
-    await this.enter({ signal });
+    await this.#enter({ signal });
     const abort = new Promise<never>((_resolve, reject) => {
       signal?.addEventListener("abort", () => reject(aborted()));
     });
     await Promise.race([this.freed, abort]);
-    return this.give(key, asked);
+    return this.#give(key, asked);
   }
 
-  private give(key: Bytes, asked: LockOptions): Lock {
-    const lock = Object.assign(new FakeLock(hex(key), ++this.revision), { asked });
+  #give(key: Bytes, asked: LockOptions): Lock {
+    const lock = Object.assign(new FakeLock(hex(key), ++this.#revision), { asked });
     this.locks.push(lock);
     return lock;
   }
 
-  private async order(what: string, options: CallOptions): Promise<void> {
-    await this.enter(options);
+  async #order(what: string, options: CallOptions): Promise<void> {
+    await this.#enter(options);
     this.orders.push(what);
   }
 
@@ -260,7 +258,7 @@ export class FakeClient implements ByteClient {
     return this.close();
   }
 
-  private async enter({ signal }: CallOptions): Promise<void> {
+  async #enter({ signal }: CallOptions): Promise<void> {
     this.calls += 1;
     if (signal?.aborted) throw aborted();
     const failure = this.failures.shift();
@@ -274,7 +272,7 @@ export class FakeClient implements ByteClient {
 }
 
 class FakeLock implements Lock {
-  private readonly end = new AbortController();
+  readonly #end = new AbortController();
   releases = 0;
   /** What `release` fails with. */
   failure: ClientErrorInit | undefined;
@@ -285,11 +283,11 @@ class FakeLock implements Lock {
   ) {}
 
   get signal(): AbortSignal {
-    return this.end.signal;
+    return this.#end.signal;
   }
 
   lose(): void {
-    this.end.abort(new Error("the lock is lost: somebody took it away"));
+    this.#end.abort(new Error("the lock is lost: somebody took it away"));
   }
 
   async release(): Promise<void> {

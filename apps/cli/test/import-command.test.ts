@@ -25,12 +25,12 @@ function linesOf(count: number): string {
 class HeldClient extends FakeClient {
   most = 0;
   readonly done: string[] = [];
-  private readonly held: (() => void)[] = [];
+  readonly #held: (() => void)[] = [];
 
   override async put(key: Uint8Array, value: Uint8Array, options: PutOptions = {}) {
     await new Promise<void>((resolve, reject) => {
-      this.held.push(resolve);
-      this.most = Math.max(this.most, this.held.length);
+      this.#held.push(resolve);
+      this.most = Math.max(this.most, this.#held.length);
       options.signal?.addEventListener("abort", () => reject(failure("unknown")));
     });
     const text = Buffer.from(value).toString();
@@ -45,7 +45,7 @@ class HeldClient extends FakeClient {
     const end = new AbortController();
     void ended.then(() => end.abort());
     while (!end.signal.aborted) {
-      for (const release of this.held.splice(0).reverse()) release();
+      for (const release of this.#held.splice(0).reverse()) release();
       await turn();
     }
     return ended;

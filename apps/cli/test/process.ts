@@ -77,13 +77,13 @@ export async function deadEndpoint(): Promise<string> {
 /** A titan-node of its own, on a free port, with its data in a scratch directory. */
 export class Server {
   readonly endpoint: string;
-  private readonly child: ChildProcess;
-  private readonly directory: string;
+  readonly #child: ChildProcess;
+  readonly #directory: string;
 
   private constructor(endpoint: string, child: ChildProcess, directory: string) {
     this.endpoint = endpoint;
-    this.child = child;
-    this.directory = directory;
+    this.#child = child;
+    this.#directory = directory;
   }
 
   static async start(): Promise<Server> {
@@ -108,20 +108,20 @@ export class Server {
 
   /** Stops the process in its tracks, its connections open, as a machine that hangs does. */
   freeze(): void {
-    this.child.kill("SIGSTOP");
+    this.#child.kill("SIGSTOP");
   }
 
   thaw(): void {
-    this.child.kill("SIGCONT");
+    this.#child.kill("SIGCONT");
   }
 
   async stop(): Promise<void> {
-    if (this.child.exitCode === null) {
-      const ended = once(this.child, "exit");
-      this.child.kill("SIGTERM");
+    if (this.#child.exitCode === null) {
+      const ended = once(this.#child, "exit");
+      this.#child.kill("SIGTERM");
       await ended;
     }
-    rmSync(this.directory, { recursive: true, force: true });
+    rmSync(this.#directory, { recursive: true, force: true });
   }
 }
 

@@ -7,49 +7,49 @@ interface Timer {
 }
 
 export class VirtualClock implements Clock {
-  private nowMs = 0;
+  #nowMs = 0;
   /** In the order in which they were set. */
-  private readonly timers = new Set<Timer>();
+  readonly #timers = new Set<Timer>();
 
   monotonicMs(): number {
-    return this.nowMs;
+    return this.#nowMs;
   }
 
   /** 2026-01-01T00:00:00Z and what has passed since. */
   wallMs(): number {
-    return Date.UTC(2026, 0, 1) + this.nowMs;
+    return Date.UTC(2026, 0, 1) + this.#nowMs;
   }
 
   schedule(delayMs: number, callback: () => void): () => void {
-    const timer = { atMs: this.nowMs + delayMs, callback };
-    this.timers.add(timer);
-    return () => this.timers.delete(timer);
+    const timer = { atMs: this.#nowMs + delayMs, callback };
+    this.#timers.add(timer);
+    return () => this.#timers.delete(timer);
   }
 
   /** Milliseconds until the next timer; `undefined`: there is none. */
   get nextInMs(): number | undefined {
-    const next = this.next();
-    return next === undefined ? undefined : Math.max(0, next.atMs - this.nowMs);
+    const next = this.#next();
+    return next === undefined ? undefined : Math.max(0, next.atMs - this.#nowMs);
   }
 
   /** Lets time pass, and calls what is due by its end, in order. */
   advance(ms: number): void {
-    const end = this.nowMs + ms;
-    for (let timer = this.next(); timer !== undefined && timer.atMs <= end; timer = this.next()) {
-      this.timers.delete(timer);
-      this.nowMs = Math.max(this.nowMs, timer.atMs);
+    const end = this.#nowMs + ms;
+    for (let timer = this.#next(); timer !== undefined && timer.atMs <= end; timer = this.#next()) {
+      this.#timers.delete(timer);
+      this.#nowMs = Math.max(this.#nowMs, timer.atMs);
       timer.callback();
     }
-    this.nowMs = end;
+    this.#nowMs = end;
   }
 
   /** Stands still as a process does whose event loop is blocked: time passes, nothing is called. */
   stall(ms: number): void {
-    this.nowMs += ms;
+    this.#nowMs += ms;
   }
 
-  private next(): Timer | undefined {
-    return [...this.timers].toSorted((a, b) => a.atMs - b.atMs)[0];
+  #next(): Timer | undefined {
+    return [...this.#timers].toSorted((a, b) => a.atMs - b.atMs)[0];
   }
 }
 

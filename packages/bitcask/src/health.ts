@@ -7,16 +7,16 @@ import { reasonOf } from "@titan/platform";
 import { BitcaskError, type WriteOutcome } from "./errors.js";
 
 export class Health {
-  private failure: BitcaskError | undefined;
+  #failure: BitcaskError | undefined;
 
   get isPoisoned(): boolean {
-    return this.failure !== undefined;
+    return this.#failure !== undefined;
   }
 
   /** Stops the store. The first failure stays the one reported. */
   poison(failure: BitcaskError): BitcaskError {
-    this.failure ??= failure;
-    return this.failure;
+    this.#failure ??= failure;
+    return this.#failure;
   }
 
   /** Stops the store after an error that it has no name for: nothing is known of its state. */
@@ -29,12 +29,12 @@ export class Health {
 
   /** @throws BitcaskError with the code of the first failure, when there was one */
   assertSound(): void {
-    if (this.failure !== undefined) throw this.refusal("not-applied");
+    if (this.#failure !== undefined) throw this.refusal("not-applied");
   }
 
   /** The error for a call that meets a poisoned store. */
   refusal(outcome: WriteOutcome): BitcaskError {
-    const failure = this.failure;
+    const failure = this.#failure;
     if (failure === undefined) throw new Error("assertion: a sound store refuses nothing");
     return new BitcaskError({
       code: failure.code,

@@ -64,17 +64,17 @@ export class Store {
   readonly reader: RecordReader;
   readonly queue: WriteQueue;
   readonly merger: Merger;
-  private readonly cache: ValueCache | undefined;
-  private readonly applier: WriteApplier;
-  private readonly manifest: ManifestStore;
-  private readonly log: ActiveLog;
-  private readonly keys: KeyRing;
-  private readonly lock: StoreLock | undefined;
-  private readonly image: IndexImageFile;
-  private readonly report: OpenReport;
+  readonly #cache: ValueCache | undefined;
+  readonly #applier: WriteApplier;
+  readonly #manifest: ManifestStore;
+  readonly #log: ActiveLog;
+  readonly #keys: KeyRing;
+  readonly #lock: StoreLock | undefined;
+  readonly #image: IndexImageFile;
+  readonly #report: OpenReport;
   /** Of the first record that was written since the store was opened. */
-  private readonly firstSequence: number;
-  private isClosing = false;
+  readonly #firstSequence: number;
+  #isClosing = false;
 
   constructor(parts: StoreParts) {
     const { directory, options, keydir, files, health, now, manifest, log, keys } = parts;
@@ -84,25 +84,25 @@ export class Store {
     this.files = files;
     this.health = health;
     this.now = now;
-    this.manifest = manifest;
-    this.log = log;
-    this.keys = keys;
-    this.lock = parts.lock;
-    this.image = parts.image;
-    this.report = parts.report;
+    this.#manifest = manifest;
+    this.#log = log;
+    this.#keys = keys;
+    this.#lock = parts.lock;
+    this.#image = parts.image;
+    this.#report = parts.report;
     const { verifyChecksums } = options;
-    this.cache = createCache(options, keydir);
+    this.#cache = createCache(options, keydir);
     this.reader = new RecordReader({
       keydir,
       files,
       time: now,
-      cache: this.cache,
+      cache: this.#cache,
       unpacker: options.unpacker,
       slab: new ReadSlab(),
       verifyChecksums,
     });
-    const applier = new WriteApplier(keydir, files, now, this.cache);
-    this.applier = applier;
+    const applier = new WriteApplier(keydir, files, now, this.#cache);
+    this.#applier = applier;
     this.queue = new WriteQueue({ log, applier, keydir, time: now, health, options });
     const { fileSystem, random } = options;
     const { queue } = this;
@@ -112,21 +112,21 @@ export class Store {
     this.merger = new Merger({ ...services, directory, keydir, files }, options);
     applier.onExpiring = (expiresAt) => this.merger.expectExpiry(expiresAt);
     if (options.autoMerge) applier.onDisplaced = () => this.merger.garbage.note();
-    this.firstSequence = log.upcomingSequence;
-    now.onClaimCorrected = (byMs) => this.correctExpiries(byMs);
-    if (!this.isReadOnly) now.onWallSet = () => this.recordTime();
+    this.#firstSequence = log.upcomingSequence;
+    now.onClaimCorrected = (byMs) => this.#correctExpiries(byMs);
+    if (!this.isReadOnly) now.onWallSet = () => this.#recordTime();
   }
 
   /** @throws BitcaskError `BITCASK_CLOSED`, or the poisoning error */
   assertReadable(): void {
-    if (this.isClosing) {
+    if (this.#isClosing) {
       throw new BitcaskError({ code: "BITCASK_CLOSED", message: "the store is closed" });
     }
     this.health.assertSound();
   }
 
   get isReadOnly(): boolean {
-    return this.lock === undefined;
+    return this.#lock === undefined;
   }
 
   stats(): BitcaskStats {
@@ -148,24 +148,26 @@ export class Store {
       writes: {
         records: recordCount,
         groups: groupCount,
-        syncs: this.log.syncCount,
+        syncs: this.#log.syncCount,
         bytes: writtenBytes,
         queuedWrites: this.queue.queuedWrites,
         queuedBytes: this.queue.queuedBytes,
       },
       cache: {
-        bytes: this.cache?.bytes ?? 0,
-        hits: this.cache?.hits ?? 0,
-        misses: this.cache?.misses ?? 0,
+        bytes: this.#cache?.bytes ?? 0,
+        hits: this.#cache?.hits ?? 0,
+        misses: this.#cache?.misses ?? 0,
       },
       merge: this.merger.stats(),
-      open: this.report,
+      open: this.#report,
     };
   }
 
   /** See {@link freezeFiles}. The caller must release what it gets. */
   freeze(maxTailBytes: number): Promise<FrozenFiles> {
-    const { files, manifest, log, queue, now } = this;
+    const { files, queue, now } = this;
+    const manifest = this.#manifest;
+    const log = this.#log;
     if (this.isReadOnly) {
       const { current } = manifest;
       // Without a record of time, a copy finds out for itself what is wrong, as this store has.
@@ -178,32 +180,34 @@ export class Store {
 
   /** Settles, records the clean end, releases. @throws BitcaskError the poisoning error */
   async close(): Promise<void> {
-    this.isClosing = true;
-    this.cache?.clear();
+    this.#isClosing = true;
+    this.#cache?.clear();
     if (this.isReadOnly) return this.files.closeAll();
     // Reading the image in the background would delay every step of closing.
-    void this.image.stop();
+    void this.#image.stop();
     try {
       await this.merger.stop();
       if (!this.health.isPoisoned) await this.queue.settleForGood();
       // No group is under way or comes later: what is recorded of the files stays true.
-      await this.queue.exclusively(() => this.endCleanly());
+      await this.queue.exclusively(() => this.#endCleanly());
     } finally {
-      await this.log.disk.settle();
+      await this.#log.disk.settle();
       this.queue.stop();
       // Calls that were still queued may have read values.
-      this.cache?.clear();
-      await this.image.stop();
+      this.#cache?.clear();
+      await this.#image.stop();
       await this.files.closeAll();
-      await this.lock?.release();
+      await this.#lock?.release();
     }
     this.health.assertSound();
   }
 
   /** What has been written since the opening expires as long after its write as it was told to. */
-  private correctExpiries(byMs: number): void {
-    const { firstSequence: fromSequence, applier, manifest } = this;
-    const beforeSequence = this.log.upcomingSequence;
+  #correctExpiries(byMs: number): void {
+    const fromSequence = this.#firstSequence;
+    const applier = this.#applier;
+    const manifest = this.#manifest;
+    const beforeSequence = this.#log.upcomingSequence;
     if (beforeSequence === fromSequence) return;
     const upToMs = Number.MAX_SAFE_INTEGER;
     const correction = { fromSequence, beforeSequence, afterMs: 0, upToMs, byMs };
@@ -216,50 +220,50 @@ export class Store {
     noted.catch(() => undefined);
   }
 
-  private recordTime(): void {
+  #recordTime(): void {
     // Failing for want of space, it is caught up with by the next change of the manifest.
-    this.manifest.replace((current) => withTime(current, this.now)).catch(() => undefined);
+    this.#manifest.replace((current) => withTime(current, this.now)).catch(() => undefined);
   }
 
-  private async endCleanly(): Promise<void> {
+  async #endCleanly(): Promise<void> {
     // The clean end records all that there is to say of time.
     this.now.onWallSet = undefined;
-    if (!this.health.isPoisoned) await this.log.trim();
-    const keepsImage = await this.image.isStillUsable(this.#imageSubject());
+    if (!this.health.isPoisoned) await this.#log.trim();
+    const keepsImage = await this.#image.isStillUsable(this.#imageSubject());
     if (!keepsImage) await this.merger.hintActive();
-    if (!this.health.isPoisoned) await this.recordCleanEnd();
+    if (!this.health.isPoisoned) await this.#recordCleanEnd();
     // What that has found the wall clock to be still counts; nothing may follow the image.
     this.now.onClaimCorrected = undefined;
-    await this.manifest.settled();
-    if (this.options.indexImage && !keepsImage) await this.writeImage();
+    await this.#manifest.settled();
+    if (this.options.indexImage && !keepsImage) await this.#writeImage();
   }
 
   /**
    * With the exact size of the active file on record, any later change of it is found. On a full disk the
    * next opening reads as after a crash: nothing is lost by that.
    */
-  private async recordCleanEnd(): Promise<void> {
-    const recorded = this.manifest.replace((current) => ({
+  async #recordCleanEnd(): Promise<void> {
+    const recorded = this.#manifest.replace((current) => ({
       ...withTime(current, this.now),
-      nextFileId: Math.max(this.log.upcomingFileId, current.nextFileId),
-      nextSequence: this.log.upcomingSequence,
-      files: withFiles(current.files, [this.log.file]),
+      nextFileId: Math.max(this.#log.upcomingFileId, current.nextFileId),
+      nextSequence: this.#log.upcomingSequence,
+      files: withFiles(current.files, [this.#log.file]),
     }));
     await unlessFull(recorded, () => Promise.resolve());
   }
 
-  private async writeImage(): Promise<void> {
+  async #writeImage(): Promise<void> {
     const { keydir, health } = this;
     if (health.isPoisoned || keydir.size < this.options.minImagedKeys) return;
-    await this.image.write(this.#imageSubject());
+    await this.#image.write(this.#imageSubject());
   }
 
   #imageSubject(): ImageSubject {
-    const manifest = this.manifest.current;
+    const manifest = this.#manifest.current;
     return {
       manifest,
       files: this.files.list(),
-      cipher: this.keys.cipherOfStore(manifest.storeId),
+      cipher: this.#keys.cipherOfStore(manifest.storeId),
     };
   }
 }

@@ -6,17 +6,17 @@ const SLICE_MS = 3;
 
 /** Work that comes in small steps and would hold up the event loop if they followed each other. */
 export class WorkSlices {
-  private readonly clock: Pick<Clock, "monotonicMs">;
-  private turnedAtMs: number;
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  #turnedAtMs: number;
 
   constructor(clock: Pick<Clock, "monotonicMs">) {
-    this.clock = clock;
-    this.turnedAtMs = clock.monotonicMs();
+    this.#clock = clock;
+    this.#turnedAtMs = clock.monotonicMs();
   }
 
   /** To be called after each step. @returns a promise when the event loop is due for a turn */
   pause(): Promise<void> | undefined {
-    return this.clock.monotonicMs() - this.turnedAtMs < SLICE_MS ? undefined : this.turn();
+    return this.#clock.monotonicMs() - this.#turnedAtMs < SLICE_MS ? undefined : this.#turn();
   }
 
   /** Does all steps. @returns what the last one returns */
@@ -29,8 +29,8 @@ export class WorkSlices {
     }
   }
 
-  private async turn(): Promise<void> {
+  async #turn(): Promise<void> {
     await turnOfEventLoop();
-    this.turnedAtMs = this.clock.monotonicMs();
+    this.#turnedAtMs = this.#clock.monotonicMs();
   }
 }

@@ -48,85 +48,95 @@ export interface Destination {
 }
 
 export class Attempts {
-  private count = 0;
-  private last: ClientError | undefined;
-  private uncertain = false;
-  private sentAtMs = 0;
-  private lastEndpoint: string | undefined;
+  readonly #context: CallContext;
+  readonly #scope: CallScope;
+  readonly #nature: CallNature;
+  readonly #destination: Destination;
+  #count = 0;
+  #last: ClientError | undefined;
+  #uncertain = false;
+  #sentAtMs = 0;
+  #lastEndpoint: string | undefined;
   /** Where the try that is under way was sent; undefined when there is none. */
-  private underWay: Route | undefined;
+  #underWay: Route | undefined;
 
   constructor(
-    private readonly context: CallContext,
-    private readonly scope: CallScope,
-    private readonly nature: CallNature,
-    private readonly destination: Destination = {},
-  ) {}
+    context: CallContext,
+    scope: CallScope,
+    nature: CallNature,
+    destination: Destination = {},
+  ) {
+    this.#context = context;
+    this.#scope = scope;
+    this.#nature = nature;
+    this.#destination = destination;
+  }
 
-  private get maxAttempts(): number {
-    const { maxAttempts } = this.context.retry;
-    return Math.min(maxAttempts, this.destination.maxAttempts ?? maxAttempts);
+  get #maxAttempts(): number {
+    const { maxAttempts } = this.#context.retry;
+    return Math.min(maxAttempts, this.#destination.maxAttempts ?? maxAttempts);
   }
 
   /** Where to send the next try. Must be followed by sending it. */
   route(): Route | Promise<Route> {
-    const { target, key, besides } = this.destination;
-    const route = target === undefined ? this.context.routes.current(key, besides) : undefined;
-    if (route === undefined) return this.connect();
-    this.begin(route);
+    const { target, key, besides } = this.#destination;
+    const route = target === undefined ? this.#context.routes.current(key, besides) : undefined;
+    if (route === undefined) return this.#connect();
+    this.#begin(route);
     return route;
   }
 
   /** The try on `route` succeeded. */
   succeeded(route: Route): void {
     route.link.heard();
-    this.context.budget.refill();
-    this.context.routes.succeeded(route);
+    this.#context.budget.refill();
+    this.#context.routes.succeeded(route);
   }
 
   /** From now on the server at the end of `route` is to say something. */
   awaits({ link }: Route): void {
-    this.sentAtMs = this.context.clock.monotonicMs();
-    link.asked(this.sentAtMs);
+    this.#sentAtMs = this.#context.clock.monotonicMs();
+    link.asked(this.#sentAtMs);
   }
 
   /** The tries so far got somewhere: what follows counts anew. */
   restart(): void {
-    this.count = 0;
-    this.last = undefined;
+    this.#count = 0;
+    this.#last = undefined;
   }
 
   /** The try on `route` failed with `error`: resolves when it is time for the next one, or throws. */
   async recover(error: unknown, route: Route): Promise<void> {
-    const { scope, context } = this;
+    const scope = this.#scope;
+    const context = this.#context;
     const endpoint = route.link.endpoint.address;
-    this.underWay = undefined;
+    this.#underWay = undefined;
     if (scope.end !== undefined) {
-      if (scope.end.kind === "timeout" && this.metSilence(route)) {
-        this.left(route, "silent until the deadline of a call");
+      if (scope.end.kind === "timeout" && this.#metSilence(route)) {
+        this.#left(route, "silent until the deadline of a call");
       }
       throw this.ended("sent", endpoint);
     }
-    if (!(error instanceof RpcFailure)) throw this.defect(error, endpoint);
+    if (!(error instanceof RpcFailure)) throw this.#defect(error, endpoint);
 
-    const verdict = judge(error, this.nature);
+    const verdict = judge(error, this.#nature);
     if (verdict.endpoint === "broken") route.link.broke(route.connection, error.message);
     else route.link.heard();
     if (verdict.endpoint !== "fine") {
       context.pool.turnFrom(route.link);
       if (verdict.endpoint === "broken") context.routes.failed(route);
-      else context.routes.turnedAway(this.destination.key);
+      else context.routes.turnedAway(this.#destination.key);
     }
-    const outcome = this.outcomeWith(verdict.outcome);
-    this.last = toClientError(error, { ...verdict, outcome }, { endpoint, attempts: this.count });
-    if (!verdict.retry || this.count >= this.maxAttempts) throw this.last;
+    const outcome = this.#outcomeWith(verdict.outcome);
+    this.#last = toClientError(error, { ...verdict, outcome }, { endpoint, attempts: this.#count });
+    if (!verdict.retry || this.#count >= this.#maxAttempts) throw this.#last;
 
-    const jitterMs = fullJitterMs(context.random, this.count, context.retry);
+    const jitterMs = fullJitterMs(context.random, this.#count, context.retry);
     const delayMs = Math.max(error.retryAfterMs ?? 0, jitterMs);
-    if (!scope.hasTimeFor(delayMs)) throw this.last;
-    await this.takeToken(this.last);
-    this.logRetry(this.last, delayMs);
-    if (delayMs > 0) await this.wait(delayMs);
+    if (!scope.hasTimeFor(delayMs)) throw this.#last;
+    await this.#takeToken(this.#last);
+    this.#logRetry(this.#last, delayMs);
+    if (delayMs > 0) await this.#wait(delayMs);
   }
 
   /**
@@ -134,63 +144,65 @@ export class Attempts {
    * @returns whether the call is to be made elsewhere, beside the try, which may be answered yet
    */
   leaveSilent(): boolean {
-    const { context, underWay: route, sentAtMs } = this;
+    const context = this.#context;
+    const route = this.#underWay;
+    const sentAtMs = this.#sentAtMs;
     if (route === undefined || route.link.heardAtMs > sentAtMs) return false;
     const silentMs = context.clock.monotonicMs() - sentAtMs;
-    if (silentMs < Math.min(SILENT_MS, SILENT_SHARE * this.scope.timeoutMs)) return false;
+    if (silentMs < Math.min(SILENT_MS, SILENT_SHARE * this.#scope.timeoutMs)) return false;
     if (route.connection.isAnswering?.() === true) return false;
-    if (this.count >= this.maxAttempts || !context.budget.take()) return false;
+    if (this.#count >= this.#maxAttempts || !context.budget.take()) return false;
     // The try may be applied yet, whatever comes of the next one.
-    this.uncertain ||= this.nature.writes;
+    this.#uncertain ||= this.#nature.writes;
     // Where another one is at hand it is enough to go there; this one is asked again now and then.
     if (context.pool.besides(route.link.endpoint.address) === undefined) {
-      this.left(route, `silent for ${Math.round(silentMs)} ms`);
+      this.#left(route, `silent for ${Math.round(silentMs)} ms`);
     }
     return true;
   }
 
   /** Finds out anew whether there is a server at the end of `route`: it may be gone without a word. */
-  private left(route: Route, problem: string): void {
+  #left(route: Route, problem: string): void {
     route.link.broke(route.connection, problem);
-    this.context.routes.failed(route);
+    this.#context.routes.failed(route);
   }
 
   /** @throws `error` when the budget allows no retry, and will not in time */
-  private async takeToken(error: ClientError): Promise<void> {
-    const { budget, random, retry } = this.context;
+  async #takeToken(error: ClientError): Promise<void> {
+    const { budget, random, retry } = this.#context;
     while (!budget.take()) {
-      const pauseMs = equalJitterMs(random, this.count, retry);
-      if (!budget.isRenewed || !this.scope.hasTimeFor(pauseMs)) throw error;
-      await this.wait(pauseMs);
+      const pauseMs = equalJitterMs(random, this.#count, retry);
+      if (!budget.isRenewed || !this.#scope.hasTimeFor(pauseMs)) throw error;
+      await this.#wait(pauseMs);
     }
   }
 
-  private logRetry({ code, message, endpoint, attempts }: ClientError, delayMs: number): void {
+  #logRetry({ code, message, endpoint, attempts }: ClientError, delayMs: number): void {
     const level = "debug";
-    this.context.logger({ level, event: "retry", message, endpoint, code, attempts, delayMs });
+    this.#context.logger({ level, event: "retry", message, endpoint, code, attempts, delayMs });
   }
 
   /** Whether two tries may be under way at once, wherever they are made. */
   get mayOverlap(): boolean {
-    return this.nature.mayOverlap === true && this.destination.target === undefined;
+    return this.#nature.mayOverlap === true && this.#destination.target === undefined;
   }
 
   /** Tries of the same call beside the one that is under way, within another scope. */
   beside(scope: CallScope): Attempts {
-    const { besides = [] } = this.destination;
-    const silent = this.lastEndpoint === undefined ? besides : [...besides, this.lastEndpoint];
-    const destination = { ...this.destination, besides: silent };
-    return new Attempts(this.context, scope, this.nature, destination);
+    const { besides = [] } = this.#destination;
+    const silent = this.#lastEndpoint === undefined ? besides : [...besides, this.#lastEndpoint];
+    const destination = { ...this.#destination, besides: silent };
+    return new Attempts(this.#context, scope, this.#nature, destination);
   }
 
   /** How often it was tried. */
   get tries(): number {
-    return this.count;
+    return this.#count;
   }
 
   /** Address of the endpoint of the last try, if there was one. */
   get endpoint(): string | undefined {
-    return this.lastEndpoint;
+    return this.#lastEndpoint;
   }
 
   /** The error of a call that ended from this side while it was waiting for something. */
@@ -198,32 +210,34 @@ export class Attempts {
     phase: "queued" | "connecting" | "opening" | "pausing" | "sent",
     endpoint?: string,
   ): ClientError {
-    const { scope, count, last } = this;
-    const sent = phase === "sent" && this.nature.writes;
-    const outcome = this.outcomeWith(sent ? "unknown" : "not-applied");
+    const scope = this.#scope;
+    const count = this.#count;
+    const last = this.#last;
+    const sent = phase === "sent" && this.#nature.writes;
+    const outcome = this.#outcomeWith(sent ? "unknown" : "not-applied");
     const init = { outcome, endpoint, attempts: count, cause: scope.end?.cause ?? last };
     const kind = scope.end?.kind;
     if (kind === "closed") return closedError(init);
-    if (kind !== "aborted") return this.timedOut(phase, init);
+    if (kind !== "aborted") return this.#timedOut(phase, init);
     return new ClientError({ ...init, code: "CLIENT_ABORTED", message: "the call was aborted" });
   }
 
-  private timedOut(phase: string, init: Omit<ClientErrorInit, "code" | "message">): ClientError {
-    const within = `within ${this.scope.timeoutMs} ms`;
+  #timedOut(phase: string, init: Omit<ClientErrorInit, "code" | "message">): ClientError {
+    const within = `within ${this.#scope.timeoutMs} ms`;
     if (phase === "sent") {
-      const before = this.last === undefined ? "" : `; the try before: ${this.last.message}`;
+      const before = this.#last === undefined ? "" : `; the try before: ${this.#last.message}`;
       const message = `${init.endpoint ?? "the server"} did not answer ${within}${before}`;
-      const { reason, metadata } = this.last ?? {};
+      const { reason, metadata } = this.#last ?? {};
       const why = { reason, ...(metadata && { metadata }) };
       return new ClientError({ ...init, ...why, code: "CLIENT_TIMEOUT", message });
     }
-    const problem = this.context.pool.problem();
+    const problem = this.#context.pool.problem();
     const why = problem === undefined ? "" : `: ${problem}`;
     if (phase === "queued") {
       const message = `no turn ${within}: too many calls at once${why}`;
       return new ClientError({ ...init, code: "CLIENT_TIMEOUT", message });
     }
-    if (this.last !== undefined) return this.last;
+    if (this.#last !== undefined) return this.#last;
     const missing = phase === "opening" ? "no session for the write" : "no connection";
     const message = `${missing} ${within}${why}`;
     return new ClientError({ ...init, code: "CLIENT_UNAVAILABLE", message });
@@ -233,40 +247,40 @@ export class Attempts {
    * Whether nothing was heard from the server for most of the call's time. A call that stood in line until
    * shortly before its deadline says nothing about the server.
    */
-  private metSilence({ link }: Route): boolean {
-    const sentForMs = this.context.clock.monotonicMs() - this.sentAtMs;
-    return link.heardAtMs < this.sentAtMs && 2 * sentForMs >= this.scope.timeoutMs;
+  #metSilence({ link }: Route): boolean {
+    const sentForMs = this.#context.clock.monotonicMs() - this.#sentAtMs;
+    return link.heardAtMs < this.#sentAtMs && 2 * sentForMs >= this.#scope.timeoutMs;
   }
 
-  private begin(route: Route): void {
-    this.count += 1;
-    this.underWay = route;
-    this.lastEndpoint = route.link.endpoint.address;
+  #begin(route: Route): void {
+    this.#count += 1;
+    this.#underWay = route;
+    this.#lastEndpoint = route.link.endpoint.address;
     this.awaits(route);
   }
 
-  private async connect(): Promise<Route> {
-    const { target } = this.destination;
+  async #connect(): Promise<Route> {
+    const { target } = this.#destination;
     for (;;) {
       try {
-        const route = await this.scope.race(this.dial());
-        this.begin(route);
+        const route = await this.#scope.race(this.#dial());
+        this.#begin(route);
         return route;
       } catch (error) {
-        if (this.scope.end !== undefined) throw this.ended("connecting");
-        this.count += 1;
-        this.last = this.unconnected(error);
+        if (this.#scope.end !== undefined) throw this.ended("connecting");
+        this.#count += 1;
+        this.#last = this.#unconnected(error);
         // The pool spaces its attempts, and all calls share them: no wait and no token here.
-        const mayRetry = target === undefined && this.count < this.maxAttempts;
-        const { pool } = this.context;
-        if (!mayRetry || pool.isClosed || pool.isElsewhere) throw this.last;
+        const mayRetry = target === undefined && this.#count < this.#maxAttempts;
+        const { pool } = this.#context;
+        if (!mayRetry || pool.isClosed || pool.isElsewhere) throw this.#last;
       }
     }
   }
 
-  private unconnected(cause: unknown): ClientError {
-    const outcome = this.outcomeWith("not-applied");
-    const init = { outcome, endpoint: this.destination.target, attempts: this.count, cause };
+  #unconnected(cause: unknown): ClientError {
+    const outcome = this.#outcomeWith("not-applied");
+    const init = { outcome, endpoint: this.#destination.target, attempts: this.#count, cause };
     if (cause instanceof ConnectFailure && cause.wrongCluster !== undefined) {
       return cause.wrongCluster.toClientError(init);
     }
@@ -274,33 +288,33 @@ export class Attempts {
     return new ClientError({ ...init, code: "CLIENT_UNAVAILABLE", message });
   }
 
-  private dial(): Promise<Route> {
-    const { pool } = this.context;
-    const { target } = this.destination;
+  #dial(): Promise<Route> {
+    const { pool } = this.#context;
+    const { target } = this.#destination;
     return (target === undefined ? undefined : pool.routeTo(target)) ?? pool.connect();
   }
 
-  private async wait(delayMs: number): Promise<void> {
+  async #wait(delayMs: number): Promise<void> {
     try {
-      await this.scope.sleep(delayMs);
+      await this.#scope.sleep(delayMs);
     } catch {
       throw this.ended("pausing");
     }
   }
 
-  private outcomeWith(outcome: Outcome): Outcome {
-    this.uncertain ||= outcome === "unknown";
-    return this.uncertain ? "unknown" : "not-applied";
+  #outcomeWith(outcome: Outcome): Outcome {
+    this.#uncertain ||= outcome === "unknown";
+    return this.#uncertain ? "unknown" : "not-applied";
   }
 
   /** The transport threw something that it should not. */
-  private defect(cause: unknown, endpoint: string): ClientError {
+  #defect(cause: unknown, endpoint: string): ClientError {
     return new ClientError({
       code: "CLIENT_INTERNAL",
-      outcome: this.outcomeWith(this.nature.writes ? "unknown" : "not-applied"),
+      outcome: this.#outcomeWith(this.#nature.writes ? "unknown" : "not-applied"),
       message: `${endpoint}: ${reasonOf(cause)}`,
       endpoint,
-      attempts: this.count,
+      attempts: this.#count,
       cause,
     });
   }

@@ -7,25 +7,27 @@ interface Waiter {
 
 /** Invariants: `running <= maxRunning`, `line.size <= maxWaiting`, nobody waits while a slot is free. */
 export class CallLimiter {
-  private running = 0;
+  readonly #maxRunning: number;
+  readonly #maxWaiting: number;
+  #running = 0;
   // A Set keeps the order of insertion and removes from anywhere in constant time.
-  private readonly line = new Set<Waiter>();
+  readonly #line = new Set<Waiter>();
 
-  constructor(
-    private readonly maxRunning: number,
-    private readonly maxWaiting: number,
-  ) {}
+  constructor(maxRunning: number, maxWaiting: number) {
+    this.#maxRunning = maxRunning;
+    this.#maxWaiting = maxWaiting;
+  }
 
   /** Takes a slot at once when one is free; give it back with {@link CallLimiter.release}. */
   tryAcquire(): boolean {
-    if (this.running >= this.maxRunning) return false;
-    this.running += 1;
+    if (this.#running >= this.#maxRunning) return false;
+    this.#running += 1;
     return true;
   }
 
   /** Whether the line takes one more. */
   hasRoom(): boolean {
-    return this.line.size < this.maxWaiting;
+    return this.#line.size < this.#maxWaiting;
   }
 
   /**
@@ -35,7 +37,7 @@ export class CallLimiter {
   wait(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       const leave = (): void => {
-        this.line.delete(waiter);
+        this.#line.delete(waiter);
         reject(signal.reason as Error);
       };
       const waiter: Waiter = {
@@ -49,23 +51,23 @@ export class CallLimiter {
         return;
       }
       signal.addEventListener("abort", leave, { once: true });
-      this.line.add(waiter);
+      this.#line.add(waiter);
     });
   }
 
   /** Gives a slot back: to the first in line, if any. */
   release(): void {
-    const first = this.line.values().next();
+    const first = this.#line.values().next();
     if (first.done === true) {
-      this.running -= 1;
+      this.#running -= 1;
       return;
     }
-    this.line.delete(first.value);
+    this.#line.delete(first.value);
     first.value.grant();
   }
 
   /** Calls that hold a slot, and calls in line. */
   load(): { readonly running: number; readonly waiting: number } {
-    return { running: this.running, waiting: this.line.size };
+    return { running: this.#running, waiting: this.#line.size };
   }
 }

@@ -35,32 +35,38 @@ export class ScopeEnd extends Error {
  * it frees the timer and the listener.
  */
 export class CallScope {
+  readonly #clock: Clock;
+  readonly #userSignal: AbortSignal | undefined;
+  readonly #open: Set<CallScope>;
   /** Made when first asked for: a signal would be a third of the cost of a pipelined call. */
   #controller: AbortController | undefined;
   #end: ScopeEnd | undefined;
   /** Told when the call is to end. It serves the one try under way in place of the signal. */
   onEnd: ((reason: ScopeEnd) => void) | undefined;
-  private deadlineMs = 0;
-  private lookMs = 0;
+  #deadlineMs = 0;
+  #lookMs = 0;
   /** When the next look is due. */
-  private lookAtMs = 0;
-  private companion: CallScope | undefined;
+  #lookAtMs = 0;
+  #companion: CallScope | undefined;
   /** There was no time left for something that was to be tried. */
   ranOut = false;
-  private cancelTimer: (() => void) | undefined;
-  private readonly cancelUser: (() => void) | undefined;
+  #cancelTimer: (() => void) | undefined;
+  readonly #cancelUser: (() => void) | undefined;
   /** Told now and then while the call takes long: its server may stand still. */
   onLook: (() => void) | undefined;
 
   constructor(
-    private readonly clock: Clock,
+    clock: Clock,
     readonly timeoutMs: number,
-    private readonly userSignal: AbortSignal | undefined,
-    private readonly open: Set<CallScope>,
+    userSignal: AbortSignal | undefined,
+    open: Set<CallScope>,
   ) {
+    this.#clock = clock;
+    this.#userSignal = userSignal;
+    this.#open = open;
     open.add(this);
     this.arm();
-    if (userSignal !== undefined) this.cancelUser = onAbort(userSignal, this.onUserAbort);
+    if (userSignal !== undefined) this.#cancelUser = onAbort(userSignal, this.#onUserAbort);
   }
 
   /** Fires when the call is to end; its reason is a {@link ScopeEnd}. */
@@ -77,7 +83,7 @@ export class CallScope {
 
   /** Milliseconds until the deadline. */
   remainingMs(): number {
-    return this.deadlineMs - this.clock.monotonicMs();
+    return this.#deadlineMs - this.#clock.monotonicMs();
   }
 
   /** Whether a try after `delayMs` can be answered yet. One that is cut off would only hide why the call failed. */
@@ -90,17 +96,17 @@ export class CallScope {
 
   /** Begins the deadline anew: `timeoutMs` from now. @param firstLookMs from now to the first look */
   arm(firstLookMs: number = firstLookOf(this.timeoutMs)): void {
-    this.cancelTimer?.();
-    const nowMs = this.clock.monotonicMs();
-    this.deadlineMs = nowMs + this.timeoutMs;
-    this.lookMs = firstLookMs;
-    this.wake(this.timeoutMs, nowMs);
+    this.#cancelTimer?.();
+    const nowMs = this.#clock.monotonicMs();
+    this.#deadlineMs = nowMs + this.timeoutMs;
+    this.#lookMs = firstLookMs;
+    this.#wake(this.timeoutMs, nowMs);
   }
 
   /** Stops the deadline, for as long as it is the caller who takes the time. */
   disarm(): void {
-    this.cancelTimer?.();
-    this.cancelTimer = undefined;
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
   }
 
   /** Settles as `promise` does, or rejects with the {@link ScopeEnd} when that comes first. */
@@ -121,7 +127,7 @@ export class CallScope {
     try {
       await this.race(
         new Promise<void>((resolve) => {
-          cancel = this.clock.schedule(delayMs, resolve);
+          cancel = this.#clock.schedule(delayMs, resolve);
         }),
       );
     } finally {
@@ -141,28 +147,28 @@ export class CallScope {
 
   /** Whether another try is under way beside the call. */
   get hasCompanion(): boolean {
-    return this.companion !== undefined && this.open.has(this.companion);
+    return this.#companion !== undefined && this.#open.has(this.#companion);
   }
 
   /** A scope that ends with this one at the latest. */
   inner(): CallScope {
     const leftMs = Math.max(1, Math.ceil(this.remainingMs()));
-    return new CallScope(this.clock, leftMs, this.signal, this.open);
+    return new CallScope(this.#clock, leftMs, this.signal, this.#open);
   }
 
   /** The scope of a try beside the call. */
   openCompanion(): CallScope {
-    this.companion = this.inner();
-    this.companion.arm(this.lookMs);
-    return this.companion;
+    this.#companion = this.inner();
+    this.#companion.arm(this.#lookMs);
+    return this.#companion;
   }
 
   /** The call has settled. */
   finish(): void {
-    this.companion?.close();
+    this.#companion?.close();
     this.disarm();
-    this.cancelUser?.();
-    this.open.delete(this);
+    this.#cancelUser?.();
+    this.#open.delete(this);
   }
 
   #abort(reason: ScopeEnd): void {
@@ -173,26 +179,26 @@ export class CallScope {
   }
 
   /** One timer does for the looks and the deadline. */
-  private wake(leftMs: number, nowMs = this.clock.monotonicMs()): void {
-    this.lookAtMs = nowMs + this.lookMs;
-    this.cancelTimer = this.clock.schedule(Math.min(leftMs, this.lookMs), this.onTimer);
+  #wake(leftMs: number, nowMs = this.#clock.monotonicMs()): void {
+    this.#lookAtMs = nowMs + this.#lookMs;
+    this.#cancelTimer = this.#clock.schedule(Math.min(leftMs, this.#lookMs), this.#onTimer);
   }
 
-  private readonly onTimer = (): void => {
+  readonly #onTimer = (): void => {
     const leftMs = this.remainingMs();
     if (leftMs <= 0) {
       this.#abort(new ScopeEnd("timeout"));
       return;
     }
     // Who stood still has neither sent nor read anything meanwhile, so only the next look can tell who is silent.
-    const stoodStill = this.clock.monotonicMs() - this.lookAtMs > STANDSTILL_MS;
-    if (!stoodStill) this.lookMs = Math.min(LONGEST_LOOK_MS, 2 * this.lookMs);
-    this.wake(leftMs);
+    const stoodStill = this.#clock.monotonicMs() - this.#lookAtMs > STANDSTILL_MS;
+    if (!stoodStill) this.#lookMs = Math.min(LONGEST_LOOK_MS, 2 * this.#lookMs);
+    this.#wake(leftMs);
     if (!stoodStill) this.onLook?.();
   };
 
-  private readonly onUserAbort = (): void => {
-    const reason: unknown = this.userSignal?.reason;
+  readonly #onUserAbort = (): void => {
+    const reason: unknown = this.#userSignal?.reason;
     // A scope within another one ends for the same reason.
     const isOuter = reason instanceof ScopeEnd;
     this.#abort(isOuter ? reason : new ScopeEnd("aborted", { cause: reason }));

@@ -51,20 +51,20 @@ export class Caller {
   readonly context: CallContext;
   /** Given back when the client closes. */
   readonly holdings = new Set<Holding>();
-  private readonly limiter: CallLimiter;
-  private readonly scopes = new Set<CallScope>();
+  readonly #limiter: CallLimiter;
+  readonly #scopes = new Set<CallScope>();
   /** Undefined: writes have no ids. */
-  private readonly sessions: SessionPool | undefined;
-  private closing: Promise<void> | undefined;
+  readonly #sessions: SessionPool | undefined;
+  #closing: Promise<void> | undefined;
 
   constructor(
     readonly options: ResolvedOptions,
     ports: ClientPorts,
   ) {
     const { retry } = options;
-    this.limiter = new CallLimiter(options.maxConcurrentCalls, options.maxQueuedCalls);
-    this.sessions = options.exactlyOnce
-      ? new SessionPool((scope) => this.openSession(scope))
+    this.#limiter = new CallLimiter(options.maxConcurrentCalls, options.maxQueuedCalls);
+    this.#sessions = options.exactlyOnce
+      ? new SessionPool((scope) => this.#openSession(scope))
       : undefined;
     const identity = new ClusterIdentity(options.endpoints, ports);
     const pool = new EndpointPool(options.endpoints, ports, {
@@ -101,7 +101,7 @@ export class Caller {
     target?: string,
   ): Promise<Answered<UnaryCalls[M][1]>> {
     const { interceptors, timeoutMs } = this.options;
-    if (interceptors.length === 0) return this.make(method, request, nature, options, target);
+    if (interceptors.length === 0) return this.#make(method, request, nature, options, target);
     const keyspace = keyspaceOf(request);
     const key = keyOf(method, request);
     const about: InterceptedCall = {
@@ -111,11 +111,11 @@ export class Caller {
       timeoutMs: options?.timeoutMs ?? timeoutMs,
     };
     return intercept(interceptors, about, () =>
-      this.make(method, withTraceparent(request, about.traceparent), nature, options, target),
+      this.#make(method, withTraceparent(request, about.traceparent), nature, options, target),
     );
   }
 
-  private async make<M extends keyof UnaryCalls>(
+  async #make<M extends keyof UnaryCalls>(
     method: M,
     request: UnaryCalls[M][0],
     nature: CallNature,
@@ -124,28 +124,28 @@ export class Caller {
   ): Promise<Answered<UnaryCalls[M][1]>> {
     const hedgeAfterMs = hedgeTimeOf(options);
     const scope = this.openScope(options);
-    const isOnce = this.sessions !== undefined && "writeId" in request;
+    const isOnce = this.#sessions !== undefined && "writeId" in request;
     const destination = { target, key: leaderKeyOf(method, request) };
     const safely = isOnce ? RECOGNISED_WRITE : nature;
     const attempts = new Attempts(this.context, scope, safely, destination);
     let hasSlot = false;
     try {
       if (scope.end !== undefined) throw attempts.ended("queued");
-      if (!this.limiter.tryAcquire()) await this.queue(scope, attempts);
+      if (!this.#limiter.tryAcquire()) await this.#queue(scope, attempts);
       hasSlot = true;
       // The deadline's timer may be due and not have fired. What is sent now could only end as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
       const sending = { scope, attempts };
       if (hedgeAfterMs !== undefined) {
-        return await this.sendHedged(method, request, sending, hedgeAfterMs);
+        return await this.#sendHedged(method, request, sending, hedgeAfterMs);
       }
-      if (!isOnce) return await this.send(method, request, sending);
-      return await this.sendOnce(method, request, sending);
+      if (!isOnce) return await this.#send(method, request, sending);
+      return await this.#sendOnce(method, request, sending);
     } catch (error) {
       if (scope.end?.kind === "answered") return scope.end.cause as Answered<UnaryCalls[M][1]>;
       throw error;
     } finally {
-      if (hasSlot) this.limiter.release();
+      if (hasSlot) this.#limiter.release();
       scope.finish();
     }
   }
@@ -155,36 +155,36 @@ export class Caller {
    * @throws TypeError, RangeError for wrong options; ClientError `CLIENT_CLOSED`
    */
   openScope(options: CallOptions | undefined): CallScope {
-    if (this.closing !== undefined && options !== LAST_CALL) throw closedError();
+    if (this.#closing !== undefined && options !== LAST_CALL) throw closedError();
     const timeoutMs = checkTimeoutMs(options?.timeoutMs ?? this.options.timeoutMs, "timeoutMs");
     const signal = options?.signal;
     if (signal !== undefined && !isAbortSignal(signal)) {
       throw new TypeError("signal must be an AbortSignal");
     }
-    return new CallScope(this.context.clock, timeoutMs, signal, this.scopes);
+    return new CallScope(this.context.clock, timeoutMs, signal, this.#scopes);
   }
 
   /** Ends everything under way, and what is held and the sessions where that is quickly done. Idempotent; never rejects. */
   close(): Promise<void> {
-    this.closing ??= this.end();
-    return this.closing;
+    this.#closing ??= this.#end();
+    return this.#closing;
   }
 
-  private async end(): Promise<void> {
-    for (const scope of this.scopes) scope.close();
+  async #end(): Promise<void> {
+    for (const scope of this.#scopes) scope.close();
     const { pool, routes } = this.context;
     await Promise.all([...this.holdings].map((holding) => holding.giveBack(LAST_CALL)));
-    const sessions = this.sessions?.end() ?? [];
+    const sessions = this.#sessions?.end() ?? [];
     // Those that nobody ends the cluster forgets by itself, in time.
     if (pool.current() !== undefined && sessions.length > 0) {
-      await Promise.all(sessions.map((sessionId) => this.closeSession(sessionId)));
+      await Promise.all(sessions.map((sessionId) => this.#closeSession(sessionId)));
     }
     routes.close();
     pool.close();
   }
 
   /** As {@link Caller.send}, of a read, and of a second node as well when the first takes long. */
-  private async sendHedged<M extends keyof UnaryCalls>(
+  async #sendHedged<M extends keyof UnaryCalls>(
     method: M,
     request: UnaryCalls[M][0],
     { scope, attempts }: Sending,
@@ -197,13 +197,13 @@ export class Caller {
       // It is one call more, as a retry is.
       if (target === undefined || scope.remainingMs() < 1 || !budget.take()) return undefined;
       const leftMs = Math.max(1, Math.floor(scope.remainingMs()));
-      const otherScope = new CallScope(clock, leftMs, scope.signal, this.scopes);
+      const otherScope = new CallScope(clock, leftMs, scope.signal, this.#scopes);
       other = otherScope;
       const others = new Attempts(this.context, otherScope, READ, { target });
-      return this.send(method, request, { scope: otherScope, attempts: others });
+      return this.#send(method, request, { scope: otherScope, attempts: others });
     };
     try {
-      const first = this.send(method, request, { scope, attempts });
+      const first = this.#send(method, request, { scope, attempts });
       return await hedge(first, { clock, afterMs, second });
     } finally {
       // Whichever is still under way is asked for nothing; the other one ends with this one.
@@ -213,13 +213,13 @@ export class Caller {
   }
 
   /** Sends until it is answered, or must not or cannot be sent again. */
-  private async send<M extends keyof UnaryCalls>(
+  async #send<M extends keyof UnaryCalls>(
     method: M,
     request: UnaryCalls[M][0],
     sending: Sending,
   ): Promise<Answered<UnaryCalls[M][1]>> {
     const { scope, attempts } = sending;
-    if (attempts.mayOverlap) scope.onLook = () => void this.askElsewhere(method, request, sending);
+    if (attempts.mayOverlap) scope.onLook = () => void this.#askElsewhere(method, request, sending);
     try {
       for (;;) {
         const routing = attempts.route();
@@ -243,7 +243,7 @@ export class Caller {
   }
 
   /** Makes a call once more, beside the try that is under way, when its server is silent. The first answer counts. */
-  private async askElsewhere<M extends keyof UnaryCalls>(
+  async #askElsewhere<M extends keyof UnaryCalls>(
     method: M,
     request: UnaryCalls[M][0],
     { scope, attempts }: Sending,
@@ -252,7 +252,7 @@ export class Caller {
     const companion = scope.openCompanion();
     try {
       const sending = { scope: companion, attempts: attempts.beside(companion) };
-      scope.answer(await this.send(method, request, sending));
+      scope.answer(await this.#send(method, request, sending));
     } catch {
       // What becomes of the call is for its own tries to say.
     } finally {
@@ -261,15 +261,15 @@ export class Caller {
   }
 
   /** As {@link Caller.send}, for a write with an id: one whose outcome is not known can be sent again. */
-  private async sendOnce<M extends keyof UnaryCalls>(
+  async #sendOnce<M extends keyof UnaryCalls>(
     method: M,
     request: UnaryCalls[M][0],
     sending: Sending,
   ): Promise<Answered<UnaryCalls[M][1]>> {
     for (let renewals = 0; ; renewals += 1) {
-      const ticket = this.sessions?.tryTake() ?? (await this.takeTicket(sending));
+      const ticket = this.#sessions?.tryTake() ?? (await this.#takeTicket(sending));
       try {
-        return await this.send(method, { ...request, writeId: ticket.writeId }, sending);
+        return await this.#send(method, { ...request, writeId: ticket.writeId }, sending);
       } catch (error) {
         if (!isClientError(error) || error.reason !== "SESSION_EXPIRED") throw error;
         // The cluster has forgotten it; what it did not do may be asked again under another name.
@@ -282,10 +282,10 @@ export class Caller {
     }
   }
 
-  private async takeTicket({ scope, attempts }: Sending): Promise<WriteTicket> {
-    if (this.sessions === undefined) throw new Error("assertion: there are sessions");
+  async #takeTicket({ scope, attempts }: Sending): Promise<WriteTicket> {
+    if (this.#sessions === undefined) throw new Error("assertion: there are sessions");
     try {
-      return await this.sessions.take(scope);
+      return await this.#sessions.take(scope);
     } catch (error) {
       if (isClientError(error)) throw withoutSession(error);
       throw scope.end === undefined ? error : attempts.ended("opening");
@@ -293,12 +293,12 @@ export class Caller {
   }
 
   /** @param write the scope of the write that it is for */
-  private async openSession(write: CallScope): Promise<Uint8Array> {
+  async #openSession(write: CallScope): Promise<Uint8Array> {
     const scope = write.inner();
     const attempts = new Attempts(this.context, scope, RECOGNISED_WRITE);
     const request = { idleTimeoutMs: SESSION_IDLE_MS };
     try {
-      return (await this.send("openSession", request, { scope, attempts })).answer.sessionId;
+      return (await this.#send("openSession", request, { scope, attempts })).answer.sessionId;
     } catch (error) {
       write.ranOut ||= scope.ranOut;
       throw error;
@@ -308,11 +308,11 @@ export class Caller {
   }
 
   /** Takes no slot: nobody waits for it. */
-  private async closeSession(sessionId: Uint8Array): Promise<void> {
-    const scope = new CallScope(this.context.clock, CLOSE_MS, undefined, this.scopes);
+  async #closeSession(sessionId: Uint8Array): Promise<void> {
+    const scope = new CallScope(this.context.clock, CLOSE_MS, undefined, this.#scopes);
     const attempts = new Attempts(this.context, scope, REPEATABLE_WRITE);
     try {
-      await this.send("closeSession", { sessionId }, { scope, attempts });
+      await this.#send("closeSession", { sessionId }, { scope, attempts });
     } catch {
       // See end().
     } finally {
@@ -320,8 +320,8 @@ export class Caller {
     }
   }
 
-  private async queue(scope: CallScope, attempts: Attempts): Promise<void> {
-    if (!this.limiter.hasRoom()) {
+  async #queue(scope: CallScope, attempts: Attempts): Promise<void> {
+    if (!this.#limiter.hasRoom()) {
       const { maxQueuedCalls } = this.options;
       throw new ClientError({
         code: "CLIENT_OVERLOADED",
@@ -330,7 +330,7 @@ export class Caller {
       });
     }
     try {
-      await this.limiter.wait(scope.signal);
+      await this.#limiter.wait(scope.signal);
     } catch {
       throw attempts.ended("queued");
     }

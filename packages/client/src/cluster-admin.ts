@@ -38,29 +38,33 @@ export interface CreateKeyspaceOptions extends CallOptions {
 }
 
 export class CallingAdmin implements ClusterAdmin {
-  constructor(private readonly caller: Caller) {}
+  readonly #caller: Caller;
+
+  constructor(caller: Caller) {
+    this.#caller = caller;
+  }
 
   async leave(nodeId: string, options?: CallOptions): Promise<{ readonly replicas: number }> {
     const request = { nodeId: checkNodeId(nodeId), cancel: false };
-    const { answer } = await this.caller.call("leave", request, REPEATABLE_WRITE, options);
+    const { answer } = await this.#caller.call("leave", request, REPEATABLE_WRITE, options);
     return { replicas: answer.replicas };
   }
 
   async stay(nodeId: string, options?: CallOptions): Promise<void> {
     const request = { nodeId: checkNodeId(nodeId), cancel: true };
-    await this.caller.call("leave", request, REPEATABLE_WRITE, options);
+    await this.#caller.call("leave", request, REPEATABLE_WRITE, options);
   }
 
   async pauseBalancer(options?: CallOptions): Promise<void> {
-    await this.caller.call("setBalancer", { paused: true }, REPEATABLE_WRITE, options);
+    await this.#caller.call("setBalancer", { paused: true }, REPEATABLE_WRITE, options);
   }
 
   async resumeBalancer(options?: CallOptions): Promise<void> {
-    await this.caller.call("setBalancer", { paused: false }, REPEATABLE_WRITE, options);
+    await this.#caller.call("setBalancer", { paused: false }, REPEATABLE_WRITE, options);
   }
 
   async listKeyspaces(options?: CallOptions): Promise<readonly KeyspaceInfo[]> {
-    const { answer } = await this.caller.call("listKeyspaces", {}, READ, options);
+    const { answer } = await this.#caller.call("listKeyspaces", {}, READ, options);
     return answer.keyspaces.map(({ name, defaultTtlMs }) => ({
       name,
       defaultTtlMs: defaultTtlMs === 0 ? undefined : defaultTtlMs,
@@ -69,11 +73,11 @@ export class CallingAdmin implements ClusterAdmin {
 
   async createKeyspace(name: string, options?: CreateKeyspaceOptions): Promise<void> {
     const keyspace = { name, defaultTtlMs: ttlOf(options?.defaultTtlMs) };
-    await this.caller.call("createKeyspace", { keyspace }, WRITE, options);
+    await this.#caller.call("createKeyspace", { keyspace }, WRITE, options);
   }
 
   async dropKeyspace(name: string, options?: CallOptions): Promise<void> {
-    await this.caller.call("dropKeyspace", { name }, WRITE, options);
+    await this.#caller.call("dropKeyspace", { name }, WRITE, options);
   }
 
   async transferLeader(shard: number, nodeId: string, options?: CallOptions): Promise<void> {
@@ -81,7 +85,7 @@ export class CallingAdmin implements ClusterAdmin {
       throw new RangeError(`a shard has a number of 0 or more, not ${shard}`);
     }
     const request = { shard, nodeId: checkNodeId(nodeId) };
-    await this.caller.call("transferLeader", request, REPEATABLE_WRITE, options);
+    await this.#caller.call("transferLeader", request, REPEATABLE_WRITE, options);
   }
 }
 

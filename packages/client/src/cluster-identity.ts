@@ -38,53 +38,58 @@ const UNTOLD: ReadonlySet<number> = new Set([7, 12, 16]);
 const WITHOUT_WAITING = { knownEpoch: 0, waitMs: 0 };
 
 export class ClusterIdentity {
-  private id = "";
+  readonly #endpoints: readonly Endpoint[];
+  readonly #ports: { readonly clock: Clock; readonly transport: Transport };
+  #id = "";
 
   /** @param endpoints those that were given */
   constructor(
-    private readonly endpoints: readonly Endpoint[],
-    private readonly ports: { readonly clock: Clock; readonly transport: Transport },
-  ) {}
+    endpoints: readonly Endpoint[],
+    ports: { readonly clock: Clock; readonly transport: Transport },
+  ) {
+    this.#endpoints = endpoints;
+    this.#ports = ports;
+  }
 
   /** Whether the client has met a cluster. */
   get isKnown(): boolean {
-    return this.id !== "";
+    return this.#id !== "";
   }
 
   /** Rejects a connection to a node of another cluster, with {@link WrongCluster}. */
   async check(address: string, connection: Connection, signal: AbortSignal): Promise<void> {
-    if (this.id === "" && this.endpoints.length === 1) return;
+    if (this.#id === "" && this.#endpoints.length === 1) return;
     const map = await askForMap(connection, signal);
     if (map === undefined) return;
-    if (this.id === "") await this.compareEndpoints(address, map, signal);
+    if (this.#id === "") await this.#compareEndpoints(address, map, signal);
     this.accept(address, map.clusterId);
   }
 
   /** A node at `address` says what it belongs to. @throws WrongCluster */
   accept(address: string, clusterId: string): void {
-    if (this.id === "") this.id = clusterId;
-    if (this.id === clusterId) return;
+    if (this.#id === "") this.#id = clusterId;
+    if (this.#id === clusterId) return;
     throw new WrongCluster(
-      this.id,
+      this.#id,
       clusterId,
-      `${address} belongs to cluster ${clusterId}, and this client to ${this.id}: if the cluster was made anew on purpose, ` +
+      `${address} belongs to cluster ${clusterId}, and this client to ${this.#id}: if the cluster was made anew on purpose, ` +
         "make a new client or start the program again; else an address is wrong, or a node has lost its data",
     );
   }
 
   /** A list of endpoints of two clusters would lead to one or the other by chance. */
-  private async compareEndpoints(
+  async #compareEndpoints(
     address: string,
     { clusterId, nodes }: GetClusterMapResponse,
     signal: AbortSignal,
   ): Promise<void> {
     const known = new Set([address, ...nodes.map(({ grpcAddr }) => grpcAddr)]);
-    const others = this.endpoints.filter((endpoint) => !known.has(endpoint.address));
+    const others = this.#endpoints.filter((endpoint) => !known.has(endpoint.address));
     if (others.length === 0) return;
     const stop = new AbortController();
-    const cancel = this.ports.clock.schedule(MEET_MS, () => stop.abort());
+    const cancel = this.#ports.clock.schedule(MEET_MS, () => stop.abort());
     const found = await Promise.all(
-      others.map((other) => this.clusterAt(other, AbortSignal.any([signal, stop.signal]))),
+      others.map((other) => this.#clusterAt(other, AbortSignal.any([signal, stop.signal]))),
     );
     cancel();
     for (const [at, other] of others.entries()) {
@@ -100,9 +105,9 @@ export class ClusterIdentity {
   }
 
   /** @returns undefined when nobody says it in time */
-  private async clusterAt(endpoint: Endpoint, signal: AbortSignal): Promise<string | undefined> {
+  async #clusterAt(endpoint: Endpoint, signal: AbortSignal): Promise<string | undefined> {
     try {
-      const connection = await this.ports.transport.connect(endpoint, signal, nothing);
+      const connection = await this.#ports.transport.connect(endpoint, signal, nothing);
       try {
         return (await askForMap(connection, signal))?.clusterId;
       } finally {

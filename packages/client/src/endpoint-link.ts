@@ -25,20 +25,22 @@ export interface LinkOptions {
 
 /** At most one connection and one attempt at a time. */
 export class EndpointLink {
-  private connection: Connection | undefined;
-  private hasConnected = false;
-  private attempt: Promise<Connection> | undefined;
-  private readonly closing = new AbortController();
+  readonly #ports: ClientPorts;
+  readonly #options: LinkOptions;
+  #connection: Connection | undefined;
+  #hasConnected = false;
+  #attempt: Promise<Connection> | undefined;
+  readonly #closing = new AbortController();
   // Failures since a call last succeeded on it.
-  private failures = 0;
+  #failures = 0;
   /** Monotonic milliseconds before which this endpoint is to be left alone. */
   retryAtMs = Number.NEGATIVE_INFINITY;
   /** When a server was last heard to answer on this link, in monotonic milliseconds. */
   heardAtMs = Number.NEGATIVE_INFINITY;
   /** Since when something was asked and nothing heard; undefined when that is not so. */
-  private waitingSinceMs: number | undefined;
+  #waitingSinceMs: number | undefined;
   /** When a call may find out whether the server still is silent. */
-  private probeAtMs = Number.NEGATIVE_INFINITY;
+  #probeAtMs = Number.NEGATIVE_INFINITY;
   /** What answered when it was tried last is of another cluster. */
   wrongCluster: WrongCluster | undefined;
   /** Why it failed last, for messages. */
@@ -46,69 +48,72 @@ export class EndpointLink {
 
   constructor(
     readonly endpoint: Endpoint,
-    private readonly ports: ClientPorts,
-    private readonly options: LinkOptions,
-  ) {}
+    ports: ClientPorts,
+    options: LinkOptions,
+  ) {
+    this.#ports = ports;
+    this.#options = options;
+  }
 
   /** The connection when there is one that takes calls. */
   up(): Connection | undefined {
-    if (this.connection === undefined) return undefined;
-    if (!this.connection.isUp()) {
-      this.drop();
+    if (this.#connection === undefined) return undefined;
+    if (!this.#connection.isUp()) {
+      this.#drop();
       return undefined;
     }
-    if (this.connection.isWorn?.() === true) this.renew();
-    return this.connection;
+    if (this.#connection.isWorn?.() === true) this.#renew();
+    return this.#connection;
   }
 
   /** Connects, or joins an attempt under way. Rejects when it cannot be had in time. */
   connect(): Promise<Connection> {
     const connection = this.up();
     if (connection !== undefined) return Promise.resolve(connection);
-    return this.begin();
+    return this.#begin();
   }
 
-  private begin(): Promise<Connection> {
-    this.attempt ??= this.open().finally(() => {
-      this.attempt = undefined;
+  #begin(): Promise<Connection> {
+    this.#attempt ??= this.#open().finally(() => {
+      this.#attempt = undefined;
     });
-    return this.attempt;
+    return this.#attempt;
   }
 
   /** Connects, unless that is under way or was in vain a moment ago. Nobody waits for it. */
   connectMeanwhile(): void {
-    if (this.connection === undefined) this.renew();
+    if (this.#connection === undefined) this.#renew();
   }
 
   /** Makes a new connection, which takes the place of the one that there is. */
-  private renew(): void {
-    if (this.attempt !== undefined || this.ports.clock.monotonicMs() < this.retryAtMs) return;
-    this.begin().catch(() => {
+  #renew(): void {
+    if (this.#attempt !== undefined || this.#ports.clock.monotonicMs() < this.retryAtMs) return;
+    this.#begin().catch(() => {
       // The next call that would go there tries again in time.
     });
   }
 
   /** A call is sent on it. */
   asked(nowMs: number): void {
-    this.waitingSinceMs ??= nowMs;
+    this.#waitingSinceMs ??= nowMs;
   }
 
   /** Whether a call is better sent elsewhere. One now and then is not, to find out: to be asked once for each call. */
   isSilent(): boolean {
-    if (this.waitingSinceMs === undefined) return false;
-    const nowMs = this.ports.clock.monotonicMs();
-    if (nowMs - this.waitingSinceMs < SILENT_MS) return false;
-    if (nowMs < this.probeAtMs) return true;
-    const isFirst = this.probeAtMs < this.waitingSinceMs;
-    this.probeAtMs = nowMs + SILENT_MS;
+    if (this.#waitingSinceMs === undefined) return false;
+    const nowMs = this.#ports.clock.monotonicMs();
+    if (nowMs - this.#waitingSinceMs < SILENT_MS) return false;
+    if (nowMs < this.#probeAtMs) return true;
+    const isFirst = this.#probeAtMs < this.#waitingSinceMs;
+    this.#probeAtMs = nowMs + SILENT_MS;
     return isFirst;
   }
 
   /** A server answered: it works. */
   heard(): void {
-    this.failures = 0;
-    this.waitingSinceMs = undefined;
-    this.heardAtMs = this.ports.clock.monotonicMs();
+    this.#failures = 0;
+    this.#waitingSinceMs = undefined;
+    this.heardAtMs = this.#ports.clock.monotonicMs();
   }
 
   /**
@@ -116,46 +121,46 @@ export class EndpointLink {
    * thousand calls may fail with one connection; only the first to say so counts.
    */
   broke(connection: Connection, problem: string): void {
-    if (connection !== this.connection) {
+    if (connection !== this.#connection) {
       connection.close();
       return;
     }
-    this.delay(problem);
-    this.drop();
-    this.log("warn", "connection-lost", `the connection is lost: ${problem}`);
+    this.#delay(problem);
+    this.#drop();
+    this.#log("warn", "connection-lost", `the connection is lost: ${problem}`);
   }
 
-  private log(level: LogEntry["level"], event: LogEntry["event"], message: string): void {
-    this.options.logger({ level, event, message, endpoint: this.endpoint.address });
+  #log(level: LogEntry["level"], event: LogEntry["event"], message: string): void {
+    this.#options.logger({ level, event, message, endpoint: this.endpoint.address });
   }
 
   /** Leaves the endpoint alone for a while. */
-  private delay(problem: string): void {
+  #delay(problem: string): void {
     this.lastProblem = problem;
-    this.failures += 1;
-    const isStrange = this.options.isLearned === true && !this.hasConnected;
+    this.#failures += 1;
+    const isStrange = this.#options.isLearned === true && !this.#hasConnected;
     const bounds = isStrange ? FIRST_CONNECT : RECONNECT;
     this.retryAtMs =
-      this.ports.clock.monotonicMs() + equalJitterMs(this.ports.random, this.failures, bounds);
+      this.#ports.clock.monotonicMs() + equalJitterMs(this.#ports.random, this.#failures, bounds);
   }
 
   /** Gives up what is open and under way, for good. */
   close(): void {
-    this.closing.abort(new Error("the client is closed"));
-    this.drop();
+    this.#closing.abort(new Error("the client is closed"));
+    this.#drop();
   }
 
-  private drop(): void {
-    this.waitingSinceMs = undefined;
-    this.connection?.close();
-    this.connection = undefined;
+  #drop(): void {
+    this.#waitingSinceMs = undefined;
+    this.#connection?.close();
+    this.#connection = undefined;
   }
 
   /** Closes a connection that is of no use. */
-  private async accept(connection: Connection, signal: AbortSignal): Promise<void> {
+  async #accept(connection: Connection, signal: AbortSignal): Promise<void> {
     try {
       signal.throwIfAborted();
-      await this.options.check(this.endpoint.address, connection, signal);
+      await this.#options.check(this.endpoint.address, connection, signal);
       signal.throwIfAborted();
     } catch (error) {
       connection.close();
@@ -163,37 +168,37 @@ export class EndpointLink {
     }
   }
 
-  private async open(): Promise<Connection> {
+  async #open(): Promise<Connection> {
     const stop = new AbortController();
-    const onClosing = (): void => stop.abort(this.closing.signal.reason);
-    const { connectTimeoutMs, onLeader } = this.options;
-    const cancelTimer = this.ports.clock.schedule(connectTimeoutMs, () => {
+    const onClosing = (): void => stop.abort(this.#closing.signal.reason);
+    const { connectTimeoutMs, onLeader } = this.#options;
+    const cancelTimer = this.#ports.clock.schedule(connectTimeoutMs, () => {
       stop.abort(new Error(`no answer within ${connectTimeoutMs} ms`));
     });
-    this.closing.signal.addEventListener("abort", onClosing, { once: true });
+    this.#closing.signal.addEventListener("abort", onClosing, { once: true });
     try {
-      this.closing.signal.throwIfAborted();
-      const connection = await this.ports.transport.connect(this.endpoint, stop.signal, onLeader);
-      await this.accept(connection, stop.signal);
-      this.connection?.close();
-      this.connection = connection;
+      this.#closing.signal.throwIfAborted();
+      const connection = await this.#ports.transport.connect(this.endpoint, stop.signal, onLeader);
+      await this.#accept(connection, stop.signal);
+      this.#connection?.close();
+      this.#connection = connection;
       this.wrongCluster = undefined;
-      this.hasConnected = true;
-      this.log("debug", "connected", "connected");
+      this.#hasConnected = true;
+      this.#log("debug", "connected", "connected");
       return connection;
     } catch (error) {
       this.wrongCluster = error instanceof WrongCluster ? error : undefined;
-      const { connection } = this;
-      this.delay(reasonOf(error));
+      const connection = this.#connection;
+      this.#delay(reasonOf(error));
       // One that is worn goes on until it takes no more.
-      if (connection?.isUp() !== true) this.drop();
-      if (!this.closing.signal.aborted) {
-        this.log("warn", "connect-failed", `cannot connect: ${this.lastProblem}`);
+      if (connection?.isUp() !== true) this.#drop();
+      if (!this.#closing.signal.aborted) {
+        this.#log("warn", "connect-failed", `cannot connect: ${this.lastProblem}`);
       }
       throw error;
     } finally {
       cancelTimer();
-      this.closing.signal.removeEventListener("abort", onClosing);
+      this.#closing.signal.removeEventListener("abort", onClosing);
     }
   }
 }

@@ -37,52 +37,52 @@ export class ConnectFailure extends Error {
 }
 
 export class EndpointPool {
+  readonly #ports: ClientPorts;
+  readonly #linkOptions: LinkOptions;
   /** Those that were given, then those that were learned. */
-  private links: readonly EndpointLink[];
-  private readonly given: number;
-  private preferred: number;
-  private round: Promise<Route> | undefined;
-  private readonly closing = new AbortController();
+  #links: readonly EndpointLink[];
+  readonly #given: number;
+  #preferred: number;
+  #round: Promise<Route> | undefined;
+  readonly #closing = new AbortController();
 
   /** @param endpoints at least one, no two with the same address */
-  constructor(
-    endpoints: readonly Endpoint[],
-    private readonly ports: ClientPorts,
-    private readonly linkOptions: LinkOptions,
-  ) {
-    this.given = endpoints.length;
-    this.links = endpoints.map((endpoint) => this.linkTo(endpoint));
+  constructor(endpoints: readonly Endpoint[], ports: ClientPorts, linkOptions: LinkOptions) {
+    this.#ports = ports;
+    this.#linkOptions = linkOptions;
+    this.#given = endpoints.length;
+    this.#links = endpoints.map((endpoint) => this.#linkTo(endpoint));
     // Clients with the same list begin at different nodes.
-    this.preferred = ports.random.nextInt(endpoints.length);
+    this.#preferred = ports.random.nextInt(endpoints.length);
   }
 
   get size(): number {
-    return this.links.length;
+    return this.#links.length;
   }
 
   get isClosed(): boolean {
-    return this.closing.signal.aborted;
+    return this.#closing.signal.aborted;
   }
 
   /** Why there is no connection, as far as is known; undefined when there is one. */
   problem(): string | undefined {
-    const isUp = this.links.some((link) => link.up() !== undefined);
-    return isUp ? undefined : this.describe(this.links).message;
+    const isUp = this.#links.some((link) => link.up() !== undefined);
+    return isUp ? undefined : this.#describe(this.#links).message;
   }
 
   /** Where a call can be sent at this moment, if anywhere. One that is silent, as those `besides` are, only when all are. */
   current(besides: readonly string[] = []): Route | undefined {
     let silent: Route | undefined;
-    for (let step = 0; step < this.links.length; step++) {
-      const index = (this.preferred + step) % this.links.length;
-      const link = this.links[index];
+    for (let step = 0; step < this.#links.length; step++) {
+      const index = (this.#preferred + step) % this.#links.length;
+      const link = this.#links[index];
       const connection = link?.up();
       if (link === undefined || connection === undefined) continue;
       if (besides.includes(link.endpoint.address) || link.isSilent()) {
         silent ??= { link, connection };
         continue;
       }
-      this.preferred = index;
+      this.#preferred = index;
       return { link, connection };
     }
     return silent;
@@ -92,12 +92,12 @@ export class EndpointPool {
   besides(address: string | undefined): string | undefined {
     const isFit = (link: EndpointLink): boolean =>
       link.endpoint.address !== address && link.up() !== undefined && !link.isSilent();
-    return this.links.find(isFit)?.endpoint.address;
+    return this.#links.find(isFit)?.endpoint.address;
   }
 
   /** The endpoint with this address where it can take a call at this moment; connects to it meanwhile where not. */
   routeIfUp(address: string): Route | undefined {
-    const link = this.find(address);
+    const link = this.#find(address);
     if (link === undefined) return undefined;
     const connection = link.up();
     if (connection !== undefined) return link.isSilent() ? undefined : { link, connection };
@@ -107,81 +107,81 @@ export class EndpointPool {
 
   /** Whether only nodes of other clusters answer, wherever this one may be. */
   get isElsewhere(): boolean {
-    return this.links.every(({ wrongCluster }) => wrongCluster !== undefined);
+    return this.#links.every(({ wrongCluster }) => wrongCluster !== undefined);
   }
 
   /** These are the nodes of the cluster: endpoints beside those that were given. Those of before that are not, go. */
   learn(endpoints: readonly Endpoint[]): void {
-    if (this.closing.signal.aborted) return;
-    const preferred = this.links[this.preferred];
-    const given = this.links.slice(0, this.given);
+    if (this.#closing.signal.aborted) return;
+    const preferred = this.#links[this.#preferred];
+    const given = this.#links.slice(0, this.#given);
     const isGiven = new Set(given.map(({ endpoint }) => endpoint.address));
     const learned = endpoints
       .filter(({ address }) => !isGiven.has(address))
-      .map((endpoint) => this.find(endpoint.address) ?? this.linkTo(endpoint, true));
+      .map((endpoint) => this.#find(endpoint.address) ?? this.#linkTo(endpoint, true));
     const links = new Set([...given, ...learned]);
-    for (const link of this.links) if (!links.has(link)) link.close();
-    this.links = [...links];
-    this.preferred = Math.max(0, preferred === undefined ? 0 : this.links.indexOf(preferred));
+    for (const link of this.#links) if (!links.has(link)) link.close();
+    this.#links = [...links];
+    this.#preferred = Math.max(0, preferred === undefined ? 0 : this.#links.indexOf(preferred));
   }
 
   /** Connects to an endpoint. Rejects with {@link ConnectFailure} when the round found none. */
   connect(): Promise<Route> {
-    this.round ??= this.runRound().finally(() => {
-      this.round = undefined;
+    this.#round ??= this.#runRound().finally(() => {
+      this.#round = undefined;
     });
-    return this.round;
+    return this.#round;
   }
 
   /** Connects to the endpoint with this address; `undefined` when it is not one of the pool's. */
   routeTo(address: string): Promise<Route> | undefined {
-    const link = this.find(address);
+    const link = this.#find(address);
     if (link === undefined) return undefined;
     const connection = link.up();
     if (connection !== undefined) return Promise.resolve({ link, connection });
-    return this.tryOne(link);
+    return this.#tryOne(link);
   }
 
   /** Prefers another endpoint from now on, without holding anything against this one. */
   turnFrom(link: EndpointLink): void {
-    if (this.links[this.preferred] === link) this.preferred = (this.preferred + 1) % this.size;
+    if (this.#links[this.#preferred] === link) this.#preferred = (this.#preferred + 1) % this.size;
   }
 
   close(): void {
-    this.closing.abort();
-    for (const link of this.links) link.close();
+    this.#closing.abort();
+    for (const link of this.#links) link.close();
   }
 
-  private find(address: string): EndpointLink | undefined {
-    return this.links.find((each) => each.endpoint.address === address);
+  #find(address: string): EndpointLink | undefined {
+    return this.#links.find((each) => each.endpoint.address === address);
   }
 
-  private linkTo(endpoint: Endpoint, isLearned = false): EndpointLink {
-    return new EndpointLink(endpoint, this.ports, { ...this.linkOptions, isLearned });
+  #linkTo(endpoint: Endpoint, isLearned = false): EndpointLink {
+    return new EndpointLink(endpoint, this.#ports, { ...this.#linkOptions, isLearned });
   }
 
-  private async runRound(): Promise<Route> {
-    const due = await this.dueLinks();
-    const route = await this.race(due);
+  async #runRound(): Promise<Route> {
+    const due = await this.#dueLinks();
+    const route = await this.#race(due);
     // It may have been learned meanwhile that the node is no more.
-    this.preferred = Math.max(0, this.links.indexOf(route.link));
+    this.#preferred = Math.max(0, this.#links.indexOf(route.link));
     return route;
   }
 
   /** Links that may be tried, the preferred one first; waits until there is one. */
-  private async dueLinks(): Promise<readonly EndpointLink[]> {
-    const { clock } = this.ports;
-    const earliest = Math.min(...this.links.map((link) => link.retryAtMs));
+  async #dueLinks(): Promise<readonly EndpointLink[]> {
+    const { clock } = this.#ports;
+    const earliest = Math.min(...this.#links.map((link) => link.retryAtMs));
     const waitMs = earliest - clock.monotonicMs();
-    if (waitMs > 0) await this.sleep(waitMs);
+    if (waitMs > 0) await this.#sleep(waitMs);
     const now = clock.monotonicMs();
-    const order = [...this.links.slice(this.preferred), ...this.links.slice(0, this.preferred)];
+    const order = [...this.#links.slice(this.#preferred), ...this.#links.slice(0, this.#preferred)];
     const due = order.filter((link) => link.retryAtMs <= now);
     // A timer may fire a moment early; whoever was next is then due enough.
     return due.length > 0 ? due : order.filter((link) => link.retryAtMs === earliest);
   }
 
-  private race(links: readonly EndpointLink[]): Promise<Route> {
+  #race(links: readonly EndpointLink[]): Promise<Route> {
     return new Promise((resolve, reject) => {
       let begun = 0;
       let running = 0;
@@ -189,7 +189,7 @@ export class EndpointPool {
       const lost = (): void => {
         running -= 1;
         if (begun < links.length) beginNext();
-        else if (running === 0) reject(this.describe(links));
+        else if (running === 0) reject(this.#describe(links));
       };
       const won = (route: Route): void => {
         cancelTimer?.();
@@ -202,28 +202,28 @@ export class EndpointPool {
         if (link === undefined) return;
         begun += 1;
         running += 1;
-        this.tryOne(link).then(won, lost);
-        if (begun < links.length) cancelTimer = this.ports.clock.schedule(STAGGER_MS, beginNext);
+        this.#tryOne(link).then(won, lost);
+        if (begun < links.length) cancelTimer = this.#ports.clock.schedule(STAGGER_MS, beginNext);
       };
       beginNext();
     });
   }
 
-  private async tryOne(link: EndpointLink): Promise<Route> {
+  async #tryOne(link: EndpointLink): Promise<Route> {
     try {
       return { link, connection: await link.connect() };
     } catch (cause) {
-      throw this.describe([link], cause);
+      throw this.#describe([link], cause);
     }
   }
 
-  private describe(links: readonly EndpointLink[], cause?: unknown): ConnectFailure {
+  #describe(links: readonly EndpointLink[], cause?: unknown): ConnectFailure {
     const named = links
       .slice(0, NAMED_IN_MESSAGES)
       .map((link) => `${link.endpoint.address} (${link.lastProblem})`);
     if (links.length > named.length) named.push(`${links.length - named.length} more`);
     // From here an address that was learned may be that of another cluster, which says nothing.
-    const given = this.links.slice(0, this.given).filter((link) => links.includes(link));
+    const given = this.#links.slice(0, this.#given).filter((link) => links.includes(link));
     const wrongCluster = given.find((link) => link.wrongCluster !== undefined)?.wrongCluster;
     return new ConnectFailure(`cannot connect to ${named.join(", ")}`, {
       ...(cause !== undefined && { cause }),
@@ -231,14 +231,14 @@ export class EndpointPool {
     });
   }
 
-  private sleep(delayMs: number): Promise<void> {
+  #sleep(delayMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
-      const { signal } = this.closing;
+      const { signal } = this.#closing;
       const stop = (): void => {
         cancel();
         reject(new ConnectFailure("the client is closed"));
       };
-      const cancel = this.ports.clock.schedule(delayMs, () => {
+      const cancel = this.#ports.clock.schedule(delayMs, () => {
         signal.removeEventListener("abort", stop);
         resolve();
       });

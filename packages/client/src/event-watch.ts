@@ -37,29 +37,30 @@ const LONGEST_PROGRESS_MS = 3_600_000;
 const DEFAULT_GIVE_UP_MS = 60_000;
 
 export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
-  private readonly end = new AbortController();
-  private taken: HistoryPlaces | undefined;
-  private readonly events: AsyncGenerator<Event<V, K>, void>;
+  readonly #deps: EventWatchDeps<V, K>;
+  readonly #options: WatchOptions;
+  readonly #end = new AbortController();
+  #taken: HistoryPlaces | undefined;
+  readonly #events: AsyncGenerator<Event<V, K>, void>;
 
-  constructor(
-    private readonly deps: EventWatchDeps<V, K>,
-    private readonly options: WatchOptions,
-  ) {
-    this.events = this.run();
+  constructor(deps: EventWatchDeps<V, K>, options: WatchOptions) {
+    this.#deps = deps;
+    this.#options = options;
+    this.#events = this.#run();
   }
 
   get position(): WatchPosition {
-    return this.taken?.position ?? this.options.from ?? [];
+    return this.#taken?.position ?? this.#options.from ?? [];
   }
 
   next(): Promise<IteratorResult<Event<V, K>, void>> {
-    return this.events.next();
+    return this.#events.next();
   }
 
   /** Also ends a `next()` that waits. */
   return(): Promise<IteratorResult<Event<V, K>, void>> {
-    this.end.abort();
-    return this.events.return();
+    this.#end.abort();
+    return this.#events.return();
   }
 
   [Symbol.asyncIterator](): this {
@@ -70,13 +71,13 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
     await this.return();
   }
 
-  private async *run(): AsyncGenerator<Event<V, K>, void> {
-    const request = watchRequest(this.options, this.deps.keyspace);
-    const bounds = watchBounds(this.options, request, this.deps.timeoutMs);
-    const from = checkPosition(this.options.from);
-    const { initial = false } = this.options;
+  async *#run(): AsyncGenerator<Event<V, K>, void> {
+    const request = watchRequest(this.#options, this.#deps.keyspace);
+    const bounds = watchBounds(this.#options, request, this.#deps.timeoutMs);
+    const from = checkPosition(this.#options.from);
+    const { initial = false } = this.#options;
     if (typeof initial !== "boolean") throw new TypeError("initial is true or false");
-    const { signal } = this.end;
+    const { signal } = this.#end;
     const ends = new AbortController();
     const forget = [signal, bounds.signal].map(
       (one) => one && onAbort(one, () => ends.abort(one.reason)),
@@ -85,22 +86,22 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
     const untilEnd = { ...bounds, signal: ends.signal };
     let release: (() => void) | undefined;
     try {
-      release = this.deps.watcher.reserve();
+      release = this.#deps.watcher.reserve();
       if (initial && from.length === 0) {
-        for await (const changes of initialChanges(this.deps, request, places, untilEnd)) {
-          for (const change of changes) yield this.event(change, request.keysOnly);
+        for await (const changes of initialChanges(this.#deps, request, places, untilEnd)) {
+          for (const change of changes) yield this.#event(change, request.keysOnly);
         }
       }
       // Only now is there a position: resuming from an earlier one would skip entries.
       const taken = places.copy();
-      this.taken = taken;
-      const groups = this.deps.watcher.groups(request, places, untilEnd);
+      this.#taken = taken;
+      const groups = this.#deps.watcher.groups(request, places, untilEnd);
       for await (const { changes, progress, keyspace, cluster } of groups) {
         taken.keyspace = keyspace;
         taken.cluster = cluster;
         for (const change of changes) {
           taken.begin(change);
-          yield this.event(change, request.keysOnly);
+          yield this.#event(change, request.keysOnly);
           taken.finish(change);
         }
         taken.reach(progress);
@@ -114,9 +115,9 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
     }
   }
 
-  private event({ kind, entry, shard }: Change, keysOnly: boolean): Event<V, K> {
+  #event({ kind, entry, shard }: Change, keysOnly: boolean): Event<V, K> {
     if (entry === undefined) throw unknownChange();
-    const { codec } = this.deps;
+    const { codec } = this.#deps;
     switch (kind) {
       case ChangeKind.PUT:
         return keysOnly

@@ -176,35 +176,41 @@ function isPipelined(method: keyof UnaryCalls): method is PipelinedMethod {
 type Rpc = Client<{ name: string; fullName: string; methods: Methods }>;
 
 class GrpcConnection implements Connection {
+  readonly #channel: Channel;
+  readonly #options: Pick<GrpcTransportOptions, "pipelining"> & PipelineDeps;
+  readonly #credentials: ConnectionCredentials;
   readonly takesScopes = true;
-  private readonly rpc: Rpc;
-  private closed = false;
-  private readonly stream: PipelineStream;
-  private pipeline: Pipeline | undefined;
+  readonly #rpc: Rpc;
+  #closed = false;
+  readonly #stream: PipelineStream;
+  #pipeline: Pipeline | undefined;
   /** The token with which the pipeline was opened. */
-  private pipelineAuthorization: string | undefined;
+  #pipelineAuthorization: string | undefined;
   /** The server knows no pipelines. */
-  private isUnaryOnly = false;
-  private isServerStopping = false;
+  #isUnaryOnly = false;
+  #isServerStopping = false;
   /** Calls and streams so far, and those that were cut off from this side. */
-  private calls = 0;
-  private cuts = 0;
+  #calls = 0;
+  #cuts = 0;
   /** Calls and streams under way. */
-  private underWay = 0;
+  #underWay = 0;
   /** Calls whose answers have begun to arrive. */
-  private answering = 0;
+  #answering = 0;
 
   constructor(
-    private readonly channel: Channel,
-    private readonly options: Pick<GrpcTransportOptions, "pipelining"> & PipelineDeps,
-    private readonly credentials: ConnectionCredentials,
+    channel: Channel,
+    options: Pick<GrpcTransportOptions, "pipelining"> & PipelineDeps,
+    credentials: ConnectionCredentials,
   ) {
+    this.#channel = channel;
+    this.#options = options;
+    this.#credentials = credentials;
     const clients = Object.values(SERVICES).map((service) => createClient(service, channel));
-    this.rpc = Object.assign({}, ...clients) as Rpc;
+    this.#rpc = Object.assign({}, ...clients) as Rpc;
     const pipelines = createClient(PipelineServiceDefinition, channel);
-    this.stream = {
+    this.#stream = {
       open: (requests, signal) =>
-        this.frames(requests, (call) => pipelines.pipeline(requests, call), signal),
+        this.#frames(requests, (call) => pipelines.pipeline(requests, call), signal),
     };
   }
 
@@ -214,32 +220,32 @@ class GrpcConnection implements Connection {
     end: CallEnd,
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
-    const isAlone = !this.options.pipelining || this.isUnaryOnly || !isPipelined(method);
-    if (isAlone) return this.callAlone(method, request, signalOf(end), timeLeftMs);
+    const isAlone = !this.#options.pipelining || this.#isUnaryOnly || !isPipelined(method);
+    if (isAlone) return this.#callAlone(method, request, signalOf(end), timeLeftMs);
     const call = { $case: method, value: request } as PipelinedCall;
-    if (!isSmall(call)) return this.callAlone(method, request, signalOf(end), timeLeftMs);
-    const { authorization } = this.credentials;
-    return this.currentPipeline(authorization)
+    if (!isSmall(call)) return this.#callAlone(method, request, signalOf(end), timeLeftMs);
+    const { authorization } = this.#credentials;
+    return this.#currentPipeline(authorization)
       .call(call, end, timeLeftMs)
       .catch((error: unknown) => {
         if (isUnauthenticated(error))
-          return this.credentials.fail(error, authorization, signalOf(end));
+          return this.#credentials.fail(error, authorization, signalOf(end));
         if (!(error instanceof UseUnaryCall)) throw error;
-        if (error.why === "not-supported") this.isUnaryOnly = true;
-        return this.callAlone(method, request, signalOf(end), timeLeftMs);
+        if (error.why === "not-supported") this.#isUnaryOnly = true;
+        return this.#callAlone(method, request, signalOf(end), timeLeftMs);
       }) as Promise<UnaryCalls[M][1]>;
   }
 
-  private currentPipeline(authorization: string | undefined): Pipeline {
-    if (authorization !== this.pipelineAuthorization) this.pipeline?.close();
-    this.pipelineAuthorization = authorization;
-    if (this.pipeline === undefined || this.pipeline.isOver) {
-      this.pipeline = new Pipeline(this.stream, this.options);
+  #currentPipeline(authorization: string | undefined): Pipeline {
+    if (authorization !== this.#pipelineAuthorization) this.#pipeline?.close();
+    this.#pipelineAuthorization = authorization;
+    if (this.#pipeline === undefined || this.#pipeline.isOver) {
+      this.#pipeline = new Pipeline(this.#stream, this.#options);
     }
-    return this.pipeline;
+    return this.#pipeline;
   }
 
-  private async callAlone<M extends keyof UnaryCalls>(
+  async #callAlone<M extends keyof UnaryCalls>(
     method: M,
     request: UnaryCalls[M][0],
     signal: AbortSignal,
@@ -250,7 +256,7 @@ class GrpcConnection implements Connection {
     const options = {
       signal,
       onHeader: (): void => {
-        if (!isAnswering) this.answering += 1;
+        if (!isAnswering) this.#answering += 1;
         isAnswering = true;
       },
       metadata: Metadata({ "grpc-timeout": toGrpcTimeout(timeLeftMs) }),
@@ -260,17 +266,21 @@ class GrpcConnection implements Connection {
     };
     const traceparent = traceparentOf(request);
     if (traceparent !== undefined) options.metadata.set("traceparent", traceparent);
-    const authorization = this.credentials.addTo(options.metadata);
-    const send = this.sender(method);
-    this.begun();
+    const authorization = this.#credentials.addTo(options.metadata);
+    const send = this.#sender(method);
+    this.#begun();
     try {
       return await send(request, options);
     } catch (error) {
-      if (signal.aborted) this.cuts += 1;
-      return await this.credentials.fail(await toRpcFailure(error, trailer), authorization, signal);
+      if (signal.aborted) this.#cuts += 1;
+      return await this.#credentials.fail(
+        await toRpcFailure(error, trailer),
+        authorization,
+        signal,
+      );
     } finally {
-      if (isAnswering) this.answering -= 1;
-      this.left();
+      if (isAnswering) this.#answering -= 1;
+      this.#left();
     }
   }
 
@@ -279,13 +289,13 @@ class GrpcConnection implements Connection {
    * @param isEndless it will be cut off one day, perhaps with all the others at once. It counts as cut off from the beginning:
    *   so thousands of watches spread over connections, each of which has room for its streams and survives their end
    */
-  private async *frames<Frame>(
+  async *#frames<Frame>(
     request: object,
     open: (options: CallOptions) => AsyncIterable<Frame>,
     signal: AbortSignal,
     isEndless = false,
   ): AsyncGenerator<Frame, void> {
-    if (isEndless) this.cuts += 1;
+    if (isEndless) this.#cuts += 1;
     let trailer: Metadata | undefined;
     const options = {
       signal,
@@ -296,76 +306,76 @@ class GrpcConnection implements Connection {
     };
     const traceparent = traceparentOf(request);
     if (traceparent !== undefined) options.metadata.set("traceparent", traceparent);
-    const authorization = this.credentials.addTo(options.metadata);
+    const authorization = this.#credentials.addTo(options.metadata);
     let isOver = false;
     const end = (isCut: boolean): void => {
       if (isOver) return;
       isOver = true;
-      if (isCut && !isEndless) this.cuts += 1;
-      this.left();
+      if (isCut && !isEndless) this.#cuts += 1;
+      this.#left();
     };
     // Whoever takes the frames may never come back for the next one.
     const cancel = onAbort(signal, () => end(true));
-    this.begun();
+    this.#begun();
     try {
       yield* open(options);
       end(false);
     } catch (error) {
       end(false);
-      await this.credentials.fail(await toRpcFailure(error, trailer), authorization, signal);
+      await this.#credentials.fail(await toRpcFailure(error, trailer), authorization, signal);
     } finally {
       end(true);
       cancel();
     }
   }
 
-  private begun(): void {
-    this.calls += 1;
-    this.underWay += 1;
+  #begun(): void {
+    this.#calls += 1;
+    this.#underWay += 1;
   }
 
   /** A call or stream has ended. */
-  private left(): void {
-    this.underWay -= 1;
-    if (this.closed && this.underWay === 0) this.channel.close();
+  #left(): void {
+    this.#underWay -= 1;
+    if (this.#closed && this.#underWay === 0) this.#channel.close();
   }
 
   scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
-    return this.frames(request, (options) => this.rpc.scan(request, options), signal);
+    return this.#frames(request, (options) => this.#rpc.scan(request, options), signal);
   }
 
   watch(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchResponse, void> {
-    return this.frames(request, (options) => this.rpc.watch(request, options), signal, true);
+    return this.#frames(request, (options) => this.#rpc.watch(request, options), signal, true);
   }
 
   isUp(): boolean {
     // It would refuse them.
-    this.isServerStopping ||= this.pipeline?.isServerStopping === true;
-    if (this.closed || this.isServerStopping || this.credentials.isOutdated) return false;
-    if (this.calls >= WEAR.calls.most || this.cuts >= WEAR.cuts.most) return false;
-    return (this.channel.getConnectivityState(false) as number) === READY;
+    this.#isServerStopping ||= this.#pipeline?.isServerStopping === true;
+    if (this.#closed || this.#isServerStopping || this.#credentials.isOutdated) return false;
+    if (this.#calls >= WEAR.calls.most || this.#cuts >= WEAR.cuts.most) return false;
+    return (this.#channel.getConnectivityState(false) as number) === READY;
   }
 
   isAnswering(): boolean {
-    return this.answering > 0;
+    return this.#answering > 0;
   }
 
   isWorn(): boolean {
-    return this.calls >= WEAR.calls.worn || this.cuts >= WEAR.cuts.worn;
+    return this.#calls >= WEAR.calls.worn || this.#cuts >= WEAR.cuts.worn;
   }
 
   close(): void {
-    if (this.closed) return;
-    this.closed = true;
-    this.pipeline?.close();
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#pipeline?.close();
     // grpc-js drops a closed channel, with all that is under way, when its next keepalive is due.
-    if (this.underWay === 0) this.channel.close();
+    if (this.#underWay === 0) this.#channel.close();
   }
 
   /** Why the channel failed to connect: it only tells a call, which fails at once. */
   async explainRefusal(signal: AbortSignal): Promise<Error> {
     try {
-      await this.rpc.getStatus({}, { signal });
+      await this.#rpc.getStatus({}, { signal });
       return new Error("the connection failed");
     } catch (error) {
       if (!(error instanceof GrpcError))
@@ -374,8 +384,8 @@ class GrpcConnection implements Connection {
     }
   }
 
-  private sender<M extends keyof UnaryCalls>(method: M) {
+  #sender<M extends keyof UnaryCalls>(method: M) {
     type Send = (request: UnaryCalls[M][0], options: CallOptions) => Promise<UnaryCalls[M][1]>;
-    return this.rpc[method] as unknown as Send;
+    return this.#rpc[method] as unknown as Send;
   }
 }

@@ -35,57 +35,59 @@ export function hasPassedByWall(clock: Clock, asked: Moment, forMs: number): boo
 }
 
 export class HoldTimer {
-  private asked: Moment = { monotonicMs: Number.NEGATIVE_INFINITY, wallMs: undefined };
-  private leaseMs = 0;
+  readonly #clock: Clock;
+  readonly #events: HoldTimerEvents;
+  #asked: Moment = { monotonicMs: Number.NEGATIVE_INFINITY, wallMs: undefined };
+  #leaseMs = 0;
   /** Monotonic; Infinity while nothing speaks against the lease. */
-  private doubtEndsMs = Number.POSITIVE_INFINITY;
-  private cancel: () => void = nothing;
+  #doubtEndsMs = Number.POSITIVE_INFINITY;
+  #cancel: () => void = nothing;
 
-  constructor(
-    private readonly clock: Clock,
-    private readonly events: HoldTimerEvents,
-  ) {}
+  constructor(clock: Clock, events: HoldTimerEvents) {
+    this.#clock = clock;
+    this.#events = events;
+  }
 
   /** It is held for `leaseMs` from `asked` on, whatever was said before. */
   trust(asked: Moment, leaseMs: number): void {
-    this.asked = asked;
-    this.leaseMs = leaseMs;
+    this.#asked = asked;
+    this.#leaseMs = leaseMs;
     // Of many leases the oldest counts: while they are confirmed one by one, the doubt goes on.
-    if (!this.hasPassed()) this.doubtEndsMs = Number.POSITIVE_INFINITY;
-    else if (this.isDoubted) this.doubtEndsMs = this.clock.monotonicMs() + CONFIRM_MS;
-    this.look();
+    if (!this.#hasPassed()) this.#doubtEndsMs = Number.POSITIVE_INFINITY;
+    else if (this.#isDoubted) this.#doubtEndsMs = this.#clock.monotonicMs() + CONFIRM_MS;
+    this.#look();
   }
 
   /** Milliseconds until it ends unless it is renewed. */
   leftMs(): number {
-    const endsAtMs = Math.min(this.asked.monotonicMs + this.leaseMs, this.doubtEndsMs);
-    return Math.max(0, endsAtMs - this.clock.monotonicMs());
+    const endsAtMs = Math.min(this.#asked.monotonicMs + this.#leaseMs, this.#doubtEndsMs);
+    return Math.max(0, endsAtMs - this.#clock.monotonicMs());
   }
 
   stop(): void {
-    this.cancel();
+    this.#cancel();
   }
 
-  private get isDoubted(): boolean {
-    return this.doubtEndsMs !== Number.POSITIVE_INFINITY;
+  get #isDoubted(): boolean {
+    return this.#doubtEndsMs !== Number.POSITIVE_INFINITY;
   }
 
-  private hasPassed(): boolean {
-    return hasPassedByWall(this.clock, this.asked, this.leaseMs);
+  #hasPassed(): boolean {
+    return hasPassedByWall(this.#clock, this.#asked, this.#leaseMs);
   }
 
-  private look(): void {
-    this.cancel();
-    const { wallMs } = this.asked;
-    if (this.hasPassed() && !this.isDoubted && this.leftMs() > 0) {
-      this.doubtEndsMs = this.clock.monotonicMs() + CONFIRM_MS;
-      this.events.onDoubt();
+  #look(): void {
+    this.#cancel();
+    const { wallMs } = this.#asked;
+    if (this.#hasPassed() && !this.#isDoubted && this.leftMs() > 0) {
+      this.#doubtEndsMs = this.#clock.monotonicMs() + CONFIRM_MS;
+      this.#events.onDoubt();
     }
     const leftMs = this.leftMs();
     const nextMs = Math.min(leftMs, wallMs === undefined ? MAX_TIMER_MS : LOOK_MS);
-    this.cancel = this.clock.schedule(nextMs, () => {
-      if (this.leftMs() > 0) this.look();
-      else this.events.onEnd();
+    this.#cancel = this.#clock.schedule(nextMs, () => {
+      if (this.leftMs() > 0) this.#look();
+      else this.#events.onEnd();
     });
   }
 }

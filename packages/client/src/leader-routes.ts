@@ -27,97 +27,106 @@ export interface LeaderRoutesOptions {
 }
 
 export class LeaderRoutes {
-  private readonly topology = new Topology();
-  private readonly closing = new AbortController();
-  private isAsking = false;
+  readonly #pool: EndpointPool;
+  readonly #identity: ClusterIdentity;
+  readonly #clock: Clock;
+  readonly #options: LeaderRoutesOptions;
+  readonly #topology = new Topology();
+  readonly #closing = new AbortController();
+  #isAsking = false;
   /** Something shows that the map is out of date. */
-  private isOutdated = true;
-  private notBeforeMs = Number.NEGATIVE_INFINITY;
-  private renewAtMs = Number.NEGATIVE_INFINITY;
+  #isOutdated = true;
+  #notBeforeMs = Number.NEGATIVE_INFINITY;
+  #renewAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
-    private readonly pool: EndpointPool,
-    private readonly identity: ClusterIdentity,
-    private readonly clock: Clock,
-    private readonly options: LeaderRoutesOptions,
-  ) {}
+    pool: EndpointPool,
+    identity: ClusterIdentity,
+    clock: Clock,
+    options: LeaderRoutesOptions,
+  ) {
+    this.#pool = pool;
+    this.#identity = identity;
+    this.#clock = clock;
+    this.#options = options;
+  }
 
   /**
    * Where to send a call on `key` at this moment, if anywhere. Connects to its leader meanwhile, if need be.
    * @param besides addresses that are silent
    */
   current(key: Uint8Array | undefined, besides: readonly string[] = []): Route | undefined {
-    const leader = key === undefined ? undefined : this.topology.leaderOf(key)?.address;
+    const leader = key === undefined ? undefined : this.#topology.leaderOf(key)?.address;
     const isFit = leader !== undefined && !besides.includes(leader);
-    return (isFit ? this.pool.routeIfUp(leader) : undefined) ?? this.pool.current(besides);
+    return (isFit ? this.#pool.routeIfUp(leader) : undefined) ?? this.#pool.current(besides);
   }
 
   /** A call on `route` succeeded. */
   succeeded(route: Route): void {
-    if (this.isAsking || (!this.options.discovery && this.identity.isKnown)) return;
+    if (this.#isAsking || (!this.#options.discovery && this.#identity.isKnown)) return;
     const nowMs = route.link.heardAtMs;
-    if (!this.isOutdated && nowMs < this.renewAtMs) return;
-    if (nowMs >= this.notBeforeMs) void this.ask(route);
+    if (!this.#isOutdated && nowMs < this.#renewAtMs) return;
+    if (nowMs >= this.#notBeforeMs) void this.#ask(route);
   }
 
   /** The node at the end of `route` does not work. */
   failed(route: Route): void {
-    this.topology.forget(route.link.endpoint.address);
-    this.isOutdated = true;
+    this.#topology.forget(route.link.endpoint.address);
+    this.#isOutdated = true;
   }
 
   /** A call on `key` is better made elsewhere. */
   turnedAway(key: Uint8Array | undefined): void {
-    if (key !== undefined) this.topology.forgetLeaderOf(key);
+    if (key !== undefined) this.#topology.forgetLeaderOf(key);
   }
 
   /** A node has said who leads a shard. */
   heardOfLeader(shard: number, node: number): void {
-    if (!this.topology.hint(shard, node)) this.isOutdated = true;
+    if (!this.#topology.hint(shard, node)) this.#isOutdated = true;
   }
 
   close(): void {
-    this.closing.abort();
+    this.#closing.abort();
   }
 
   /** @throws WrongCluster */
-  private learn(address: string, map: GetClusterMapResponse): void {
-    const { discovery, logger } = this.options;
-    this.identity.accept(address, map.clusterId);
+  #learn(address: string, map: GetClusterMapResponse): void {
+    const { discovery, logger } = this.#options;
+    this.#identity.accept(address, map.clusterId);
     if (!discovery) return;
-    this.topology.learn(map);
-    this.pool.learn(this.topology.endpoints);
-    const names = this.topology.endpoints.map((endpoint) => endpoint.address);
+    this.#topology.learn(map);
+    this.#pool.learn(this.#topology.endpoints);
+    const names = this.#topology.endpoints.map((endpoint) => endpoint.address);
     const message = `learned the cluster's nodes: ${names.join(", ")}`;
     logger({ level: "debug", event: "map-learned", endpoint: address, message });
   }
 
-  private async ask({ connection, link }: Route): Promise<void> {
-    this.isAsking = true;
+  async #ask({ connection, link }: Route): Promise<void> {
+    this.#isAsking = true;
     const stop = new AbortController();
     const onClosing = (): void => stop.abort();
-    const cancelTimer = this.clock.schedule(ASK_MS, onClosing);
-    this.closing.signal.addEventListener("abort", onClosing, { once: true });
+    const cancelTimer = this.#clock.schedule(ASK_MS, onClosing);
+    this.#closing.signal.addEventListener("abort", onClosing, { once: true });
     let pauseMs = FAILED_PAUSE_MS;
     try {
       // What shows meanwhile that it is out of date may be news to it.
-      this.isOutdated = false;
+      this.#isOutdated = false;
       const map = await connection.call("getClusterMap", WITHOUT_WAITING, stop.signal, ASK_MS);
       if (stop.signal.aborted) return;
-      this.learn(link.endpoint.address, map);
+      this.#learn(link.endpoint.address, map);
       pauseMs = PAUSE_MS;
     } catch (error) {
       // Calls take the detour meanwhile.
-      this.isOutdated = true;
+      this.#isOutdated = true;
       // Behind an address that stands for several nodes another one may answer than when the connection was checked.
       if (error instanceof WrongCluster) link.broke(connection, error.message);
     } finally {
       cancelTimer();
-      this.closing.signal.removeEventListener("abort", onClosing);
-      const nowMs = this.clock.monotonicMs();
-      this.notBeforeMs = nowMs + pauseMs;
-      this.renewAtMs = nowMs + MAP_AGE_MS;
-      this.isAsking = false;
+      this.#closing.signal.removeEventListener("abort", onClosing);
+      const nowMs = this.#clock.monotonicMs();
+      this.#notBeforeMs = nowMs + pauseMs;
+      this.#renewAtMs = nowMs + MAP_AGE_MS;
+      this.#isAsking = false;
     }
   }
 }

@@ -87,45 +87,47 @@ interface LeasedKey {
 }
 
 export class RenewedLease<V> implements Lease<V>, Holding {
-  private readonly held = new Map<string, LeasedKey>();
-  private readonly over = new AbortController();
-  private readonly hold: HoldTimer;
-  private revoking: Promise<void> | undefined;
+  readonly #deps: LeaseDeps<V>;
+  readonly #held = new Map<string, LeasedKey>();
+  readonly #over = new AbortController();
+  readonly #hold: HoldTimer;
+  #revoking: Promise<void> | undefined;
 
   constructor(
     readonly ttlMs: number,
-    private readonly deps: LeaseDeps<V>,
+    deps: LeaseDeps<V>,
   ) {
+    this.#deps = deps;
     // All keys that are renewed at once listen to it.
-    setMaxListeners(0, this.over.signal);
-    this.hold = new HoldTimer(deps.clock, {
+    setMaxListeners(0, this.#over.signal);
+    this.#hold = new HoldTimer(deps.clock, {
       onDoubt: () => {
-        for (const [name, leased] of this.held) this.renewIn(name, leased, 0);
+        for (const [name, leased] of this.#held) this.#renewIn(name, leased, 0);
       },
-      onEnd: () => this.end(NOT_RENEWED),
+      onEnd: () => this.#end(NOT_RENEWED),
     });
     deps.holdings.add(this);
   }
 
   get keys(): readonly Key[] {
-    return [...this.held.values()].map(({ key }) => key);
+    return [...this.#held.values()].map(({ key }) => key);
   }
 
   get signal(): AbortSignal {
-    return this.over.signal;
+    return this.#over.signal;
   }
 
   async put(key: Key, value: V, options?: CallOptions): Promise<WriteResult> {
-    const bytes = this.deps.encode(value);
+    const bytes = this.#deps.encode(value);
     const name = nameOf(key);
-    this.checkLive();
-    const leased = this.held.get(name) ?? this.admit(name, newKey(key));
+    this.#checkLive();
+    const leased = this.#held.get(name) ?? this.#admit(name, newKey(key));
     if (leased.puts >= MOST_LEASE_PUTS) {
       throw overloaded(`${MOST_LEASE_PUTS} puts of this key wait already`);
     }
     leased.puts += 1;
     try {
-      return await this.putInTurn(name, leased, (now) => this.write(name, now, bytes, options));
+      return await this.#putInTurn(name, leased, (now) => this.#write(name, now, bytes, options));
     } finally {
       leased.puts -= 1;
     }
@@ -133,23 +135,23 @@ export class RenewedLease<V> implements Lease<V>, Holding {
 
   async delete(key: Key, options?: CallOptions): Promise<boolean> {
     const name = nameOf(key);
-    this.checkLive();
-    const leased = this.held.get(name);
+    this.#checkLive();
+    const leased = this.#held.get(name);
     if (leased === undefined) return false;
-    return this.inTurn(leased, async () => {
-      this.drop(name, leased);
-      return this.remove(leased, options);
+    return this.#inTurn(leased, async () => {
+      this.#drop(name, leased);
+      return this.#remove(leased, options);
     });
   }
 
   revoke(): Promise<void> {
-    this.revoking ??= this.removeAll("the lease was revoked");
-    return this.revoking;
+    this.#revoking ??= this.#removeAll("the lease was revoked");
+    return this.#revoking;
   }
 
   giveBack(options: CallOptions): Promise<void> {
-    this.revoking ??= this.removeAll("the client is closed", options);
-    return this.revoking.catch(nothing);
+    this.#revoking ??= this.#removeAll("the client is closed", options);
+    return this.#revoking.catch(nothing);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -157,113 +159,113 @@ export class RenewedLease<V> implements Lease<V>, Holding {
   }
 
   /** What came before it in its turn may have taken the key out of the lease: then it comes in anew. */
-  private putInTurn<Result>(
+  #putInTurn<Result>(
     name: string,
     leased: LeasedKey,
     write: (leased: LeasedKey) => Promise<Result>,
   ): Promise<Result> {
-    return this.inTurn(leased, async () => {
-      this.checkLive();
-      const now = this.held.get(name);
-      if (now !== undefined && now !== leased) return this.putInTurn(name, now, write);
-      if (now === undefined) this.admit(name, Object.assign(leased, NEVER_WRITTEN));
+    return this.#inTurn(leased, async () => {
+      this.#checkLive();
+      const now = this.#held.get(name);
+      if (now !== undefined && now !== leased) return this.#putInTurn(name, now, write);
+      if (now === undefined) this.#admit(name, Object.assign(leased, NEVER_WRITTEN));
       return write(leased);
     });
   }
 
-  private async write(
+  async #write(
     name: string,
     leased: LeasedKey,
     value: Uint8Array,
     options: CallOptions | undefined,
   ): Promise<WriteResult> {
-    const { calls, clock } = this.deps;
+    const { calls, clock } = this.#deps;
     const { unsure } = leased;
     const asked = momentOf(clock);
     leased.unsure = [...unsure, value].slice(-MOST_UNSURE);
     try {
       const { revision } = await calls.put(leased.key, value, { ...options, ttlMs: this.ttlMs });
-      this.renewed(name, leased, { value, revision }, asked);
+      this.#renewed(name, leased, { value, revision }, asked);
       return { revision };
     } catch (error) {
       if (isClientError(error) && error.outcome === "unknown") {
         leased.unanswered = [...leased.unanswered, value].slice(-MOST_UNSURE);
         // The next renewal finds out.
-        this.renewIn(name, leased, this.ttlMs / RENEWALS);
+        this.#renewIn(name, leased, this.ttlMs / RENEWALS);
       } else {
         leased.unsure = unsure;
-        if (leased.stored === undefined && unsure.length === 0) this.drop(name, leased);
+        if (leased.stored === undefined && unsure.length === 0) this.#drop(name, leased);
       }
       throw error;
     }
   }
 
-  private async remove(leased: LeasedKey, options?: CallOptions): Promise<boolean> {
+  async #remove(leased: LeasedKey, options?: CallOptions): Promise<boolean> {
     const { key, stored } = leased;
     const known = stored === undefined ? [] : [{ revision: stored.revision }];
     for (const expected of [...known, ...ownValues(leased).map((value) => ({ value }))]) {
-      const { applied } = await this.deps.calls.cas(key, { expected, remove: true }, options);
+      const { applied } = await this.#deps.calls.cas(key, { expected, remove: true }, options);
       if (applied) return true;
     }
     return false;
   }
 
-  private async removeAll(why: string, options?: CallOptions): Promise<void> {
-    this.end(why);
-    const removals = [...this.held.values()].map((leased) =>
-      this.inTurn(leased, async () => {
-        await this.remove(leased, options);
+  async #removeAll(why: string, options?: CallOptions): Promise<void> {
+    this.#end(why);
+    const removals = [...this.#held.values()].map((leased) =>
+      this.#inTurn(leased, async () => {
+        await this.#remove(leased, options);
       }),
     );
-    this.held.clear();
+    this.#held.clear();
     const results = await Promise.allSettled(removals);
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
-  private renewed(name: string, leased: LeasedKey, stored: Stored, asked: Moment): void {
+  #renewed(name: string, leased: LeasedKey, stored: Stored, asked: Moment): void {
     leased.stored = stored;
     leased.unsure = [];
     leased.asked = asked;
-    this.armEnd();
-    this.renewIn(name, leased, this.ttlMs / RENEWALS);
+    this.#armEnd();
+    this.#renewIn(name, leased, this.ttlMs / RENEWALS);
   }
 
   /** Ends it when the first of its keys runs out. */
-  private armEnd(): void {
-    this.hold.stop();
-    if (this.over.signal.aborted) return;
+  #armEnd(): void {
+    this.#hold.stop();
+    if (this.#over.signal.aborted) return;
     let first: Moment | undefined;
-    for (const { asked } of this.held.values()) {
+    for (const { asked } of this.#held.values()) {
       if (asked === undefined) continue;
       if (first === undefined || asked.monotonicMs < first.monotonicMs) first = asked;
     }
-    if (first !== undefined) this.hold.trust(first, this.ttlMs * TRUSTED_SHARE);
+    if (first !== undefined) this.#hold.trust(first, this.ttlMs * TRUSTED_SHARE);
   }
 
-  private renewIn(name: string, leased: LeasedKey, delayMs: number): void {
+  #renewIn(name: string, leased: LeasedKey, delayMs: number): void {
     leased.cancelRenewal();
-    if (this.over.signal.aborted || this.held.get(name) !== leased) return;
-    leased.cancelRenewal = this.deps.clock.schedule(delayMs, () => {
-      this.inTurn(leased, () => this.renew(name, leased)).catch((error: unknown) => {
+    if (this.#over.signal.aborted || this.#held.get(name) !== leased) return;
+    leased.cancelRenewal = this.#deps.clock.schedule(delayMs, () => {
+      this.#inTurn(leased, () => this.#renew(name, leased)).catch((error: unknown) => {
         const isClosed = isClientError(error) && error.code === "CLIENT_CLOSED";
-        if (isClosed) this.end("the client is closed");
-        else this.renewIn(name, leased, RETRY_MS);
+        if (isClosed) this.#end("the client is closed");
+        else this.#renewIn(name, leased, RETRY_MS);
       });
     });
   }
 
-  private async renew(name: string, leased: LeasedKey): Promise<void> {
-    if (this.over.signal.aborted || this.held.get(name) !== leased) return;
-    const { calls, clock } = this.deps;
+  async #renew(name: string, leased: LeasedKey): Promise<void> {
+    if (this.#over.signal.aborted || this.#held.get(name) !== leased) return;
+    const { calls, clock } = this.#deps;
     const { key } = leased;
     const asked = momentOf(clock);
     const options = {
       timeoutMs: Math.max(1, Math.ceil(this.ttlMs / RENEWALS)),
       signal: this.signal,
     };
-    const stored = await this.ownState(leased, options);
+    const stored = await this.#ownState(leased, options);
     if (stored === undefined) {
-      this.lose(name, leased);
+      this.#lose(name, leased);
       return;
     }
     leased.stored = stored;
@@ -276,9 +278,9 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     const request = { expected: { revision }, value, ttlMs: this.ttlMs };
     try {
       const result = await calls.cas(key, request, options);
-      if (result.applied) this.renewed(name, leased, { value, revision: result.revision }, asked);
-      else if (unsure.length + leased.unanswered.length > 0) this.renewIn(name, leased, 0);
-      else this.lose(name, leased);
+      if (result.applied) this.#renewed(name, leased, { value, revision: result.revision }, asked);
+      else if (unsure.length + leased.unanswered.length > 0) this.#renewIn(name, leased, 0);
+      else this.#lose(name, leased);
     } catch (error) {
       if (isClientError(error) && error.outcome === "not-applied") leased.unsure = unsure;
       throw error;
@@ -286,10 +288,10 @@ export class RenewedLease<V> implements Lease<V>, Holding {
   }
 
   /** What the key holds, if that is the lease's: after writes of which nobody knows whether they happened it is looked up. */
-  private async ownState(leased: LeasedKey, options: CallOptions): Promise<Stored | undefined> {
+  async #ownState(leased: LeasedKey, options: CallOptions): Promise<Stored | undefined> {
     const { key, stored, unsure } = leased;
     if (unsure.length === 0) return stored;
-    const entry = await this.deps.calls.getEntry(key, options);
+    const entry = await this.#deps.calls.getEntry(key, options);
     if (entry === undefined) return undefined;
     const isOwn =
       entry.revision === stored?.revision ||
@@ -297,48 +299,48 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     return isOwn ? { value: entry.value, revision: entry.revision } : undefined;
   }
 
-  private inTurn<Result>(leased: LeasedKey, work: () => Promise<Result>): Promise<Result> {
+  #inTurn<Result>(leased: LeasedKey, work: () => Promise<Result>): Promise<Result> {
     const done = leased.turn.then(work);
     leased.turn = done.catch(nothing);
     return done;
   }
 
-  private admit(name: string, leased: LeasedKey): LeasedKey {
-    if (this.held.size >= MOST_LEASE_KEYS) {
+  #admit(name: string, leased: LeasedKey): LeasedKey {
+    if (this.#held.size >= MOST_LEASE_KEYS) {
       throw overloaded(`a lease keeps at most ${MOST_LEASE_KEYS} keys`);
     }
-    this.held.set(name, leased);
+    this.#held.set(name, leased);
     return leased;
   }
 
-  private drop(name: string, leased: LeasedKey): void {
+  #drop(name: string, leased: LeasedKey): void {
     leased.cancelRenewal();
-    if (this.held.get(name) === leased) this.held.delete(name);
-    this.armEnd();
+    if (this.#held.get(name) === leased) this.#held.delete(name);
+    this.#armEnd();
   }
 
   /** The key is not the lease's any more: somebody else wrote it, or it ran out while the machine slept. */
-  private lose(name: string, leased: LeasedKey): void {
+  #lose(name: string, leased: LeasedKey): void {
     const { asked } = leased;
     const trustedMs = this.ttlMs * TRUSTED_SHARE;
-    if (asked !== undefined && hasPassedByWall(this.deps.clock, asked, trustedMs)) {
-      this.end(NOT_RENEWED);
+    if (asked !== undefined && hasPassedByWall(this.#deps.clock, asked, trustedMs)) {
+      this.#end(NOT_RENEWED);
     }
-    this.drop(name, leased);
+    this.#drop(name, leased);
   }
 
-  private checkLive(): void {
-    if (!this.over.signal.aborted) return;
-    const { message } = this.over.signal.reason as Error;
+  #checkLive(): void {
+    if (!this.#over.signal.aborted) return;
+    const { message } = this.#over.signal.reason as Error;
     throw new ClientError({ code: "CLIENT_CLOSED", outcome: "not-applied", message });
   }
 
-  private end(why: string): void {
-    if (this.over.signal.aborted) return;
-    for (const { cancelRenewal } of this.held.values()) cancelRenewal();
-    this.hold.stop();
-    this.deps.holdings.delete(this);
-    this.over.abort(new Error(why));
+  #end(why: string): void {
+    if (this.#over.signal.aborted) return;
+    for (const { cancelRenewal } of this.#held.values()) cancelRenewal();
+    this.#hold.stop();
+    this.#deps.holdings.delete(this);
+    this.#over.abort(new Error(why));
   }
 }
 

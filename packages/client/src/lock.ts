@@ -164,67 +164,67 @@ async function tryTake(
 
 /** Wakes who waits for a lock when something happens to its key. */
 class Changes {
-  private readonly watch: Watch<KeyWatchEvent<Key>>;
-  private isFollowing = false;
-  private hasNews = false;
-  private isBroken = false;
-  private wake: () => void = nothing;
+  readonly #scope: CallScope;
+  readonly #deps: LockDeps;
+  readonly #watch: Watch<KeyWatchEvent<Key>>;
+  #isFollowing = false;
+  #hasNews = false;
+  #isBroken = false;
+  #wake: () => void = nothing;
 
-  constructor(
-    key: Key,
-    private readonly scope: CallScope,
-    private readonly deps: LockDeps,
-  ) {
-    this.watch = deps.calls.watch({ key, keysOnly: true, signal: scope.signal });
+  constructor(key: Key, scope: CallScope, deps: LockDeps) {
+    this.#scope = scope;
+    this.#deps = deps;
+    this.#watch = deps.calls.watch({ key, keysOnly: true, signal: scope.signal });
   }
 
   /** Resolves when the lock may be free: at the latest after `mostMs`. Rejects with the reason of the scope's end. */
   async next(mostMs: number): Promise<void> {
-    void this.follow();
-    if (!this.hasNews) {
+    void this.#follow();
+    if (!this.#hasNews) {
       const news = new Promise<void>((resolve) => {
-        this.wake = resolve;
+        this.#wake = resolve;
       });
-      const most = this.isBroken ? Math.min(mostMs, RETRY_MS) : mostMs;
-      await this.untilFirst(news, most);
+      const most = this.#isBroken ? Math.min(mostMs, RETRY_MS) : mostMs;
+      await this.#untilFirst(news, most);
     }
-    this.hasNews = false;
+    this.#hasNews = false;
   }
 
   end(): void {
-    this.watch.return?.().catch(nothing);
+    this.#watch.return?.().catch(nothing);
   }
 
-  private async follow(): Promise<void> {
-    if (this.isFollowing) return;
-    this.isFollowing = true;
+  async #follow(): Promise<void> {
+    if (this.#isFollowing) return;
+    this.#isFollowing = true;
     try {
-      for await (const event of this.watch) {
+      for await (const event of this.#watch) {
         // The first progress: what happened before that was not told.
-        if (event.type !== "put") this.tell();
+        if (event.type !== "put") this.#tell();
       }
     } catch {
       // Asking now and then does as well.
-      this.isBroken = true;
-      this.tell();
+      this.#isBroken = true;
+      this.#tell();
     }
   }
 
-  private tell(): void {
-    this.hasNews = true;
-    this.wake();
+  #tell(): void {
+    this.#hasNews = true;
+    this.#wake();
   }
 
-  private async untilFirst(news: Promise<void>, mostMs: number): Promise<void> {
+  async #untilFirst(news: Promise<void>, mostMs: number): Promise<void> {
     let cancel = nothing;
     const time = new Promise<void>((resolve) => {
       // A key with another use may live for longer than a timer can wait.
-      if (mostMs <= MAX_TIMER_MS) cancel = this.deps.clock.schedule(mostMs, resolve);
+      if (mostMs <= MAX_TIMER_MS) cancel = this.#deps.clock.schedule(mostMs, resolve);
     });
     try {
-      await this.scope.race(Promise.race([news, time]));
+      await this.#scope.race(Promise.race([news, time]));
     } catch (error) {
-      throw waitedInVain(this.scope, error);
+      throw waitedInVain(this.#scope, error);
     } finally {
       cancel();
     }
@@ -232,92 +232,99 @@ class Changes {
 }
 
 class HeldLock implements OwnedLock, Holding {
+  readonly #key: Key;
+  readonly #claim: Claim;
+  readonly #deps: LockDeps;
   readonly token: number;
-  private readonly lost = new AbortController();
-  private readonly hold: HoldTimer;
-  private cancelRenewal: () => void = nothing;
-  private releasing: Promise<void> | undefined;
+  readonly #lost = new AbortController();
+  readonly #hold: HoldTimer;
+  #cancelRenewal: () => void = nothing;
+  #releasing: Promise<void> | undefined;
 
   constructor(
-    private readonly key: Key,
-    private readonly claim: Claim,
+    key: Key,
+    claim: Claim,
     { token, asked, leaseMs }: Extract<Attempt, { readonly type: "taken" }>,
-    private readonly deps: LockDeps,
+    deps: LockDeps,
   ) {
+    this.#key = key;
+    this.#claim = claim;
+    this.#deps = deps;
     this.token = token;
-    this.hold = new HoldTimer(deps.clock, {
-      onDoubt: () => void this.renew(),
-      onEnd: () => this.lose("it could not be renewed in time"),
+    this.#hold = new HoldTimer(deps.clock, {
+      onDoubt: () => void this.#renew(),
+      onEnd: () => this.#lose("it could not be renewed in time"),
     });
     deps.holdings.add(this);
-    this.trust(asked, leaseMs);
+    this.#trust(asked, leaseMs);
   }
 
   get owner(): string {
-    return this.claim.owner;
+    return this.#claim.owner;
   }
 
   get signal(): AbortSignal {
-    return this.lost.signal;
+    return this.#lost.signal;
   }
 
   release(): Promise<void> {
-    this.releasing ??= this.free("it was released");
-    return this.releasing;
+    this.#releasing ??= this.#free("it was released");
+    return this.#releasing;
   }
 
   giveBack(options: CallOptions): Promise<void> {
-    this.releasing ??= this.free("the client is closed", options);
-    return this.releasing.catch(nothing);
+    this.#releasing ??= this.#free("the client is closed", options);
+    return this.#releasing.catch(nothing);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.release();
   }
 
-  private async free(why: string, options?: CallOptions): Promise<void> {
-    if (this.lost.signal.aborted) return;
-    this.lose(why);
-    const { owner } = this.claim;
-    await this.deps.calls.cas(this.key, { expected: { value: owner }, remove: true }, options);
+  async #free(why: string, options?: CallOptions): Promise<void> {
+    if (this.#lost.signal.aborted) return;
+    this.#lose(why);
+    const { owner } = this.#claim;
+    await this.#deps.calls.cas(this.#key, { expected: { value: owner }, remove: true }, options);
   }
 
-  private trust(asked: Moment, leaseMs: number): void {
-    this.hold.trust(asked, leaseMs);
-    this.renewIn(Math.min(this.claim.ttlMs, this.hold.leftMs()) / RENEWALS);
+  #trust(asked: Moment, leaseMs: number): void {
+    this.#hold.trust(asked, leaseMs);
+    this.#renewIn(Math.min(this.#claim.ttlMs, this.#hold.leftMs()) / RENEWALS);
   }
 
-  private renewIn(delayMs: number): void {
-    this.cancelRenewal();
-    if (this.lost.signal.aborted) return;
-    this.cancelRenewal = this.deps.clock.schedule(delayMs, () => void this.renew());
+  #renewIn(delayMs: number): void {
+    this.#cancelRenewal();
+    if (this.#lost.signal.aborted) return;
+    this.#cancelRenewal = this.#deps.clock.schedule(delayMs, () => void this.#renew());
   }
 
-  private async renew(): Promise<void> {
-    const { clock, calls } = this.deps;
-    const { owner, ttlMs } = this.claim;
+  async #renew(): Promise<void> {
+    const { clock, calls } = this.#deps;
+    const { owner, ttlMs } = this.#claim;
     const asked = momentOf(clock);
     // So that one node that does not answer leaves time to ask another.
-    const timeoutMs = Math.max(1, Math.ceil(Math.min(this.hold.leftMs(), ttlMs / RENEWALS)));
+    const timeoutMs = Math.max(1, Math.ceil(Math.min(this.#hold.leftMs(), ttlMs / RENEWALS)));
     try {
       const update = { expected: { value: owner }, value: owner, ttlMs };
-      const { applied } = await calls.cas(this.key, update, { timeoutMs, signal: this.signal });
-      if (this.lost.signal.aborted) return;
-      if (applied) this.trust(asked, ttlMs * TRUSTED_SHARE);
-      else this.lose("somebody took it away");
+      const { applied } = await calls.cas(this.#key, update, { timeoutMs, signal: this.signal });
+      if (this.#lost.signal.aborted) return;
+      if (applied) this.#trust(asked, ttlMs * TRUSTED_SHARE);
+      else this.#lose("somebody took it away");
     } catch (error) {
-      if (isClientError(error) && error.code === "CLIENT_CLOSED") this.lose("the client is closed");
+      if (isClientError(error) && error.code === "CLIENT_CLOSED")
+        this.#lose("the client is closed");
       // Until the lease is over there is time to try again.
-      else this.renewIn(RETRY_MS);
+      else this.#renewIn(RETRY_MS);
     }
   }
 
-  private lose(why: string): void {
-    if (this.lost.signal.aborted) return;
-    this.cancelRenewal();
-    this.hold.stop();
-    this.deps.holdings.delete(this);
-    this.lost.abort(new Error(`the lock is no longer held: ${why}`));
+  #lose(why: string): void {
+    if (this.#lost.signal.aborted) return;
+    this.#cancelRenewal();
+    this.#hold.stop();
+    this.#deps.holdings.delete(this);
+    this.#lost.abort(new Error(`the lock is no longer held: ${why}`));
   }
 }
 

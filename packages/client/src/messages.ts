@@ -48,13 +48,18 @@ const OPERATORS = {
 
 /** How a client turns keys and values into bytes and back. */
 export class MessageCodec<V, K extends Key> {
-  constructor(
-    private readonly values: ValueCodec<V>,
-    private readonly keys: KeysOption,
-    private readonly maxMessageBytes: number,
-    /** "": the default one. */
-    private readonly keyspace: string,
-  ) {}
+  readonly #values: ValueCodec<V>;
+  readonly #keys: KeysOption;
+  readonly #maxMessageBytes: number;
+  /** "": the default one. */
+  readonly #keyspace: string;
+
+  constructor(values: ValueCodec<V>, keys: KeysOption, maxMessageBytes: number, keyspace: string) {
+    this.#values = values;
+    this.#keys = keys;
+    this.#maxMessageBytes = maxMessageBytes;
+    this.#keyspace = keyspace;
+  }
 
   /**
    * A value's bytes.
@@ -63,17 +68,17 @@ export class MessageCodec<V, K extends Key> {
   value(value: V): Uint8Array {
     let bytes: Uint8Array;
     try {
-      bytes = this.values.encode(value);
+      bytes = this.#values.encode(value);
     } catch (cause) {
       const why = reasonOf(cause);
-      throw new TypeError(`the value cannot be stored as ${this.values.name}: ${why}`, { cause });
+      throw new TypeError(`the value cannot be stored as ${this.#values.name}: ${why}`, { cause });
     }
     if (!isBytes(bytes)) {
-      throw new TypeError(`the ${this.values.name} codec made something other than a Uint8Array`);
+      throw new TypeError(`the ${this.#values.name} codec made something other than a Uint8Array`);
     }
-    if (bytes.length > this.maxMessageBytes) {
+    if (bytes.length > this.#maxMessageBytes) {
       throw new RangeError(
-        `the value has ${bytes.length} bytes, more than maxMessageBytes (${this.maxMessageBytes})`,
+        `the value has ${bytes.length} bytes, more than maxMessageBytes (${this.#maxMessageBytes})`,
       );
     }
     return bytes;
@@ -82,12 +87,12 @@ export class MessageCodec<V, K extends Key> {
   /** What stored bytes say. @throws ClientError `CLIENT_DECODE_FAILED` */
   decode(bytes: Uint8Array, key: Uint8Array): V {
     try {
-      return this.values.decode(bytes);
+      return this.#values.decode(bytes);
     } catch (cause) {
       throw new ClientError({
         code: "CLIENT_DECODE_FAILED",
         outcome: "not-applied",
-        message: `the value of ${printable(key)} is not ${this.values.name}; read it as "bytes" (${reasonOf(cause)})`,
+        message: `the value of ${printable(key)} is not ${this.#values.name}; read it as "bytes" (${reasonOf(cause)})`,
         cause,
       });
     }
@@ -107,24 +112,24 @@ export class MessageCodec<V, K extends Key> {
     if (!Array.isArray(operations)) throw new TypeError("a batch is a list of operations");
     const messages = operations.map((operation, index) => {
       try {
-        return { operation: this.writeOperation(operation) };
+        return { operation: this.#writeOperation(operation) };
       } catch (cause) {
         throw atIndex(`operations[${index}]`, cause);
       }
     });
-    return { operations: messages, keyspace: this.keyspace, writeId: undefined, allowNonAtomic };
+    return { operations: messages, keyspace: this.#keyspace, writeId: undefined, allowNonAtomic };
   }
 
   compareAndSet(key: Key, request: CasRequest<V>): CompareAndSetRequest {
     checkOptions(request, CAS_FIELDS, "the request of cas()");
     return {
       key: keyToBytes(key),
-      expected: this.expected(request.expected),
+      expected: this.#expected(request.expected),
       update:
         request.remove === true
           ? { $case: "remove", value: true }
           : { $case: "newValue", value: this.value(request.value) },
-      keyspace: this.keyspace,
+      keyspace: this.#keyspace,
       ttlMs: ttlOf(request.ttlMs),
       writeId: undefined,
     };
@@ -134,7 +139,7 @@ export class MessageCodec<V, K extends Key> {
     const request = {
       key: keyToBytes(key),
       delta: checkInteger(delta, "delta", Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
-      keyspace: this.keyspace,
+      keyspace: this.#keyspace,
       ttlMs: ttlOf(ttlMs),
       writeId: undefined,
     };
@@ -165,12 +170,12 @@ export class MessageCodec<V, K extends Key> {
         }
       });
     };
-    const operation = (one: TxnOperation<V>) => ({ operation: this.txnOperation(one) });
+    const operation = (one: TxnOperation<V>) => ({ operation: this.#txnOperation(one) });
     return {
-      compares: each(conditions, "if", (condition) => this.compare(condition)),
+      compares: each(conditions, "if", (condition) => this.#compare(condition)),
       then: each(then, "then", operation),
       otherwise: each(otherwise, "otherwise", operation),
-      keyspace: this.keyspace,
+      keyspace: this.#keyspace,
       writeId: undefined,
     };
   }
@@ -200,10 +205,10 @@ export class MessageCodec<V, K extends Key> {
   }
 
   key(bytes: Uint8Array): K {
-    return keyFromBytes(bytes, this.keys) as K;
+    return keyFromBytes(bytes, this.#keys) as K;
   }
 
-  private compare(condition: TxnCompare<V>): Compare {
+  #compare(condition: TxnCompare<V>): Compare {
     const key = keyToBytes(condition.key);
     if ("exists" in condition) {
       if (typeof condition.exists !== "boolean") throw new TypeError("exists is true or false");
@@ -226,14 +231,14 @@ export class MessageCodec<V, K extends Key> {
     return { key, operator, target: { $case: "value", value: this.value(condition.value) } };
   }
 
-  private txnOperation(operation: TxnOperation<V>) {
+  #txnOperation(operation: TxnOperation<V>) {
     if (operation.type === "get") {
       return { $case: "get", value: { key: keyToBytes(operation.key) } } as const;
     }
-    return this.writeOperation(operation);
+    return this.#writeOperation(operation);
   }
 
-  private writeOperation(operation: BatchOperation<V>) {
+  #writeOperation(operation: BatchOperation<V>) {
     checkOptions(operation, OPERATION_FIELDS, "an operation");
     switch (operation.type) {
       case "put": {
@@ -248,7 +253,7 @@ export class MessageCodec<V, K extends Key> {
     }
   }
 
-  private expected(expected: Expected<V>): CompareAndSetRequest["expected"] {
+  #expected(expected: Expected<V>): CompareAndSetRequest["expected"] {
     if (expected === "absent") return { $case: "absent", value: true };
     if (expected === "present") return { $case: "absent", value: false };
     if (typeof expected !== "object" || expected === null) {

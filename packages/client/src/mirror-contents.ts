@@ -24,51 +24,56 @@ const ENTRY_OVERHEAD_BYTES = 128;
 const ERROR_OVERHEAD_BYTES = 2_048;
 
 export class MirrorContents<V> {
+  readonly #codec: MessageCodec<V, string>;
+  readonly #maxBytes: number;
   readonly values = new Map<string, V>();
   readonly invalid = new Map<string, ClientError>();
-  private readonly stored = new Map<string, Stored<V>>();
-  private bytes = 0;
+  readonly #stored = new Map<string, Stored<V>>();
+  #bytes = 0;
 
-  constructor(
-    private readonly codec: MessageCodec<V, string>,
-    private readonly maxBytes: number,
-  ) {}
+  constructor(codec: MessageCodec<V, string>, maxBytes: number) {
+    this.#codec = codec;
+    this.#maxBytes = maxBytes;
+  }
 
   /** @throws ClientError `CLIENT_RESOURCE_EXHAUSTED` */
   apply(changes: readonly Change[]): MirrorNotice<V>[] {
     const notices = changes.flatMap(({ kind, entry }) => {
       if (entry === undefined) return [];
-      return this.set(nameOf(entry.key), kind === ChangeKind.PUT ? this.decode(entry) : undefined);
+      return this.#set(
+        nameOf(entry.key),
+        kind === ChangeKind.PUT ? this.#decode(entry) : undefined,
+      );
     });
-    if (this.bytes <= this.maxBytes) return notices;
+    if (this.#bytes <= this.#maxBytes) return notices;
     throw new ClientError({
       code: "CLIENT_RESOURCE_EXHAUSTED",
       outcome: "not-applied",
-      message: `the mirror needs more than maxBytes (${this.maxBytes}): raise it or mirror less`,
-      metadata: { limit: String(this.maxBytes), actual: String(this.bytes) },
+      message: `the mirror needs more than maxBytes (${this.#maxBytes}): raise it or mirror less`,
+      metadata: { limit: String(this.#maxBytes), actual: String(this.#bytes) },
     });
   }
 
   /** Reads all of `source`, and only then replaces the contents. @returns the differences */
   async reload(source: AsyncIterable<readonly Change[]>): Promise<MirrorNotice<V>[]> {
-    const loaded = new MirrorContents(this.codec, this.maxBytes);
+    const loaded = new MirrorContents(this.#codec, this.#maxBytes);
     for await (const changes of source) loaded.apply(changes);
-    return [...new Set([...this.stored.keys(), ...loaded.stored.keys()])].flatMap((key) => {
-      const next = loaded.stored.get(key);
+    return [...new Set([...this.#stored.keys(), ...loaded.#stored.keys()])].flatMap((key) => {
+      const next = loaded.#stored.get(key);
       // Revisions alone would not do: a cluster that was founded anew uses the same ones again.
-      return isDeepStrictEqual(this.stored.get(key), next) ? [] : this.set(key, next);
+      return isDeepStrictEqual(this.#stored.get(key), next) ? [] : this.#set(key, next);
     });
   }
 
   clear(): void {
-    for (const map of [this.values, this.invalid, this.stored]) map.clear();
-    this.bytes = 0;
+    for (const map of [this.values, this.invalid, this.#stored]) map.clear();
+    this.#bytes = 0;
   }
 
-  private set(key: string, next: Stored<V> | undefined): MirrorNotice<V>[] {
-    this.bytes += (next?.bytes ?? 0) - (this.stored.get(key)?.bytes ?? 0);
-    if (next === undefined) this.stored.delete(key);
-    else this.stored.set(key, next);
+  #set(key: string, next: Stored<V> | undefined): MirrorNotice<V>[] {
+    this.#bytes += (next?.bytes ?? 0) - (this.#stored.get(key)?.bytes ?? 0);
+    if (next === undefined) this.#stored.delete(key);
+    else this.#stored.set(key, next);
     this.invalid.delete(key);
     if (next !== undefined && "value" in next) {
       this.values.set(key, next.value);
@@ -80,12 +85,12 @@ export class MirrorContents<V> {
     return [...notices, next.error];
   }
 
-  private decode(entry: KeyValue): Stored<V> {
+  #decode(entry: KeyValue): Stored<V> {
     const { revision } = entry;
     const size = entry.key.length + entry.value.length;
     try {
       // A view of the received bytes would keep their whole message in memory.
-      const { value } = this.codec.entry({ ...entry, value: new Uint8Array(entry.value) });
+      const { value } = this.#codec.entry({ ...entry, value: new Uint8Array(entry.value) });
       freezePlainData(value);
       return { revision, bytes: size + ENTRY_OVERHEAD_BYTES, value };
     } catch (error) {

@@ -99,32 +99,31 @@ export interface PipelineDeps {
 
 /** One stream; to be replaced once it `isOver`. */
 export class Pipeline {
-  private readonly waiting = new Map<number, Waiting>();
-  private queue: Waiting[] = [];
-  private nextId = 1;
-  private takenBytes = 0;
+  readonly #deps: PipelineDeps;
+  readonly #waiting = new Map<number, Waiting>();
+  #queue: Waiting[] = [];
+  #nextId = 1;
+  #takenBytes = 0;
   /** Calls that were sent and given up, and not answered since. */
-  private givenUp = 0;
-  private readonly end = new AbortController();
-  private sentFrames = 0;
-  private hasHeard = false;
-  private isWakeDue = false;
-  private wake: () => void = nothing;
-  private cancelIdle: () => void = nothing;
+  #givenUp = 0;
+  readonly #end = new AbortController();
+  #sentFrames = 0;
+  #hasHeard = false;
+  #isWakeDue = false;
+  #wake: () => void = nothing;
+  #cancelIdle: () => void = nothing;
   /** No call is taken any more; those under way are answered yet. */
-  private isDraining = false;
-  private isEnded = false;
+  #isDraining = false;
+  #isEnded = false;
 
-  constructor(
-    stream: PipelineStream,
-    private readonly deps: PipelineDeps,
-  ) {
-    void this.read(stream.open(this.frames(), this.end.signal));
+  constructor(stream: PipelineStream, deps: PipelineDeps) {
+    this.#deps = deps;
+    void this.#read(stream.open(this.#frames(), this.#end.signal));
   }
 
   /** Whether it takes no calls. */
   get isOver(): boolean {
-    return this.isDraining || this.isEnded;
+    return this.#isDraining || this.#isEnded;
   }
 
   /** Whether the server has said that it is stopping. */
@@ -135,8 +134,8 @@ export class Pipeline {
     return new Promise((resolve, reject) => {
       if (!(end instanceof CallScope)) end.throwIfAborted();
       else if (end.end !== undefined) throw end.end;
-      const id = this.nextId;
-      this.nextId += 1;
+      const id = this.#nextId;
+      this.#nextId += 1;
       const bytes = bytesOnTheWire(call);
       const timeoutMs = Math.min(LONGEST_MS, Math.max(1, Math.ceil(timeLeftMs)));
       const waiting: Waiting = {
@@ -151,41 +150,41 @@ export class Pipeline {
       };
       if (end instanceof CallScope) end.onEnd = (reason) => this.#giveUp(waiting, reason);
       else waiting.unlisten = onAbort(end, () => this.#giveUp(waiting, end.reason as Error));
-      this.cancelIdle();
-      this.cancelIdle = nothing;
-      this.waiting.set(id, waiting);
-      this.queue.push(waiting);
-      this.takenBytes += bytes;
-      if (this.takenBytes >= STREAM_BYTES) this.isDraining = true;
-      this.wakeSoon();
+      this.#cancelIdle();
+      this.#cancelIdle = nothing;
+      this.#waiting.set(id, waiting);
+      this.#queue.push(waiting);
+      this.#takenBytes += bytes;
+      if (this.#takenBytes >= STREAM_BYTES) this.#isDraining = true;
+      this.#wakeSoon();
     });
   }
 
   /** Takes no more calls, and ends the stream behind the last answer. */
   close(): void {
-    this.isDraining = true;
-    if (this.waiting.size === 0) this.finish();
+    this.#isDraining = true;
+    if (this.#waiting.size === 0) this.#finish();
   }
 
   #giveUp(waiting: Waiting, reason: Error): void {
-    if (!this.waiting.has(waiting.id)) return;
-    if (waiting.isSent) this.givenUp += 1;
-    this.settled(waiting);
+    if (!this.#waiting.has(waiting.id)) return;
+    if (waiting.isSent) this.#givenUp += 1;
+    this.#settled(waiting);
     waiting.reject(reason);
   }
 
-  private settled({ id, unlisten }: Waiting): void {
+  #settled({ id, unlisten }: Waiting): void {
     unlisten();
-    this.waiting.delete(id);
+    this.#waiting.delete(id);
     // Where nothing can be sent, what was given up must not pile up.
-    if (this.queue.length > 2 * this.waiting.size + SPARE_ENTRIES) {
-      this.queue = this.queue.filter((one) => this.waiting.has(one.id));
+    if (this.#queue.length > 2 * this.#waiting.size + SPARE_ENTRIES) {
+      this.#queue = this.#queue.filter((one) => this.#waiting.has(one.id));
     }
-    if (this.waiting.size > 0 || this.isEnded) return;
-    if (this.isDraining) this.finish();
+    if (this.#waiting.size > 0 || this.#isEnded) return;
+    if (this.#isDraining) this.#finish();
     else {
-      this.cancelIdle();
-      this.cancelIdle = this.deps.clock.schedule(IDLE_MS, () => this.close());
+      this.#cancelIdle();
+      this.#cancelIdle = this.#deps.clock.schedule(IDLE_MS, () => this.close());
     }
   }
 
@@ -194,72 +193,72 @@ export class Pipeline {
    * arrived, so that the calls which follow them share a frame. gRPC writes each frame separately,
    * at the cost of a system call and a TLS record.
    */
-  private wakeSoon(): void {
-    if (this.isWakeDue) return;
-    this.isWakeDue = true;
+  #wakeSoon(): void {
+    if (this.#isWakeDue) return;
+    this.#isWakeDue = true;
     const wake = (): void => {
-      this.isWakeDue = false;
-      this.wake();
+      this.#isWakeDue = false;
+      this.#wake();
     };
-    if (this.waiting.size > 1) void turnOfEventLoop().then(wake);
+    if (this.#waiting.size > 1) void turnOfEventLoop().then(wake);
     else nextTick(wake);
   }
 
-  private async *frames(): AsyncGenerator<DeepPartial<PipelineRequest>, void> {
+  async *#frames(): AsyncGenerator<DeepPartial<PipelineRequest>, void> {
     for (;;) {
-      const calls = this.takeFrame();
+      const calls = this.#takeFrame();
       if (calls.length > 0) {
-        this.sentFrames += 1;
+        this.#sentFrames += 1;
         yield { calls };
       } else if (this.isOver) return;
       else {
         await new Promise<void>((resolve) => {
-          this.wake = resolve;
+          this.#wake = resolve;
         });
-        this.wake = nothing;
+        this.#wake = nothing;
       }
     }
   }
 
-  private takeFrame(): PipelineCall[] {
+  #takeFrame(): PipelineCall[] {
     const frame: PipelineCall[] = [];
     let bytes = 0;
     let taken = 0;
-    for (const waiting of this.queue) {
+    for (const waiting of this.#queue) {
       if (frame.length >= FRAME_CALLS || bytes >= FRAME_BYTES) break;
       taken += 1;
       // It may have been given up meanwhile.
-      if (!this.waiting.has(waiting.id)) continue;
+      if (!this.#waiting.has(waiting.id)) continue;
       waiting.isSent = true;
       const { id, timeoutMs, call } = waiting;
       frame.push({ id, timeoutMs, call, traceparent: traceparentOf(call.value) });
       bytes += waiting.bytes;
     }
-    this.queue = taken === this.queue.length ? [] : this.queue.slice(taken);
+    this.#queue = taken === this.#queue.length ? [] : this.#queue.slice(taken);
     return frame;
   }
 
-  private async read(responses: AsyncIterable<PipelineResponse>): Promise<void> {
+  async #read(responses: AsyncIterable<PipelineResponse>): Promise<void> {
     try {
       for await (const { answers, stopping, leaders } of responses) {
-        for (const { shard, nodeNumber } of leaders) this.deps.onLeader(shard, nodeNumber);
-        this.hasHeard = true;
-        for (const { id, answer } of answers) this.settle(id, answer);
-        if (stopping) this.drain();
+        for (const { shard, nodeNumber } of leaders) this.#deps.onLeader(shard, nodeNumber);
+        this.#hasHeard = true;
+        for (const { id, answer } of answers) this.#settle(id, answer);
+        if (stopping) this.#drain();
       }
-      this.fail(new RpcFailure({ ...LOST, message: "the server ended the stream" }));
+      this.#fail(new RpcFailure({ ...LOST, message: "the server ended the stream" }));
     } catch (error) {
-      this.fail(error);
+      this.#fail(error);
     }
   }
 
-  private settle(id: number, answer: Answer | undefined): void {
-    const waiting = this.waiting.get(id);
+  #settle(id: number, answer: Answer | undefined): void {
+    const waiting = this.#waiting.get(id);
     if (waiting === undefined) {
-      this.givenUp -= 1;
+      this.#givenUp -= 1;
       return;
     }
-    this.settled(waiting);
+    this.#settled(waiting);
     if (answer?.$case === "failure") waiting.reject(failureOf(answer.value));
     else if (answer?.$case === "tooLarge") waiting.reject(new UseUnaryCall("too-large"));
     else if (answer?.$case === waiting.call.$case) waiting.resolve(answer.value);
@@ -267,51 +266,51 @@ export class Pipeline {
   }
 
   /** The server is stopping: what it has not been sent is for another. */
-  private drain(): void {
+  #drain(): void {
     this.isServerStopping = true;
-    this.isDraining = true;
-    for (const waiting of this.waiting.values()) {
+    this.#isDraining = true;
+    for (const waiting of this.#waiting.values()) {
       if (waiting.isSent) continue;
-      this.settled(waiting);
+      this.#settled(waiting);
       waiting.reject(neverSent("the server is stopping"));
     }
-    this.wakeSoon();
+    this.#wakeSoon();
   }
 
-  private fail(error: unknown): void {
-    this.isEnded = true;
-    this.cancelIdle();
+  #fail(error: unknown): void {
+    this.#isEnded = true;
+    this.#cancelIdle();
     const isUnknown =
-      error instanceof RpcFailure && error.status === UNIMPLEMENTED && !this.hasHeard;
-    const failure = this.failureOfSent(error);
-    for (const waiting of this.waiting.values()) {
-      this.settled(waiting);
+      error instanceof RpcFailure && error.status === UNIMPLEMENTED && !this.#hasHeard;
+    const failure = this.#failureOfSent(error);
+    for (const waiting of this.#waiting.values()) {
+      this.#settled(waiting);
       if (isUnknown) waiting.reject(new UseUnaryCall("not-supported"));
       else waiting.reject(waiting.isSent ? failure : neverSent("the stream has ended"));
     }
-    this.wakeSoon();
+    this.#wakeSoon();
   }
 
   /**
    * A status ends the stream as a whole. What it says of a call, as that it was refused, holds for the calls of the
    * first frame when nothing else was sent; of several frames the earlier ones may have been served.
    */
-  private failureOfSent(error: unknown): Error {
+  #failureOfSent(error: unknown): Error {
     if (!(error instanceof RpcFailure)) return asError(error);
-    if (error.neverSent || (this.sentFrames === 1 && !this.hasHeard)) return error;
+    if (error.neverSent || (this.#sentFrames === 1 && !this.#hasHeard)) return error;
     return new RpcFailure({ ...LOST, message: error.message }, { cause: error });
   }
 
   /** Nothing is waited for: the requests end, and with them the server's side, unless it works on what nobody wants. */
-  private finish(): void {
-    this.cancelIdle();
-    if (this.isEnded) return;
-    if (this.givenUp > 0) {
-      this.end.abort();
+  #finish(): void {
+    this.#cancelIdle();
+    if (this.#isEnded) return;
+    if (this.#givenUp > 0) {
+      this.#end.abort();
       return;
     }
-    this.cancelIdle = this.deps.clock.schedule(END_MS, () => this.end.abort());
-    this.wakeSoon();
+    this.#cancelIdle = this.#deps.clock.schedule(END_MS, () => this.#end.abort());
+    this.#wakeSoon();
   }
 }
 

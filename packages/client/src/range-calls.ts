@@ -25,7 +25,11 @@ const MOST_TAKEN = 1_000;
 const RETAKE_MS = 1_000;
 
 export class RangeCalls<V, K extends Key> {
-  constructor(private readonly deps: EventWatchDeps<V, K>) {}
+  readonly #deps: EventWatchDeps<V, K>;
+
+  constructor(deps: EventWatchDeps<V, K>) {
+    this.#deps = deps;
+  }
 
   async *scan<Row>(
     options: ScanOptions,
@@ -34,7 +38,7 @@ export class RangeCalls<V, K extends Key> {
     const { reverse = false, limit, keysOnly = false, pageSize } = options;
     const request = {
       range: toKeyRange(options),
-      keyspace: this.deps.keyspace,
+      keyspace: this.#deps.keyspace,
       reverse,
       limit: limit === undefined ? 0 : checkInteger(limit, "limit", 1, Number.MAX_SAFE_INTEGER),
       keysOnly,
@@ -42,8 +46,8 @@ export class RangeCalls<V, K extends Key> {
       pageSize: pageSize === undefined ? 0 : checkInteger(pageSize, "pageSize", 1, 2 ** 32 - 1),
       read: freshness(options),
     };
-    if (request.range === undefined) return this.deps.caller.openScope(options).finish();
-    for await (const page of this.deps.scanner.pages(request, options)) {
+    if (request.range === undefined) return this.#deps.caller.openScope(options).finish();
+    for await (const page of this.#deps.scanner.pages(request, options)) {
       for (const found of page) yield toRow(found);
     }
   }
@@ -66,16 +70,16 @@ export class RangeCalls<V, K extends Key> {
   async take(options: TakeOptions): Promise<Entry<V, K>[]> {
     checkOptions(options, TAKE_OPTIONS, "take()");
     const waitMs = checkInteger(options?.waitMs ?? 0, "waitMs", 0, Number.MAX_SAFE_INTEGER);
-    const entries = await this.takeNow(options);
-    return entries.length > 0 || waitMs === 0 ? entries : this.takeWithin(waitMs, options);
+    const entries = await this.#takeNow(options);
+    return entries.length > 0 || waitMs === 0 ? entries : this.#takeWithin(waitMs, options);
   }
 
   /** Tries again whenever a key was written. The end of the wait never cuts a try off. */
-  private async takeWithin(waitMs: number, options: TakeOptions): Promise<Entry<V, K>[]> {
-    const { clock } = this.deps.caller.context;
+  async #takeWithin(waitMs: number, options: TakeOptions): Promise<Entry<V, K>[]> {
+    const { clock } = this.#deps.caller.context;
     const { prefix, gt, gte, lt, lte, signal } = options;
     const endMs = clock.monotonicMs() + waitMs;
-    const watch = new EventWatch(this.deps, { prefix, gt, gte, lt, lte, signal, keysOnly: true });
+    const watch = new EventWatch(this.#deps, { prefix, gt, gte, lt, lte, signal, keysOnly: true });
     let wake: () => void;
     const nextWake = () =>
       new Promise<void>((resolve) => {
@@ -93,7 +97,7 @@ export class RangeCalls<V, K extends Key> {
         await woken;
         cancel();
         woken = nextWake();
-        const entries = await this.takeNow(options);
+        const entries = await this.#takeNow(options);
         if (entries.length > 0) return entries;
       }
       return [];
@@ -102,8 +106,8 @@ export class RangeCalls<V, K extends Key> {
     }
   }
 
-  private async takeNow(options: TakeOptions): Promise<Entry<V, K>[]> {
-    const { caller, codec, keyspace } = this.deps;
+  async #takeNow(options: TakeOptions): Promise<Entry<V, K>[]> {
+    const { caller, codec, keyspace } = this.#deps;
     const range = toBoundedRange(options, "take()");
     const { reverse = false, limit = 1, holdMs } = options;
     if (typeof reverse !== "boolean") throw new TypeError("reverse is true or false");
@@ -136,7 +140,7 @@ export class RangeCalls<V, K extends Key> {
 
   async delete(options: DeleteRangeOptions): Promise<number> {
     checkOptions(options, DELETE_RANGE_OPTIONS, "deleteRange()");
-    const { caller, keyspace } = this.deps;
+    const { caller, keyspace } = this.#deps;
     const range = toBoundedRange(options, "deleteRange()");
     if (range === undefined) {
       caller.openScope(options).finish();

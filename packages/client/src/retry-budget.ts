@@ -15,41 +15,42 @@ const NO_RENEWAL: BudgetRenewal = { perSecond: 0, clock: { monotonicMs: () => 0 
 
 /** A bucket of tokens. Invariant: `0 <= tokens <= capacity`. */
 export class RetryBudget {
-  private tokens: number;
-  private renewedAtMs: number;
+  readonly #capacity: number;
+  readonly #renewal: BudgetRenewal;
+  #tokens: number;
+  #renewedAtMs: number;
 
   /** @param capacity retries that may be taken in one burst; 0: none ever */
-  constructor(
-    private readonly capacity: number,
-    private readonly renewal = NO_RENEWAL,
-  ) {
-    this.tokens = capacity;
-    this.renewedAtMs = renewal.clock.monotonicMs();
+  constructor(capacity: number, renewal = NO_RENEWAL) {
+    this.#capacity = capacity;
+    this.#renewal = renewal;
+    this.#tokens = capacity;
+    this.#renewedAtMs = renewal.clock.monotonicMs();
   }
 
   /** Whether there will be a token again although no call succeeds. */
   get isRenewed(): boolean {
-    return this.renewal.perSecond > 0;
+    return this.#renewal.perSecond > 0;
   }
 
   /** Takes the right to one retry; `false` when there is none left. */
   take(): boolean {
-    this.renew();
-    if (this.tokens < 1) return false;
-    this.tokens -= 1;
+    this.#renew();
+    if (this.#tokens < 1) return false;
+    this.#tokens -= 1;
     return true;
   }
 
   /** A call succeeded. */
   refill(): void {
-    this.tokens = Math.min(this.capacity, this.tokens + REFILL_PER_SUCCESS);
+    this.#tokens = Math.min(this.#capacity, this.#tokens + REFILL_PER_SUCCESS);
   }
 
-  private renew(): void {
-    const { clock, perSecond } = this.renewal;
+  #renew(): void {
+    const { clock, perSecond } = this.#renewal;
     const nowMs = clock.monotonicMs();
-    const renewed = ((nowMs - this.renewedAtMs) / 1_000) * perSecond;
-    this.tokens = Math.min(this.capacity, this.tokens + renewed);
-    this.renewedAtMs = nowMs;
+    const renewed = ((nowMs - this.#renewedAtMs) / 1_000) * perSecond;
+    this.#tokens = Math.min(this.#capacity, this.#tokens + renewed);
+    this.#renewedAtMs = nowMs;
   }
 }

@@ -36,28 +36,30 @@ interface OpenStream {
 
 /** Opens at most `maxConcurrent` scans at a time. */
 export class Scanner {
-  private open = 0;
+  readonly #caller: Caller;
+  readonly #maxConcurrent: number;
+  #open = 0;
 
-  constructor(
-    private readonly caller: Caller,
-    private readonly maxConcurrent: number,
-  ) {}
+  constructor(caller: Caller, maxConcurrent: number) {
+    this.#caller = caller;
+    this.#maxConcurrent = maxConcurrent;
+  }
 
   /** The pages of `request`, none of them empty. */
   async *pages(
     request: ScanRequest,
     options: CallOptions,
   ): AsyncGenerator<ScanResponse["entries"], void> {
-    const scope = this.caller.openScope(options);
+    const scope = this.#caller.openScope(options);
     try {
-      if (this.open >= this.maxConcurrent) throw this.tooMany();
-      this.open += 1;
+      if (this.#open >= this.#maxConcurrent) throw this.#tooMany();
+      this.#open += 1;
       try {
-        yield* tracedStream(this.caller.options.interceptors, "scan", request, (traced) =>
-          new ScanRun(this.caller, scope, traced).pages(),
+        yield* tracedStream(this.#caller.options.interceptors, "scan", request, (traced) =>
+          new ScanRun(this.#caller, scope, traced).pages(),
         );
       } finally {
-        this.open -= 1;
+        this.#open -= 1;
       }
     } finally {
       // Also takes the stream down, wherever it is.
@@ -66,68 +68,70 @@ export class Scanner {
     }
   }
 
-  private tooMany(): ClientError {
+  #tooMany(): ClientError {
     return new ClientError({
       code: "CLIENT_OVERLOADED",
       outcome: "not-applied",
-      message: `${this.maxConcurrent} scans are open already (maxConcurrentScans)`,
+      message: `${this.#maxConcurrent} scans are open already (maxConcurrentScans)`,
     });
   }
 }
 
 /** One scan, over as many streams as it takes. */
 class ScanRun {
-  private readonly attempts: Attempts;
-  private stream: OpenStream | undefined;
-  private cursor: Uint8Array;
+  readonly #caller: Caller;
+  readonly #scope: CallScope;
+  readonly #request: ScanRequest;
+  readonly #attempts: Attempts;
+  #stream: OpenStream | undefined;
+  #cursor: Uint8Array;
   /** Entries still wanted; `Infinity` without a limit. */
-  private wanted: number;
+  #wanted: number;
 
-  constructor(
-    private readonly caller: Caller,
-    private readonly scope: CallScope,
-    private readonly request: ScanRequest,
-  ) {
-    scope.onLook = () => this.look();
+  constructor(caller: Caller, scope: CallScope, request: ScanRequest) {
+    this.#caller = caller;
+    this.#scope = scope;
+    this.#request = request;
+    scope.onLook = () => this.#look();
     // While the reader takes its time nobody else would take the stream down.
-    scope.signal.addEventListener("abort", () => this.stream?.cut(), { once: true });
-    this.attempts = new Attempts(caller.context, scope, READ);
-    this.cursor = request.cursor;
-    this.wanted = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
+    scope.signal.addEventListener("abort", () => this.#stream?.cut(), { once: true });
+    this.#attempts = new Attempts(caller.context, scope, READ);
+    this.#cursor = request.cursor;
+    this.#wanted = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
   }
 
   async *pages(): AsyncGenerator<ScanResponse["entries"], void> {
     try {
       for (;;) {
         // A server that is silent for half of the time is left, so that another one has the other half.
-        this.scope.arm(this.scope.timeoutMs / 2);
-        const page = await this.next();
-        this.scope.disarm();
-        const entries = page.entries.slice(0, this.wanted);
-        this.wanted -= entries.length;
-        const isLast = this.wanted === 0 || page.cursor.length === 0;
-        if (isLast) this.readToEnd();
+        this.#scope.arm(this.#scope.timeoutMs / 2);
+        const page = await this.#next();
+        this.#scope.disarm();
+        const entries = page.entries.slice(0, this.#wanted);
+        this.#wanted -= entries.length;
+        const isLast = this.#wanted === 0 || page.cursor.length === 0;
+        if (isLast) this.#readToEnd();
         if (entries.length > 0) yield entries;
         if (isLast) return;
       }
     } finally {
-      this.stream?.cut();
+      this.#stream?.cut();
     }
   }
 
-  private look(): void {
-    const { stream } = this;
-    if (stream === undefined || !this.attempts.leaveSilent()) return;
+  #look(): void {
+    const stream = this.#stream;
+    if (stream === undefined || !this.#attempts.leaveSilent()) return;
     stream.isLeft = true;
     stream.cut();
   }
 
   /** There is nothing more to be told: the server ends the stream in a moment. */
-  private readToEnd(): void {
-    const { stream } = this;
-    this.stream = undefined;
+  #readToEnd(): void {
+    const stream = this.#stream;
+    this.#stream = undefined;
     if (stream === undefined) return;
-    const cancel = this.caller.context.clock.schedule(END_MS, stream.cut);
+    const cancel = this.#caller.context.clock.schedule(END_MS, stream.cut);
     stream.pages
       .next()
       .then(({ done }) => {
@@ -138,48 +142,48 @@ class ScanRun {
   }
 
   /** The next page: there is one as long as none without a cursor has come. */
-  private async next(): Promise<ScanResponse> {
+  async #next(): Promise<ScanResponse> {
     for (;;) {
-      if (this.scope.end !== undefined) throw this.attempts.ended("pausing");
-      const stream = this.stream ?? (await this.begin());
-      this.attempts.awaits(stream.route);
+      if (this.#scope.end !== undefined) throw this.#attempts.ended("pausing");
+      const stream = this.#stream ?? (await this.#begin());
+      this.#attempts.awaits(stream.route);
       let result: IteratorResult<ScanResponse>;
       try {
-        result = await this.scope.race(stream.pages.next());
+        result = await this.#scope.race(stream.pages.next());
       } catch (error) {
         stream.cut();
-        this.stream = undefined;
-        await this.attempts.recover(stream.isLeft ? silent() : error, stream.route);
+        this.#stream = undefined;
+        await this.#attempts.recover(stream.isLeft ? silent() : error, stream.route);
         continue;
       }
-      this.attempts.succeeded(stream.route);
+      this.#attempts.succeeded(stream.route);
       if (result.done !== true) {
-        this.attempts.restart();
-        this.cursor = result.value.cursor;
+        this.#attempts.restart();
+        this.#cursor = result.value.cursor;
         return result.value;
       }
-      this.stream = undefined;
-      this.assertProgress(stream);
+      this.#stream = undefined;
+      this.#assertProgress(stream);
     }
   }
 
-  private async begin(): Promise<OpenStream> {
-    const route = await this.attempts.route();
-    const limit = this.wanted === Number.POSITIVE_INFINITY ? 0 : this.wanted;
-    const request = { ...this.request, cursor: this.cursor, limit };
+  async #begin(): Promise<OpenStream> {
+    const route = await this.#attempts.route();
+    const limit = this.#wanted === Number.POSITIVE_INFINITY ? 0 : this.#wanted;
+    const request = { ...this.#request, cursor: this.#cursor, limit };
     const end = new AbortController();
     const pages = route.connection.scan(request, end.signal)[Symbol.asyncIterator]();
     const cut = (): void => {
       end.abort();
       pages.return?.().catch(ignore);
     };
-    this.stream = { route, pages, cut, isLeft: false, cursor: this.cursor };
-    return this.stream;
+    this.#stream = { route, pages, cut, isLeft: false, cursor: this.#cursor };
+    return this.#stream;
   }
 
   /** @throws ClientError `CLIENT_PROTOCOL` when a stream that ended well has not moved the cursor */
-  private assertProgress({ cursor, route }: OpenStream): void {
-    if (!sameBytes(this.cursor, cursor)) return;
+  #assertProgress({ cursor, route }: OpenStream): void {
+    if (!sameBytes(this.#cursor, cursor)) return;
     throw new ClientError({
       code: "CLIENT_PROTOCOL",
       outcome: "not-applied",

@@ -19,16 +19,19 @@ export interface WriteTicket {
 }
 
 export class SessionPool {
-  private readonly sessions = new Set<WriteSession>();
-  private opening: { readonly by: CallScope; readonly done: Promise<void> } | undefined;
-  private readonly line = new Set<() => void>();
+  readonly #open: (scope: CallScope) => Promise<Uint8Array>;
+  readonly #sessions = new Set<WriteSession>();
+  #opening: { readonly by: CallScope; readonly done: Promise<void> } | undefined;
+  readonly #line = new Set<() => void>();
 
   /** @param open opens a session within the time of a write; rejects when none can be had */
-  constructor(private readonly open: (scope: CallScope) => Promise<Uint8Array>) {}
+  constructor(open: (scope: CallScope) => Promise<Uint8Array>) {
+    this.#open = open;
+  }
 
   /** At once, when there is room. */
   tryTake(): WriteTicket | undefined {
-    for (const session of this.sessions) if (session.hasRoom) return this.ticket(session);
+    for (const session of this.#sessions) if (session.hasRoom) return this.#ticket(session);
     return undefined;
   }
 
@@ -37,28 +40,28 @@ export class SessionPool {
     for (;;) {
       const ticket = this.tryTake();
       if (ticket !== undefined) return ticket;
-      if (this.sessions.size < MOST_SESSIONS) await this.openOne(scope);
-      else await this.room(scope);
+      if (this.#sessions.size < MOST_SESSIONS) await this.#openOne(scope);
+      else await this.#room(scope);
     }
   }
 
   /** Ids of the sessions that are known to the cluster; none is used any more. */
   end(): readonly Uint8Array[] {
-    const ids = [...this.sessions].filter(({ isLost }) => !isLost).map(({ id }) => id);
-    this.sessions.clear();
+    const ids = [...this.#sessions].filter(({ isLost }) => !isLost).map(({ id }) => id);
+    this.#sessions.clear();
     return ids;
   }
 
   /** Opens a session, or waits for one that another write opens. */
-  private async openOne(scope: CallScope): Promise<void> {
-    const { opening } = this;
+  async #openOne(scope: CallScope): Promise<void> {
+    const opening = this.#opening;
     if (opening === undefined) {
-      const done = this.open(scope)
-        .then((id) => void this.sessions.add(new WriteSession(id)))
+      const done = this.#open(scope)
+        .then((id) => void this.#sessions.add(new WriteSession(id)))
         .finally(() => {
-          this.opening = undefined;
+          this.#opening = undefined;
         });
-      this.opening = { by: scope, done };
+      this.#opening = { by: scope, done };
       await done;
       return;
     }
@@ -71,43 +74,43 @@ export class SessionPool {
     }
   }
 
-  private ticket(session: WriteSession): WriteTicket {
+  #ticket(session: WriteSession): WriteTicket {
     const sequence = session.take();
     let isSettled = false;
     const settle = (): void => {
       if (isSettled) return;
       isSettled = true;
       session.settle(sequence);
-      if (session.hasRoom) this.callWaiting();
+      if (session.hasRoom) this.#callWaiting();
     };
     return {
       writeId: session.writeId(sequence),
       settle,
       lose: () => {
         session.isLost = true;
-        this.sessions.delete(session);
+        this.#sessions.delete(session);
         settle();
-        this.callWaiting();
+        this.#callWaiting();
       },
     };
   }
 
   /** Who finds no room waits again. */
-  private callWaiting(): void {
-    for (const go of this.line) go();
+  #callWaiting(): void {
+    for (const go of this.#line) go();
   }
 
-  private async room(scope: CallScope): Promise<void> {
+  async #room(scope: CallScope): Promise<void> {
     let go: (() => void) | undefined;
     try {
       await scope.race(
         new Promise<void>((resolve) => {
           go = resolve;
-          this.line.add(resolve);
+          this.#line.add(resolve);
         }),
       );
     } finally {
-      if (go !== undefined) this.line.delete(go);
+      if (go !== undefined) this.#line.delete(go);
     }
   }
 }

@@ -60,23 +60,25 @@ interface Round {
 }
 
 export class Updater {
+  readonly #caller: Caller;
+  readonly #maxUpdates: number;
   readonly #queues = new Map<string, KeyQueue>();
   #count = 0;
 
-  constructor(
-    private readonly caller: Caller,
-    private readonly maxUpdates: number,
-  ) {}
+  constructor(caller: Caller, maxUpdates: number) {
+    this.#caller = caller;
+    this.#maxUpdates = maxUpdates;
+  }
 
   /** @returns the key's value after this update */
   async update(request: UpdateRequest, options: CallOptions | undefined): Promise<Value> {
-    if (this.#count >= this.maxUpdates) {
-      const message = `${this.maxUpdates} updates are under way already (maxQueuedCalls)`;
+    if (this.#count >= this.#maxUpdates) {
+      const message = `${this.#maxUpdates} updates are under way already (maxQueuedCalls)`;
       throw new ClientError({ code: "CLIENT_OVERLOADED", outcome: "not-applied", message });
     }
-    const scope = this.caller.openScope(options);
+    const scope = this.#caller.openScope(options);
     const name = `${Buffer.from(request.key).toString("base64")} ${request.keyspace}`;
-    const queue = this.#queues.get(name) ?? new KeyQueue(this.caller, request);
+    const queue = this.#queues.get(name) ?? new KeyQueue(this.#caller, request);
     this.#queues.set(name, queue);
     this.#count += 1;
     queue.users += 1;
@@ -99,6 +101,8 @@ export class Updater {
 }
 
 class KeyQueue {
+  readonly #caller: Caller;
+  readonly #place: Pick<UpdateRequest, "key" | "keyspace">;
   /** Updates that have not been answered. */
   users = 0;
   #waiting = new Set<Update>();
@@ -107,10 +111,10 @@ class KeyQueue {
   #roundWaitMs = ROUND_WAIT_MS;
   readonly #closing = new AbortController();
 
-  constructor(
-    private readonly caller: Caller,
-    private readonly place: Pick<UpdateRequest, "key" | "keyspace">,
-  ) {}
+  constructor(caller: Caller, place: Pick<UpdateRequest, "key" | "keyspace">) {
+    this.#caller = caller;
+    this.#place = place;
+  }
 
   add(update: Update): void {
     const end = (): void => {
@@ -187,7 +191,7 @@ class KeyQueue {
     const round: Round = { members: [], value, ttlMs: undefined, hasChanged: false };
     let cancel: (() => void) | undefined;
     const late = new Promise<undefined>((resolve) => {
-      cancel = this.caller.context.clock.schedule(this.#roundWaitMs, () => resolve(undefined));
+      cancel = this.#caller.context.clock.schedule(this.#roundWaitMs, () => resolve(undefined));
     });
     for (const [at, update] of updates.entries()) {
       if (!isLive(update)) continue;
@@ -206,20 +210,20 @@ class KeyQueue {
   }
 
   async #read(updates: readonly Update[]): Promise<Stored> {
-    const { key, keyspace } = this.place;
+    const { key, keyspace } = this.#place;
     const request = { key, keyspace, read: undefined };
-    const { answer } = await this.caller.call("get", request, READ, this.#boundsFor(updates));
+    const { answer } = await this.#caller.call("get", request, READ, this.#boundsFor(updates));
     return answer.found ? answer : undefined;
   }
 
   async #write({ members, value, ttlMs }: Round, stored: Stored) {
-    const { key, keyspace } = this.place;
+    const { key, keyspace } = this.#place;
     const updates = members.map(({ update }) => update);
     for (const update of updates) update.phase = "writing";
     const keepTtl = ttlMs === undefined && stored !== undefined;
     // Nodes of a release without `keepTtl` go by the time that was left.
     const leftMs = stored?.ttlMs === undefined ? 0 : Math.max(1, stored.ttlMs);
-    const { answer } = await this.caller.call(
+    const { answer } = await this.#caller.call(
       "compareAndSet",
       {
         key,

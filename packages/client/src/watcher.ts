@@ -57,32 +57,34 @@ interface Beginnings {
 
 /** Opens at most so many watches at a time. */
 export class Watcher {
-  private open = 0;
-  private readonly beginnings: Beginnings = {
+  readonly #caller: Caller;
+  readonly #maxConcurrent: number;
+  #open = 0;
+  readonly #beginnings: Beginnings = {
     turns: new CallLimiter(MOST_BEGINNING, Number.POSITIVE_INFINITY),
     heardAtMs: Number.NEGATIVE_INFINITY,
   };
 
-  constructor(
-    private readonly caller: Caller,
-    private readonly maxConcurrent: number,
-  ) {}
+  constructor(caller: Caller, maxConcurrent: number) {
+    this.#caller = caller;
+    this.#maxConcurrent = maxConcurrent;
+  }
 
   /**
    * Counts a watch or mirror as open until the returned function is called, once.
    * @throws ClientError `CLIENT_OVERLOADED`
    */
   reserve(): () => void {
-    if (this.open >= this.maxConcurrent) {
+    if (this.#open >= this.#maxConcurrent) {
       throw new ClientError({
         code: "CLIENT_OVERLOADED",
         outcome: "not-applied",
-        message: `${this.maxConcurrent} watches are open already (maxConcurrentWatches)`,
+        message: `${this.#maxConcurrent} watches are open already (maxConcurrentWatches)`,
       });
     }
-    this.open += 1;
+    this.#open += 1;
     return () => {
-      this.open -= 1;
+      this.#open -= 1;
     };
   }
 
@@ -95,7 +97,8 @@ export class Watcher {
     places: HistoryPlaces,
     bounds: WatchBounds,
   ): AsyncGenerator<ChangeGroup, never> {
-    const { caller, beginnings } = this;
+    const caller = this.#caller;
+    const beginnings = this.#beginnings;
     return tracedStream(caller.options.interceptors, "watch", request, (traced) =>
       new WatchRun(caller, traced, places, { ...bounds, beginnings }).groups(),
     );
@@ -121,13 +124,13 @@ export class Watcher {
 
   /** Waits before the next try, longer with each failure in a row. */
   async backOff(failures: number, signal: AbortSignal | undefined): Promise<void> {
-    const delayMs = equalJitterMs(this.caller.context.random, failures, PAUSES);
-    const scope = this.caller.openScope({ signal });
+    const delayMs = equalJitterMs(this.#caller.context.random, failures, PAUSES);
+    const scope = this.#caller.openScope({ signal });
     scope.disarm();
     try {
       await scope.sleep(delayMs);
     } catch {
-      throw new Attempts(this.caller.context, scope, READ).ended("pausing");
+      throw new Attempts(this.#caller.context, scope, READ).ended("pausing");
     } finally {
       scope.finish();
     }
@@ -141,41 +144,49 @@ export function isTransient(error: unknown): error is ClientError {
 
 /** One watch, over as many streams as it takes. */
 class WatchRun {
-  private heardAtMs: number;
+  readonly #caller: Caller;
+  readonly #request: Omit<WatchRequest, "from">;
+  /** What the next stream begins behind. */
+  readonly #places: HistoryPlaces;
+  readonly #bounds: WatchBounds & { readonly beginnings: Beginnings };
+  #heardAtMs: number;
   /** Streams in a row that told nothing. */
-  private failures = 0;
+  #failures = 0;
 
   constructor(
-    private readonly caller: Caller,
-    private readonly request: Omit<WatchRequest, "from">,
-    /** What the next stream begins behind. */
-    private readonly places: HistoryPlaces,
-    private readonly bounds: WatchBounds & { readonly beginnings: Beginnings },
+    caller: Caller,
+    request: Omit<WatchRequest, "from">,
+    places: HistoryPlaces,
+    bounds: WatchBounds & { readonly beginnings: Beginnings },
   ) {
-    this.heardAtMs = caller.context.clock.monotonicMs();
+    this.#caller = caller;
+    this.#request = request;
+    this.#places = places;
+    this.#bounds = bounds;
+    this.#heardAtMs = caller.context.clock.monotonicMs();
   }
 
   async *groups(): AsyncGenerator<ChangeGroup, never> {
-    const { clock, random } = this.caller.context;
-    const { signal } = this.bounds;
-    const scope = this.caller.openScope({ signal });
+    const { clock, random } = this.#caller.context;
+    const { signal } = this.#bounds;
+    const scope = this.#caller.openScope({ signal });
     scope.disarm();
     try {
       for (;;) {
         let failure: ClientError | undefined;
         try {
-          yield* this.stream();
+          yield* this.#stream();
         } catch (error) {
           if (!isTransient(error)) throw error;
           failure = error;
         }
-        if (clock.monotonicMs() - this.heardAtMs >= this.bounds.giveUpAfterMs) {
+        if (clock.monotonicMs() - this.#heardAtMs >= this.#bounds.giveUpAfterMs) {
           throw failure ?? endedWell();
         }
-        this.bounds.onBreak?.();
-        this.failures += 1;
-        await scope.sleep(equalJitterMs(random, this.failures, PAUSES)).catch(() => {
-          throw new Attempts(this.caller.context, scope, READ).ended("pausing");
+        this.#bounds.onBreak?.();
+        this.#failures += 1;
+        await scope.sleep(equalJitterMs(random, this.#failures, PAUSES)).catch(() => {
+          throw new Attempts(this.#caller.context, scope, READ).ended("pausing");
         });
       }
     } finally {
@@ -185,10 +196,10 @@ class WatchRun {
   }
 
   /** What one stream tells. Returns when another one is to follow. */
-  private async *stream(): AsyncGenerator<ChangeGroup, void> {
-    const { silenceMs, signal, beginnings } = this.bounds;
-    const { context } = this.caller;
-    const scope = this.caller.openScope({ timeoutMs: silenceMs, signal });
+  async *#stream(): AsyncGenerator<ChangeGroup, void> {
+    const { silenceMs, signal, beginnings } = this.#bounds;
+    const { context } = this.#caller;
+    const scope = this.#caller.openScope({ timeoutMs: silenceMs, signal });
     const attempts = new Attempts(context, scope, READ, { maxAttempts: TRIES });
     let frames: AsyncIterator<WatchResponse> | undefined;
     let isBeginning = false;
@@ -197,12 +208,12 @@ class WatchRun {
       isBeginning = false;
     };
     try {
-      await this.turn(scope, attempts);
+      await this.#turn(scope, attempts);
       isBeginning = true;
       const route = await attempts.route();
-      const { revisions: from, keyspace: keyspaceNumber } = this.places;
-      const request = { ...this.request, from, keyspaceNumber };
-      const repeats = this.places.repeats();
+      const { revisions: from, keyspace: keyspaceNumber } = this.#places;
+      const request = { ...this.#request, from, keyspaceNumber };
+      const repeats = this.#places.repeats();
       frames = route.connection.watch(request, scope.signal)[Symbol.asyncIterator]();
       for (;;) {
         scope.arm();
@@ -214,7 +225,7 @@ class WatchRun {
             route.link.broke(route.connection, `silent for ${silenceMs} ms on a watch`);
           }
           // Recovering may wait, and the stream is already gone.
-          if (scope.end === undefined) this.bounds.onBreak?.();
+          if (scope.end === undefined) this.#bounds.onBreak?.();
           await attempts.recover(error, route);
           return;
         }
@@ -222,25 +233,25 @@ class WatchRun {
         scope.disarm();
         route.link.heard();
         if (result.done === true) return;
-        this.heardAtMs = context.clock.monotonicMs();
-        beginnings.heardAtMs = this.heardAtMs;
+        this.#heardAtMs = context.clock.monotonicMs();
+        beginnings.heardAtMs = this.#heardAtMs;
         endTurn();
-        this.failures = 0;
+        this.#failures = 0;
         const { changes, progress, compacted, keyspaceNumber: keyspace, clusterId } = result.value;
         if (compacted !== undefined) throw compactedError(compacted.oldest);
-        this.places.cluster ??= clusterId;
-        const { cluster } = this.places;
+        this.#places.cluster ??= clusterId;
+        const { cluster } = this.#places;
         if (clusterId !== undefined && clusterId !== cluster) throw compactedError(progress);
         const fresh = changes.filter((change) => !repeats.has(change));
         for (const change of fresh) {
-          this.places.begin(change);
-          this.places.finish(change);
+          this.#places.begin(change);
+          this.#places.finish(change);
         }
-        this.places.reach(progress);
-        if (!isDefault(request.keyspace)) this.places.keyspace ??= keyspace;
+        this.#places.reach(progress);
+        if (!isDefault(request.keyspace)) this.#places.keyspace ??= keyspace;
         if (fresh.length === 0 && changes.length > 0) continue;
-        yield { changes: fresh, progress, keyspace: this.places.keyspace, cluster };
-        this.heardAtMs = context.clock.monotonicMs();
+        yield { changes: fresh, progress, keyspace: this.#places.keyspace, cluster };
+        this.#heardAtMs = context.clock.monotonicMs();
       }
     } finally {
       endTurn();
@@ -252,8 +263,8 @@ class WatchRun {
   }
 
   /** Resolves when it may begin. */
-  private async turn(scope: CallScope, attempts: Attempts): Promise<void> {
-    const { beginnings } = this.bounds;
+  async #turn(scope: CallScope, attempts: Attempts): Promise<void> {
+    const { beginnings } = this.#bounds;
     if (beginnings.turns.tryAcquire()) return;
     try {
       await beginnings.turns.wait(scope.signal);
@@ -261,7 +272,7 @@ class WatchRun {
       throw attempts.ended("queued");
     } finally {
       // Nodes that answer the others are not silent.
-      this.heardAtMs = Math.max(this.heardAtMs, beginnings.heardAtMs);
+      this.#heardAtMs = Math.max(this.#heardAtMs, beginnings.heardAtMs);
     }
   }
 }

@@ -18,53 +18,53 @@ class Store {
   /** Fates of the next calls: fails before it does something, or behind it, or for good. */
   readonly fates: ("before" | "behind" | "refused" | "closed" | "hangs" | "done")[] = [];
   writes = 0;
-  private revision = 0;
-  private sleptMs = 0;
-  private readonly stored = new Map<string, Stored>();
+  #revision = 0;
+  #sleptMs = 0;
+  readonly #stored = new Map<string, Stored>();
 
   readonly calls = {
     put: async (key: string, value: Uint8Array, { ttlMs = 0 } = {}) =>
-      this.answer(() => ({ revision: this.put(key, value, ttlMs) })),
+      this.#answer(() => ({ revision: this.put(key, value, ttlMs) })),
     getEntry: async (key: string) =>
-      this.answer(() => {
-        const entry = this.entry(key);
+      this.#answer(() => {
+        const entry = this.#entry(key);
         return entry && { key, ...entry };
       }),
     cas: async (key: string, request: CasRequest<Uint8Array>) =>
-      this.answer(() => this.cas(key, request)),
+      this.#answer(() => this.#cas(key, request)),
   } as unknown as LeaseCalls;
 
   /** As somebody else would. */
   put(key: string, value: Uint8Array, ttlMs = 1e9): number {
     this.writes += 1;
-    this.revision += 1;
-    const endsAtMs = this.nowMs() + ttlMs;
-    this.stored.set(key, { value, revision: this.revision, endsAtMs });
-    return this.revision;
+    this.#revision += 1;
+    const endsAtMs = this.#nowMs() + ttlMs;
+    this.#stored.set(key, { value, revision: this.#revision, endsAtMs });
+    return this.#revision;
   }
 
   /** The machine of the lease's owner sleeps: its monotonic clock stands still. */
   sleep(forMs: number): void {
-    this.sleptMs += forMs;
+    this.#sleptMs += forMs;
     this.clock.jumpWall(forMs);
   }
 
-  private nowMs(): number {
-    return this.clock.monotonicMs() + this.sleptMs;
+  #nowMs(): number {
+    return this.clock.monotonicMs() + this.#sleptMs;
   }
 
   valueOf(key: string): string | undefined {
-    const entry = this.entry(key);
+    const entry = this.#entry(key);
     return entry && Buffer.from(entry.value).toString();
   }
 
-  private entry(key: string): Stored | undefined {
-    const entry = this.stored.get(key);
-    return entry !== undefined && entry.endsAtMs > this.nowMs() ? entry : undefined;
+  #entry(key: string): Stored | undefined {
+    const entry = this.#stored.get(key);
+    return entry !== undefined && entry.endsAtMs > this.#nowMs() ? entry : undefined;
   }
 
-  private cas(key: string, { expected, value, ttlMs }: CasRequest<Uint8Array>) {
-    const entry = this.entry(key);
+  #cas(key: string, { expected, value, ttlMs }: CasRequest<Uint8Array>) {
+    const entry = this.#entry(key);
     if (typeof expected !== "object") throw new Error("not of a lease");
     const isMet =
       "revision" in expected
@@ -72,11 +72,11 @@ class Store {
         : entry !== undefined && Buffer.from(entry.value).equals(expected.value);
     if (!isMet) return { applied: false };
     if (value !== undefined) return { applied: true, revision: this.put(key, value, ttlMs) };
-    this.stored.delete(key);
-    return { applied: true, revision: this.revision };
+    this.#stored.delete(key);
+    return { applied: true, revision: this.#revision };
   }
 
-  private async answer<Result>(work: () => Result): Promise<Result> {
+  async #answer<Result>(work: () => Result): Promise<Result> {
     const fate = this.fates.shift() ?? "done";
     if (fate === "hangs") return new Promise(() => {});
     if (fate === "before") throw failed("unknown");

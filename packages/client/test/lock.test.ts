@@ -19,29 +19,29 @@ class Store {
   calls = 0;
   /** Nobody is told of changes. */
   isMute = false;
-  private revision = 0;
-  private held: { value: string; revision: number; endsAtMs: number } | undefined;
-  private readonly watchers = new Set<(event: KeyWatchEvent) => void>();
+  #revision = 0;
+  #held: { value: string; revision: number; endsAtMs: number } | undefined;
+  readonly #watchers = new Set<(event: KeyWatchEvent) => void>();
 
   get owner(): string | undefined {
-    this.expire();
-    return this.held?.value;
+    this.#expire();
+    return this.#held?.value;
   }
 
   /** As an operator would. */
   remove(): void {
-    this.held = undefined;
-    this.tell("delete");
+    this.#held = undefined;
+    this.#tell("delete");
   }
 
   client(): LockCalls {
     return {
-      cas: (_key, request, options) => this.cas(request, options?.signal),
-      watch: () => this.watch(),
+      cas: (_key, request, options) => this.#cas(request, options?.signal),
+      watch: () => this.#watch(),
     } as LockCalls;
   }
 
-  private async cas(
+  async #cas(
     request: CasRequest<string>,
     signal: AbortSignal | undefined,
   ): Promise<CasResult<string>> {
@@ -53,49 +53,49 @@ class Store {
       throw new ClientError({ code: "CLIENT_ABORTED", outcome: "unknown", message: fate });
     }
     if (fate === "before" || fate === "closed") throw failure(fate);
-    const result = this.apply(request);
+    const result = this.#apply(request);
     if (fate === "behind") throw failure(fate);
     return result;
   }
 
-  private apply(request: CasRequest<string>): CasResult<string> {
-    this.expire();
+  #apply(request: CasRequest<string>): CasResult<string> {
+    this.#expire();
     const { expected } = request;
     const isMet =
       expected === "absent"
-        ? this.held === undefined
+        ? this.#held === undefined
         : typeof expected === "object" &&
           "value" in expected &&
-          this.held?.value === expected.value;
+          this.#held?.value === expected.value;
     if (!isMet) {
-      if (this.held === undefined) return { applied: false, current: undefined };
-      const { value, revision, endsAtMs } = this.held;
+      if (this.#held === undefined) return { applied: false, current: undefined };
+      const { value, revision, endsAtMs } = this.#held;
       const ttlMs = endsAtMs - this.clock.monotonicMs();
       return { applied: false, current: { key: KEY, value, revision, ttlMs } };
     }
-    this.revision += 1;
+    this.#revision += 1;
     if (request.remove === true) this.remove();
     else {
       const endsAtMs = this.clock.monotonicMs() + (request.ttlMs ?? 0);
-      this.held = { value: request.value, revision: this.revision, endsAtMs };
+      this.#held = { value: request.value, revision: this.#revision, endsAtMs };
     }
-    return { applied: true, revision: this.revision };
+    return { applied: true, revision: this.#revision };
   }
 
-  private expire(): void {
-    if (this.held !== undefined && this.held.endsAtMs <= this.clock.monotonicMs()) {
-      this.held = undefined;
-      this.tell("expire");
+  #expire(): void {
+    if (this.#held !== undefined && this.#held.endsAtMs <= this.clock.monotonicMs()) {
+      this.#held = undefined;
+      this.#tell("expire");
     }
   }
 
-  private tell(type: "delete" | "expire"): void {
+  #tell(type: "delete" | "expire"): void {
     if (this.isMute) return;
-    const event = { type, shard: 0, key: KEY, revision: this.revision } as const;
-    for (const watcher of this.watchers) watcher(event);
+    const event = { type, shard: 0, key: KEY, revision: this.#revision } as const;
+    for (const watcher of this.#watchers) watcher(event);
   }
 
-  private watch() {
+  #watch() {
     const events: KeyWatchEvent[] = [{ type: "progress", position: [] }];
     let wake = (): void => {};
     const state = { isOver: false };
@@ -103,10 +103,10 @@ class Store {
       events.push(event);
       wake();
     };
-    this.watchers.add(watcher);
+    this.#watchers.add(watcher);
     const end = (): void => {
       state.isOver = true;
-      this.watchers.delete(watcher);
+      this.#watchers.delete(watcher);
       wake();
     };
     const next = async (): Promise<IteratorResult<KeyWatchEvent>> => {

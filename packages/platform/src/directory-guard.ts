@@ -70,28 +70,28 @@ export async function guardDirectory(
 }
 
 class MachineGuard implements DirectoryGuard {
-  private readonly directory: string;
-  private readonly place: Place;
-  private readonly processes: ProcessTable;
-  private readonly releaseName: () => void;
+  readonly #directory: string;
+  readonly #place: Place;
+  readonly #processes: ProcessTable;
+  readonly #releaseName: () => void;
   /** Open while the directory is locked by flock(2). */
-  private descriptor: number | undefined;
+  #descriptor: number | undefined;
 
   constructor(directory: string, place: Place, processes: ProcessTable, releaseName: () => void) {
-    this.directory = directory;
-    this.place = place;
-    this.processes = processes;
-    this.releaseName = releaseName;
+    this.#directory = directory;
+    this.#place = place;
+    this.#processes = processes;
+    this.#releaseName = releaseName;
   }
 
   get mark(): string {
-    const { boot, network, directory, namespace } = this.place;
-    const reach = isOnlyHere(this.directory) ? "" : "shared";
-    return [boot, network, directory, namespace, this.isLocked ? "locked" : "", reach].join("/");
+    const { boot, network, directory, namespace } = this.#place;
+    const reach = isOnlyHere(this.#directory) ? "" : "shared";
+    return [boot, network, directory, namespace, this.#isLocked ? "locked" : "", reach].join("/");
   }
 
   get isSeenByAll(): boolean {
-    return this.isLocked || process.platform !== "linux";
+    return this.#isLocked || process.platform !== "linux";
   }
 
   /** Signs of life first, then proofs of death. */
@@ -100,55 +100,51 @@ class MachineGuard implements DirectoryGuard {
     if (mark?.isLocked === true && (await this.lock()) === "taken") return "alive";
     const answer = await connects(announcedAt);
     if (answer === "alive") return "alive";
-    if (mark !== undefined && this.hasOutlived(mark)) return "dead";
-    return this.judgeByNumber(holder, mark, answer);
+    if (mark !== undefined && this.#hasOutlived(mark)) return "dead";
+    return this.#judgeByNumber(holder, mark, answer);
   }
 
   /** Also locks the directory by flock(2). @returns whether it is ours; `undefined`: there is no flock(1) */
   async lock(): Promise<"ours" | "taken" | undefined> {
-    if (this.isLocked) return "ours";
-    const descriptor = fs.openSync(this.directory, "r");
+    if (this.#isLocked) return "ours";
+    const descriptor = fs.openSync(this.#directory, "r");
     const state = await flock(descriptor);
-    if (state === "ours") this.descriptor = descriptor;
+    if (state === "ours") this.#descriptor = descriptor;
     else fs.closeSync(descriptor);
     return state;
   }
 
   release(): void {
-    this.releaseName();
-    if (this.descriptor !== undefined) fs.closeSync(this.descriptor);
-    this.descriptor = undefined;
+    this.#releaseName();
+    if (this.#descriptor !== undefined) fs.closeSync(this.#descriptor);
+    this.#descriptor = undefined;
   }
 
-  private get isLocked(): boolean {
-    return this.descriptor !== undefined;
+  get #isLocked(): boolean {
+    return this.#descriptor !== undefined;
   }
 
   /** Whether the guard of that mark would keep ours from being, if its owner still had it. */
-  private hasOutlived(mark: Mark): boolean {
-    const { boot, directory, network } = this.place;
+  #hasOutlived(mark: Mark): boolean {
+    const { boot, directory, network } = this.#place;
     const isOurs = mark.boot === boot && mark.directory === directory;
-    const isLocal = this.isLocalToBoth(mark);
+    const isLocal = this.#isLocalToBoth(mark);
     // Left by an earlier boot, or copied with its directory.
     if (!isOurs) return isLocal;
     // Without a boot's id, a mark on a shared disk may be another machine's.
     if (boot === "" && !isLocal) return false;
-    return mark.network === network || (mark.isLocked && this.isLocked);
+    return mark.network === network || (mark.isLocked && this.#isLocked);
   }
 
-  private isLocalToBoth(mark: Mark | undefined): boolean {
-    return mark?.isShared !== true && isOnlyHere(this.directory);
+  #isLocalToBoth(mark: Mark | undefined): boolean {
+    return mark?.isShared !== true && isOnlyHere(this.#directory);
   }
 
-  private judgeByNumber(
-    holder: DirectoryHolder,
-    mark: Mark | undefined,
-    answer: Liveness,
-  ): Liveness {
+  #judgeByNumber(holder: DirectoryHolder, mark: Mark | undefined, answer: Liveness): Liveness {
     const here = bootAndNamespace();
-    if (here === undefined || holder.startToken === "") return this.processes.isAlive(holder);
+    if (here === undefined || holder.startToken === "") return this.#processes.isAlive(holder);
     const [boot] = holder.startToken.split("/");
-    if (boot !== here.boot) return this.isLocalToBoth(mark) ? "dead" : "unknown";
+    if (boot !== here.boot) return this.#isLocalToBoth(mark) ? "dead" : "unknown";
     if ((mark?.namespace ?? namespaceOf(holder.startToken)) === here.namespace)
       return isRunning(holder) ? "alive" : "dead";
     return answer;

@@ -71,16 +71,16 @@ interface Acquired {
 }
 
 export class DirectoryLock {
-  private readonly fileSystem: LockFileSystem;
-  private readonly directory: string;
-  private readonly acquired: Acquired;
-  private readonly guard: DirectoryGuard | undefined;
+  readonly #fileSystem: LockFileSystem;
+  readonly #directory: string;
+  readonly #acquired: Acquired;
+  readonly #guard: DirectoryGuard | undefined;
 
   private constructor(attempt: LockAttempt, acquired: Acquired) {
-    this.fileSystem = attempt.fileSystem;
-    this.directory = attempt.subject.directory;
-    this.guard = attempt.guard;
-    this.acquired = acquired;
+    this.#fileSystem = attempt.fileSystem;
+    this.#directory = attempt.subject.directory;
+    this.#guard = attempt.guard;
+    this.#acquired = acquired;
   }
 
   /** @throws DirectoryInUse naming the holder; what the file system throws */
@@ -102,21 +102,21 @@ export class DirectoryLock {
 
   /** Whether the record of a dead process was removed on the way. */
   get hasTakenOver(): boolean {
-    return this.acquired.hasTakenOver;
+    return this.#acquired.hasTakenOver;
   }
 
   /** Gives the directory free. @throws what the file system throws; this process may then take it again */
   async release(): Promise<void> {
-    const { nonce, stopAnnouncing } = this.acquired;
+    const { nonce, stopAnnouncing } = this.#acquired;
     stopAnnouncing();
-    const path = this.fileSystem.join(this.directory, LOCK_NAME);
+    const path = this.#fileSystem.join(this.#directory, LOCK_NAME);
     try {
-      await unlinkIfPresent(this.fileSystem, path);
+      await unlinkIfPresent(this.#fileSystem, path);
     } catch (error) {
       givenUp.add(nonce);
       throw error;
     } finally {
-      this.guard?.release();
+      this.#guard?.release();
     }
   }
 
@@ -127,13 +127,13 @@ export class DirectoryLock {
 
   /** Removes what crashed openers left beside the record. */
   async removeLeftovers(names: readonly string[]): Promise<void> {
-    const { nonce } = this.acquired;
+    const { nonce } = this.#acquired;
     const ours = new Set([LOCK_NAME, `lock.takeover-${nonce}`, socketName(nonce)]);
     for (const name of names) {
       // An opener that loses its file to this makes another. A claim on a lock that is not ours is
       // a claim on one that is gone, and its owner finds nothing to remove.
       if (!DirectoryLock.owns(name) || ours.has(name)) continue;
-      await unlinkIfPresent(this.fileSystem, this.fileSystem.join(this.directory, name));
+      await unlinkIfPresent(this.#fileSystem, this.#fileSystem.join(this.#directory, name));
     }
   }
 }
@@ -142,8 +142,8 @@ class LockAttempt {
   readonly fileSystem: LockFileSystem;
   readonly subject: LockSubject;
   readonly guard: DirectoryGuard | undefined;
-  private readonly processes: ProcessTable;
-  private readonly random: Random;
+  readonly #processes: ProcessTable;
+  readonly #random: Random;
 
   constructor(
     { fileSystem, processes, random }: LockDependencies,
@@ -151,8 +151,8 @@ class LockAttempt {
     guard: DirectoryGuard | undefined,
   ) {
     this.fileSystem = fileSystem;
-    this.processes = processes;
-    this.random = random;
+    this.#processes = processes;
+    this.#random = random;
     this.subject = subject;
     this.guard = guard;
   }
@@ -160,65 +160,65 @@ class LockAttempt {
   async acquire(): Promise<Acquired> {
     let hasTakenOver = false;
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
-      const nonce = this.newNonce();
+      const nonce = this.#newNonce();
       // Before the record is there: a holder that is respected for not answering would be so for ever.
-      const stopAnnouncing = await this.announce(nonce);
+      const stopAnnouncing = await this.#announce(nonce);
       try {
-        if (await this.create(LOCK_NAME, nonce)) return { nonce, hasTakenOver, stopAnnouncing };
+        if (await this.#create(LOCK_NAME, nonce)) return { nonce, hasTakenOver, stopAnnouncing };
       } catch (error) {
         stopAnnouncing();
         throw error;
       }
       stopAnnouncing();
-      const holder = await this.holderOf(LOCK_NAME);
+      const holder = await this.#holderOf(LOCK_NAME);
       if (holder === undefined) continue; // Released this moment.
-      await this.removeDead(LOCK_NAME, holder);
+      await this.#removeDead(LOCK_NAME, holder);
       hasTakenOver = true;
     }
-    throw this.inUse("other processes keep taking its lock; try again");
+    throw this.#inUse("other processes keep taking its lock; try again");
   }
 
   /** The guard is somebody's, who lives; the record says whose. */
   async refusalByGuard(): Promise<DirectoryInUse> {
-    const holder = await this.holderOf(LOCK_NAME).catch(() => undefined);
-    const who = holder === undefined ? "another process" : this.describe(holder);
-    return this.inUse(`${who} holds it; close the ${this.subject.noun} there first`);
+    const holder = await this.#holderOf(LOCK_NAME).catch(() => undefined);
+    const who = holder === undefined ? "another process" : this.#describe(holder);
+    return this.#inUse(`${who} holds it; close the ${this.subject.noun} there first`);
   }
 
-  private async announce(nonce: string): Promise<() => void> {
+  async #announce(nonce: string): Promise<() => void> {
     const announced =
       this.guard?.isSeenByAll === true
         ? undefined
-        : await this.processes.announce?.(this.socketPath(nonce));
+        : await this.#processes.announce?.(this.#socketPath(nonce));
     return announced ?? (() => undefined);
   }
 
   /** @throws DirectoryInUse unless the holder is known to be dead */
-  private async removeDead(name: string, holder: LockRecord): Promise<void> {
-    await this.assertDead(holder);
+  async #removeDead(name: string, holder: LockRecord): Promise<void> {
+    await this.#assertDead(holder);
     const claim = `lock.takeover-${holder.nonce}`;
-    if (!(await this.create(claim, this.newNonce()))) {
-      const rival = await this.holderOf(claim);
-      if (rival !== undefined) await this.removeDead(claim, rival);
+    if (!(await this.#create(claim, this.#newNonce()))) {
+      const rival = await this.#holderOf(claim);
+      if (rival !== undefined) await this.#removeDead(claim, rival);
       return;
     }
     try {
       // A rival may have finished between our look and our claim: remove only what we looked at.
-      const current = await this.holderOf(name);
+      const current = await this.#holderOf(name);
       if (current?.nonce === holder.nonce) {
-        await unlinkIfPresent(this.fileSystem, this.pathOf(name));
+        await unlinkIfPresent(this.fileSystem, this.#pathOf(name));
       }
     } finally {
-      await unlinkIfPresent(this.fileSystem, this.pathOf(claim));
+      await unlinkIfPresent(this.fileSystem, this.#pathOf(claim));
     }
   }
 
-  private async assertDead(holder: LockRecord): Promise<void> {
+  async #assertDead(holder: LockRecord): Promise<void> {
     if (givenUp.has(holder.nonce)) return;
-    const state = await this.stateOf(holder);
+    const state = await this.#stateOf(holder);
     if (state === "dead") return;
     const { noun } = this.subject;
-    const record = this.pathOf(LOCK_NAME);
+    const record = this.#pathOf(LOCK_NAME);
     // Where a number is all that tells a process, a later one may have it.
     const isByNumber = holder.startToken === "" && holder.guard === undefined;
     const doubt = isByNumber ? `, or, if that is another program, remove the file ${record}` : "";
@@ -227,32 +227,32 @@ class LockAttempt {
         ? "; it is on another machine or in another container, and nobody here can tell whether it " +
           `still runs. Look there: if it has ended, or if this directory is a copy, remove the file ${record}`
         : `; close the ${noun} there first${doubt}`;
-    throw this.inUse(`${this.describe(holder)} holds it${advice}`);
+    throw this.#inUse(`${this.#describe(holder)} holds it${advice}`);
   }
 
-  private async stateOf(holder: LockRecord): Promise<Liveness> {
-    const announcedAt = this.socketPath(holder.nonce);
+  async #stateOf(holder: LockRecord): Promise<Liveness> {
+    const announcedAt = this.#socketPath(holder.nonce);
     if (this.guard !== undefined) return this.guard.judge(holder, announcedAt);
-    const state = this.processes.isAlive(holder);
+    const state = this.#processes.isAlive(holder);
     if (state !== "unknown") return state;
-    return (await this.processes.answers?.(holder, announcedAt)) ?? "unknown";
+    return (await this.#processes.answers?.(holder, announcedAt)) ?? "unknown";
   }
 
-  private describe(holder: LockRecord): string {
-    const self = this.processes.self();
+  #describe(holder: LockRecord): string {
+    const self = this.#processes.self();
     const isSelf = holder.pid === self.pid && holder.startToken === self.startToken;
     return `process ${holder.pid} on ${holder.host}${isSelf ? " (this process)" : ""}`;
   }
 
   /** Creates the record `name` in our name. @returns false when it is taken */
-  private async create(name: string, nonce: string): Promise<boolean> {
+  async #create(name: string, nonce: string): Promise<boolean> {
     const { fileSystem, guard } = this;
-    const aside = this.pathOf(`lock.${nonce}.tmp`);
+    const aside = this.#pathOf(`lock.${nonce}.tmp`);
     const marked = guard === undefined ? {} : { guard: guard.mark };
-    const record: LockRecord = { ...this.processes.self(), nonce, ...marked };
+    const record: LockRecord = { ...this.#processes.self(), nonce, ...marked };
     await createSyncedFile(fileSystem, aside, encodeRecord(record, this.subject.isChecked));
     try {
-      return await this.give(aside, this.pathOf(name));
+      return await this.#give(aside, this.#pathOf(name));
     } finally {
       // Whether the lock is ours is decided; a left-over name is tidied up by the next opening.
       await fileSystem.unlink(aside).catch(() => undefined);
@@ -260,7 +260,7 @@ class LockAttempt {
   }
 
   /** Gives the file `aside` the name `path` unless that is taken. */
-  private async give(aside: string, path: string): Promise<boolean> {
+  async #give(aside: string, path: string): Promise<boolean> {
     const { fileSystem } = this;
     try {
       await fileSystem.link(aside, path);
@@ -277,36 +277,36 @@ class LockAttempt {
     return true;
   }
 
-  private async holderOf(name: string): Promise<LockRecord | undefined> {
-    const path = this.pathOf(name);
+  async #holderOf(name: string): Promise<LockRecord | undefined> {
+    const path = this.#pathOf(name);
     const bytes = await readSmallFile(this.fileSystem, path);
     if (bytes === undefined) return undefined;
     const holder = decodeRecord(bytes, this.subject.isChecked);
     if (holder !== undefined) return holder;
     const { noun } = this.subject;
     const why = `the file ${path} names no holder; when no process uses the ${noun}, remove it`;
-    throw this.inUse(why, path);
+    throw this.#inUse(why, path);
   }
 
-  private pathOf(name: string): string {
+  #pathOf(name: string): string {
     return this.fileSystem.join(this.subject.directory, name);
   }
 
   /** For the operating system: it does not go through the port of files. */
-  private socketPath(nonce: string): string {
+  #socketPath(nonce: string): string {
     return this.fileSystem.join(this.subject.systemPath, socketName(nonce));
   }
 
-  private newNonce(): string {
+  #newNonce(): string {
     const half = () =>
-      this.random
+      this.#random
         .nextInt(2 ** 32)
         .toString(16)
         .padStart(8, "0");
     return half() + half();
   }
 
-  private inUse(why: string, file?: string): DirectoryInUse {
+  #inUse(why: string, file?: string): DirectoryInUse {
     const { noun, directory } = this.subject;
     return new DirectoryInUse(`the ${noun} in ${directory} is in use: ${why}`, file);
   }

@@ -39,124 +39,124 @@ export class HeldDirectory<Files extends HoldingFileSystem> {
   /** The path by which the operating system finds the directory, whatever it is called. */
   readonly systemPath: string;
   readonly fileSystem: Files;
-  private readonly hold: DirectoryHold | undefined;
+  readonly #hold: DirectoryHold | undefined;
   /** Calls under way. The descriptor's number may be another directory's once it is closed. */
-  private callCount = 0;
-  private isReleased = false;
-  private lookedAtMs = 0;
-  private syncedAtMs = 0;
+  #callCount = 0;
+  #isReleased = false;
+  #lookedAtMs = 0;
+  #syncedAtMs = 0;
 
   /** @param path absolute, as `resolve` of the file system makes it */
   constructor(fileSystem: Files, path: string) {
     this.path = path;
-    this.hold = fileSystem.holdDirectory?.(path);
-    this.systemPath = this.hold?.systemPath ?? path;
-    this.fileSystem = this.hold === undefined ? fileSystem : this.redirected(fileSystem);
+    this.#hold = fileSystem.holdDirectory?.(path);
+    this.systemPath = this.#hold?.systemPath ?? path;
+    this.fileSystem = this.#hold === undefined ? fileSystem : this.#redirected(fileSystem);
   }
 
   /** To be called when no file of the directory is used any more. */
   release(): void {
-    this.isReleased = true;
-    if (this.callCount === 0) this.hold?.release();
+    this.#isReleased = true;
+    if (this.#callCount === 0) this.#hold?.release();
   }
 
   /** Whatever a file system can do, now and later, takes paths as strings. */
-  private redirected(fileSystem: Files): Files {
+  #redirected(fileSystem: Files): Files {
     return new Proxy(fileSystem, {
       get: (target, name) => {
         const member: unknown = Reflect.get(target, name, target);
         if (typeof member !== "function") return member;
         if (PURE.has(name)) return member.bind(target) as unknown;
         return (...args: readonly unknown[]) =>
-          this.isReleased
-            ? this.refuse(name)
-            : this.call(() => Reflect.apply(member, target, args.map(this.toSystem)), args);
+          this.#isReleased
+            ? this.#refuse(name)
+            : this.#call(() => Reflect.apply(member, target, args.map(this.#toSystem)), args);
       },
     });
   }
 
-  private call(run: () => unknown, [path, mode]: readonly unknown[]): unknown {
+  #call(run: () => unknown, [path, mode]: readonly unknown[]): unknown {
     const isWritten = mode === "read-write" || mode === "create-exclusive";
     const complete = (result: unknown) =>
-      isWritten ? this.watched(result as Synced, path) : result;
-    this.callCount += 1;
+      isWritten ? this.#watched(result as Synced, path) : result;
+    this.#callCount += 1;
     let result: unknown;
     try {
       result = run();
     } catch (error) {
-      this.end();
-      throw this.named(error);
+      this.#end();
+      throw this.#named(error);
     }
     if (!isPromise(result)) {
-      this.end();
+      this.#end();
       return complete(result);
     }
     const named = (error: unknown): never => {
-      throw this.named(error);
+      throw this.#named(error);
     };
     return Promise.resolve(result)
       .then(complete, named)
-      .finally(() => this.end());
+      .finally(() => this.#end());
   }
 
-  private refuse(name: PropertyKey): unknown {
+  #refuse(name: PropertyKey): unknown {
     const error = failure("EBADF", `${this.path} is not held any more`);
     if (/Sync$|^hold/.test(String(name))) throw error;
     return Promise.reject(error);
   }
 
-  private end(): void {
-    this.callCount -= 1;
-    if (this.isReleased && this.callCount === 0) this.hold?.release();
+  #end(): void {
+    this.#callCount -= 1;
+    if (this.#isReleased && this.#callCount === 0) this.#hold?.release();
   }
 
-  private readonly toSystem = (argument: unknown): unknown => {
+  readonly #toSystem = (argument: unknown): unknown => {
     if (typeof argument !== "string") return argument;
     const isInside = argument === this.path || argument.startsWith(this.path + sep);
     return isInside ? this.systemPath + argument.slice(this.path.length) : argument;
   };
 
   /** What is written to a file without a name is lost when it is closed: no sync may call it durable. */
-  private watched(file: Synced, path: unknown): Synced {
-    if (this.toSystem(path) === path) return file;
+  #watched(file: Synced, path: unknown): Synced {
+    if (this.#toSystem(path) === path) return file;
     const { sync, syncSync, writeDurably } = file;
     if (writeDurably !== undefined) {
       file.writeDurably = async (chunk, position) => {
         const beganAtMs = performance.now();
         await writeDurably.call(file, chunk, position);
-        this.assertThere(beganAtMs);
+        this.#assertThere(beganAtMs);
       };
     }
     file.sync = async () => {
       const beganAtMs = performance.now();
       await sync.call(file);
-      this.assertThere(beganAtMs);
+      this.#assertThere(beganAtMs);
     };
     file.syncSync = () => {
       const beganAtMs = performance.now();
       syncSync.call(file);
-      this.assertThere(beganAtMs);
+      this.#assertThere(beganAtMs);
     };
     return file;
   }
 
-  private assertThere(beganAtMs: number): void {
+  #assertThere(beganAtMs: number): void {
     const nowMs = performance.now();
-    const hasPaused = beganAtMs - this.syncedAtMs >= PAUSE_MS;
-    this.syncedAtMs = nowMs;
-    if (!hasPaused && nowMs - this.lookedAtMs < LOOK_MS) return;
-    this.lookedAtMs = nowMs;
-    if (this.hold?.isGone() === true) throw this.deleted();
+    const hasPaused = beganAtMs - this.#syncedAtMs >= PAUSE_MS;
+    this.#syncedAtMs = nowMs;
+    if (!hasPaused && nowMs - this.#lookedAtMs < LOOK_MS) return;
+    this.#lookedAtMs = nowMs;
+    if (this.#hold?.isGone() === true) throw this.#deleted();
   }
 
-  private deleted(): Error {
+  #deleted(): Error {
     return failure("ENOENT", `${this.path} was deleted while it was open`);
   }
 
-  private named(error: unknown): unknown {
-    if (posixCode(error) === "ENOENT" && this.hold?.isGone() === true) return this.deleted();
+  #named(error: unknown): unknown {
+    if (posixCode(error) === "ENOENT" && this.#hold?.isGone() === true) return this.#deleted();
     const { message } = error as { message?: unknown };
-    if (typeof message !== "string" || this.hold === undefined) return error;
+    if (typeof message !== "string" || this.#hold === undefined) return error;
     // With what follows: the number of one descriptor may begin that of another.
     const named = ["/", "'"].reduce(
       (text, end) => text.replaceAll(this.systemPath + end, this.path + end),

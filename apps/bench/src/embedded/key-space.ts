@@ -26,15 +26,15 @@ function mix32(value: number): number {
 
 /** Uniform numbers of 32 bits, the same for the same seed (splitmix32). */
 export class Dice {
-  private state: number;
+  #state: number;
 
   constructor(seed: number) {
-    this.state = mix32(seed);
+    this.#state = mix32(seed);
   }
 
   next(): number {
-    this.state = (this.state + 0x9e3779b9) | 0;
-    return mix32(this.state);
+    this.#state = (this.#state + 0x9e3779b9) | 0;
+    return mix32(this.#state);
   }
 
   /** In [0, 1). */
@@ -49,17 +49,17 @@ export class Dice {
 }
 
 export class KeySpace {
-  private readonly seed: number;
-  private readonly words = new Uint16Array(KEY_BYTES / 2);
-  private readonly bytes = Buffer.from(this.words.buffer);
+  readonly #seed: number;
+  readonly #words = new Uint16Array(KEY_BYTES / 2);
+  readonly #bytes = Buffer.from(this.#words.buffer);
 
   constructor(seed: number) {
-    this.seed = seed;
+    this.#seed = seed;
   }
 
   /** A flat string that no one has hashed yet, as an application would bring it. */
   key(number: number): string {
-    let left = mix32(this.seed);
+    let left = mix32(this.#seed);
     let right = number >>> 0;
     // A Feistel network is a permutation whatever its round function is.
     for (let round = 0; round < FEISTEL_ROUNDS; round += 1) {
@@ -67,9 +67,9 @@ export class KeySpace {
       left = right;
       right = next;
     }
-    this.writeHex(left, 0);
-    this.writeHex(right, 4);
-    return this.bytes.toString("latin1");
+    this.#writeHex(left, 0);
+    this.#writeHex(right, 4);
+    return this.#bytes.toString("latin1");
   }
 
   /** `count` keys from `first` on. */
@@ -77,9 +77,9 @@ export class KeySpace {
     return Array.from({ length: count }, (_, index) => this.key(first + index));
   }
 
-  private writeHex(value: number, at: number): void {
+  #writeHex(value: number, at: number): void {
     for (let byte = 0; byte < 4; byte += 1) {
-      this.words[at + byte] = HEX_PAIRS[(value >>> (24 - byte * 8)) & 0xff] ?? 0;
+      this.#words[at + byte] = HEX_PAIRS[(value >>> (24 - byte * 8)) & 0xff] ?? 0;
     }
   }
 }

@@ -37,65 +37,68 @@ const ONCE: readonly Phase["kind"][] = ["space", "call-cost"];
 const LEAST_ROUNDS = 3;
 
 export class BenchmarkRun {
-  private readonly options: Arguments;
-  private readonly stores: readonly StoreName[];
-  private readonly directory: string;
-  private readonly figures = new Map<Row, Map<StoreName, number[]>>();
-  private readonly hintReadMs = new Map<Row, number[]>();
-  private readonly loadAverages: number[] = [];
-  private readonly failures: Failure[] = [];
+  readonly #options: Arguments;
+  readonly #stores: readonly StoreName[];
+  readonly #directory: string;
+  readonly #figures = new Map<Row, Map<StoreName, number[]>>();
+  readonly #hintReadMs = new Map<Row, number[]>();
+  readonly #loadAverages: number[] = [];
+  readonly #failures: Failure[] = [];
   /** Stores whose load of the current dataset failed: there is nothing to measure. */
-  private readonly unloaded = new Set<StoreName>();
+  readonly #unloaded = new Set<StoreName>();
 
   /** @param directory for all data, removed by the caller */
   constructor(options: Arguments, stores: readonly StoreName[], directory: string) {
-    this.options = options;
-    this.stores = stores;
-    this.directory = directory;
+    this.#options = options;
+    this.#stores = stores;
+    this.#directory = directory;
   }
 
   async run(): Promise<Outcome> {
-    const { rounds } = this.options;
+    const { rounds } = this.#options;
     const beganAt = performance.now();
     for (let round = 0; round < rounds; round += 1) {
       const roundBeganAt = performance.now();
-      for (const dataset of DATASETS) await this.runDataset(dataset, round);
-      this.loadAverages.push(loadavg()[0] ?? 0);
+      for (const dataset of DATASETS) await this.#runDataset(dataset, round);
+      this.#loadAverages.push(loadavg()[0] ?? 0);
       const now = performance.now();
       const minutes = ((now - beganAt) / 60_000).toFixed(1);
       console.error(`round ${round + 1} of ${rounds} done after ${minutes} minutes`);
-      if (this.isTimeUp(round + 1, now - beganAt, now - roundBeganAt)) break;
+      if (this.#isTimeUp(round + 1, now - beganAt, now - roundBeganAt)) break;
     }
-    const { figures, failures, hintReadMs, loadAverages } = this;
+    const figures = this.#figures;
+    const failures = this.#failures;
+    const hintReadMs = this.#hintReadMs;
+    const loadAverages = this.#loadAverages;
     return { figures, failures, hintReadMs, loadAverages };
   }
 
   /** Whether another round like the last one would end too late. The first one is the longest. */
-  private isTimeUp(done: number, elapsedMs: number, lastMs: number): boolean {
-    return done >= LEAST_ROUNDS && elapsedMs + lastMs > this.options.minutes * 60_000;
+  #isTimeUp(done: number, elapsedMs: number, lastMs: number): boolean {
+    return done >= LEAST_ROUNDS && elapsedMs + lastMs > this.#options.minutes * 60_000;
   }
 
-  private async runDataset(dataset: Dataset, round: number): Promise<void> {
-    const rows = this.options.rows.filter((row) => row.dataset === dataset);
+  async #runDataset(dataset: Dataset, round: number): Promise<void> {
+    const rows = this.#options.rows.filter((row) => row.dataset === dataset);
     if (rows.length === 0) return;
     const isKept = dataset.keysFactor > 1;
     for (const phase of phasesOf(rows)) {
       // Loading ten times as much takes long.
       const isOnce = (phase.kind === "load" && isKept) || ONCE.includes(phase.kind);
       if (isOnce && round > 0) continue;
-      for (const store of rotated(this.stores, round)) {
+      for (const store of rotated(this.#stores, round)) {
         const own = rows.filter((row) => isMeasured(row, store));
         const measured = own.filter((row) => keyOf(phaseOf(row, store)) === keyOf(phase));
         const needsData = own.some((row) => !FRESH.includes(row.phase.kind));
         if (measured.length > 0 || (phase.kind === "load" && needsData)) {
-          await this.runPhase({ store, dataset, phase, rows: measured });
+          await this.#runPhase({ store, dataset, phase, rows: measured });
         }
       }
     }
-    if (!isKept || round === this.options.rounds - 1) await this.dropData(dataset);
+    if (!isKept || round === this.#options.rounds - 1) await this.#dropData(dataset);
   }
 
-  private async runPhase(step: {
+  async #runPhase(step: {
     readonly store: StoreName;
     readonly dataset: Dataset;
     readonly phase: Phase;
@@ -103,14 +106,14 @@ export class BenchmarkRun {
   }): Promise<void> {
     const { store, dataset, phase, rows } = step;
     const isFresh = FRESH.includes(phase.kind);
-    if (!isFresh && phase.kind !== "load" && this.unloaded.has(store)) return;
-    const directory = join(this.directory, isFresh ? "fresh" : dataset.name, store);
+    if (!isFresh && phase.kind !== "load" && this.#unloaded.has(store)) return;
+    const directory = join(this.#directory, isFresh ? "fresh" : dataset.name, store);
     if (isFresh || phase.kind === "load") {
       await rm(directory, { recursive: true, force: true });
       await mkdir(directory, { recursive: true });
-      this.unloaded.delete(store);
+      this.#unloaded.delete(store);
     }
-    const { before, keys, seed, seconds } = this.options;
+    const { before, keys, seed, seconds } = this.#options;
     const { valueBytes } = dataset;
     const count = Math.round(keys * dataset.keysFactor);
     const job: Job = { store, before, phase, directory, keys: count, valueBytes, seed, seconds };
@@ -119,30 +122,30 @@ export class BenchmarkRun {
     const what = `${count} keys, ${valueBytes} B: ${keyOf(phase)}`;
     if ("error" in message) {
       console.error(`${store} failed, ${what}: ${message.error}`);
-      this.failures.push({ store, what, error: message.error.split("\n")[0] ?? "" });
-      if (phase.kind === "load") this.unloaded.add(store);
+      this.#failures.push({ store, what, error: message.error.split("\n")[0] ?? "" });
+      if (phase.kind === "load") this.#unloaded.add(store);
       return;
     }
     const { metrics } = message.result;
     console.error(`${store}, ${what}: ${JSON.stringify(metrics)}`);
-    for (const row of rows) this.record(row, store, metrics);
+    for (const row of rows) this.#record(row, store, metrics);
   }
 
-  private record(row: Row, store: StoreName, metrics: Readonly<Record<string, number>>): void {
+  #record(row: Row, store: StoreName, metrics: Readonly<Record<string, number>>): void {
     const figure = metrics[row.metric];
     if (figure === undefined) throw new Error(`assertion: no ${row.metric} for ${row.id}`);
-    const byStore = this.figures.get(row) ?? new Map<StoreName, number[]>();
-    this.figures.set(row, byStore);
+    const byStore = this.#figures.get(row) ?? new Map<StoreName, number[]>();
+    this.#figures.set(row, byStore);
     byStore.set(store, [...(byStore.get(store) ?? []), figure]);
     const { hintReadMs } = metrics;
     if (store === "titan" && hintReadMs !== undefined && row.metric === "openMs") {
-      this.hintReadMs.set(row, [...(this.hintReadMs.get(row) ?? []), hintReadMs]);
+      this.#hintReadMs.set(row, [...(this.#hintReadMs.get(row) ?? []), hintReadMs]);
     }
   }
 
-  private async dropData(dataset: Dataset): Promise<void> {
-    await rm(join(this.directory, dataset.name), { recursive: true, force: true });
-    this.unloaded.clear();
+  async #dropData(dataset: Dataset): Promise<void> {
+    await rm(join(this.#directory, dataset.name), { recursive: true, force: true });
+    this.#unloaded.clear();
   }
 }
 

@@ -7,37 +7,37 @@ import { Dice } from "./key-space.js";
 const EXPONENT = 0.99;
 
 export class Zipf {
-  private readonly count: number;
-  private readonly dice: Dice;
-  private readonly zeta: number;
-  private readonly eta: number;
-  private readonly alpha = 1 / (1 - EXPONENT);
+  readonly #count: number;
+  readonly #dice: Dice;
+  readonly #zeta: number;
+  readonly #eta: number;
+  readonly #alpha = 1 / (1 - EXPONENT);
   /** Popular numbers are spread over the whole range by this stride, coprime to the count. */
-  private readonly stride: number;
+  readonly #stride: number;
 
   /** @param count numbers are drawn from [0, count) */
   constructor(count: number, seed: number) {
-    this.count = count;
-    this.dice = new Dice(seed);
+    this.#count = count;
+    this.#dice = new Dice(seed);
     let zeta = 0;
     for (let rank = 1; rank <= count; rank += 1) zeta += rank ** -EXPONENT;
-    this.zeta = zeta;
+    this.#zeta = zeta;
     const zetaOfTwo = 1 + 2 ** -EXPONENT;
-    this.eta = (1 - (2 / count) ** (1 - EXPONENT)) / (1 - zetaOfTwo / zeta);
-    this.stride = coprimeTo(count);
+    this.#eta = (1 - (2 / count) ** (1 - EXPONENT)) / (1 - zetaOfTwo / zeta);
+    this.#stride = coprimeTo(count);
   }
 
   next(): number {
-    const fraction = this.dice.fraction();
-    const scaled = fraction * this.zeta;
-    if (scaled < 1) return this.scatter(0);
-    if (scaled < 1 + 2 ** -EXPONENT) return this.scatter(1);
-    const rank = Math.floor(this.count * (this.eta * fraction - this.eta + 1) ** this.alpha);
-    return this.scatter(Math.min(rank, this.count - 1));
+    const fraction = this.#dice.fraction();
+    const scaled = fraction * this.#zeta;
+    if (scaled < 1) return this.#scatter(0);
+    if (scaled < 1 + 2 ** -EXPONENT) return this.#scatter(1);
+    const rank = Math.floor(this.#count * (this.#eta * fraction - this.#eta + 1) ** this.#alpha);
+    return this.#scatter(Math.min(rank, this.#count - 1));
   }
 
-  private scatter(rank: number): number {
-    return (rank * this.stride) % this.count;
+  #scatter(rank: number): number {
+    return (rank * this.#stride) % this.#count;
   }
 }
 

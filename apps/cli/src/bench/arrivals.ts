@@ -34,22 +34,22 @@ export interface OpenLoopOptions {
 }
 
 export class OpenLoop implements Arrivals {
-  private readonly options: OpenLoopOptions;
+  readonly #options: OpenLoopOptions;
   /**
    * Calls that have arrived. From their number, not from the one before, follows the next time:
    * nothing adds up.
    */
-  private arrived = 0;
+  #arrived = 0;
   // Invariant: 0 <= inFlight <= maxInFlight.
   inFlight = 0;
   notSent = 0;
 
   constructor(options: OpenLoopOptions) {
-    this.options = options;
+    this.#options = options;
   }
 
   due(nowMs: number): readonly number[] {
-    const { maxInFlight, durationMs, ratePerSecond } = this.options;
+    const { maxInFlight, durationMs, ratePerSecond } = this.#options;
     const times: number[] = [];
     for (let at = this.nextMs; at !== undefined && at <= nowMs; at = this.nextMs) {
       if (this.inFlight === maxInFlight) {
@@ -57,11 +57,11 @@ export class OpenLoop implements Arrivals {
         const end = Math.min(nowMs, durationMs);
         const dueCount = Math.floor((end * ratePerSecond) / 1_000) + 1;
         const lastCount = Math.ceil((durationMs * ratePerSecond) / 1_000);
-        const after = Math.max(this.arrived + 1, Math.min(dueCount, lastCount));
-        this.notSent += after - this.arrived;
-        this.arrived = after;
+        const after = Math.max(this.#arrived + 1, Math.min(dueCount, lastCount));
+        this.notSent += after - this.#arrived;
+        this.#arrived = after;
       } else {
-        this.arrived += 1;
+        this.#arrived += 1;
         this.inFlight += 1;
         times.push(at);
       }
@@ -74,29 +74,29 @@ export class OpenLoop implements Arrivals {
   }
 
   get nextMs(): number | undefined {
-    const at = (this.arrived * 1_000) / this.options.ratePerSecond;
-    return at < this.options.durationMs ? at : undefined;
+    const at = (this.#arrived * 1_000) / this.#options.ratePerSecond;
+    return at < this.#options.durationMs ? at : undefined;
   }
 }
 
 export class ClosedLoop implements Arrivals {
-  private readonly callers: number;
-  private readonly durationMs: number;
-  private isOver = false;
+  readonly #callers: number;
+  readonly #durationMs: number;
+  #isOver = false;
   // Invariant: 0 <= inFlight <= callers.
   inFlight = 0;
   readonly notSent = 0;
 
   constructor({ callers, durationMs }: { readonly callers: number; readonly durationMs: number }) {
-    this.callers = callers;
-    this.durationMs = durationMs;
+    this.#callers = callers;
+    this.#durationMs = durationMs;
   }
 
   due(nowMs: number): readonly number[] {
-    this.isOver ||= nowMs >= this.durationMs;
-    if (this.isOver) return [];
-    const free = this.callers - this.inFlight;
-    this.inFlight = this.callers;
+    this.#isOver ||= nowMs >= this.#durationMs;
+    if (this.#isOver) return [];
+    const free = this.#callers - this.inFlight;
+    this.inFlight = this.#callers;
     return Array.from({ length: free }, () => nowMs);
   }
 
@@ -106,6 +106,6 @@ export class ClosedLoop implements Arrivals {
 
   /** At once, when a caller is free. */
   get nextMs(): number | undefined {
-    return this.isOver || this.inFlight === this.callers ? undefined : 0;
+    return this.#isOver || this.inFlight === this.#callers ? undefined : 0;
   }
 }

@@ -18,27 +18,27 @@ const MAX_US = 2 ** 40;
 const BUCKET_COUNT = bucketOf(MAX_US) + 1;
 
 export class Histogram {
-  private readonly counts = new Float64Array(BUCKET_COUNT);
+  readonly #counts = new Float64Array(BUCKET_COUNT);
   // Invariant: the sum of `counts`.
-  private total = 0;
-  private largestUs = 0;
+  #total = 0;
+  #largestUs = 0;
 
   /** Counts a value of 0 or more milliseconds, to the microsecond. */
   record(ms: number): void {
     const us = Math.min(MAX_US, Math.max(0, Math.round(ms * 1_000)));
     const bucket = bucketOf(us);
-    this.counts[bucket] = (this.counts[bucket] ?? 0) + 1;
-    this.total += 1;
-    this.largestUs = Math.max(this.largestUs, us);
+    this.#counts[bucket] = (this.#counts[bucket] ?? 0) + 1;
+    this.#total += 1;
+    this.#largestUs = Math.max(this.#largestUs, us);
   }
 
   get count(): number {
-    return this.total;
+    return this.#total;
   }
 
   /** The largest value in milliseconds; 0 when there is none. */
   get maxMs(): number {
-    return this.largestUs / 1_000;
+    return this.#largestUs / 1_000;
   }
 
   /**
@@ -47,10 +47,10 @@ export class Histogram {
    * @param quantile in (0, 1]
    */
   quantileMs(quantile: number): number {
-    let left = Math.max(1, Math.ceil(this.total * quantile));
-    for (const [bucket, count] of this.counts.entries()) {
+    let left = Math.max(1, Math.ceil(this.#total * quantile));
+    for (const [bucket, count] of this.#counts.entries()) {
       left -= count;
-      if (left <= 0) return Math.min(highestOf(bucket), this.largestUs) / 1_000;
+      if (left <= 0) return Math.min(highestOf(bucket), this.#largestUs) / 1_000;
     }
     return 0;
   }

@@ -40,75 +40,77 @@ export function runLoad<Answer>(port: LoadPort<Answer>, bounds: LoadBounds): Pro
 }
 
 class LoadRun<Answer> {
-  private readonly startMs: number;
-  private isDraining = false;
-  private isEnded = false;
-  private cancelNext: (() => void) | undefined;
-  private cancelBound: (() => void) | undefined;
+  readonly #port: LoadPort<Answer>;
+  readonly #bounds: LoadBounds;
+  readonly #onEnd: (end: LoadEnd) => void;
+  readonly #startMs: number;
+  #isDraining = false;
+  #isEnded = false;
+  #cancelNext: (() => void) | undefined;
+  #cancelBound: (() => void) | undefined;
 
-  constructor(
-    private readonly port: LoadPort<Answer>,
-    private readonly bounds: LoadBounds,
-    private readonly onEnd: (end: LoadEnd) => void,
-  ) {
-    this.startMs = port.clock.monotonicMs();
+  constructor(port: LoadPort<Answer>, bounds: LoadBounds, onEnd: (end: LoadEnd) => void) {
+    this.#port = port;
+    this.#bounds = bounds;
+    this.#onEnd = onEnd;
+    this.#startMs = port.clock.monotonicMs();
   }
 
   start(): void {
-    const { clock, signal } = this.port;
-    if (signal.aborted) return this.end();
-    signal.addEventListener("abort", this.end);
-    this.cancelBound = clock.schedule(this.bounds.durationMs, () => this.drain());
-    this.begin();
+    const { clock, signal } = this.#port;
+    if (signal.aborted) return this.#end();
+    signal.addEventListener("abort", this.#end);
+    this.#cancelBound = clock.schedule(this.#bounds.durationMs, () => this.#drain());
+    this.#begin();
   }
 
-  private get elapsedMs(): number {
-    return this.port.clock.monotonicMs() - this.startMs;
+  get #elapsedMs(): number {
+    return this.#port.clock.monotonicMs() - this.#startMs;
   }
 
   /** Begins what is due, and comes back when more is. */
-  private begin(): void {
-    this.cancelNext = undefined;
-    for (const dueMs of this.port.arrivals.due(this.elapsedMs)) void this.call(dueMs);
-    this.planNext();
+  #begin(): void {
+    this.#cancelNext = undefined;
+    for (const dueMs of this.#port.arrivals.due(this.#elapsedMs)) void this.#call(dueMs);
+    this.#planNext();
   }
 
-  private planNext(): void {
-    const { arrivals, clock } = this.port;
+  #planNext(): void {
+    const { arrivals, clock } = this.#port;
     const { nextMs } = arrivals;
-    if (this.isDraining || this.cancelNext !== undefined || nextMs === undefined) return;
+    if (this.#isDraining || this.#cancelNext !== undefined || nextMs === undefined) return;
     // Always by way of the clock: calls that settle at once must not keep the event loop from all else.
-    const delayMs = Math.max(0, nextMs - this.elapsedMs);
-    this.cancelNext = clock.schedule(delayMs, () => this.begin());
+    const delayMs = Math.max(0, nextMs - this.#elapsedMs);
+    this.#cancelNext = clock.schedule(delayMs, () => this.#begin());
   }
 
-  private async call(dueMs: number): Promise<void> {
-    const answer = await this.port.call();
-    if (this.isEnded) return;
-    this.port.arrivals.settled();
-    this.port.onAnswer(answer, this.elapsedMs - dueMs);
-    if (this.isDraining && this.port.arrivals.inFlight === 0) this.end();
-    else this.planNext();
+  async #call(dueMs: number): Promise<void> {
+    const answer = await this.#port.call();
+    if (this.#isEnded) return;
+    this.#port.arrivals.settled();
+    this.#port.onAnswer(answer, this.#elapsedMs - dueMs);
+    if (this.#isDraining && this.#port.arrivals.inFlight === 0) this.#end();
+    else this.#planNext();
   }
 
-  private drain(): void {
-    this.cancelNext?.();
+  #drain(): void {
+    this.#cancelNext?.();
     // What was due before the end and not seen to yet.
-    this.begin();
-    this.isDraining = true;
-    this.cancelNext?.();
-    if (this.port.arrivals.inFlight === 0) this.end();
-    else this.cancelBound = this.port.clock.schedule(this.bounds.drainMs, this.end);
+    this.#begin();
+    this.#isDraining = true;
+    this.#cancelNext?.();
+    if (this.#port.arrivals.inFlight === 0) this.#end();
+    else this.#cancelBound = this.#port.clock.schedule(this.#bounds.drainMs, this.#end);
   }
 
-  private readonly end = (): void => {
-    if (this.isEnded) return;
-    this.isEnded = true;
-    this.cancelNext?.();
-    this.cancelBound?.();
-    const { signal, arrivals } = this.port;
-    signal.removeEventListener("abort", this.end);
-    const { elapsedMs } = this;
-    this.onEnd({ elapsedMs, unanswered: arrivals.inFlight, isInterrupted: signal.aborted });
+  readonly #end = (): void => {
+    if (this.#isEnded) return;
+    this.#isEnded = true;
+    this.#cancelNext?.();
+    this.#cancelBound?.();
+    const { signal, arrivals } = this.#port;
+    signal.removeEventListener("abort", this.#end);
+    const elapsedMs = this.#elapsedMs;
+    this.#onEnd({ elapsedMs, unanswered: arrivals.inFlight, isInterrupted: signal.aborted });
   };
 }

@@ -45,11 +45,11 @@ interface Tally {
 }
 
 export class Measurements {
-  private readonly tallies: ReadonlyMap<BenchOperation, Tally>;
+  readonly #tallies: ReadonlyMap<BenchOperation, Tally>;
 
   /** @param operations that there are going to be, in the order of the results */
   constructor(operations: Iterable<BenchOperation>) {
-    this.tallies = new Map(
+    this.#tallies = new Map(
       [...operations].map((operation) => [
         operation,
         { histogram: new Histogram(), errors: new Map<string, ErrorTally>(), missing: 0 },
@@ -59,7 +59,7 @@ export class Measurements {
 
   /** A failed call has no latency: one that failed at once would make the others look good. */
   record({ operation, error, isMissing }: CallOutcome, latencyMs: number): void {
-    const tally = this.tallies.get(operation);
+    const tally = this.#tallies.get(operation);
     if (tally === undefined) throw new Error(`${operation} was not announced`);
     if (error !== undefined) {
       const { count, example } = tally.errors.get(error.code) ?? {
@@ -74,7 +74,7 @@ export class Measurements {
   }
 
   results(elapsedMs: number): readonly OperationResult[] {
-    return [...this.tallies].map(([operation, { histogram, errors, missing }]) => ({
+    return [...this.#tallies].map(([operation, { histogram, errors, missing }]) => ({
       operation,
       count: histogram.count,
       perSecond: elapsedMs === 0 ? 0 : (histogram.count * 1_000) / elapsedMs,

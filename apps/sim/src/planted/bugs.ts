@@ -253,9 +253,9 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: "broken-stream-resumes-where-it-began",
     part: "watches",
     file: "packages/client/src/watcher.ts",
-    before: "const { revisions: from, keyspace: keyspaceNumber } = this.places;",
+    before: "const { revisions: from, keyspace: keyspaceNumber } = this.#places;",
     after:
-      "const { revisions: from, keyspace: keyspaceNumber } = (this.first ??= this.places.copy());",
+      "const { revisions: from, keyspace: keyspaceNumber } = (this.first ??= this.#places.copy());",
     needs: ["watches", "all stop", "reset connections"],
   },
   {
@@ -349,8 +349,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: "aborted-write-counts-as-not-applied",
     part: "client",
     file: "packages/client/src/attempts.ts",
-    before: 'phase === "sent" && this.nature.writes',
-    after: 'phase === "sent" && this.nature.writes && scope.end?.kind !== "aborted"',
+    before: 'phase === "sent" && this.#nature.writes',
+    after: 'phase === "sent" && this.#nature.writes && scope.end?.kind !== "aborted"',
     needs: ["ledger", "overload"],
   },
 ];

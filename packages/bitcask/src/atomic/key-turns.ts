@@ -11,34 +11,34 @@ export interface Turn {
  * attempts instead of n²/2. Correctness does not depend on it, so a turn that lasts too long ends.
  */
 export class KeyTurns {
-  private readonly clock: Clock;
+  readonly #clock: Clock;
   /** For each contended key, the functions that begin its turns. The first one has been called. */
-  private readonly lines = new Map<string, Set<() => void>>();
+  readonly #lines = new Map<string, Set<() => void>>();
 
   constructor(clock: Clock) {
-    this.clock = clock;
+    this.#clock = clock;
   }
 
   isContended(keyText: string): boolean {
-    return this.lines.has(keyText);
+    return this.#lines.has(keyText);
   }
 
   /** Joins the key's line. The turn ends by itself `maxMs` after it has begun. */
   join(keyText: string, maxMs: number): Turn {
-    const line = this.lines.get(keyText) ?? new Set();
-    this.lines.set(keyText, line);
+    const line = this.#lines.get(keyText) ?? new Set();
+    this.#lines.set(keyText, line);
     let cancelTimer: (() => void) | undefined;
     let begin!: () => void;
     const end = (): void => {
       if (!line.delete(begin) || cancelTimer === undefined) return;
       cancelTimer();
       const [next] = line;
-      if (next === undefined) this.lines.delete(keyText);
+      if (next === undefined) this.#lines.delete(keyText);
       else next();
     };
     const begun = new Promise<void>((resolve) => {
       begin = () => {
-        cancelTimer = this.clock.schedule(maxMs, end);
+        cancelTimer = this.#clock.schedule(maxMs, end);
         resolve();
       };
     });

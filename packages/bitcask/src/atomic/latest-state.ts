@@ -46,7 +46,7 @@ export interface Decision<T> {
 export class LatestState {
   readonly store: Store;
   readonly queued: QueuedWrites;
-  private idleAnswers = 0;
+  #idleAnswers = 0;
 
   constructor(store: Store) {
     this.store = store;
@@ -82,7 +82,7 @@ export class LatestState {
    * then, or a loop that retries a `cas` would starve the code that it is waiting for.
    */
   pause(): Promise<void> | undefined {
-    return ++this.idleAnswers % IDLE_ANSWERS_PER_TURN === 0 ? turnOfEventLoop() : undefined;
+    return ++this.#idleAnswers % IDLE_ANSWERS_PER_TURN === 0 ? turnOfEventLoop() : undefined;
   }
 
   /** Runs `step` at the call's place in the order of writes. Only a step may call `find`. */

@@ -21,11 +21,11 @@ export interface QueuedWrite {
 }
 
 export class QueuedWrites {
-  private readonly backlog: WriteBacklog;
-  private readonly unpacker: ValueUnpacker;
-  private readonly header = createRecordHeader();
+  readonly #backlog: WriteBacklog;
+  readonly #unpacker: ValueUnpacker;
+  readonly #header = createRecordHeader();
   /** How far each cohort has been read. Only the backlog's last cohort can still grow. */
-  private readonly indexed = new Map<WriteCohort, { end: number; writes: QueuedWrite[] }>();
+  readonly #indexed = new Map<WriteCohort, { end: number; writes: QueuedWrite[] }>();
   /** The newest queued write of each key, as of the last {@link QueuedWrites.catchUp}. */
   readonly newest = new Map<string, QueuedWrite>();
   /** Changes whenever a key may have appeared: a put was indexed, or a cohort left the backlog. */
@@ -36,36 +36,36 @@ export class QueuedWrites {
   onPut: ((keyText: string) => void) | undefined;
 
   constructor(backlog: WriteBacklog, unpacker: ValueUnpacker) {
-    this.backlog = backlog;
-    this.unpacker = unpacker;
-    backlog.onLeaving = (cohort, isApplied) => this.forget(cohort, isApplied);
+    this.#backlog = backlog;
+    this.#unpacker = unpacker;
+    backlog.onLeaving = (cohort, isApplied) => this.#forget(cohort, isApplied);
   }
 
   /** Indexes the records that were queued since the last call. */
   catchUp(): void {
     const unread = [];
-    for (const queued of this.backlog.newestFirst()) {
+    for (const queued of this.#backlog.newestFirst()) {
       unread.push(queued);
-      if (this.indexed.has(queued.cohort)) break;
+      if (this.#indexed.has(queued.cohort)) break;
     }
-    for (const { cohort, records } of unread.reverse()) this.index(cohort, records);
+    for (const { cohort, records } of unread.reverse()) this.#index(cohort, records);
   }
 
   /** A copy of the value of a put that is still queued. */
   read({ records, offset }: QueuedWrite): Uint8Array {
-    records.readHeader(offset, this.header);
-    const { flags, keyStart, keySize, valueSize } = this.header;
+    records.readHeader(offset, this.#header);
+    const { flags, keyStart, keySize, valueSize } = this.#header;
     const start = offset + keyStart + keySize;
     const stored = new Uint8Array(records.bytes.subarray(start, start + valueSize));
     if (!(flags & COMPRESSED)) return stored;
-    const value = this.unpacker.unpack(stored, { file: "the write queue", offset });
+    const value = this.#unpacker.unpack(stored, { file: "the write queue", offset });
     if (typeof value !== "string") return value;
     throw notApplied("BITCASK_READ_FAILED", `cannot read a queued write: ${value}`);
   }
 
-  private index(cohort: WriteCohort, records: RecordBuffer): void {
-    const { header } = this;
-    const known = this.indexed.get(cohort) ?? { end: cohort.start, writes: [] };
+  #index(cohort: WriteCohort, records: RecordBuffer): void {
+    const header = this.#header;
+    const known = this.#indexed.get(cohort) ?? { end: cohort.start, writes: [] };
     for (let offset = known.end; offset < cohort.end; offset += header.recordSize) {
       records.readHeader(offset, header);
       if (header.flags & CONTROL) continue;
@@ -78,20 +78,20 @@ export class QueuedWrites {
       if (!isDelete) this.generation += 1;
     }
     known.end = cohort.end;
-    this.indexed.set(cohort, known);
+    this.#indexed.set(cohort, known);
   }
 
-  private forget(cohort: WriteCohort, isApplied: boolean): void {
+  #forget(cohort: WriteCohort, isApplied: boolean): void {
     if (isApplied && this.onPut !== undefined) this.catchUp();
     this.generation += 1;
-    const known = this.indexed.get(cohort);
+    const known = this.#indexed.get(cohort);
     if (known === undefined) return;
-    this.indexed.delete(cohort);
+    this.#indexed.delete(cohort);
     for (const write of known.writes) {
       if (this.newest.get(write.keyText) === write) this.newest.delete(write.keyText);
       if (!isApplied) continue;
-      write.records.readHeader(write.offset, this.header);
-      this.onApplied?.(write, this.header.sequence);
+      write.records.readHeader(write.offset, this.#header);
+      this.onApplied?.(write, this.#header.sequence);
       if (!write.isDelete) this.onPut?.(write.keyText);
     }
   }

@@ -38,22 +38,22 @@ export function toBoundedRange(options: TakeOptions | undefined, call: string): 
 
 /** A position in a range, from which later steps can go on. */
 export class RangeWalk {
-  private readonly state: LatestState;
+  readonly #state: LatestState;
   readonly range: BoundedRange;
   /** The last key that was passed. */
-  private passed: string | undefined;
+  #passed: string | undefined;
   /** Keys of queued puts that lie ahead, the nearest one last. */
-  private queuedKeys: string[] = [];
-  private generation = -1;
+  #queuedKeys: string[] = [];
+  #generation = -1;
 
   constructor(state: LatestState, range: BoundedRange) {
-    this.state = state;
+    this.#state = state;
     this.range = range;
   }
 
   /** Whether no key can have appeared since the walk last moved. */
   get isCurrent(): boolean {
-    return this.generation === this.state.queued.generation;
+    return this.#generation === this.#state.queued.generation;
   }
 
   /**
@@ -61,20 +61,20 @@ export class RangeWalk {
    * count as passed, so the next loop begins with it.
    */
   *ahead(): Generator<FoundVersion> {
-    if (!this.isCurrent) this.collectQueuedKeys();
-    const cursor = this.state.store.keydir.cursor(this.range.cursor);
+    if (!this.isCurrent) this.#collectQueuedKeys();
+    const cursor = this.#state.store.keydir.cursor(this.range.cursor);
     const nextStored = () => (cursor.next() ? toKeyText(cursor.key()) : undefined);
     try {
-      if (this.passed !== undefined) cursor.seek(fromKeyText(this.passed));
+      if (this.#passed !== undefined) cursor.seek(fromKeyText(this.#passed));
       let stored = nextStored();
       for (;;) {
-        const queued = this.queuedKeys.at(-1);
-        const key = queued !== undefined && !this.precedes(stored, queued) ? queued : stored;
+        const queued = this.#queuedKeys.at(-1);
+        const key = queued !== undefined && !this.#precedes(stored, queued) ? queued : stored;
         if (key === undefined) return;
-        const version = key === this.passed ? undefined : this.state.find(fromKeyText(key), key);
+        const version = key === this.#passed ? undefined : this.#state.find(fromKeyText(key), key);
         if (version !== undefined) yield version;
-        this.passed = key;
-        if (key === queued) this.queuedKeys.pop();
+        this.#passed = key;
+        if (key === queued) this.#queuedKeys.pop();
         if (key === stored) stored = nextStored();
       }
     } finally {
@@ -82,18 +82,18 @@ export class RangeWalk {
     }
   }
 
-  private collectQueuedKeys(): void {
-    const { newest, generation } = this.state.queued;
+  #collectQueuedKeys(): void {
+    const { newest, generation } = this.#state.queued;
     const keys: string[] = [];
     for (const { keyText, isDelete } of newest.values()) {
       if (isDelete || !this.range.includes(keyText)) continue;
-      if (this.passed === undefined || this.precedes(this.passed, keyText)) keys.push(keyText);
+      if (this.#passed === undefined || this.#precedes(this.#passed, keyText)) keys.push(keyText);
     }
-    this.queuedKeys = keys.sort((a, b) => (this.precedes(a, b) ? 1 : -1));
-    this.generation = generation;
+    this.#queuedKeys = keys.sort((a, b) => (this.#precedes(a, b) ? 1 : -1));
+    this.#generation = generation;
   }
 
-  private precedes(key: string | undefined, other: string): boolean {
+  #precedes(key: string | undefined, other: string): boolean {
     return key !== undefined && (this.range.cursor.reverse ? key > other : key < other);
   }
 }

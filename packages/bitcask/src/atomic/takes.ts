@@ -40,15 +40,15 @@ interface Progress {
 }
 
 export class Takes {
-  private readonly state: LatestState;
-  private readonly holds: Holds;
+  readonly #state: LatestState;
+  readonly #holds: Holds;
   readonly waiting: WaitingTakes;
   /** Where the last take of each range stopped, so that a burst passes over each key only once. */
-  private readonly stops = new Map<string, Progress>();
+  readonly #stops = new Map<string, Progress>();
 
   constructor(state: LatestState) {
-    this.state = state;
-    this.holds = new Holds(state);
+    this.#state = state;
+    this.#holds = new Holds(state);
     this.waiting = new WaitingTakes(state);
   }
 
@@ -64,57 +64,57 @@ export class Takes {
       throw new RangeError(`waitMs must be a number of 0 or more: ${waitMs}`);
     }
     checkSignal(signal);
-    const sync = toSyncMode(options, this.state.store.options.sync);
+    const sync = toSyncMode(options, this.#state.store.options.sync);
     const attempt = () =>
-      this.state.change(0, sync, () => {
+      this.#state.change(0, sync, () => {
         if (signal?.aborted)
           throw notApplied("BITCASK_ABORTED", "take() was aborted", signal.reason);
-        return this.decide(range, limit, holdMs);
+        return this.#decide(range, limit, holdMs);
       });
     if (waitMs > 0) return this.waiting.run(range, waitMs, signal, attempt);
     return attempt().then(({ entries }) => entries);
   }
 
-  private decide(range: BoundedRange, limit: number, holdMs?: number): Decision<TakeAttempt> {
-    const { clock, maxBatchBytes } = this.state.store.options;
+  #decide(range: BoundedRange, limit: number, holdMs?: number): Decision<TakeAttempt> {
+    const { clock, maxBatchBytes } = this.#state.store.options;
     const nowMs = clock.monotonicMs();
-    const progress = this.resume(range, nowMs);
+    const progress = this.#resume(range, nowMs);
     const versions: FoundVersion[] = [];
     const entries: ByteEntry[] = [];
     let bytes = 0;
     for (const version of progress.walk.ahead()) {
-      const heldUntilMs = this.holds.heldUntil(version.origin, nowMs);
+      const heldUntilMs = this.#holds.heldUntil(version.origin, nowMs);
       if (heldUntilMs !== undefined) {
         progress.holdEndMs = Math.min(progress.holdEndMs, heldUntilMs);
         continue;
       }
-      const entry = this.state.entryOf(version);
+      const entry = this.#state.entryOf(version);
       bytes += RECORD_HEADER_BYTES + entry.key.length + entry.value.length;
       if (bytes > maxBatchBytes && entries.length > 0) break;
       versions.push(version);
       entries.push(entry);
       if (entries.length === limit) break;
     }
-    if (holdMs !== undefined) this.holds.makeRoom(versions.length, nowMs);
+    if (holdMs !== undefined) this.#holds.makeRoom(versions.length, nowMs);
     const records = holdMs === undefined ? versions.map(({ key }) => deletionOf(key)) : [];
     const onQueued = (): void => {
       progress.resumeUntilMs ??= clock.monotonicMs() + MAX_RESUME_MS;
-      if (this.stops.size < MAX_RESUMED_RANGES) this.stops.set(range.name, progress);
+      if (this.#stops.size < MAX_RESUMED_RANGES) this.#stops.set(range.name, progress);
       if (holdMs === undefined) return;
-      this.holds.add(versions, nowMs + holdMs);
+      this.#holds.add(versions, nowMs + holdMs);
       progress.holdEndMs = Math.min(progress.holdEndMs, nowMs + holdMs);
     };
     return { records, result: { entries, holdEndMs: progress.holdEndMs }, onQueued };
   }
 
-  private resume(range: BoundedRange, nowMs: number): Progress {
+  #resume(range: BoundedRange, nowMs: number): Progress {
     // All walks are of one generation, so they go out of date together.
-    const [oldest] = this.stops.values();
-    if (oldest?.walk.isCurrent === false) this.stops.clear();
-    const last = this.stops.get(range.name);
+    const [oldest] = this.#stops.values();
+    if (oldest?.walk.isCurrent === false) this.#stops.clear();
+    const last = this.#stops.get(range.name);
     // A take that fails has passed keys which it did not take.
-    this.stops.delete(range.name);
+    this.#stops.delete(range.name);
     if (last && nowMs < Math.min(last.holdEndMs, last.resumeUntilMs ?? nowMs)) return last;
-    return { walk: new RangeWalk(this.state, range), holdEndMs: Number.POSITIVE_INFINITY };
+    return { walk: new RangeWalk(this.#state, range), holdEndMs: Number.POSITIVE_INFINITY };
   }
 }

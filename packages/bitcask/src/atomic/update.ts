@@ -40,14 +40,14 @@ interface Finished<V> {
 }
 
 export class Update<V, W> {
-  private readonly state: LatestState;
-  private readonly coding: Coding<V, Key, W>;
-  private readonly key: Uint8Array;
-  private readonly keyText: string;
-  private readonly change: Change<V, W>;
-  private readonly ttlMs: number | undefined;
-  private readonly sync: SyncMode;
-  private readonly deadline: Deadline;
+  readonly #state: LatestState;
+  readonly #coding: Coding<V, Key, W>;
+  readonly #key: Uint8Array;
+  readonly #keyText: string;
+  readonly #change: Change<V, W>;
+  readonly #ttlMs: number | undefined;
+  readonly #sync: SyncMode;
+  readonly #deadline: Deadline;
 
   constructor(
     state: LatestState,
@@ -63,60 +63,62 @@ export class Update<V, W> {
     checkDuration(ttlMs, "ttlMs");
     checkDuration(timeoutMs, "timeoutMs");
     checkSignal(signal);
-    this.state = state;
-    this.coding = coding;
-    this.key = keyBytes(key, settings.maxKeyBytes);
-    this.keyText = toKeyText(this.key);
-    this.change = change;
-    this.ttlMs = ttlMs;
-    this.sync = toSyncMode(options, settings.sync);
-    this.deadline = new Deadline(settings.clock, timeoutMs, signal);
+    this.#state = state;
+    this.#coding = coding;
+    this.#key = keyBytes(key, settings.maxKeyBytes);
+    this.#keyText = toKeyText(this.#key);
+    this.#change = change;
+    this.#ttlMs = ttlMs;
+    this.#sync = toSyncMode(options, settings.sync);
+    this.#deadline = new Deadline(settings.clock, timeoutMs, signal);
   }
 
   async run(turns: KeyTurns): Promise<V | undefined> {
-    const { clock } = this.state.store.options;
+    const { clock } = this.#state.store.options;
     let finished: Finished<V> | undefined;
     let tookMs = 0;
     for (let conflicts = 0; finished === undefined; conflicts++) {
       // Repeated conflicts must not keep timers and I/O from running.
       if (conflicts > 1) await turnOfEventLoop();
-      const isContended = conflicts > 0 || turns.isContended(this.keyText);
-      const turn = isContended ? turns.join(this.keyText, TURN_MS + 2 * tookMs) : undefined;
+      const isContended = conflicts > 0 || turns.isContended(this.#keyText);
+      const turn = isContended ? turns.join(this.#keyText, TURN_MS + 2 * tookMs) : undefined;
       try {
-        if (turn !== undefined) await this.deadline.race(turn.begun);
+        if (turn !== undefined) await this.#deadline.race(turn.begun);
         const startMs = clock.monotonicMs();
-        finished = await this.attempt();
+        finished = await this.#attempt();
         tookMs = clock.monotonicMs() - startMs;
       } finally {
         turn?.end();
       }
     }
-    await (finished.stored ?? this.state.pause());
+    await (finished.stored ?? this.#state.pause());
     return finished.answer();
   }
 
   /** @returns `undefined` when another write changed the key meanwhile */
-  private async attempt(): Promise<Finished<V> | undefined> {
-    const { state, deadline, key } = this;
+  async #attempt(): Promise<Finished<V> | undefined> {
+    const state = this.#state;
+    const deadline = this.#deadline;
+    const key = this.#key;
     deadline.check();
     const reading = state.inTurn(0, () => ({
-      old: state.find(key, this.keyText)?.read(),
-      stored: state.queued.newest.get(this.keyText)?.cohort.promise,
+      old: state.find(key, this.#keyText)?.read(),
+      stored: state.queued.newest.get(this.#keyText)?.cohort.promise,
     }));
     const { old, stored } = isThenable(reading) ? await deadline.race(reading) : reading;
     let value: Uint8Array | undefined;
     let result: V | undefined;
     try {
-      const argument = this.decode(old);
-      const returned = this.change(argument);
+      const argument = this.#decode(old);
+      const returned = this.#change(argument);
       const next = isThenable(returned) ? await deadline.race(returned) : returned;
       if (next === undefined) {
-        checkUntouched(argument, () => this.decode(old));
-        return { stored, answer: () => this.decode(old) };
+        checkUntouched(argument, () => this.#decode(old));
+        return { stored, answer: () => this.#decode(old) };
       }
       if (next !== REMOVE) {
-        value = valueBytes(this.coding.encode(next as W), state.store.options.maxValueBytes);
-        result = this.decode(value);
+        value = valueBytes(this.#coding.encode(next as W), state.store.options.maxValueBytes);
+        result = this.#decode(value);
       }
     } catch (error) {
       deadline.check();
@@ -126,31 +128,35 @@ export class Update<V, W> {
       };
       return { stored, answer };
     }
-    const writing = state.inTurn(value?.length ?? 0, () => this.commit(old, value, result));
+    const writing = state.inTurn(value?.length ?? 0, () => this.#commit(old, value, result));
     return isThenable(writing) ? deadline.race(writing) : writing;
   }
 
-  private commit(
+  #commit(
     old: Uint8Array | undefined,
     value: Uint8Array | undefined,
     result: V | undefined,
   ): Finished<V> | undefined {
-    const { state, key, ttlMs } = this;
+    const state = this.#state;
+    const key = this.#key;
+    const ttlMs = this.#ttlMs;
     const { now, queue } = state.store;
-    this.deadline.check();
-    const current = state.find(key, this.keyText);
+    this.#deadline.check();
+    const current = state.find(key, this.#keyText);
     const isSame = current && old ? Buffer.compare(current.read(), old) === 0 : !current && !old;
     if (!isSame) return undefined;
     const expiresAt = ttlMs === undefined ? (current?.expiresAt ?? 0) : toExpiry({ ttlMs }, now);
     const record = value === undefined ? deletionOf(key) : { key, value, expiresAt };
-    const stored = queue.append([record], this.sync);
-    this.deadline.lift();
+    const stored = queue.append([record], this.#sync);
+    this.#deadline.lift();
     return { stored, answer: () => result };
   }
 
   /** Decodes a copy, which the caller's function may change. */
-  private decode(bytes: Uint8Array | undefined): V | undefined {
-    return bytes && this.coding.value(new Uint8Array(bytes), this.key, { outcome: "not-applied" });
+  #decode(bytes: Uint8Array | undefined): V | undefined {
+    return (
+      bytes && this.#coding.value(new Uint8Array(bytes), this.#key, { outcome: "not-applied" })
+    );
   }
 }
 

@@ -23,13 +23,13 @@ interface Waiter {
 }
 
 export class WaitingTakes {
-  private readonly state: LatestState;
+  readonly #state: LatestState;
   /** By the name of the range. No line is empty. */
-  private readonly lines = new Map<string, Set<Waiter>>();
-  private isStopped = false;
+  readonly #lines = new Map<string, Set<Waiter>>();
+  #isStopped = false;
 
   constructor(state: LatestState) {
-    this.state = state;
+    this.#state = state;
   }
 
   /** Repeats `attempt` until it has entries or `waitMs` is over. */
@@ -39,48 +39,48 @@ export class WaitingTakes {
     signal: AbortSignal | undefined,
     attempt: () => Promise<TakeAttempt>,
   ): Promise<ByteEntry[]> {
-    const { clock } = this.state.store.options;
+    const { clock } = this.#state.store.options;
     const endMs = clock.monotonicMs() + waitMs;
     const waiter: Waiter = { range, signal, isWoken: false };
-    const line = this.lines.get(range.name) ?? new Set();
-    this.lines.set(range.name, line.add(waiter));
-    this.state.queued.onPut = (keyText) => this.notePut(keyText);
+    const line = this.#lines.get(range.name) ?? new Set();
+    this.#lines.set(range.name, line.add(waiter));
+    this.#state.queued.onPut = (keyText) => this.#notePut(keyText);
     try {
-      while (!this.isStopped) {
+      while (!this.#isStopped) {
         waiter.isWoken = false;
         const { entries, holdEndMs } = await attempt();
         const nowMs = clock.monotonicMs();
         if (entries.length > 0 || nowMs >= endMs) return entries;
         const [first] = line;
-        await this.sleep(waiter, (first === waiter ? Math.min(endMs, holdEndMs) : endMs) - nowMs);
+        await this.#sleep(waiter, (first === waiter ? Math.min(endMs, holdEndMs) : endMs) - nowMs);
       }
       throw notApplied("BITCASK_CLOSED", "the store was closed while take() waited");
     } finally {
       const [first, second] = line;
       line.delete(waiter);
-      if (second === undefined) this.lines.delete(range.name);
+      if (second === undefined) this.#lines.delete(range.name);
       else if (first === waiter) wake(second);
-      if (this.lines.size === 0) this.state.queued.onPut = undefined;
+      if (this.#lines.size === 0) this.#state.queued.onPut = undefined;
     }
   }
 
   /** Ends all waiting with `BITCASK_CLOSED`. */
   stop(): void {
-    this.isStopped = true;
-    for (const line of this.lines.values()) line.forEach(wake);
+    this.#isStopped = true;
+    for (const line of this.#lines.values()) line.forEach(wake);
   }
 
-  private notePut(keyText: string): void {
-    for (const [first] of this.lines.values()) {
+  #notePut(keyText: string): void {
+    for (const [first] of this.#lines.values()) {
       if (first?.range.includes(keyText)) wake(first);
     }
   }
 
-  private async sleep(waiter: Waiter, ms: number): Promise<void> {
+  async #sleep(waiter: Waiter, ms: number): Promise<void> {
     const { signal } = waiter;
     if (waiter.isWoken || signal?.aborted) return;
     const end = (): void => wake(waiter);
-    const cancel = this.state.store.options.clock.schedule(Math.max(0, ms), end, true);
+    const cancel = this.#state.store.options.clock.schedule(Math.max(0, ms), end, true);
     const stopListening = signal && onAbort(signal, end);
     await new Promise<void>((resolve) => {
       waiter.endSleep = resolve;

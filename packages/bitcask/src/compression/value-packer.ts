@@ -31,33 +31,33 @@ const DEFAULTS = { minBytes: 256, minGain: 0.125 };
 
 /** Compresses values where it pays. */
 export class ValuePacker {
-  private readonly codec: Codec;
-  private readonly minBytes: number;
-  private readonly keptShare: number;
+  readonly #codec: Codec;
+  readonly #minBytes: number;
+  readonly #keptShare: number;
 
   /** @throws RangeError */
   constructor(options: CompressionOptions) {
-    this.codec = options.codec;
-    this.minBytes = options.minBytes ?? DEFAULTS.minBytes;
+    this.#codec = options.codec;
+    this.#minBytes = options.minBytes ?? DEFAULTS.minBytes;
     const minGain = options.minGain ?? DEFAULTS.minGain;
-    if (!Number.isSafeInteger(this.minBytes) || this.minBytes < 1) {
-      throw new RangeError(`compression.minBytes must be a positive integer: ${this.minBytes}`);
+    if (!Number.isSafeInteger(this.#minBytes) || this.#minBytes < 1) {
+      throw new RangeError(`compression.minBytes must be a positive integer: ${this.#minBytes}`);
     }
     if (!(minGain > 0 && minGain < 1)) {
       throw new RangeError(`compression.minGain must be in (0, 1): ${minGain}`);
     }
-    this.keptShare = 1 - minGain;
+    this.#keptShare = 1 - minGain;
   }
 
   /** What is to be stored in the place of `value`; `undefined`: the value itself. */
   pack(value: Uint8Array): Uint8Array | undefined {
     const size = value.length;
-    if (size < this.minBytes) return undefined;
-    const compressed = this.codec.compress(value);
+    if (size < this.#minBytes) return undefined;
+    const compressed = this.#codec.compress(value);
     const bytes = COMPRESSED_PREFIX_BYTES + compressed.length;
-    if (bytes > size * this.keptShare) return undefined;
+    if (bytes > size * this.#keptShare) return undefined;
     const packed = Buffer.allocUnsafe(bytes);
-    packed[0] = this.codec.id;
+    packed[0] = this.#codec.id;
     packed.writeUInt32LE(size, 1);
     packed.set(compressed, COMPRESSED_PREFIX_BYTES);
     return packed;
@@ -66,11 +66,11 @@ export class ValuePacker {
 
 /** Knows the codecs that values may have been compressed with. */
 export class ValueUnpacker {
-  private readonly codecs = new Map<number, Codec>();
+  readonly #codecs = new Map<number, Codec>();
 
   /** @param own beside the built-in ones */
   constructor(own: readonly Codec[]) {
-    for (const codec of [deflateCodec(), brotliCodec(), ...own]) this.codecs.set(codec.id, codec);
+    for (const codec of [deflateCodec(), brotliCodec(), ...own]) this.#codecs.set(codec.id, codec);
   }
 
   /**
@@ -85,7 +85,7 @@ export class ValueUnpacker {
     const bytes = asBuffer(packed);
     const id = bytes.readUInt8(0);
     const size = bytes.readUInt32LE(1);
-    const codec = this.codecs.get(id);
+    const codec = this.#codecs.get(id);
     if (codec === undefined) throw unknownCodec(id, place);
     if (size === 0 || size > MAX_VALUE_BYTES) return "the size of its value is impossible";
     try {

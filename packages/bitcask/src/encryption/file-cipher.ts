@@ -54,26 +54,26 @@ export class FileCipher {
   readonly keyId: number;
   /** What the file's header says of the key. */
   readonly keyCheck: Buffer;
-  private readonly key: KeyObject;
-  private readonly sidecar: Buffer;
-  private readonly random: Random;
-  private readonly nonce = Buffer.alloc(NONCE_BYTES);
+  readonly #key: KeyObject;
+  readonly #sidecar: Buffer;
+  readonly #random: Random;
+  readonly #nonce = Buffer.alloc(NONCE_BYTES);
   /** Records encrypted under the nonce's random part. Invariant: 0 <= count <= 2^32. */
-  private count = 2 ** 32;
+  #count = 2 ** 32;
 
   /** @param master the user's key of `identity.keyId` */
   constructor(master: KeyObject, identity: CipherIdentity, random: Random) {
     const secret = derive(master, identity, "data", KEY_BYTES + KEY_CHECK_BYTES);
     this.keyId = identity.keyId;
-    this.key = createSecretKey(secret.subarray(0, KEY_BYTES));
+    this.#key = createSecretKey(secret.subarray(0, KEY_BYTES));
     this.keyCheck = Buffer.from(secret.subarray(KEY_BYTES));
-    this.sidecar = derive(master, identity, "sidecar", KEY_BYTES);
-    this.random = random;
+    this.#sidecar = derive(master, identity, "sidecar", KEY_BYTES);
+    this.#random = random;
   }
 
   /** The key of a file that speaks of this one, such as its hint; see `sealed-file.ts`. */
   sidecarKey(salt: Uint8Array): KeyObject {
-    const secret = hkdfSync("sha256", this.sidecar, salt, "titan-bitcask 1 sealed", KEY_BYTES);
+    const secret = hkdfSync("sha256", this.#sidecar, salt, "titan-bitcask 1 sealed", KEY_BYTES);
     return createSecretKey(Buffer.from(secret));
   }
 
@@ -81,7 +81,7 @@ export class FileCipher {
   drawSalt(): Buffer {
     const salt = Buffer.alloc(SALT_BYTES);
     for (let at = 0; at < SALT_BYTES; at += 4) {
-      salt.writeUInt32LE(this.random.nextInt(2 ** 32), at);
+      salt.writeUInt32LE(this.#random.nextInt(2 ** 32), at);
     }
     return salt;
   }
@@ -94,8 +94,8 @@ export class FileCipher {
     const nonceStart = at + nonceOffset(flags);
     const bodyStart = nonceStart + NONCE_BYTES;
     const bodyEnd = end - TAG_BYTES;
-    this.nextNonce().copy(buffer, nonceStart);
-    const cipher = createCipheriv(ALGORITHM, this.key, this.nonce, GCM);
+    this.#nextNonce().copy(buffer, nonceStart);
+    const cipher = createCipheriv(ALGORITHM, this.#key, this.#nonce, GCM);
     cipher.setAAD(buffer.subarray(at + BOUND_FROM, nonceStart));
     cipher.update(buffer.subarray(bodyStart, bodyEnd)).copy(buffer, bodyStart);
     cipher.final();
@@ -111,7 +111,7 @@ export class FileCipher {
     const nonceStart = bodyStart - NONCE_BYTES;
     const bodyEnd = at + header.recordSize - TAG_BYTES;
     const nonce = buffer.subarray(nonceStart, bodyStart);
-    const decipher = createDecipheriv(ALGORITHM, this.key, nonce, GCM);
+    const decipher = createDecipheriv(ALGORITHM, this.#key, nonce, GCM);
     decipher.setAAD(buffer.subarray(at + BOUND_FROM, nonceStart));
     decipher.setAuthTag(buffer.subarray(bodyEnd, bodyEnd + TAG_BYTES));
     const body = decipher.update(buffer.subarray(bodyStart, bodyEnd));
@@ -123,15 +123,15 @@ export class FileCipher {
     return body;
   }
 
-  private nextNonce(): Buffer {
-    if (this.count === 2 ** 32) {
-      this.nonce.writeUInt32LE(this.random.nextInt(2 ** 32), 0);
-      this.nonce.writeUInt32LE(this.random.nextInt(2 ** 32), 4);
-      this.count = 0;
+  #nextNonce(): Buffer {
+    if (this.#count === 2 ** 32) {
+      this.#nonce.writeUInt32LE(this.#random.nextInt(2 ** 32), 0);
+      this.#nonce.writeUInt32LE(this.#random.nextInt(2 ** 32), 4);
+      this.#count = 0;
     }
-    this.nonce.writeUInt32LE(this.count, 8);
-    this.count += 1;
-    return this.nonce;
+    this.#nonce.writeUInt32LE(this.#count, 8);
+    this.#count += 1;
+    return this.#nonce;
   }
 }
 

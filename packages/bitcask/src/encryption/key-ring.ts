@@ -9,13 +9,13 @@ import { ENCRYPTION_KEY_BYTES, type EncryptionOptions } from "./encryption-optio
 import { type CipherIdentity, FileCipher } from "./file-cipher.js";
 
 export class KeyRing {
-  private readonly options: EncryptionOptions | undefined;
-  private readonly random: Random;
-  private readonly known = new Map<number, KeyObject>();
+  readonly #options: EncryptionOptions | undefined;
+  readonly #random: Random;
+  readonly #known = new Map<number, KeyObject>();
 
   private constructor(options: EncryptionOptions | undefined, random: Random) {
-    this.options = options;
-    this.random = random;
+    this.#options = options;
+    this.#random = random;
   }
 
   /**
@@ -25,20 +25,20 @@ export class KeyRing {
    */
   static async open(options: EncryptionOptions | undefined, random: Random): Promise<KeyRing> {
     const ring = new KeyRing(options, random);
-    if (options !== undefined) await ring.master(options.keyId, undefined);
+    if (options !== undefined) await ring.#master(options.keyId, undefined);
     return ring;
   }
 
   /** The id of the key that new files are written with; 0: they are not encrypted. */
   get currentKeyId(): number {
-    return this.options?.keyId ?? 0;
+    return this.#options?.keyId ?? 0;
   }
 
   /** The cipher of a file that is about to be made; `undefined`: it is not encrypted. */
   cipherOfNew(identity: Omit<CipherIdentity, "keyId">): FileCipher | undefined {
     const keyId = this.currentKeyId;
-    const master = this.known.get(keyId);
-    return master && new FileCipher(master, { ...identity, keyId }, this.random);
+    const master = this.#known.get(keyId);
+    return master && new FileCipher(master, { ...identity, keyId }, this.#random);
   }
 
   /** The cipher for files that speak of the whole store, such as the image of its index. */
@@ -54,7 +54,7 @@ export class KeyRing {
   async cipherOf(header: DataFileHeader, file: string): Promise<FileCipher | undefined> {
     const { keyId, keyCheck } = header;
     if (keyId === 0) return undefined;
-    const cipher = new FileCipher(await this.master(keyId, file), header, this.random);
+    const cipher = new FileCipher(await this.#master(keyId, file), header, this.#random);
     if (timingSafeEqual(cipher.keyCheck, keyCheck)) return cipher;
     throw wrong(keyId, `${file} was encrypted with another key of that id`, file);
   }
@@ -64,20 +64,20 @@ export class KeyRing {
    * @throws BitcaskError `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`
    */
   async prepare(keyId: number, file: string): Promise<void> {
-    await this.master(keyId, file);
+    await this.#master(keyId, file);
   }
 
   /** Ciphers that a file whose header is lost may have, one for each key seen so far. */
   candidates(identity: Omit<CipherIdentity, "keyId">): FileCipher[] {
-    return [...this.known].map(
-      ([keyId, master]) => new FileCipher(master, { ...identity, keyId }, this.random),
+    return [...this.#known].map(
+      ([keyId, master]) => new FileCipher(master, { ...identity, keyId }, this.#random),
     );
   }
 
-  private async master(keyId: number, file: string | undefined): Promise<KeyObject> {
-    const known = this.known.get(keyId);
+  async #master(keyId: number, file: string | undefined): Promise<KeyObject> {
+    const known = this.#known.get(keyId);
     if (known !== undefined) return known;
-    const bytes = await this.ask(keyId, file);
+    const bytes = await this.#ask(keyId, file);
     if (bytes === undefined) throw missing(keyId, file, undefined);
     if (!isBytes(bytes)) throw wrong(keyId, "it is no Uint8Array", file);
     if (bytes.length !== ENCRYPTION_KEY_BYTES) {
@@ -85,12 +85,12 @@ export class KeyRing {
       throw wrong(keyId, what, file);
     }
     const master = createSecretKey(bytes);
-    this.known.set(keyId, master);
+    this.#known.set(keyId, master);
     return master;
   }
 
-  private async ask(keyId: number, file: string | undefined): Promise<Uint8Array | undefined> {
-    const { options } = this;
+  async #ask(keyId: number, file: string | undefined): Promise<Uint8Array | undefined> {
+    const options = this.#options;
     if (options === undefined) return undefined;
     if (typeof options.key !== "function") {
       return keyId === options.keyId ? options.key : undefined;

@@ -108,23 +108,23 @@ export async function openContents(
 }
 
 class SealedFile implements ReadableFile {
-  private readonly handle: FileHandle;
-  private readonly key: KeyObject;
-  private readonly head: Buffer;
-  private readonly contentBytes: number;
-  private readonly sealed = Buffer.allocUnsafe(SEGMENT_BYTES + TAG_BYTES);
+  readonly #handle: FileHandle;
+  readonly #key: KeyObject;
+  readonly #head: Buffer;
+  readonly #contentBytes: number;
+  readonly #sealed = Buffer.allocUnsafe(SEGMENT_BYTES + TAG_BYTES);
   /** The segment that was decrypted last. */
-  private segment: { readonly index: number; readonly bytes: Buffer } | undefined;
+  #segment: { readonly index: number; readonly bytes: Buffer } | undefined;
 
   constructor(handle: FileHandle, key: KeyObject, head: Buffer, contentBytes: number) {
-    this.handle = handle;
-    this.key = key;
-    this.head = head;
-    this.contentBytes = contentBytes;
+    this.#handle = handle;
+    this.#key = key;
+    this.#head = head;
+    this.#contentBytes = contentBytes;
   }
 
   size(): Promise<number> {
-    return Promise.resolve(this.contentBytes);
+    return Promise.resolve(this.#contentBytes);
   }
 
   async read(into: Uint8Array, position: number): Promise<number> {
@@ -135,7 +135,7 @@ class SealedFile implements ReadableFile {
     let filled = 0;
     while (from + filled < to) {
       const place = position + filled;
-      const bytes = this.show(Math.floor(place / SEGMENT_BYTES));
+      const bytes = this.#show(Math.floor(place / SEGMENT_BYTES));
       const part = bytes?.subarray(
         place % SEGMENT_BYTES,
         (place % SEGMENT_BYTES) + to - from - filled,
@@ -148,18 +148,18 @@ class SealedFile implements ReadableFile {
   }
 
   close(): Promise<void> {
-    return this.handle.close();
+    return this.#handle.close();
   }
 
-  private show(index: number): Buffer | undefined {
-    if (this.segment?.index === index) return this.segment.bytes;
-    const size = Math.min(SEGMENT_BYTES, this.contentBytes - index * SEGMENT_BYTES);
+  #show(index: number): Buffer | undefined {
+    if (this.#segment?.index === index) return this.#segment.bytes;
+    const size = Math.min(SEGMENT_BYTES, this.#contentBytes - index * SEGMENT_BYTES);
     if (size <= 0) return undefined;
     const position = SEALED_HEADER_BYTES + index * (SEGMENT_BYTES + TAG_BYTES);
-    const count = this.handle.readSync(this.sealed, position, 0, size + TAG_BYTES);
+    const count = this.#handle.readSync(this.#sealed, position, 0, size + TAG_BYTES);
     if (count < size + TAG_BYTES) return undefined;
-    const bytes = openSegment(this.key, this.head, index, this.sealed.subarray(0, count));
-    if (bytes !== undefined) this.segment = { index, bytes };
+    const bytes = openSegment(this.#key, this.#head, index, this.#sealed.subarray(0, count));
+    if (bytes !== undefined) this.#segment = { index, bytes };
     return bytes;
   }
 }

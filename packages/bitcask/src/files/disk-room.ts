@@ -21,26 +21,26 @@ export interface DiskRoomDependencies {
 }
 
 export class DiskRoom {
-  private readonly dependencies: DiskRoomDependencies;
-  private readonly activeBytes: () => number;
+  readonly #dependencies: DiskRoomDependencies;
+  readonly #activeBytes: () => number;
   /** Size at which the active file gives way, although it might grow on. */
   crowdedAt: number = Number.POSITIVE_INFINITY;
   /** A look at the disk; never rejects. */
-  private looking: Promise<void> = Promise.resolve();
+  #looking: Promise<void> = Promise.resolve();
   /** Size of a full file on this disk: `dataFileMaxBytes` at most. */
   fileBytes: number;
   /** As of the last look. */
   freeBytes: number = Number.POSITIVE_INFINITY;
 
   constructor(dependencies: DiskRoomDependencies, activeBytes: () => number) {
-    this.dependencies = dependencies;
-    this.activeBytes = activeBytes;
+    this.#dependencies = dependencies;
+    this.#activeBytes = activeBytes;
     this.fileBytes = dependencies.dataFileMaxBytes;
   }
 
   /** Writes deletions with their part of the space that is kept. `work` must leave no trace when it finds none. */
   async spendOnDeletions(work: () => Promise<void>): Promise<void> {
-    const { files, manifest } = this.dependencies;
+    const { files, manifest } = this.#dependencies;
     try {
       await manifest.spare.spend(work, manifest.spare.keptForMerging(files.list()));
     } catch (error) {
@@ -59,30 +59,30 @@ export class DiskRoom {
    */
   look(): Promise<void> {
     const { fileSystem, directory, files, manifest, minSpareBytes, dataFileMaxBytes } =
-      this.dependencies;
+      this.#dependencies;
     const look = async (): Promise<void> => {
       const free = await fileSystem.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
       this.freeBytes = free;
       const store = files.totalBytes;
       this.fileBytes = Math.min(dataFileMaxBytes, mergeableFileBytes(store + free));
-      const third = Math.max(LEAST_CROWDED_BYTES, (this.activeBytes() + free) / 3);
+      const third = Math.max(LEAST_CROWDED_BYTES, (this.#activeBytes() + free) / 3);
       this.crowdedAt = Math.min(third, mergeableFileBytes(store + free));
       await manifest.spare.refill({ store, free, file: this.fileBytes }, minSpareBytes);
     };
-    this.looking = this.looking.then(look).catch(() => undefined);
-    return this.looking;
+    this.#looking = this.#looking.then(look).catch(() => undefined);
+    return this.#looking;
   }
 
   /** Resolves when nothing goes on in the background. */
   settle(): Promise<void> {
-    return this.looking;
+    return this.#looking;
   }
 
   /** How much the active file may grow before the next look, which costs writers system calls. */
   get bytesUntilLook(): number {
-    const bytes = this.activeBytes();
+    const bytes = this.#activeBytes();
     const isRoomy =
-      this.crowdedAt >= Math.max(ROOMY_STEP_BYTES, this.dependencies.dataFileMaxBytes);
+      this.crowdedAt >= Math.max(ROOMY_STEP_BYTES, this.#dependencies.dataFileMaxBytes);
     return Math.max(bytes / 8, isRoomy ? Math.min(bytes, ROOMY_STEP_BYTES) : 0);
   }
 

@@ -27,32 +27,32 @@ const MAX_HINT_BYTES = 2 ** 31 - 1;
 
 /** Collects entries, then writes them. Holds them in memory: some 40 bytes beside each key. */
 export class HintBuilder {
-  private readonly full: Buffer[] = [];
-  private chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-  private chunkBytes = 0;
-  private entryCount = 0;
-  private bytes = 0;
+  readonly #full: Buffer[] = [];
+  #chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+  #chunkBytes = 0;
+  #entryCount = 0;
+  #bytes = 0;
 
   add(
     entry: Pick<HintEntry, "sequence" | "flags" | "valueSize" | "position" | "expiresAt">,
     key: Uint8Array,
   ): void {
     const size = hintEntryBytes(key.length, entry.flags);
-    if (this.chunkBytes + size > this.chunk.length) this.startChunk(size);
-    this.chunkBytes = writeHintEntry(this.chunk, this.chunkBytes, entry, key);
-    this.entryCount += 1;
-    this.bytes += size;
+    if (this.#chunkBytes + size > this.#chunk.length) this.#startChunk(size);
+    this.#chunkBytes = writeHintEntry(this.#chunk, this.#chunkBytes, entry, key);
+    this.#entryCount += 1;
+    this.#bytes += size;
   }
 
   /** Whether the file would be too large to be of use. */
   get isTooLarge(): boolean {
-    return this.bytes + HINT_HEADER_BYTES > MAX_HINT_BYTES;
+    return this.#bytes + HINT_HEADER_BYTES > MAX_HINT_BYTES;
   }
 
   /** Entries so far, in runs of whole entries. */
   *chunks(): Generator<Buffer, void, undefined> {
-    yield* this.full;
-    yield this.chunk.subarray(0, this.chunkBytes);
+    yield* this.#full;
+    yield this.#chunk.subarray(0, this.#chunkBytes);
   }
 
   /**
@@ -77,7 +77,7 @@ export class HintBuilder {
       else blocks.push(block);
       packed += block.length;
     }
-    const header = encodeHintHeader({ ...about, entryCount: this.entryCount, entriesCrc });
+    const header = encodeHintHeader({ ...about, entryCount: this.#entryCount, entriesCrc });
     if (cipher === undefined) await handle.write(header, 0);
     else {
       const contents = [header, ...blocks];
@@ -86,10 +86,10 @@ export class HintBuilder {
     await handle.sync();
   }
 
-  private startChunk(atLeast: number): void {
-    this.full.push(this.chunk.subarray(0, this.chunkBytes));
-    this.chunk = Buffer.allocUnsafe(Math.max(CHUNK_BYTES, atLeast));
-    this.chunkBytes = 0;
+  #startChunk(atLeast: number): void {
+    this.#full.push(this.#chunk.subarray(0, this.#chunkBytes));
+    this.#chunk = Buffer.allocUnsafe(Math.max(CHUNK_BYTES, atLeast));
+    this.#chunkBytes = 0;
   }
 }
 

@@ -16,32 +16,32 @@ import { SpareSpace } from "./spare-space.js";
 const MAX_SYNC_ATTEMPTS = 64;
 
 export class ManifestStore {
-  private readonly fileSystem: FileSystem;
-  private readonly directory: string;
-  private readonly health: Health;
+  readonly #fileSystem: FileSystem;
+  readonly #directory: string;
+  readonly #health: Health;
   /** For a manifest on a full disk, and for all else that its owner needs there. */
   readonly spare: SpareSpace;
-  private manifest: Manifest;
+  #manifest: Manifest;
   /** Obsolete files that were unlinked since the last sync of the directory. */
-  private readonly unlinked = new Set<number>();
+  readonly #unlinked = new Set<number>();
   /** Unlinked files whose names are gone for good. */
-  private readonly forgettable = new Set<number>();
+  readonly #forgettable = new Set<number>();
   /** False where a directory cannot be synced: names are as durable as the file system makes them. */
   hasDurableNames = true;
   /** Settles when the replacement under way does; never rejects. */
-  private last: Promise<unknown> = Promise.resolve();
+  #last: Promise<unknown> = Promise.resolve();
 
   constructor(fileSystem: FileSystem, directory: string, health: Health, manifest: Manifest) {
-    this.fileSystem = fileSystem;
-    this.directory = directory;
-    this.health = health;
+    this.#fileSystem = fileSystem;
+    this.#directory = directory;
+    this.#health = health;
     this.spare = new SpareSpace(fileSystem, directory);
-    this.manifest = manifest;
+    this.#manifest = manifest;
   }
 
   /** What is on disk. */
   get current(): Manifest {
-    return this.manifest;
+    return this.#manifest;
   }
 
   /**
@@ -49,7 +49,7 @@ export class ManifestStore {
    * been synced, so the manifest goes on calling it obsolete until after that.
    */
   noteUnlinked(fileId: number): void {
-    this.unlinked.add(fileId);
+    this.#unlinked.add(fileId);
   }
 
   /**
@@ -59,14 +59,14 @@ export class ManifestStore {
    *   failure the store is poisoned
    */
   replace(change: (current: Manifest) => Manifest): Promise<void> {
-    const turn = this.last.then(() => this.write(change));
-    this.last = turn.catch(() => undefined);
+    const turn = this.#last.then(() => this.#write(change));
+    this.#last = turn.catch(() => undefined);
     return turn;
   }
 
   /** Resolves when every replacement asked for so far is on disk, or has failed. */
   async settled(): Promise<void> {
-    await this.last;
+    await this.#last;
   }
 
   /**
@@ -74,57 +74,57 @@ export class ManifestStore {
    * @throws BitcaskError as {@link ManifestStore.replace}
    */
   async renew(): Promise<void> {
-    const path = this.fileSystem.join(this.directory, MANIFEST_NAME);
+    const path = this.#fileSystem.join(this.#directory, MANIFEST_NAME);
     try {
-      const bytes = await readSmallFile(this.fileSystem, path);
-      const handle = await this.fileSystem.open(path, "read-write");
+      const bytes = await readSmallFile(this.#fileSystem, path);
+      const handle = await this.#fileSystem.open(path, "read-write");
       try {
         if (bytes !== undefined) await handle.write(bytes, 0);
         await handle.sync();
       } finally {
         await handle.close();
       }
-      await this.syncNames();
+      await this.#syncNames();
     } catch (error) {
       if (isShortage(error)) throw refusal(error, path);
-      throw this.poisoned("BITCASK_SYNC_FAILED", "sync", path, error);
+      throw this.#poisoned("BITCASK_SYNC_FAILED", "sync", path, error);
     }
   }
 
-  private async write(change: (current: Manifest) => Manifest): Promise<void> {
-    this.health.assertSound();
-    const next = this.successor(change(this.manifest));
-    const unlinked = [...this.unlinked];
-    const path = this.fileSystem.join(this.directory, MANIFEST_NAME);
+  async #write(change: (current: Manifest) => Manifest): Promise<void> {
+    this.#health.assertSound();
+    const next = this.#successor(change(this.#manifest));
+    const unlinked = [...this.#unlinked];
+    const path = this.#fileSystem.join(this.#directory, MANIFEST_NAME);
     const aside = `${path}.tmp`;
-    await this.spare.spend(() => this.writeAside(aside, encodeManifest(next)));
+    await this.spare.spend(() => this.#writeAside(aside, encodeManifest(next)));
     try {
       // Names survive a power cut in any order: those that the manifest lists must be there first.
-      await this.syncNames();
+      await this.#syncNames();
     } catch (error) {
       if (!isOutOfDescriptors(error))
-        throw this.poisoned("BITCASK_SYNC_FAILED", "sync", path, error);
-      await this.fileSystem.unlink(aside).catch(() => undefined);
+        throw this.#poisoned("BITCASK_SYNC_FAILED", "sync", path, error);
+      await this.#fileSystem.unlink(aside).catch(() => undefined);
       throw refusal(error, path);
     }
     try {
-      await this.fileSystem.rename(aside, path);
-      await this.syncNames();
+      await this.#fileSystem.rename(aside, path);
+      await this.#syncNames();
     } catch (error) {
-      throw this.poisoned("BITCASK_SYNC_FAILED", "replace", path, error);
+      throw this.#poisoned("BITCASK_SYNC_FAILED", "replace", path, error);
     }
-    this.manifest = next;
+    this.#manifest = next;
     for (const fileId of unlinked) {
-      this.unlinked.delete(fileId);
-      this.forgettable.add(fileId);
+      this.#unlinked.delete(fileId);
+      this.#forgettable.add(fileId);
     }
   }
 
   /** A directory that could not be opened has not been synced in vain: that may be tried again. */
-  private async syncNames(): Promise<void> {
+  async #syncNames(): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
-        this.hasDurableNames = await syncNames(this.fileSystem, this.directory);
+        this.hasDurableNames = await syncNames(this.#fileSystem, this.#directory);
         return;
       } catch (error) {
         if (!isOutOfDescriptors(error) || attempt === MAX_SYNC_ATTEMPTS) throw error;
@@ -133,48 +133,48 @@ export class ManifestStore {
     }
   }
 
-  private successor(changed: Manifest): Manifest {
-    const generation = this.manifest.generation + 1;
-    const isRemembered = (fileId: number) => !this.forgettable.has(fileId);
+  #successor(changed: Manifest): Manifest {
+    const generation = this.#manifest.generation + 1;
+    const isRemembered = (fileId: number) => !this.#forgettable.has(fileId);
     const obsoleteFileIds = changed.obsoleteFileIds.filter(isRemembered);
     return { ...changed, generation, obsoleteFileIds };
   }
 
-  private async writeAside(path: string, bytes: Buffer): Promise<void> {
+  async #writeAside(path: string, bytes: Buffer): Promise<void> {
     let handle: FileHandle | undefined;
     try {
-      handle = await this.createAnew(path);
+      handle = await this.#createAnew(path);
       await handle.write(bytes, 0);
     } catch (error) {
       await handle?.close();
-      await this.fileSystem.unlink(path).catch(() => undefined);
-      if (!isShortage(error)) throw this.poisoned("BITCASK_WRITE_FAILED", "write", path, error);
+      await this.#fileSystem.unlink(path).catch(() => undefined);
+      if (!isShortage(error)) throw this.#poisoned("BITCASK_WRITE_FAILED", "write", path, error);
       throw refusal(error, path);
     }
     try {
       await handle.sync();
     } catch (error) {
       await handle.close().catch(() => undefined);
-      if (!isOutOfSpace(error)) throw this.poisoned("BITCASK_SYNC_FAILED", "sync", path, error);
+      if (!isOutOfSpace(error)) throw this.#poisoned("BITCASK_SYNC_FAILED", "sync", path, error);
       // A network share may say so as late as here. Nobody needs the bytes in doubt.
-      await this.fileSystem.unlink(path).catch(() => undefined);
+      await this.#fileSystem.unlink(path).catch(() => undefined);
       throw refusal(error, path);
     }
     await handle.close();
   }
 
   /** A crash, or a replacement that ran out of space, may have left the name taken. */
-  private async createAnew(path: string): Promise<FileHandle> {
+  async #createAnew(path: string): Promise<FileHandle> {
     try {
-      return await this.fileSystem.open(path, "create-exclusive");
+      return await this.#fileSystem.open(path, "create-exclusive");
     } catch (error) {
       if (posixCode(error) !== "EEXIST") throw error;
-      await this.fileSystem.unlink(path);
-      return this.fileSystem.open(path, "create-exclusive");
+      await this.#fileSystem.unlink(path);
+      return this.#fileSystem.open(path, "create-exclusive");
     }
   }
 
-  private poisoned(
+  #poisoned(
     code: "BITCASK_SYNC_FAILED" | "BITCASK_WRITE_FAILED",
     action: string,
     file: string,
@@ -182,7 +182,9 @@ export class ManifestStore {
   ): BitcaskError {
     const reason = reasonOf(cause);
     const message = `cannot ${action} ${file}: ${reason}`;
-    return this.health.poison(new BitcaskError({ code, message, file, cause, outcome: "unknown" }));
+    return this.#health.poison(
+      new BitcaskError({ code, message, file, cause, outcome: "unknown" }),
+    );
   }
 }
 

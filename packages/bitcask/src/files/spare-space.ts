@@ -36,24 +36,24 @@ export function mergeableFileBytes(diskBytes: number): number {
 }
 
 export class SpareSpace {
-  private readonly fileSystem: FileSystem;
-  private readonly path: string;
-  private readonly imagePath: string;
+  readonly #fileSystem: FileSystem;
+  readonly #path: string;
+  readonly #imagePath: string;
   /** Bytes that the next merge on a full disk needs, whatever the store's size: writes must not take them. */
   needed = 0;
   /** Whether less is kept than should be, for want of room. */
   isShort = false;
   /** What a store of this size keeps when there is room. */
-  private share = 0;
+  #share = 0;
   /** Bound of the share. It does not fall while the disk is nearly full: what was lent is taken back. */
-  private most = MOST_BYTES;
+  #most = MOST_BYTES;
   /** One change at a time; never rejects. */
-  private last: Promise<unknown> = Promise.resolve();
+  #last: Promise<unknown> = Promise.resolve();
 
   constructor(fileSystem: FileSystem, directory: string) {
-    this.fileSystem = fileSystem;
-    this.path = fileSystem.join(directory, SPARE_NAME);
-    this.imagePath = fileSystem.join(directory, IMAGE_NAME);
+    this.#fileSystem = fileSystem;
+    this.#path = fileSystem.join(directory, SPARE_NAME);
+    this.#imagePath = fileSystem.join(directory, IMAGE_NAME);
   }
 
   /**
@@ -67,7 +67,7 @@ export class SpareSpace {
         return await work();
       } catch (error) {
         if (!isOutOfSpace(error)) throw error;
-        if (!(await this.inTurn(() => this.giveUp(piece, keptBytes)))) throw error;
+        if (!(await this.#inTurn(() => this.#giveUp(piece, keptBytes)))) throw error;
       }
     }
   }
@@ -75,7 +75,7 @@ export class SpareSpace {
   /** What deletions must leave: room to merge any of these files, but those that are too large anyway. */
   keptForMerging(files: readonly { readonly liveBytes: number }[]): number {
     const needs = files.map(({ liveBytes }) => liveBytes + BOOKKEEPING_BYTES);
-    const possible = needs.filter((bytes) => bytes <= this.share * MERGE_SHARE);
+    const possible = needs.filter((bytes) => bytes <= this.#share * MERGE_SHARE);
     return possible.reduce((most, bytes) => Math.max(most, bytes), BOOKKEEPING_BYTES);
   }
 
@@ -87,10 +87,10 @@ export class SpareSpace {
     bytes: Readonly<Record<"store" | "file" | "free", number>>,
     leastBytes: number,
   ): Promise<void> {
-    return this.inTurn(async () => {
-      this.most = await this.mostBeside(bytes.free, FEW_FILES * bytes.file);
-      this.share = Math.min(this.most, Math.max(leastBytes, Math.floor(bytes.store * SHARE)));
-      this.isShort = await this.fill(Math.max(this.share, this.needed)).then(
+    return this.#inTurn(async () => {
+      this.#most = await this.#mostBeside(bytes.free, FEW_FILES * bytes.file);
+      this.#share = Math.min(this.#most, Math.max(leastBytes, Math.floor(bytes.store * SHARE)));
+      this.isShort = await this.#fill(Math.max(this.#share, this.needed)).then(
         () => false,
         isOutOfSpace,
       );
@@ -99,59 +99,59 @@ export class SpareSpace {
 
   /** Resolves when nothing is under way any more. */
   async settle(): Promise<void> {
-    await this.last;
+    await this.#last;
   }
 
   /** Grows by no more than half of the room that there is: writes and other programs need the rest. */
-  private async mostBeside(free: number, few: number): Promise<number> {
+  async #mostBeside(free: number, few: number): Promise<number> {
     if (free >= few || few / 2 <= MOST_BYTES) return MOST_BYTES;
-    const kept = (await this.fileSystem.stat(this.path).catch(() => undefined))?.size ?? 0;
+    const kept = (await this.#fileSystem.stat(this.#path).catch(() => undefined))?.size ?? 0;
     const affordable = Math.max(kept, Math.floor((kept + free) / 2));
-    return Math.max(this.most, Math.min(few / 2, affordable));
+    return Math.max(this.#most, Math.min(few / 2, affordable));
   }
 
-  private inTurn<T>(change: () => Promise<T>): Promise<T> {
-    const turn = this.last.then(change);
-    this.last = turn.catch(() => undefined);
+  #inTurn<T>(change: () => Promise<T>): Promise<T> {
+    const turn = this.#last.then(change);
+    this.#last = turn.catch(() => undefined);
     return turn;
   }
 
   /** @returns false when nothing is left that could go */
-  private async giveUp(bytes: number, keptBytes: number): Promise<boolean> {
-    const size = (await this.fileSystem.stat(this.path))?.size ?? 0;
+  async #giveUp(bytes: number, keptBytes: number): Promise<boolean> {
+    const size = (await this.#fileSystem.stat(this.#path))?.size ?? 0;
     this.isShort = true;
     const left = Math.max(keptBytes, size - bytes);
     if (left > 0 && left < size) {
-      await this.change((handle) => handle.truncate(left));
+      await this.#change((handle) => handle.truncate(left));
       return true;
     }
     // An image of the index costs no more than time at the next opening.
-    for (const path of left > 0 ? [this.imagePath] : [this.path, this.imagePath]) {
-      if ((await this.fileSystem.stat(path)) === undefined) continue;
-      await this.fileSystem.unlink(path);
+    for (const path of left > 0 ? [this.#imagePath] : [this.#path, this.#imagePath]) {
+      if ((await this.#fileSystem.stat(path)) === undefined) continue;
+      await this.#fileSystem.unlink(path);
       return true;
     }
     return false;
   }
 
-  private async fill(wanted: number): Promise<void> {
+  async #fill(wanted: number): Promise<void> {
     if (wanted < LEAST_BYTES) return;
-    const found = await this.fileSystem.stat(this.path);
+    const found = await this.#fileSystem.stat(this.#path);
     const size = found?.size ?? 0;
-    if (size > 4 * wanted) return this.change((handle) => handle.truncate(wanted));
+    if (size > 4 * wanted) return this.#change((handle) => handle.truncate(wanted));
     if (size >= wanted) return;
     if (found === undefined) {
-      await (await this.fileSystem.open(this.path, "create-exclusive")).close();
+      await (await this.#fileSystem.open(this.#path, "create-exclusive")).close();
     }
-    await this.change(async (handle) => {
+    await this.#change(async (handle) => {
       for (let at = size; at < wanted; at += CHUNK_BYTES) {
         await handle.write(noise(at, Math.min(CHUNK_BYTES, wanted - at)), at);
       }
     });
   }
 
-  private async change(work: (handle: FileHandle) => Promise<void>): Promise<void> {
-    const handle = await this.fileSystem.open(this.path, "read-write");
+  async #change(work: (handle: FileHandle) => Promise<void>): Promise<void> {
+    const handle = await this.#fileSystem.open(this.#path, "read-write");
     try {
       await work(handle);
     } finally {

@@ -43,13 +43,13 @@ const CODE_ONLY: ZlibOptions = { level: 1, strategy: constants.Z_HUFFMAN_ONLY };
 
 /** Packs the blocks of one file. */
 export class EntryPacker {
-  private readonly entry = createHintEntry();
+  readonly #entry = createHintEntry();
   /** Found out with the first block. */
-  private keyPacking: ZlibOptions | undefined;
+  #keyPacking: ZlibOptions | undefined;
 
   /** @param entries whole ones, back to back. @returns the block */
   pack(entries: Buffer): Buffer {
-    const { entry } = this;
+    const entry = this.#entry;
     const fields = new FieldWriter(entries.length);
     const keys = Buffer.allocUnsafe(entries.length);
     let keyBytes = 0;
@@ -63,7 +63,7 @@ export class EntryPacker {
     const allFields = fields.bytes.subarray(0, fields.length);
     const allKeys = keys.subarray(0, keyBytes);
     const packedFields = shorter(allFields, deflateRawSync(allFields, FAST));
-    const packedKeys = this.packKeys(allKeys);
+    const packedKeys = this.#packKeys(allKeys);
     const head = Buffer.alloc(BLOCK_HEADER_BYTES);
     const sizes = [count, entries.length, allFields.length, packedFields.length];
     for (const [index, size] of [...sizes, keyBytes, packedKeys.length].entries()) {
@@ -72,13 +72,13 @@ export class EntryPacker {
     return Buffer.concat([head, packedFields, packedKeys]);
   }
 
-  private packKeys(keys: Buffer): Buffer {
-    if (this.keyPacking !== undefined) {
-      return shorter(keys, deflateRawSync(keys, this.keyPacking));
+  #packKeys(keys: Buffer): Buffer {
+    if (this.#keyPacking !== undefined) {
+      return shorter(keys, deflateRawSync(keys, this.#keyPacking));
     }
     const fast = deflateRawSync(keys, FAST);
     const codeOnly = deflateRawSync(keys, CODE_ONLY);
-    this.keyPacking = codeOnly.length < fast.length ? CODE_ONLY : FAST;
+    this.#keyPacking = codeOnly.length < fast.length ? CODE_ONLY : FAST;
     return shorter(keys, codeOnly.length < fast.length ? codeOnly : fast);
   }
 }
@@ -169,9 +169,9 @@ function isBelow(value: number, bound: number): boolean {
 class FieldWriter {
   readonly bytes: Buffer;
   length = 0;
-  private sequence = 0;
-  private position = 0;
-  private expiresAt = 0;
+  #sequence = 0;
+  #position = 0;
+  #expiresAt = 0;
 
   constructor(entriesBytes: number) {
     this.bytes = Buffer.allocUnsafe(Math.ceil(entriesBytes / HINT_ENTRY_BYTES) * MAX_FIELD_BYTES);
@@ -179,30 +179,30 @@ class FieldWriter {
 
   write(entry: Readonly<HintEntry>): void {
     this.bytes[this.length++] = entry.flags;
-    this.number(entry.keySize);
-    this.number(entry.valueSize);
-    this.step(this.sequence, entry.sequence);
-    this.step(this.position, entry.position);
-    this.sequence = entry.sequence;
-    this.position = entry.position + hintedRecordSize(entry);
+    this.#number(entry.keySize);
+    this.#number(entry.valueSize);
+    this.#step(this.#sequence, entry.sequence);
+    this.#step(this.#position, entry.position);
+    this.#sequence = entry.sequence;
+    this.#position = entry.position + hintedRecordSize(entry);
     if (!(entry.flags & HAS_EXPIRY)) return;
-    this.step(this.expiresAt, entry.expiresAt);
-    this.expiresAt = entry.expiresAt;
+    this.#step(this.#expiresAt, entry.expiresAt);
+    this.#expiresAt = entry.expiresAt;
   }
 
-  private step(from: number, to: number): void {
+  #step(from: number, to: number): void {
     const step = to - from;
     if (Math.abs(step) < MAX_STEP) {
-      this.number(step < 0 ? -2 * step - 1 : 2 * step);
+      this.#number(step < 0 ? -2 * step - 1 : 2 * step);
       return;
     }
-    this.number(FAR);
+    this.#number(FAR);
     writeUint64(this.bytes, to, this.length);
     this.length += 8;
   }
 
   /** Below 2^32. */
-  private number(value: number): void {
+  #number(value: number): void {
     let rest = value;
     while (rest >= 0x80) {
       this.bytes[this.length++] = (rest & 0x7f) | 0x80;
@@ -214,31 +214,32 @@ class FieldWriter {
 
 class FieldReader {
   readonly entry = createHintEntry();
-  private readonly bytes: Buffer;
-  private at = 0;
-  private expected = 0;
+  readonly #bytes: Buffer;
+  #at = 0;
+  #expected = 0;
 
   constructor(bytes: Buffer) {
-    this.bytes = bytes;
+    this.#bytes = bytes;
   }
 
   get isAtEnd(): boolean {
-    return this.at === this.bytes.length;
+    return this.#at === this.#bytes.length;
   }
 
   /** Reads the next entry. @returns false when the fields end before it does, or say what cannot be */
   read(): boolean {
-    const { entry, bytes } = this;
-    if (this.at >= bytes.length) return false;
-    entry.flags = bytes[this.at++] as number;
-    entry.keySize = this.number();
-    entry.valueSize = this.number();
-    entry.sequence = this.step(entry.sequence);
-    entry.position = this.step(this.expected);
-    this.expected = entry.position + hintedRecordSize(entry);
-    if (entry.flags & HAS_EXPIRY) entry.expiresAt = this.step(entry.expiresAt);
+    const { entry } = this;
+    const bytes = this.#bytes;
+    if (this.#at >= bytes.length) return false;
+    entry.flags = bytes[this.#at++] as number;
+    entry.keySize = this.#number();
+    entry.valueSize = this.#number();
+    entry.sequence = this.#step(entry.sequence);
+    entry.position = this.#step(this.#expected);
+    this.#expected = entry.position + hintedRecordSize(entry);
+    if (entry.flags & HAS_EXPIRY) entry.expiresAt = this.#step(entry.expiresAt);
     return (
-      this.at <= bytes.length &&
+      this.#at <= bytes.length &&
       isBelow(entry.keySize, 2 ** 24) &&
       isBelow(entry.valueSize, 2 ** 32) &&
       isBelow(entry.sequence, 2 ** 53) &&
@@ -247,23 +248,23 @@ class FieldReader {
     );
   }
 
-  private step(from: number): number {
-    const code = this.number();
+  #step(from: number): number {
+    const code = this.#number();
     if (code === FAR) {
-      const at = this.at;
-      this.at += 8;
-      return this.at <= this.bytes.length ? readUint64(this.bytes, at) : -1;
+      const at = this.#at;
+      this.#at += 8;
+      return this.#at <= this.#bytes.length ? readUint64(this.#bytes, at) : -1;
     }
     return from + (code % 2 === 0 ? code / 2 : -(code + 1) / 2);
   }
 
-  private number(): number {
-    const { bytes } = this;
-    let byte = bytes[this.at++] ?? 0;
+  #number(): number {
+    const bytes = this.#bytes;
+    let byte = bytes[this.#at++] ?? 0;
     if (byte < 0x80) return byte;
     let value = byte & 0x7f;
     for (let factor = 0x80; factor < 2 ** 32; factor *= 0x80) {
-      byte = bytes[this.at++] ?? 0;
+      byte = bytes[this.#at++] ?? 0;
       value += (byte & 0x7f) * factor;
       if (byte < 0x80) break;
     }

@@ -222,14 +222,14 @@ export async function endOfContent(
 /** A moving view of a file; `show` makes a range visible in `buffer`. */
 export class FileWindow {
   source = ByteView.allocate(WINDOW_BYTES);
-  private readonly file: WindowedFile;
-  private readonly to: number;
-  private start = 0;
-  private length = 0;
+  readonly #file: WindowedFile;
+  readonly #to: number;
+  #start = 0;
+  #length = 0;
 
   constructor(source: WindowedFile, to: number) {
-    this.file = source;
-    this.to = to;
+    this.#file = source;
+    this.#to = to;
   }
 
   /** The bytes in view; another buffer after a call of {@link FileWindow.show}. */
@@ -242,30 +242,30 @@ export class FileWindow {
    * @returns where `position` lies in `buffer`; `bytes` from there are valid
    */
   show(position: number, bytes: number): number | Promise<number> {
-    const at = position - this.start;
-    if (at >= 0 && at + bytes <= this.length) return at;
-    return this.fill(position, bytes);
+    const at = position - this.#start;
+    if (at >= 0 && at + bytes <= this.#length) return at;
+    return this.#fill(position, bytes);
   }
 
-  private async fill(position: number, bytes: number): Promise<number> {
+  async #fill(position: number, bytes: number): Promise<number> {
     const { length } = this.buffer;
     if (bytes > length) this.source = ByteView.allocate(bytes);
     else if (length > 2 * WINDOW_BYTES) this.source = ByteView.allocate(WINDOW_BYTES);
     const size = Math.max(bytes, WINDOW_BYTES);
-    const wanted = this.buffer.subarray(0, Math.min(size, this.to - position));
-    const count = await this.read(wanted, position);
+    const wanted = this.buffer.subarray(0, Math.min(size, this.#to - position));
+    const count = await this.#read(wanted, position);
     // A file that shrinks under us reads as zeros, which are no record.
     if (count < wanted.length) wanted.fill(0, count);
-    this.start = position;
-    this.length = wanted.length;
+    this.#start = position;
+    this.#length = wanted.length;
     return 0;
   }
 
-  private async read(into: Buffer, position: number): Promise<number> {
+  async #read(into: Buffer, position: number): Promise<number> {
     try {
-      return await this.file.handle.read(into, position);
+      return await this.#file.handle.read(into, position);
     } catch (error) {
-      const file = this.file.path;
+      const file = this.#file.path;
       throw toBitcaskError(error, { action: "read", file, otherwise: "BITCASK_READ_FAILED" });
     }
   }

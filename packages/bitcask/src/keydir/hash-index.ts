@@ -39,65 +39,65 @@ export interface KeyedRecords {
 
 export class HashIndex {
   /** Those of a restored table are made when they are first needed. */
-  private readonly slabs: (Int32Array | undefined)[] = [];
-  private readonly slots: number[] = [];
-  private readonly counts: number[] = [];
-  private readonly depths: number[] = [];
+  readonly #slabs: (Int32Array | undefined)[] = [];
+  readonly #slots: number[] = [];
+  readonly #counts: number[] = [];
+  readonly #depths: number[] = [];
   /** The top `depths[segment]` bits that all hashes of a segment share. */
-  private readonly prefixes: number[] = [];
+  readonly #prefixes: number[] = [];
   /** For segments that grow or split. */
-  private readonly scratch = new SegmentScratch(MAX_SLOTS);
-  private readonly records: KeyedRecords;
-  private readonly budget: MemoryBudget;
+  readonly #scratch = new SegmentScratch(MAX_SLOTS);
+  readonly #records: KeyedRecords;
+  readonly #budget: MemoryBudget;
   /** Of slabs that are still in the image, wholly or in part. */
-  private unread: ImageBlocks | undefined;
-  private directory: Int32Array;
-  private depth = 1;
-  private total = 0;
+  #unread: ImageBlocks | undefined;
+  #directory: Int32Array;
+  #depth = 1;
+  #total = 0;
   /** Where the last successful `find` saw the record: for `removeFound` right after it. */
-  private foundSegment = 0;
-  private foundSlot = 0;
+  #foundSegment = 0;
+  #foundSlot = 0;
 
   /** @throws BitcaskError `BITCASK_INDEX_FULL` when the budget does not allow for the first slab */
   constructor(records: KeyedRecords, budget: MemoryBudget) {
-    this.records = records;
-    this.budget = budget;
-    this.directory = new Int32Array(2);
-    this.directory[0] = this.createSegment(1, 0);
-    this.directory[1] = this.createSegment(1, 1);
+    this.#records = records;
+    this.#budget = budget;
+    this.#directory = new Int32Array(2);
+    this.#directory[0] = this.#createSegment(1, 0);
+    this.#directory[1] = this.#createSegment(1, 1);
   }
 
   /** Whether `count` more records fit, however unevenly their hashes fall. */
   canHold(count: number): boolean {
-    return this.total + count <= MAX_TOTAL;
+    return this.#total + count <= MAX_TOTAL;
   }
 
   /** Number of records. */
   get size(): number {
-    return this.total;
+    return this.#total;
   }
 
   /** Whether most of its memory is for records that have gone: segments split and never join. */
   get isSparse(): boolean {
-    const segments = this.slots.length;
-    return segments > SLAB_SEGMENTS && this.total < (segments * MAX_SLOTS) / 8;
+    const segments = this.#slots.length;
+    return segments > SLAB_SEGMENTS && this.#total < (segments * MAX_SLOTS) / 8;
   }
 
   /** @returns the record of the probe's key, 0 when there is none */
   find(probe: KeyProbe): number {
     const hash = probe.hash;
-    const segment = this.directory[hash >>> (32 - this.depth)] as number;
-    const slab = this.slabOf(segment);
+    const segment = this.#directory[hash >>> (32 - this.#depth)] as number;
+    const slab = this.#slabOf(segment);
     const base = baseOf(segment);
-    const slots = this.slots[segment] as number;
+    const slots = this.#slots[segment] as number;
     let slot = ((hash & 0xffff) * slots) >>> 16;
     for (;;) {
       const at = base + slot + slot;
       const id = slab[at + 1] as number;
       if (id === 0) return 0;
-      if (slab[at] === hash && this.records.keyEquals(id, probe)) {
-        this.foundSegment = segment;
-        this.foundSlot = slot;
+      if (slab[at] === hash && this.#records.keyEquals(id, probe)) {
+        this.#foundSegment = segment;
+        this.#foundSlot = slot;
         return id;
       }
       slot = slot + 1 === slots ? 0 : slot + 1;
@@ -113,9 +113,9 @@ export class HashIndex {
     let seen = 0;
     for (let index = 0; index < count; index++) {
       const hash = hashes[index] as number;
-      const segment = this.directory[hash >>> (32 - this.depth)] as number;
-      const slab = this.slabOf(segment);
-      const slot = ((hash & 0xffff) * (this.slots[segment] as number)) >>> 16;
+      const segment = this.#directory[hash >>> (32 - this.#depth)] as number;
+      const slab = this.#slabOf(segment);
+      const slot = ((hash & 0xffff) * (this.#slots[segment] as number)) >>> 16;
       seen ^= slab[baseOf(segment) + slot + slot] as number;
     }
     return seen;
@@ -129,10 +129,10 @@ export class HashIndex {
     this.touch(hashes, count);
     for (let index = 0; index < count; index++) {
       const hash = hashes[index] as number;
-      const segment = this.directory[hash >>> (32 - this.depth)] as number;
-      const slab = this.slabOf(segment);
+      const segment = this.#directory[hash >>> (32 - this.#depth)] as number;
+      const slab = this.#slabOf(segment);
       const base = baseOf(segment);
-      const slots = this.slots[segment] as number;
+      const slots = this.#slots[segment] as number;
       let slot = ((hash & 0xffff) * slots) >>> 16;
       while (slab[base + slot + slot] !== hash && slab[base + slot + slot + 1] !== 0) {
         slot = slot + 1 === slots ? 0 : slot + 1;
@@ -144,11 +144,11 @@ export class HashIndex {
   /** Makes room for one more record of this hash. @throws BitcaskError `BITCASK_INDEX_FULL` */
   reserve(hash: number): void {
     for (;;) {
-      const segment = this.directory[hash >>> (32 - this.depth)] as number;
-      const slots = this.slots[segment] as number;
-      if (((this.counts[segment] as number) + 1) * 5 <= slots * 4) return;
-      if (slots < MAX_SLOTS) this.resize(segment, grownSlots(slots));
-      else this.split(segment);
+      const segment = this.#directory[hash >>> (32 - this.#depth)] as number;
+      const slots = this.#slots[segment] as number;
+      if (((this.#counts[segment] as number) + 1) * 5 <= slots * 4) return;
+      if (slots < MAX_SLOTS) this.#resize(segment, grownSlots(slots));
+      else this.#split(segment);
     }
   }
 
@@ -156,26 +156,26 @@ export class HashIndex {
    * Adds a record that is not there yet. Needs {@link reserve} before, and counts on it.
    */
   insert(hash: number, id: number): void {
-    const segment = this.directory[hash >>> (32 - this.depth)] as number;
-    this.place(segment, hash, id);
-    this.counts[segment] = (this.counts[segment] as number) + 1;
-    this.total++;
+    const segment = this.#directory[hash >>> (32 - this.#depth)] as number;
+    this.#place(segment, hash, id);
+    this.#counts[segment] = (this.#counts[segment] as number) + 1;
+    this.#total++;
   }
 
   /** Puts another record of the same key in the place of what `find` just returned. */
   replaceFound(id: number): void {
-    const slab = this.slabs[this.foundSegment >>> 4] as Int32Array;
-    const base = baseOf(this.foundSegment);
-    slab[base + 2 * this.foundSlot + 1] = id;
+    const slab = this.#slabs[this.#foundSegment >>> 4] as Int32Array;
+    const base = baseOf(this.#foundSegment);
+    slab[base + 2 * this.#foundSlot + 1] = id;
   }
 
   /** Removes what `find` just returned. */
   removeFound(): void {
-    const segment = this.foundSegment;
-    const slab = this.slabOf(segment);
+    const segment = this.#foundSegment;
+    const slab = this.#slabOf(segment);
     const base = baseOf(segment);
-    const slots = this.slots[segment] as number;
-    let hole = this.foundSlot;
+    const slots = this.#slots[segment] as number;
+    let hole = this.#foundSlot;
     let next = hole;
     for (;;) {
       next = next + 1 === slots ? 0 : next + 1;
@@ -193,8 +193,8 @@ export class HashIndex {
     }
     slab[base + 2 * hole] = 0;
     slab[base + 2 * hole + 1] = 0;
-    this.counts[segment] = (this.counts[segment] as number) - 1;
-    this.total--;
+    this.#counts[segment] = (this.#counts[segment] as number) - 1;
+    this.#total--;
   }
 
   /** Grows ahead of a bulk load, so that it splits nothing. @throws BitcaskError `BITCASK_INDEX_FULL` */
@@ -206,27 +206,27 @@ export class HashIndex {
   *reserving(records: number): Generator<void> {
     // One ninth in hand: random hashes fill segments unevenly.
     const wanted = Math.ceil((records * 10) / 9 / ((MAX_SLOTS * 4) / 5));
-    while (this.depth < MAX_DEPTH && 1 << this.depth < wanted) {
-      const width = 1 << this.depth;
+    while (this.#depth < MAX_DEPTH && 1 << this.#depth < wanted) {
+      const width = 1 << this.#depth;
       for (let index = 0; index < width; index++) {
         if (index % SLAB_SEGMENTS === 0) yield;
-        this.split(this.directory[index * (this.directory.length / width)] as number);
+        this.#split(this.#directory[index * (this.#directory.length / width)] as number);
       }
     }
-    const share = records / this.counts.length;
+    const share = records / this.#counts.length;
     const slots = slotsFor(Math.ceil(share + 3 * Math.sqrt(share)));
-    for (let segment = 0; segment < this.slots.length; segment++) {
+    for (let segment = 0; segment < this.#slots.length; segment++) {
       if (segment % SLAB_SEGMENTS === 0) yield;
-      if ((this.slots[segment] as number) < slots) this.resize(segment, slots);
+      if ((this.#slots[segment] as number) < slots) this.#resize(segment, slots);
     }
   }
 
   /** A table of the same records that is as small as they allow, in steps. */
   *compacted(): Generator<void, HashIndex> {
-    const smaller = new HashIndex(this.records, new MemoryBudget(Number.POSITIVE_INFINITY));
-    yield* smaller.reserving(this.total);
-    for (const index of this.slabs.keys()) {
-      const slab = this.slabAt(index);
+    const smaller = new HashIndex(this.#records, new MemoryBudget(Number.POSITIVE_INFINITY));
+    yield* smaller.reserving(this.#total);
+    for (const index of this.#slabs.keys()) {
+      const slab = this.#slabAt(index);
       for (let at = 0; at < slab.length; at += 2) {
         if (slab[at + 1] === 0) continue;
         smaller.reserve(slab[at] as number);
@@ -239,155 +239,157 @@ export class HashIndex {
 
   /** Puts the table into an image. */
   save(image: TableWriter): void {
-    image.number(this.depth, this.total, this.slots.length);
-    for (let segment = 0; segment < this.slots.length; segment++) {
-      image.number(this.slots[segment] as number, this.counts[segment] as number);
-      image.number(this.depths[segment] as number, this.prefixes[segment] as number);
+    image.number(this.#depth, this.#total, this.#slots.length);
+    for (let segment = 0; segment < this.#slots.length; segment++) {
+      image.number(this.#slots[segment] as number, this.#counts[segment] as number);
+      image.number(this.#depths[segment] as number, this.#prefixes[segment] as number);
     }
-    for (const index of this.slabs.keys()) image.block(bytesOf(this.slabAt(index)), SEGMENT_BYTES);
+    for (const index of this.#slabs.keys())
+      image.block(bytesOf(this.#slabAt(index)), SEGMENT_BYTES);
   }
 
   /** Makes an empty table the one that was saved. @throws BitcaskError `BITCASK_INDEX_FULL` */
   restore(image: TableReader): void {
-    this.depth = image.count(MAX_DEPTH, 1);
-    this.total = image.count(MAX_TOTAL);
-    const segments = image.count(2 ** this.depth, FIRST_SEGMENTS);
-    this.directory = new Int32Array(2 ** this.depth);
+    this.#depth = image.count(MAX_DEPTH, 1);
+    this.#total = image.count(MAX_TOTAL);
+    const segments = image.count(2 ** this.#depth, FIRST_SEGMENTS);
+    this.#directory = new Int32Array(2 ** this.#depth);
     for (let segment = 0; segment < segments; segment++) {
-      if (segment >= this.slots.length) this.addSegment(0, 0);
+      if (segment >= this.#slots.length) this.#addSegment(0, 0);
       const slots = image.count(MAX_SLOTS, MIN_SLOTS);
-      this.slots[segment] = slots;
-      this.counts[segment] = image.count(slots - 1);
-      const depth = image.count(this.depth);
+      this.#slots[segment] = slots;
+      this.#counts[segment] = image.count(slots - 1);
+      const depth = image.count(this.#depth);
       const prefix = image.count(2 ** depth - 1);
-      this.depths[segment] = depth;
-      this.prefixes[segment] = prefix;
-      const width = 1 << (this.depth - depth);
-      this.directory.fill(segment, prefix * width, (prefix + 1) * width);
+      this.#depths[segment] = depth;
+      this.#prefixes[segment] = prefix;
+      const width = 1 << (this.#depth - depth);
+      this.#directory.fill(segment, prefix * width, (prefix + 1) * width);
     }
-    this.unread = new ImageBlocks();
-    for (const index of this.slabs.keys()) {
-      this.unread.set(index, image.block(this.segmentsIn(index) * SEGMENT_BYTES, SEGMENT_BYTES));
+    this.#unread = new ImageBlocks();
+    for (const index of this.#slabs.keys()) {
+      this.#unread.set(index, image.block(this.#segmentsIn(index) * SEGMENT_BYTES, SEGMENT_BYTES));
     }
   }
 
   /** Reads what is still in the image, in steps. */
   *readRest(): Generator<void> {
-    if (this.unread !== undefined) yield* this.unread.readAll((index) => this.slabAt(index));
-    this.unread = undefined;
+    if (this.#unread !== undefined) yield* this.#unread.readAll((index) => this.#slabAt(index));
+    this.#unread = undefined;
   }
 
   /** Puts `numbers[id]` in the place of each record, a slab a step. `numbers[0]` is 0, as empty slots are. */
   *renumber(numbers: Int32Array): Generator<void> {
-    for (const index of this.slabs.keys()) {
-      const slab = this.slabAt(index);
+    for (const index of this.#slabs.keys()) {
+      const slab = this.#slabAt(index);
       for (let at = 1; at < slab.length; at += 2) slab[at] = numbers[slab[at] as number] as number;
       yield;
     }
   }
 
   /** The slab that holds a segment, of which at least that segment is there. */
-  private slabOf(segment: number): Int32Array {
-    if (this.unread !== undefined) this.fetch(this.unread, segment);
-    return this.slabs[segment >>> 4] as Int32Array;
+  #slabOf(segment: number): Int32Array {
+    if (this.#unread !== undefined) this.#fetch(this.#unread, segment);
+    return this.#slabs[segment >>> 4] as Int32Array;
   }
 
-  private fetch(unread: ImageBlocks, segment: number): void {
+  #fetch(unread: ImageBlocks, segment: number): void {
     const index = segment >>> 4;
-    unread.need(index, segment & (SLAB_SEGMENTS - 1), this.slabAt(index));
+    unread.need(index, segment & (SLAB_SEGMENTS - 1), this.#slabAt(index));
   }
 
   /** A slab, made when it is first asked for. */
-  private slabAt(index: number): Int32Array {
-    const slab = this.slabs[index] ?? new Int32Array((this.segmentsIn(index) * SEGMENT_BYTES) / 4);
-    this.slabs[index] = slab;
+  #slabAt(index: number): Int32Array {
+    const slab =
+      this.#slabs[index] ?? new Int32Array((this.#segmentsIn(index) * SEGMENT_BYTES) / 4);
+    this.#slabs[index] = slab;
     return slab;
   }
 
-  private segmentsIn(slab: number): number {
-    return slab === 0 && this.slots.length <= FIRST_SEGMENTS ? FIRST_SEGMENTS : SLAB_SEGMENTS;
+  #segmentsIn(slab: number): number {
+    return slab === 0 && this.#slots.length <= FIRST_SEGMENTS ? FIRST_SEGMENTS : SLAB_SEGMENTS;
   }
 
-  private place(segment: number, hash: number, id: number): void {
-    const slab = this.slabOf(segment);
+  #place(segment: number, hash: number, id: number): void {
+    const slab = this.#slabOf(segment);
     const base = baseOf(segment);
-    const slots = this.slots[segment] as number;
+    const slots = this.#slots[segment] as number;
     let slot = ((hash & 0xffff) * slots) >>> 16;
     while (slab[base + slot + slot + 1] !== 0) slot = slot + 1 === slots ? 0 : slot + 1;
     slab[base + slot + slot] = hash;
     slab[base + slot + slot + 1] = id;
   }
 
-  private createSegment(depth: number, prefix: number): number {
-    const segment = this.addSegment(depth, prefix);
-    this.slabAt(segment >>> 4);
+  #createSegment(depth: number, prefix: number): number {
+    const segment = this.#addSegment(depth, prefix);
+    this.#slabAt(segment >>> 4);
     return segment;
   }
 
   /** Counts a segment in; its slab may have to be made. @throws BitcaskError `BITCASK_INDEX_FULL` */
-  private addSegment(depth: number, prefix: number): number {
-    const segment = this.slots.length;
-    const outgrown = segment === FIRST_SEGMENTS ? this.slabs[0] : undefined;
-    if (segment === 0) this.addSlab(FIRST_SEGMENTS);
+  #addSegment(depth: number, prefix: number): number {
+    const segment = this.#slots.length;
+    const outgrown = segment === FIRST_SEGMENTS ? this.#slabs[0] : undefined;
+    if (segment === 0) this.#addSlab(FIRST_SEGMENTS);
     else if (segment === FIRST_SEGMENTS) {
-      this.budget.take((SLAB_SEGMENTS - FIRST_SEGMENTS) * SEGMENT_BYTES);
-      this.slabs[0] = undefined;
-    } else if (segment === this.slabs.length * SLAB_SEGMENTS) this.addSlab(SLAB_SEGMENTS);
-    this.slots.push(MIN_SLOTS);
-    this.counts.push(0);
-    this.depths.push(depth);
-    this.prefixes.push(prefix);
-    if (outgrown !== undefined) this.slabAt(0).set(outgrown);
+      this.#budget.take((SLAB_SEGMENTS - FIRST_SEGMENTS) * SEGMENT_BYTES);
+      this.#slabs[0] = undefined;
+    } else if (segment === this.#slabs.length * SLAB_SEGMENTS) this.#addSlab(SLAB_SEGMENTS);
+    this.#slots.push(MIN_SLOTS);
+    this.#counts.push(0);
+    this.#depths.push(depth);
+    this.#prefixes.push(prefix);
+    if (outgrown !== undefined) this.#slabAt(0).set(outgrown);
     return segment;
   }
 
-  private addSlab(segments: number): void {
-    this.budget.take(segments * SEGMENT_BYTES);
-    this.slabs.push(undefined);
+  #addSlab(segments: number): void {
+    this.#budget.take(segments * SEGMENT_BYTES);
+    this.#slabs.push(undefined);
   }
 
-  private resize(segment: number, slots: number): void {
-    const slab = this.slabOf(segment);
+  #resize(segment: number, slots: number): void {
+    const slab = this.#slabOf(segment);
     const base = baseOf(segment);
-    this.scratch.takeAll(slab, base, this.slots[segment] as number);
-    this.slots[segment] = slots;
-    this.scratch.putStaying(slab, base, slots);
+    this.#scratch.takeAll(slab, base, this.#slots[segment] as number);
+    this.#slots[segment] = slots;
+    this.#scratch.putStaying(slab, base, slots);
   }
 
-  private split(segment: number): void {
-    const depth = this.depths[segment] as number;
+  #split(segment: number): void {
+    const depth = this.#depths[segment] as number;
     if (depth === MAX_DEPTH) {
       throw new BitcaskError({
         code: "BITCASK_INDEX_FULL",
         message: "the hash table is at its limit of 65536 segments",
       });
     }
-    const prefix = 2 * (this.prefixes[segment] as number);
-    const twin = this.createSegment(depth + 1, prefix + 1);
-    this.depths[segment] = depth + 1;
-    this.prefixes[segment] = prefix;
-    if (depth === this.depth) this.doubleDirectory();
-    const { scratch } = this;
-    const slab = this.slabOf(segment);
-    scratch.takeHalves(slab, baseOf(segment), this.slots[segment] as number, 31 - depth);
-    this.counts[segment] = scratch.staying;
-    this.counts[twin] = scratch.moving;
-    this.slots[segment] = slotsFor(scratch.staying);
-    this.slots[twin] = slotsFor(scratch.moving);
-    scratch.putStaying(slab, baseOf(segment), this.slots[segment]);
-    scratch.putMoving(this.slabOf(twin), baseOf(twin), this.slots[twin]);
-    const width = 1 << (this.depth - depth - 1);
-    this.directory.fill(twin, (prefix + 1) * width, (prefix + 2) * width);
+    const prefix = 2 * (this.#prefixes[segment] as number);
+    const twin = this.#createSegment(depth + 1, prefix + 1);
+    this.#depths[segment] = depth + 1;
+    this.#prefixes[segment] = prefix;
+    if (depth === this.#depth) this.#doubleDirectory();
+    const scratch = this.#scratch;
+    const slab = this.#slabOf(segment);
+    scratch.takeHalves(slab, baseOf(segment), this.#slots[segment] as number, 31 - depth);
+    this.#counts[segment] = scratch.staying;
+    this.#counts[twin] = scratch.moving;
+    this.#slots[segment] = slotsFor(scratch.staying);
+    this.#slots[twin] = slotsFor(scratch.moving);
+    scratch.putStaying(slab, baseOf(segment), this.#slots[segment]);
+    scratch.putMoving(this.#slabOf(twin), baseOf(twin), this.#slots[twin]);
+    const width = 1 << (this.#depth - depth - 1);
+    this.#directory.fill(twin, (prefix + 1) * width, (prefix + 2) * width);
   }
 
-  private doubleDirectory(): void {
-    const wider = new Int32Array(this.directory.length * 2);
-    for (let index = 0; index < this.directory.length; index++) {
-      wider[2 * index] = this.directory[index] as number;
-      wider[2 * index + 1] = this.directory[index] as number;
+  #doubleDirectory(): void {
+    const wider = new Int32Array(this.#directory.length * 2);
+    for (let index = 0; index < this.#directory.length; index++) {
+      wider[2 * index] = this.#directory[index] as number;
+      wider[2 * index + 1] = this.#directory[index] as number;
     }
-    this.directory = wider;
-    this.depth++;
+    this.#directory = wider;
+    this.#depth++;
   }
 }
 

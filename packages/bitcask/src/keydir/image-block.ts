@@ -32,39 +32,39 @@ const STEP_BYTES = 256 * 1024;
 type TableMemory = Int32Array | Float64Array;
 
 export class ImageBlock {
-  private readonly source: PieceSource;
-  private readonly place: BlockPlace;
+  readonly #source: PieceSource;
+  readonly #place: BlockPlace;
   /** 1 for each piece that has been read. */
-  private readonly states: Uint8Array;
-  private unreadCount: number;
+  readonly #states: Uint8Array;
+  #unreadCount: number;
 
   constructor(source: PieceSource, place: BlockPlace) {
-    this.source = source;
-    this.place = place;
-    this.unreadCount = Math.ceil(place.bytes / place.pieceBytes);
-    this.states = new Uint8Array(this.unreadCount);
+    this.#source = source;
+    this.#place = place;
+    this.#unreadCount = Math.ceil(place.bytes / place.pieceBytes);
+    this.#states = new Uint8Array(this.#unreadCount);
   }
 
   get pieceCount(): number {
-    return this.states.length;
+    return this.#states.length;
   }
 
   /** Puts the bytes of each piece into `sizes`, at the pieces' numbers. */
   listSizes(sizes: Float64Array): void {
-    const { firstPiece, pieceBytes } = this.place;
+    const { firstPiece, pieceBytes } = this.#place;
     const last = this.pieceCount - 1;
     if (last < 0) return;
     sizes.fill(pieceBytes, firstPiece, firstPiece + last);
-    sizes[firstPiece + last] = this.sizeOf(last);
+    sizes[firstPiece + last] = this.#sizeOf(last);
   }
 
   /** Reads a piece unless it has been, or lies behind the block. */
   need(piece: number, memory: TableMemory): void {
-    if (this.states[piece] === 0) this.read(piece, memory);
+    if (this.#states[piece] === 0) this.#read(piece, memory);
   }
 
   needAll(memory: TableMemory): void {
-    for (let piece = 0; this.unreadCount > 0; piece++) this.need(piece, memory);
+    for (let piece = 0; this.#unreadCount > 0; piece++) this.need(piece, memory);
   }
 
   /**
@@ -72,8 +72,8 @@ export class ImageBlock {
    * @param memory asked for before each piece, for it may have been replaced; `undefined`: it has gone
    */
   *readAll(memory: () => TableMemory | undefined): Generator<void> {
-    const pieces = Math.ceil(STEP_BYTES / this.place.pieceBytes);
-    for (let piece = 0; this.unreadCount > 0; piece++) {
+    const pieces = Math.ceil(STEP_BYTES / this.#place.pieceBytes);
+    for (let piece = 0; this.#unreadCount > 0; piece++) {
       const into = memory();
       if (into === undefined) return;
       this.need(piece, into);
@@ -82,44 +82,44 @@ export class ImageBlock {
   }
 
   /** The last piece has what is left. */
-  private sizeOf(piece: number): number {
-    const { bytes, pieceBytes } = this.place;
+  #sizeOf(piece: number): number {
+    const { bytes, pieceBytes } = this.#place;
     return Math.min(pieceBytes, bytes - piece * pieceBytes);
   }
 
-  private read(piece: number, { buffer, byteOffset }: TableMemory): void {
-    const { position, firstPiece, pieceBytes } = this.place;
+  #read(piece: number, { buffer, byteOffset }: TableMemory): void {
+    const { position, firstPiece, pieceBytes } = this.#place;
     const from = piece * pieceBytes;
-    const into = new Uint8Array(buffer, byteOffset + from, this.sizeOf(piece));
-    this.source.read(into, position + from, firstPiece + piece);
-    this.states[piece] = 1;
-    this.unreadCount--;
+    const into = new Uint8Array(buffer, byteOffset + from, this.#sizeOf(piece));
+    this.#source.read(into, position + from, firstPiece + piece);
+    this.#states[piece] = 1;
+    this.#unreadCount--;
   }
 }
 
 /** The blocks of a table whose memory is in chunks, one block for each of them. */
 export class ImageBlocks {
-  private readonly blocks: (ImageBlock | undefined)[] = [];
+  readonly #blocks: (ImageBlock | undefined)[] = [];
 
   /** Says which block a chunk is to be read from. */
   set(chunk: number, block: ImageBlock): void {
-    this.blocks[chunk] = block;
+    this.#blocks[chunk] = block;
   }
 
   /** Has a piece of a chunk read before it is used. */
   need(chunk: number, piece: number, memory: TableMemory): void {
-    this.blocks[chunk]?.need(piece, memory);
+    this.#blocks[chunk]?.need(piece, memory);
   }
 
   /** Has all of a chunk read. */
   needAll(chunk: number, memory: TableMemory): void {
-    this.blocks[chunk]?.needAll(memory);
-    this.blocks[chunk] = undefined;
+    this.#blocks[chunk]?.needAll(memory);
+    this.#blocks[chunk] = undefined;
   }
 
   /** Has all chunks read, in steps. @param memoryOf see {@link ImageBlock.readAll} */
   *readAll(memoryOf: (chunk: number) => TableMemory | undefined): Generator<void> {
-    for (const [chunk, block] of this.blocks.entries()) {
+    for (const [chunk, block] of this.#blocks.entries()) {
       if (block === undefined) continue;
       yield* block.readAll(() => memoryOf(chunk));
       yield;

@@ -10,11 +10,11 @@ import type { VersionHistory } from "./version-history.js";
  * tenths of a millisecond to some milliseconds: the caller lets others have their turn in between.
  */
 export class ImagedTables {
-  private readonly records: RecordTable;
+  readonly #records: RecordTable;
   /** The keydir's, or when they are about to be saved a smaller one. */
-  private hash: HashIndex;
-  private readonly order: KeyOrder | undefined;
-  private readonly history: VersionHistory;
+  #hash: HashIndex;
+  readonly #order: KeyOrder | undefined;
+  readonly #history: VersionHistory;
 
   constructor(tables: {
     readonly records: RecordTable;
@@ -22,35 +22,35 @@ export class ImagedTables {
     readonly order: KeyOrder | undefined;
     readonly history: VersionHistory;
   }) {
-    this.records = tables.records;
-    this.hash = tables.hash;
-    this.order = tables.order;
-    this.history = tables.history;
+    this.#records = tables.records;
+    this.#hash = tables.hash;
+    this.#order = tables.order;
+    this.#history = tables.history;
   }
 
   save(image: TableWriter): void {
-    this.records.save(image);
-    this.hash.save(image);
-    this.order?.save(image);
+    this.#records.save(image);
+    this.#hash.save(image);
+    this.#order?.save(image);
   }
 
   /** Their memory stays in the image until it is needed. @throws BitcaskError `BITCASK_INDEX_FULL` */
   restore(image: TableReader): void {
-    this.records.restore(image);
-    this.hash.restore(image);
-    this.order?.restore(image);
+    this.#records.restore(image);
+    this.#hash.restore(image);
+    this.#order?.restore(image);
   }
 
   /** Puts fresh keys into their leaves now, which may read those from the image. */
   settle(): void {
-    this.order?.settle();
+    this.#order?.settle();
   }
 
   /** Reads what is still in the image that the tables were restored from, so that it may go. */
   *readRest(): Generator<void> {
-    yield* this.records.readRest();
-    yield* this.hash.readRest();
-    if (this.order !== undefined) yield* this.order.readRest();
+    yield* this.#records.readRest();
+    yield* this.#hash.readRest();
+    if (this.#order !== undefined) yield* this.#order.readRest();
   }
 
   /**
@@ -60,9 +60,11 @@ export class ImagedTables {
    */
   *prepare(): Generator<void> {
     yield* this.readRest();
-    yield* this.history.giveUpAll();
-    if (this.hash.isSparse) this.hash = yield* this.hash.compacted();
-    const { records, hash, order } = this;
+    yield* this.#history.giveUpAll();
+    if (this.#hash.isSparse) this.#hash = yield* this.#hash.compacted();
+    const records = this.#records;
+    const hash = this.#hash;
+    const order = this.#order;
     if (order === undefined) return;
     yield* order.sortAll();
     yield* renumber({ records, hash, order });

@@ -42,27 +42,27 @@ interface Tables {
  * A cursor that runs to its end closes itself; one that is left early must be closed.
  */
 export class KeyCursor {
-  private readonly tables: Tables;
-  private readonly snapshot: KeydirSnapshot;
-  private readonly ownsSnapshot: boolean;
-  private readonly first: RangeEnd | undefined;
-  private readonly last: RangeEnd | undefined;
-  private readonly step: 1 | -1;
-  private remaining: number;
+  readonly #tables: Tables;
+  readonly #snapshot: KeydirSnapshot;
+  readonly #ownsSnapshot: boolean;
+  readonly #first: RangeEnd | undefined;
+  readonly #last: RangeEnd | undefined;
+  readonly #step: 1 | -1;
+  #remaining: number;
   /** Where to begin when nothing has been returned since the cursor was made or sought. */
-  private begin: RangeEnd | undefined;
+  #begin: RangeEnd | undefined;
   /** The record returned last, 0 for none. While the snapshot is open it cannot be freed. */
-  private current = 0;
-  private leaf: Leaf | undefined;
-  private leafIndex = 0;
-  private index = 0;
-  private leafVersion = -1;
-  private orderVersion = -1;
+  #current = 0;
+  #leaf: Leaf | undefined;
+  #leafIndex = 0;
+  #index = 0;
+  #leafVersion = -1;
+  #orderVersion = -1;
   /** Rows left of those that were looked ahead at. */
-  private ahead = 0;
-  private expected: number;
-  private readonly onAhead: CursorOptions["onAhead"];
-  private isDone = false;
+  #ahead = 0;
+  #expected: number;
+  readonly #onAhead: CursorOptions["onAhead"];
+  #isDone = false;
 
   /** Made by `Keydir.cursor`. */
   constructor(
@@ -73,16 +73,16 @@ export class KeyCursor {
   ) {
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
     if (!(limit >= 0)) throw new RangeError(`limit is a number from 0, not ${limit}`);
-    this.tables = tables;
-    this.snapshot = view.snapshot;
-    this.ownsSnapshot = view.owned;
-    this.step = reverse ? -1 : 1;
-    this.first = reverse ? range.upper : range.lower;
-    this.last = reverse ? range.lower : range.upper;
-    this.begin = this.first;
-    this.remaining = limit;
-    this.expected = options.expected ?? limit;
-    this.onAhead = options.onAhead;
+    this.#tables = tables;
+    this.#snapshot = view.snapshot;
+    this.#ownsSnapshot = view.owned;
+    this.#step = reverse ? -1 : 1;
+    this.#first = reverse ? range.upper : range.lower;
+    this.#last = reverse ? range.lower : range.upper;
+    this.#begin = this.#first;
+    this.#remaining = limit;
+    this.#expected = options.expected ?? limit;
+    this.#onAhead = options.onAhead;
   }
 
   /**
@@ -91,27 +91,27 @@ export class KeyCursor {
    * @throws BitcaskError `BITCASK_SNAPSHOT_GONE`
    */
   next(): boolean {
-    if (this.isDone) return false;
-    this.checkSnapshot();
-    if (this.remaining < 1) return this.finish();
-    const { records, order, history } = this.tables;
-    const sequence = this.snapshot.sequence;
+    if (this.#isDone) return false;
+    this.#checkSnapshot();
+    if (this.#remaining < 1) return this.#finish();
+    const { records, order, history } = this.#tables;
+    const sequence = this.#snapshot.sequence;
     for (;;) {
-      if (this.orderVersion !== order.version || this.leaf?.version !== this.leafVersion) {
-        this.findPlace();
+      if (this.#orderVersion !== order.version || this.#leaf?.version !== this.#leafVersion) {
+        this.#findPlace();
       }
-      const leaf = this.leaf as Leaf;
-      this.index += this.step;
-      if (this.index < 0 || this.index >= leaf.sorted) {
-        if (!this.enterLeaf(this.leafIndex + this.step)) return this.finish();
+      const leaf = this.#leaf as Leaf;
+      this.#index += this.#step;
+      if (this.#index < 0 || this.#index >= leaf.sorted) {
+        if (!this.#enterLeaf(this.#leafIndex + this.#step)) return this.#finish();
         continue;
       }
-      if (--this.ahead < 0) this.lookAhead(leaf);
-      const id = leaf.ids[this.index] as number;
+      if (--this.#ahead < 0) this.#lookAhead(leaf);
+      const id = leaf.ids[this.#index] as number;
       if (records.hasState(id, DEAD) || history.visibleAt(id, sequence) === 0) continue;
-      if (this.last !== undefined && this.isBeyond(id, this.last)) return this.finish();
-      this.current = id;
-      this.remaining--;
+      if (this.#last !== undefined && this.#isBeyond(id, this.#last)) return this.#finish();
+      this.#current = id;
+      this.#remaining--;
       return true;
     }
   }
@@ -121,56 +121,56 @@ export class KeyCursor {
    * direction and within its range. The limit goes on counting. No effect once the cursor is closed.
    */
   seek(target: string | Uint8Array): void {
-    const { first } = this;
-    const key = toKeyWords(target, this.tables.probe);
-    const order = first === undefined ? 1 : compareKeyWords(key, first.key) * this.step;
-    this.begin = order > 0 ? { key, inclusive: true } : first;
-    this.current = 0;
-    this.leaf = undefined;
-    this.orderVersion = -1;
+    const first = this.#first;
+    const key = toKeyWords(target, this.#tables.probe);
+    const order = first === undefined ? 1 : compareKeyWords(key, first.key) * this.#step;
+    this.#begin = order > 0 ? { key, inclusive: true } : first;
+    this.#current = 0;
+    this.#leaf = undefined;
+    this.#orderVersion = -1;
   }
 
   /** Length in bytes of the key that {@link next} went to. @throws BitcaskError, RangeError */
   get keyLength(): number {
-    return this.tables.records.keyLength(this.currentRecord());
+    return this.#tables.records.keyLength(this.#currentRecord());
   }
 
   /** Copies that key to `into`, from `at`. @returns its length @throws RangeError without room */
   readKey(into: Uint8Array, at = 0): number {
     if (at + this.keyLength > into.length) throw new RangeError("no room for the key");
-    return this.tables.records.readKey(this.current, into, at);
+    return this.#tables.records.readKey(this.#current, into, at);
   }
 
   /** That key, as bytes of its own. */
   key(): Uint8Array {
     const bytes = new Uint8Array(this.keyLength);
-    this.tables.records.readKey(this.current, bytes, 0);
+    this.#tables.records.readKey(this.#current, bytes, 0);
     return bytes;
   }
 
   /** Where that key's record lay when the snapshot was taken, or where a merge has put it since. */
   location(out: Location): void {
-    const newest = this.currentRecord();
-    const id = this.tables.history.visibleAt(newest, this.snapshot.sequence);
-    this.tables.records.readLocation(id, out);
+    const newest = this.#currentRecord();
+    const id = this.#tables.history.visibleAt(newest, this.#snapshot.sequence);
+    this.#tables.records.readLocation(id, out);
     out.isNewest = id === newest;
   }
 
   /** Ends the walk and releases the cursor's own snapshot. Idempotent. */
   close(): void {
-    this.isDone = true;
-    this.current = 0;
-    this.leaf = undefined;
-    if (this.ownsSnapshot) this.snapshot.release();
+    this.#isDone = true;
+    this.#current = 0;
+    this.#leaf = undefined;
+    if (this.#ownsSnapshot) this.#snapshot.release();
   }
 
-  private finish(): false {
+  #finish(): false {
     this.close();
     return false;
   }
 
-  private checkSnapshot(): void {
-    if (this.snapshot.isOpen) return;
+  #checkSnapshot(): void {
+    if (this.#snapshot.isOpen) return;
     throw new BitcaskError({
       code: "BITCASK_SNAPSHOT_GONE",
       message: "the snapshot was released or given up",
@@ -178,54 +178,56 @@ export class KeyCursor {
   }
 
   /** Fetches the next rows of the leaf from memory, all at once. */
-  private lookAhead({ ids, sorted }: Leaf): void {
-    this.snapshot.touch();
-    const count = Math.max(1, Math.min(ROWS_AHEAD, this.expected));
-    this.expected -= count;
-    const from = this.step > 0 ? this.index : Math.max(0, this.index - count + 1);
-    const range = { from, to: this.step > 0 ? Math.min(sorted, from + count) : this.index + 1 };
-    this.ahead = range.to - range.from - 1;
-    touchRecords(this.tables.records, ids, range);
-    this.onAhead?.(ids, range);
+  #lookAhead({ ids, sorted }: Leaf): void {
+    this.#snapshot.touch();
+    const count = Math.max(1, Math.min(ROWS_AHEAD, this.#expected));
+    this.#expected -= count;
+    const from = this.#step > 0 ? this.#index : Math.max(0, this.#index - count + 1);
+    const range = { from, to: this.#step > 0 ? Math.min(sorted, from + count) : this.#index + 1 };
+    this.#ahead = range.to - range.from - 1;
+    touchRecords(this.#tables.records, ids, range);
+    this.#onAhead?.(ids, range);
   }
 
-  private currentRecord(): number {
-    if (this.current === 0) throw new RangeError("the cursor is at no key");
-    this.checkSnapshot();
-    return this.current;
+  #currentRecord(): number {
+    if (this.#current === 0) throw new RangeError("the cursor is at no key");
+    this.#checkSnapshot();
+    return this.#current;
   }
 
-  private findPlace(): void {
-    const { records, order } = this.tables;
+  #findPlace(): void {
+    const { records, order } = this.#tables;
     const begin =
-      this.current === 0 ? this.begin : { key: records.keyWords(this.current), inclusive: false };
+      this.#current === 0
+        ? this.#begin
+        : { key: records.keyWords(this.#current), inclusive: false };
     if (begin === undefined) {
-      this.enterLeaf(this.step > 0 ? 0 : order.leafCount - 1);
+      this.#enterLeaf(this.#step > 0 ? 0 : order.leafCount - 1);
       return;
     }
-    this.enterLeaf(order.findLeaf(begin.key));
-    const forward = this.step > 0;
-    const leaf = this.leaf as Leaf;
+    this.#enterLeaf(order.findLeaf(begin.key));
+    const forward = this.#step > 0;
+    const leaf = this.#leaf as Leaf;
     // One before the first to return, as `next` begins with a step.
     const at = order.position(leaf, begin.key, forward !== begin.inclusive);
-    this.index = forward ? at - 1 : at;
+    this.#index = forward ? at - 1 : at;
   }
 
   /** @returns false when there is no such leaf */
-  private enterLeaf(leafIndex: number): boolean {
-    const { order } = this.tables;
+  #enterLeaf(leafIndex: number): boolean {
+    const { order } = this.#tables;
     if (leafIndex < 0 || leafIndex >= order.leafCount) return false;
-    this.leaf = order.sortedLeaf(leafIndex);
-    this.leafIndex = leafIndex;
-    this.leafVersion = this.leaf.version;
-    this.orderVersion = order.version;
-    this.ahead = 0;
-    this.index = this.step > 0 ? -1 : this.leaf.sorted;
+    this.#leaf = order.sortedLeaf(leafIndex);
+    this.#leafIndex = leafIndex;
+    this.#leafVersion = this.#leaf.version;
+    this.#orderVersion = order.version;
+    this.#ahead = 0;
+    this.#index = this.#step > 0 ? -1 : this.#leaf.sorted;
     return true;
   }
 
-  private isBeyond(id: number, end: RangeEnd): boolean {
-    const order = this.tables.records.compareTo(id, end.key) * this.step;
+  #isBeyond(id: number, end: RangeEnd): boolean {
+    const order = this.#tables.records.compareTo(id, end.key) * this.#step;
     return order > 0 || (order === 0 && !end.inclusive);
   }
 }

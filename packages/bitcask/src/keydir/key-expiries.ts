@@ -20,12 +20,12 @@ interface Tables {
 const KEYS_PER_STEP = 256;
 
 export class KeyExpiries {
-  private readonly tables: Tables;
-  private readonly location = createLocation();
+  readonly #tables: Tables;
+  readonly #location = createLocation();
 
   /** Made by the keydir. */
   constructor(tables: Tables) {
-    this.tables = tables;
+    this.#tables = tables;
   }
 
   /**
@@ -37,14 +37,14 @@ export class KeyExpiries {
   *forget(time: number, onForgotten: (from: Location) => void): Generator<void, number> {
     let expired: number[] = [];
     let earliest = Number.POSITIVE_INFINITY;
-    const steps = this.tables.records.expiries((id, expiresAt) => {
+    const steps = this.#tables.records.expiries((id, expiresAt) => {
       if (expiresAt <= time) expired.push(id);
       else if (expiresAt < earliest) earliest = expiresAt;
     });
     for (const _ of steps) {
       for (const [index, id] of expired.entries()) {
         if (index % KEYS_PER_STEP === KEYS_PER_STEP - 1) yield;
-        this.forgetOne(id, time, onForgotten);
+        this.#forgetOne(id, time, onForgotten);
       }
       expired = [];
       yield;
@@ -54,30 +54,30 @@ export class KeyExpiries {
 
   /** Puts expiries right, in steps. @param onChanged told each key */
   *correct(correction: ExpiryCorrection, onChanged: (probe: KeyProbe) => void): Generator<void> {
-    const { records, probe } = this.tables;
+    const { records, probe } = this.#tables;
     yield* records.expiries((id, expiresAt) => {
       if (!records.hasState(id, HAS_EXPIRY)) return;
       const corrected = correctedExpiry([correction], records.sequenceOf(id), expiresAt);
       if (corrected === expiresAt) return;
       records.setExpiry(id, corrected);
-      if (this.isHead(id)) onChanged(probe);
+      if (this.#isHead(id)) onChanged(probe);
     });
   }
 
-  private forgetOne(id: number, time: number, onForgotten: (from: Location) => void): void {
-    const { location } = this;
-    this.tables.trim();
-    if (!this.isHead(id)) return;
-    this.tables.records.readLocation(id, location);
+  #forgetOne(id: number, time: number, onForgotten: (from: Location) => void): void {
+    const location = this.#location;
+    this.#tables.trim();
+    if (!this.#isHead(id)) return;
+    this.#tables.records.readLocation(id, location);
     // Since it was listed the key may have been written anew.
     if (location.expiresAt === 0 || location.expiresAt > time) return;
-    this.tables.remove(id, location.sequence);
+    this.#tables.remove(id, location.sequence);
     onForgotten(location);
   }
 
   /** Whether the record, which has an expiry, is a key's newest. Its key is in the probe then, and was found last. */
-  private isHead(id: number): boolean {
-    const { records, hash, probe } = this.tables;
+  #isHead(id: number): boolean {
+    const { records, hash, probe } = this.#tables;
     const mayBe = records.hasState(id, HAS_EXPIRY) && !records.hasState(id, TOMBSTONE | DEAD);
     if (!mayBe || records.keyLength(id) === 0) return false;
     probe.loadWords(records.keyWords(id));

@@ -34,51 +34,54 @@ const LEAF_BYTES = 4 * LEAF_RECORDS;
 export class KeyOrder {
   /** Changes whenever leaves appear, vanish or are replaced. */
   version = 0;
-  private readonly separators = new Separators();
-  private readonly leaves: Leaf[];
-  private readonly sorter: LeafSort;
-  private readonly sweeper: RecordSweep;
-  private readonly division: LeafDivision;
-  private readonly records: RecordTable;
-  private readonly budget: MemoryBudget;
+  readonly #separators = new Separators();
+  readonly #leaves: Leaf[];
+  readonly #sorter: LeafSort;
+  readonly #sweeper: RecordSweep;
+  readonly #division: LeafDivision;
+  readonly #records: RecordTable;
+  readonly #budget: MemoryBudget;
   /** Records that are in no leaf yet, and a place for the leaves that they belong to. */
-  private readonly fresh = new Int32Array(FRESH_RECORDS);
-  private readonly places = new Int32Array(FRESH_RECORDS);
-  private freshCount = 0;
+  readonly #fresh = new Int32Array(FRESH_RECORDS);
+  readonly #places = new Int32Array(FRESH_RECORDS);
+  #freshCount = 0;
 
   /** @throws BitcaskError `BITCASK_INDEX_FULL` */
   constructor(records: RecordTable, budget: MemoryBudget) {
-    this.records = records;
-    this.budget = budget;
-    this.sorter = new LeafSort(records);
-    this.sweeper = new RecordSweep(records);
-    this.division = new LeafDivision(records);
-    this.leaves = [createLeaf(budget)];
+    this.#records = records;
+    this.#budget = budget;
+    this.#sorter = new LeafSort(records);
+    this.#sweeper = new RecordSweep(records);
+    this.#division = new LeafDivision(records);
+    this.#leaves = [createLeaf(budget)];
   }
 
   get leafCount(): number {
-    return this.leaves.length;
+    return this.#leaves.length;
   }
 
   /** Bytes taken besides what the budget counts. */
   get boundBytes(): number {
-    return this.separators.bytes;
+    return this.#separators.bytes;
   }
 
   /** Adds a record. @throws BitcaskError `BITCASK_INDEX_FULL` while the budget is enforced */
   insert(id: number): void {
-    this.fresh[this.freshCount++] = id;
-    if (this.freshCount === FRESH_RECORDS) this.settle();
+    this.#fresh[this.#freshCount++] = id;
+    if (this.#freshCount === FRESH_RECORDS) this.settle();
   }
 
   /** Puts all records into their leaves. To be called before leaves are looked at. */
   settle(): void {
-    const { records, fresh, places, separators } = this;
-    const to = this.freshCount;
-    this.freshCount = 0;
+    const records = this.#records;
+    const fresh = this.#fresh;
+    const places = this.#places;
+    const separators = this.#separators;
+    const to = this.#freshCount;
+    this.#freshCount = 0;
     for (let from = 0; from < to; ) {
       separators.findRecords(records, fresh, { from, to }, places);
-      from = this.place({ from, to });
+      from = this.#place({ from, to });
     }
   }
 
@@ -86,25 +89,25 @@ export class KeyOrder {
   retire(id: number, key: KeyWords): void {
     // Before it is dead: putting others into its leaf could free it before it is counted.
     this.settle();
-    this.records.setState(id, DEAD);
-    const index = this.separators.find(key);
-    const leaf = this.leaves[index] as Leaf;
+    this.#records.setState(id, DEAD);
+    const index = this.#separators.find(key);
+    const leaf = this.#leaves[index] as Leaf;
     leaf.dead++;
     const due = leaf.dead >= MIN_SWEEP && leaf.dead * 3 > leaf.count;
     if (!due && leaf.dead < leaf.count) return;
-    this.sweep(leaf);
-    if (leaf.count < LEAF_RECORDS / 8) this.join(index);
+    this.#sweep(leaf);
+    if (leaf.count < LEAF_RECORDS / 8) this.#join(index);
   }
 
   /** The index of the leaf whose range holds the key. */
   findLeaf(key: KeyWords): number {
-    return this.separators.find(key);
+    return this.#separators.find(key);
   }
 
   /** Leaf `index`, sorted. */
   sortedLeaf(index: number): Leaf {
-    const leaf = this.leaves[index] as Leaf;
-    if (leaf.sorted < leaf.count) this.sortLeaf(leaf);
+    const leaf = this.#leaves[index] as Leaf;
+    if (leaf.sorted < leaf.count) this.#sortLeaf(leaf);
     return leaf;
   }
 
@@ -114,7 +117,7 @@ export class KeyOrder {
     let high = leaf.sorted;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const order = this.records.compareTo(leaf.ids[middle] as number, key);
+      const order = this.#records.compareTo(leaf.ids[middle] as number, key);
       if (order < 0 || (after && order === 0)) low = middle + 1;
       else high = middle;
     }
@@ -126,20 +129,20 @@ export class KeyOrder {
    * The budget already counts the leaves.
    */
   adopt(leaves: readonly Leaf[], bounds: readonly KeyWords[]): void {
-    this.budget.give(4 * (this.leaves[0] as Leaf).ids.length);
-    this.leaves.length = 0;
-    for (const leaf of leaves) this.leaves.push(leaf);
-    this.separators.replaceAll(bounds);
+    this.#budget.give(4 * (this.#leaves[0] as Leaf).ids.length);
+    this.#leaves.length = 0;
+    for (const leaf of leaves) this.#leaves.push(leaf);
+    this.#separators.replaceAll(bounds);
     this.version++;
   }
 
   /** Puts leaves and bounds into an image. */
   save(image: TableWriter): void {
     this.settle();
-    image.number(this.leaves.length);
-    for (const [index, leaf] of this.leaves.entries()) {
+    image.number(this.#leaves.length);
+    for (const [index, leaf] of this.#leaves.entries()) {
       image.number(leaf.count, leaf.sorted, leaf.dead);
-      if (index > 0) saveKey(image, this.separators.boundOf(index));
+      if (index > 0) saveKey(image, this.#separators.boundOf(index));
       image.block(bytesOf(leaf.ids, leaf.count), LEAF_BYTES);
     }
   }
@@ -147,8 +150,8 @@ export class KeyOrder {
   /** Sorts all leaves, one a step, so that scans of an image of them need not. No dead records are left. */
   *sortAll(): Generator<void> {
     this.settle();
-    for (const leaf of this.leaves) {
-      this.sortLeaf(leaf);
+    for (const leaf of this.#leaves) {
+      this.#sortLeaf(leaf);
       yield;
     }
   }
@@ -160,7 +163,7 @@ export class KeyOrder {
    */
   *renumber(numbers: Int32Array): Generator<void, number> {
     let next = 1;
-    for (const { ids, count } of this.leaves) {
+    for (const { ids, count } of this.#leaves) {
       for (let at = 0; at < count; at++) {
         numbers[ids[at] as number] = next;
         ids[at] = next++;
@@ -180,7 +183,7 @@ export class KeyOrder {
       const sorted = image.count(count);
       const dead = image.count(count);
       if (index > 0) bounds.push(restoredKey(image));
-      const leaf = createLeaf(this.budget, count, image.block(4 * count, LEAF_BYTES));
+      const leaf = createLeaf(this.#budget, count, image.block(4 * count, LEAF_BYTES));
       leaves.push(Object.assign(leaf, { count, sorted, dead }));
     }
     this.adopt(leaves, bounds);
@@ -189,7 +192,7 @@ export class KeyOrder {
   /** Reads what is still in the image, a leaf a step. */
   *readRest(): Generator<void> {
     // Of a list that stays: leaves are joined and divided meanwhile. New ones are in memory.
-    for (const leaf of [...this.leaves]) {
+    for (const leaf of [...this.#leaves]) {
       leaf.read();
       yield;
     }
@@ -199,15 +202,18 @@ export class KeyOrder {
    * Appends fresh records to the leaves that were found for them, until one has no room.
    * @returns the first that is left; its leaf has room now, and others may have moved
    */
-  private place({ from, to }: IdRange): number {
-    const { fresh, places, leaves, budget } = this;
+  #place({ from, to }: IdRange): number {
+    const fresh = this.#fresh;
+    const places = this.#places;
+    const leaves = this.#leaves;
+    const budget = this.#budget;
     for (let at = from; at < to; at++) {
       const index = places[at] as number;
       const leaf = leaves[index] as Leaf;
       const id = fresh[at] as number;
       if (leaf.count === LEAF_RECORDS) {
-        this.sweep(leaf);
-        if (leaf.count > LEAF_RECORDS * 0.75) this.divide(index, this.records.keyWords(id));
+        this.#sweep(leaf);
+        if (leaf.count > LEAF_RECORDS * 0.75) this.#divide(index, this.#records.keyWords(id));
         return at;
       }
       leaf.grow(budget);
@@ -216,73 +222,73 @@ export class KeyOrder {
     return to;
   }
 
-  private sortLeaf(leaf: Leaf): void {
-    this.sweep(leaf);
+  #sortLeaf(leaf: Leaf): void {
+    this.#sweep(leaf);
     const fresh = leaf.count - leaf.sorted;
     if (fresh === 0) return;
     if (fresh * 4 > leaf.sorted) {
-      this.sorter.sort(leaf.ids, 0, leaf.count);
+      this.#sorter.sort(leaf.ids, 0, leaf.count);
     } else {
-      this.sorter.sort(leaf.ids, leaf.sorted, leaf.count);
-      this.sorter.merge(leaf.ids, leaf.sorted, leaf.count);
+      this.#sorter.sort(leaf.ids, leaf.sorted, leaf.count);
+      this.#sorter.merge(leaf.ids, leaf.sorted, leaf.count);
     }
     leaf.sorted = leaf.count;
     leaf.version++;
   }
 
   /** Frees the dead records of a leaf. */
-  private sweep(leaf: Leaf): void {
+  #sweep(leaf: Leaf): void {
     if (leaf.dead === 0) return;
     const { ids, count, sorted } = leaf;
-    leaf.sorted = this.sweeper.sweepDead(ids, { from: 0, to: sorted }, 0);
-    const kept = this.sweeper.sweepDead(ids, { from: sorted, to: count }, leaf.sorted);
+    leaf.sorted = this.#sweeper.sweepDead(ids, { from: 0, to: sorted }, 0);
+    const kept = this.#sweeper.sweepDead(ids, { from: sorted, to: count }, leaf.sorted);
     leaf.count = kept;
     leaf.dead = 0;
     leaf.version++;
   }
 
   /** Divides a leaf without dead records. @throws BitcaskError `BITCASK_INDEX_FULL` */
-  private divide(index: number, key: KeyWords): void {
-    const leaf = this.leaves[index] as Leaf;
+  #divide(index: number, key: KeyWords): void {
+    const leaf = this.#leaves[index] as Leaf;
     // Keys that come in ascending order shall leave full leaves behind, not half-full ones.
-    if (index === this.leaves.length - 1 && this.isBehind(leaf, key)) {
-      this.addLeaf(index + 1, createLeaf(this.budget), prefixOf(key, key.length));
+    if (index === this.#leaves.length - 1 && this.#isBehind(leaf, key)) {
+      this.#addLeaf(index + 1, createLeaf(this.#budget), prefixOf(key, key.length));
       return;
     }
-    const bounds = this.innerBounds(leaf);
-    const skip = this.separators.sharedWords(index);
-    const parts = this.division.divide(leaf, bounds, skip, this.budget);
+    const bounds = this.#innerBounds(leaf);
+    const skip = this.#separators.sharedWords(index);
+    const parts = this.#division.divide(leaf, bounds, skip, this.#budget);
     for (const [at, part] of parts.entries()) {
-      this.addLeaf(index + 1 + at, part, bounds[at] as KeyWords);
+      this.#addLeaf(index + 1 + at, part, bounds[at] as KeyWords);
     }
   }
 
-  private addLeaf(index: number, leaf: Leaf, bound: KeyWords): void {
-    this.leaves.splice(index, 0, leaf);
-    this.separators.insert(index, bound);
+  #addLeaf(index: number, leaf: Leaf, bound: KeyWords): void {
+    this.#leaves.splice(index, 0, leaf);
+    this.#separators.insert(index, bound);
     this.version++;
   }
 
   /** Whether the leaf ascends from end to end and `key` comes after all of it. */
-  private isBehind(leaf: Leaf, key: KeyWords): boolean {
+  #isBehind(leaf: Leaf, key: KeyWords): boolean {
     const { ids, count } = leaf;
-    if (this.records.compareTo(ids[count - 1] as number, key) >= 0) return false;
+    if (this.#records.compareTo(ids[count - 1] as number, key) >= 0) return false;
     for (let at = Math.max(1, leaf.sorted); at < count; at++) {
-      if (this.records.compareKeys(ids[at - 1] as number, ids[at] as number) >= 0) return false;
+      if (this.#records.compareKeys(ids[at - 1] as number, ids[at] as number) >= 0) return false;
     }
     leaf.sorted = count;
     return true;
   }
 
   /** Bounds between which about as many records of the leaf lie. */
-  private innerBounds(leaf: Leaf): KeyWords[] {
+  #innerBounds(leaf: Leaf): KeyWords[] {
     const { count, ids } = leaf;
     const isSorted = leaf.sorted === count;
     const sample: KeyWords[] = [];
     if (!isSorted) {
       const step = count / (SAMPLE_RECORDS + 1);
       for (let pick = 1; pick <= SAMPLE_RECORDS; pick++) {
-        sample.push(this.records.keyWords(ids[Math.floor(pick * step)] as number));
+        sample.push(this.#records.keyWords(ids[Math.floor(pick * step)] as number));
       }
       sample.sort((a, b) => compareKeyWords(a, b));
     }
@@ -290,7 +296,7 @@ export class KeyOrder {
     for (let part = 1; part < PARTS; part++) {
       const at = Math.floor((part * (isSorted ? count : sample.length)) / PARTS);
       const [low, high] = isSorted
-        ? [this.records.keyWords(ids[at - 1] as number), this.records.keyWords(ids[at] as number)]
+        ? [this.#records.keyWords(ids[at - 1] as number), this.#records.keyWords(ids[at] as number)]
         : [sample[at - 1] as KeyWords, sample[at] as KeyWords];
       bounds.push(shortestBetween(low, high));
     }
@@ -298,17 +304,17 @@ export class KeyOrder {
   }
 
   /** Joins a small leaf with a neighbour when both together stay half empty. */
-  private join(index: number): void {
-    if (this.leaves.length === 1) return;
+  #join(index: number): void {
+    if (this.#leaves.length === 1) return;
     const leftIndex = index === 0 ? 0 : index - 1;
-    const left = this.leaves[leftIndex] as Leaf;
-    const right = this.leaves[leftIndex + 1] as Leaf;
+    const left = this.#leaves[leftIndex] as Leaf;
+    const right = this.#leaves[leftIndex + 1] as Leaf;
     const count = left.count + right.count;
     if (count > LEAF_RECORDS / 2) return;
     if (count > left.ids.length) {
-      if (!this.budget.allows(4 * LEAF_RECORDS)) return;
+      if (!this.#budget.allows(4 * LEAF_RECORDS)) return;
       const ids = left.ids;
-      this.budget.take(4 * (LEAF_RECORDS - ids.length));
+      this.#budget.take(4 * (LEAF_RECORDS - ids.length));
       left.ids = new Int32Array(LEAF_RECORDS);
       left.ids.set(ids);
     }
@@ -317,9 +323,9 @@ export class KeyOrder {
     left.count = count;
     left.dead += right.dead;
     left.version++;
-    this.budget.give(4 * right.ids.length);
-    this.leaves.splice(leftIndex + 1, 1);
-    this.separators.remove(leftIndex + 1);
+    this.#budget.give(4 * right.ids.length);
+    this.#leaves.splice(leftIndex + 1, 1);
+    this.#separators.remove(leftIndex + 1);
     this.version++;
   }
 }

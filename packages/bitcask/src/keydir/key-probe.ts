@@ -43,8 +43,8 @@ export class KeyProbe implements KeyWords {
    */
   load(key: KeyInput): void {
     if (typeof key === "string") {
-      if (this.packAscii(key)) this.finish();
-      else this.loadUtf8(key);
+      if (this.#packAscii(key)) this.#finish();
+      else this.#loadUtf8(key);
     } else if (key instanceof KeySlice) {
       this.loadSlice(key.bytes, key.start, key.length);
     } else {
@@ -54,13 +54,13 @@ export class KeyProbe implements KeyWords {
 
   /** As {@link KeyProbe.load}, for bytes `[start, start + length)` of `bytes`. */
   loadSlice(bytes: Uint8Array, start: number, length: number): void {
-    this.packBytes(bytes, start, length);
-    this.finish();
+    this.#packBytes(bytes, start, length);
+    this.#finish();
   }
 
   /** As {@link KeyProbe.loadSlice}, for a key whose hash is known. */
   loadHashed(slice: KeySlice, hash: number): void {
-    this.packBytes(slice.bytes, slice.start, slice.length);
+    this.#packBytes(slice.bytes, slice.start, slice.length);
     this.hash = hash;
   }
 
@@ -71,18 +71,18 @@ export class KeyProbe implements KeyWords {
 
   /** As {@link KeyProbe.loadWords}, for a key of `length` bytes that begins at word `from`. */
   loadFrom(words: Int32Array, from: number, length: number): void {
-    this.start(length);
+    this.#start(length);
     for (let index = 0; index < this.wordCount; index++) {
       this.words[index] = words[from + index] as number;
     }
-    this.finish();
+    this.#finish();
   }
 
-  private finish(): void {
+  #finish(): void {
     this.hash = halfSipHash(this.words, this.wordCount, this.length, this.seed);
   }
 
-  private start(length: number): void {
+  #start(length: number): void {
     if (length > MAX_KEY_BYTES) {
       throw new RangeError(`a key is at most ${MAX_KEY_BYTES} bytes long, not ${length}`);
     }
@@ -96,9 +96,9 @@ export class KeyProbe implements KeyWords {
   }
 
   /** @returns false when the string is not ASCII, and then `words` hold nothing of use */
-  private packAscii(key: string): boolean {
+  #packAscii(key: string): boolean {
     const length = key.length;
-    this.start(length);
+    this.#start(length);
     const words = this.words;
     const whole = length & ~3;
     let seen = 0;
@@ -124,8 +124,8 @@ export class KeyProbe implements KeyWords {
     return seen < 0x80;
   }
 
-  private packBytes(bytes: Uint8Array, start: number, length: number): void {
-    this.start(length);
+  #packBytes(bytes: Uint8Array, start: number, length: number): void {
+    this.#start(length);
     const words = this.words;
     const end = start + length;
     const whole = start + (length & ~3);
@@ -145,7 +145,7 @@ export class KeyProbe implements KeyWords {
     }
   }
 
-  private loadUtf8(key: string): void {
+  #loadUtf8(key: string): void {
     const bytes = toBytes(key, "key");
     this.loadSlice(bytes, 0, bytes.length);
   }

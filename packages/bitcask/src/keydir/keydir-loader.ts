@@ -34,31 +34,31 @@ const SLOT_BYTES = 32;
  * `BITCASK_INDEX_FULL` it is unknown which of them went in: the keydir is to be thrown away.
  */
 export class KeydirLoader {
-  private readonly tables: Tables;
-  private readonly callbacks: LoadCallbacks;
+  readonly #tables: Tables;
+  readonly #callbacks: LoadCallbacks;
   /** The records that have been tombstones lie in this range. */
   readonly #tombstones = { from: Number.POSITIVE_INFINITY, to: 0 };
   /** The long ascending runs of records. */
-  private readonly runs: IdRange[] = [];
+  readonly #runs: IdRange[] = [];
   #runStart = 1;
-  private lastId = 0;
-  private lastSequence = 0;
-  private isFinished = false;
-  private readonly location = createLocation();
-  private readonly loser = createLocation();
-  private readonly slice = new KeySlice();
-  private pending = 0;
-  private readonly buffers: Uint8Array[] = [];
-  private readonly starts = new Float64Array(BATCH);
-  private readonly lengths = new Int32Array(BATCH);
-  private readonly hashes = new Int32Array(BATCH);
-  private readonly states = new Int32Array(BATCH);
-  private readonly fields = new Float64Array(BATCH * FIELDS);
+  #lastId = 0;
+  #lastSequence = 0;
+  #isFinished = false;
+  readonly #location = createLocation();
+  readonly #loser = createLocation();
+  readonly #slice = new KeySlice();
+  #pending = 0;
+  readonly #buffers: Uint8Array[] = [];
+  readonly #starts = new Float64Array(BATCH);
+  readonly #lengths = new Int32Array(BATCH);
+  readonly #hashes = new Int32Array(BATCH);
+  readonly #states = new Int32Array(BATCH);
+  readonly #fields = new Float64Array(BATCH * FIELDS);
 
   /** Made by `Keydir.load`. */
   constructor(tables: Tables, callbacks: LoadCallbacks) {
-    this.tables = tables;
-    this.callbacks = callbacks;
+    this.#tables = tables;
+    this.#callbacks = callbacks;
   }
 
   /** Makes room at once for that many keys more, if there is so much; fewer or others may come. */
@@ -68,7 +68,7 @@ export class KeydirLoader {
 
   /** As {@link KeydirLoader.expect}, in steps. */
   *expecting(keys: number): Generator<void> {
-    const { hash, budget } = this.tables;
+    const { hash, budget } = this.#tables;
     if (budget.allows((hash.size + keys) * SLOT_BYTES)) yield* hash.reserving(hash.size + keys);
   }
 
@@ -78,21 +78,21 @@ export class KeydirLoader {
    * @throws RangeError on a field out of range or a key too long
    */
   add(key: KeySlice, location: Location): void {
-    this.take(key, location, 0);
+    this.#take(key, location, 0);
   }
 
   /** As {@link KeydirLoader.add}, for a deletion; of the location only `sequence` counts. */
   addTombstone(key: KeySlice, location: Location): void {
-    this.take(key, location, TOMBSTONE);
+    this.#take(key, location, TOMBSTONE);
   }
 
   /** Works off what was added; key buffers may be reused after it. @throws BitcaskError `BITCASK_INDEX_FULL` */
   flush(): void {
-    const { hash } = this.tables;
-    const count = this.pending;
-    this.pending = 0;
-    hash.touch(this.hashes, count);
-    for (let index = 0; index < count; index++) this.put(index);
+    const { hash } = this.#tables;
+    const count = this.#pending;
+    this.#pending = 0;
+    hash.touch(this.#hashes, count);
+    for (let index = 0; index < count; index++) this.#put(index);
   }
 
   /** Puts the keys into order and hands the keydir over for use. @throws BitcaskError `BITCASK_INDEX_FULL` */
@@ -102,25 +102,26 @@ export class KeydirLoader {
 
   /** As {@link KeydirLoader.finish}, in steps: the keydir is ready after the last. */
   *finishing(): Generator<void> {
-    if (this.isFinished) return;
+    if (this.#isFinished) return;
     this.flush();
     this.#endRun();
-    const { records, order, budget } = this.tables;
-    if (order !== undefined) yield* buildOrder({ records, order, budget }, this.runs, this.lastId);
-    this.isFinished = true;
-    this.buffers.length = 0;
-    this.callbacks.onFinish(this.lastSequence);
-    yield* this.forgetTombstones();
+    const { records, order, budget } = this.#tables;
+    if (order !== undefined)
+      yield* buildOrder({ records, order, budget }, this.#runs, this.#lastId);
+    this.#isFinished = true;
+    this.#buffers.length = 0;
+    this.#callbacks.onFinish(this.#lastSequence);
+    yield* this.#forgetTombstones();
   }
 
   #endRun(): void {
-    const to = this.lastId + 1;
-    if (to - this.#runStart >= MIN_RUN) this.runs.push({ from: this.#runStart, to });
+    const to = this.#lastId + 1;
+    if (to - this.#runStart >= MIN_RUN) this.#runs.push({ from: this.#runStart, to });
     this.#runStart = to;
   }
 
-  private *forgetTombstones(): Generator<void> {
-    const { records, hash, order, probe } = this.tables;
+  *#forgetTombstones(): Generator<void> {
+    const { records, hash, order, probe } = this.#tables;
     for (let id = this.#tombstones.from; id < this.#tombstones.to; id++) {
       if (id % BATCH === 0) yield;
       if (!records.hasState(id, TOMBSTONE)) continue;
@@ -133,18 +134,18 @@ export class KeydirLoader {
     }
   }
 
-  private take(key: KeySlice, location: Location, state: number): void {
-    if (this.isFinished) throw new RangeError("the load has finished");
+  #take(key: KeySlice, location: Location, state: number): void {
+    if (this.#isFinished) throw new RangeError("the load has finished");
     checkLocation(location);
-    const { probe } = this.tables;
+    const { probe } = this.#tables;
     probe.loadSlice(key.bytes, key.start, key.length);
-    const index = this.pending++;
-    this.buffers[index] = key.bytes;
-    this.starts[index] = key.start;
-    this.lengths[index] = key.length;
-    this.hashes[index] = probe.hash;
-    this.states[index] = state;
-    const { fields } = this;
+    const index = this.#pending++;
+    this.#buffers[index] = key.bytes;
+    this.#starts[index] = key.start;
+    this.#lengths[index] = key.length;
+    this.#hashes[index] = probe.hash;
+    this.#states[index] = state;
+    const fields = this.#fields;
     const at = index * FIELDS;
     fields[at] = location.fileId;
     fields[at + 1] = location.position;
@@ -152,16 +153,18 @@ export class KeydirLoader {
     fields[at + 3] = location.sequence;
     fields[at + 4] = location.expiresAt;
     fields[at + 5] = location.flags;
-    if (this.pending === BATCH) this.flush();
+    if (this.#pending === BATCH) this.flush();
   }
 
-  private put(index: number): void {
-    const { records, hash, probe } = this.tables;
-    const { slice, location, fields } = this;
-    slice.bytes = this.buffers[index] as Uint8Array;
-    slice.start = this.starts[index] as number;
-    slice.length = this.lengths[index] as number;
-    probe.loadHashed(slice, this.hashes[index] as number);
+  #put(index: number): void {
+    const { records, hash, probe } = this.#tables;
+    const slice = this.#slice;
+    const location = this.#location;
+    const fields = this.#fields;
+    slice.bytes = this.#buffers[index] as Uint8Array;
+    slice.start = this.#starts[index] as number;
+    slice.length = this.#lengths[index] as number;
+    probe.loadHashed(slice, this.#hashes[index] as number);
     const at = index * FIELDS;
     location.fileId = fields[at] as number;
     location.position = fields[at + 1] as number;
@@ -169,11 +172,11 @@ export class KeydirLoader {
     location.sequence = fields[at + 3] as number;
     location.expiresAt = fields[at + 4] as number;
     location.flags = fields[at + 5] as number;
-    const state = this.states[index] as number;
-    if (location.sequence > this.lastSequence) this.lastSequence = location.sequence;
+    const state = this.#states[index] as number;
+    if (location.sequence > this.#lastSequence) this.#lastSequence = location.sequence;
     let id = hash.find(probe);
-    if (id === 0) id = this.addKey();
-    else if (!this.wins(id, state)) return;
+    if (id === 0) id = this.#addKey();
+    else if (!this.#wins(id, state)) return;
     records.writeLocation(id, location);
     if (state === 0) return;
     records.setState(id, state);
@@ -181,29 +184,30 @@ export class KeydirLoader {
     this.#tombstones.to = Math.max(this.#tombstones.to, id + 1);
   }
 
-  private addKey(): number {
-    const { records, hash, probe } = this.tables;
+  #addKey(): number {
+    const { records, hash, probe } = this.#tables;
     hash.reserve(probe.hash);
     records.reserve(1, probe.length);
     const id = records.allocate();
     records.writeKey(id, probe);
     hash.insert(probe.hash, id);
-    if (this.lastId !== 0 && records.compareTo(this.lastId, probe) >= 0) this.#endRun();
-    this.lastId = id;
+    if (this.#lastId !== 0 && records.compareTo(this.#lastId, probe) >= 0) this.#endRun();
+    this.#lastId = id;
     return id;
   }
 
   /** Whether the entry at hand is newer than what is known; tells the caller of the loser. */
-  private wins(id: number, state: number): boolean {
-    const { records } = this.tables;
-    const { location, callbacks } = this;
+  #wins(id: number, state: number): boolean {
+    const { records } = this.#tables;
+    const location = this.#location;
+    const callbacks = this.#callbacks;
     const wins = records.sequenceOf(id) <= location.sequence;
     if (callbacks.onDead === undefined) return wins;
     if (!wins) {
       if (state === 0) callbacks.onDead(location);
     } else if (!records.hasState(id, TOMBSTONE)) {
-      records.readLocation(id, this.loser);
-      callbacks.onDead(this.loser);
+      records.readLocation(id, this.#loser);
+      callbacks.onDead(this.#loser);
     }
     return wins;
   }

@@ -44,27 +44,27 @@ const BYTES_PER_KEY = 64;
 const TRIM_PER_WRITE = 4;
 
 export class Keydir {
-  private readonly budget: MemoryBudget;
-  private readonly records: RecordTable;
-  private readonly hash: HashIndex;
-  private readonly order: KeyOrder | undefined;
-  private readonly snapshots: SnapshotRegistry;
-  private readonly history: VersionHistory;
+  readonly #budget: MemoryBudget;
+  readonly #records: RecordTable;
+  readonly #hash: HashIndex;
+  readonly #order: KeyOrder | undefined;
+  readonly #snapshots: SnapshotRegistry;
+  readonly #history: VersionHistory;
   /** The key of the last call. Whoever loads another may use {@link Keydir.find}. */
   readonly probe: KeyProbe;
   /** For keys that the keydir itself looks up while a caller's key is in `probe`. */
-  private readonly ownProbe: KeyProbe;
+  readonly #ownProbe: KeyProbe;
   /** To be used before the lookups of many keys. */
   readonly ahead: LookAhead;
   /** For what an image takes besides {@link Keydir.save} and {@link Keydir.restore}. */
   readonly tables: ImagedTables;
   /** For what has expired, or expires at another time than was thought. */
   readonly expiries: KeyExpiries;
-  private highest = 0;
+  #highest = 0;
   /** Deleted keys that stay in the hash for a snapshot. */
-  private tombstones = 0;
-  private loader: KeydirLoader | undefined;
-  private seed: HashSeed;
+  #tombstones = 0;
+  #loader: KeydirLoader | undefined;
+  #seed: HashSeed;
 
   /**
    * @param deps.random seeds the hash, so that no one outside can choose colliding keys
@@ -72,49 +72,52 @@ export class Keydir {
    */
   constructor(deps: { readonly random: Random }, options: KeydirOptions = {}) {
     const resolved = resolveKeydirOptions(options);
-    this.seed = {
+    this.#seed = {
       k0: deps.random.nextInt(2 ** 32) | 0,
       k1: deps.random.nextInt(2 ** 32) | 0,
     };
-    this.probe = new KeyProbe(this.seed);
-    this.ownProbe = new KeyProbe(this.seed);
-    this.budget = new MemoryBudget(resolved.maxBytes);
-    this.records = new RecordTable(this.budget);
-    this.hash = new HashIndex(this.records, this.budget);
-    this.order = resolved.ordered ? new KeyOrder(this.records, this.budget) : undefined;
-    this.ahead = new LookAhead({ records: this.records, hash: this.hash, probe: this.probe });
-    this.snapshots = new SnapshotRegistry(resolved.maxSnapshots);
-    this.history = new VersionHistory({
-      records: this.records,
-      snapshots: this.snapshots,
-      budget: this.budget,
-      maxVersions: () => resolved.maxVersions(this.hash.size),
+    this.probe = new KeyProbe(this.#seed);
+    this.#ownProbe = new KeyProbe(this.#seed);
+    this.#budget = new MemoryBudget(resolved.maxBytes);
+    this.#records = new RecordTable(this.#budget);
+    this.#hash = new HashIndex(this.#records, this.#budget);
+    this.#order = resolved.ordered ? new KeyOrder(this.#records, this.#budget) : undefined;
+    this.ahead = new LookAhead({ records: this.#records, hash: this.#hash, probe: this.probe });
+    this.#snapshots = new SnapshotRegistry(resolved.maxSnapshots);
+    this.#history = new VersionHistory({
+      records: this.#records,
+      snapshots: this.#snapshots,
+      budget: this.#budget,
+      maxVersions: () => resolved.maxVersions(this.#hash.size),
       forget: (id) => {
-        this.tombstones--;
-        this.takeOut(id);
+        this.#tombstones--;
+        this.#takeOut(id);
       },
     });
-    const { records, hash, order, history } = this;
+    const records = this.#records;
+    const hash = this.#hash;
+    const order = this.#order;
+    const history = this.#history;
     this.tables = new ImagedTables({ records, hash, order, history });
     this.expiries = new KeyExpiries({
       records,
       hash,
-      probe: this.ownProbe,
-      trim: () => this.trimSome(),
+      probe: this.#ownProbe,
+      trim: () => this.#trimSome(),
       // As in `forget`.
       remove: (id, written) =>
-        this.removeNewest(id, Math.max(this.snapshots.newest + 1, written), this.ownProbe),
+        this.#removeNewest(id, Math.max(this.#snapshots.newest + 1, written), this.#ownProbe),
     });
   }
 
   /** Number of live keys. */
   get size(): number {
-    return this.hash.size - this.tombstones;
+    return this.#hash.size - this.#tombstones;
   }
 
   /** Of any write so far; 0 before the first. */
   get highestSequence(): number {
-    return this.highest;
+    return this.#highest;
   }
 
   /**
@@ -129,11 +132,11 @@ export class Keydir {
   /** As {@link Keydir.get}, for the key that is in {@link Keydir.probe}. */
   find(out: Location, snapshot?: KeydirSnapshot): boolean {
     if (snapshot !== undefined && !snapshot.isOpen) throw snapshotGone();
-    const newest = this.hash.find(this.probe);
+    const newest = this.#hash.find(this.probe);
     if (newest === 0) return false;
-    const id = this.history.visibleAt(newest, snapshot?.sequence ?? Number.POSITIVE_INFINITY);
+    const id = this.#history.visibleAt(newest, snapshot?.sequence ?? Number.POSITIVE_INFINITY);
     if (id === 0) return false;
-    this.records.readLocation(id, out);
+    this.#records.readLocation(id, out);
     out.isNewest = id === newest;
     return true;
   }
@@ -145,17 +148,17 @@ export class Keydir {
    */
   hasRoomFor(keys: number, keyBytes: number): boolean {
     return (
-      this.budget.allows(keys * BYTES_PER_KEY + keyBytes) &&
-      this.hash.canHold(keys) &&
-      this.records.canHold(keys, keyBytes)
+      this.#budget.allows(keys * BYTES_PER_KEY + keyBytes) &&
+      this.#hash.canHold(keys) &&
+      this.#records.canHold(keys, keyBytes)
     );
   }
 
   /** Whether a key is there now. */
   has(key: KeyInput): boolean {
     this.probe.load(key);
-    const id = this.hash.find(this.probe);
-    return id !== 0 && !this.records.hasState(id, TOMBSTONE);
+    const id = this.#hash.find(this.probe);
+    return id !== 0 && !this.#records.hasState(id, TOMBSTONE);
   }
 
   /**
@@ -166,20 +169,20 @@ export class Keydir {
   set(key: KeyInput, location: Location, displaced?: Location): Displaced {
     checkLocation(location);
     this.probe.load(key);
-    this.checkSequence(location.sequence);
-    this.trimSome();
-    const id = this.hash.find(this.probe);
+    this.#checkSequence(location.sequence);
+    this.#trimSome();
+    const id = this.#hash.find(this.probe);
     if (id === 0) {
-      this.insertFresh(location);
-      this.highest = Math.max(this.highest, location.sequence);
+      this.#insertFresh(location);
+      this.#highest = Math.max(this.#highest, location.sequence);
       return "none";
     }
-    const was: Displaced = this.records.hasState(id, TOMBSTONE) ? "none" : "location";
-    this.keepIfSeen(id);
-    if (was === "none") this.tombstones--;
-    else if (displaced !== undefined) this.records.readLocation(id, displaced);
-    this.records.writeLocation(id, location);
-    this.highest = Math.max(this.highest, location.sequence);
+    const was: Displaced = this.#records.hasState(id, TOMBSTONE) ? "none" : "location";
+    this.#keepIfSeen(id);
+    if (was === "none") this.#tombstones--;
+    else if (displaced !== undefined) this.#records.readLocation(id, displaced);
+    this.#records.writeLocation(id, location);
+    this.#highest = Math.max(this.#highest, location.sequence);
     return was;
   }
 
@@ -190,16 +193,16 @@ export class Keydir {
    */
   delete(key: KeyInput, sequence: number, displaced?: Location): Displaced {
     this.probe.load(key);
-    this.checkSequence(sequence);
-    this.trimSome();
-    const id = this.hash.find(this.probe);
-    if (id === 0 || this.records.hasState(id, TOMBSTONE)) {
-      this.highest = Math.max(this.highest, sequence);
+    this.#checkSequence(sequence);
+    this.#trimSome();
+    const id = this.#hash.find(this.probe);
+    if (id === 0 || this.#records.hasState(id, TOMBSTONE)) {
+      this.#highest = Math.max(this.#highest, sequence);
       return "none";
     }
-    if (displaced !== undefined) this.records.readLocation(id, displaced);
-    this.highest = Math.max(this.highest, sequence);
-    this.removeNewest(id, sequence);
+    if (displaced !== undefined) this.#records.readLocation(id, displaced);
+    this.#highest = Math.max(this.#highest, sequence);
+    this.#removeNewest(id, sequence);
     return "location";
   }
 
@@ -211,13 +214,13 @@ export class Keydir {
    */
   forget(key: KeyInput, place: RecordPlace, displaced: Location): boolean {
     this.probe.load(key);
-    this.trimSome();
-    const id = this.hash.find(this.probe);
-    if (id === 0 || this.records.hasState(id, TOMBSTONE)) return false;
-    if (!this.records.isAt(id, place.fileId, place.position)) return false;
-    this.records.readLocation(id, displaced);
+    this.#trimSome();
+    const id = this.#hash.find(this.probe);
+    if (id === 0 || this.#records.hasState(id, TOMBSTONE)) return false;
+    if (!this.#records.isAt(id, place.fileId, place.position)) return false;
+    this.#records.readLocation(id, displaced);
     // No write has this number, so that the next one may: snapshots are judged by it, nothing else.
-    this.removeNewest(id, Math.max(this.snapshots.newest + 1, displaced.sequence));
+    this.#removeNewest(id, Math.max(this.#snapshots.newest + 1, displaced.sequence));
     return true;
   }
 
@@ -230,11 +233,11 @@ export class Keydir {
   relocate(key: KeyInput, from: RecordPlace, to: RecordPlace & { readonly size: number }): boolean {
     checkPlace(to.fileId, to.position);
     this.probe.load(key);
-    const head = this.hash.find(this.probe);
+    const head = this.#hash.find(this.probe);
     if (head === 0) return false;
-    const id = this.history.versionAt(head, from.fileId, from.position);
+    const id = this.#history.versionAt(head, from.fileId, from.position);
     if (id === 0) return false;
-    this.records.moveTo(id, to.fileId, to.position, to.size);
+    this.#records.moveTo(id, to.fileId, to.position, to.size);
     return true;
   }
 
@@ -243,13 +246,13 @@ export class Keydir {
    * it is open keeps its old version, about 50 bytes. @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS`
    */
   snapshot(): KeydirSnapshot {
-    this.refuseWhileLoading();
-    return this.snapshots.open(this.highest);
+    this.#refuseWhileLoading();
+    return this.#snapshots.open(this.#highest);
   }
 
   /** @throws BitcaskError `BITCASK_UNORDERED` when cursors would be refused */
   assertOrdered(): void {
-    if (this.order === undefined) throw unordered();
+    if (this.#order === undefined) throw unordered();
   }
 
   /**
@@ -257,13 +260,16 @@ export class Keydir {
    * @throws BitcaskError `BITCASK_UNORDERED`, `BITCASK_SNAPSHOT_GONE`, `BITCASK_TOO_MANY_SNAPSHOTS`
    */
   cursor(options: CursorOptions = {}): KeyCursor {
-    if (this.order === undefined) throw unordered();
-    this.refuseWhileLoading();
-    this.order.settle();
+    if (this.#order === undefined) throw unordered();
+    this.#refuseWhileLoading();
+    this.#order.settle();
     const snapshot = options.snapshot ?? this.snapshot();
     const owned = snapshot !== options.snapshot;
     if (!snapshot.isOpen) throw snapshotGone();
-    const { records, order, history, probe } = this;
+    const { probe } = this;
+    const records = this.#records;
+    const order = this.#order;
+    const history = this.#history;
     try {
       const tables = { records, order, history, probe };
       return new KeyCursor(tables, { snapshot, owned }, toKeyRange(options, this.probe), options);
@@ -280,23 +286,27 @@ export class Keydir {
    * @throws BitcaskError `BITCASK_INDEX_FULL`
    */
   load(onDead?: (location: Location) => void): KeydirLoader {
-    this.refuseWhileLoading();
-    if (this.highest > 0) throw new RangeError("only a fresh keydir can be loaded");
-    this.budget.isEnforced = true;
-    const { records, hash, order, budget, probe } = this;
+    this.#refuseWhileLoading();
+    if (this.#highest > 0) throw new RangeError("only a fresh keydir can be loaded");
+    this.#budget.isEnforced = true;
+    const { probe } = this;
+    const records = this.#records;
+    const hash = this.#hash;
+    const order = this.#order;
+    const budget = this.#budget;
     const onFinish = (lastSequence: number): void => {
-      this.loader = undefined;
-      this.budget.isEnforced = false;
-      this.highest = lastSequence;
+      this.#loader = undefined;
+      this.#budget.isEnforced = false;
+      this.#highest = lastSequence;
     };
-    this.loader = new KeydirLoader({ records, hash, order, budget, probe }, { onDead, onFinish });
-    return this.loader;
+    this.#loader = new KeydirLoader({ records, hash, order, budget, probe }, { onDead, onFinish });
+    return this.#loader;
   }
 
   /** Puts the tables, which are prepared, into an image. */
   save(image: TableWriter): void {
-    const { k0, k1 } = this.seed;
-    image.number(k0, k1, this.highest, this.order === undefined ? 0 : 1);
+    const { k0, k1 } = this.#seed;
+    image.number(k0, k1, this.#highest, this.#order === undefined ? 0 : 1);
     this.tables.save(image);
   }
 
@@ -306,14 +316,14 @@ export class Keydir {
    * @throws BitcaskError `BITCASK_INDEX_FULL`; RangeError when the image makes no sense
    */
   restore(image: TableReader): boolean {
-    this.seed = { k0: image.number(), k1: image.number() };
-    this.probe.seed = this.seed;
-    this.ownProbe.seed = this.seed;
-    this.highest = image.number();
-    if (image.number() !== (this.order === undefined ? 0 : 1)) return false;
-    this.budget.isEnforced = true;
+    this.#seed = { k0: image.number(), k1: image.number() };
+    this.probe.seed = this.#seed;
+    this.#ownProbe.seed = this.#seed;
+    this.#highest = image.number();
+    if (image.number() !== (this.#order === undefined ? 0 : 1)) return false;
+    this.#budget.isEnforced = true;
     this.tables.restore(image);
-    this.budget.isEnforced = false;
+    this.#budget.isEnforced = false;
     return true;
   }
 
@@ -322,79 +332,80 @@ export class Keydir {
    * @returns whether more are due
    */
   trim(limit: number): boolean {
-    return this.history.trim(limit);
+    return this.#history.trim(limit);
   }
 
   stats(): KeydirStats {
     return {
       keys: this.size,
-      bytes: this.budget.bytes + (this.order?.boundBytes ?? 0),
-      openSnapshots: this.snapshots.size,
-      keptVersions: this.history.versionCount,
+      bytes: this.#budget.bytes + (this.#order?.boundBytes ?? 0),
+      openSnapshots: this.#snapshots.size,
+      keptVersions: this.#history.versionCount,
     };
   }
 
-  private insertFresh(location: Location): void {
-    const { probe, records } = this;
-    this.hash.reserve(probe.hash);
+  #insertFresh(location: Location): void {
+    const { probe } = this;
+    const records = this.#records;
+    this.#hash.reserve(probe.hash);
     records.reserve(1, probe.length);
     // Everything that may refuse lies behind us.
     const id = records.allocate();
     records.writeKey(id, probe);
     records.writeLocation(id, location);
-    this.hash.insert(probe.hash, id);
-    this.order?.insert(id);
+    this.#hash.insert(probe.hash, id);
+    this.#order?.insert(id);
   }
 
-  private removeNewest(id: number, sequence: number, probe = this.probe): void {
-    this.keepIfSeen(id);
-    if (!this.records.hasState(id, HAS_HISTORY)) {
-      this.removeFound(id, probe);
+  #removeNewest(id: number, sequence: number, probe = this.probe): void {
+    this.#keepIfSeen(id);
+    if (!this.#records.hasState(id, HAS_HISTORY)) {
+      this.#removeFound(id, probe);
       return;
     }
-    this.records.writeTombstone(id, sequence);
-    this.tombstones++;
+    this.#records.writeTombstone(id, sequence);
+    this.#tombstones++;
   }
 
-  private keepIfSeen(id: number): void {
-    if (!this.history.mustKeep(id)) return;
-    this.records.reserve(1, 0);
-    this.history.keep(id);
+  #keepIfSeen(id: number): void {
+    if (!this.#history.mustKeep(id)) return;
+    this.#records.reserve(1, 0);
+    this.#history.keep(id);
   }
 
   /** Takes the record that `hash.find(probe)` just returned out of the tables. */
-  private removeFound(id: number, probe: KeyProbe): void {
-    this.hash.removeFound();
-    if (this.order === undefined) {
-      this.records.free(id, true);
+  #removeFound(id: number, probe: KeyProbe): void {
+    this.#hash.removeFound();
+    if (this.#order === undefined) {
+      this.#records.free(id, true);
       return;
     }
-    this.order.retire(id, probe);
+    this.#order.retire(id, probe);
   }
 
-  private takeOut(id: number): void {
-    this.ownProbe.loadWords(this.records.keyWords(id));
-    this.hash.find(this.ownProbe);
-    this.removeFound(id, this.ownProbe);
+  #takeOut(id: number): void {
+    this.#ownProbe.loadWords(this.#records.keyWords(id));
+    this.#hash.find(this.#ownProbe);
+    this.#removeFound(id, this.#ownProbe);
   }
 
   /** Comes before any lookup of a write: it may take tombstones out of the tables. */
-  private trimSome(): void {
-    if (this.history.versionCount === 0) return;
-    this.history.trim(TRIM_PER_WRITE);
-    this.history.makeRoom();
+  #trimSome(): void {
+    if (this.#history.versionCount === 0) return;
+    this.#history.trim(TRIM_PER_WRITE);
+    this.#history.makeRoom();
   }
 
-  private checkSequence(sequence: number): void {
-    if (!(sequence > this.snapshots.newest) || !Number.isSafeInteger(sequence) || sequence < 0) {
+  #checkSequence(sequence: number): void {
+    if (!(sequence > this.#snapshots.newest) || !Number.isSafeInteger(sequence) || sequence < 0) {
       throw new RangeError(
-        `sequence ${sequence} is not above ${this.snapshots.newest}, which a snapshot has seen`,
+        `sequence ${sequence} is not above ${this.#snapshots.newest}, which a snapshot has seen`,
       );
     }
-    if (this.loader !== undefined) this.refuseWhileLoading();
+    if (this.#loader !== undefined) this.#refuseWhileLoading();
   }
 
-  private refuseWhileLoading(): void {
-    if (this.loader !== undefined) throw new RangeError("the keydir is being loaded");
+  #refuseWhileLoading(): void {
+    if (this.#loader !== undefined) throw new RangeError("the keydir is being loaded");
   }
 }

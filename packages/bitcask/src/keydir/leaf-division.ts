@@ -12,14 +12,14 @@ export const PARTS = 4;
 
 /** Divides a leaf by key, without sorting it. */
 export class LeafDivision {
-  private readonly records: RecordTable;
-  private readonly heads = new Float64Array(LEAF_RECORDS);
+  readonly #records: RecordTable;
+  readonly #heads = new Float64Array(LEAF_RECORDS);
   /** The part that each record goes to, and how many go to each. */
-  private readonly parts = new Uint8Array(LEAF_RECORDS);
-  private readonly counts = new Int32Array(PARTS);
+  readonly #parts = new Uint8Array(LEAF_RECORDS);
+  readonly #counts = new Int32Array(PARTS);
 
   constructor(records: RecordTable) {
-    this.records = records;
+    this.#records = records;
   }
 
   /**
@@ -31,13 +31,14 @@ export class LeafDivision {
    */
   divide(leaf: Leaf, bounds: readonly KeyWords[], skip: number, budget: MemoryBudget): Leaf[] {
     const { ids, count, sorted } = leaf;
-    const { parts, counts } = this;
-    gatherHeads(this.records, ids, { from: 0, to: count }, skip, this.heads);
+    const parts = this.#parts;
+    const counts = this.#counts;
+    gatherHeads(this.#records, ids, { from: 0, to: count }, skip, this.#heads);
     counts.fill(0);
-    this.choose(ids, { from: 0, to: sorted }, bounds, skip);
+    this.#choose(ids, { from: 0, to: sorted }, bounds, skip);
     // What ascends in the leaf ascends in each part.
     const sortedCounts = counts.slice();
-    this.choose(ids, { from: sorted, to: count }, bounds, skip);
+    this.#choose(ids, { from: sorted, to: count }, bounds, skip);
     const others = bounds.map((_, index) => createLeaf(budget, counts[index + 1]));
     const targets = [ids, ...others.map((part) => part.ids)];
     counts.fill(0);
@@ -56,13 +57,15 @@ export class LeafDivision {
   }
 
   /** Finds the parts of `ids[from, to)`, whose heads have been gathered. */
-  private choose(
+  #choose(
     ids: Int32Array,
     { from, to }: { readonly from: number; readonly to: number },
     bounds: readonly KeyWords[],
     skip: number,
   ): void {
-    const { heads, parts, counts } = this;
+    const heads = this.#heads;
+    const parts = this.#parts;
+    const counts = this.#counts;
     const [first = 0, second = 0, third = 0] = bounds.map((bound) =>
       headOf(wordAt(bound, skip), wordAt(bound, skip + 1)),
     );
@@ -71,15 +74,15 @@ export class LeafDivision {
       let part = head < second ? (head < first ? 0 : 1) : head < third ? 2 : 3;
       // The rest of the key decides.
       if (head === first || head === second || head === third) {
-        part = this.partOf(ids[at] as number, bounds);
+        part = this.#partOf(ids[at] as number, bounds);
       }
       parts[at] = part;
       counts[part] = (counts[part] as number) + 1;
     }
   }
 
-  private partOf(id: number, bounds: readonly KeyWords[]): number {
-    const part = bounds.findIndex((bound) => this.records.compareTo(id, bound) < 0);
+  #partOf(id: number, bounds: readonly KeyWords[]): number {
+    const part = bounds.findIndex((bound) => this.#records.compareTo(id, bound) < 0);
     return part < 0 ? bounds.length : part;
   }
 }

@@ -15,23 +15,23 @@ const HEAD_RANGE = 2 ** 52 / INDEX_RANGE;
 const SHORT_RUN = 12;
 
 export class LeafSort {
-  private readonly records: RecordTable;
-  private readonly scratch = new Int32Array(LEAF_RECORDS);
-  private readonly composites = new Float64Array(LEAF_RECORDS);
+  readonly #records: RecordTable;
+  readonly #scratch = new Int32Array(LEAF_RECORDS);
+  readonly #composites = new Float64Array(LEAF_RECORDS);
 
   constructor(records: RecordTable) {
-    this.records = records;
+    this.#records = records;
   }
 
   /** Sorts `ids[from, to)`, at most {@link LEAF_RECORDS} of them. */
   sort(ids: Int32Array, from: number, to: number): void {
-    this.sortFrom(ids, from, to, 0);
+    this.#sortFrom(ids, from, to, 0);
   }
 
   /** Merges the sorted `ids[0, sorted)` and `ids[sorted, count)` in place. */
   merge(ids: Int32Array, sorted: number, count: number): void {
-    const records = this.records;
-    const tail = this.scratch;
+    const records = this.#records;
+    const tail = this.#scratch;
     tail.set(ids.subarray(sorted, count));
     let end = sorted;
     // From the largest of the tail down: each block of the sorted part moves once, to its last place.
@@ -54,20 +54,20 @@ export class LeafSort {
     }
   }
 
-  private sortFrom(ids: Int32Array, from: number, to: number, knownSkip: number): void {
+  #sortFrom(ids: Int32Array, from: number, to: number, knownSkip: number): void {
     if (to - from <= SHORT_RUN) {
-      this.insertionSort(ids, from, to);
+      this.#insertionSort(ids, from, to);
       return;
     }
-    const skip = this.sharedWords(ids, from, to, knownSkip);
+    const skip = this.#sharedWords(ids, from, to, knownSkip);
     if (skip < 0) {
-      this.sortByLength(ids, from, to);
+      this.#sortByLength(ids, from, to);
       return;
     }
     const count = to - from;
-    const composites = this.composites.subarray(0, count);
-    this.scratch.set(ids.subarray(from, to));
-    gatherHeads(this.records, ids, { from, to }, skip, composites);
+    const composites = this.#composites.subarray(0, count);
+    this.#scratch.set(ids.subarray(from, to));
+    gatherHeads(this.#records, ids, { from, to }, skip, composites);
     let lowest = Number.POSITIVE_INFINITY;
     let highest = 0;
     for (let index = 0; index < count; index++) {
@@ -90,7 +90,7 @@ export class LeafSort {
     let runHead = -1;
     for (let index = 0; index < count; index++) {
       const composite = composites[index] as number;
-      ids[from + index] = this.scratch[composite % INDEX_RANGE] as number;
+      ids[from + index] = this.#scratch[composite % INDEX_RANGE] as number;
       const head = Math.floor(composite / INDEX_RANGE);
       if (head === runHead) continue;
       if (index - runStart > 1) runs.push(runStart, index);
@@ -101,13 +101,13 @@ export class LeafSort {
     for (let run = 0; run < runs.length; run += 2) {
       // Word `skip` is the same within a run, so each round goes at least one word deeper.
       const start = from + (runs[run] as number);
-      this.sortFrom(ids, start, from + (runs[run + 1] as number), skip + 1);
+      this.#sortFrom(ids, start, from + (runs[run + 1] as number), skip + 1);
     }
   }
 
   /** @returns words shared by all keys, at least `known`; -1 when no word tells them apart */
-  private sharedWords(ids: Int32Array, from: number, to: number, known: number): number {
-    const records = this.records;
+  #sharedWords(ids: Int32Array, from: number, to: number, known: number): number {
+    const records = this.#records;
     const first = ids[from] as number;
     let longest = (records.keyLength(first) + 3) >>> 2;
     let shared = Number.MAX_SAFE_INTEGER;
@@ -124,16 +124,16 @@ export class LeafSort {
   }
 
   /** For keys that differ in trailing zero bytes only, and for dead records of one key. */
-  private sortByLength(ids: Int32Array, from: number, to: number): void {
-    const records = this.records;
+  #sortByLength(ids: Int32Array, from: number, to: number): void {
+    const records = this.#records;
     ids.subarray(from, to).sort((a, b) => records.keyLength(a) - records.keyLength(b));
   }
 
-  private insertionSort(ids: Int32Array, from: number, to: number): void {
+  #insertionSort(ids: Int32Array, from: number, to: number): void {
     for (let at = from + 1; at < to; at++) {
       const id = ids[at] as number;
       let hole = at;
-      while (hole > from && this.records.compareKeys(ids[hole - 1] as number, id) > 0) {
+      while (hole > from && this.#records.compareKeys(ids[hole - 1] as number, id) > 0) {
         ids[hole] = ids[hole - 1] as number;
         hole--;
       }

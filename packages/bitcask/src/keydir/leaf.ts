@@ -17,10 +17,10 @@ export class Leaf {
   dead = 0;
   /** Changes whenever a record changes its index; appending changes none. */
   version = 0;
-  private memory: Int32Array | undefined;
-  private readonly capacity: number;
+  #memory: Int32Array | undefined;
+  readonly #capacity: number;
   /** Where the records are until somebody looks at them. */
-  private readonly block: ImageBlock | undefined;
+  readonly #block: ImageBlock | undefined;
 
   /**
    * @param block of an image, with the records; `count` and the like are for the caller to set
@@ -28,24 +28,24 @@ export class Leaf {
    */
   constructor(capacity: number, budget: MemoryBudget, block?: ImageBlock) {
     budget.take(4 * capacity);
-    this.capacity = capacity;
-    this.block = block;
+    this.#capacity = capacity;
+    this.#block = block;
   }
 
   get ids(): Int32Array {
-    return this.memory ?? this.read();
+    return this.#memory ?? this.read();
   }
 
   set ids(ids: Int32Array) {
-    this.memory = ids;
+    this.#memory = ids;
   }
 
   /** Has the records in memory from now on. */
   read(): Int32Array {
-    if (this.memory !== undefined) return this.memory;
-    const ids = new Int32Array(this.capacity);
-    this.block?.needAll(ids);
-    this.memory = ids;
+    if (this.#memory !== undefined) return this.#memory;
+    const ids = new Int32Array(this.#capacity);
+    this.#block?.needAll(ids);
+    this.#memory = ids;
     return ids;
   }
 

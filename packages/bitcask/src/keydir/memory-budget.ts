@@ -11,12 +11,12 @@ const SLACK_BYTES = 4 * 1024 * 1024;
  * must go in; whether there is room is asked before, through {@link MemoryBudget.allows}.
  */
 export class MemoryBudget {
-  private readonly maxBytes: number;
-  private taken = 0;
+  readonly #maxBytes: number;
+  #taken = 0;
   isEnforced = false;
 
   constructor(maxBytes: number) {
-    this.maxBytes = maxBytes;
+    this.#maxBytes = maxBytes;
   }
 
   /**
@@ -25,28 +25,28 @@ export class MemoryBudget {
    *   grow at once take more than their share
    */
   take(bytes: number): void {
-    if (this.isEnforced && this.taken + bytes > this.maxBytes * 1.25 + SLACK_BYTES) {
+    if (this.isEnforced && this.#taken + bytes > this.#maxBytes * 1.25 + SLACK_BYTES) {
       throw new BitcaskError({
         code: "BITCASK_INDEX_FULL",
         message:
-          `the index of keys takes ${this.taken} bytes, needs ${bytes} more and may take ` +
-          `${this.maxBytes}; raise maxKeydirBytes`,
+          `the index of keys takes ${this.#taken} bytes, needs ${bytes} more and may take ` +
+          `${this.#maxBytes}; raise maxKeydirBytes`,
       });
     }
-    this.taken += bytes;
+    this.#taken += bytes;
   }
 
   /** Whether so many bytes are left. */
   allows(bytes: number): boolean {
-    return this.taken + bytes <= this.maxBytes;
+    return this.#taken + bytes <= this.#maxBytes;
   }
 
   give(bytes: number): void {
-    this.taken -= bytes;
+    this.#taken -= bytes;
   }
 
   /** Bytes allocated now. Untouched pages of an allocation may not be resident yet. */
   get bytes(): number {
-    return this.taken;
+    return this.#taken;
   }
 }

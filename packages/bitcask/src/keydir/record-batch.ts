@@ -57,11 +57,11 @@ export function touchRecords(records: RecordTable, ids: Int32Array, { from, to }
 
 /** Frees dead records. */
 export class RecordSweep {
-  private readonly records: RecordTable;
-  private readonly swept = new Int32Array(SWEEP_RECORDS);
+  readonly #records: RecordTable;
+  readonly #swept = new Int32Array(SWEEP_RECORDS);
 
   constructor(records: RecordTable) {
-    this.records = records;
+    this.#records = records;
   }
 
   /**
@@ -69,7 +69,8 @@ export class RecordSweep {
    * @returns how many are left
    */
   sweepDead(ids: Int32Array, { from, to }: IdRange, into: number): number {
-    const { records, swept } = this;
+    const records = this.#records;
+    const swept = this.#swept;
     let kept = into;
     let deadCount = 0;
     for (let at = from; at < to; at++) {
@@ -81,17 +82,17 @@ export class RecordSweep {
       ids[kept] = id;
       kept += 1 - isDead;
       if (deadCount === swept.length) {
-        this.freeAll(deadCount);
+        this.#freeAll(deadCount);
         deadCount = 0;
       }
     }
-    this.freeAll(deadCount);
+    this.#freeAll(deadCount);
     return kept;
   }
 
-  private freeAll(count: number): void {
+  #freeAll(count: number): void {
     for (let index = 0; index < count; index++) {
-      this.records.free(this.swept[index] as number, true);
+      this.#records.free(this.#swept[index] as number, true);
     }
   }
 }

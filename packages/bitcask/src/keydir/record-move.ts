@@ -30,53 +30,55 @@ export function* moveRecords(chunks: RecordChunks, numbers: Int32Array): Generat
  * to a place whose record has gone, or was nobody's.
  */
 class RecordMove {
-  private readonly chunks: RecordChunks;
-  private readonly numbers: Int32Array;
-  private readonly record = new Int32Array(RECORD_WORDS);
-  private readonly places = new Int32Array(BATCH);
+  readonly #chunks: RecordChunks;
+  readonly #numbers: Int32Array;
+  readonly #record = new Int32Array(RECORD_WORDS);
+  readonly #places = new Int32Array(BATCH);
   /** Where the record in hand belongs; 0 when there is none. */
-  private target = 0;
+  #target = 0;
   /** What fetching cache lines has read: kept, so that the reads are not optimised away. */
-  private touched = 0;
+  touched = 0;
 
   constructor(chunks: RecordChunks, numbers: Int32Array) {
-    this.chunks = chunks;
-    this.numbers = numbers;
+    this.#chunks = chunks;
+    this.#numbers = numbers;
   }
 
   get isUnderWay(): boolean {
-    return this.target !== 0;
+    return this.#target !== 0;
   }
 
   /** Begins with a record, unless it is nobody's, has moved, or is in its place. */
   takeUp(id: number): void {
-    const target = this.numbers[id] as number;
-    this.numbers[id] = 0;
+    const target = this.#numbers[id] as number;
+    this.#numbers[id] = 0;
     if (target === 0 || target === id) return;
-    this.target = target;
-    this.exchange(id);
+    this.#target = target;
+    this.#exchange(id);
   }
 
   /** Goes on for up to {@link BATCH} records. @returns how many have come to their places */
   putDown(): number {
-    const { places } = this;
-    const count = this.lookAhead();
-    for (let index = 0; index < count; index++) this.exchange(places[index] as number);
+    const places = this.#places;
+    const count = this.#lookAhead();
+    for (let index = 0; index < count; index++) this.#exchange(places[index] as number);
     return count;
   }
 
   /** Lists the places that come next, and fetches what lies there from memory. */
-  private lookAhead(): number {
-    const { chunks, numbers, places } = this;
+  #lookAhead(): number {
+    const chunks = this.#chunks;
+    const numbers = this.#numbers;
+    const places = this.#places;
     let count = 0;
-    let { target } = this;
+    let target = this.#target;
     while (target !== 0 && count < BATCH) {
       places[count++] = target;
       const next = numbers[target] as number;
       numbers[target] = 0;
       target = next;
     }
-    this.target = target;
+    this.#target = target;
     let seen = 0;
     for (let index = 0; index < count; index++) {
       const id = places[index] as number;
@@ -88,9 +90,9 @@ class RecordMove {
     return count;
   }
 
-  private exchange(id: number): void {
-    const { record } = this;
-    const chunk = this.chunks.of(id);
+  #exchange(id: number): void {
+    const record = this.#record;
+    const chunk = this.#chunks.of(id);
     const base = (id & CHUNK_MASK) * RECORD_WORDS;
     for (let word = 0; word < RECORD_WORDS; word++) {
       const there = chunk[base + word] as number;

@@ -46,25 +46,25 @@ const KEY_LENGTH_HIGH = 1 << 21;
 const TWO_32 = 2 ** 32;
 
 export class RecordTable {
-  private readonly chunks: RecordChunks;
-  private readonly expiry: SparseColumn;
-  private readonly suffixes: SuffixArena;
-  private freeHead = 0;
-  private freeCount = 0;
+  readonly #chunks: RecordChunks;
+  readonly #expiry: SparseColumn;
+  readonly #suffixes: SuffixArena;
+  #freeHead = 0;
+  #freeCount = 0;
   /** The next number never handed out. */
-  private next = 1;
+  #next = 1;
 
   constructor(budget: MemoryBudget) {
-    this.chunks = new RecordChunks(budget);
-    this.expiry = new SparseColumn(CHUNK_BITS, budget);
-    this.suffixes = new SuffixArena(budget, (owner, at) => {
+    this.#chunks = new RecordChunks(budget);
+    this.#expiry = new SparseColumn(CHUNK_BITS, budget);
+    this.#suffixes = new SuffixArena(budget, (owner, at) => {
       this.chunkOf(owner)[this.baseOf(owner) + 9] = at;
     });
   }
 
   /** The chunk that holds a record; with {@link baseOf}, the way to its words. */
   chunkOf(id: number): Int32Array {
-    return this.chunks.of(id);
+    return this.#chunks.of(id);
   }
 
   baseOf(id: number): number {
@@ -76,24 +76,24 @@ export class RecordTable {
    * @throws BitcaskError `BITCASK_INDEX_FULL`
    */
   reserve(count: number, keyBytes: number): void {
-    if (keyBytes > 16) this.suffixes.reserve(suffixWords(keyBytes));
-    while (this.freeCount + this.chunks.capacity - this.next < count) {
-      if (this.next + count > MAX_RECORDS) {
+    if (keyBytes > 16) this.#suffixes.reserve(suffixWords(keyBytes));
+    while (this.#freeCount + this.#chunks.capacity - this.#next < count) {
+      if (this.#next + count > MAX_RECORDS) {
         throw new BitcaskError({
           code: "BITCASK_INDEX_FULL",
           message: `the keydir holds its limit of ${MAX_RECORDS} records`,
         });
       }
-      this.chunks.grow();
+      this.#chunks.grow();
     }
   }
 
   /** A record whose words are unspecified. Needs {@link reserve} before. */
   allocate(): number {
-    const id = this.freeHead;
-    if (id === 0) return this.next++;
-    this.freeHead = this.chunkOf(id)[this.baseOf(id)] as number;
-    this.freeCount--;
+    const id = this.#freeHead;
+    if (id === 0) return this.#next++;
+    this.#freeHead = this.chunkOf(id)[this.baseOf(id)] as number;
+    this.#freeCount--;
     return id;
   }
 
@@ -103,13 +103,13 @@ export class RecordTable {
     const base = this.baseOf(id);
     if (ownsKey) {
       const length = this.keyLength(id);
-      if (length > 16) this.suffixes.free(chunk[base + 9] as number, suffixWords(length));
+      if (length > 16) this.#suffixes.free(chunk[base + 9] as number, suffixWords(length));
     }
-    chunk[base] = this.freeHead;
+    chunk[base] = this.#freeHead;
     // So that nobody takes it for one that may expire.
     chunk[base + 1] = 0;
-    this.freeHead = id;
-    this.freeCount++;
+    this.#freeHead = id;
+    this.#freeCount++;
   }
 
   /** Stores the probe's key in a fresh record. The location is to follow. */
@@ -125,7 +125,7 @@ export class RecordTable {
     chunk[base + 9] =
       probe.length <= 16
         ? (words[3] as number)
-        : this.suffixes.store(id, words, suffixWords(probe.length));
+        : this.#suffixes.store(id, words, suffixWords(probe.length));
   }
 
   /** Overwrites the location, clears the tombstone, keeps key and history. */
@@ -138,7 +138,7 @@ export class RecordTable {
     meta |= location.flags << FLAGS_SHIFT;
     if (expiresAt !== 0) {
       meta |= HAS_EXPIRY;
-      this.expiry.set(id, expiresAt);
+      this.#expiry.set(id, expiresAt);
     }
     chunk[base] = sequence;
     chunk[base + 1] = meta;
@@ -178,7 +178,7 @@ export class RecordTable {
       ((chunk[base + 4] as number) >>> 16) * TWO_32 + ((chunk[base + 3] as number) >>> 0);
     out.size = (chunk[base + 5] as number) >>> 0;
     out.sequence = (meta & SEQUENCE_HIGH_MASK) * TWO_32 + ((chunk[base] as number) >>> 0);
-    out.expiresAt = meta & HAS_EXPIRY ? this.expiry.get(id) : 0;
+    out.expiresAt = meta & HAS_EXPIRY ? this.#expiry.get(id) : 0;
     out.flags = meta >>> FLAGS_SHIFT;
   }
 
@@ -187,12 +187,12 @@ export class RecordTable {
    * looked at, as they may be in an image still.
    */
   expiries(visitor: (id: number, expiresAt: number) => void): Generator<void> {
-    return this.expiry.visit(visitor);
+    return this.#expiry.visit(visitor);
   }
 
   /** Changes a record's expiry, which it has. */
   setExpiry(id: number, expiresAt: number): void {
-    this.expiry.set(id, expiresAt);
+    this.#expiry.set(id, expiresAt);
   }
 
   /** Copies everything but the key, for a version that is about to be overwritten. */
@@ -205,7 +205,7 @@ export class RecordTable {
     // A version has no key of its own.
     target[b + 1] = (target[b + 1] as number) & ~KEY_LENGTH_HIGH;
     target[b + 4] = (target[b + 4] as number) & ~0xffff;
-    if ((source[a + 1] as number) & HAS_EXPIRY) this.expiry.set(to, this.expiry.get(from));
+    if ((source[a + 1] as number) & HAS_EXPIRY) this.#expiry.set(to, this.#expiry.get(from));
   }
 
   /** Whether the record lies at this place of this file. */
@@ -258,7 +258,7 @@ export class RecordTable {
     const length = this.keyLength(id);
     if (length <= 16) return index === 3 ? (chunk[base + 9] as number) : 0;
     if (index >= (length + 3) >>> 2) return 0;
-    return this.suffixes.word(chunk[base + 9] as number, index - 3);
+    return this.#suffixes.word(chunk[base + 9] as number, index - 3);
   }
 
   keyEquals(id: number, probe: KeyProbe): boolean {
@@ -274,7 +274,7 @@ export class RecordTable {
       return false;
     }
     if (probe.length <= 16) return chunk[base + 9] === words[3];
-    return this.suffixes.equals(chunk[base + 9] as number, words, suffixWords(probe.length));
+    return this.#suffixes.equals(chunk[base + 9] as number, words, suffixWords(probe.length));
   }
 
   /** Negative, zero or positive as the record's key sorts before, with or after `key`. */
@@ -333,7 +333,7 @@ export class RecordTable {
 
   /** Above all numbers that have been handed out. */
   get end(): number {
-    return this.next;
+    return this.#next;
   }
 
   /**
@@ -341,44 +341,44 @@ export class RecordTable {
    * @param numbers 1 to `end - 1`, once each; 0 for free records, which are gone afterwards. Used up.
    */
   *renumber(numbers: Int32Array, end: number): Generator<void> {
-    yield* this.expiry.renumber(numbers);
-    yield* this.suffixes.renumber(numbers);
-    yield* moveRecords(this.chunks, numbers);
-    this.chunks.truncate(end);
-    this.next = end;
-    this.freeHead = 0;
-    this.freeCount = 0;
+    yield* this.#expiry.renumber(numbers);
+    yield* this.#suffixes.renumber(numbers);
+    yield* moveRecords(this.#chunks, numbers);
+    this.#chunks.truncate(end);
+    this.#next = end;
+    this.#freeHead = 0;
+    this.#freeCount = 0;
   }
 
   /** Puts all records into an image; there must be no kept old versions. */
   save(image: TableWriter): void {
-    image.number(this.next, this.freeHead, this.freeCount);
-    this.chunks.save(image, this.next);
-    this.expiry.save(image);
-    this.suffixes.save(image);
+    image.number(this.#next, this.#freeHead, this.#freeCount);
+    this.#chunks.save(image, this.#next);
+    this.#expiry.save(image);
+    this.#suffixes.save(image);
   }
 
   /** Makes an empty table the one that was saved. @throws BitcaskError `BITCASK_INDEX_FULL` */
   restore(image: TableReader): void {
     const next = image.count(MAX_RECORDS, 1);
-    this.next = next;
-    this.freeHead = image.count(next - 1);
-    this.freeCount = image.count(next - 1);
-    this.chunks.restore(image, next);
-    this.expiry.restore(image);
-    this.suffixes.restore(image);
+    this.#next = next;
+    this.#freeHead = image.count(next - 1);
+    this.#freeCount = image.count(next - 1);
+    this.#chunks.restore(image, next);
+    this.#expiry.restore(image);
+    this.#suffixes.restore(image);
   }
 
   /** Reads what is still in the image, in steps. */
   *readRest(): Generator<void> {
-    yield* this.chunks.readRest();
-    yield* this.expiry.readRest();
-    yield* this.suffixes.readRest();
+    yield* this.#chunks.readRest();
+    yield* this.#expiry.readRest();
+    yield* this.#suffixes.readRest();
   }
 
   /** Whether `count` more records, with so many bytes of keys in all, keep within the tables' limits. */
   canHold(count: number, keyBytes: number): boolean {
-    return this.next + count <= MAX_RECORDS && this.suffixes.canHold(count, keyBytes);
+    return this.#next + count <= MAX_RECORDS && this.#suffixes.canHold(count, keyBytes);
   }
 }
 

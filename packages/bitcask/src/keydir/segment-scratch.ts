@@ -6,37 +6,38 @@ export class SegmentScratch {
   /** How many records were taken out to stay in their segment, and how many to move to its twin. */
   staying = 0;
   moving = 0;
-  private readonly stayingSlots: Int32Array;
-  private readonly movingSlots: Int32Array;
+  readonly #stayingSlots: Int32Array;
+  readonly #movingSlots: Int32Array;
 
   /** @param slots the most that a segment has */
   constructor(slots: number) {
-    this.stayingSlots = new Int32Array(2 * slots);
-    this.movingSlots = new Int32Array(2 * slots);
+    this.#stayingSlots = new Int32Array(2 * slots);
+    this.#movingSlots = new Int32Array(2 * slots);
   }
 
   /** Empties a segment of `slots` slots at `base`; all its records stay. */
   takeAll(slab: Int32Array, base: number, slots: number): void {
-    this.take(slab, base, slots, 0, 0);
+    this.#take(slab, base, slots, 0, 0);
   }
 
   /** Empties a segment; records whose hash has bit `bit` move. */
   takeHalves(slab: Int32Array, base: number, slots: number, bit: number): void {
-    this.take(slab, base, slots, bit, 1);
+    this.#take(slab, base, slots, bit, 1);
   }
 
   /** Puts the records that stay into an empty segment. */
   putStaying(slab: Int32Array, base: number, slots: number): void {
-    put(this.stayingSlots, this.staying, slab, base, slots);
+    put(this.#stayingSlots, this.staying, slab, base, slots);
   }
 
   /** Puts the records that move into an empty segment. */
   putMoving(slab: Int32Array, base: number, slots: number): void {
-    put(this.movingSlots, this.moving, slab, base, slots);
+    put(this.#movingSlots, this.moving, slab, base, slots);
   }
 
-  private take(slab: Int32Array, base: number, slots: number, bit: number, isSplit: 0 | 1): void {
-    const { stayingSlots, movingSlots } = this;
+  #take(slab: Int32Array, base: number, slots: number, bit: number, isSplit: 0 | 1): void {
+    const stayingSlots = this.#stayingSlots;
+    const movingSlots = this.#movingSlots;
     const end = base + 2 * slots;
     let staying = 0;
     let moving = 0;

@@ -38,29 +38,29 @@ export class SnapshotRegistry {
   newest = -1;
   /** Sequence of the oldest open snapshot, -1 when there is none. */
   oldest = -1;
-  private readonly entries: Entry[] = [];
-  private readonly leaked: FinalizationRegistry<Entry>;
-  private readonly maxSnapshots: number;
-  private ticks = 0;
+  readonly #entries: Entry[] = [];
+  readonly #leaked: FinalizationRegistry<Entry>;
+  readonly #maxSnapshots: number;
+  #ticks = 0;
 
   constructor(maxSnapshots: number) {
-    this.maxSnapshots = maxSnapshots;
-    this.leaked = new FinalizationRegistry((entry) => this.close(entry));
+    this.#maxSnapshots = maxSnapshots;
+    this.#leaked = new FinalizationRegistry((entry) => this.#close(entry));
   }
 
   get size(): number {
-    return this.entries.length;
+    return this.#entries.length;
   }
 
   /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` when none of those that are open is a scan's */
   open(sequence: number): KeydirSnapshot {
-    if (this.entries.length >= this.maxSnapshots && !this.giveUpIdlest()) {
+    if (this.#entries.length >= this.#maxSnapshots && !this.#giveUpIdlest()) {
       throw new BitcaskError({
         code: "BITCASK_TOO_MANY_SNAPSHOTS",
-        message: `${this.maxSnapshots} snapshots are open; release one first`,
+        message: `${this.#maxSnapshots} snapshots are open; release one first`,
       });
     }
-    const usedAt = ++this.ticks;
+    const usedAt = ++this.#ticks;
     const entry: Entry = {
       sequence,
       isOfScan: false,
@@ -68,28 +68,28 @@ export class SnapshotRegistry {
       usedAt,
       companion: undefined,
     };
-    this.entries.push(entry);
-    this.refresh();
+    this.#entries.push(entry);
+    this.#refresh();
     const snapshot = new Snapshot(entry, this);
-    this.leaked.register(snapshot, entry, entry);
+    this.#leaked.register(snapshot, entry, entry);
     return snapshot;
   }
 
   /** Its owner lets go of it. */
   release(entry: Entry): void {
     if (!entry.isOpen) return;
-    this.close(entry);
-    this.leaked.unregister(entry);
+    this.#close(entry);
+    this.#leaked.unregister(entry);
   }
 
   touch(entry: Entry): void {
-    entry.usedAt = ++this.ticks;
+    entry.usedAt = ++this.#ticks;
   }
 
   /** Closes the oldest snapshot against its owner's will. @returns false when none is open */
   giveUpOldest(): boolean {
-    const [entry] = this.entries;
-    if (entry !== undefined) this.close(entry);
+    const [entry] = this.#entries;
+    if (entry !== undefined) this.#close(entry);
     return entry !== undefined;
   }
 
@@ -98,68 +98,68 @@ export class SnapshotRegistry {
     while (this.giveUpOldest());
   }
 
-  private giveUpIdlest(): boolean {
+  #giveUpIdlest(): boolean {
     let idlest: Entry | undefined;
-    for (const entry of this.entries) {
+    for (const entry of this.#entries) {
       if (entry.isOfScan && entry.usedAt < (idlest?.usedAt ?? Infinity)) idlest = entry;
     }
-    if (idlest !== undefined) this.close(idlest);
+    if (idlest !== undefined) this.#close(idlest);
     return idlest !== undefined;
   }
 
-  private close(entry: Entry): void {
+  #close(entry: Entry): void {
     if (!entry.isOpen) return;
     entry.isOpen = false;
-    const index = this.entries.indexOf(entry);
-    if (index >= 0) this.entries.splice(index, 1);
-    this.refresh();
+    const index = this.#entries.indexOf(entry);
+    if (index >= 0) this.#entries.splice(index, 1);
+    this.#refresh();
     entry.companion?.release();
   }
 
-  private refresh(): void {
-    this.newest = this.entries.at(-1)?.sequence ?? -1;
-    this.oldest = this.entries[0]?.sequence ?? -1;
+  #refresh(): void {
+    this.newest = this.#entries.at(-1)?.sequence ?? -1;
+    this.oldest = this.#entries[0]?.sequence ?? -1;
   }
 }
 
 class Snapshot implements KeydirSnapshot {
-  private readonly entry: Entry;
-  private readonly registry: SnapshotRegistry;
+  readonly #entry: Entry;
+  readonly #registry: SnapshotRegistry;
 
   constructor(entry: Entry, registry: SnapshotRegistry) {
-    this.entry = entry;
-    this.registry = registry;
+    this.#entry = entry;
+    this.#registry = registry;
   }
 
   get sequence(): number {
-    return this.entry.sequence;
+    return this.#entry.sequence;
   }
 
   get isOpen(): boolean {
-    return this.entry.isOpen;
+    return this.#entry.isOpen;
   }
 
   get isOfScan(): boolean {
-    return this.entry.isOfScan;
+    return this.#entry.isOfScan;
   }
 
   set isOfScan(isOfScan: boolean) {
-    this.entry.isOfScan = isOfScan;
+    this.#entry.isOfScan = isOfScan;
   }
 
   get companion(): Releasable | undefined {
-    return this.entry.companion;
+    return this.#entry.companion;
   }
 
   set companion(companion: Releasable | undefined) {
-    this.entry.companion = companion;
+    this.#entry.companion = companion;
   }
 
   touch(): void {
-    this.registry.touch(this.entry);
+    this.#registry.touch(this.#entry);
   }
 
   release(): void {
-    this.registry.release(this.entry);
+    this.#registry.release(this.#entry);
   }
 }

@@ -15,46 +15,46 @@ const PIECE_MASK = (1 << PIECE_BITS) - 1;
  * ever rehashed or moved.
  */
 export class SparseColumn {
-  private readonly blocks: (Float64Array | undefined)[] = [];
-  private readonly rowBits: number;
-  private readonly budget: MemoryBudget;
-  private blockCount = 0;
+  readonly #blocks: (Float64Array | undefined)[] = [];
+  readonly #rowBits: number;
+  readonly #budget: MemoryBudget;
+  #blockCount = 0;
   /** Of blocks that are still in the image, wholly or in part. */
-  private unread: ImageBlocks | undefined;
+  #unread: ImageBlocks | undefined;
 
   /** @param rowBits log2 of the rows per block */
   constructor(rowBits: number, budget: MemoryBudget) {
-    this.rowBits = rowBits;
-    this.budget = budget;
+    this.#rowBits = rowBits;
+    this.#budget = budget;
   }
 
   /** The row's value, 0 when it was never set. */
   get(row: number): number {
-    const block = this.blocks[row >>> this.rowBits];
+    const block = this.#blocks[row >>> this.#rowBits];
     if (block === undefined) return 0;
-    this.fetch(row, block);
-    return block[row & ((1 << this.rowBits) - 1)] as number;
+    this.#fetch(row, block);
+    return block[row & ((1 << this.#rowBits) - 1)] as number;
   }
 
   /** @throws BitcaskError `BITCASK_INDEX_FULL` */
   set(row: number, value: number): void {
-    const index = row >>> this.rowBits;
-    let block = this.blocks[index];
+    const index = row >>> this.#rowBits;
+    let block = this.#blocks[index];
     if (block === undefined) {
       if (value === 0) return;
-      block = this.addBlock(index);
+      block = this.#addBlock(index);
     }
-    this.fetch(row, block);
-    block[row & ((1 << this.rowBits) - 1)] = value;
+    this.#fetch(row, block);
+    block[row & ((1 << this.#rowBits) - 1)] = value;
   }
 
   /** Visits every row with a value, a block a step. What was read of an image is looked at only. */
   *visit(visitor: (row: number, value: number) => void): Generator<void> {
-    for (const [index, block] of this.blocks.entries()) {
+    for (const [index, block] of this.#blocks.entries()) {
       if (block === undefined) continue;
-      const first = index << this.rowBits;
+      const first = index << this.#rowBits;
       for (let at = 0; at < block.length; at++) {
-        if ((at & PIECE_MASK) === 0) this.fetch(first + at, block);
+        if ((at & PIECE_MASK) === 0) this.#fetch(first + at, block);
         if (block[at] !== 0) visitor(first + at, block[at] as number);
       }
       yield;
@@ -63,8 +63,8 @@ export class SparseColumn {
 
   /** Puts the column into an image. */
   save(image: TableWriter): void {
-    image.number(this.blockCount);
-    for (const [index, block] of this.blocks.entries()) {
+    image.number(this.#blockCount);
+    for (const [index, block] of this.#blocks.entries()) {
       if (block === undefined) continue;
       image.number(index);
       image.block(bytesOf(block), PIECE_BYTES);
@@ -74,41 +74,41 @@ export class SparseColumn {
   /** Makes an empty column the one that was saved. @throws BitcaskError `BITCASK_INDEX_FULL` */
   restore(image: TableReader): void {
     const count = image.count(MAX_BLOCKS);
-    this.unread = new ImageBlocks();
+    this.#unread = new ImageBlocks();
     for (let restored = 0; restored < count; restored++) {
       const index = image.count(MAX_BLOCKS);
-      this.unread.set(index, image.block(this.addBlock(index).byteLength, PIECE_BYTES));
+      this.#unread.set(index, image.block(this.#addBlock(index).byteLength, PIECE_BYTES));
     }
   }
 
   /** Reads what is still in the image, in steps. */
   *readRest(): Generator<void> {
-    if (this.unread !== undefined) yield* this.unread.readAll((index) => this.blocks[index]);
-    this.unread = undefined;
+    if (this.#unread !== undefined) yield* this.#unread.readAll((index) => this.#blocks[index]);
+    this.#unread = undefined;
   }
 
-  private fetch(row: number, block: Float64Array): void {
-    if (this.unread === undefined) return;
-    const piece = (row & ((1 << this.rowBits) - 1)) >>> PIECE_BITS;
-    this.unread.need(row >>> this.rowBits, piece, block);
+  #fetch(row: number, block: Float64Array): void {
+    if (this.#unread === undefined) return;
+    const piece = (row & ((1 << this.#rowBits) - 1)) >>> PIECE_BITS;
+    this.#unread.need(row >>> this.#rowBits, piece, block);
   }
 
-  private addBlock(index: number): Float64Array {
-    this.budget.take(8 << this.rowBits);
-    while (this.blocks.length <= index) this.blocks.push(undefined);
-    const block = new Float64Array(1 << this.rowBits);
-    this.blocks[index] = block;
-    this.blockCount++;
+  #addBlock(index: number): Float64Array {
+    this.#budget.take(8 << this.#rowBits);
+    while (this.#blocks.length <= index) this.#blocks.push(undefined);
+    const block = new Float64Array(1 << this.#rowBits);
+    this.#blocks[index] = block;
+    this.#blockCount++;
     return block;
   }
 
   /** Makes row `row` row `numbers[row]`, a block a step; rows with the number 0 are dropped. */
   *renumber(numbers: Int32Array): Generator<void> {
-    const blocks = [...this.blocks];
+    const blocks = [...this.#blocks];
     this.clear();
     for (const [index, block] of blocks.entries()) {
       if (block === undefined) continue;
-      const first = index << this.rowBits;
+      const first = index << this.#rowBits;
       for (let row = 0; row < block.length; row++) {
         const number = numbers[first + row] ?? 0;
         if (number !== 0) this.set(number, block[row] as number);
@@ -119,8 +119,8 @@ export class SparseColumn {
 
   /** Gives all blocks back; every row reads 0 again. */
   clear(): void {
-    this.blocks.length = 0;
-    this.budget.give(this.blockCount * (8 << this.rowBits));
-    this.blockCount = 0;
+    this.#blocks.length = 0;
+    this.#budget.give(this.#blockCount * (8 << this.#rowBits));
+    this.#blockCount = 0;
   }
 }

@@ -31,23 +31,23 @@ export class TableWriter {
 
 /** Gives the numbers back, and blocks that read themselves when they are needed. */
 export class TableReader {
-  private readonly blocks: ImageBlock[] = [];
-  private readonly numbers: Float64Array;
-  private readonly source: PieceSource;
-  private next: number;
-  private pieceCount = 0;
-  private position = 0;
+  readonly #blocks: ImageBlock[] = [];
+  readonly #numbers: Float64Array;
+  readonly #source: PieceSource;
+  #next: number;
+  #pieceCount = 0;
+  #position = 0;
 
   /** @param from index of the first number that is the tables' */
   constructor(numbers: Float64Array, from: number, source: PieceSource) {
-    this.numbers = numbers;
-    this.next = from;
-    this.source = source;
+    this.#numbers = numbers;
+    this.#next = from;
+    this.#source = source;
   }
 
   /** @throws RangeError when there are no more */
   number(): number {
-    const value = this.numbers[this.next++];
+    const value = this.#numbers[this.#next++];
     if (value === undefined) throw new RangeError("the image has too few numbers");
     return value;
   }
@@ -61,28 +61,29 @@ export class TableReader {
 
   /** The next block. Sizes are those that it was written with. */
   block(bytes: number, pieceBytes: number): ImageBlock {
-    const { position, pieceCount: firstPiece } = this;
-    const block = new ImageBlock(this.source, { position, firstPiece, bytes, pieceBytes });
-    this.position += bytes;
-    this.pieceCount += block.pieceCount;
-    this.blocks.push(block);
+    const position = this.#position;
+    const firstPiece = this.#pieceCount;
+    const block = new ImageBlock(this.#source, { position, firstPiece, bytes, pieceBytes });
+    this.#position += bytes;
+    this.#pieceCount += block.pieceCount;
+    this.#blocks.push(block);
     return block;
   }
 
   get isAtEnd(): boolean {
-    return this.next === this.numbers.length;
+    return this.#next === this.#numbers.length;
   }
 
   /** Bytes of each piece of the blocks so far, in the order of the file. */
   pieceSizes(): Float64Array {
-    const sizes = new Float64Array(this.pieceCount);
-    for (const block of this.blocks) block.listSizes(sizes);
+    const sizes = new Float64Array(this.#pieceCount);
+    for (const block of this.#blocks) block.listSizes(sizes);
     return sizes;
   }
 
   /** Bytes of the blocks so far. */
   get blockBytes(): number {
-    return this.position;
+    return this.#position;
   }
 }
 

@@ -29,14 +29,14 @@ const NEXT = 2;
 const STEP_VERSIONS = 4096;
 
 export class VersionHistory {
-  private readonly newestOf: SparseColumn;
-  private readonly records: RecordTable;
-  private readonly snapshots: SnapshotRegistry;
-  private readonly maxVersions: () => number;
-  private readonly forget: (id: number) => void;
-  private front = 0;
-  private back = 0;
-  private kept = 0;
+  readonly #newestOf: SparseColumn;
+  readonly #records: RecordTable;
+  readonly #snapshots: SnapshotRegistry;
+  readonly #maxVersions: () => number;
+  readonly #forget: (id: number) => void;
+  #front = 0;
+  #back = 0;
+  #kept = 0;
 
   /** @param forget called with a tombstone's record once no snapshot needs it any more */
   constructor(init: {
@@ -46,21 +46,21 @@ export class VersionHistory {
     readonly maxVersions: () => number;
     readonly forget: (id: number) => void;
   }) {
-    this.newestOf = new SparseColumn(CHUNK_BITS, init.budget);
-    this.records = init.records;
-    this.snapshots = init.snapshots;
-    this.maxVersions = init.maxVersions;
-    this.forget = init.forget;
+    this.#newestOf = new SparseColumn(CHUNK_BITS, init.budget);
+    this.#records = init.records;
+    this.#snapshots = init.snapshots;
+    this.#maxVersions = init.maxVersions;
+    this.#forget = init.forget;
   }
 
   /** Old versions kept now. */
   get versionCount(): number {
-    return this.kept;
+    return this.#kept;
   }
 
   /** Whether the current version of this record must be kept when it is replaced. */
   mustKeep(id: number): boolean {
-    return this.snapshots.newest >= 0 && this.records.sequenceOf(id) <= this.snapshots.newest;
+    return this.#snapshots.newest >= 0 && this.#records.sequenceOf(id) <= this.#snapshots.newest;
   }
 
   /**
@@ -68,32 +68,32 @@ export class VersionHistory {
    * of the tables, so it comes before the lookup of the key that is to be kept.
    */
   makeRoom(): void {
-    while (this.kept >= this.maxVersions() && this.snapshots.giveUpOldest()) this.trim(64);
+    while (this.#kept >= this.#maxVersions() && this.#snapshots.giveUpOldest()) this.trim(64);
   }
 
   /** Keeps the record's current version. The record table has one record reserved. */
   keep(id: number): void {
-    const records = this.records;
+    const records = this.#records;
     const version = records.allocate();
     records.copyLocation(id, version);
-    records.setLink(version, OLDER, records.hasState(id, HAS_HISTORY) ? this.newestOf.get(id) : 0);
+    records.setLink(version, OLDER, records.hasState(id, HAS_HISTORY) ? this.#newestOf.get(id) : 0);
     records.setLink(version, OWNER, id);
     records.setLink(version, NEXT, 0);
     records.setState(id, HAS_HISTORY);
-    this.newestOf.set(id, version);
-    if (this.back === 0) this.front = version;
-    else records.setLink(this.back, NEXT, version);
-    this.back = version;
-    this.kept++;
+    this.#newestOf.set(id, version);
+    if (this.#back === 0) this.#front = version;
+    else records.setLink(this.#back, NEXT, version);
+    this.#back = version;
+    this.#kept++;
   }
 
   /** @returns the record of the version that `sequence` sees, 0 for none or a deletion */
   visibleAt(id: number, sequence: number): number {
-    const records = this.records;
+    const records = this.#records;
     let version = id;
     if (records.sequenceOf(id) > sequence) {
       if (!records.hasState(id, HAS_HISTORY)) return 0;
-      version = this.newestOf.get(id);
+      version = this.#newestOf.get(id);
       while (version !== 0 && records.sequenceOf(version) > sequence) {
         version = records.link(version, OLDER);
       }
@@ -104,9 +104,9 @@ export class VersionHistory {
 
   /** @returns the kept version or head of this key that lies there, 0 for none */
   versionAt(id: number, fileId: number, position: number): number {
-    const records = this.records;
+    const records = this.#records;
     let version = id;
-    let next = records.hasState(id, HAS_HISTORY) ? this.newestOf.get(id) : 0;
+    let next = records.hasState(id, HAS_HISTORY) ? this.#newestOf.get(id) : 0;
     for (;;) {
       const found = records.isAt(version, fileId, position);
       if (found && !records.hasState(version, TOMBSTONE)) return version;
@@ -118,43 +118,43 @@ export class VersionHistory {
 
   /** Frees up to `limit` versions that no snapshot sees. @returns whether more are due */
   trim(limit: number): boolean {
-    const oldest = this.snapshots.oldest;
+    const oldest = this.#snapshots.oldest;
     for (let done = 0; done < limit; done++) {
-      if (this.front === 0) return false;
-      if (!this.dropFront(oldest)) return false;
+      if (this.#front === 0) return false;
+      if (!this.#dropFront(oldest)) return false;
     }
-    return this.front !== 0;
+    return this.#front !== 0;
   }
 
   /** Gives up all snapshots and what was kept for them, in steps. */
   *giveUpAll(): Generator<void> {
-    this.snapshots.giveUpAll();
+    this.#snapshots.giveUpAll();
     while (this.trim(STEP_VERSIONS)) yield;
   }
 
-  private dropFront(oldestSnapshot: number): boolean {
-    const records = this.records;
-    const version = this.front;
+  #dropFront(oldestSnapshot: number): boolean {
+    const records = this.#records;
+    const version = this.#front;
     const owner = records.link(version, OWNER);
     let replacedBy = owner;
-    let at = this.newestOf.get(owner);
+    let at = this.#newestOf.get(owner);
     while (at !== version) {
       replacedBy = at;
       at = records.link(at, OLDER);
     }
     if (oldestSnapshot >= 0 && records.sequenceOf(replacedBy) > oldestSnapshot) return false;
-    this.front = records.link(version, NEXT);
-    if (this.front === 0) this.back = 0;
-    this.kept--;
+    this.#front = records.link(version, NEXT);
+    if (this.#front === 0) this.#back = 0;
+    this.#kept--;
     records.free(version, false);
     if (replacedBy !== owner) {
       records.setLink(replacedBy, OLDER, 0);
     } else {
-      this.newestOf.set(owner, 0);
+      this.#newestOf.set(owner, 0);
       records.clearState(owner, HAS_HISTORY);
-      if (records.hasState(owner, TOMBSTONE)) this.forget(owner);
+      if (records.hasState(owner, TOMBSTONE)) this.#forget(owner);
     }
-    if (this.kept === 0) this.newestOf.clear();
+    if (this.#kept === 0) this.#newestOf.clear();
     return true;
   }
 }

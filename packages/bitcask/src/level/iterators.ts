@@ -30,16 +30,16 @@ interface IteratorParts {
 
 /** What the three have in common; `T` is what they yield. */
 class Reader<T> {
-  private readonly parts: IteratorParts;
-  private readonly toItem: (row: Row, request: IteratorRequest) => T;
+  readonly #parts: IteratorParts;
+  readonly #toItem: (row: Row, request: IteratorRequest) => T;
 
   constructor(parts: IteratorParts, toItem: (row: Row, request: IteratorRequest) => T) {
-    this.parts = parts;
-    this.toItem = toItem;
+    this.#parts = parts;
+    this.#toItem = toItem;
   }
 
   async next(): Promise<T | undefined> {
-    const { scan, request } = this.parts;
+    const { scan, request } = this.#parts;
     let row: Row | undefined;
     try {
       row = await scan.next();
@@ -54,7 +54,7 @@ class Reader<T> {
         cause,
       });
     }
-    return row && this.toItem(row, request);
+    return row && this.#toItem(row, request);
   }
 
   async nextv(size: number): Promise<T[]> {
@@ -68,11 +68,11 @@ class Reader<T> {
   }
 
   seek(target: LevelKey): void {
-    this.parts.scan.seek(storedBytes(target));
+    this.#parts.scan.seek(storedBytes(target));
   }
 
   async close(): Promise<void> {
-    this.parts.scan.close();
+    this.#parts.scan.close();
   }
 }
 

@@ -21,44 +21,44 @@ export interface SnapshotScanInit {
 }
 
 export class SnapshotScan {
-  private readonly init: SnapshotScanInit;
-  private rows: AsyncIterableIterator<Row>;
-  private isOutside = false;
-  private remaining: number;
+  readonly #init: SnapshotScanInit;
+  #rows: AsyncIterableIterator<Row>;
+  #isOutside = false;
+  #remaining: number;
 
   constructor(init: SnapshotScanInit) {
-    this.init = init;
-    this.remaining = init.limit;
-    this.rows = this.walk(init.bounds.scan);
-    if (this.remaining === 0) this.close();
+    this.#init = init;
+    this.#remaining = init.limit;
+    this.#rows = this.#walk(init.bounds.scan);
+    if (this.#remaining === 0) this.close();
   }
 
   /** Goes to `target` or, when it is not there, the key that a walk meets next. */
   seek(target: Uint8Array): void {
-    const { bounds } = this.init;
-    this.isOutside = !bounds.contains(target);
-    if (!this.isOutside) this.rows = this.walk(bounds.from(target));
+    const { bounds } = this.#init;
+    this.#isOutside = !bounds.contains(target);
+    if (!this.#isOutside) this.#rows = this.#walk(bounds.from(target));
   }
 
   /** @returns `undefined` at the end of the range */
   async next(): Promise<Row | undefined> {
-    if (this.isOutside) return undefined;
-    const result = await this.rows.next();
+    if (this.#isOutside) return undefined;
+    const result = await this.#rows.next();
     if (result.done === true) return undefined;
-    this.remaining -= 1;
+    this.#remaining -= 1;
     // Who asks for one row takes one step, and often never closes.
-    if (this.remaining <= 0) this.close();
+    if (this.#remaining <= 0) this.close();
     return result.value;
   }
 
   close(): void {
-    this.isOutside = true;
-    if (this.init.ownsSnapshot) this.init.snapshot.release();
+    this.#isOutside = true;
+    if (this.#init.ownsSnapshot) this.#init.snapshot.release();
   }
 
   /** Needs no end of its own: a walk over a snapshot holds nothing. */
-  private walk(range: ScanOptions): AsyncIterableIterator<Row> {
-    const { snapshot, hasValues } = this.init;
+  #walk(range: ScanOptions): AsyncIterableIterator<Row> {
+    const { snapshot, hasValues } = this.#init;
     return hasValues ? snapshot.entries(range) : keysOnly(snapshot.keys(range));
   }
 }

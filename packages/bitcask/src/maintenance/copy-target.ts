@@ -14,13 +14,13 @@ import { isSystemName } from "../system/file-system-limits.js";
 export class CopyTarget {
   readonly fileSystem: FileSystem;
   readonly directory: string;
-  private readonly hasMadeDirectory: boolean;
-  private readonly names: string[] = [];
+  readonly #hasMadeDirectory: boolean;
+  readonly #names: string[] = [];
 
   private constructor(fileSystem: FileSystem, directory: string, hasMadeDirectory: boolean) {
     this.fileSystem = fileSystem;
     this.directory = directory;
-    this.hasMadeDirectory = hasMadeDirectory;
+    this.#hasMadeDirectory = hasMadeDirectory;
   }
 
   /** @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY` */
@@ -44,7 +44,7 @@ export class CopyTarget {
 
   /** The path of a file that is about to be made. */
   claim(name: string): string {
-    this.names.push(name);
+    this.#names.push(name);
     return this.fileSystem.join(this.directory, name);
   }
 
@@ -66,14 +66,14 @@ export class CopyTarget {
     const { fileSystem, directory } = this;
     // The mark goes last, and only when nothing that it warns of is left.
     let isClean = true;
-    for (const name of [...this.names].reverse()) {
+    for (const name of [...this.#names].reverse()) {
       if (name === INCOMPLETE_NAME && !isClean) return;
       const path = fileSystem.join(directory, name);
       await fileSystem.unlink(path).catch((error: unknown) => {
         if ((error as { code?: unknown }).code !== "ENOENT") isClean = false;
       });
     }
-    if (this.hasMadeDirectory) await fileSystem.removeDirectory(directory).catch(() => undefined);
+    if (this.#hasMadeDirectory) await fileSystem.removeDirectory(directory).catch(() => undefined);
   }
 }
 

@@ -23,16 +23,16 @@ export interface HintedLoss {
 }
 
 export class HintComparison {
-  private readonly cursor: HintCursor | undefined;
-  private mismatch: string | undefined;
+  readonly #cursor: HintCursor | undefined;
+  #mismatch: string | undefined;
 
   constructor(cursor: HintCursor | undefined) {
-    this.cursor = cursor;
+    this.#cursor = cursor;
   }
 
   /** Compares a sound record; `expiresAt` is the time floor of a control record. */
   compare(header: Readonly<RecordHeader>, key: Buffer, expiresAt: number, position: number): void {
-    const cursor = this.usable(position);
+    const cursor = this.#usable(position);
     if (cursor === undefined) return;
     const { entry } = cursor;
     const flags = header.flags & CONTROL ? CONTROL | HAS_EXPIRY : header.flags;
@@ -45,16 +45,16 @@ export class HintComparison {
       entry.expiresAt === expiresAt &&
       cursor.key.equals(key);
     if (isSame) cursor.next();
-    else this.mismatch = `it does not say of the record at ${position} what the data file holds`;
+    else this.#mismatch = `it does not say of the record at ${position} what the data file holds`;
   }
 
   /** What the hint knows of the damaged record at `position`, in a file that ends at `fileEnd`. */
   take(position: number, fileEnd: number): HintedLoss | undefined {
-    const cursor = this.usable(position);
+    const cursor = this.#usable(position);
     if (cursor === undefined) return undefined;
     const { flags, sequence } = cursor.entry;
     if (cursor.isAtEnd || cursor.entry.position !== position) {
-      this.mismatch = `it does not know of a record at ${position}`;
+      this.#mismatch = `it does not know of a record at ${position}`;
       return undefined;
     }
     const { key } = cursor;
@@ -68,7 +68,7 @@ export class HintComparison {
     cursor.next();
     const end = cursor.isAtEnd ? cursor.header.coveredBytes : cursor.entry.position;
     if (end <= position || end > fileEnd) {
-      this.mismatch = "its entries are not in the order of the data file";
+      this.#mismatch = "its entries are not in the order of the data file";
       return undefined;
     }
     return { lost, end, sequence, isBatchMember, before };
@@ -76,14 +76,14 @@ export class HintComparison {
 
   /** In words, why the hint is not to be used; `undefined` when it agrees with the data. */
   finish(): string | undefined {
-    if (this.cursor === undefined || this.mismatch !== undefined) return this.mismatch;
-    return this.cursor.isAtEnd
-      ? this.cursor.fault
+    if (this.#cursor === undefined || this.#mismatch !== undefined) return this.#mismatch;
+    return this.#cursor.isAtEnd
+      ? this.#cursor.fault
       : "it has entries for records that are not there";
   }
 
-  private usable(position: number): HintCursor | undefined {
-    if (this.mismatch !== undefined || this.cursor === undefined) return undefined;
-    return position < this.cursor.header.coveredBytes ? this.cursor : undefined;
+  #usable(position: number): HintCursor | undefined {
+    if (this.#mismatch !== undefined || this.#cursor === undefined) return undefined;
+    return position < this.#cursor.header.coveredBytes ? this.#cursor : undefined;
   }
 }

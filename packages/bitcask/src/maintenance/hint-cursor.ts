@@ -29,17 +29,17 @@ export class HintCursor {
   isAtEnd = false;
   /** Set when the entries do not end where the file does. */
   fault: string | undefined;
-  private readonly handle: ReadableFile;
-  private readonly size: number;
-  private buffer: Buffer = Buffer.alloc(0);
+  readonly #handle: ReadableFile;
+  readonly #size: number;
+  #buffer: Buffer = Buffer.alloc(0);
   /** Where the buffer ends in the file. */
-  private position = HINT_HEADER_BYTES;
-  private count = 0;
+  #position = HINT_HEADER_BYTES;
+  #count = 0;
 
   private constructor(handle: ReadableFile, header: HintHeader, size: number) {
-    this.handle = handle;
+    this.#handle = handle;
     this.header = header;
-    this.size = size;
+    this.#size = size;
     this.entry.end = 0;
   }
 
@@ -82,68 +82,68 @@ export class HintCursor {
 
   /** The key of the entry; valid until {@link HintCursor.next}. */
   get key(): Buffer {
-    return this.buffer.subarray(this.entry.keyStart, this.entry.end);
+    return this.#buffer.subarray(this.entry.keyStart, this.entry.end);
   }
 
   /** Moves on. Reads blocking, once per chunk. */
   next(): void {
     for (;;) {
       const at = this.entry.end;
-      if (at === this.buffer.length && this.position === this.size) return this.end();
-      if (readHintEntry(this.buffer, at, this.entry)) {
-        this.count += 1;
+      if (at === this.#buffer.length && this.#position === this.#size) return this.#end();
+      if (readHintEntry(this.#buffer, at, this.entry)) {
+        this.#count += 1;
         return;
       }
       this.entry.end = at;
-      if (!this.fill()) {
+      if (!this.#fill()) {
         this.fault = "an entry is cut short";
-        return this.end();
+        return this.#end();
       }
     }
   }
 
   close(): Promise<void> {
-    return this.handle.close();
+    return this.#handle.close();
   }
 
-  private end(): void {
+  #end(): void {
     this.isAtEnd = true;
-    if (this.count !== this.header.entryCount) this.fault ??= "number of entries";
+    if (this.#count !== this.header.entryCount) this.fault ??= "number of entries";
   }
 
-  private fill(): boolean {
-    const rest = this.buffer.subarray(this.entry.end);
-    if (this.header.isPacked) return rest.length === 0 && this.fillFromBlock();
-    const bytes = Math.min(Math.max(CHUNK_BYTES, rest.length), this.size - this.position);
+  #fill(): boolean {
+    const rest = this.#buffer.subarray(this.entry.end);
+    if (this.header.isPacked) return rest.length === 0 && this.#fillFromBlock();
+    const bytes = Math.min(Math.max(CHUNK_BYTES, rest.length), this.#size - this.#position);
     if (bytes === 0) return false;
     const chunk = Buffer.allocUnsafe(rest.length + bytes);
     rest.copy(chunk);
-    this.read(chunk.subarray(rest.length));
-    this.buffer = chunk;
+    this.#read(chunk.subarray(rest.length));
+    this.#buffer = chunk;
     this.entry.end = 0;
     return true;
   }
 
-  private fillFromBlock(): boolean {
-    const head = Buffer.alloc(Math.min(BLOCK_HEADER_BYTES, this.size - this.position));
-    this.read(head);
+  #fillFromBlock(): boolean {
+    const head = Buffer.alloc(Math.min(BLOCK_HEADER_BYTES, this.#size - this.#position));
+    this.#read(head);
     const bytes = packedBytes(head);
-    if (bytes === undefined || bytes > this.size - this.position) return false;
+    if (bytes === undefined || bytes > this.#size - this.#position) return false;
     const body = Buffer.allocUnsafe(bytes);
-    this.read(body);
+    this.#read(body);
     const entries = unpackBlock(head, body);
     // None at all would have the caller ask for ever.
     if (entries === undefined || entries.length === 0) return false;
-    this.buffer = entries;
+    this.#buffer = entries;
     this.entry.end = 0;
     return true;
   }
 
   /** What the file does not have any more reads as zeros. */
-  private read(into: Buffer): void {
-    const count = this.handle.readSync(into, this.position);
+  #read(into: Buffer): void {
+    const count = this.#handle.readSync(into, this.#position);
     into.fill(0, count);
-    this.position += into.length;
+    this.#position += into.length;
   }
 }
 

@@ -8,13 +8,13 @@ import { linkOrCopy } from "../system/file-system-limits.js";
 
 export class Quarantine {
   readonly directory: string;
-  private readonly fileSystem: FileSystem;
-  private readonly source: string;
-  private readonly names: string[] = [];
+  readonly #fileSystem: FileSystem;
+  readonly #source: string;
+  readonly #names: string[] = [];
 
   private constructor(fileSystem: FileSystem, source: string, directory: string) {
-    this.fileSystem = fileSystem;
-    this.source = source;
+    this.#fileSystem = fileSystem;
+    this.#source = source;
     this.directory = directory;
   }
 
@@ -30,11 +30,13 @@ export class Quarantine {
 
   /** Gives the files of these names in the store a second name here, durably. Missing ones are skipped. */
   async keep(names: readonly string[]): Promise<void> {
-    const { fileSystem, source, directory } = this;
+    const { directory } = this;
+    const fileSystem = this.#fileSystem;
+    const source = this.#source;
     for (const name of names) {
       const path = fileSystem.join(source, name);
       if ((await fileSystem.stat(path)) === undefined) continue;
-      this.names.push(name);
+      this.#names.push(name);
       await linkOrCopy(fileSystem, path, fileSystem.join(directory, name));
     }
     await syncNames(fileSystem, directory);
@@ -43,14 +45,15 @@ export class Quarantine {
 
   /** Paths of everything kept. */
   get paths(): string[] {
-    return this.names.map((name) => this.fileSystem.join(this.directory, name));
+    return this.#names.map((name) => this.#fileSystem.join(this.directory, name));
   }
 
   /** Removes the first names, which the store no longer needs. */
   async removeOriginals(): Promise<void> {
-    const { fileSystem, source } = this;
+    const fileSystem = this.#fileSystem;
+    const source = this.#source;
     // The manifest has been replaced: the name stands for the new one.
-    for (const name of this.names.filter((name) => name !== "manifest")) {
+    for (const name of this.#names.filter((name) => name !== "manifest")) {
       await fileSystem.unlink(fileSystem.join(source, name));
     }
     await syncNames(fileSystem, source);
@@ -58,7 +61,7 @@ export class Quarantine {
 
   /** The repair failed before it changed anything: the second names go again. */
   async abandon(): Promise<void> {
-    for (const path of this.paths) await this.fileSystem.unlink(path).catch(() => undefined);
-    await this.fileSystem.removeDirectory(this.directory).catch(() => undefined);
+    for (const path of this.paths) await this.#fileSystem.unlink(path).catch(() => undefined);
+    await this.#fileSystem.removeDirectory(this.directory).catch(() => undefined);
   }
 }

@@ -71,100 +71,102 @@ export async function restore(
 }
 
 class Restoration {
-  private readonly reader: BackupReader;
-  private readonly target: CopyTarget;
-  private readonly header: BackupHeader;
-  private readonly files: ManifestFile[] = [];
-  private current: BackupFile | undefined;
-  private handle: FileHandle | undefined;
-  private written = 0;
-  private totalBytes = 0;
+  readonly #reader: BackupReader;
+  readonly #target: CopyTarget;
+  readonly #header: BackupHeader;
+  readonly #files: ManifestFile[] = [];
+  #current: BackupFile | undefined;
+  #handle: FileHandle | undefined;
+  #written = 0;
+  #totalBytes = 0;
 
   constructor(reader: BackupReader, target: CopyTarget, header: BackupHeader) {
-    this.reader = reader;
-    this.target = target;
-    this.header = header;
+    this.#reader = reader;
+    this.#target = target;
+    this.#header = header;
   }
 
   async run(): Promise<BackupEnd> {
     try {
       for (;;) {
-        const frame = await this.reader.frame();
-        if (frame.type === END_FRAME) return await this.finish(frame);
-        if (frame.type === FILE_FRAME) await this.beginFile(frame);
-        else if (frame.type === DATA_FRAME) await this.append(frame);
-        else throw this.damaged("a frame has an unknown type");
+        const frame = await this.#reader.frame();
+        if (frame.type === END_FRAME) return await this.#finish(frame);
+        if (frame.type === FILE_FRAME) await this.#beginFile(frame);
+        else if (frame.type === DATA_FRAME) await this.#append(frame);
+        else throw this.#damaged("a frame has an unknown type");
       }
     } finally {
-      await this.handle?.close();
+      await this.#handle?.close();
     }
   }
 
-  private async beginFile({ payload }: BackupFrame): Promise<void> {
-    await this.endFile();
+  async #beginFile({ payload }: BackupFrame): Promise<void> {
+    await this.#endFile();
     const file = decodeBackupFile(payload);
-    const last = this.files.at(-1)?.id ?? 0;
+    const last = this.#files.at(-1)?.id ?? 0;
     if (file === undefined || file.id <= last || file.bytes < DATA_HEADER_BYTES) {
-      throw this.damaged("it describes an impossible file");
+      throw this.#damaged("it describes an impossible file");
     }
-    const path = this.target.claim(dataFileName(file.id));
-    this.handle = await this.target.fileSystem.open(path, "create-exclusive");
-    this.current = file;
-    this.written = 0;
+    const path = this.#target.claim(dataFileName(file.id));
+    this.#handle = await this.#target.fileSystem.open(path, "create-exclusive");
+    this.#current = file;
+    this.#written = 0;
   }
 
-  private async append({ payload }: BackupFrame): Promise<void> {
-    const { current, handle } = this;
-    if (current === undefined || this.written + payload.length > current.bytes) {
-      throw this.damaged("a file holds more than was announced");
+  async #append({ payload }: BackupFrame): Promise<void> {
+    const current = this.#current;
+    const handle = this.#handle;
+    if (current === undefined || this.#written + payload.length > current.bytes) {
+      throw this.#damaged("a file holds more than was announced");
     }
-    if (this.written === 0) {
+    if (this.#written === 0) {
       const header = decodeDataFileHeader(payload, dataFileName(current.id));
-      if (header.fileId !== current.id || header.storeId !== this.header.storeId) {
-        throw this.damaged("a file is another than was announced");
+      if (header.fileId !== current.id || header.storeId !== this.#header.storeId) {
+        throw this.#damaged("a file is another than was announced");
       }
     }
-    await handle?.write(payload, this.written);
-    this.written += payload.length;
+    await handle?.write(payload, this.#written);
+    this.#written += payload.length;
   }
 
-  private async endFile(): Promise<void> {
-    const { current, handle } = this;
+  async #endFile(): Promise<void> {
+    const current = this.#current;
+    const handle = this.#handle;
     if (current === undefined) return;
-    if (this.written !== current.bytes) throw this.damaged("a file is not complete");
+    if (this.#written !== current.bytes) throw this.#damaged("a file is not complete");
     await handle?.sync();
     await handle?.close();
-    this.handle = undefined;
+    this.#handle = undefined;
     const { id, bytes, isSealed, keptTombstoneBytes } = current;
-    this.files.push({ id, durableBytes: bytes, isSealed, keptTombstoneBytes });
-    this.totalBytes += bytes;
-    this.current = undefined;
+    this.#files.push({ id, durableBytes: bytes, isSealed, keptTombstoneBytes });
+    this.#totalBytes += bytes;
+    this.#current = undefined;
   }
 
-  private async finish({ payload }: BackupFrame): Promise<BackupEnd> {
-    await this.endFile();
+  async #finish({ payload }: BackupFrame): Promise<BackupEnd> {
+    await this.#endFile();
     const end = decodeBackupEnd(payload);
-    const isWhole = end?.fileCount === this.files.length && end.bytes === this.totalBytes;
-    if (end === undefined || !isWhole) throw this.damaged("its end does not fit what came before");
-    await this.reader.assertEnd();
+    const isWhole = end?.fileCount === this.#files.length && end.bytes === this.#totalBytes;
+    if (end === undefined || !isWhole) throw this.#damaged("its end does not fit what came before");
+    await this.#reader.assertEnd();
     const { nextSequence, nextFileId, timeFloorMs } = end;
-    const { storeId, createdAtMs, storeTimeMs } = this.header;
+    const { storeId, createdAtMs, storeTimeMs } = this.#header;
     const time = storeTimeMs === 0 ? undefined : recordOf(storeTimeMs, createdAtMs);
     const times = end.times ?? (time && { time });
-    await this.target.complete({
+    await this.#target.complete({
       storeId,
       generation: 0,
       nextFileId,
       nextSequence,
       timeFloorMs,
       ...times,
-      files: this.files,
+      files: this.#files,
       obsoleteFileIds: [],
     });
     return end;
   }
 
-  private damaged(what: string): Error {
-    return backupDamaged(what, this.reader.offset);
+  #damaged(what: string): Error {
+    return backupDamaged(what, this.#reader.offset);
   }
 }

@@ -10,49 +10,49 @@ const LOOK_MS = 250;
 const LOOKS = 240;
 
 export class FullDiskWatch {
-  private readonly clock: Clock;
-  private readonly files: FileSet;
+  readonly #clock: Clock;
+  readonly #files: FileSet;
   /** Merges what pays. Never rejects: there is no room yet, or the store has stopped and says so. */
-  private readonly merge: () => Promise<void>;
-  private looksLeft = 0;
+  readonly #merge: () => Promise<void>;
+  #looksLeft = 0;
   /** What the last merge could not reclaim. */
-  private garbageLeft = 0;
-  private cancel: (() => void) | undefined;
-  private isStopped = false;
+  #garbageLeft = 0;
+  #cancel: (() => void) | undefined;
+  #isStopped = false;
 
   constructor(clock: Clock, files: FileSet, merge: () => Promise<void>) {
-    this.clock = clock;
-    this.files = files;
-    this.merge = merge;
+    this.#clock = clock;
+    this.#files = files;
+    this.#merge = merge;
   }
 
   /** Something found no room. */
   begin(): void {
-    this.looksLeft = LOOKS;
-    if (this.cancel === undefined) this.lookLater();
+    this.#looksLeft = LOOKS;
+    if (this.#cancel === undefined) this.#lookLater();
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.cancel?.();
+    this.#isStopped = true;
+    this.#cancel?.();
   }
 
-  private lookLater(): void {
-    if (this.isStopped) return;
-    this.cancel = this.clock.schedule(LOOK_MS, () => void this.look());
+  #lookLater(): void {
+    if (this.#isStopped) return;
+    this.#cancel = this.#clock.schedule(LOOK_MS, () => void this.#look());
   }
 
-  private async look(): Promise<void> {
-    if (this.garbage() > this.garbageLeft) {
-      await this.merge();
-      this.garbageLeft = this.garbage();
+  async #look(): Promise<void> {
+    if (this.#garbage() > this.#garbageLeft) {
+      await this.#merge();
+      this.#garbageLeft = this.#garbage();
     }
-    this.cancel = undefined;
-    this.looksLeft -= 1;
-    if (this.looksLeft > 0) this.lookLater();
+    this.#cancel = undefined;
+    this.#looksLeft -= 1;
+    if (this.#looksLeft > 0) this.#lookLater();
   }
 
-  private garbage(): number {
-    return this.files.list().reduce((sum, file) => sum + reclaimableBytes(file), 0);
+  #garbage(): number {
+    return this.#files.list().reduce((sum, file) => sum + reclaimableBytes(file), 0);
   }
 }

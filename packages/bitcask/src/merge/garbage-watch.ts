@@ -9,34 +9,34 @@ const PAUSE_MS = 1000;
 const MOST_WAITS = 30;
 
 export class GarbageWatch {
-  private readonly clock: Clock;
-  private readonly look: () => void;
-  private hasGrown = false;
-  private cancel: (() => void) | undefined;
-  private isStopped = false;
+  readonly #clock: Clock;
+  readonly #look: () => void;
+  #hasGrown = false;
+  #cancel: (() => void) | undefined;
+  #isStopped = false;
 
   constructor(clock: Clock, look: () => void) {
-    this.clock = clock;
-    this.look = look;
+    this.#clock = clock;
+    this.#look = look;
   }
 
   /** A record was deleted or overwritten. */
   note(): void {
-    this.hasGrown = true;
-    if (this.cancel === undefined && !this.isStopped) this.wait(MOST_WAITS);
+    this.#hasGrown = true;
+    if (this.#cancel === undefined && !this.#isStopped) this.#wait(MOST_WAITS);
   }
 
   stop(): void {
-    this.isStopped = true;
-    this.cancel?.();
+    this.#isStopped = true;
+    this.#cancel?.();
   }
 
-  private wait(waitsLeft: number): void {
-    this.hasGrown = false;
-    this.cancel = this.clock.schedule(PAUSE_MS, () => {
-      this.cancel = undefined;
-      if (this.hasGrown && waitsLeft > 1) this.wait(waitsLeft - 1);
-      else this.look();
+  #wait(waitsLeft: number): void {
+    this.#hasGrown = false;
+    this.#cancel = this.#clock.schedule(PAUSE_MS, () => {
+      this.#cancel = undefined;
+      if (this.#hasGrown && waitsLeft > 1) this.#wait(waitsLeft - 1);
+      else this.#look();
     });
   }
 }

@@ -20,56 +20,56 @@ const MOST_OWED = 16;
 export type MergePhase = "idle" | "reading" | "finishing" | "waiting";
 
 export class MergeBrake implements WriteBrake {
-  private readonly pressure: () => number;
+  readonly #pressure: () => number;
   /** Told when writers wait: a merge that rests is to go on. */
-  private readonly onWait: () => void;
-  private phase: MergePhase = "idle";
+  readonly #onWait: () => void;
+  #phase: MergePhase = "idle";
   /** Bytes to be merged before more is written. */
-  private owed = 0;
-  private release: (() => void) | undefined;
+  #owed = 0;
+  #release: (() => void) | undefined;
 
   constructor(pressure: () => number, onWait: () => void) {
-    this.pressure = pressure;
-    this.onWait = onWait;
+    this.#pressure = pressure;
+    this.#onWait = onWait;
   }
 
   /** A phase begins. Who waits may write again, and is told anew whether to wait. */
   enter(phase: MergePhase): void {
-    this.phase = phase;
-    this.merged(this.owed);
+    this.#phase = phase;
+    this.merged(this.#owed);
   }
 
   /** Lets writes go on while the merge waits for them, then returns to its phase. */
   async whileWaiting(wait: () => Promise<void>): Promise<void> {
-    const { phase } = this;
+    const phase = this.#phase;
     this.enter("waiting");
     await wait().finally(() => this.enter(phase));
   }
 
   /** The merge has read so much more. */
   merged(bytes: number): void {
-    this.owed = Math.max(0, this.owed - bytes);
-    if (this.owed === 0) this.release?.();
+    this.#owed = Math.max(0, this.#owed - bytes);
+    if (this.#owed === 0) this.#release?.();
   }
 
   /** Whether writers are being slowed down. */
   get isOn(): boolean {
-    return this.phase !== "idle" && this.pressure() > FIRST_PRESSURE;
+    return this.#phase !== "idle" && this.#pressure() > FIRST_PRESSURE;
   }
 
   /** So much was written. @returns a promise when the next write has to wait for it */
   wrote(bytes: number): Promise<void> | undefined {
-    if (this.phase === "idle" || bytes === 0) return undefined;
-    const excess = (this.pressure() - FIRST_PRESSURE) / (BOUND_PRESSURE - FIRST_PRESSURE);
+    if (this.#phase === "idle" || bytes === 0) return undefined;
+    const excess = (this.#pressure() - FIRST_PRESSURE) / (BOUND_PRESSURE - FIRST_PRESSURE);
     if (excess <= 0) return undefined;
     const isNear = excess < 1;
-    if (this.phase === "waiting" || (this.phase === "finishing" && isNear))
+    if (this.#phase === "waiting" || (this.#phase === "finishing" && isNear))
       return turnOfEventLoop();
-    this.owed += bytes * MOST_OWED * Math.min(1, excess);
-    this.onWait();
+    this.#owed += bytes * MOST_OWED * Math.min(1, excess);
+    this.#onWait();
     return new Promise((resolve) => {
-      this.release = () => {
-        this.release = undefined;
+      this.#release = () => {
+        this.#release = undefined;
         resolve();
       };
     });

@@ -35,19 +35,19 @@ export interface MergeOutputIdentity {
 }
 
 export class MergeOutput {
-  private readonly fileSystem: FileSystem;
-  private readonly identity: MergeOutputIdentity;
-  private readonly spare: MergeRoom | undefined;
-  private readonly dataPath: string;
-  private readonly hintPath: string;
-  private handle: FileHandle | undefined;
-  private chunk = Buffer.allocUnsafe(CHUNK_BYTES);
-  private chunkBytes = 0;
+  readonly #fileSystem: FileSystem;
+  readonly #identity: MergeOutputIdentity;
+  readonly #spare: MergeRoom | undefined;
+  readonly #dataPath: string;
+  readonly #hintPath: string;
+  #handle: FileHandle | undefined;
+  #chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+  #chunkBytes = 0;
   /** Where the chunk begins in the file. */
-  private written = DATA_HEADER_BYTES;
-  private synced = DATA_HEADER_BYTES;
-  private minSequence = Number.POSITIVE_INFINITY;
-  private tombstoneBytes = 0;
+  #written = DATA_HEADER_BYTES;
+  #synced = DATA_HEADER_BYTES;
+  #minSequence = Number.POSITIVE_INFINITY;
+  #tombstoneBytes = 0;
   /** What has been added, for the hint and for moving the keydir over. */
   readonly hint = new HintBuilder();
 
@@ -58,16 +58,16 @@ export class MergeOutput {
     identity: MergeOutputIdentity,
     spare?: MergeRoom,
   ) {
-    this.spare = spare;
-    this.fileSystem = fileSystem;
-    this.identity = identity;
-    this.dataPath = fileSystem.join(directory, dataFileName(identity.id));
-    this.hintPath = fileSystem.join(directory, hintFileName(identity.id));
+    this.#spare = spare;
+    this.#fileSystem = fileSystem;
+    this.#identity = identity;
+    this.#dataPath = fileSystem.join(directory, dataFileName(identity.id));
+    this.#hintPath = fileSystem.join(directory, hintFileName(identity.id));
   }
 
   /** Bytes added so far, header included. */
   get size(): number {
-    return this.written + this.chunkBytes;
+    return this.#written + this.#chunkBytes;
   }
 
   /**
@@ -75,26 +75,26 @@ export class MergeOutput {
    * @param from flags of that record: a compressed value stays as it is stored
    */
   add(content: RecordContent, sequence: number, from: number): void {
-    const { salt, cipher } = this.identity;
+    const { salt, cipher } = this.#identity;
     let flags = (from & COMPRESSED) | (cipher === undefined ? 0 : ENCRYPTED);
     const bytes = recordBytes(content, flags);
-    this.reserve(bytes);
-    const at = this.chunkBytes;
-    this.chunkBytes = writeRecord(this.chunk, at, content, flags);
-    sealRecord(this.chunk, at, this.chunkBytes, { sequence, unsyncedBytes: 0, salt, cipher });
+    this.#reserve(bytes);
+    const at = this.#chunkBytes;
+    this.#chunkBytes = writeRecord(this.#chunk, at, content, flags);
+    sealRecord(this.#chunk, at, this.#chunkBytes, { sequence, unsyncedBytes: 0, salt, cipher });
     const isTombstone = content.value === undefined;
     flags |= (isTombstone ? TOMBSTONE : 0) | (content.expiresAt === 0 ? 0 : HAS_EXPIRY);
     const valueSize = content.value?.length ?? 0;
     const { expiresAt } = content;
-    const entry = { sequence, flags, valueSize, expiresAt, position: this.written + at };
+    const entry = { sequence, flags, valueSize, expiresAt, position: this.#written + at };
     this.hint.add(entry, content.key);
-    if (isTombstone) this.tombstoneBytes += bytes;
-    if (sequence < this.minSequence) this.minSequence = sequence;
+    if (isTombstone) this.#tombstoneBytes += bytes;
+    if (sequence < this.#minSequence) this.#minSequence = sequence;
   }
 
   /** Writes out what has been collected once it is worth a write. */
   async flushIfLarge(): Promise<void> {
-    if (this.chunkBytes >= CHUNK_BYTES) await this.flush();
+    if (this.#chunkBytes >= CHUNK_BYTES) await this.#flush();
   }
 
   /**
@@ -103,91 +103,91 @@ export class MergeOutput {
    */
   async finish(): Promise<DataFile | undefined> {
     if (this.size === DATA_HEADER_BYTES) return undefined;
-    await this.flush();
-    const handle = await this.open();
-    const { id, salt, storeId, createdAtMs, cipher } = this.identity;
+    await this.#flush();
+    const handle = await this.#open();
+    const { id, salt, storeId, createdAtMs, cipher } = this.#identity;
     const header = { fileId: id, storeId, salt, isMerged: true, createdAtMs };
     await handle.write(encodeDataFileHeader(header, cipher), 0);
     await handle.sync();
     // Not every file system moves a file that is open.
     await this.closeHandle();
-    await this.fileSystem.rename(`${this.dataPath}.tmp`, this.dataPath);
-    await this.writeHint();
+    await this.#fileSystem.rename(`${this.#dataPath}.tmp`, this.#dataPath);
+    await this.#writeHint();
     const file = new DataFile({
       id,
-      path: this.dataPath,
+      path: this.#dataPath,
       salt,
       isMerged: true,
       cipher,
-      size: this.written,
+      size: this.#written,
     });
-    file.durableSize = this.written;
+    file.durableSize = this.#written;
     file.isSealed = true;
-    file.keptTombstoneBytes = this.tombstoneBytes;
-    file.minSequence = this.minSequence;
+    file.keptTombstoneBytes = this.#tombstoneBytes;
+    file.minSequence = this.#minSequence;
     return file;
   }
 
   /** Removes whatever was written. The store does not know the file. */
   async abandon(): Promise<void> {
     await this.closeHandle();
-    const names = [this.dataPath, this.hintPath].flatMap((path) => [path, `${path}.tmp`]);
-    for (const path of names) await this.fileSystem.unlink(path).catch(() => undefined);
+    const names = [this.#dataPath, this.#hintPath].flatMap((path) => [path, `${path}.tmp`]);
+    for (const path of names) await this.#fileSystem.unlink(path).catch(() => undefined);
   }
 
   async closeHandle(): Promise<void> {
-    await this.handle?.close().catch(() => undefined);
-    this.handle = undefined;
+    await this.#handle?.close().catch(() => undefined);
+    this.#handle = undefined;
   }
 
   /** Without a hint the next opening takes longer, which is better than no merge on a full disk. */
-  private async writeHint(): Promise<void> {
+  async #writeHint(): Promise<void> {
     if (this.hint.isTooLarge) return;
-    const aside = `${this.hintPath}.tmp`;
+    const aside = `${this.#hintPath}.tmp`;
     try {
-      await this.writeHintTo(aside);
+      await this.#writeHintTo(aside);
     } catch (error) {
       if (!isOutOfSpace(error)) throw error;
-      await this.fileSystem.unlink(aside).catch(() => undefined);
+      await this.#fileSystem.unlink(aside).catch(() => undefined);
     }
   }
 
-  private async writeHintTo(aside: string): Promise<void> {
-    const handle = await this.fileSystem.open(aside, "create-exclusive");
+  async #writeHintTo(aside: string): Promise<void> {
+    const handle = await this.#fileSystem.open(aside, "create-exclusive");
     try {
-      const { id, salt, storeId, cipher } = this.identity;
-      const about = { fileId: id, salt, storeId, coveredBytes: this.written };
+      const { id, salt, storeId, cipher } = this.#identity;
+      const about = { fileId: id, salt, storeId, coveredBytes: this.#written };
       await this.hint.write(handle, about, cipher);
     } finally {
       await handle.close();
     }
-    await this.fileSystem.rename(aside, this.hintPath);
+    await this.#fileSystem.rename(aside, this.#hintPath);
   }
 
-  private reserve(bytes: number): void {
-    const needed = this.chunkBytes + bytes;
-    if (needed <= this.chunk.length) return;
-    const grown = Buffer.allocUnsafe(Math.max(needed, this.chunk.length * 2));
-    this.chunk.copy(grown, 0, 0, this.chunkBytes);
-    this.chunk = grown;
+  #reserve(bytes: number): void {
+    const needed = this.#chunkBytes + bytes;
+    if (needed <= this.#chunk.length) return;
+    const grown = Buffer.allocUnsafe(Math.max(needed, this.#chunk.length * 2));
+    this.#chunk.copy(grown, 0, 0, this.#chunkBytes);
+    this.#chunk = grown;
   }
 
-  private async flush(): Promise<void> {
-    if (this.chunkBytes === 0) return;
-    const handle = await this.open();
-    const write = () => handle.write(this.chunk.subarray(0, this.chunkBytes), this.written);
-    await (this.spare === undefined ? write() : this.spare.spend(write));
-    this.written += this.chunkBytes;
-    this.chunkBytes = 0;
-    if (this.written - this.synced >= SYNC_BYTES) {
+  async #flush(): Promise<void> {
+    if (this.#chunkBytes === 0) return;
+    const handle = await this.#open();
+    const write = () => handle.write(this.#chunk.subarray(0, this.#chunkBytes), this.#written);
+    await (this.#spare === undefined ? write() : this.#spare.spend(write));
+    this.#written += this.#chunkBytes;
+    this.#chunkBytes = 0;
+    if (this.#written - this.#synced >= SYNC_BYTES) {
       await handle.sync();
-      this.synced = this.written;
+      this.#synced = this.#written;
     }
-    if (this.chunk.length > 4 * CHUNK_BYTES) this.chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+    if (this.#chunk.length > 4 * CHUNK_BYTES) this.#chunk = Buffer.allocUnsafe(CHUNK_BYTES);
   }
 
-  private async open(): Promise<FileHandle> {
-    this.handle ??= await this.fileSystem.open(`${this.dataPath}.tmp`, "create-exclusive");
-    return this.handle;
+  async #open(): Promise<FileHandle> {
+    this.#handle ??= await this.#fileSystem.open(`${this.#dataPath}.tmp`, "create-exclusive");
+    return this.#handle;
   }
 }

@@ -28,26 +28,26 @@ export interface MergeLoad {
 }
 
 export class MergePace implements ScanPauses {
-  private readonly clock: Clock;
-  private readonly bytesPerSecond: number;
-  private readonly load: MergeLoad;
-  private tokens = BURST_BYTES;
-  private refilledAtMs: number;
-  private lastWrites = 0;
-  private wake: (() => void) | undefined;
-  private isHurrying = false;
-  private isRationed = true;
+  readonly #clock: Clock;
+  readonly #bytesPerSecond: number;
+  readonly #load: MergeLoad;
+  #tokens = BURST_BYTES;
+  #refilledAtMs: number;
+  #lastWrites = 0;
+  #wake: (() => void) | undefined;
+  #isHurrying = false;
+  #isRationed = true;
 
   constructor(clock: Clock, bytesPerSecond: number, load: MergeLoad) {
-    this.clock = clock;
-    this.bytesPerSecond = bytesPerSecond;
-    this.load = load;
-    this.refilledAtMs = clock.monotonicMs();
+    this.#clock = clock;
+    this.#bytesPerSecond = bytesPerSecond;
+    this.#load = load;
+    this.#refilledAtMs = clock.monotonicMs();
   }
 
   /** Bytes to work off before the next {@link MergePace.pause}. */
   get sliceBytes(): number {
-    const pressure = this.isHurrying ? 2 : this.load.pressure();
+    const pressure = this.#isHurrying ? 2 : this.#load.pressure();
     // A slice is what a put may wait for, so slices grow slowly until the pressure nears 1.
     const urgency = pressure >= 1 ? pressure : Math.max(0, 0.75 * pressure, 2 * pressure - 1);
     const bytes = LEAST_SLICE_BYTES * 8 ** urgency;
@@ -57,51 +57,51 @@ export class MergePace implements ScanPauses {
   /** Lets others go first after `bytes` have been worked off. */
   async pause(bytes: number): Promise<void> {
     await turnOfEventLoop();
-    const isBusy = this.isBusy();
-    if (this.isHurrying || !this.isRationed || this.load.pressure() >= 1) return;
-    const rate = this.bytesPerSecond * (isBusy ? BUSY_SHARE : 1);
-    const now = this.clock.monotonicMs();
-    const earned = ((now - this.refilledAtMs) / 1000) * rate;
-    this.refilledAtMs = now;
-    this.tokens = Math.min(this.tokens + earned, BURST_BYTES) - bytes;
-    if (this.tokens < 0) await this.sleep(Math.ceil((-this.tokens / rate) * 1000));
+    const isBusy = this.#isBusy();
+    if (this.#isHurrying || !this.#isRationed || this.#load.pressure() >= 1) return;
+    const rate = this.#bytesPerSecond * (isBusy ? BUSY_SHARE : 1);
+    const now = this.#clock.monotonicMs();
+    const earned = ((now - this.#refilledAtMs) / 1000) * rate;
+    this.#refilledAtMs = now;
+    this.#tokens = Math.min(this.#tokens + earned, BURST_BYTES) - bytes;
+    if (this.#tokens < 0) await this.#sleep(Math.ceil((-this.#tokens / rate) * 1000));
   }
 
   /** Rations bytes from now on: the merge runs in the background. */
   ration(): void {
-    this.isRationed = true;
+    this.#isRationed = true;
   }
 
   /** Ends a rest under way. Somebody waits: the merge only lets the event loop turn. */
   unration(): void {
-    this.isRationed = false;
-    this.wake?.();
+    this.#isRationed = false;
+    this.#wake?.();
   }
 
   /** Ends a rest under way: writers wait for the merge. */
   wakeUp(): void {
-    this.wake?.();
+    this.#wake?.();
   }
 
   /** Ends a rest under way and allows no other: the store is being closed. */
   hurry(): void {
-    this.isHurrying = true;
-    this.wake?.();
+    this.#isHurrying = true;
+    this.#wake?.();
   }
 
-  private isBusy(): boolean {
-    const writes = this.load.foregroundWrites();
-    const isBusy = writes > this.lastWrites || this.load.waitingWrites() > 0;
-    this.lastWrites = writes;
+  #isBusy(): boolean {
+    const writes = this.#load.foregroundWrites();
+    const isBusy = writes > this.#lastWrites || this.#load.waitingWrites() > 0;
+    this.#lastWrites = writes;
     return isBusy;
   }
 
-  private sleep(ms: number): Promise<void> {
+  #sleep(ms: number): Promise<void> {
     return new Promise((resolve) => {
-      const cancel = this.clock.schedule(ms, () => this.wake?.());
-      this.wake = () => {
+      const cancel = this.#clock.schedule(ms, () => this.#wake?.());
+      this.#wake = () => {
         cancel();
-        this.wake = undefined;
+        this.#wake = undefined;
         resolve();
       };
     });

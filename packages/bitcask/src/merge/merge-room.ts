@@ -17,12 +17,12 @@ interface MergeRoomParts {
 }
 
 export class MergeRoom {
-  private readonly parts: MergeRoomParts;
-  private readonly brake: MergeBrake;
+  readonly #parts: MergeRoomParts;
+  readonly #brake: MergeBrake;
 
   constructor(parts: MergeRoomParts, brake: MergeBrake) {
-    this.parts = parts;
-    this.brake = brake;
+    this.#parts = parts;
+    this.#brake = brake;
   }
 
   /** Runs `write`, and again with what is kept when it finds no room. */
@@ -31,18 +31,18 @@ export class MergeRoom {
       await write();
     } catch (error) {
       if (!isOutOfSpace(error)) throw error;
-      await this.alone(() => this.parts.manifest.spare.spend(write));
+      await this.#alone(() => this.#parts.manifest.spare.spend(write));
     }
   }
 
   /** Runs `remove`; what it frees makes up first for what was given up. */
   giveBack(remove: () => Promise<void>): Promise<void> {
-    return this.parts.manifest.spare.isShort ? this.alone(remove) : remove();
+    return this.#parts.manifest.spare.isShort ? this.#alone(remove) : remove();
   }
 
-  private alone(work: () => Promise<void>): Promise<void> {
-    const { queue, log } = this.parts;
-    return this.brake.whileWaiting(() =>
+  #alone(work: () => Promise<void>): Promise<void> {
+    const { queue, log } = this.#parts;
+    return this.#brake.whileWaiting(() =>
       queue.exclusively(async () => {
         try {
           await work();

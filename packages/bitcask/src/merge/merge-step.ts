@@ -57,33 +57,33 @@ const MOVE_SLICE = 128;
 const PROGRESS_BYTES = 1024 * 1024;
 
 export class MergeStep implements ScanPauses {
-  private readonly parts: MergeParts;
-  private readonly inputs: readonly DataFile[];
-  private readonly inputIds: ReadonlySet<number>;
-  private readonly output: MergeOutput;
-  private readonly pace: MergePace;
-  private readonly brake: MergeBrake;
-  private readonly room: MergeRoom;
-  private toldBytes = 0;
+  readonly #parts: MergeParts;
+  readonly #inputs: readonly DataFile[];
+  readonly #inputIds: ReadonlySet<number>;
+  readonly #output: MergeOutput;
+  readonly #pace: MergePace;
+  readonly #brake: MergeBrake;
+  readonly #room: MergeRoom;
+  #toldBytes = 0;
   /** No file outside of the step holds a record older than this. */
-  private readonly oldestElsewhere: number;
-  private readonly found = createLocation();
-  private readonly expired: { readonly key: Uint8Array; readonly sequence: number }[] = [];
+  readonly #oldestElsewhere: number;
+  readonly #found = createLocation();
+  readonly #expired: { readonly key: Uint8Array; readonly sequence: number }[] = [];
   /** Bytes of the inputs read so far. */
   doneBytes = 0;
   readonly totalBytes: number;
 
   constructor(parts: MergeParts, inputs: readonly DataFile[], pace: MergePace, brake: MergeBrake) {
-    this.parts = parts;
-    this.brake = brake;
-    this.room = new MergeRoom(parts, brake);
-    this.pace = pace;
-    this.inputs = inputs;
-    this.inputIds = new Set(inputs.map(({ id }) => id));
+    this.#parts = parts;
+    this.#brake = brake;
+    this.#room = new MergeRoom(parts, brake);
+    this.#pace = pace;
+    this.#inputs = inputs;
+    this.#inputIds = new Set(inputs.map(({ id }) => id));
     this.totalBytes = inputs.reduce((sum, { size }) => sum + size, 0);
-    const others = parts.files.list().filter(({ id }) => !this.inputIds.has(id));
+    const others = parts.files.list().filter(({ id }) => !this.#inputIds.has(id));
     const oldest = others.map(({ minSequence }) => minSequence);
-    this.oldestElsewhere = Math.min(parts.log.upcomingSequence, ...oldest);
+    this.#oldestElsewhere = Math.min(parts.log.upcomingSequence, ...oldest);
     const fileId = parts.log.takeFileId();
     const salt = parts.random.nextInt(2 ** 32);
     const { storeId } = parts.manifest.current;
@@ -91,40 +91,40 @@ export class MergeStep implements ScanPauses {
     const createdAtMs = parts.time.now();
     const identity = { id: fileId, salt, storeId, createdAtMs, cipher };
     // Several files are merged one by one when there is no room for all.
-    const spare = inputs.length === 1 ? this.room : undefined;
-    this.output = new MergeOutput(parts.fileSystem, parts.directory, identity, spare);
+    const spare = inputs.length === 1 ? this.#room : undefined;
+    this.#output = new MergeOutput(parts.fileSystem, parts.directory, identity, spare);
   }
 
   /** @returns the new file; `undefined` when nothing of the inputs was needed any more */
   async run(): Promise<DataFile | undefined> {
     let created: DataFile | undefined;
     try {
-      for (const input of this.inputs) await this.readInput(input);
-      this.brake.enter("finishing");
-      created = await this.output.finish();
-      this.brake.enter("waiting");
-      await this.parts.queue.settle();
-      this.brake.enter("finishing");
-      await this.swap(created);
+      for (const input of this.#inputs) await this.#readInput(input);
+      this.#brake.enter("finishing");
+      created = await this.#output.finish();
+      this.#brake.enter("waiting");
+      await this.#parts.queue.settle();
+      this.#brake.enter("finishing");
+      await this.#swap(created);
     } catch (error) {
       // Poisoned: the manifest on disk may name the file, so it stays.
-      if (this.parts.health.isPoisoned) await this.output.closeHandle();
-      else await this.room.giveBack(() => this.output.abandon());
+      if (this.#parts.health.isPoisoned) await this.#output.closeHandle();
+      else await this.#room.giveBack(() => this.#output.abandon());
       throw error;
     }
-    if (created !== undefined) await this.moveKeys(created);
-    await this.forgetExpired();
+    if (created !== undefined) await this.#moveKeys(created);
+    await this.#forgetExpired();
     return created;
   }
 
-  private async readInput(input: DataFile): Promise<void> {
-    const { files } = this.parts;
+  async #readInput(input: DataFile): Promise<void> {
+    const { files } = this.#parts;
     const handle = files.beginRead(input);
     try {
       const { salt, cipher, path } = input;
       const source = { handle, salt, cipher, path };
       const visit: RecordVisitor = (header, buffer, at, position) => {
-        this.consider(input, header, buffer, at, position);
+        this.#consider(input, header, buffer, at, position);
         this.doneBytes += header.recordSize;
       };
       const stop = await scanRecords(source, DATA_HEADER_BYTES, input.size, visit, this);
@@ -136,22 +136,22 @@ export class MergeStep implements ScanPauses {
 
   /** Of the scan of an input. */
   get sliceBytes(): number {
-    return this.pace.sliceBytes;
+    return this.#pace.sliceBytes;
   }
 
   /** Of the scan of an input. */
   async pause(bytes: number): Promise<void> {
-    this.brake.merged(bytes);
-    await this.output.flushIfLarge();
+    this.#brake.merged(bytes);
+    await this.#output.flushIfLarge();
     const { doneBytes, totalBytes } = this;
-    if (doneBytes - this.toldBytes >= PROGRESS_BYTES) {
-      this.toldBytes = doneBytes;
-      tell(this.parts.observer, { type: "merge-progress", doneBytes, totalBytes });
+    if (doneBytes - this.#toldBytes >= PROGRESS_BYTES) {
+      this.#toldBytes = doneBytes;
+      tell(this.#parts.observer, { type: "merge-progress", doneBytes, totalBytes });
     }
-    await this.pace.pause(bytes);
+    await this.#pace.pause(bytes);
   }
 
-  private consider(
+  #consider(
     input: DataFile,
     header: Readonly<RecordHeader>,
     buffer: Buffer,
@@ -163,59 +163,59 @@ export class MergeStep implements ScanPauses {
     const keyStart = at + header.keyStart;
     const valueStart = keyStart + header.keySize;
     const key = buffer.subarray(keyStart, valueStart);
-    const { keydir, time } = this.parts;
-    if (!keydir.get(key, this.found)) {
+    const { keydir, time } = this.#parts;
+    if (!keydir.get(key, this.#found)) {
       // Deleted; or expired and forgotten, whatever its record says: expiries are put right in the index.
-      if (header.flags & TOMBSTONE || expiresAt !== 0) this.keepTombstone(key, sequence);
+      if (header.flags & TOMBSTONE || expiresAt !== 0) this.#keepTombstone(key, sequence);
       return;
     }
-    const isLive = this.found.fileId === input.id && this.found.position === position;
+    const isLive = this.#found.fileId === input.id && this.#found.position === position;
     if (header.flags & TOMBSTONE || !isLive) return;
     // By certain time only: what a clock that is ahead calls expired may come back.
-    const expiry = this.found.expiresAt;
+    const expiry = this.#found.expiresAt;
     if (expiry !== 0 && expiry <= time.certainNow()) {
       time.judge(expiry);
-      this.expired.push({ key: Uint8Array.from(key), sequence });
-      this.keepTombstone(key, sequence);
+      this.#expired.push({ key: Uint8Array.from(key), sequence });
+      this.#keepTombstone(key, sequence);
       return;
     }
     const value = buffer.subarray(valueStart, valueStart + header.valueSize);
-    this.output.add({ key, value, expiresAt }, sequence, header.flags);
+    this.#output.add({ key, value, expiresAt }, sequence, header.flags);
   }
 
-  private keepTombstone(key: Uint8Array, sequence: number): void {
-    if (this.oldestElsewhere > sequence) return;
-    this.output.add({ key, value: undefined, expiresAt: 0 }, sequence, 0);
+  #keepTombstone(key: Uint8Array, sequence: number): void {
+    if (this.#oldestElsewhere > sequence) return;
+    this.#output.add({ key, value: undefined, expiresAt: 0 }, sequence, 0);
   }
 
-  private async swap(created: DataFile | undefined): Promise<void> {
-    const { files, manifest, log, time } = this.parts;
+  async #swap(created: DataFile | undefined): Promise<void> {
+    const { files, manifest, log, time } = this.#parts;
     await manifest.replace((current) => {
-      const staying = withoutFiles(current.files, this.inputIds);
+      const staying = withoutFiles(current.files, this.#inputIds);
       return {
         ...withTime(current, time),
         nextFileId: Math.max(log.upcomingFileId, current.nextFileId),
         nextSequence: Math.max(log.upcomingSequence, current.nextSequence),
         files: withFiles(staying, created === undefined ? [] : [created]),
-        obsoleteFileIds: [...current.obsoleteFileIds, ...this.inputIds],
+        obsoleteFileIds: [...current.obsoleteFileIds, ...this.#inputIds],
       };
     });
     if (created !== undefined) files.add(created);
   }
 
   /** Points the keydir to the new file, where it still points to an input. */
-  private async moveKeys(created: DataFile): Promise<void> {
+  async #moveKeys(created: DataFile): Promise<void> {
     const entry = createHintEntry();
     const key = new KeySlice();
     let count = 0;
-    for (const chunk of this.output.hint.chunks()) {
+    for (const chunk of this.#output.hint.chunks()) {
       for (let at = 0; at < chunk.length; at = entry.end) {
         readHintEntry(chunk, at, entry);
         if (!(entry.flags & TOMBSTONE)) {
           key.bytes = chunk;
           key.start = entry.keyStart;
           key.length = entry.keySize;
-          this.moveKey(key, created, entry);
+          this.#moveKey(key, created, entry);
         }
         count += 1;
         if (count % MOVE_SLICE === 0) await turnOfEventLoop();
@@ -224,13 +224,9 @@ export class MergeStep implements ScanPauses {
   }
 
   /** Snapshots follow; versions that they alone see stay where they are, in files that they pin. */
-  private moveKey(
-    key: KeySlice,
-    created: DataFile,
-    entry: ReturnType<typeof createHintEntry>,
-  ): void {
-    const { keydir, files } = this.parts;
-    const { found } = this;
+  #moveKey(key: KeySlice, created: DataFile, entry: ReturnType<typeof createHintEntry>): void {
+    const { keydir, files } = this.#parts;
+    const found = this.#found;
     if (!keydir.get(key, found) || found.sequence !== entry.sequence) return;
     const { position } = entry;
     // Another one than before, when only one of the two files is encrypted.
@@ -240,13 +236,13 @@ export class MergeStep implements ScanPauses {
     created.liveBytes += size;
   }
 
-  private async forgetExpired(): Promise<void> {
-    const { keydir, files } = this.parts;
+  async #forgetExpired(): Promise<void> {
+    const { keydir, files } = this.#parts;
     let count = 0;
-    for (const { key, sequence } of this.expired) {
-      const isSame = keydir.get(key, this.found) && this.found.sequence === sequence;
-      if (isSame && keydir.forget(key, this.found, this.found)) {
-        files.get(this.found.fileId).liveBytes -= this.found.size;
+    for (const { key, sequence } of this.#expired) {
+      const isSame = keydir.get(key, this.#found) && this.#found.sequence === sequence;
+      if (isSame && keydir.forget(key, this.#found, this.#found)) {
+        files.get(this.#found.fileId).liveBytes -= this.#found.size;
       }
       count += 1;
       if (count % MOVE_SLICE === 0) await turnOfEventLoop();

@@ -58,61 +58,61 @@ interface AskedMerge {
 }
 
 export class Merger {
-  private readonly parts: MergeParts;
-  private readonly options: ResolvedOptions;
+  readonly #parts: MergeParts;
+  readonly #options: ResolvedOptions;
   /** Background jobs run one after the other; never rejects. */
-  private jobs: Promise<unknown> = Promise.resolve();
+  #jobs: Promise<unknown> = Promise.resolve();
   /** The latest merge that somebody waits for; while there is one, nothing is rationed. */
-  private asked: AskedMerge | undefined;
-  private isStopping = false;
-  private isAutoQueued = false;
-  private step: MergeStep | undefined;
-  private readonly pace: MergePace;
-  private readonly brake = new MergeBrake(
-    () => this.pressure(),
-    () => this.pace.wakeUp(),
+  #asked: AskedMerge | undefined;
+  #isStopping = false;
+  #isAutoQueued = false;
+  #step: MergeStep | undefined;
+  readonly #pace: MergePace;
+  readonly #brake = new MergeBrake(
+    () => this.#pressure(),
+    () => this.#pace.wakeUp(),
   );
-  private readonly room: MergeRoom;
-  private readonly sweep: ExpirySweep;
+  readonly #room: MergeRoom;
+  readonly #sweep: ExpirySweep;
   /** Garbage of the active file at which it is worth a look whether that gives way. */
-  private wornBytes = 0;
-  private cancelRetry: (() => void) | undefined;
-  private readonly fullDisk: FullDiskWatch;
+  #wornBytes = 0;
+  #cancelRetry: (() => void) | undefined;
+  readonly #fullDisk: FullDiskWatch;
   /** To be told of writes that make bytes dead. */
   readonly garbage: GarbageWatch;
-  private readonly total = { steps: 0, failed: 0, filesRemoved: 0, bytesReclaimed: 0 };
+  readonly #total = { steps: 0, failed: 0, filesRemoved: 0, bytesReclaimed: 0 };
 
   constructor(parts: MergeParts, options: ResolvedOptions) {
-    this.parts = parts;
-    this.options = options;
+    this.#parts = parts;
+    this.#options = options;
     const { queue } = parts;
-    this.pace = new MergePace(options.clock, options.mergeBytesPerSecond, {
-      pressure: () => this.pressure(),
+    this.#pace = new MergePace(options.clock, options.mergeBytesPerSecond, {
+      pressure: () => this.#pressure(),
       foregroundWrites: () => queue.written.groupCount,
       waitingWrites: () => queue.queuedWrites,
     });
-    parts.files.onUnpinned = (file) => void this.enqueue(() => this.unlink(file));
-    parts.log.onSealed = (file) => this.sealed(file);
-    this.fullDisk = new FullDiskWatch(options.clock, parts.files, () =>
-      this.enqueue(() => this.mergeGarbage()).catch(() => undefined),
+    parts.files.onUnpinned = (file) => void this.#enqueue(() => this.#unlink(file));
+    parts.log.onSealed = (file) => this.#sealed(file);
+    this.#fullDisk = new FullDiskWatch(options.clock, parts.files, () =>
+      this.#enqueue(() => this.#mergeGarbage()).catch(() => undefined),
     );
-    if (options.autoMerge) parts.log.onFull = () => this.fullDisk.begin();
-    if (options.autoMerge) parts.log.isWornOut = () => this.isWornOut();
-    this.garbage = new GarbageWatch(options.clock, () => this.collect());
-    this.room = new MergeRoom(parts, this.brake);
-    queue.brake = this.brake;
-    this.sweep = new ExpirySweep(parts, options.clock, () => this.collect());
+    if (options.autoMerge) parts.log.onFull = () => this.#fullDisk.begin();
+    if (options.autoMerge) parts.log.isWornOut = () => this.#isWornOut();
+    this.garbage = new GarbageWatch(options.clock, () => this.#collect());
+    this.#room = new MergeRoom(parts, this.#brake);
+    queue.brake = this.#brake;
+    this.#sweep = new ExpirySweep(parts, options.clock, () => this.#collect());
   }
 
   /** The store has been opened: of what was read, neither garbage nor expiries have been looked at. */
   begin(): void {
-    this.sweep.expect(0);
-    this.collect();
+    this.#sweep.expect(0);
+    this.#collect();
   }
 
   /** A record was written that expires then. */
   expectExpiry(expiresAt: number): void {
-    this.sweep.expect(expiresAt);
+    this.#sweep.expect(expiresAt);
   }
 
   /**
@@ -121,60 +121,60 @@ export class Merger {
    */
   mergeAll(isForced: boolean): Promise<MergeResult> {
     // At once: what is in the queue before it has to end first.
-    this.pace.unration();
-    if (this.asked !== undefined && (this.asked.isForced || !isForced)) return this.asked.result;
-    const result = this.enqueue(() => this.runAll(isForced)).finally(() => {
-      if (this.asked !== asked) return;
-      this.asked = undefined;
-      this.pace.ration();
+    this.#pace.unration();
+    if (this.#asked !== undefined && (this.#asked.isForced || !isForced)) return this.#asked.result;
+    const result = this.#enqueue(() => this.#runAll(isForced)).finally(() => {
+      if (this.#asked !== asked) return;
+      this.#asked = undefined;
+      this.#pace.ration();
     });
     const asked: AskedMerge = { isForced, result };
-    this.asked = asked;
+    this.#asked = asked;
     return result;
   }
 
   /** Merges in the background what is due, and the file that takes writes if it has become garbage. */
-  private collect(): void {
-    if (this.parts.health.isPoisoned) return;
+  #collect(): void {
+    if (this.#parts.health.isPoisoned) return;
     // It was reckoned from live data that may have gone since.
-    this.wornBytes = 0;
-    this.mergeIfDue();
-    if (!this.options.autoMerge || !this.isWornOut()) return;
-    const { queue, log } = this.parts;
+    this.#wornBytes = 0;
+    this.#mergeIfDue();
+    if (!this.#options.autoMerge || !this.#isWornOut()) return;
+    const { queue, log } = this.#parts;
     // Sealed, it is due.
-    void this.enqueue(() =>
+    void this.#enqueue(() =>
       queue.exclusively(async () => {
-        if (!this.isStopping && this.isWornOut()) await log.rotate();
+        if (!this.#isStopping && this.#isWornOut()) await log.rotate();
       }),
-    ).catch((error: unknown) => this.tryLater(error));
+    ).catch((error: unknown) => this.#tryLater(error));
   }
 
-  private mergeIfDue(): void {
-    if (!this.options.autoMerge || this.isAutoQueued || this.isStopping) return;
-    if (this.dueFiles().length === 0) return;
-    this.isAutoQueued = true;
-    void this.enqueue(async () => {
-      this.isAutoQueued = false;
-      await this.runSteps(this.dueFiles());
-    }).catch((error: unknown) => this.tryLater(error));
+  #mergeIfDue(): void {
+    if (!this.#options.autoMerge || this.#isAutoQueued || this.#isStopping) return;
+    if (this.#dueFiles().length === 0) return;
+    this.#isAutoQueued = true;
+    void this.#enqueue(async () => {
+      this.#isAutoQueued = false;
+      await this.#runSteps(this.#dueFiles());
+    }).catch((error: unknown) => this.#tryLater(error));
   }
 
   /** On a full disk: merges what pays, due or not. */
-  private async mergeGarbage(): Promise<void> {
-    const { files, log, health } = this.parts;
-    if (health.isPoisoned || this.isStopping) return;
-    if (isWorthMerging(log.file)) await this.sealActive();
+  async #mergeGarbage(): Promise<void> {
+    const { files, log, health } = this.#parts;
+    if (health.isPoisoned || this.#isStopping) return;
+    if (isWorthMerging(log.file)) await this.#sealActive();
     const sealed = files.list().filter(({ isSealed }) => isSealed);
-    await this.runSteps(sealed.filter(isWorthMerging), true);
+    await this.#runSteps(sealed.filter(isWorthMerging), true);
   }
 
   /** A full disk takes no writes that would ask for the next merge; but space may come from elsewhere. */
-  private tryLater(error: unknown): void {
+  #tryLater(error: unknown): void {
     const isWorthwhile = isBitcaskError(error) && PASSING.has(error.code);
-    if (!isWorthwhile || this.isStopping) return;
-    this.cancelRetry ??= this.options.clock.schedule(RETRY_MS, () => {
-      this.cancelRetry = undefined;
-      this.collect();
+    if (!isWorthwhile || this.#isStopping) return;
+    this.#cancelRetry ??= this.#options.clock.schedule(RETRY_MS, () => {
+      this.#cancelRetry = undefined;
+      this.#collect();
     });
   }
 
@@ -183,92 +183,94 @@ export class Merger {
    * the next open need not read it. Costs about half of what it saves. Never rejects.
    */
   async hintActive(): Promise<void> {
-    const { log, health } = this.parts;
+    const { log, health } = this.#parts;
     const unhinted = log.file.size - log.file.hintedBytes;
-    const worthwhile = Math.min(MIN_HINTED_BYTES, this.options.dataFileMaxBytes / 4);
+    const worthwhile = Math.min(MIN_HINTED_BYTES, this.#options.dataFileMaxBytes / 4);
     if (unhinted < worthwhile || unhinted * 4 < log.file.size || health.isPoisoned) return;
-    await writeHintOf(this.parts, log.file, undefined).catch(() => undefined);
+    await writeHintOf(this.#parts, log.file, undefined).catch(() => undefined);
   }
 
   /** Lets the step under way finish and begins no other, but for a little that is due. */
   async stop(): Promise<void> {
-    this.sweep.stop();
+    this.#sweep.stop();
     this.garbage.stop();
-    this.pace.hurry();
-    const due = this.options.autoMerge ? this.dueFiles() : [];
+    this.#pace.hurry();
+    const due = this.#options.autoMerge ? this.#dueFiles() : [];
     const dueBytes = due.reduce((sum, { size }) => sum + size, 0);
     const isLittle = due.length > 0 && dueBytes <= MERGED_ON_CLOSING_BYTES;
     // A merge that fails changes nothing, or has stopped the store, which closing reports.
-    if (isLittle) await this.enqueue(() => this.runSteps(this.dueFiles())).catch(() => undefined);
-    this.isStopping = true;
+    if (isLittle)
+      await this.#enqueue(() => this.#runSteps(this.#dueFiles())).catch(() => undefined);
+    this.#isStopping = true;
     // What is unpinned from here on stays an orphan for the next open: nobody waits for its unlink.
-    this.parts.files.onUnpinned = undefined;
-    this.cancelRetry?.();
-    this.cancelRetry = undefined;
-    this.fullDisk.stop();
-    await this.jobs;
+    this.#parts.files.onUnpinned = undefined;
+    this.#cancelRetry?.();
+    this.#cancelRetry = undefined;
+    this.#fullDisk.stop();
+    await this.#jobs;
   }
 
   stats(): MergeStats {
     return {
-      isRunning: this.step !== undefined,
-      completedSteps: this.total.steps,
-      failedSteps: this.total.failed,
-      filesRemoved: this.total.filesRemoved,
-      bytesReclaimed: this.total.bytesReclaimed,
-      currentBytes: this.step?.doneBytes ?? 0,
-      currentTotalBytes: this.step?.totalBytes ?? 0,
+      isRunning: this.#step !== undefined,
+      completedSteps: this.#total.steps,
+      failedSteps: this.#total.failed,
+      filesRemoved: this.#total.filesRemoved,
+      bytesReclaimed: this.#total.bytesReclaimed,
+      currentBytes: this.#step?.doneBytes ?? 0,
+      currentTotalBytes: this.#step?.totalBytes ?? 0,
     };
   }
 
-  private enqueue<T>(job: () => Promise<T>): Promise<T> {
-    const turn = this.jobs.then(job);
-    this.jobs = turn.catch(() => undefined);
+  #enqueue<T>(job: () => Promise<T>): Promise<T> {
+    const turn = this.#jobs.then(job);
+    this.#jobs = turn.catch(() => undefined);
     return turn;
   }
 
-  private sealed(file: DataFile): void {
-    if (this.isStopping) return;
-    void this.enqueue(async () => {
-      if (this.isStopping || this.parts.health.isPoisoned || !this.parts.files.has(file.id)) return;
+  #sealed(file: DataFile): void {
+    if (this.#isStopping) return;
+    void this.#enqueue(async () => {
+      if (this.#isStopping || this.#parts.health.isPoisoned || !this.#parts.files.has(file.id))
+        return;
       // About to be merged, it is read once and not twice.
-      if (this.options.autoMerge && this.dueFiles().includes(file)) return;
-      this.brake.enter("finishing");
+      if (this.#options.autoMerge && this.#dueFiles().includes(file)) return;
+      this.#brake.enter("finishing");
       try {
-        await writeHintOf(this.parts, file, this.pace);
+        await writeHintOf(this.#parts, file, this.#pace);
       } catch (error) {
-        throw this.failure(error);
+        throw this.#failure(error);
       } finally {
-        this.brake.enter("idle");
+        this.#brake.enter("idle");
       }
     }).catch(() => undefined);
-    this.mergeIfDue();
+    this.#mergeIfDue();
   }
 
-  private async runAll(isForced: boolean): Promise<MergeResult> {
-    const { log, files, keys } = this.parts;
-    await this.sweep.run();
-    if (isForced || log.file.deadBytes > 0) await this.sealActive();
-    return this.runSteps(
+  async #runAll(isForced: boolean): Promise<MergeResult> {
+    const { log, files, keys } = this.#parts;
+    await this.#sweep.run();
+    if (isForced || log.file.deadBytes > 0) await this.#sealActive();
+    return this.#runSteps(
       files.list().filter(({ isSealed, deadBytes, keyId }) => {
         return isSealed && (isForced || deadBytes > 0 || keyId !== keys.currentKeyId);
       }),
     );
   }
 
-  private async sealActive(): Promise<void> {
-    const { log, queue } = this.parts;
+  async #sealActive(): Promise<void> {
+    const { log, queue } = this.#parts;
     await queue.exclusively(async () => {
       if (log.hasRecords) await log.rotate();
     });
   }
 
-  private dueFiles(): DataFile[] {
-    const { files, log } = this.parts;
+  #dueFiles(): DataFile[] {
+    const { files, log } = this.#parts;
     // On a crowded disk files are small on purpose.
     const few = log.disk.isCrowded ? { mergeSmallFileBytes: 0 } : {};
     return filesToMerge(files.list(), {
-      ...this.options,
+      ...this.#options,
       ...few,
       dataFileMaxBytes: log.disk.fileBytes,
     });
@@ -278,18 +280,18 @@ export class Merger {
    * Garbage as a share of what may lie about: as much as there is live data, and two files. That is reached at
    * {@link BOUND_PRESSURE}, so that there is room left when merges begin to hurry.
    */
-  private pressure(): number {
-    const { liveBytes, sealedDeadBytes } = this.parts.files.totals();
-    const fileBytes = wornOutBytes(liveBytes, this.options.dataFileMaxBytes);
+  #pressure(): number {
+    const { liveBytes, sealedDeadBytes } = this.#parts.files.totals();
+    const fileBytes = wornOutBytes(liveBytes, this.#options.dataFileMaxBytes);
     return (BOUND_PRESSURE * sealedDeadBytes) / (liveBytes + 2 * fileBytes);
   }
 
   /** Whether the file that takes writes holds so much garbage that it had better be merged. */
-  private isWornOut(): boolean {
-    const { log, files } = this.parts;
-    if (log.file.deadBytes < this.wornBytes) return false;
-    this.wornBytes = wornOutBytes(files.totals().liveBytes, this.options.dataFileMaxBytes);
-    return log.file.deadBytes >= this.wornBytes;
+  #isWornOut(): boolean {
+    const { log, files } = this.#parts;
+    if (log.file.deadBytes < this.#wornBytes) return false;
+    this.#wornBytes = wornOutBytes(files.totals().liveBytes, this.#options.dataFileMaxBytes);
+    return log.file.deadBytes >= this.#wornBytes;
   }
 
   /**
@@ -297,21 +299,18 @@ export class Merger {
    * repeated without it: the others must not pay for it.
    * @throws BitcaskError `BITCASK_CORRUPT` in the end, when there was such a file
    */
-  private async runSteps(
-    candidates: readonly DataFile[],
-    isDiskFull = false,
-  ): Promise<MergeResult> {
+  async #runSteps(candidates: readonly DataFile[], isDiskFull = false): Promise<MergeResult> {
     const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
-    const { fileBytes } = this.parts.log.disk;
+    const { fileBytes } = this.#parts.log.disk;
     const putOff = new Set<DataFile>();
     let steps = isDiskFull ? oneByOne(candidates) : groupIntoSteps(candidates, fileBytes);
     let damage: BitcaskError | undefined;
     for (let inputs = steps.shift(); inputs !== undefined; inputs = steps.shift()) {
-      if (this.isStopping) break;
-      this.parts.health.assertSound();
-      if (isDiskFull) this.parts.manifest.spare.needed = roomFor(steps[0]);
+      if (this.#isStopping) break;
+      this.#parts.health.assertSound();
+      if (isDiskFull) this.#parts.manifest.spare.needed = roomFor(steps[0]);
       try {
-        const created = await this.runStep(inputs);
+        const created = await this.#runStep(inputs);
         const before = inputs.reduce((sum, { size }) => sum + size, 0);
         result.filesMerged += inputs.length;
         result.filesCreated += created === undefined ? 0 : 1;
@@ -327,20 +326,20 @@ export class Merger {
     return result;
   }
 
-  private async runStep(inputs: readonly DataFile[]): Promise<DataFile | undefined> {
-    const { observer } = this.parts;
-    const step = new MergeStep(this.parts, inputs, this.pace, this.brake);
-    this.step = step;
+  async #runStep(inputs: readonly DataFile[]): Promise<DataFile | undefined> {
+    const { observer } = this.#parts;
+    const step = new MergeStep(this.#parts, inputs, this.#pace, this.#brake);
+    this.#step = step;
     const fileIds = inputs.map(({ id }) => id);
     const { totalBytes } = step;
     tell(observer, { type: "merge-begun", fileIds, totalBytes });
-    this.brake.enter("reading");
+    this.#brake.enter("reading");
     try {
       const created = await step.run();
-      this.total.steps += 1;
-      this.total.filesRemoved += inputs.length;
+      this.#total.steps += 1;
+      this.#total.filesRemoved += inputs.length;
       const bytesReclaimed = totalBytes - (created?.size ?? 0);
-      this.total.bytesReclaimed += bytesReclaimed;
+      this.#total.bytesReclaimed += bytesReclaimed;
       tell(observer, {
         type: "merge-ended",
         fileIds,
@@ -348,35 +347,35 @@ export class Merger {
         bytesReclaimed,
       });
       for (const file of inputs) {
-        if (this.parts.files.retire(file)) await this.unlink(file);
+        if (this.#parts.files.retire(file)) await this.#unlink(file);
       }
       return created;
     } catch (error) {
-      this.total.failed += 1;
-      const failure = this.failure(error);
+      this.#total.failed += 1;
+      const failure = this.#failure(error);
       tell(observer, { type: "merge-failed", fileIds, error: failure });
       throw failure;
     } finally {
-      this.brake.enter("idle");
-      this.step = undefined;
-      await this.parts.log.disk.look();
+      this.#brake.enter("idle");
+      this.#step = undefined;
+      await this.#parts.log.disk.look();
     }
   }
 
   /** A file that cannot be unlinked now is listed as obsolete and goes at the next open. */
-  private async unlink(file: DataFile): Promise<void> {
-    const { fileSystem, directory, files, manifest } = this.parts;
+  async #unlink(file: DataFile): Promise<void> {
+    const { fileSystem, directory, files, manifest } = this.#parts;
     const hint = fileSystem.join(directory, hintFileName(file.id));
     try {
-      await this.room.giveBack(() => files.unlinkRetired(file, [hint]));
+      await this.#room.giveBack(() => files.unlinkRetired(file, [hint]));
       manifest.noteUnlinked(file.id);
     } catch {
       // The manifest goes on calling it obsolete.
     }
   }
 
-  private failure(error: unknown): unknown {
-    const { health, directory } = this.parts;
+  #failure(error: unknown): unknown {
+    const { health, directory } = this.#parts;
     // An error of our own is told already; one without a code is a broken assertion.
     if (health.isPoisoned || isBitcaskError(error) || posixCode(error) === undefined) return error;
     const failure = toBitcaskError(error, {

@@ -10,18 +10,18 @@ import type { LoadedRecord } from "./index-loader.js";
 const RECORDS_PER_STEP = 256;
 
 export class BatchAssembler {
-  private readonly deliver: (record: LoadedRecord, key: Uint8Array) => void;
+  readonly #deliver: (record: LoadedRecord, key: Uint8Array) => void;
   readonly #held = new HeldRecords();
   /** How many held records belong to batches whose end has been seen. */
   #completeCount = 0;
-  private lastSequence = 0;
+  #lastSequence = 0;
   /** Where the batch that is still open began. */
   openSince: number | undefined;
   /** In words, what breaks the rules of batches; `undefined` while nothing has. */
   fault: string | undefined;
 
   constructor(deliver: (record: LoadedRecord, key: Uint8Array) => void) {
-    this.deliver = deliver;
+    this.#deliver = deliver;
   }
 
   /**
@@ -32,13 +32,13 @@ export class BatchAssembler {
     if (this.fault !== undefined) return false;
     const isMember = (record.flags & (BATCH_PART | BATCH_END)) !== 0;
     const isOpen = this.openSince !== undefined;
-    if (isOpen && (!isMember || record.sequence !== this.lastSequence + 1)) {
+    if (isOpen && (!isMember || record.sequence !== this.#lastSequence + 1)) {
       this.fault = "a batch is interrupted by another record";
       return false;
     }
-    this.lastSequence = record.sequence;
+    this.#lastSequence = record.sequence;
     if (!isMember) {
-      this.deliver(record, key);
+      this.#deliver(record, key);
       return true;
     }
     if (record.flags & BATCH_PART) {
@@ -59,7 +59,7 @@ export class BatchAssembler {
   /** Delivers what was held back of batches that are complete by now, in steps: they may be large. */
   *delivering(): Generator<void> {
     while (this.#completeCount > 0) {
-      this.#held.shift(this.deliver);
+      this.#held.shift(this.#deliver);
       if (--this.#completeCount % RECORDS_PER_STEP === 0) yield;
     }
   }

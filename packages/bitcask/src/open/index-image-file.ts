@@ -34,17 +34,17 @@ export interface ImageSubject {
 }
 
 export class IndexImageFile {
-  private readonly fileSystem: FileSystem;
-  private readonly path: string;
-  private readonly keydir: Keydir;
+  readonly #fileSystem: FileSystem;
+  readonly #path: string;
+  readonly #keydir: Keydir;
   /** What the keydir was filled from. */
-  private readonly source: IndexImage | undefined;
+  readonly #source: IndexImage | undefined;
   /** `undefined` once the image is outdated. */
-  private kept: OpenedImage | undefined;
+  #kept: OpenedImage | undefined;
   readonly #appended = { records: 0, bytes: 0 };
-  private removal: Promise<unknown> = Promise.resolve();
-  private reading: Promise<unknown> | undefined;
-  private isStopped = false;
+  #removal: Promise<unknown> = Promise.resolve();
+  #reading: Promise<unknown> | undefined;
+  #isStopped = false;
 
   constructor(
     fileSystem: FileSystem,
@@ -52,11 +52,11 @@ export class IndexImageFile {
     keydir: Keydir,
     opened: OpenedImage | undefined,
   ) {
-    this.fileSystem = fileSystem;
-    this.path = fileSystem.join(directory, IMAGE_NAME);
-    this.keydir = keydir;
-    this.source = opened?.source;
-    this.kept = opened;
+    this.#fileSystem = fileSystem;
+    this.#path = fileSystem.join(directory, IMAGE_NAME);
+    this.#keydir = keydir;
+    this.#source = opened?.source;
+    this.#kept = opened;
   }
 
   /**
@@ -64,8 +64,8 @@ export class IndexImageFile {
    * @returns whether it is still there
    */
   noteAppend(records: number, bytes: number, freeBytes: number): boolean {
-    if (this.kept === undefined) return false;
-    const { room, source } = this.kept;
+    if (this.#kept === undefined) return false;
+    const { room, source } = this.#kept;
     const appended = this.#appended;
     appended.records += records;
     appended.bytes += bytes;
@@ -78,12 +78,12 @@ export class IndexImageFile {
 
   /** Whether the next opening can use the image as it is. */
   async isStillUsable({ manifest, files, cipher }: ImageSubject): Promise<boolean> {
-    const { kept } = this;
-    if (kept === undefined || this.keydir.size < kept.minKeys) return false;
+    const kept = this.#kept;
+    if (kept === undefined || this.#keydir.size < kept.minKeys) return false;
     if (manifest.imageCrc !== kept.source.header.contentsCrc) return false;
     if (tailBytes(kept.source.files, files) === Number.POSITIVE_INFINITY) return false;
     // Somebody may have removed or replaced the file.
-    const found = await openIndexImage(this.fileSystem, this.path, manifest, cipher).catch(
+    const found = await openIndexImage(this.#fileSystem, this.#path, manifest, cipher).catch(
       () => undefined,
     );
     if (!(found instanceof IndexImage)) return false;
@@ -93,12 +93,12 @@ export class IndexImageFile {
 
   /** Removes what lies there. Failing, it lies there until the store is closed, and counts for nothing. */
   remove(): Promise<unknown> {
-    this.kept = undefined;
-    this.removal = this.removal
-      .then(() => unlinkIfPresent(this.fileSystem, this.path))
+    this.#kept = undefined;
+    this.#removal = this.#removal
+      .then(() => unlinkIfPresent(this.#fileSystem, this.#path))
       .catch(() => undefined);
     this.#beginReading();
-    return this.removal;
+    return this.#removal;
   }
 
   /**
@@ -107,16 +107,18 @@ export class IndexImageFile {
    */
   async write(subject: ImageSubject): Promise<void> {
     // Without its image the store has lost nothing any more.
-    this.source?.reportTo(undefined);
-    await this.removal;
-    await this.reading;
-    const { fileSystem, path, keydir } = this;
+    this.#source?.reportTo(undefined);
+    await this.#removal;
+    await this.#reading;
+    const fileSystem = this.#fileSystem;
+    const path = this.#path;
+    const keydir = this.#keydir;
     try {
       await inTurns(keydir.tables.prepare());
       const tables = new TableWriter();
       keydir.save(tables);
       // All of it has been read. Not every file system replaces a file that is open.
-      await this.source?.close();
+      await this.#source?.close();
       const { files, cipher } = subject;
       await writeIndexImage(fileSystem, path, subject.manifest, { files, cipher, tables });
     } catch {
@@ -126,24 +128,24 @@ export class IndexImageFile {
 
   /** Ends reading in the background, before the image is closed. */
   async stop(): Promise<void> {
-    this.isStopped = true;
-    await this.reading;
-    await this.removal;
+    this.#isStopped = true;
+    await this.#reading;
+    await this.#removal;
   }
 
   #beginReading(): void {
-    this.reading ??= Promise.resolve().then(() => this.readRest());
+    this.#reading ??= Promise.resolve().then(() => this.#readRest());
   }
 
   /** A failure stops the store; whoever calls it next hears why. */
-  private async readRest(): Promise<void> {
-    if (this.source === undefined) return;
+  async #readRest(): Promise<void> {
+    if (this.#source === undefined) return;
     try {
-      await inTurns(this.keydir.tables.readRest(), () => this.isStopped);
+      await inTurns(this.#keydir.tables.readRest(), () => this.#isStopped);
     } catch {
       return;
     }
-    if (!this.isStopped) await this.source.close().catch(() => undefined);
+    if (!this.#isStopped) await this.#source.close().catch(() => undefined);
   }
 }
 

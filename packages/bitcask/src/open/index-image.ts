@@ -40,24 +40,24 @@ const MAX_CONTENTS_BYTES = 1024 * 1024 * 1024;
 /** An image whose header and contents are sound and of this moment. To be closed by who opened it. */
 export class IndexImage implements PieceSource {
   readonly header: ImageHeader;
-  private readonly path: string;
-  private health: Health | undefined;
-  private readonly handle: ReadableFile;
-  private readonly numbers: Float64Array;
-  private readonly contents: ImageContents;
-  private readonly blockBytes: number;
+  readonly #path: string;
+  #health: Health | undefined;
+  readonly #handle: ReadableFile;
+  readonly #numbers: Float64Array;
+  readonly #contents: ImageContents;
+  readonly #blockBytes: number;
 
   constructor(path: string, handle: ReadableFile, numbers: Float64Array, header: ImageHeader) {
     this.header = header;
-    this.path = path;
-    this.handle = handle;
-    this.numbers = numbers;
-    this.contents = decodeContents(numbers);
-    this.blockBytes = header.contentsAt - IMAGE_HEADER_BYTES;
+    this.#path = path;
+    this.#handle = handle;
+    this.#numbers = numbers;
+    this.#contents = decodeContents(numbers);
+    this.#blockBytes = header.contentsAt - IMAGE_HEADER_BYTES;
   }
 
   get files(): readonly ImagedFile[] {
-    return this.contents.files;
+    return this.#contents.files;
   }
 
   /**
@@ -89,9 +89,10 @@ export class IndexImage implements PieceSource {
       readonly onProgress: (loadedBytes: number, totalBytes: number) => void;
     },
   ): Promise<string | undefined> {
-    const { handle, blockBytes } = this;
-    const { sums, tablesFrom } = this.contents;
-    const reader = new TableReader(this.numbers, tablesFrom, this);
+    const handle = this.#handle;
+    const blockBytes = this.#blockBytes;
+    const { sums, tablesFrom } = this.#contents;
+    const reader = new TableReader(this.#numbers, tablesFrom, this);
     try {
       if (!keydir.restore(reader)) return "made with another value of `ordered`";
     } catch (error) {
@@ -113,30 +114,30 @@ export class IndexImage implements PieceSource {
    * @param health `undefined`: the store is closing, and has no further use for them
    */
   reportTo(health: Health | undefined): void {
-    this.health = health;
+    this.#health = health;
   }
 
   /** @throws BitcaskError `BITCASK_CORRUPT` */
   read(into: Uint8Array, position: number, piece: number): void {
-    const reason = this.faultOf(into, position, piece);
+    const reason = this.#faultOf(into, position, piece);
     if (reason === undefined) return;
     const failure = new BitcaskError({
       code: "BITCASK_CORRUPT",
-      message: `${this.path} was sound when the store was opened and is not any more: ${reason}. Nothing is lost: open the store again`,
-      file: this.path,
+      message: `${this.#path} was sound when the store was opened and is not any more: ${reason}. Nothing is lost: open the store again`,
+      file: this.#path,
     });
-    throw this.health?.poison(failure) ?? failure;
+    throw this.#health?.poison(failure) ?? failure;
   }
 
   close(): Promise<void> {
-    return this.handle.close();
+    return this.#handle.close();
   }
 
-  private faultOf(into: Uint8Array, position: number, piece: number): string | undefined {
+  #faultOf(into: Uint8Array, position: number, piece: number): string | undefined {
     try {
-      const count = this.handle.readSync(into, IMAGE_HEADER_BYTES + position);
+      const count = this.#handle.readSync(into, IMAGE_HEADER_BYTES + position);
       if (count < into.length) return "it is cut short";
-      return crc32(into) === this.contents.sums[piece] ? undefined : "a block's checksum";
+      return crc32(into) === this.#contents.sums[piece] ? undefined : "a block's checksum";
     } catch (error) {
       return readFault(error);
     }

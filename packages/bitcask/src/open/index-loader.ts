@@ -24,12 +24,12 @@ export interface LoadedRecord {
 const KEY_COPIES_BYTES = 64 * 1024;
 
 export class IndexLoader {
-  private readonly loader: KeydirLoader;
-  private readonly location = createLocation();
-  private readonly slice = new KeySlice();
-  private copies = new Uint8Array(KEY_COPIES_BYTES);
-  private copiedBytes = 0;
-  private readonly corrections: readonly ExpiryCorrection[];
+  readonly #loader: KeydirLoader;
+  readonly #location = createLocation();
+  readonly #slice = new KeySlice();
+  #copies = new Uint8Array(KEY_COPIES_BYTES);
+  #copiedBytes = 0;
+  readonly #corrections: readonly ExpiryCorrection[];
   highestSequence = 0;
   timeFloorMs = 0;
 
@@ -39,15 +39,15 @@ export class IndexLoader {
     fileOf: (fileId: number) => DataFile,
     corrections: readonly ExpiryCorrection[] = [],
   ) {
-    this.corrections = corrections;
-    this.loader = keydir.load((dead) => {
+    this.#corrections = corrections;
+    this.#loader = keydir.load((dead) => {
       fileOf(dead.fileId).liveBytes -= dead.size;
     });
   }
 
   /** Makes room for so many keys at once, in steps. */
   expecting(keys: number): Generator<void> {
-    return this.loader.expecting(keys);
+    return this.#loader.expecting(keys);
   }
 
   /** Takes a record whose key's bytes stay as they are until {@link IndexLoader.flush}. */
@@ -59,47 +59,47 @@ export class IndexLoader {
       this.timeFloorMs = Math.max(this.timeFloorMs, record.expiresAt);
       return;
     }
-    const { location } = this;
+    const location = this.#location;
     location.fileId = file.id;
     location.position = record.position;
     location.size = record.recordSize;
     location.sequence = sequence;
     location.expiresAt =
-      this.corrections.length === 0
+      this.#corrections.length === 0
         ? record.expiresAt
-        : correctedExpiry(this.corrections, sequence, record.expiresAt);
+        : correctedExpiry(this.#corrections, sequence, record.expiresAt);
     if (flags & TOMBSTONE) {
-      this.loader.addTombstone(key, location);
+      this.#loader.addTombstone(key, location);
       return;
     }
     // First, because adding may find at once that the record is dead.
     file.liveBytes += record.recordSize;
-    this.loader.add(key, location);
+    this.#loader.add(key, location);
   }
 
   /** Takes a record whose key's bytes may change after the call. */
   loadCopy(file: DataFile, record: LoadedRecord, key: Uint8Array): void {
-    if (this.copiedBytes + key.length > this.copies.length) {
+    if (this.#copiedBytes + key.length > this.#copies.length) {
       this.flush();
-      if (key.length > this.copies.length) this.copies = new Uint8Array(key.length);
+      if (key.length > this.#copies.length) this.#copies = new Uint8Array(key.length);
     }
-    const { slice } = this;
-    this.copies.set(key, this.copiedBytes);
-    slice.bytes = this.copies;
-    slice.start = this.copiedBytes;
+    const slice = this.#slice;
+    this.#copies.set(key, this.#copiedBytes);
+    slice.bytes = this.#copies;
+    slice.start = this.#copiedBytes;
     slice.length = key.length;
-    this.copiedBytes += key.length;
+    this.#copiedBytes += key.length;
     this.load(file, record, slice);
   }
 
   /** Works off what was taken; buffers of keys may be reused. */
   flush(): void {
-    this.loader.flush();
-    this.copiedBytes = 0;
+    this.#loader.flush();
+    this.#copiedBytes = 0;
   }
 
   /** Hands the keydir over for use, in steps. */
   finishing(): Generator<void> {
-    return this.loader.finishing();
+    return this.#loader.finishing();
   }
 }

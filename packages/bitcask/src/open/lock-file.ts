@@ -18,13 +18,13 @@ export function isOfLock(name: string): boolean {
 export class StoreLock {
   /** Its paths below the directory lead to this very directory, wherever it is moved. */
   readonly fileSystem: FileSystem;
-  private readonly held: HeldDirectory<FileSystem>;
-  private readonly lock: DirectoryLock;
+  readonly #held: HeldDirectory<FileSystem>;
+  readonly #lock: DirectoryLock;
 
   private constructor(held: HeldDirectory<FileSystem>, lock: DirectoryLock) {
     this.fileSystem = held.fileSystem;
-    this.held = held;
-    this.lock = lock;
+    this.#held = held;
+    this.#lock = lock;
   }
 
   /**
@@ -49,22 +49,22 @@ export class StoreLock {
 
   /** Whether a lock of a dead process was removed on the way. */
   get hasTakenOver(): boolean {
-    return this.lock.hasTakenOver;
+    return this.#lock.hasTakenOver;
   }
 
   /** Removes what crashed openers left beside the lock. */
   removeLeftovers(names: readonly string[]): Promise<void> {
-    return this.lock.removeLeftovers(names);
+    return this.#lock.removeLeftovers(names);
   }
 
   /** Gives the directory free. */
   async release(): Promise<void> {
     try {
-      await this.lock.release();
+      await this.#lock.release();
     } catch (error) {
-      throw lockFailure(error, "remove the lock of", this.held.path);
+      throw lockFailure(error, "remove the lock of", this.#held.path);
     } finally {
-      this.held.release();
+      this.#held.release();
     }
   }
 }

@@ -86,67 +86,67 @@ interface MendedTail {
 }
 
 class Recovery {
-  private readonly fileSystem: FileSystem;
-  private readonly directory: string;
-  private readonly manifest: Manifest;
-  private readonly into: RecoveryTarget;
-  private readonly files: FileSet;
-  private readonly keys: KeyRing;
-  private readonly isReadOnly: boolean;
-  private readonly slices: WorkSlices;
-  private readonly ignoredHints: IgnoredFile[] = [];
-  private recordsScanned = 0;
-  private hintEntriesLoaded = 0;
+  readonly #fileSystem: FileSystem;
+  readonly #directory: string;
+  readonly #manifest: Manifest;
+  readonly #into: RecoveryTarget;
+  readonly #files: FileSet;
+  readonly #keys: KeyRing;
+  readonly #isReadOnly: boolean;
+  readonly #slices: WorkSlices;
+  readonly #ignoredHints: IgnoredFile[] = [];
+  #recordsScanned = 0;
+  #hintEntriesLoaded = 0;
 
   constructor(
     context: { readonly fileSystem: FileSystem; readonly directory: string },
     manifest: Manifest,
     into: RecoveryTarget,
   ) {
-    this.fileSystem = context.fileSystem;
-    this.directory = context.directory;
-    this.manifest = manifest;
-    this.files = into.files;
-    this.keys = into.keys;
-    this.into = into;
-    this.isReadOnly = into.isReadOnly === true;
-    this.slices = new WorkSlices(into.clock);
+    this.#fileSystem = context.fileSystem;
+    this.#directory = context.directory;
+    this.#manifest = manifest;
+    this.#files = into.files;
+    this.#keys = into.keys;
+    this.#into = into;
+    this.#isReadOnly = into.isReadOnly === true;
+    this.#slices = new WorkSlices(into.clock);
   }
 
   async run(): Promise<RecoveredState> {
     const files: DataFile[] = [];
-    for (const listed of this.manifest.files) {
-      const file = await this.openFile(listed);
-      this.files.add(file);
-      if (file.isSealed && !this.isReadOnly) this.files.closeIdle(file);
+    for (const listed of this.#manifest.files) {
+      const file = await this.#openFile(listed);
+      this.#files.add(file);
+      if (file.isSealed && !this.#isReadOnly) this.#files.closeIdle(file);
       files.push(file);
     }
     const [active, second] = files.filter(({ isSealed }) => !isSealed);
     if (second !== undefined) {
-      throw this.corrupt(second.path, "the manifest names two active files");
+      throw this.#corrupt(second.path, "the manifest names two active files");
     }
-    const loaded = (await this.loadImage(files)) ?? (await this.loadFiles(files));
+    const loaded = (await this.#loadImage(files)) ?? (await this.#loadFiles(files));
     const { scan } = loaded;
-    const mended = active && scan ? await this.mendTail(active, scan) : undefined;
+    const mended = active && scan ? await this.#mendTail(active, scan) : undefined;
     return {
       keydir: loaded.keydir,
-      nextSequence: Math.max(this.manifest.nextSequence, loaded.highestSequence + 1),
-      timeFloorMs: Math.max(this.manifest.timeFloorMs, loaded.timeFloorMs),
+      nextSequence: Math.max(this.#manifest.nextSequence, loaded.highestSequence + 1),
+      timeFloorMs: Math.max(this.#manifest.timeFloorMs, loaded.timeFloorMs),
       active,
       tornTail: mended?.tornTail,
       cutZeros: mended?.cutZeros,
-      ignoredHints: this.ignoredHints,
-      recordsScanned: this.recordsScanned,
-      hintEntriesLoaded: this.hintEntriesLoaded,
+      ignoredHints: this.#ignoredHints,
+      recordsScanned: this.#recordsScanned,
+      hintEntriesLoaded: this.#hintEntriesLoaded,
       image: loaded.image,
     };
   }
 
   /** Opens the file for the scan; of a sealed one the descriptor is closed again after it. */
-  private async openFile(listed: ManifestFile): Promise<DataFile> {
-    const path = this.fileSystem.join(this.directory, dataFileName(listed.id));
-    const stat = await this.fileSystem.stat(path);
-    if (stat === undefined) throw this.corrupt(path, "it is missing, with all its records");
+  async #openFile(listed: ManifestFile): Promise<DataFile> {
+    const path = this.#fileSystem.join(this.#directory, dataFileName(listed.id));
+    const stat = await this.#fileSystem.stat(path);
+    if (stat === undefined) throw this.#corrupt(path, "it is missing, with all its records");
     if (stat.size < listed.durableBytes || (listed.isSealed && stat.size > listed.durableBytes)) {
       throw new BitcaskError({
         code: "BITCASK_CORRUPT",
@@ -157,20 +157,20 @@ class Recovery {
         offset: Math.min(stat.size, listed.durableBytes),
       });
     }
-    const mode = listed.isSealed || this.isReadOnly ? "read" : "read-write";
-    const handle = await this.fileSystem.open(path, mode);
+    const mode = listed.isSealed || this.#isReadOnly ? "read" : "read-write";
+    const handle = await this.#fileSystem.open(path, mode);
     try {
       const bytes = Buffer.alloc(DATA_HEADER_BYTES);
       const count = await handle.read(bytes, 0);
       const header = decodeDataFileHeader(bytes.subarray(0, count), path);
-      if (header.fileId !== listed.id || header.storeId !== this.manifest.storeId) {
-        throw this.corrupt(
+      if (header.fileId !== listed.id || header.storeId !== this.#manifest.storeId) {
+        throw this.#corrupt(
           path,
           "its header names another file: it was renamed, swapped or copied in",
         );
       }
       const { salt, isMerged } = header;
-      const cipher = await this.keys.cipherOf(header, path);
+      const cipher = await this.#keys.cipherOf(header, path);
       const file = new DataFile({ id: listed.id, path, salt, isMerged, cipher, size: stat.size });
       file.durableSize = Math.max(listed.durableBytes, DATA_HEADER_BYTES);
       file.isSealed = listed.isSealed;
@@ -184,48 +184,48 @@ class Recovery {
   }
 
   /** @returns `undefined` when there is no image, or none that is of use */
-  private async loadImage(files: readonly DataFile[]): Promise<Loaded | undefined> {
-    const path = this.fileSystem.join(this.directory, IMAGE_NAME);
+  async #loadImage(files: readonly DataFile[]): Promise<Loaded | undefined> {
+    const path = this.#fileSystem.join(this.#directory, IMAGE_NAME);
     const image = await openIndexImage(
-      this.fileSystem,
+      this.#fileSystem,
       path,
-      this.manifest,
-      this.keys.cipherOfStore(this.manifest.storeId),
+      this.#manifest,
+      this.#keys.cipherOfStore(this.#manifest.storeId),
     );
     if (image === undefined) return undefined;
-    if (typeof image === "string") return this.ignoreHint(path, image);
-    this.files.closeLater(image);
-    const loaded = await this.loadTables(path, image, files);
+    if (typeof image === "string") return this.#ignoreHint(path, image);
+    this.#files.closeLater(image);
+    const loaded = await this.#loadTables(path, image, files);
     if (loaded === undefined) await image.close();
     return loaded;
   }
 
-  private async loadTables(
+  async #loadTables(
     path: string,
     image: IndexImage,
     files: readonly DataFile[],
   ): Promise<Loaded | undefined> {
-    const isCurrent = image.header.generation === this.manifest.generation;
-    if (isCurrent && !image.fits(files)) return this.ignoreHint(path, "made beside other files");
+    const isCurrent = image.header.generation === this.#manifest.generation;
+    if (isCurrent && !image.fits(files)) return this.#ignoreHint(path, "made beside other files");
     const bytes = tailBytes(image.files, files);
     // A crash may leave an outdated image behind, which is no damage.
     if (bytes === Number.POSITIVE_INFINITY) return undefined;
-    const keydir = this.into.createKeydir();
+    const keydir = this.#into.createKeydir();
     const fault = await image.load(keydir, {
-      clock: this.into.clock,
-      onProgress: (loadedBytes, totalBytes) => this.into.onProgress({ loadedBytes, totalBytes }),
+      clock: this.#into.clock,
+      onProgress: (loadedBytes, totalBytes) => this.#into.onProgress({ loadedBytes, totalBytes }),
     });
-    if (fault !== undefined) return this.ignoreHint(path, fault);
+    if (fault !== undefined) return this.#ignoreHint(path, fault);
     const keys = keydir.size;
-    const limit = tailLimit(keys, this.into.minImagedKeys);
+    const limit = tailLimit(keys, this.#into.minImagedKeys);
     if (bytes > limit.bytes) return undefined;
     const tail = new ImageTail(limit.records);
     const scan = await this.#readTail(image, tail);
     if (tail.isTooLong) return undefined;
     const failure = await this.#applyTail(image, tail, keydir);
-    if (failure !== undefined) return this.ignoreHint(path, failure);
-    this.hintEntriesLoaded = keys;
-    this.recordsScanned = tail.recordCount;
+    if (failure !== undefined) return this.#ignoreHint(path, failure);
+    this.#hintEntriesLoaded = keys;
+    this.#recordsScanned = tail.recordCount;
     const { highestSequence, timeFloorMs } = tail;
     const room = { records: limit.records - tail.recordCount, bytes: limit.bytes - bytes };
     const opened = { source: image, room, minKeys: keys - limit.records };
@@ -236,10 +236,10 @@ class Recovery {
   async #readTail(image: IndexImage, tail: ImageTail): Promise<FileScan | undefined> {
     const sizes = new Map(image.files.map(({ id, size }) => [id, size]));
     let scan: FileScan | undefined;
-    for (const file of this.files.list()) {
+    for (const file of this.#files.list()) {
       const range = { from: sizes.get(file.id) ?? DATA_HEADER_BYTES, to: file.size };
       if (range.from === range.to) continue;
-      const found = await loadRecords(tail, file, this.files.handleOf(file), range, this.slices);
+      const found = await loadRecords(tail, file, this.#files.handleOf(file), range, this.#slices);
       if (!file.isSealed) scan = found;
     }
     return scan;
@@ -251,17 +251,17 @@ class Recovery {
     tail: ImageTail,
     keydir: Keydir,
   ): Promise<string | undefined> {
-    const fileOf = (id: number) => this.files.get(id);
+    const fileOf = (id: number) => this.#files.get(id);
     for (const { id, liveBytes, minSequence, hintedBytes } of image.files) {
       Object.assign(fileOf(id), { liveBytes, minSequence, hintedBytes });
     }
     if (tail.recordCount === 0) return undefined;
     try {
-      await this.slices.run(tail.applying(keydir, fileOf, this.manifest.expiryCorrections));
+      await this.#slices.run(tail.applying(keydir, fileOf, this.#manifest.expiryCorrections));
       return undefined;
     } catch (error) {
       if (!isBitcaskError(error)) throw error;
-      for (const file of this.files.list()) {
+      for (const file of this.#files.list()) {
         file.liveBytes = 0;
         file.minSequence = Number.POSITIVE_INFINITY;
         file.hintedBytes = DATA_HEADER_BYTES;
@@ -270,60 +270,60 @@ class Recovery {
     }
   }
 
-  private async loadFiles(files: readonly DataFile[]): Promise<Loaded> {
-    const keydir = this.into.createKeydir();
-    const { expiryCorrections } = this.manifest;
-    const loader = new IndexLoader(keydir, (id) => this.files.get(id), expiryCorrections);
+  async #loadFiles(files: readonly DataFile[]): Promise<Loaded> {
+    const keydir = this.#into.createKeydir();
+    const { expiryCorrections } = this.#manifest;
+    const loader = new IndexLoader(keydir, (id) => this.#files.get(id), expiryCorrections);
     const totalBytes = files.reduce((sum, { size }) => sum + size, 0);
     let loadedBytes = 0;
     let scan: FileScan | undefined;
     for (const file of files) {
-      const found = await this.loadFile(loader, file);
+      const found = await this.#loadFile(loader, file);
       if (!file.isSealed) scan = found;
-      else if (!this.isReadOnly) this.files.closeIdle(file);
+      else if (!this.#isReadOnly) this.#files.closeIdle(file);
       loadedBytes += file.size;
-      this.into.onProgress({ loadedBytes, totalBytes });
+      this.#into.onProgress({ loadedBytes, totalBytes });
     }
-    await this.slices.run(loader.finishing());
+    await this.#slices.run(loader.finishing());
     const { highestSequence, timeFloorMs } = loader;
     return { keydir, scan, highestSequence, timeFloorMs };
   }
 
-  private async loadFile(loader: IndexLoader, file: DataFile): Promise<FileScan> {
-    const handle = this.files.handleOf(file);
-    const from = await this.loadHintOf(loader, file);
-    const scan = await loadRecords(loader, file, handle, { from, to: file.size }, this.slices);
-    this.recordsScanned += scan.recordCount;
+  async #loadFile(loader: IndexLoader, file: DataFile): Promise<FileScan> {
+    const handle = this.#files.handleOf(file);
+    const from = await this.#loadHintOf(loader, file);
+    const scan = await loadRecords(loader, file, handle, { from, to: file.size }, this.#slices);
+    this.#recordsScanned += scan.recordCount;
     return scan;
   }
 
-  private ignoreHint(file: string, reason: string): undefined {
-    this.ignoredHints.push({ file, reason });
+  #ignoreHint(file: string, reason: string): undefined {
+    this.#ignoredHints.push({ file, reason });
     return undefined;
   }
 
   /** @returns where the records begin that no hint covered */
-  private async loadHintOf(loader: IndexLoader, file: DataFile): Promise<number> {
-    const path = this.fileSystem.join(this.directory, hintFileName(file.id));
+  async #loadHintOf(loader: IndexLoader, file: DataFile): Promise<number> {
+    const path = this.#fileSystem.join(this.#directory, hintFileName(file.id));
     const { id, salt, cipher } = file;
-    const about = { id, salt, cipher, storeId: this.manifest.storeId };
-    const hint = await readHintFile(this.fileSystem, path, about, file.size, this.slices);
+    const about = { id, salt, cipher, storeId: this.#manifest.storeId };
+    const hint = await readHintFile(this.#fileSystem, path, about, file.size, this.#slices);
     if (hint === undefined) return DATA_HEADER_BYTES;
     const fault =
-      typeof hint === "string" ? hint : await this.slices.run(loadHint(loader, file, hint));
+      typeof hint === "string" ? hint : await this.#slices.run(loadHint(loader, file, hint));
     if (fault !== undefined || typeof hint === "string") {
-      this.ignoreHint(path, fault ?? "unusable");
+      this.#ignoreHint(path, fault ?? "unusable");
       return DATA_HEADER_BYTES;
     }
-    this.hintEntriesLoaded += hint.entryCount;
+    this.#hintEntriesLoaded += hint.entryCount;
     file.hintedBytes = hint.coveredBytes;
     return hint.coveredBytes;
   }
 
-  private async mendTail(file: DataFile, scan: FileScan): Promise<MendedTail> {
-    const handle = this.files.handleOf(file);
+  async #mendTail(file: DataFile, scan: FileScan): Promise<MendedTail> {
+    const handle = this.#files.handleOf(file);
     const before = file.size;
-    if (this.isReadOnly) {
+    if (this.#isReadOnly) {
       // What lies behind may be a write under way.
       file.size = scan.end;
       return {};
@@ -344,7 +344,7 @@ class Recovery {
     return scan.end < before ? { cutZeros: { ...cut, bytes: before - scan.end } } : {};
   }
 
-  private corrupt(path: string, what: string): BitcaskError {
+  #corrupt(path: string, what: string): BitcaskError {
     return new BitcaskError({
       code: "BITCASK_CORRUPT",
       message: `${path} is part of the store but cannot be used: ${what}. Restore it from a copy`,

@@ -58,39 +58,39 @@ export class Segment {
 }
 
 export class CacheEntries {
-  private readonly segmentBits: number;
-  private readonly segments: (Segment | undefined)[] = [];
+  readonly #segmentBits: number;
+  readonly #segments: (Segment | undefined)[] = [];
   readonly #freeIndexes: number[] = [];
   /** Those of the segments: a hit goes through one object less. */
-  private readonly words: Int32Array[] = [];
+  readonly #words: Int32Array[] = [];
 
   /** @param segmentBytes a power of two */
   constructor(segmentBytes: number) {
     // Not `Math.log2`, whose result is kept as a floating-point number and converted by every use.
-    this.segmentBits = 29 - Math.clz32(segmentBytes);
+    this.#segmentBits = 29 - Math.clz32(segmentBytes);
   }
 
   addSegment(memory: ByteView, tick: number): Segment {
-    const segment = new Segment(this.#freeIndexes.pop() ?? this.segments.length, memory, tick);
-    this.segments[segment.index] = segment;
-    this.words[segment.index] = segment.words;
+    const segment = new Segment(this.#freeIndexes.pop() ?? this.#segments.length, memory, tick);
+    this.#segments[segment.index] = segment;
+    this.#words[segment.index] = segment.words;
     return segment;
   }
 
   removeSegment({ index }: Segment): void {
-    this.segments[index] = undefined;
-    this.words[index] = NO_WORDS;
+    this.#segments[index] = undefined;
+    this.#words[index] = NO_WORDS;
     this.#freeIndexes.push(index);
   }
 
   addressOf({ index }: Segment, at: number): Address {
-    return ((index << this.segmentBits) | at) + 1;
+    return ((index << this.#segmentBits) | at) + 1;
   }
 
   /** Whether the entry is that of the probe's key. */
   keyEquals(address: Address, probe: KeyProbe): boolean {
-    const words = this.wordsOf(address);
-    const at = this.wordOf(address);
+    const words = this.#wordsOf(address);
+    const at = this.#wordOf(address);
     if ((((words[at] as number) >>> KEY_SHIFT) & KEY_MASK) !== probe.length) return false;
     const sought = probe.words;
     for (let index = 0; index < probe.wordCount; index++) {
@@ -106,8 +106,8 @@ export class CacheEntries {
 
   /** A copy of the value; counts as a read of the entry. */
   read(address: Address, slab: ReadSlab): Uint8Array {
-    const words = this.wordsOf(address);
-    const at = this.wordOf(address);
+    const words = this.#wordsOf(address);
+    const at = this.#wordOf(address);
     const state = words[at] as number;
     if (state >>> READS_SHIFT !== MAX_READS) words[at] = state + (1 << READS_SHIFT);
     const from = at + valueOffset(state);
@@ -118,8 +118,8 @@ export class CacheEntries {
 
   /** When the key expires, in ms since the Unix epoch; 0 for never. */
   expiresAt(address: Address): number {
-    const words = this.wordsOf(address);
-    const at = this.wordOf(address);
+    const words = this.#wordsOf(address);
+    const at = this.#wordOf(address);
     const state = words[at] as number;
     if (!(state & HAS_EXTRAS)) return 0;
     const low = at + valueOffset(state) - 2;
@@ -128,8 +128,8 @@ export class CacheEntries {
 
   /** Reads the cache lines of an entry with a small value. */
   touch(address: Address): number {
-    const words = this.wordsOf(address);
-    const at = this.wordOf(address);
+    const words = this.#wordsOf(address);
+    const at = this.#wordOf(address);
     const mask = words.length - 1;
     // It lies in two or three lines of 16 words.
     const first = (words[at] as number) ^ (words[(at + 16) & mask] as number);
@@ -146,18 +146,18 @@ export class CacheEntries {
       words[at + 1 + index] = probe.words[index] as number;
     }
     segment.filled += wordsOfEntry(state);
-    this.write(segment, at, version);
+    this.#write(segment, at, version);
     return this.addressOf(segment, at);
   }
 
   /** Puts a version in the place of another. @returns false when it does not fit exactly */
   replace(address: Address, version: CachedVersion): boolean {
-    const segment = this.segments[(address - 1) >>> this.segmentBits] as Segment;
-    const at = this.wordOf(address);
+    const segment = this.#segments[(address - 1) >>> this.#segmentBits] as Segment;
+    const at = this.#wordOf(address);
     const state = segment.words[at] as number;
     const isSameSize = (state & SIZE_MASK) === version.value.length;
     if (!isSameSize || ((state & HAS_EXTRAS) !== 0) !== hasExtras(version)) return false;
-    this.write(segment, at, version);
+    this.#write(segment, at, version);
     return true;
   }
 
@@ -171,7 +171,7 @@ export class CacheEntries {
     return this.addressOf(to, filled);
   }
 
-  private write({ words, source }: Segment, at: number, version: CachedVersion): void {
+  #write({ words, source }: Segment, at: number, version: CachedVersion): void {
     const { value, expiresAt } = version;
     const to = at + valueOffset(words[at] as number);
     if (hasExtras(version)) {
@@ -181,13 +181,13 @@ export class CacheEntries {
     source.bytes.set(value, 4 * to);
   }
 
-  private wordsOf(address: Address): Int32Array {
-    return this.words[(address - 1) >>> this.segmentBits] as Int32Array;
+  #wordsOf(address: Address): Int32Array {
+    return this.#words[(address - 1) >>> this.#segmentBits] as Int32Array;
   }
 
   /** Index of an entry's first word in its segment. */
-  private wordOf(address: Address): number {
-    return (address - 1) & ((1 << this.segmentBits) - 1);
+  #wordOf(address: Address): number {
+    return (address - 1) & ((1 << this.#segmentBits) - 1);
   }
 }
 

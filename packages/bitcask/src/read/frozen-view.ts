@@ -7,10 +7,10 @@ import type { StoreTime } from "../time/store-time.js";
 /** The store as it was at one moment: a snapshot of the keydir and the files that it points into. */
 export class FrozenView {
   readonly snapshot: KeydirSnapshot;
-  private readonly files: FileView;
-  private readonly time: StoreTime;
+  readonly #files: FileView;
+  readonly #time: StoreTime;
   /** Expiry is judged as of one time, so that no key vanishes while the view is open. */
-  private readonly now: number;
+  readonly #now: number;
 
   /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` */
   constructor(parts: {
@@ -20,25 +20,25 @@ export class FrozenView {
   }) {
     this.snapshot = parts.keydir.snapshot();
     const files = parts.files.openView();
-    this.files = files;
+    this.#files = files;
     // Also when the view is given up, or forgotten by its owner and found by the collector.
     this.snapshot.companion = files;
-    this.time = parts.now;
-    this.now = parts.now.now();
+    this.#time = parts.now;
+    this.#now = parts.now.now();
   }
 
   file(fileId: number): DataFile {
-    return this.files.get(fileId);
+    return this.#files.get(fileId);
   }
 
   /** Whether a key of this expiry was absent when the view was taken. */
   hasExpired(expiresAt: number): boolean {
-    return expiresAt !== 0 && expiresAt <= this.now && this.time.hasExpired(expiresAt);
+    return expiresAt !== 0 && expiresAt <= this.#now && this.#time.hasExpired(expiresAt);
   }
 
   /** For a view of which only keys are read: merges may give the space of its values back. */
   releaseFiles(): void {
-    this.files.release();
+    this.#files.release();
   }
 
   /** Idempotent. */

@@ -16,19 +16,19 @@ const MAX_LOOP_BYTES = 320;
  * values of a slab have different owners, so none of them may transfer it to another thread.
  */
 export class ReadSlab {
-  private small = new Slab(SLAB_BYTES);
-  private large: Slab | undefined;
-  private current = this.small;
+  #small = new Slab(SLAB_BYTES);
+  #large: Slab | undefined;
+  #current = this.#small;
 
   /** The memory that the last claim is in. */
   get source(): ByteView {
-    return this.current.source;
+    return this.#current.source;
   }
 
   /** Offset of `bytes` bytes, at most {@link MAX_SLAB_RECORD_BYTES}, which nobody else will get. */
   claim(bytes: number): number {
-    const slab = this.slabFor(bytes);
-    if (slab !== this.current) this.current = slab;
+    const slab = this.#slabFor(bytes);
+    if (slab !== this.#current) this.#current = slab;
     const at = slab.next;
     // Whole words, for `copyOf`.
     slab.next = at + ((bytes + 3) & ~3);
@@ -39,7 +39,7 @@ export class ReadSlab {
   copyOf(words: Int32Array, from: number, size: number): Uint8Array {
     if (size > MAX_SLAB_RECORD_BYTES) return new Uint8Array(bytesOf(words, from, size));
     const at = this.claim(size);
-    const slab = this.current;
+    const slab = this.#current;
     if (size <= MAX_LOOP_BYTES) {
       const target = slab.words;
       const count = (size + 3) >>> 2;
@@ -53,15 +53,15 @@ export class ReadSlab {
     return new Uint8Array(slab.source.buffer, at, size);
   }
 
-  private slabFor(bytes: number): Slab {
+  #slabFor(bytes: number): Slab {
     if (bytes <= MAX_SMALL_BYTES) {
-      if (this.small.next + bytes > SLAB_BYTES) this.small = new Slab(SLAB_BYTES);
-      return this.small;
+      if (this.#small.next + bytes > SLAB_BYTES) this.#small = new Slab(SLAB_BYTES);
+      return this.#small;
     }
-    if (this.large === undefined || this.large.next + bytes > LARGE_SLAB_BYTES) {
-      this.large = new Slab(LARGE_SLAB_BYTES);
+    if (this.#large === undefined || this.#large.next + bytes > LARGE_SLAB_BYTES) {
+      this.#large = new Slab(LARGE_SLAB_BYTES);
     }
-    return this.large;
+    return this.#large;
   }
 }
 

@@ -49,58 +49,58 @@ interface ReaderParts {
 }
 
 export class RecordReader {
-  private readonly keydir: Keydir;
-  private readonly files: FileSet;
-  private readonly time: StoreTime;
-  private readonly cache: ValueCache | undefined;
-  private readonly unpacker: ValueUnpacker;
-  private readonly verifyChecksums: boolean;
-  private readonly location = createLocation();
-  private readonly header = createRecordHeader();
-  private readonly slab: ReadSlab;
-  private readonly parts: ReaderParts;
+  readonly #keydir: Keydir;
+  readonly #files: FileSet;
+  readonly #time: StoreTime;
+  readonly #cache: ValueCache | undefined;
+  readonly #unpacker: ValueUnpacker;
+  readonly #verifyChecksums: boolean;
+  readonly #location = createLocation();
+  readonly #header = createRecordHeader();
+  readonly #slab: ReadSlab;
+  readonly #parts: ReaderParts;
   /** `undefined`: reads see the store as it is. */
-  private readonly view: FrozenView | undefined;
+  readonly #view: FrozenView | undefined;
 
   constructor(parts: ReaderParts, view?: FrozenView) {
-    this.parts = parts;
-    this.view = view;
-    this.slab = parts.slab;
-    this.keydir = parts.keydir;
-    this.files = parts.files;
-    this.time = parts.time;
-    this.cache = parts.cache;
-    this.unpacker = parts.unpacker;
-    this.verifyChecksums = parts.verifyChecksums;
+    this.#parts = parts;
+    this.#view = view;
+    this.#slab = parts.slab;
+    this.#keydir = parts.keydir;
+    this.#files = parts.files;
+    this.#time = parts.time;
+    this.#cache = parts.cache;
+    this.#unpacker = parts.unpacker;
+    this.#verifyChecksums = parts.verifyChecksums;
   }
 
   /** A reader of the store as it was. */
   at(view: FrozenView): RecordReader {
-    return new RecordReader(this.parts, view);
+    return new RecordReader(this.#parts, view);
   }
 
   has(key: Key): boolean {
-    this.keydir.probe.load(key);
-    return this.find() !== undefined;
+    this.#keydir.probe.load(key);
+    return this.#find() !== undefined;
   }
 
   getSync(key: Key): Uint8Array | undefined {
-    this.keydir.probe.load(key);
-    const address = this.findCached();
-    if (address !== 0) return this.cache?.read(address, this.slab);
-    const location = this.find();
-    return location && this.valueSync(key, location);
+    this.#keydir.probe.load(key);
+    const address = this.#findCached();
+    if (address !== 0) return this.#cache?.read(address, this.#slab);
+    const location = this.#find();
+    return location && this.#valueSync(key, location);
   }
 
   /** As {@link RecordReader.getSync}; the value of a large record comes as a promise. */
   getSoon(key: Key): Uint8Array | Promise<Uint8Array> | undefined {
-    this.keydir.probe.load(key);
-    const address = this.findCached();
-    if (address !== 0) return this.cache?.read(address, this.slab);
-    const location = this.find();
+    this.#keydir.probe.load(key);
+    const address = this.#findCached();
+    if (address !== 0) return this.#cache?.read(address, this.#slab);
+    const location = this.#find();
     if (location === undefined) return undefined;
-    if (location.size <= BLOCKING_READ_BYTES) return this.valueSync(key, location);
-    return this.readRecord(key, location, this.fileOf(location));
+    if (location.size <= BLOCKING_READ_BYTES) return this.#valueSync(key, location);
+    return this.#readRecord(key, location, this.#fileOf(location));
   }
 
   /** All are looked up, and reads of them begun, before the call returns. */
@@ -108,11 +108,11 @@ export class RecordReader {
     keys: readonly Key[],
     onDamage?: ReadOptions["onDamage"],
   ): Promise<(Uint8Array | undefined)[]> {
-    if (onDamage !== undefined) return this.getReadable(keys, onDamage);
+    if (onDamage !== undefined) return this.#getReadable(keys, onDamage);
     const values: (Uint8Array | undefined)[] = [];
     const large: Promise<void>[] = [];
     for (const [index, key] of keys.entries()) {
-      if (index % LOOK_AHEAD_KEYS === 0 && keys.length > 1) this.lookAhead(keys, index);
+      if (index % LOOK_AHEAD_KEYS === 0 && keys.length > 1) this.#lookAhead(keys, index);
       const found = this.getSoon(key);
       if (found instanceof Promise) {
         const read = found.then((value) => {
@@ -130,7 +130,7 @@ export class RecordReader {
   }
 
   /** As {@link RecordReader.getMany}; a value that cannot be read is told of, and counts as absent. */
-  private getReadable(
+  #getReadable(
     keys: readonly Key[],
     onDamage: (error: BitcaskError) => void,
   ): Promise<(Uint8Array | undefined)[]> {
@@ -147,22 +147,22 @@ export class RecordReader {
   }
 
   getEntrySync(key: Key): FoundValue | undefined {
-    this.keydir.probe.load(key);
-    const location = this.find();
+    this.#keydir.probe.load(key);
+    const location = this.#find();
     if (location === undefined) return undefined;
-    const expiresAtMs = this.time.shown(location.expiresAt);
-    return { value: this.valueSync(key, location), expiresAtMs };
+    const expiresAtMs = this.#time.shown(location.expiresAt);
+    return { value: this.#valueSync(key, location), expiresAtMs };
   }
 
   async getEntry(key: Key): Promise<FoundValue | undefined> {
-    this.keydir.probe.load(key);
-    const location = this.find();
+    this.#keydir.probe.load(key);
+    const location = this.#find();
     if (location === undefined) return undefined;
-    const expiresAtMs = this.time.shown(location.expiresAt);
+    const expiresAtMs = this.#time.shown(location.expiresAt);
     if (location.size <= BLOCKING_READ_BYTES) {
-      return { value: this.valueSync(key, location), expiresAtMs };
+      return { value: this.#valueSync(key, location), expiresAtMs };
     }
-    const value = await this.readRecord(key, location, this.fileOf(location));
+    const value = await this.#readRecord(key, location, this.#fileOf(location));
     return { value, expiresAtMs };
   }
 
@@ -172,14 +172,14 @@ export class RecordReader {
    * @param location as the keydir has told it in this turn
    */
   readSync(key: Uint8Array, location: Readonly<Location>, file: DataFile): Uint8Array {
-    const { cache } = this;
-    if (cache === undefined || !location.isNewest) return this.readRecordSync(key, location, file);
-    const { probe } = this.keydir;
+    const cache = this.#cache;
+    if (cache === undefined || !location.isNewest) return this.#readRecordSync(key, location, file);
+    const { probe } = this.#keydir;
     probe.load(key);
     const address = cache.find(probe);
-    if (address !== 0) return cache.read(address, this.slab);
+    if (address !== 0) return cache.read(address, this.#slab);
     cache.misses += 1;
-    const value = this.readRecordSync(key, location, file);
+    const value = this.#readRecordSync(key, location, file);
     cache.addToFreeRoom(probe, versionOf(value, location));
     return value;
   }
@@ -191,34 +191,34 @@ export class RecordReader {
     file: DataFile,
   ): Uint8Array | Promise<Uint8Array> {
     if (location.size <= BLOCKING_READ_BYTES) return this.readSync(key, location, file);
-    return this.readRecord(key, location, file);
+    return this.#readRecord(key, location, file);
   }
 
   /** Fetches cached values from memory that a scan is about to read. */
   readonly lookAheadAt = (records: Int32Array, range: IdRange): void => {
-    if (this.cache === undefined || this.cache.isEmpty) return;
-    const hashes = this.keydir.ahead.hashesOfRecords(records, range);
-    this.cache.touch(hashes, range.to - range.from);
+    if (this.#cache === undefined || this.#cache.isEmpty) return;
+    const hashes = this.#keydir.ahead.hashesOfRecords(records, range);
+    this.#cache.touch(hashes, range.to - range.from);
   };
 
   /** Fetches from memory what the next keys need: their cached values, or else their records. */
-  private lookAhead(keys: readonly Key[], from: number): void {
-    const { ahead } = this.keydir;
+  #lookAhead(keys: readonly Key[], from: number): void {
+    const { ahead } = this.#keydir;
     const count = Math.min(LOOK_AHEAD_KEYS, keys.length - from);
     const hashes = ahead.hashesOf(keys, from, count);
-    ahead.fetchHashed(hashes, this.cache?.touch(hashes, count) ?? count);
+    ahead.fetchHashed(hashes, this.#cache?.touch(hashes, count) ?? count);
   }
 
   /** The value of the key in the probe; what is read of its newest version is kept. */
-  private valueSync(key: Key, location: Readonly<Location>): Uint8Array {
-    const { cache } = this;
-    const file = this.fileOf(location);
-    if (cache === undefined || !location.isNewest) return this.readRecordSync(key, location, file);
-    const { probe } = this.keydir;
+  #valueSync(key: Key, location: Readonly<Location>): Uint8Array {
+    const cache = this.#cache;
+    const file = this.#fileOf(location);
+    if (cache === undefined || !location.isNewest) return this.#readRecordSync(key, location, file);
+    const { probe } = this.#keydir;
     const address = cache.find(probe);
-    if (address !== 0) return cache.read(address, this.slab);
+    if (address !== 0) return cache.read(address, this.#slab);
     cache.misses += 1;
-    const value = this.readRecordSync(key, location, file);
+    const value = this.#readRecordSync(key, location, file);
     cache.add(probe, versionOf(value, location));
     return value;
   }
@@ -227,70 +227,62 @@ export class RecordReader {
    * The cached entry of the key in the probe, which needs no look at the keydir: it is the newest version.
    * @returns 0 when there is none, it has expired, or reads see an earlier state
    */
-  private findCached(): Address {
-    const { cache } = this;
-    if (cache === undefined || this.view !== undefined) return 0;
-    const address = cache.find(this.keydir.probe);
-    return address !== 0 && this.time.hasExpired(cache.expiresAt(address)) ? 0 : address;
+  #findCached(): Address {
+    const cache = this.#cache;
+    if (cache === undefined || this.#view !== undefined) return 0;
+    const address = cache.find(this.#keydir.probe);
+    return address !== 0 && this.#time.hasExpired(cache.expiresAt(address)) ? 0 : address;
   }
 
-  private readRecordSync(key: Key, location: Readonly<Location>, file: DataFile): Uint8Array {
+  #readRecordSync(key: Key, location: Readonly<Location>, file: DataFile): Uint8Array {
     const { size, position } = location;
     const isSmall = size <= MAX_SLAB_RECORD_BYTES;
-    const at = isSmall ? this.slab.claim(size) : 0;
-    const source = isSmall ? this.slab.source : ByteView.allocate(size);
-    const handle = this.files.handleOf(file);
+    const at = isSmall ? this.#slab.claim(size) : 0;
+    const source = isSmall ? this.#slab.source : ByteView.allocate(size);
+    const handle = this.#files.handleOf(file);
     let count: number;
     try {
       count = handle.readSync(source.bytes, position, at, at + size);
     } catch (error) {
       throw readFailure(error, key, location, file);
     }
-    return this.valueOf({ source, at, count }, key, location, file);
+    return this.#valueOf({ source, at, count }, key, location, file);
   }
 
-  private async readRecord(
-    key: Key,
-    location: Readonly<Location>,
-    file: DataFile,
-  ): Promise<Uint8Array> {
+  async #readRecord(key: Key, location: Readonly<Location>, file: DataFile): Promise<Uint8Array> {
     const kept = { ...location };
     // The caller's buffer may change while the read is under way.
     const sought = typeof key === "string" ? key : Uint8Array.from(key);
     const source = ByteView.allocate(kept.size);
-    const handle = this.files.beginRead(file);
+    const handle = this.#files.beginRead(file);
     try {
       const count = await handle.read(source.bytes, kept.position).catch((error: unknown) => {
         throw readFailure(error, sought, kept, file);
       });
-      return this.valueOf({ source, at: 0, count }, sought, kept, file);
+      return this.#valueOf({ source, at: 0, count }, sought, kept, file);
     } finally {
-      this.files.endRead(file);
+      this.#files.endRead(file);
     }
   }
 
   /** Where the key in the probe lies, if it is there and has not expired; valid until the next call. */
-  private find(): Location | undefined {
-    const { location, view } = this;
-    if (!this.keydir.find(location, view?.snapshot)) return undefined;
+  #find(): Location | undefined {
+    const location = this.#location;
+    const view = this.#view;
+    if (!this.#keydir.find(location, view?.snapshot)) return undefined;
     const { expiresAt } = location;
     if (expiresAt === 0) return location;
-    const hasExpired = view?.hasExpired(expiresAt) ?? this.time.hasExpired(expiresAt);
+    const hasExpired = view?.hasExpired(expiresAt) ?? this.#time.hasExpired(expiresAt);
     return hasExpired ? undefined : location;
   }
 
-  private fileOf({ fileId }: Readonly<Location>): DataFile {
-    return this.view === undefined ? this.files.get(fileId) : this.view.file(fileId);
+  #fileOf({ fileId }: Readonly<Location>): DataFile {
+    return this.#view === undefined ? this.#files.get(fileId) : this.#view.file(fileId);
   }
 
   /** The value's part of the record. @throws BitcaskError `BITCASK_CORRUPT` */
-  private valueOf(
-    read: ReadBytes,
-    key: Key,
-    location: Readonly<Location>,
-    file: DataFile,
-  ): Uint8Array {
-    const fault = this.faultOf(read, location, file) ?? this.decoded(read, key, location, file);
+  #valueOf(read: ReadBytes, key: Key, location: Readonly<Location>, file: DataFile): Uint8Array {
+    const fault = this.#faultOf(read, location, file) ?? this.#decoded(read, key, location, file);
     if (typeof fault !== "string") return fault;
     throw new BitcaskError({
       code: "BITCASK_CORRUPT",
@@ -304,13 +296,13 @@ export class RecordReader {
   }
 
   /** The value; a string saying why there is none. Bytes and header have been found sound. */
-  private decoded(
+  #decoded(
     { source: read, at }: ReadBytes,
     key: Key,
     location: Readonly<Location>,
     file: DataFile,
   ): Uint8Array | string {
-    const { header } = this;
+    const header = this.#header;
     const { flags, keySize, valueSize } = header;
     let source = read;
     let keyStart = at + header.keyStart;
@@ -324,22 +316,22 @@ export class RecordReader {
     const start = source.byteOffset + keyStart + keySize;
     const value = new Uint8Array(source.buffer, start, valueSize);
     if (!(flags & COMPRESSED)) return value;
-    return this.unpacker.unpack(value, { file: file.path, offset: location.position });
+    return this.#unpacker.unpack(value, { file: file.path, offset: location.position });
   }
 
-  private faultOf(
+  #faultOf(
     { source, at, count }: ReadBytes,
     location: Readonly<Location>,
     file: DataFile,
   ): string | undefined {
-    const { header } = this;
+    const header = this.#header;
     const { size } = location;
     if (count < size) return "the file ends inside the record";
     decodeRecordHeader(source, at, header);
     const fault = headerFault(header, size);
     if (fault !== undefined) return fault;
     if (header.recordSize !== size) return "its size is not the one in the index";
-    if (this.verifyChecksums && crc32Of(source, at + 4, at + size, file.salt) !== header.crc) {
+    if (this.#verifyChecksums && crc32Of(source, at + 4, at + size, file.salt) !== header.crc) {
       return "checksum does not match";
     }
     const isOurs = header.sequence === location.sequence && (header.flags & TOMBSTONE) === 0;

@@ -155,16 +155,16 @@ function walkSync<T>(walk: Walk, toResult: (walk: Walk) => T): IterableIterator<
 
 /** A cursor over a frozen view, which is taken at the first step unless the caller brings one. */
 class Walk {
-  private readonly store: Store;
-  private readonly range: CursorOptions | undefined;
-  private readonly hasValues: boolean;
-  private remaining: number;
-  private cursor: KeyCursor | undefined;
+  readonly #store: Store;
+  readonly #range: CursorOptions | undefined;
+  readonly #hasValues: boolean;
+  #remaining: number;
+  #cursor: KeyCursor | undefined;
   /** The caller's, or the walk's own from its first step on. */
-  private view: FrozenView | undefined;
-  private readonly ownsView: boolean;
-  private readonly onDamage: ScanOptions["onDamage"];
-  private hasEnded = false;
+  #view: FrozenView | undefined;
+  readonly #ownsView: boolean;
+  readonly #onDamage: ScanOptions["onDamage"];
+  #hasEnded = false;
   readonly location = createLocation();
   key: Uint8Array = NO_KEY;
 
@@ -173,27 +173,27 @@ class Walk {
     options: ScanOptions,
     how: { readonly hasValues: boolean; readonly view: FrozenView | undefined },
   ) {
-    this.store = store;
-    this.hasValues = how.hasValues;
-    this.view = how.view;
-    this.ownsView = how.view === undefined;
+    this.#store = store;
+    this.#hasValues = how.hasValues;
+    this.#view = how.view;
+    this.#ownsView = how.view === undefined;
     checkOptions(options, SCAN_OPTIONS, "a scan");
-    this.onDamage = checkOnDamage(options);
-    this.range = toRange(options);
-    this.remaining = toLimit(options);
+    this.#onDamage = checkOnDamage(options);
+    this.#range = toRange(options);
+    this.#remaining = toLimit(options);
     store.keydir.assertOrdered();
   }
 
   /** The file of the row at hand. */
   get file(): DataFile {
-    if (this.view === undefined) throw new Error("assertion: the walk is at no row");
-    return this.view.file(this.location.fileId);
+    if (this.#view === undefined) throw new Error("assertion: the walk is at no row");
+    return this.#view.file(this.location.fileId);
   }
 
   /** What `toResult` makes of the next row that it can read; {@link END} behind the last. */
   step<T>(toResult: (walk: Walk) => T): T | typeof END {
-    while (this.next()) {
-      if (this.onDamage === undefined) return toResult(this);
+    while (this.#next()) {
+      if (this.#onDamage === undefined) return toResult(this);
       try {
         return toResult(this);
       } catch (error) {
@@ -204,17 +204,17 @@ class Walk {
   }
 
   /** Goes to the next row. @returns false at the end; the walk is then released */
-  private next(): boolean {
-    if (this.hasEnded) return false;
-    this.store.assertReadable();
-    if (this.remaining === 0 || this.range === undefined) return this.end();
-    this.view ??= this.freeze();
-    const cursor = this.cursor ?? this.open(this.range, this.view);
+  #next(): boolean {
+    if (this.#hasEnded) return false;
+    this.#store.assertReadable();
+    if (this.#remaining === 0 || this.#range === undefined) return this.end();
+    this.#view ??= this.#freeze();
+    const cursor = this.#cursor ?? this.#open(this.#range, this.#view);
     while (cursor.next()) {
       cursor.location(this.location);
-      if (this.view.hasExpired(this.location.expiresAt)) continue;
+      if (this.#view.hasExpired(this.location.expiresAt)) continue;
       this.key = cursor.key();
-      this.remaining -= 1;
+      this.#remaining -= 1;
       return true;
     }
     return this.end();
@@ -225,44 +225,44 @@ class Walk {
    * back. The row's value has been read by then, or its read keeps the file.
    */
   endIfLast(): void {
-    if (this.remaining === 0) this.end();
+    if (this.#remaining === 0) this.end();
   }
 
   /** Whether the scan goes on without the row at hand, of which its caller has been told. */
   leavesOut(error: unknown): boolean {
-    if (this.onDamage === undefined || !isLostValue(error)) return false;
+    if (this.#onDamage === undefined || !isLostValue(error)) return false;
     try {
-      this.onDamage(error);
+      this.#onDamage(error);
     } catch (thrown) {
       this.end();
       throw thrown;
     }
-    this.remaining += 1;
+    this.#remaining += 1;
     return true;
   }
 
   /** Releases everything. Idempotent. */
   end(): false {
-    this.hasEnded = true;
-    this.cursor?.close();
-    if (this.ownsView) this.view?.release();
-    this.cursor = undefined;
-    this.view = undefined;
+    this.#hasEnded = true;
+    this.#cursor?.close();
+    if (this.#ownsView) this.#view?.release();
+    this.#cursor = undefined;
+    this.#view = undefined;
     return false;
   }
 
-  private freeze(): FrozenView {
-    const view = new FrozenView(this.store);
+  #freeze(): FrozenView {
+    const view = new FrozenView(this.#store);
     view.snapshot.isOfScan = true;
-    if (!this.hasValues) view.releaseFiles();
+    if (!this.#hasValues) view.releaseFiles();
     return view;
   }
 
-  private open(range: CursorOptions, { snapshot }: FrozenView): KeyCursor {
-    const { keydir, reader } = this.store;
-    const onAhead = this.hasValues ? reader.lookAheadAt : undefined;
-    this.cursor = keydir.cursor({ ...range, snapshot, expected: this.remaining, onAhead });
-    return this.cursor;
+  #open(range: CursorOptions, { snapshot }: FrozenView): KeyCursor {
+    const { keydir, reader } = this.#store;
+    const onAhead = this.#hasValues ? reader.lookAheadAt : undefined;
+    this.#cursor = keydir.cursor({ ...range, snapshot, expected: this.#remaining, onAhead });
+    return this.#cursor;
   }
 }
 

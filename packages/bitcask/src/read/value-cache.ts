@@ -51,15 +51,15 @@ const MIN_UNPAID_WRITES = 4096;
 
 export class ValueCache implements BudgetMember {
   readonly #budget: CacheBudget;
-  private readonly segmentBytes: number;
-  private readonly entries: CacheEntries;
+  readonly #segmentBytes: number;
+  readonly #entries: CacheEntries;
   /** Made for the first entry, so that a store that is only written pays nothing for its cache. */
-  #index: HashIndex | undefined;
-  private readonly small: Segment[] = [];
-  private readonly main: Segment[] = [];
+  #builtIndex: HashIndex | undefined;
+  readonly #small: Segment[] = [];
+  readonly #main: Segment[] = [];
   /** For the keys of entries that are to go. */
-  private readonly leaving: KeyProbe;
-  private readonly ahead = new Int32Array(LOOK_AHEAD_KEYS);
+  readonly #leaving: KeyProbe;
+  readonly #ahead = new Int32Array(LOOK_AHEAD_KEYS);
   #unpaidWrites = 0;
   #readsAtLastWrite = 0;
   hits = 0;
@@ -74,14 +74,14 @@ export class ValueCache implements BudgetMember {
    */
   constructor(budget: CacheBudget, { seed }: KeyProbe) {
     this.#budget = budget;
-    this.segmentBytes = budget.segmentBytes;
-    this.entries = new CacheEntries(this.segmentBytes);
-    this.leaving = new KeyProbe(seed);
+    this.#segmentBytes = budget.segmentBytes;
+    this.#entries = new CacheEntries(this.#segmentBytes);
+    this.#leaving = new KeyProbe(seed);
   }
 
   /** Bytes taken now. */
   get bytes(): number {
-    return this.#segmentCount * this.segmentBytes;
+    return this.#segmentCount * this.#segmentBytes;
   }
 
   get isEmpty(): boolean {
@@ -100,16 +100,16 @@ export class ValueCache implements BudgetMember {
     const paid = (reads - this.#readsAtLastWrite) * WRITES_PER_HIT;
     this.#readsAtLastWrite = reads;
     this.#unpaidWrites = Math.max(0, this.#unpaidWrites + count - paid);
-    const limit = Math.max(MIN_UNPAID_WRITES, this.index.size * UNPAID_SHARE);
+    const limit = Math.max(MIN_UNPAID_WRITES, this.#index.size * UNPAID_SHARE);
     if (this.#unpaidWrites > limit) this.clear();
   }
 
   /** Forgets all entries, and gives their memory back. */
   clear(): void {
-    const segments = [...this.small.splice(0), ...this.main.splice(0)];
-    for (const segment of segments) this.entries.removeSegment(segment);
+    const segments = [...this.#small.splice(0), ...this.#main.splice(0)];
+    for (const segment of segments) this.#entries.removeSegment(segment);
     this.#budget.leave(this, segments.length);
-    this.#index = undefined;
+    this.#builtIndex = undefined;
     this.#unpaidWrites = 0;
   }
 
@@ -120,13 +120,13 @@ export class ValueCache implements BudgetMember {
 
   /** When the key of an entry expires, in ms since the Unix epoch; 0 for never. */
   expiresAt(address: Address): number {
-    return this.entries.expiresAt(address);
+    return this.#entries.expiresAt(address);
   }
 
   /** A copy of the value of an entry. */
   read(address: Address, slab: ReadSlab): Uint8Array {
     this.hits += 1;
-    return this.entries.read(address, slab);
+    return this.#entries.read(address, slab);
   }
 
   /**
@@ -136,8 +136,9 @@ export class ValueCache implements BudgetMember {
    */
   touch(hashes: Int32Array, count: number): number {
     if (this.isEmpty) return count;
-    const { ahead, entries } = this;
-    this.index.guess(hashes, count, ahead);
+    const ahead = this.#ahead;
+    const entries = this.#entries;
+    this.#index.guess(hashes, count, ahead);
     let missing = 0;
     for (let at = 0; at < count; at++) {
       const address = ahead[at] as number;
@@ -150,30 +151,30 @@ export class ValueCache implements BudgetMember {
 
   /** Takes a copy of the newest version of the probe's key. */
   add(probe: KeyProbe, version: CachedVersion): void {
-    this.addTo(this.#budget.ghosts.takeOut(probe.hash) ? this.main : this.small, probe, version);
+    this.#addTo(this.#budget.ghosts.takeOut(probe.hash) ? this.#main : this.#small, probe, version);
   }
 
-  private addTo(queue: Segment[], probe: KeyProbe, version: CachedVersion): void {
+  #addTo(queue: Segment[], probe: KeyProbe, version: CachedVersion): void {
     const words = entryWords(probe, version);
-    if (!this.mayKeep(probe, version, words)) return;
-    const segment = this.makeRoom(queue, words);
+    if (!this.#mayKeep(probe, version, words)) return;
+    const segment = this.#makeRoom(queue, words);
     if (version.expiresAt !== 0) this.hasExpiries = true;
-    this.index.reserve(probe.hash);
-    const isThere = this.index.find(probe) !== 0;
-    const address = this.entries.append(segment, probe, version);
-    if (isThere) this.index.replaceFound(address);
-    else this.index.insert(probe.hash, address);
+    this.#index.reserve(probe.hash);
+    const isThere = this.#index.find(probe) !== 0;
+    const address = this.#entries.append(segment, probe, version);
+    if (isThere) this.#index.replaceFound(address);
+    else this.#index.insert(probe.hash, address);
   }
 
   /** As {@link ValueCache.add}, unless something would have to go for it. */
   addToFreeRoom(probe: KeyProbe, version: CachedVersion): void {
     // By default, a single pass over a store must not fill the memory.
     if (this.#budget.isShared) return;
-    const young = this.small.at(-1);
+    const young = this.#small.at(-1);
     const isFree =
       this.#budget.hasRoom() ||
-      (young !== undefined && this.fits(young, entryWords(probe, version)));
-    if (isFree) this.addTo(this.small, probe, version);
+      (young !== undefined && this.#fits(young, entryWords(probe, version)));
+    if (isFree) this.#addTo(this.#small, probe, version);
   }
 
   /**
@@ -182,57 +183,58 @@ export class ValueCache implements BudgetMember {
    * @param address the result of the latest `find`, if that was for this key
    */
   replace(probe: KeyProbe, version: CachedVersion, address = this.find(probe)): void {
-    if (address !== 0 && !this.entries.replace(address, version)) this.index.removeFound();
+    if (address !== 0 && !this.#entries.replace(address, version)) this.#index.removeFound();
   }
 
   /** To be called when a key is deleted, or gets a version that is not at hand. */
   drop(probe: KeyProbe): void {
-    if (this.find(probe) !== 0) this.index.removeFound();
+    if (this.find(probe) !== 0) this.#index.removeFound();
   }
 
-  private mayKeep(probe: KeyProbe, { value }: CachedVersion, words: number): boolean {
+  #mayKeep(probe: KeyProbe, { value }: CachedVersion, words: number): boolean {
     return (
       value.length <= MAX_CACHED_VALUE_BYTES &&
       probe.length <= MAX_CACHED_KEY_BYTES &&
-      4 * words <= this.segmentBytes &&
+      4 * words <= this.#segmentBytes &&
       this.#budget.isUsable &&
-      this.index.canHold(1)
+      this.#index.canHold(1)
     );
   }
 
-  private get index(): HashIndex {
-    this.#index ??= new HashIndex(this.entries, new MemoryBudget(Number.POSITIVE_INFINITY));
-    return this.#index;
+  get #index(): HashIndex {
+    this.#builtIndex ??= new HashIndex(this.#entries, new MemoryBudget(Number.POSITIVE_INFINITY));
+    return this.#builtIndex;
   }
 
   get #segmentCount(): number {
-    return this.small.length + this.main.length;
+    return this.#small.length + this.#main.length;
   }
 
   /** The queue that has more than its share. */
   get #evictionQueue(): Segment[] {
-    const { small, main } = this;
+    const small = this.#small;
+    const main = this.#main;
     const isSmall = small.length > Math.max(1, this.#segmentCount * SMALL_SHARE);
     return isSmall || main.length === 0 ? small : main;
   }
 
-  private fits(segment: Segment, words: number): boolean {
-    return 4 * (segment.filled + words) <= this.segmentBytes;
+  #fits(segment: Segment, words: number): boolean {
+    return 4 * (segment.filled + words) <= this.#segmentBytes;
   }
 
   /** The segment of a queue to append to; makes room by pushing out what is old. */
-  private makeRoom(queue: Segment[], words: number): Segment {
+  #makeRoom(queue: Segment[], words: number): Segment {
     for (let emptied = 0; ; emptied++) {
       const young = queue.at(-1);
-      if (young !== undefined && this.fits(young, words)) return young;
-      if (this.#budget.hasRoom()) return this.nextSegment(queue);
+      if (young !== undefined && this.#fits(young, words)) return young;
+      if (this.#budget.hasRoom()) return this.#nextSegment(queue);
       this.#budget.evictFor(this, emptied < MAX_SIFTED);
     }
   }
 
-  private nextSegment(queue: Segment[]): Segment {
+  #nextSegment(queue: Segment[]): Segment {
     const memory = this.#budget.take();
-    const segment = this.entries.addSegment(memory, this.#budget.tick);
+    const segment = this.#entries.addSegment(memory, this.#budget.tick);
     this.#budget.members.add(this);
     queue.push(segment);
     return segment;
@@ -244,21 +246,23 @@ export class ValueCache implements BudgetMember {
     const segment = queue.shift();
     if (segment === undefined) throw new Error("assertion: nothing to evict");
     for (let at = 0; at < segment.filled; at += wordsOfEntry(segment.words[at] as number)) {
-      this.release(segment, at, { isSmall: queue === this.small, isSifted });
+      this.#release(segment, at, { isSmall: queue === this.#small, isSifted });
     }
-    this.entries.removeSegment(segment);
+    this.#entries.removeSegment(segment);
     this.#budget.recycle(segment.source);
     // An index never shrinks, so a cache that has lost most of its memory to others starts over.
-    if (asker !== this && (this.#segmentCount === 0 || this.index.isSparse)) this.clear();
+    if (asker !== this && (this.#segmentCount === 0 || this.#index.isSparse)) this.clear();
   }
 
   /** Lets an entry go, or moves it to the youngest of the main queue when it was read. */
-  private release(
+  #release(
     segment: Segment,
     at: number,
     { isSmall, isSifted }: { readonly isSmall: boolean; readonly isSifted: boolean },
   ): void {
-    const { entries, index, leaving } = this;
+    const entries = this.#entries;
+    const index = this.#index;
+    const leaving = this.#leaving;
     entries.loadKey(segment, at, leaving);
     // It was dropped, or another entry of the key has come since.
     if (index.find(leaving) !== entries.addressOf(segment, at)) return;
@@ -269,9 +273,9 @@ export class ValueCache implements BudgetMember {
       if (isSmall) this.#budget.ghosts.add(leaving.hash);
       return;
     }
-    const young = this.main.at(-1);
-    const hasRoom = young !== undefined && this.fits(young, wordsOfEntry(state));
-    const target = hasRoom ? young : this.nextSegment(this.main);
+    const young = this.#main.at(-1);
+    const hasRoom = young !== undefined && this.#fits(young, wordsOfEntry(state));
+    const target = hasRoom ? young : this.#nextSegment(this.#main);
     // Those of the small queue begin anew; each turn in the main one takes a read away.
     index.replaceFound(entries.move(segment, at, target, isSmall ? 0 : reads - 1));
   }

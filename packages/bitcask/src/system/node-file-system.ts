@@ -164,8 +164,8 @@ export class NodeFileSystem implements FileSystem {
 }
 
 class NodeFileHandle implements FileHandle {
-  private readonly descriptor: number;
-  private isOpen = true;
+  readonly #descriptor: number;
+  #isOpen = true;
   /** `"written-through"`: every write since the last sync was durable by itself. */
   #state: "dirty" | "synced" | "written-through" = "dirty";
   /** The same file, opened with `O_DSYNC`. */
@@ -177,15 +177,15 @@ class NodeFileHandle implements FileHandle {
   constructor(descriptor: number, mode: OpenMode) {
     // On macOS, `O_DSYNC` does not flush the drive's cache as Node's fdatasync does.
     this.#canWriteThrough = process.platform === "linux" && mode !== "read";
-    this.descriptor = descriptor;
+    this.#descriptor = descriptor;
   }
 
   async read(into: Uint8Array, position: number): Promise<number> {
-    this.assertOpen();
+    this.#assertOpen();
     let done = 0;
     while (done < into.length) {
       const left = into.length - done;
-      const { bytesRead } = await readAsync(this.descriptor, into, done, left, position + done);
+      const { bytesRead } = await readAsync(this.#descriptor, into, done, left, position + done);
       if (bytesRead === 0) break;
       done += bytesRead;
     }
@@ -193,10 +193,10 @@ class NodeFileHandle implements FileHandle {
   }
 
   readSync(into: Uint8Array, position: number, from = 0, to = into.length): number {
-    this.assertOpen();
+    this.#assertOpen();
     let at = from;
     while (at < to) {
-      const count = readSync(this.descriptor, into, at, to - at, position + at - from);
+      const count = readSync(this.#descriptor, into, at, to - at, position + at - from);
       if (count === 0) break;
       at += count;
     }
@@ -204,24 +204,24 @@ class NodeFileHandle implements FileHandle {
   }
 
   write(chunk: Uint8Array, position: number): Promise<void> {
-    return this.#writeTo(this.descriptor, chunk, position);
+    return this.#writeTo(this.#descriptor, chunk, position);
   }
 
   async writeDurably(chunk: Uint8Array, position: number): Promise<void> {
-    this.assertOpen();
+    this.#assertOpen();
     const durable = this.#openDurable();
     this.#durableWrites += 1;
     try {
-      await this.#writeTo(durable ?? this.descriptor, chunk, position);
+      await this.#writeTo(durable ?? this.#descriptor, chunk, position);
     } finally {
       this.#durableWrites -= 1;
-      if (!this.isOpen) this.#closeDurable();
+      if (!this.#isOpen) this.#closeDurable();
     }
     if (durable === undefined) await this.sync();
   }
 
   async #writeTo(descriptor: number, chunk: Uint8Array, position: number): Promise<void> {
-    this.assertOpen();
+    this.#assertOpen();
     let done = 0;
     while (done < chunk.length) {
       const left = chunk.length - done;
@@ -233,13 +233,13 @@ class NodeFileHandle implements FileHandle {
   }
 
   writeSync(chunk: Uint8Array, position: number, isSyncNext = false): void {
-    this.assertOpen();
+    this.#assertOpen();
     const durable = isSyncNext && this.#state === "synced" ? this.#openDurable() : undefined;
     this.#state = "dirty";
     let done = 0;
     while (done < chunk.length) {
       const left = chunk.length - done;
-      const count = fs.writeSync(durable ?? this.descriptor, chunk, done, left, position + done);
+      const count = fs.writeSync(durable ?? this.#descriptor, chunk, done, left, position + done);
       assertProgress(count);
       done += count;
     }
@@ -247,48 +247,48 @@ class NodeFileHandle implements FileHandle {
   }
 
   async sync(): Promise<void> {
-    this.assertOpen();
-    await fdatasyncAsync(this.descriptor);
+    this.#assertOpen();
+    await fdatasyncAsync(this.#descriptor);
   }
 
   syncSync(): void {
-    this.assertOpen();
-    if (this.#state !== "written-through") fs.fdatasyncSync(this.descriptor);
+    this.#assertOpen();
+    if (this.#state !== "written-through") fs.fdatasyncSync(this.#descriptor);
     this.#state = "synced";
   }
 
   async truncate(size: number): Promise<void> {
-    this.assertOpen();
+    this.#assertOpen();
     // Files are cut when they are sealed, and need no second descriptor after that.
     this.#closeDurable();
-    await ftruncateAsync(this.descriptor, size);
+    await ftruncateAsync(this.#descriptor, size);
     this.#state = "dirty";
   }
 
   async size(): Promise<number> {
-    this.assertOpen();
-    return (await fstatAsync(this.descriptor)).size;
+    this.#assertOpen();
+    return (await fstatAsync(this.#descriptor)).size;
   }
 
   async close(): Promise<void> {
-    if (!this.isOpen) return;
-    this.isOpen = false;
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
     this.#closeDurable();
-    await closeAsync(this.descriptor);
+    await closeAsync(this.#descriptor);
   }
 
   closeSync(): void {
-    if (!this.isOpen) return;
-    this.isOpen = false;
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
     this.#closeDurable();
-    fs.closeSync(this.descriptor);
+    fs.closeSync(this.#descriptor);
   }
 
   #openDurable(): number | undefined {
     if (!this.#canWriteThrough) return undefined;
     try {
       const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
-      this.#durableDescriptor ??= fs.openSync(`/proc/self/fd/${this.descriptor}`, flags);
+      this.#durableDescriptor ??= fs.openSync(`/proc/self/fd/${this.#descriptor}`, flags);
     } catch {
       // Without /proc or a free descriptor, a write and a sync do the same.
       this.#canWriteThrough = false;
@@ -308,8 +308,8 @@ class NodeFileHandle implements FileHandle {
   }
 
   /** A closed number may already name another file: using it could damage a stranger. */
-  private assertOpen(): void {
-    if (!this.isOpen) throw Object.assign(new Error("file is closed"), { code: "EBADF" });
+  #assertOpen(): void {
+    if (!this.#isOpen) throw Object.assign(new Error("file is closed"), { code: "EBADF" });
   }
 }
 

@@ -24,65 +24,65 @@ export interface HandleOwner {
 export type Effect<T> = (fault: Fault | undefined, path: string) => T;
 
 export class MemoryFileHandle implements FileHandle {
-  private isOpen = true;
-  private readonly owner: HandleOwner;
-  private readonly file: MemoryFile;
-  private readonly path: string;
-  private readonly isWritable: boolean;
+  #isOpen = true;
+  readonly #owner: HandleOwner;
+  readonly #file: MemoryFile;
+  readonly #path: string;
+  readonly #isWritable: boolean;
 
   constructor(owner: HandleOwner, file: MemoryFile, path: string, isWritable: boolean) {
-    this.owner = owner;
-    this.file = file;
-    this.path = path;
-    this.isWritable = isWritable;
+    this.#owner = owner;
+    this.#file = file;
+    this.#path = path;
+    this.#isWritable = isWritable;
     file.openHandles += 1;
   }
 
   async read(into: Uint8Array, position: number): Promise<number> {
-    const request = this.request("read", position, into.length);
-    return this.owner.run(request, (fault) => this.readEffect(into, position, fault));
+    const request = this.#request("read", position, into.length);
+    return this.#owner.run(request, (fault) => this.#readEffect(into, position, fault));
   }
 
   readSync(into: Uint8Array, position: number, from = 0, to = into.length): number {
     const part = into.subarray(from, to);
-    const request = this.request("read", position, part.length);
-    return this.owner.runSync(request, (fault) => this.readEffect(part, position, fault));
+    const request = this.#request("read", position, part.length);
+    return this.#owner.runSync(request, (fault) => this.#readEffect(part, position, fault));
   }
 
   async write(chunk: Uint8Array, position: number): Promise<void> {
-    const request = this.request("write", position, chunk.length);
-    return this.owner.run(request, (fault) => this.writeEffect(chunk, position, fault));
+    const request = this.#request("write", position, chunk.length);
+    return this.#owner.run(request, (fault) => this.#writeEffect(chunk, position, fault));
   }
 
   writeSync(chunk: Uint8Array, position: number): void {
-    const request = this.request("write", position, chunk.length);
-    this.owner.runSync(request, (fault) => this.writeEffect(chunk, position, fault));
+    const request = this.#request("write", position, chunk.length);
+    this.#owner.runSync(request, (fault) => this.#writeEffect(chunk, position, fault));
   }
 
   async sync(): Promise<void> {
     // Only what was written before the call is promised, however long the call takes.
-    const upTo = this.file.ordinal;
-    return this.owner.run(this.request("sync"), (fault) => this.syncEffect(upTo, fault));
+    const upTo = this.#file.ordinal;
+    return this.#owner.run(this.#request("sync"), (fault) => this.#syncEffect(upTo, fault));
   }
 
   syncSync(): void {
-    const upTo = this.file.ordinal;
-    this.owner.runSync(this.request("sync"), (fault) => this.syncEffect(upTo, fault));
+    const upTo = this.#file.ordinal;
+    this.#owner.runSync(this.#request("sync"), (fault) => this.#syncEffect(upTo, fault));
   }
 
   async truncate(size: number): Promise<void> {
-    return this.owner.run(this.request("truncate", size), (fault) => {
-      this.assertUsable(fault, true);
-      const refusal = this.refusalOf(size - this.file.size);
+    return this.#owner.run(this.#request("truncate", size), (fault) => {
+      this.#assertUsable(fault, true);
+      const refusal = this.#refusalOf(size - this.#file.size);
       if (refusal !== undefined) throw refusal;
-      this.file.truncate(size);
+      this.#file.truncate(size);
     });
   }
 
   async size(): Promise<number> {
-    return this.owner.run(this.request("size"), (fault) => {
-      this.assertUsable(fault, false);
-      return this.file.size;
+    return this.#owner.run(this.#request("size"), (fault) => {
+      this.#assertUsable(fault, false);
+      return this.#file.size;
     });
   }
 
@@ -91,63 +91,63 @@ export class MemoryFileHandle implements FileHandle {
   }
 
   closeSync(): void {
-    if (!this.isOpen) return;
-    this.isOpen = false;
-    this.file.openHandles -= 1;
-    this.owner.closed(this.file);
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    this.#file.openHandles -= 1;
+    this.#owner.closed(this.#file);
   }
 
-  private readEffect(into: Uint8Array, position: number, fault: Fault | undefined): number {
-    this.assertUsable(fault, false);
-    const count = this.file.read(into, position);
+  #readEffect(into: Uint8Array, position: number, fault: Fault | undefined): number {
+    this.#assertUsable(fault, false);
+    const count = this.#file.read(into, position);
     if (fault?.type === "flip-read" && fault.offset < count) {
       into[fault.offset] = (into[fault.offset] ?? 0) ^ (1 << fault.bit);
     }
     return count;
   }
 
-  private writeEffect(chunk: Uint8Array, position: number, fault: Fault | undefined): void {
+  #writeEffect(chunk: Uint8Array, position: number, fault: Fault | undefined): void {
     if (fault?.type === "error") {
-      this.file.write(chunk.subarray(0, fault.writtenBytes ?? 0), position);
+      this.#file.write(chunk.subarray(0, fault.writtenBytes ?? 0), position);
     }
-    this.assertUsable(fault, true);
-    const growth = position + chunk.length - this.file.size;
-    const refusal = this.refusalOf(growth);
+    this.#assertUsable(fault, true);
+    const growth = position + chunk.length - this.#file.size;
+    const refusal = this.#refusalOf(growth);
     if (refusal !== undefined) {
-      const room = Math.min(this.owner.room(), this.owner.maxFileBytes - this.file.size);
-      this.file.write(chunk.subarray(0, Math.max(0, chunk.length - (growth - room))), position);
+      const room = Math.min(this.#owner.room(), this.#owner.maxFileBytes - this.#file.size);
+      this.#file.write(chunk.subarray(0, Math.max(0, chunk.length - (growth - room))), position);
       throw refusal;
     }
-    this.file.write(chunk, position);
+    this.#file.write(chunk, position);
   }
 
   /** Why the file cannot grow by so many bytes, if it cannot. */
-  private refusalOf(growth: number): FileSystemError | undefined {
-    const { maxFileBytes, fullCode } = this.owner;
-    if (growth > 0 && this.file.size + growth > maxFileBytes) return this.error("EFBIG");
-    return growth > this.owner.room() ? this.error(fullCode) : undefined;
+  #refusalOf(growth: number): FileSystemError | undefined {
+    const { maxFileBytes, fullCode } = this.#owner;
+    if (growth > 0 && this.#file.size + growth > maxFileBytes) return this.#error("EFBIG");
+    return growth > this.#owner.room() ? this.#error(fullCode) : undefined;
   }
 
-  private syncEffect(upTo: number, fault: Fault | undefined): void {
-    if (fault?.type === "error") this.file.failSync(fault.pages ?? "dropped");
-    this.assertUsable(fault, false);
-    if (fault?.type !== "lying-sync") this.file.sync(upTo);
+  #syncEffect(upTo: number, fault: Fault | undefined): void {
+    if (fault?.type === "error") this.#file.failSync(fault.pages ?? "dropped");
+    this.#assertUsable(fault, false);
+    if (fault?.type !== "lying-sync") this.#file.sync(upTo);
   }
 
-  private assertUsable(fault: Fault | undefined, forWriting: boolean): void {
-    if (!this.isOpen) throw this.error("EBADF");
-    if (forWriting && !this.isWritable) throw this.error("EBADF");
-    if (fault?.type === "error") throw this.error(fault.code);
+  #assertUsable(fault: Fault | undefined, forWriting: boolean): void {
+    if (!this.#isOpen) throw this.#error("EBADF");
+    if (forWriting && !this.#isWritable) throw this.#error("EBADF");
+    if (fault?.type === "error") throw this.#error(fault.code);
   }
 
-  private error(code: string): FileSystemError {
-    return new FileSystemError(code, this.path);
+  #error(code: string): FileSystemError {
+    return new FileSystemError(code, this.#path);
   }
 
-  private request(kind: OperationKind, position?: number, length?: number): OperationRequest {
+  #request(kind: OperationKind, position?: number, length?: number): OperationRequest {
     return {
       kind,
-      path: this.path,
+      path: this.#path,
       ...(position === undefined ? {} : { position }),
       ...(length === undefined ? {} : { length }),
     };

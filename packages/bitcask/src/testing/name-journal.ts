@@ -39,23 +39,23 @@ function keysOf(change: NameChange): string[] {
 }
 
 export class NameJournal {
-  private cached: Names = new Map();
-  private durable: Names = new Map();
-  private unsynced: NameChange[] = [];
+  #cached: Names = new Map();
+  #durable: Names = new Map();
+  #unsynced: NameChange[] = [];
 
   /** Names that running programs see in a directory. */
   entries(directory: number): ReadonlyMap<string, number> {
-    return this.cached.get(directory) ?? new Map<string, number>();
+    return this.#cached.get(directory) ?? new Map<string, number>();
   }
 
   /** Changes that no directory sync has covered yet, oldest first. */
   pending(): readonly NameChange[] {
-    return this.unsynced;
+    return this.#unsynced;
   }
 
   change(change: NameChange): void {
-    apply(this.cached, change);
-    this.unsynced.push(change);
+    apply(this.#cached, change);
+    this.#unsynced.push(change);
   }
 
   /**
@@ -66,7 +66,7 @@ export class NameJournal {
     const touched = new Set<string>();
     const kept: NameChange[] = [];
     const committed: NameChange[] = [];
-    for (const change of [...this.unsynced].reverse()) {
+    for (const change of [...this.#unsynced].reverse()) {
       const keys = keysOf(change);
       const here = change.assignments.some((assignment) => assignment.directory === directory);
       if (here || keys.some((key) => touched.has(key))) {
@@ -76,36 +76,36 @@ export class NameJournal {
         kept.unshift(change);
       }
     }
-    for (const change of committed) apply(this.durable, change);
-    this.unsynced = kept;
+    for (const change of committed) apply(this.#durable, change);
+    this.#unsynced = kept;
   }
 
   /** The names after a power cut that kept pending change `i` where `kept[i]` says so. */
   survive(kept: readonly boolean[]): NameJournal {
     const survivor = new NameJournal();
-    survivor.durable = copyOf(this.durable);
-    this.unsynced.forEach((change, index) => {
-      if (kept[index] === true) apply(survivor.durable, change);
+    survivor.#durable = copyOf(this.#durable);
+    this.#unsynced.forEach((change, index) => {
+      if (kept[index] === true) apply(survivor.#durable, change);
     });
-    survivor.cached = copyOf(survivor.durable);
+    survivor.#cached = copyOf(survivor.#durable);
     return survivor;
   }
 
   clone(): NameJournal {
     const twin = new NameJournal();
-    twin.cached = copyOf(this.cached);
-    twin.durable = copyOf(this.durable);
-    twin.unsynced = [...this.unsynced];
+    twin.#cached = copyOf(this.#cached);
+    twin.#durable = copyOf(this.#durable);
+    twin.#unsynced = [...this.#unsynced];
     return twin;
   }
 
   /** Every inode that some name, present, durable or pending, still refers to. */
   referenced(): Set<number> {
     const inodes = new Set<number>();
-    for (const names of [this.cached, this.durable]) {
+    for (const names of [this.#cached, this.#durable]) {
       for (const entries of names.values()) for (const inode of entries.values()) inodes.add(inode);
     }
-    for (const change of this.unsynced) {
+    for (const change of this.#unsynced) {
       for (const { inode } of change.assignments) if (inode !== undefined) inodes.add(inode);
     }
     return inodes;

@@ -19,87 +19,87 @@ const REST_SHARE = 200;
 const LOOK_MS = 5000;
 
 export class ExpirySweep {
-  private readonly keydir: Keydir;
-  private readonly files: FileSet;
-  private readonly time: StoreTime;
-  private readonly clock: Clock;
+  readonly #keydir: Keydir;
+  readonly #files: FileSet;
+  readonly #time: StoreTime;
+  readonly #clock: Clock;
   /** Told after keys have gone. */
-  private readonly onSwept: () => void;
+  readonly #onSwept: () => void;
   /** No key expires before that, as far as is known. */
-  private earliest = Number.POSITIVE_INFINITY;
-  private restsUntilMs = 0;
-  private cancelTimer: (() => void) | undefined;
-  private running: Promise<void> | undefined;
-  private isStopped = false;
+  #earliest = Number.POSITIVE_INFINITY;
+  #restsUntilMs = 0;
+  #cancelTimer: (() => void) | undefined;
+  #running: Promise<void> | undefined;
+  #isStopped = false;
 
   constructor(
     parts: { readonly keydir: Keydir; readonly files: FileSet; readonly time: StoreTime },
     clock: Clock,
     onSwept: () => void,
   ) {
-    this.keydir = parts.keydir;
-    this.files = parts.files;
-    this.time = parts.time;
-    this.clock = clock;
-    this.onSwept = onSwept;
+    this.#keydir = parts.keydir;
+    this.#files = parts.files;
+    this.#time = parts.time;
+    this.#clock = clock;
+    this.#onSwept = onSwept;
   }
 
   /** A record was written that expires then. */
   expect(expiresAt: number): void {
-    if (expiresAt >= this.earliest) return;
-    this.earliest = expiresAt;
-    this.schedule();
+    if (expiresAt >= this.#earliest) return;
+    this.#earliest = expiresAt;
+    this.#schedule();
   }
 
   /** Resolves when everything has gone that had expired at the call. */
   async run(): Promise<void> {
-    await this.running;
-    this.running ??= this.sweep().finally(() => {
-      this.running = undefined;
-      this.schedule();
+    await this.#running;
+    this.#running ??= this.#sweep().finally(() => {
+      this.#running = undefined;
+      this.#schedule();
     });
-    return this.running;
+    return this.#running;
   }
 
   /** The index is not touched any more. */
   stop(): void {
-    this.isStopped = true;
-    this.cancelTimer?.();
+    this.#isStopped = true;
+    this.#cancelTimer?.();
   }
 
-  private async sweep(): Promise<void> {
-    const startedAt = this.clock.monotonicMs();
+  async #sweep(): Promise<void> {
+    const startedAt = this.#clock.monotonicMs();
     let count = 0;
     // What is written from here on tells its expiry itself.
-    this.earliest = Number.POSITIVE_INFINITY;
-    const steps = this.keydir.expiries.forget(this.time.certainNow(), (from) => {
+    this.#earliest = Number.POSITIVE_INFINITY;
+    const steps = this.#keydir.expiries.forget(this.#time.certainNow(), (from) => {
       count += 1;
-      this.files.get(from.fileId).liveBytes -= from.size;
+      this.#files.get(from.fileId).liveBytes -= from.size;
       // Whoever asks for the key is told that it is gone, and it must stay so.
-      this.time.judge(from.expiresAt);
+      this.#time.judge(from.expiresAt);
     });
-    let step = this.isStopped ? undefined : steps.next();
+    let step = this.#isStopped ? undefined : steps.next();
     while (step !== undefined && step.done !== true) {
       await turnOfEventLoop();
-      step = this.isStopped ? undefined : steps.next();
+      step = this.#isStopped ? undefined : steps.next();
     }
-    this.earliest = Math.min(this.earliest, step?.value ?? Number.POSITIVE_INFINITY);
-    const now = this.clock.monotonicMs();
-    this.restsUntilMs = now + Math.max(LEAST_REST_MS, (now - startedAt) * REST_SHARE);
-    if (count > 0 && !this.isStopped) this.onSwept();
+    this.#earliest = Math.min(this.#earliest, step?.value ?? Number.POSITIVE_INFINITY);
+    const now = this.#clock.monotonicMs();
+    this.#restsUntilMs = now + Math.max(LEAST_REST_MS, (now - startedAt) * REST_SHARE);
+    if (count > 0 && !this.#isStopped) this.#onSwept();
   }
 
-  private schedule(): void {
-    this.cancelTimer?.();
-    this.cancelTimer = undefined;
-    if (this.isStopped || this.earliest === Number.POSITIVE_INFINITY) return;
-    const untilExpiry = this.earliest - this.time.certainNow();
-    const untilRested = this.restsUntilMs - this.clock.monotonicMs();
+  #schedule(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = undefined;
+    if (this.#isStopped || this.#earliest === Number.POSITIVE_INFINITY) return;
+    const untilExpiry = this.#earliest - this.#time.certainNow();
+    const untilRested = this.#restsUntilMs - this.#clock.monotonicMs();
     const untilSweep = Math.max(1, untilExpiry, untilRested);
     const isLook = untilSweep > LOOK_MS;
-    this.cancelTimer = this.clock.schedule(Math.ceil(isLook ? LOOK_MS : untilSweep), () => {
-      this.cancelTimer = undefined;
-      if (isLook) return this.schedule();
+    this.#cancelTimer = this.#clock.schedule(Math.ceil(isLook ? LOOK_MS : untilSweep), () => {
+      this.#cancelTimer = undefined;
+      if (isLook) return this.#schedule();
       // A failure to read the index has stopped the store, which says so to everybody.
       this.run().catch(() => undefined);
     });

@@ -39,22 +39,22 @@ export interface KnownTime {
 }
 
 export class StoreTime {
-  private readonly clock: Clock;
+  readonly #clock: Clock;
   /** Certain time less the monotonic clock's. */
-  private certainOffset: number;
+  #certainOffset: number;
   /** Negative: the wall clock has gone back while the store was closed. */
-  private claimMs: number;
+  #claimMs: number;
   /** Of the monotonic clock: when the claim is settled. */
-  private settledAtMs: number;
+  #settledAtMs: number;
   /** The wall clock's time, and the machine's uptime, less the monotonic clock's, as last looked at. */
-  private wallOffset: number;
-  private uptimeOffset: number;
-  private nextLookMs = 0;
+  #wallOffset: number;
+  #uptimeOffset: number;
+  #nextLookMs = 0;
   /** Expiries on disk are the wall clock's, which has no time yet: its next jump tells the time. */
-  private isWallUnset: boolean;
+  #isWallUnset: boolean;
   /** Latest expiry judged as passed. Invariant: recordedFloor <= judgedFloor <= certain time. */
-  private judgedFloor: number;
-  private recordedFloor: number;
+  #judgedFloor: number;
+  #recordedFloor: number;
   /** Called when a floor wants to be recorded and was not wanted before. */
   onFloorWanted: (() => void) | undefined;
   /** Called when a claim was taken back: expiries counted from it since the opening are off by so much. */
@@ -64,7 +64,7 @@ export class StoreTime {
 
   constructor(clock: Clock, known: KnownTime) {
     const { floor, record, isEmpty = false } = known;
-    this.clock = clock;
+    this.#clock = clock;
     const monotonic = clock.monotonicMs();
     const wall = Math.floor(clock.wallMs());
     const uptime = clock.uptime?.();
@@ -72,38 +72,38 @@ export class StoreTime {
       record === undefined
         ? { certain: isEmpty ? wall : 0, claim: isEmpty ? 0 : wall, heldMs: 0 }
         : timeSince(record, wall, uptime);
-    this.isWallUnset = record === undefined && !isEmpty && wall < EARLIEST_WALL_MS;
+    this.#isWallUnset = record === undefined && !isEmpty && wall < EARLIEST_WALL_MS;
     // What has been judged has passed.
     const least = Math.max(certain, floor);
-    this.claimMs = claim - (least - certain);
-    this.certainOffset = least - monotonic;
-    this.settledAtMs = monotonic + SETTLED_MS - heldMs;
-    this.wallOffset = wall - monotonic;
-    this.uptimeOffset = (uptime?.ms ?? 0) - monotonic;
-    this.judgedFloor = floor;
-    this.recordedFloor = floor;
+    this.#claimMs = claim - (least - certain);
+    this.#certainOffset = least - monotonic;
+    this.#settledAtMs = monotonic + SETTLED_MS - heldMs;
+    this.#wallOffset = wall - monotonic;
+    this.#uptimeOffset = (uptime?.ms ?? 0) - monotonic;
+    this.#judgedFloor = floor;
+    this.#recordedFloor = floor;
   }
 
   /** The store's time in ms. It goes back only when the wall clock shows that a claim was wrong. */
   now(): number {
-    return this.certainNow() + Math.max(0, this.claimMs);
+    return this.certainNow() + Math.max(0, this.#claimMs);
   }
 
   /** What the store's time is at the least, whatever the wall clock was when it was opened. */
   certainNow(): number {
-    const monotonic = this.clock.monotonicMs();
-    if (monotonic >= this.nextLookMs) this.look(monotonic);
-    return Math.floor(monotonic + this.certainOffset);
+    const monotonic = this.#clock.monotonicMs();
+    if (monotonic >= this.#nextLookMs) this.#look(monotonic);
+    return Math.floor(monotonic + this.#certainOffset);
   }
 
   /** The store's time when the wall clock will show `wallMs`, if it goes on as it does. */
   fromWall(wallMs: number): number {
-    return wallMs + this.aheadMs;
+    return wallMs + this.#aheadMs;
   }
 
   /** What the wall clock shows at a time of the store's. */
   toWall(storeMs: number): number {
-    return storeMs - this.aheadMs;
+    return storeMs - this.#aheadMs;
   }
 
   /** An expiry as users see it. */
@@ -115,96 +115,96 @@ export class StoreTime {
   hasExpired(expiresAt: number): boolean {
     if (expiresAt === 0) return false;
     const certain = this.certainNow();
-    if (expiresAt > certain) return expiresAt <= certain + this.claimMs;
+    if (expiresAt > certain) return expiresAt <= certain + this.#claimMs;
     this.judge(expiresAt);
     return true;
   }
 
   /** Notes that somebody was told of an expiry that has certainly passed. */
   judge(expiresAt: number): void {
-    if (expiresAt <= this.judgedFloor) return;
+    if (expiresAt <= this.#judgedFloor) return;
     const wasWanted = this.wantsFloor;
-    this.judgedFloor = expiresAt;
+    this.#judgedFloor = expiresAt;
     if (!wasWanted) this.onFloorWanted?.();
   }
 
   /** The time below which expiry decisions may not fall after a crash. */
   get floor(): number {
-    return this.judgedFloor;
+    return this.#judgedFloor;
   }
 
   get wantsFloor(): boolean {
-    return this.judgedFloor > this.recordedFloor;
+    return this.#judgedFloor > this.#recordedFloor;
   }
 
   /** The floor has been handed to the log. */
   markRecorded(floor: number): void {
-    if (floor > this.recordedFloor) this.recordedFloor = floor;
+    if (floor > this.#recordedFloor) this.#recordedFloor = floor;
   }
 
   /** The log refused the floor that was handed to it: it is wanted again. */
   markRefused(): void {
-    this.recordedFloor = 0;
+    this.#recordedFloor = 0;
   }
 
   /** What the next opening has to know. */
   record(): TimeRecord {
     const storeMs = this.certainNow();
-    const monotonic = this.clock.monotonicMs();
-    const uptime = this.clock.uptime?.();
+    const monotonic = this.#clock.monotonicMs();
+    const uptime = this.#clock.uptime?.();
     return {
       storeMs,
-      claimMs: this.claimMs,
-      heldMs: Math.max(0, Math.floor(SETTLED_MS - (this.settledAtMs - monotonic))),
+      claimMs: this.#claimMs,
+      heldMs: Math.max(0, Math.floor(SETTLED_MS - (this.#settledAtMs - monotonic))),
       // Not read anew: expiries would be off by a millisecond more after each opening.
-      wallMs: this.toWall(storeMs + Math.max(0, this.claimMs)),
+      wallMs: this.toWall(storeMs + Math.max(0, this.#claimMs)),
       start: uptime?.start ?? "",
       uptimeMs: Math.floor(uptime?.ms ?? 0),
     };
   }
 
   /** By how much the store's time is ahead of the wall clock's. */
-  private get aheadMs(): number {
-    this.look(this.clock.monotonicMs());
-    const ahead = this.certainOffset + Math.max(0, this.claimMs) - this.wallOffset;
+  get #aheadMs(): number {
+    this.#look(this.#clock.monotonicMs());
+    const ahead = this.#certainOffset + Math.max(0, this.#claimMs) - this.#wallOffset;
     return Math.round(ahead);
   }
 
   /** Compares the clocks: has the machine slept, was the wall clock set, has a claim stood long enough? */
-  private look(monotonic: number): void {
-    if (this.claimMs !== 0 && monotonic >= this.settledAtMs) {
-      this.certainOffset += Math.max(0, this.claimMs);
-      this.claimMs = 0;
+  #look(monotonic: number): void {
+    if (this.#claimMs !== 0 && monotonic >= this.#settledAtMs) {
+      this.#certainOffset += Math.max(0, this.#claimMs);
+      this.#claimMs = 0;
     }
     // A claim is to be taken back at once: somebody may be told that a key is gone which is not.
-    this.nextLookMs = this.claimMs === 0 ? monotonic + JUMP_MS : 0;
-    const jump = Math.round(this.clock.wallMs() - monotonic - this.wallOffset);
+    this.#nextLookMs = this.#claimMs === 0 ? monotonic + JUMP_MS : 0;
+    const jump = Math.round(this.#clock.wallMs() - monotonic - this.#wallOffset);
     if (Math.abs(jump) < JUMP_MS) return;
-    this.wallOffset += jump;
-    const slept = this.sleptSince(monotonic);
-    this.certainOffset += slept;
+    this.#wallOffset += jump;
+    const slept = this.#sleptSince(monotonic);
+    this.#certainOffset += slept;
     if (Math.abs(jump - slept) < JUMP_MS) return;
-    this.correct(jump - slept, monotonic);
+    this.#correct(jump - slept, monotonic);
     this.onWallSet?.();
   }
 
   /** The monotonic clock of some systems stands still meanwhile; their uptime does not. */
-  private sleptSince(monotonic: number): number {
-    const uptime = this.clock.uptime?.();
+  #sleptSince(monotonic: number): number {
+    const uptime = this.#clock.uptime?.();
     if (uptime === undefined) return 0;
-    const slept = uptime.ms - monotonic - this.uptimeOffset;
+    const slept = uptime.ms - monotonic - this.#uptimeOffset;
     if (slept < JUMP_MS) return 0;
-    this.uptimeOffset += slept;
+    this.#uptimeOffset += slept;
     return Math.round(slept);
   }
 
-  private correct(jump: number, monotonic: number): void {
-    const before = Math.max(0, this.claimMs);
-    const claim = this.isWallUnset && before > 0 ? before + jump : corrected(this.claimMs, jump);
-    this.isWallUnset = false;
-    if (claim === this.claimMs) return;
-    this.claimMs = claim;
-    this.settledAtMs = monotonic + SETTLED_MS;
+  #correct(jump: number, monotonic: number): void {
+    const before = Math.max(0, this.#claimMs);
+    const claim = this.#isWallUnset && before > 0 ? before + jump : corrected(this.#claimMs, jump);
+    this.#isWallUnset = false;
+    if (claim === this.#claimMs) return;
+    this.#claimMs = claim;
+    this.#settledAtMs = monotonic + SETTLED_MS;
     const change = Math.max(0, claim) - before;
     if (change !== 0) this.onClaimCorrected?.(change);
   }

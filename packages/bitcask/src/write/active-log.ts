@@ -32,16 +32,16 @@ export interface ActiveLogDependencies extends DiskRoomDependencies {
 export type NextSync = "none" | "blocking" | "pooled";
 
 export class ActiveLog {
-  private readonly dependencies: ActiveLogDependencies;
-  private activeFile: DataFile | undefined;
+  readonly #dependencies: ActiveLogDependencies;
+  #activeFile: DataFile | undefined;
   /** Of the next record. Sequence numbers of refused writes are used again. */
-  private nextSequence: number;
-  private nextFileId: number;
-  private readonly reserve: FileReserve;
+  #nextSequence: number;
+  #nextFileId: number;
+  readonly #reserve: FileReserve;
   /** Of the first record that was sealed last. */
-  private sealedSequence = 0;
+  #sealedSequence = 0;
   /** Size at which it is time to look how much room the disk has. */
-  private nextLookAt = LEAST_LOOK_BYTES;
+  #nextLookAt = LEAST_LOOK_BYTES;
   readonly disk: DiskRoom;
   syncCount = 0;
   /** Told of written records, for as long as it returns true. */
@@ -61,32 +61,32 @@ export class ActiveLog {
       readonly nextFileId: number;
     },
   ) {
-    this.dependencies = dependencies;
-    this.reserve = new FileReserve(dependencies.dataFileMaxBytes);
+    this.#dependencies = dependencies;
+    this.#reserve = new FileReserve(dependencies.dataFileMaxBytes);
     this.disk = new DiskRoom(dependencies, () => this.file.size);
-    this.activeFile = state.active;
-    this.nextSequence = state.nextSequence;
-    this.nextFileId = state.nextFileId;
+    this.#activeFile = state.active;
+    this.#nextSequence = state.nextSequence;
+    this.#nextFileId = state.nextFileId;
   }
 
   /** The file that takes writes. */
   get file(): DataFile {
-    if (this.activeFile === undefined) throw new Error("assertion: the log has not been begun");
-    return this.activeFile;
+    if (this.#activeFile === undefined) throw new Error("assertion: the log has not been begun");
+    return this.#activeFile;
   }
 
   /** Lowest sequence number that the next record can get. */
   get upcomingSequence(): number {
-    return this.nextSequence;
+    return this.#nextSequence;
   }
 
   /** Id for a new data file, never given before. */
   takeFileId(): number {
-    return this.nextFileId++;
+    return this.#nextFileId++;
   }
 
   get upcomingFileId(): number {
-    return this.nextFileId;
+    return this.#nextFileId;
   }
 
   /** Bytes that the active file may still take. */
@@ -98,7 +98,7 @@ export class ActiveLog {
   isTooFullFor(bytes: number): boolean {
     const { size } = this.file;
     const isCrowded = size >= this.disk.crowdedAt;
-    return this.hasRecords && (isCrowded || size + bytes > this.dependencies.dataFileMaxBytes);
+    return this.hasRecords && (isCrowded || size + bytes > this.#dependencies.dataFileMaxBytes);
   }
 
   get hasRecords(): boolean {
@@ -114,8 +114,8 @@ export class ActiveLog {
    * @returns how many there are
    */
   seal(records: RecordBuffer, from: number, to: number): number {
-    this.sealedSequence = this.nextSequence;
-    return records.seal(from, to, this.nextSequence, this.file);
+    this.#sealedSequence = this.#nextSequence;
+    return records.seal(from, to, this.#nextSequence, this.file);
   }
 
   /**
@@ -124,28 +124,29 @@ export class ActiveLog {
    * @throws BitcaskError
    */
   appendSync(records: Uint8Array, recordCount: number, sync: NextSync): void {
-    const { file, handle } = this;
+    const { file } = this;
+    const handle = this.#handle;
     const end = file.size + records.length;
     try {
       handle.writeSync(records, file.size, sync === "blocking" && end <= file.reservedSize);
-      if (sync !== "none" && this.reserve.isWanted(file, records.length, end)) {
-        this.reserve.extend(file, handle, end);
+      if (sync !== "none" && this.#reserve.isWanted(file, records.length, end)) {
+        this.#reserve.extend(file, handle, end);
       }
     } catch (error) {
-      throw this.writeFailure(error);
+      throw this.#writeFailure(error);
     }
-    this.advance(records.length, recordCount);
+    this.#advance(records.length, recordCount);
   }
 
   /** Appends sealed records. @throws BitcaskError */
   async append(records: Uint8Array, recordCount: number): Promise<void> {
     const { file } = this;
     try {
-      await this.handle.write(records, file.size);
+      await this.#handle.write(records, file.size);
     } catch (error) {
-      throw this.writeFailure(error);
+      throw this.#writeFailure(error);
     }
-    this.advance(records.length, recordCount);
+    this.#advance(records.length, recordCount);
   }
 
   /**
@@ -157,9 +158,9 @@ export class ActiveLog {
     const { file } = this;
     if (file.durableSize === file.size) return;
     try {
-      this.handle.syncSync();
+      this.#handle.syncSync();
     } catch (error) {
-      throw this.syncFailure(error, from);
+      throw this.#syncFailure(error, from);
     }
     file.durableSize = file.size;
     this.syncCount += 1;
@@ -171,9 +172,9 @@ export class ActiveLog {
     const { size } = file;
     if (file.durableSize === size) return;
     try {
-      await this.handle.sync();
+      await this.#handle.sync();
     } catch (error) {
-      throw this.syncFailure(error, from);
+      throw this.#syncFailure(error, from);
     }
     file.durableSize = size;
     this.syncCount += 1;
@@ -184,30 +185,30 @@ export class ActiveLog {
    * @throws BitcaskError when that fails too; the store is then poisoned
    */
   async undoAppend(): Promise<void> {
-    await this.cut();
+    await this.#cut();
     this.onFull?.();
   }
 
   /** Cuts off what was reserved ahead, and syncs: the file then is what its size says. */
   async trim(): Promise<void> {
     const { file } = this;
-    if (file.reservedSize > file.size) await this.cut();
+    if (file.reservedSize > file.size) await this.#cut();
     else await this.sync();
   }
 
   /** @throws BitcaskError the poisoning error */
-  private async cut(): Promise<void> {
+  async #cut(): Promise<void> {
     const { file } = this;
     try {
-      await this.handle.truncate(file.size);
+      await this.#handle.truncate(file.size);
     } catch (error) {
-      throw this.poison("BITCASK_WRITE_FAILED", "cut", error);
+      throw this.#poison("BITCASK_WRITE_FAILED", "cut", error);
     }
     // Until the cut is durable, a crash could bring pieces of refused records back.
     try {
-      await this.handle.sync();
+      await this.#handle.sync();
     } catch (error) {
-      throw this.syncFailure(error);
+      throw this.#syncFailure(error);
     }
     file.durableSize = file.size;
     file.reservedSize = 0;
@@ -219,24 +220,24 @@ export class ActiveLog {
    *   after any other failure the store is poisoned
    */
   async rotate(): Promise<void> {
-    const { files, manifest, time } = this.dependencies;
-    const before = this.activeFile;
+    const { files, manifest, time } = this.#dependencies;
+    const before = this.#activeFile;
     this.disk.crowdedAt = Number.POSITIVE_INFINITY;
     if (before !== undefined) await this.trim();
-    const created = await manifest.spare.spend(() => this.createFile());
+    const created = await manifest.spare.spend(() => this.#createFile());
     try {
       await manifest.replace((current) => ({
         ...withTime(current, time),
-        nextFileId: Math.max(this.nextFileId, current.nextFileId),
-        nextSequence: this.nextSequence,
+        nextFileId: Math.max(this.#nextFileId, current.nextFileId),
+        nextSequence: this.#nextSequence,
         files: withRotation(current.files, before, created),
       }));
     } catch (error) {
       // Poisoned: the manifest on disk may name the new file, so it stays.
-      if (this.dependencies.health.isPoisoned) {
+      if (this.#dependencies.health.isPoisoned) {
         await created.handle?.close();
       } else {
-        await this.discard(created);
+        await this.#discard(created);
       }
       throw error;
     }
@@ -245,30 +246,30 @@ export class ActiveLog {
     if (before !== undefined) before.isSealed = true;
     time.markRecorded(manifest.current.timeFloorMs);
     files.add(created);
-    this.activeFile = created;
-    this.nextLookAt = LEAST_LOOK_BYTES;
+    this.#activeFile = created;
+    this.#nextLookAt = LEAST_LOOK_BYTES;
     await this.disk.look();
     if (before !== undefined) this.onSealed?.(before);
   }
 
-  private get handle(): FileHandle {
-    return this.dependencies.files.handleOf(this.file);
+  get #handle(): FileHandle {
+    return this.#dependencies.files.handleOf(this.file);
   }
 
-  private advance(bytes: number, recordCount: number): void {
+  #advance(bytes: number, recordCount: number): void {
     const { file } = this;
-    if (file.minSequence > this.nextSequence) file.minSequence = this.nextSequence;
+    if (file.minSequence > this.#nextSequence) file.minSequence = this.#nextSequence;
     file.size += bytes;
-    this.nextSequence += recordCount;
-    if (file.size >= this.nextLookAt) {
-      this.nextLookAt = file.size + Math.max(LEAST_LOOK_BYTES, this.disk.bytesUntilLook);
+    this.#nextSequence += recordCount;
+    if (file.size >= this.#nextLookAt) {
+      this.#nextLookAt = file.size + Math.max(LEAST_LOOK_BYTES, this.disk.bytesUntilLook);
       void this.disk.look();
     }
     if (this.onAppend?.(recordCount, bytes) === false) this.onAppend = undefined;
   }
 
-  private async createFile(): Promise<DataFile> {
-    const { fileSystem, directory, random, manifest, time, keys } = this.dependencies;
+  async #createFile(): Promise<DataFile> {
+    const { fileSystem, directory, random, manifest, time, keys } = this.#dependencies;
     const id = this.takeFileId();
     const path = fileSystem.join(directory, dataFileName(id));
     const salt = random.nextInt(2 ** 32);
@@ -282,26 +283,26 @@ export class ActiveLog {
       file.handle = await fileSystem.open(path, "create-exclusive");
       await file.handle.write(encodeDataFileHeader(header, cipher), 0);
     } catch (error) {
-      await this.discard(file);
-      throw this.refusalOrPoison(error, path);
+      await this.#discard(file);
+      throw this.#refusalOrPoison(error, path);
     }
     try {
       await file.handle.sync();
     } catch (error) {
-      await this.discard(file);
-      throw this.poison("BITCASK_SYNC_FAILED", "sync", error, path);
+      await this.#discard(file);
+      throw this.#poison("BITCASK_SYNC_FAILED", "sync", error, path);
     }
     return file;
   }
 
   /** Drops a file that no manifest names. What is left of it, the next open removes. */
-  private async discard(file: DataFile): Promise<void> {
+  async #discard(file: DataFile): Promise<void> {
     await file.handle?.close().catch(() => undefined);
-    await this.dependencies.fileSystem.unlink(file.path).catch(() => undefined);
+    await this.#dependencies.fileSystem.unlink(file.path).catch(() => undefined);
   }
 
-  private refusalOrPoison(error: unknown, path: string): BitcaskError {
-    if (!isShortage(error)) return this.poison("BITCASK_WRITE_FAILED", "create", error, path);
+  #refusalOrPoison(error: unknown, path: string): BitcaskError {
+    if (!isShortage(error)) return this.#poison("BITCASK_WRITE_FAILED", "create", error, path);
     return toBitcaskError(error, {
       action: "create",
       file: path,
@@ -310,8 +311,8 @@ export class ActiveLog {
     });
   }
 
-  private writeFailure(error: unknown): BitcaskError {
-    if (!isShortage(error)) return this.poison("BITCASK_WRITE_FAILED", "write to", error);
+  #writeFailure(error: unknown): BitcaskError {
+    if (!isShortage(error)) return this.#poison("BITCASK_WRITE_FAILED", "write to", error);
     return toBitcaskError(error, {
       action: "write to",
       file: this.file.path,
@@ -324,17 +325,17 @@ export class ActiveLog {
    * A network share may find only now that it has no room. What was synced before stays, and of the rest
    * nobody has been told: it is taken back, and cut off by {@link ActiveLog.undoAppend}.
    */
-  private syncFailure(error: unknown, from?: number): BitcaskError {
+  #syncFailure(error: unknown, from?: number): BitcaskError {
     const { file } = this;
     if (!isOutOfSpace(error) || from !== file.durableSize) {
-      return this.poison("BITCASK_SYNC_FAILED", "sync", error);
+      return this.#poison("BITCASK_SYNC_FAILED", "sync", error);
     }
     file.size = from;
-    this.nextSequence = this.sealedSequence;
-    return this.writeFailure(error);
+    this.#nextSequence = this.#sealedSequence;
+    return this.#writeFailure(error);
   }
 
-  private poison(
+  #poison(
     code: "BITCASK_SYNC_FAILED" | "BITCASK_WRITE_FAILED",
     action: string,
     cause: unknown,
@@ -342,7 +343,7 @@ export class ActiveLog {
   ): BitcaskError {
     const reason = reasonOf(cause);
     const message = `cannot ${action} ${file}: ${reason}`;
-    return this.dependencies.health.poison(
+    return this.#dependencies.health.poison(
       new BitcaskError({ code, message, file, cause, outcome: "unknown" }),
     );
   }

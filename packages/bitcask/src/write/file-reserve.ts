@@ -19,17 +19,17 @@ const BYTES_AFTER_SHORTAGE = 1024 * 1024;
 let zeros: Uint8Array | undefined;
 
 export class FileReserve {
-  private readonly dataFileMaxBytes: number;
-  private shortOfSpace: { readonly file: DataFile; readonly size: number } | undefined;
+  readonly #dataFileMaxBytes: number;
+  #shortOfSpace: { readonly file: DataFile; readonly size: number } | undefined;
 
   constructor(dataFileMaxBytes: number) {
-    this.dataFileMaxBytes = dataFileMaxBytes;
+    this.#dataFileMaxBytes = dataFileMaxBytes;
   }
 
   /** Whether a group that ends at `end` and is synced at once should write zeros behind itself. */
   isWanted(file: DataFile, groupBytes: number, end: number): boolean {
     if (groupBytes > MAX_GROUP_BYTES || end <= file.reservedSize) return false;
-    const { shortOfSpace } = this;
+    const shortOfSpace = this.#shortOfSpace;
     if (shortOfSpace?.file !== file) return true;
     return end >= shortOfSpace.size + BYTES_AFTER_SHORTAGE;
   }
@@ -41,7 +41,7 @@ export class FileReserve {
   extend(file: DataFile, handle: FileHandle, end: number): void {
     const bytes = Math.min(
       Math.max(LEAST_BYTES, Math.min(end, MOST_BYTES)),
-      this.dataFileMaxBytes - end,
+      this.#dataFileMaxBytes - end,
     );
     if (bytes <= 0) return;
     zeros ??= new Uint8Array(MOST_BYTES);
@@ -49,10 +49,10 @@ export class FileReserve {
     file.reservedSize = end + bytes;
     try {
       handle.writeSync(zeros.subarray(0, bytes), end);
-      this.shortOfSpace = undefined;
+      this.#shortOfSpace = undefined;
     } catch (error) {
       if (!isShortage(error)) throw error;
-      this.shortOfSpace = { file, size: end };
+      this.#shortOfSpace = { file, size: end };
     }
   }
 }

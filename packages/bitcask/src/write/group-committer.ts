@@ -30,10 +30,10 @@ interface Group {
 }
 
 export class GroupCommitter {
-  private readonly log: ActiveLog;
-  private readonly applier: WriteApplier;
-  private readonly health: Health;
-  private readonly pace: WritePace;
+  readonly #log: ActiveLog;
+  readonly #applier: WriteApplier;
+  readonly #health: Health;
+  readonly #pace: WritePace;
   recordCount = 0;
   groupCount = 0;
   writtenBytes = 0;
@@ -47,10 +47,10 @@ export class GroupCommitter {
   onTimedWrite: (() => void) | undefined;
 
   constructor(log: ActiveLog, applier: WriteApplier, health: Health, clock: Clock) {
-    this.log = log;
-    this.applier = applier;
-    this.health = health;
-    this.pace = new WritePace(clock);
+    this.#log = log;
+    this.#applier = applier;
+    this.#health = health;
+    this.#pace = new WritePace(clock);
   }
 
   /**
@@ -61,37 +61,37 @@ export class GroupCommitter {
   commit(segment: WriteSegment): Promise<void> | undefined {
     const next = segment.cohorts[segment.taken];
     if (next === undefined) return undefined;
-    if (this.log.isTooFullFor(next.bytes) || this.log.isWornOut()) {
-      return this.commitAfterRotation(segment, next.bytes);
+    if (this.#log.isTooFullFor(next.bytes) || this.#log.isWornOut()) {
+      return this.#commitAfterRotation(segment, next.bytes);
     }
-    const group = this.take(segment);
-    if (!this.pace.mayBlock(group.calls, group.to - group.from)) {
-      return this.commitPooled(this.halfOf(group));
+    const group = this.#take(segment);
+    if (!this.#pace.mayBlock(group.calls, group.to - group.from)) {
+      return this.#commitPooled(this.#halfOf(group));
     }
     try {
-      const startedAt = this.pace.started();
-      this.writeSync(group, "blocking");
-      if (group.mustSync) this.log.syncSync(group.position);
-      this.pace.ended(startedAt);
+      const startedAt = this.#pace.started();
+      this.#writeSync(group, "blocking");
+      if (group.mustSync) this.#log.syncSync(group.position);
+      this.#pace.ended(startedAt);
     } catch (error) {
-      return this.fail(group, error);
+      return this.#fail(group, error);
     }
-    this.finish(group);
+    this.#finish(group);
     return undefined;
   }
 
-  private async commitAfterRotation(segment: WriteSegment, bytes: number): Promise<void> {
+  async #commitAfterRotation(segment: WriteSegment, bytes: number): Promise<void> {
     try {
-      await this.log.rotate();
+      await this.#log.rotate();
     } catch (error) {
       // For want of space, say: then a file that still has room goes on.
-      if (!this.health.isPoisoned && !this.log.isTooFullFor(bytes)) {
-        return this.commitPooled(this.take(segment));
+      if (!this.#health.isPoisoned && !this.#log.isTooFullFor(bytes)) {
+        return this.#commitPooled(this.#take(segment));
       }
-      this.reject(this.takeAll(segment), this.toldFrom(error, "not-applied"));
+      this.#reject(this.#takeAll(segment), this.#toldFrom(error, "not-applied"));
       return;
     }
-    await this.commitPooled(this.take(segment));
+    await this.#commitPooled(this.#take(segment));
   }
 
   /**
@@ -101,66 +101,66 @@ export class GroupCommitter {
    *
    * Invariant: whenever something is waited for, one group at most is neither answered nor refused.
    */
-  private async commitPooled(first: Group): Promise<void> {
+  async #commitPooled(first: Group): Promise<void> {
     let group: Group | undefined = first;
-    let stored = this.store(first);
+    let stored = this.#store(first);
     while (group !== undefined) {
       try {
         await stored;
       } catch (error) {
-        await this.fail(group, error);
+        await this.#fail(group, error);
         return;
       } finally {
-        this.pace.yielded();
+        this.#pace.yielded();
       }
-      const next = this.takeBeside(group);
-      if (next !== undefined) stored = this.store(next);
-      this.finish(group);
+      const next = this.#takeBeside(group);
+      if (next !== undefined) stored = this.#store(next);
+      this.#finish(group);
       group = next;
     }
   }
 
   /** Writes a group and makes it as durable as it asks to be. Up to its first wait it is done at once. */
-  private async store(group: Group): Promise<void> {
+  async #store(group: Group): Promise<void> {
     const bytes = group.to - group.from;
     const isPooled = bytes > MAX_BLOCKING_WRITE_BYTES;
-    const isSynced = group.mustSync && (bytes > 0 || this.log.hasUnsynced);
+    const isSynced = group.mustSync && (bytes > 0 || this.#log.hasUnsynced);
     // Else a caller who never pauses would keep timers and I/O waiting for ever.
     if (!isPooled && !isSynced) await turnOfEventLoop();
     // A merge may have stopped the store in that turn, or during a rotation.
-    if (this.health.isPoisoned) throw this.health.refusal("not-applied");
+    if (this.#health.isPoisoned) throw this.#health.refusal("not-applied");
     // Into the page cache, a small write takes less time than its way through the thread pool.
-    if (isPooled) await this.write(group);
-    else this.writeSync(group, "pooled");
-    this.assertStillSound();
+    if (isPooled) await this.#write(group);
+    else this.#writeSync(group, "pooled");
+    this.#assertStillSound();
     if (!isSynced) return;
-    const startedAt = this.pace.started();
-    await this.log.sync(group.position);
-    this.pace.synced(startedAt);
-    this.assertStillSound();
+    const startedAt = this.#pace.started();
+    await this.#log.sync(group.position);
+    this.#pace.synced(startedAt);
+    this.#assertStillSound();
   }
 
-  private async write(group: Group): Promise<void> {
+  async #write(group: Group): Promise<void> {
     const { segment, from, to } = group;
-    group.position = this.log.file.size;
-    const count = this.log.seal(segment.records, from, to);
-    await this.log.append(segment.records.sealed(from, to), count);
+    group.position = this.#log.file.size;
+    const count = this.#log.seal(segment.records, from, to);
+    await this.#log.append(segment.records.sealed(from, to), count);
     this.recordCount += count;
   }
 
-  private writeSync(group: Group, sync: NextSync): void {
+  #writeSync(group: Group, sync: NextSync): void {
     const { segment, from, to, mustSync } = group;
     if (to === from) return;
-    group.position = this.log.file.size;
-    const count = this.log.seal(segment.records, from, to);
-    this.log.appendSync(segment.records.sealed(from, to), count, mustSync ? sync : "none");
+    group.position = this.#log.file.size;
+    const count = this.#log.seal(segment.records, from, to);
+    this.#log.appendSync(segment.records.sealed(from, to), count, mustSync ? sync : "none");
     this.recordCount += count;
   }
 
   /** The run of cohorts that fits the active file; one at least, which may be larger than any file. */
-  private take(segment: WriteSegment): Group {
+  #take(segment: WriteSegment): Group {
     const { cohorts, taken } = segment;
-    const limit = (cohorts[taken] as WriteCohort).start + this.log.room;
+    const limit = (cohorts[taken] as WriteCohort).start + this.#log.room;
     let end = taken + 1;
     while (end < cohorts.length && (cohorts[end] as WriteCohort).end <= limit) end++;
     segment.taken = end;
@@ -169,121 +169,122 @@ export class GroupCommitter {
   }
 
   /** Half of a group's calls, when the other half had better be written while these are synced. */
-  private halfOf(group: Group): Group {
+  #halfOf(group: Group): Group {
     const { segment, cohorts, calls } = group;
-    if (!group.mustSync || !this.pace.mayOverlap(calls)) return group;
+    if (!group.mustSync || !this.#pace.mayOverlap(calls)) return group;
     let end = 0;
     let half = 0;
     while (half * 2 < calls) half += (cohorts[end++] as WriteCohort).calls;
     // Too few would be left to be worth a sync of their own, or nobody.
-    if (!this.pace.mayOverlap(2 * (calls - half))) return group;
+    if (!this.#pace.mayOverlap(2 * (calls - half))) return group;
     segment.taken -= cohorts.length - end;
     return groupOf(segment, cohorts.slice(0, end));
   }
 
   /** What is to be written and synced while `ahead` is answered; nothing when that does not pay. */
-  private takeBeside(ahead: Group): Group | undefined {
-    if (!ahead.mustSync || !this.pace.mayOverlap(2 * ahead.calls)) return undefined;
+  #takeBeside(ahead: Group): Group | undefined {
+    if (!ahead.mustSync || !this.#pace.mayOverlap(2 * ahead.calls)) return undefined;
     const segment = this.nextSegment?.();
     const cohort = segment?.cohorts[segment.taken];
     if (segment === undefined || cohort === undefined) return undefined;
-    if (this.log.isTooFullFor(cohort.bytes)) return undefined;
+    if (this.#log.isTooFullFor(cohort.bytes)) return undefined;
     const isOpen = segment.taken === 0;
-    const next = this.take(segment);
-    if (!isOpen || this.pace.mayOverlap(2 * next.calls)) return next;
+    const next = this.#take(segment);
+    if (!isOpen || this.#pace.mayOverlap(2 * next.calls)) return next;
     // A few: they wait for those that are about to be answered, who will join them.
     segment.taken -= next.cohorts.length;
     return undefined;
   }
 
-  private takeAll(segment: WriteSegment): Group {
+  #takeAll(segment: WriteSegment): Group {
     const cohorts = segment.cohorts.slice(segment.taken);
     segment.taken = segment.cohorts.length;
     return groupOf(segment, cohorts);
   }
 
   /** Makes a stored group visible and answers it. */
-  private finish(group: Group): void {
+  #finish(group: Group): void {
     try {
-      this.apply(group);
+      this.#apply(group);
     } catch (error) {
       // It is on disk and not, or not all, in the index.
-      this.health.poisonUnexpected(error);
-      this.reject(group, this.health.refusal("unknown"));
+      this.#health.poisonUnexpected(error);
+      this.#reject(group, this.#health.refusal("unknown"));
       return;
     }
-    this.answer(group);
+    this.#answer(group);
   }
 
   /** All of the group before any answer: a caller that is woken sees its neighbours' writes. */
-  private apply({ segment, cohorts, from, to, position = 0 }: Group): void {
-    const { file } = this.log;
+  #apply({ segment, cohorts, from, to, position = 0 }: Group): void {
+    const { file } = this.#log;
     for (const cohort of cohorts) {
       const { start, end } = cohort;
       const at = position + start - from;
-      cohort.existed = this.applier.apply(segment.records, start, end, file, at);
+      cohort.existed = this.#applier.apply(segment.records, start, end, file, at);
     }
     this.groupCount += 1;
     this.writtenBytes += to - from;
   }
 
-  private answer({ cohorts }: Group): void {
+  #answer({ cohorts }: Group): void {
     let hasTimed = false;
     for (const cohort of cohorts) {
       hasTimed ||= cohort.sync === "interval";
       this.onAnswered?.(cohort);
       cohort.answer();
     }
-    if (hasTimed && this.log.hasUnsynced) this.onTimedWrite?.();
+    if (hasTimed && this.#log.hasUnsynced) this.onTimedWrite?.();
   }
 
-  private async fail(group: Group, error: unknown): Promise<void> {
+  async #fail(group: Group, error: unknown): Promise<void> {
     if (!isBitcaskError(error)) {
-      this.reject(group, this.health.poisonUnexpected(error));
+      this.#reject(group, this.#health.poisonUnexpected(error));
       return;
     }
-    if (this.health.isPoisoned) {
+    if (this.#health.isPoisoned) {
       const isBegun = group.position !== undefined;
-      this.reject(group, this.toldFrom(error, isBegun ? "unknown" : "not-applied"));
+      this.#reject(group, this.#toldFrom(error, isBegun ? "unknown" : "not-applied"));
       return;
     }
     // Out of space: nothing of the group counts, the tail is put back as it was.
     try {
-      await this.log.undoAppend();
+      await this.#log.undoAppend();
     } catch (second) {
-      this.reject(group, second);
+      this.#reject(group, second);
       return;
     }
     let stored: Group | undefined;
     try {
-      stored = await this.storeAfterAll(group, error);
+      stored = await this.#storeAfterAll(group, error);
     } catch (second) {
-      this.reject(group, this.toldFrom(second, "not-applied"));
+      this.#reject(group, this.#toldFrom(second, "not-applied"));
       return;
     }
-    if (stored !== undefined) this.finish(stored);
+    if (stored !== undefined) this.#finish(stored);
     const rest = group.cohorts.slice(stored?.cohorts.length ?? 0);
-    const told = this.toldFrom(error, "not-applied");
-    if (rest.length > 0) this.reject(groupOf(group.segment, rest), told);
+    const told = this.#toldFrom(error, "not-applied");
+    if (rest.length > 0) this.#reject(groupOf(group.segment, rest), told);
   }
 
   /**
    * Finds room for what a group begins with, if there may be some.
    * @returns what was stored
    */
-  private async storeAfterAll(group: Group, error: unknown): Promise<Group | undefined> {
-    if (isFileTooLarge(error) && this.log.hasRecords) {
-      await this.log.rotate();
-      await this.storeOrUndo(group);
+  async #storeAfterAll(group: Group, error: unknown): Promise<Group | undefined> {
+    if (isFileTooLarge(error) && this.#log.hasRecords) {
+      await this.#log.rotate();
+      await this.#storeOrUndo(group);
       return group;
     }
-    const urgent = isOutOfSpace(error) ? this.deletionsAhead(group) : undefined;
-    if (urgent !== undefined) await this.log.disk.spendOnDeletions(() => this.storeOrUndo(urgent));
+    const urgent = isOutOfSpace(error) ? this.#deletionsAhead(group) : undefined;
+    if (urgent !== undefined)
+      await this.#log.disk.spendOnDeletions(() => this.#storeOrUndo(urgent));
     return urgent;
   }
 
   /** The cohorts that a group begins with which only delete: they make room, so they get what is kept for that. */
-  private deletionsAhead({ segment, cohorts }: Group): Group | undefined {
+  #deletionsAhead({ segment, cohorts }: Group): Group | undefined {
     const header = createRecordHeader();
     const isUrgent = ({ start, end }: WriteCohort): boolean => {
       for (let at = start; at < end; at += header.recordSize) {
@@ -297,36 +298,36 @@ export class GroupCommitter {
     return groupOf(segment, other < 0 ? cohorts : cohorts.slice(0, other));
   }
 
-  private async storeOrUndo(group: Group): Promise<void> {
+  async #storeOrUndo(group: Group): Promise<void> {
     try {
-      await this.store(group);
+      await this.#store(group);
     } catch (error) {
-      if (!this.health.isPoisoned) await this.log.undoAppend();
+      if (!this.#health.isPoisoned) await this.#log.undoAppend();
       throw error;
     }
   }
 
   /** @throws BitcaskError when somebody else stopped the store while records were on their way to disk */
-  private assertStillSound(): void {
-    if (this.health.isPoisoned) throw this.health.refusal("unknown");
+  #assertStillSound(): void {
+    if (this.#health.isPoisoned) throw this.#health.refusal("unknown");
   }
 
   /**
    * What callers hear of a failure: once the store has stopped, whoever stopped it, that and no passing
    * shortage; what becomes of the records is then as `outcome` says.
    */
-  private toldFrom(error: unknown, outcome: WriteOutcome): unknown {
+  #toldFrom(error: unknown, outcome: WriteOutcome): unknown {
     const isPassing = isBitcaskError(error) && error.outcome === "not-applied";
-    return this.health.isPoisoned && isPassing ? this.health.refusal(outcome) : error;
+    return this.#health.isPoisoned && isPassing ? this.#health.refusal(outcome) : error;
   }
 
-  private reject(group: Group, error: unknown): void {
+  #reject(group: Group, error: unknown): void {
     for (const cohort of group.cohorts) {
       // Rejected first, so that the listener sees `isRefused`.
       cohort.reject(error);
       this.onAnswered?.(cohort);
     }
-    if (!this.health.isPoisoned) this.onRefused?.(error);
+    if (!this.#health.isPoisoned) this.onRefused?.(error);
   }
 }
 

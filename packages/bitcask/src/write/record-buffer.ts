@@ -37,28 +37,28 @@ export interface RecordEncoding {
 export const PLAIN_RECORDS: RecordEncoding = { packer: undefined, isEncrypted: false };
 
 export class RecordBuffer {
-  private memory: ByteView;
+  #memory: ByteView;
   /** Encrypted records as they are to be written, at the places that they have in `memory`. */
-  private ciphertext: ByteView | undefined;
-  private readonly packer: ValuePacker | undefined;
-  private readonly isEncrypted: boolean;
-  private readonly firstBytes: number;
-  private readonly doublesUpTo: number;
+  #ciphertext: ByteView | undefined;
+  readonly #packer: ValuePacker | undefined;
+  readonly #isEncrypted: boolean;
+  readonly #firstBytes: number;
+  readonly #doublesUpTo: number;
   /** Bytes encoded so far. */
   length = 0;
 
   /** @param doublesUpTo size up to which the memory doubles; beyond, it grows by a quarter, or what is needed */
   constructor(firstBytes: number, doublesUpTo: number, encoding: RecordEncoding) {
-    this.packer = encoding.packer;
-    this.isEncrypted = encoding.isEncrypted;
-    this.memory = ByteView.allocate(firstBytes);
-    this.firstBytes = firstBytes;
-    this.doublesUpTo = doublesUpTo;
+    this.#packer = encoding.packer;
+    this.#isEncrypted = encoding.isEncrypted;
+    this.#memory = ByteView.allocate(firstBytes);
+    this.#firstBytes = firstBytes;
+    this.#doublesUpTo = doublesUpTo;
   }
 
   /** The memory; another one after the next {@link RecordBuffer.append}. */
   get bytes(): Buffer {
-    return this.memory.bytes;
+    return this.#memory.bytes;
   }
 
   /**
@@ -73,21 +73,21 @@ export class RecordBuffer {
     expiresAt: number,
     batchFlags: number,
   ): void {
-    const packed = this.packer && value !== undefined ? this.pack(value) : undefined;
+    const packed = this.#packer && value !== undefined ? this.#pack(value) : undefined;
     const stored = packed ?? value;
-    this.reserve(
+    this.#reserve(
       RECORD_HEADER_BYTES + EXPIRY_BYTES + SEAL_BYTES + mostBytes(key) + mostBytes(stored),
     );
-    const { view } = this.memory;
+    const { view } = this.#memory;
     const at = this.length;
     let keyStart = at + RECORD_HEADER_BYTES + (expiresAt === 0 ? 0 : EXPIRY_BYTES);
-    if (this.isEncrypted) keyStart += NONCE_BYTES;
-    const valueStart = this.put(key, keyStart, "key");
-    const end = stored === undefined ? valueStart : this.put(stored, valueStart, "value");
+    if (this.#isEncrypted) keyStart += NONCE_BYTES;
+    const valueStart = this.#put(key, keyStart, "key");
+    const end = stored === undefined ? valueStart : this.#put(stored, valueStart, "value");
     let flags = batchFlags;
     if (value === undefined) flags |= TOMBSTONE;
     if (packed !== undefined) flags |= COMPRESSED;
-    if (this.isEncrypted) flags |= ENCRYPTED;
+    if (this.#isEncrypted) flags |= ENCRYPTED;
     if (expiresAt !== 0) {
       flags |= HAS_EXPIRY;
       view.setUint32(at + 24, expiresAt, true);
@@ -95,7 +95,7 @@ export class RecordBuffer {
     }
     view.setUint32(at + 4, (valueStart - keyStart) * 256 + flags, true);
     view.setUint32(at + 8, end - valueStart, true);
-    this.length = this.isEncrypted ? end + TAG_BYTES : end;
+    this.length = this.#isEncrypted ? end + TAG_BYTES : end;
   }
 
   /**
@@ -104,18 +104,18 @@ export class RecordBuffer {
    * @returns how many there are
    */
   seal(from: number, to: number, firstSequence: number, file: SealedFor): number {
-    const { view } = this.memory;
+    const { view } = this.#memory;
     const { salt } = file;
     const unsynced = file.size - file.durableSize;
     let sequence = firstSequence;
     for (let at = from; at < to; ) {
-      const end = at + this.recordSizeAt(at);
+      const end = at + this.#recordSizeAt(at);
       const distance = unsynced + (at - from);
       view.setUint32(at + 12, distance < MAX_UINT32 ? distance : MAX_UINT32, true);
       view.setUint32(at + 16, sequence, true);
       view.setUint32(at + 20, sequence / TWO_32, true);
-      if (this.isEncrypted) this.encrypt(file, at, end);
-      else view.setUint32(at, crc32Of(this.memory, at + 4, end, salt), true);
+      if (this.#isEncrypted) this.#encrypt(file, at, end);
+      else view.setUint32(at, crc32Of(this.#memory, at + 4, end, salt), true);
       sequence += 1;
       at = end;
     }
@@ -124,47 +124,47 @@ export class RecordBuffer {
 
   /** What is to be written for the records in `[from, to)`, which are sealed. */
   sealed(from: number, to: number): Buffer {
-    const source = this.isEncrypted ? this.ciphertext : this.memory;
+    const source = this.#isEncrypted ? this.#ciphertext : this.#memory;
     if (source === undefined) throw new Error("assertion: the records have not been sealed");
     return source.bytes.subarray(from, to);
   }
 
   /** Some of the bytes, not copied. It is faster than `subarray` of a `Buffer`. */
   viewOf(from: number, size: number): Uint8Array {
-    return new Uint8Array(this.memory.buffer, this.memory.byteOffset + from, size);
+    return new Uint8Array(this.#memory.buffer, this.#memory.byteOffset + from, size);
   }
 
   /** Decodes the header of the sealed record at `at`. */
   readHeader(at: number, out: RecordHeader): void {
-    decodeRecordHeader(this.memory, at, out);
+    decodeRecordHeader(this.#memory, at, out);
   }
 
   /** Forgets all records; gives memory back that has grown beyond `keepBytes`. */
   clear(keepBytes: number): void {
     this.length = 0;
-    if (this.memory.bytes.length > keepBytes) this.memory = ByteView.allocate(this.firstBytes);
-    if (this.ciphertext && this.ciphertext.bytes.length > keepBytes) this.ciphertext = undefined;
+    if (this.#memory.bytes.length > keepBytes) this.#memory = ByteView.allocate(this.#firstBytes);
+    if (this.#ciphertext && this.#ciphertext.bytes.length > keepBytes) this.#ciphertext = undefined;
   }
 
-  private pack(value: Uint8Array | string): Uint8Array | undefined {
-    return this.packer?.pack(toBytes(value, "value"));
+  #pack(value: Uint8Array | string): Uint8Array | undefined {
+    return this.#packer?.pack(toBytes(value, "value"));
   }
 
   /** Seals a copy: the index is filled from the records in the clear. */
-  private encrypt({ cipher, salt }: SealedFor, at: number, end: number): void {
+  #encrypt({ cipher, salt }: SealedFor, at: number, end: number): void {
     if (cipher === undefined) throw new Error("assertion: encrypted records in a plain file");
-    const { bytes } = this.memory;
-    if (this.ciphertext === undefined || this.ciphertext.bytes.length < bytes.length) {
-      this.ciphertext = ByteView.allocate(bytes.length);
+    const { bytes } = this.#memory;
+    if (this.#ciphertext === undefined || this.#ciphertext.bytes.length < bytes.length) {
+      this.#ciphertext = ByteView.allocate(bytes.length);
     }
-    const target = this.ciphertext;
+    const target = this.#ciphertext;
     bytes.copy(target.bytes, at, at, end);
     cipher.seal(target.bytes, at, end, bytes.readUInt8(at + 4));
     target.view.setUint32(at, crc32Of(target, at + 4, end, salt), true);
   }
 
-  private recordSizeAt(at: number): number {
-    const { view } = this.memory;
+  #recordSizeAt(at: number): number {
+    const { view } = this.#memory;
     const word = view.getUint32(at + 4, true);
     const expiry = word & HAS_EXPIRY ? EXPIRY_BYTES : 0;
     const extra = word & ENCRYPTED ? expiry + SEAL_BYTES : expiry;
@@ -172,8 +172,8 @@ export class RecordBuffer {
   }
 
   /** @returns the offset behind what was written */
-  private put(input: Uint8Array | string, at: number, what: string): number {
-    const { bytes } = this.memory;
+  #put(input: Uint8Array | string, at: number, what: string): number {
+    const { bytes } = this.#memory;
     if (typeof input !== "string") {
       bytes.set(input, at);
       return at + input.length;
@@ -192,14 +192,14 @@ export class RecordBuffer {
     return at + encoded.length;
   }
 
-  private reserve(bytes: number): void {
+  #reserve(bytes: number): void {
     const needed = this.length + bytes;
-    const { bytes: old } = this.memory;
+    const { bytes: old } = this.#memory;
     if (needed <= old.length) return;
-    const wanted = Math.max(Math.min(old.length * 2, this.doublesUpTo), old.length * 1.25);
+    const wanted = Math.max(Math.min(old.length * 2, this.#doublesUpTo), old.length * 1.25);
     const size = Math.max(needed, Math.ceil(wanted));
-    this.memory = ByteView.allocate(size);
-    old.copy(this.memory.bytes, 0, 0, this.length);
+    this.#memory = ByteView.allocate(size);
+    old.copy(this.#memory.bytes, 0, 0, this.length);
   }
 }
 

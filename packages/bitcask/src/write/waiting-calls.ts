@@ -33,17 +33,17 @@ export interface WaitingCall {
 }
 
 export class WaitingCalls {
-  private readonly maxBytes: number;
-  private calls: WaitingCall[] = [];
+  readonly #maxBytes: number;
+  #calls: WaitingCall[] = [];
   /** Bytes that the records of all calls take up. */
   bytes = 0;
 
   constructor(maxBytes: number) {
-    this.maxBytes = maxBytes;
+    this.#maxBytes = maxBytes;
   }
 
   get count(): number {
-    return this.calls.length;
+    return this.#calls.length;
   }
 
   /**
@@ -57,28 +57,29 @@ export class WaitingCalls {
     size: WriteSize,
     sync: SyncMode,
   ): Promise<unknown> {
-    const last = this.calls.at(-1);
+    const last = this.#calls.at(-1);
     if (kind === "sync" && last?.kind === "sync") return last.answer;
     const encoded = records.map(toEncoded);
     const { bytes } = sizeOf(encoded);
-    return this.push({ kind, sync, records: encoded, size: { ...size, bytes } });
+    return this.#push({ kind, sync, records: encoded, size: { ...size, bytes } });
   }
 
   /** As {@link WaitingCalls.add}, for a call whose records are not known until it is admitted. */
   addStep(bytes: number, step: () => unknown): Promise<unknown> {
     const size = { bytes, keys: 0, keyBytes: 0 };
-    return this.push({ kind: "write", sync: "never", records: [], size, step });
+    return this.#push({ kind: "write", sync: "never", records: [], size, step });
   }
 
-  private push(call: Omit<WaitingCall, "answer" | "resolve" | "reject">): Promise<unknown> {
+  #push(call: Omit<WaitingCall, "answer" | "resolve" | "reject">): Promise<unknown> {
     const { bytes } = call.size;
-    if (bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.maxBytes) throw this.overloaded();
+    if (bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.#maxBytes)
+      throw this.#overloaded();
     let resolve!: WaitingCall["resolve"];
     let reject!: WaitingCall["reject"];
     const answer = new Promise<unknown>((...settlers) => {
       [resolve, reject] = settlers;
     });
-    this.calls.push({ ...call, answer, resolve, reject });
+    this.#calls.push({ ...call, answer, resolve, reject });
     this.bytes += bytes;
     return answer;
   }
@@ -86,24 +87,24 @@ export class WaitingCalls {
   /** Gives calls to `admit`, in order, while `fits` says so of their bytes. */
   admitWhile(fits: (bytes: number) => boolean, admit: (call: WaitingCall) => void): void {
     let admitted = 0;
-    for (const call of this.calls) {
+    for (const call of this.#calls) {
       if (!fits(call.size.bytes)) break;
       admit(call);
       this.bytes -= call.size.bytes;
       admitted += 1;
     }
-    if (admitted > 0) this.calls.splice(0, admitted);
+    if (admitted > 0) this.#calls.splice(0, admitted);
   }
 
   /** Gives out all calls, and forgets them. */
   drain(): WaitingCall[] {
-    const { calls } = this;
-    this.calls = [];
+    const calls = this.#calls;
+    this.#calls = [];
     this.bytes = 0;
     return calls;
   }
 
-  private overloaded(): BitcaskError {
+  #overloaded(): BitcaskError {
     return new BitcaskError({
       code: "BITCASK_OVERLOADED",
       message: `${this.bytes} bytes of writes wait outside (maxWaitingBytes); await earlier ones`,

@@ -23,20 +23,20 @@ import type { RecordBuffer } from "./record-buffer.js";
 const LEAST_AHEAD = 8;
 
 export class WriteApplier {
-  private readonly keydir: Keydir;
-  private readonly files: FileSet;
-  private readonly time: StoreTime;
-  private readonly cache: ValueCache | undefined;
-  private readonly header = createRecordHeader();
-  private readonly location = createLocation();
-  private readonly displaced = createLocation();
-  private readonly key = new KeySlice();
-  private readonly ahead = Array.from({ length: LOOK_AHEAD_KEYS }, () => new KeySlice());
+  readonly #keydir: Keydir;
+  readonly #files: FileSet;
+  readonly #time: StoreTime;
+  readonly #cache: ValueCache | undefined;
+  readonly #header = createRecordHeader();
+  readonly #location = createLocation();
+  readonly #displaced = createLocation();
+  readonly #key = new KeySlice();
+  readonly #ahead = Array.from({ length: LOOK_AHEAD_KEYS }, () => new KeySlice());
 
   /** Whether the latest records needed the cache. Fresh keys do not, so it is not prefetched. */
   #hasAskedCache = false;
   /** Since the store was opened; for records that were on their way to disk then. */
-  private corrections: readonly ExpiryCorrection[] = [];
+  #corrections: readonly ExpiryCorrection[] = [];
 
   /** Told of each record that is to expire. */
   onExpiring: ((expiresAt: number) => void) | undefined;
@@ -44,17 +44,18 @@ export class WriteApplier {
   onDisplaced: (() => void) | undefined;
 
   constructor(keydir: Keydir, files: FileSet, time: StoreTime, cache?: ValueCache) {
-    this.keydir = keydir;
-    this.files = files;
-    this.time = time;
-    this.cache = cache;
+    this.#keydir = keydir;
+    this.#files = files;
+    this.#time = time;
+    this.#cache = cache;
   }
 
   /** Puts the expiries right that are in the keydir, and those that are still to come there. */
   correctExpiries(correction: ExpiryCorrection): void {
-    const { keydir, cache } = this;
+    const keydir = this.#keydir;
+    const cache = this.#cache;
     for (const _ of keydir.expiries.correct(correction, (probe) => cache?.drop(probe)));
-    this.corrections = withCorrection(this.corrections, correction);
+    this.#corrections = withCorrection(this.#corrections, correction);
   }
 
   /**
@@ -68,41 +69,43 @@ export class WriteApplier {
     file: DataFile,
     position: number,
   ): boolean {
-    const { header, location, key } = this;
+    const header = this.#header;
+    const location = this.#location;
+    const key = this.#key;
     key.bytes = records.bytes;
-    const cache = this.cache?.isEmpty === false ? this.cache : undefined;
+    const cache = this.#cache?.isEmpty === false ? this.#cache : undefined;
     let lookups = 0;
     let existed = false;
     let fetchedUpTo = from;
     for (let at = from; at < to; at += header.recordSize) {
-      if (at === fetchedUpTo) fetchedUpTo = this.fetchAhead(records, at, to);
+      if (at === fetchedUpTo) fetchedUpTo = this.#fetchAhead(records, at, to);
       records.readHeader(at, header);
       const keyStart = at + header.keyStart;
       if (header.flags & CONTROL) {
-        this.time.markRecorded(readUint64(records.bytes, keyStart + 1));
+        this.#time.markRecorded(readUint64(records.bytes, keyStart + 1));
         continue;
       }
       key.start = keyStart;
       key.length = header.keySize;
       if (header.flags & TOMBSTONE) {
         lookups += 1;
-        existed = this.remove(key, header.sequence);
+        existed = this.#remove(key, header.sequence);
         continue;
       }
-      if (this.corrections.length > 0) {
-        header.expiresAt = correctedExpiry(this.corrections, header.sequence, header.expiresAt);
+      if (this.#corrections.length > 0) {
+        header.expiresAt = correctedExpiry(this.#corrections, header.sequence, header.expiresAt);
       }
       location.fileId = file.id;
       location.position = position + (at - from);
       location.size = header.recordSize;
       location.sequence = header.sequence;
       location.expiresAt = header.expiresAt;
-      const isOverwrite = this.keydir.set(key, location, this.displaced) === "location";
-      if (isOverwrite) this.discount();
+      const isOverwrite = this.#keydir.set(key, location, this.#displaced) === "location";
+      if (isOverwrite) this.#discount();
       if (header.expiresAt !== 0) this.onExpiring?.(header.expiresAt);
       file.liveBytes += header.recordSize;
       if (cache === undefined || !(isOverwrite || cache.hasExpiries)) continue;
-      this.refresh(cache, records, at);
+      this.#refresh(cache, records, at);
       lookups += 1;
     }
     cache?.noteWrites(lookups);
@@ -114,8 +117,9 @@ export class WriteApplier {
    * one by one would wait for each.
    * @returns where the records end that were looked at
    */
-  private fetchAhead(records: RecordBuffer, from: number, to: number): number {
-    const { header, ahead } = this;
+  #fetchAhead(records: RecordBuffer, from: number, to: number): number {
+    const header = this.#header;
+    const ahead = this.#ahead;
     let count = 0;
     let at = from;
     while (at < to && count < ahead.length) {
@@ -128,36 +132,36 @@ export class WriteApplier {
       at += header.recordSize;
     }
     if (count >= LEAST_AHEAD) {
-      const hashes = this.keydir.ahead.fetch(ahead, 0, count);
-      if (this.#hasAskedCache) this.cache?.touch(hashes, count);
+      const hashes = this.#keydir.ahead.fetch(ahead, 0, count);
+      if (this.#hasAskedCache) this.#cache?.touch(hashes, count);
       this.#hasAskedCache = false;
     }
     return at;
   }
 
   /** Keeps the cache true to the key that was just set. A value that is read often stays there. */
-  private refresh(cache: ValueCache, records: RecordBuffer, at: number): void {
-    const { probe } = this.keydir;
+  #refresh(cache: ValueCache, records: RecordBuffer, at: number): void {
+    const { probe } = this.#keydir;
     this.#hasAskedCache = true;
     const address = cache.find(probe);
     if (address === 0) return;
-    const { flags, keyStart, keySize, valueSize, expiresAt } = this.header;
+    const { flags, keyStart, keySize, valueSize, expiresAt } = this.#header;
     const from = at + keyStart + keySize;
     if (flags & (COMPRESSED | ENCRYPTED)) cache.drop(probe);
     else cache.replace(probe, { value: records.viewOf(from, valueSize), expiresAt }, address);
   }
 
-  private remove(key: KeySlice, sequence: number): boolean {
-    const was = this.keydir.delete(key, sequence, this.displaced);
+  #remove(key: KeySlice, sequence: number): boolean {
+    const was = this.#keydir.delete(key, sequence, this.#displaced);
     this.#hasAskedCache = true;
-    this.cache?.drop(this.keydir.probe);
+    this.#cache?.drop(this.#keydir.probe);
     if (was === "none") return false;
-    this.discount();
-    return !this.time.hasExpired(this.displaced.expiresAt);
+    this.#discount();
+    return !this.#time.hasExpired(this.#displaced.expiresAt);
   }
 
-  private discount(): void {
-    this.files.get(this.displaced.fileId).liveBytes -= this.displaced.size;
+  #discount(): void {
+    this.#files.get(this.#displaced.fileId).liveBytes -= this.#displaced.size;
     this.onDisplaced?.();
   }
 }

@@ -15,14 +15,14 @@ const NO_KEY = new Uint8Array(0);
 const MAX_SPARES = 2;
 
 export class WriteBacklog {
-  private readonly log: { readonly file: { readonly size: number } };
-  private readonly dataFileMaxBytes: number;
-  private readonly encoding: RecordEncoding;
+  readonly #log: { readonly file: { readonly size: number } };
+  readonly #dataFileMaxBytes: number;
+  readonly #encoding: RecordEncoding;
   /** In order; the last takes new writes, until a group has taken some of it. */
-  private segments: WriteSegment[] = [];
-  private readonly spares: WriteSegment[] = [];
+  #segments: WriteSegment[] = [];
+  readonly #spares: WriteSegment[] = [];
   /** Size of the active file, as it will be behind all that waits. */
-  private plannedFileSize = 0;
+  #plannedFileSize = 0;
   /** Calls, and bytes of their records, those of the group under way included. */
   calls = 0;
   bytes = 0;
@@ -34,14 +34,14 @@ export class WriteBacklog {
     log: { readonly file: { readonly size: number } },
     options: Pick<ResolvedOptions, "dataFileMaxBytes" | "encoding">,
   ) {
-    this.log = log;
-    this.dataFileMaxBytes = options.dataFileMaxBytes;
-    this.encoding = options.encoding;
+    this.#log = log;
+    this.#dataFileMaxBytes = options.dataFileMaxBytes;
+    this.#encoding = options.encoding;
   }
 
   /** The segment that holds what is to be written next. */
   get next(): WriteSegment | undefined {
-    return this.segments.find(({ isTaken }) => !isTaken);
+    return this.#segments.find(({ isTaken }) => !isTaken);
   }
 
   /** The cohort of the latest call, unless all calls have been answered. */
@@ -51,7 +51,7 @@ export class WriteBacklog {
 
   /** The unanswered cohorts, each with the buffer that holds its records. */
   *newestFirst(): Generator<{ cohort: WriteCohort; records: RecordBuffer }, undefined> {
-    for (const { cohorts, answered, records } of this.segments.toReversed()) {
+    for (const { cohorts, answered, records } of this.#segments.toReversed()) {
       for (let index = cohorts.length - 1; index >= answered; index--) {
         yield { cohort: cohorts[index] as WriteCohort, records };
       }
@@ -71,12 +71,12 @@ export class WriteBacklog {
     records: readonly QueuedRecord[],
     fresh: { readonly keys: number; readonly keyBytes: number },
   ): Promise<unknown> {
-    const segment = this.openSegment();
+    const segment = this.#openSegment();
     // Syncs next to each other are one, so that any number of them takes up one place.
     if (kind === "sync" && segment.lastCohort?.kind === "sync") return segment.lastCohort.promise;
     const start = segment.records.length;
     segment.write(records);
-    const cohort = this.cohortOf(segment, start, kind, sync);
+    const cohort = this.#cohortOf(segment, start, kind, sync);
     cohort.add(segment.records.length, fresh.keys, fresh.keyBytes);
     return cohort.promise;
   }
@@ -89,23 +89,18 @@ export class WriteBacklog {
     sync: SyncMode,
     keyBytes: number,
   ): Promise<unknown> {
-    const segment = this.openSegment();
+    const segment = this.#openSegment();
     const start = segment.records.length;
     segment.records.append(key, value, expiresAt, 0);
-    const cohort = this.cohortOf(segment, start, "write", sync);
+    const cohort = this.#cohortOf(segment, start, "write", sync);
     cohort.add(segment.records.length, 1, keyBytes);
     return cohort.promise;
   }
 
   /** Those with whom a call is answered whose records lie in the segment from `start` on. */
-  private cohortOf(
-    segment: WriteSegment,
-    start: number,
-    kind: CohortKind,
-    sync: SyncMode,
-  ): WriteCohort {
+  #cohortOf(segment: WriteSegment, start: number, kind: CohortKind, sync: SyncMode): WriteCohort {
     const bytes = segment.records.length - start;
-    const isFileFull = this.plan(bytes);
+    const isFileFull = this.#plan(bytes);
     let cohort = segment.lastCohort;
     if (cohort === undefined || isFileFull || !cohort.takes(kind, sync)) {
       cohort = new WriteCohort(kind, sync, start);
@@ -118,11 +113,11 @@ export class WriteBacklog {
 
   /** Takes a control record with the time floor. @returns its answer */
   addFloor(floor: number, sync: SyncMode): Promise<unknown> {
-    const segment = this.openSegment();
+    const segment = this.#openSegment();
     const start = segment.records.length;
     segment.records.append(NO_KEY, encodeTimeFloor(floor), 0, CONTROL);
     const end = segment.records.length;
-    this.plan(end - start);
+    this.#plan(end - start);
     const cohort = new WriteCohort("control", sync, start);
     cohort.add(end, 0, 0);
     segment.cohorts.push(cohort);
@@ -133,7 +128,7 @@ export class WriteBacklog {
 
   /** Takes a cohort of syncs that {@link WriteBacklog.drain} gave out. */
   addAgain(sync: WriteCohort): void {
-    const segment = this.openSegment();
+    const segment = this.#openSegment();
     sync.moveTo(segment.records.length);
     segment.cohorts.push(sync);
     this.calls += sync.calls;
@@ -141,28 +136,28 @@ export class WriteBacklog {
 
   /** Forgets the first cohort, which is being answered; and its segment, if it was the last there. */
   answered(cohort: WriteCohort): void {
-    this.discount(cohort);
+    this.#discount(cohort);
     this.onLeaving?.(cohort, !cohort.isRefused);
-    const segment = this.segments[0] as WriteSegment;
+    const segment = this.#segments[0] as WriteSegment;
     segment.answered += 1;
     if (segment.answered < segment.cohorts.length) return;
-    this.segments.shift();
+    this.#segments.shift();
     segment.reset();
-    if (this.spares.length < MAX_SPARES) this.spares.push(segment);
+    if (this.#spares.length < MAX_SPARES) this.#spares.push(segment);
   }
 
   /** Gives out all cohorts that no group has taken, and forgets them. */
   drain(): WriteCohort[] {
-    const left = this.segments.flatMap(({ cohorts, taken }) => cohorts.slice(taken));
-    this.segments = [];
+    const left = this.#segments.flatMap(({ cohorts, taken }) => cohorts.slice(taken));
+    this.#segments = [];
     for (const cohort of left) {
-      this.discount(cohort);
+      this.#discount(cohort);
       this.onLeaving?.(cohort, false);
     }
     return left;
   }
 
-  private discount({ calls, bytes }: WriteCohort): void {
+  #discount({ calls, bytes }: WriteCohort): void {
     this.calls -= calls;
     this.bytes -= bytes;
   }
@@ -172,20 +167,20 @@ export class WriteBacklog {
    * second part be refused, the first would be there all the same.
    * @returns whether the file before is full
    */
-  private plan(bytes: number): boolean {
-    if (this.calls === 0) this.plannedFileSize = this.log.file.size;
-    const end = this.plannedFileSize + bytes;
-    const isFull = this.plannedFileSize > DATA_HEADER_BYTES && end > this.dataFileMaxBytes;
-    this.plannedFileSize = isFull ? DATA_HEADER_BYTES + bytes : end;
+  #plan(bytes: number): boolean {
+    if (this.calls === 0) this.#plannedFileSize = this.#log.file.size;
+    const end = this.#plannedFileSize + bytes;
+    const isFull = this.#plannedFileSize > DATA_HEADER_BYTES && end > this.#dataFileMaxBytes;
+    this.#plannedFileSize = isFull ? DATA_HEADER_BYTES + bytes : end;
     return isFull;
   }
 
-  private openSegment(): WriteSegment {
-    const last = this.segments.at(-1);
+  #openSegment(): WriteSegment {
+    const last = this.#segments.at(-1);
     // A segment whose buffer is being written must not grow: growing moves it.
     if (last !== undefined && !last.isFull && last.taken === 0) return last;
-    const segment = this.spares.pop() ?? new WriteSegment(this.encoding);
-    this.segments.push(segment);
+    const segment = this.#spares.pop() ?? new WriteSegment(this.#encoding);
+    this.#segments.push(segment);
     return segment;
   }
 }

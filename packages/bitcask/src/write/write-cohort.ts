@@ -26,8 +26,8 @@ export class WriteCohort {
   existed = false;
   isRefused = false;
   readonly promise: Promise<unknown>;
-  private resolve!: (answer: boolean | undefined) => void;
-  private refuse!: (error: unknown) => void;
+  #resolve!: (answer: boolean | undefined) => void;
+  #refuse!: (error: unknown) => void;
 
   constructor(kind: CohortKind, sync: SyncMode, start: number) {
     this.kind = kind;
@@ -35,8 +35,8 @@ export class WriteCohort {
     this.start = start;
     this.end = start;
     this.promise = new Promise((resolve, reject) => {
-      this.resolve = resolve;
-      this.refuse = reject;
+      this.#resolve = resolve;
+      this.#refuse = reject;
     });
   }
 
@@ -65,11 +65,11 @@ export class WriteCohort {
   }
 
   answer(): void {
-    this.resolve(this.kind === "delete" ? this.existed : undefined);
+    this.#resolve(this.kind === "delete" ? this.existed : undefined);
   }
 
   reject(error: unknown): void {
     this.isRefused = true;
-    this.refuse(error);
+    this.#refuse(error);
   }
 }

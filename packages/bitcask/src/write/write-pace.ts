@@ -28,45 +28,45 @@ export interface WriteBrake {
 }
 
 export class WritePace {
-  private readonly clock: Clock;
-  private blockedMs = 0;
-  private blockedGroups = 0;
-  private groupsToWait = 0;
+  readonly #clock: Clock;
+  #blockedMs = 0;
+  #blockedGroups = 0;
+  #groupsToWait = 0;
   /** What the last sync of the thread pool took, or the processor's work beside it if that took longer. */
-  private syncMs = Number.POSITIVE_INFINITY;
+  #syncMs = Number.POSITIVE_INFINITY;
 
   constructor(clock: Clock) {
-    this.clock = clock;
+    this.#clock = clock;
   }
 
   mayBlock(writes: number, bytes: number): boolean {
-    if (this.groupsToWait > 0) {
-      this.groupsToWait -= 1;
+    if (this.#groupsToWait > 0) {
+      this.#groupsToWait -= 1;
       return false;
     }
     return (
       writes <= MAX_BLOCKING_WRITES &&
       bytes <= MAX_BLOCKING_BYTES &&
-      this.blockedMs < MAX_BLOCKED_MS &&
-      this.blockedGroups < MAX_BLOCKED_GROUPS
+      this.#blockedMs < MAX_BLOCKED_MS &&
+      this.#blockedGroups < MAX_BLOCKED_GROUPS
     );
   }
 
   /** The start of a blocking group, for {@link WritePace.ended}. */
   started(): number {
-    return this.clock.monotonicMs();
+    return this.#clock.monotonicMs();
   }
 
   ended(startedAt: number): void {
-    const ms = this.clock.monotonicMs() - startedAt;
-    this.blockedMs += ms;
-    this.blockedGroups += 1;
-    if (ms > SLOW_GROUP_MS) this.groupsToWait = GROUPS_AFTER_SLOW;
+    const ms = this.#clock.monotonicMs() - startedAt;
+    this.#blockedMs += ms;
+    this.#blockedGroups += 1;
+    if (ms > SLOW_GROUP_MS) this.#groupsToWait = GROUPS_AFTER_SLOW;
   }
 
   /** A sync of the thread pool ended that had begun at `startedAt`. */
   synced(startedAt: number): void {
-    this.syncMs = this.clock.monotonicMs() - startedAt;
+    this.#syncMs = this.#clock.monotonicMs() - startedAt;
   }
 
   /**
@@ -74,12 +74,12 @@ export class WritePace {
    * syncs instead of one, so it pays when a sync takes less time than the processor needs for the calls.
    */
   mayOverlap(calls: number): boolean {
-    return calls > LEAST_OVERLAPPED_CALLS && this.syncMs < calls * CALL_MS;
+    return calls > LEAST_OVERLAPPED_CALLS && this.#syncMs < calls * CALL_MS;
   }
 
   /** The event loop had a turn. */
   yielded(): void {
-    this.blockedMs = 0;
-    this.blockedGroups = 0;
+    this.#blockedMs = 0;
+    this.#blockedGroups = 0;
   }
 }

@@ -47,60 +47,60 @@ const NO_RECORDS: readonly QueuedRecord[] = [];
 const SETTLED = Promise.resolve();
 
 export class WriteQueue {
-  private readonly log: ActiveLog;
-  private readonly committer: GroupCommitter;
-  private readonly keydir: Keydir;
-  private readonly time: StoreTime;
-  private readonly health: Health;
-  private readonly options: ResolvedOptions;
+  readonly #log: ActiveLog;
+  readonly #committer: GroupCommitter;
+  readonly #keydir: Keydir;
+  readonly #time: StoreTime;
+  readonly #health: Health;
+  readonly #options: ResolvedOptions;
   readonly backlog: WriteBacklog;
   /** Calls kept outside by `maxQueuedBytes`, in order. */
-  private readonly waiting: WaitingCalls;
-  private isPumping = false;
-  private isStopped = false;
-  private readonly timers: WriteTimers;
+  readonly #waiting: WaitingCalls;
+  #isPumping = false;
+  #isStopped = false;
+  readonly #timers: WriteTimers;
   /** Returns nothing: waiting for a promise that it returned would take three more. */
-  private readonly begin = (): void => {
-    void this.pump();
+  readonly #begin = (): void => {
+    void this.#pump();
   };
 
-  private readonly indexRoom: IndexRoom;
+  readonly #indexRoom: IndexRoom;
   /** Those who wait for the log to be free. */
-  private idleWaiters: (() => void)[] = [];
+  #idleWaiters: (() => void)[] = [];
 
   /** Slows writers down. */
   brake: WriteBrake | undefined;
 
   constructor(dependencies: WriteQueueDependencies) {
-    this.log = dependencies.log;
-    this.keydir = dependencies.keydir;
-    this.time = dependencies.time;
-    this.health = dependencies.health;
-    this.options = dependencies.options;
-    this.indexRoom = new IndexRoom(this.keydir);
-    this.backlog = new WriteBacklog(this.log, this.options);
-    this.waiting = new WaitingCalls(this.options.maxWaitingBytes);
-    this.timers = new WriteTimers(this.options.clock, this.options.syncIntervalMs);
+    this.#log = dependencies.log;
+    this.#keydir = dependencies.keydir;
+    this.#time = dependencies.time;
+    this.#health = dependencies.health;
+    this.#options = dependencies.options;
+    this.#indexRoom = new IndexRoom(this.#keydir);
+    this.backlog = new WriteBacklog(this.#log, this.#options);
+    this.#waiting = new WaitingCalls(this.#options.maxWaitingBytes);
+    this.#timers = new WriteTimers(this.#options.clock, this.#options.syncIntervalMs);
     const { log, applier, health, options } = dependencies;
-    this.committer = new GroupCommitter(log, applier, health, options.clock);
-    this.committer.nextSegment = () => (this.brake?.isOn ? undefined : this.nextSegment());
-    this.committer.onAnswered = (cohort) => this.answered(cohort);
-    this.committer.onRefused = (error) => this.refuseFollowers(error);
-    this.committer.onTimedWrite = () => this.scheduleSync();
-    this.time.onFloorWanted = () => this.scheduleFloor();
+    this.#committer = new GroupCommitter(log, applier, health, options.clock);
+    this.#committer.nextSegment = () => (this.brake?.isOn ? undefined : this.#nextSegment());
+    this.#committer.onAnswered = (cohort) => this.#answered(cohort);
+    this.#committer.onRefused = (error) => this.#refuseFollowers(error);
+    this.#committer.onTimedWrite = () => this.#scheduleSync();
+    this.#time.onFloorWanted = () => this.#scheduleFloor();
   }
 
   get queuedWrites(): number {
-    return this.backlog.calls + this.waiting.count;
+    return this.backlog.calls + this.#waiting.count;
   }
 
   get queuedBytes(): number {
-    return this.backlog.bytes + this.waiting.bytes;
+    return this.backlog.bytes + this.#waiting.bytes;
   }
 
   /** Records, groups and bytes written since opening. */
   get written(): Pick<GroupCommitter, "recordCount" | "groupCount" | "writtenBytes"> {
-    return this.committer;
+    return this.#committer;
   }
 
   /** The promise is shared by puts that are answered together. */
@@ -111,8 +111,8 @@ export class WriteQueue {
     sync: SyncMode,
   ): Promise<void> {
     const keyBytes = mostBytes(key);
-    if (!this.takesAtOnce(mostRecordBytes(keyBytes, value), keyBytes)) {
-      return this.submit("write", [{ key, value, expiresAt }], sync) as Promise<void>;
+    if (!this.#takesAtOnce(mostRecordBytes(keyBytes, value), keyBytes)) {
+      return this.#submit("write", [{ key, value, expiresAt }], sync) as Promise<void>;
     }
     // As `submit` does it, but for many puts at once what it makes for each would take as long as the rest.
     let answer: Promise<unknown>;
@@ -121,24 +121,24 @@ export class WriteQueue {
     } catch (error) {
       return rejection(error);
     }
-    this.indexRoom.reserve(1, keyBytes);
-    this.startPump();
+    this.#indexRoom.reserve(1, keyBytes);
+    this.#startPump();
     return answer as Promise<void>;
   }
 
   /** @returns whether the key was there, at the delete's place in the order */
   delete(key: Uint8Array | string, sync: SyncMode): Promise<boolean> {
-    if (this.queuedWrites === 0 && !this.keydir.has(key)) {
+    if (this.queuedWrites === 0 && !this.#keydir.has(key)) {
       // Nothing to remove. The absence may be the work of an unsynced delete, though.
-      const isDurable = sync !== "always" || !this.log.hasUnsynced;
+      const isDurable = sync !== "always" || !this.#log.hasUnsynced;
       return isDurable ? Promise.resolve(false) : this.sync().then(() => false);
     }
     const records = [{ key, value: undefined, expiresAt: 0 }];
-    return this.submit("delete", records, sync) as Promise<boolean>;
+    return this.#submit("delete", records, sync) as Promise<boolean>;
   }
 
   batch(records: readonly QueuedRecord[], sync: SyncMode): Promise<void> {
-    return this.submit("write", records, sync) as Promise<void>;
+    return this.#submit("write", records, sync) as Promise<void>;
   }
 
   /**
@@ -146,10 +146,10 @@ export class WriteQueue {
    * is at once, unless the queue is full. `bytes` is the size of the arguments that it keeps.
    */
   inTurn<T>(bytes: number, step: () => T): T | Promise<Awaited<T>> {
-    const refusal = this.refusalOf("write");
+    const refusal = this.#refusalOf("write");
     if (refusal !== undefined) throw refusal;
-    if (this.waiting.count === 0 && this.fits(bytes)) return step();
-    return this.waiting.addStep(bytes, step) as Promise<Awaited<T>>;
+    if (this.#waiting.count === 0 && this.#fits(bytes)) return step();
+    return this.#waiting.addStep(bytes, step) as Promise<Awaited<T>>;
   }
 
   /**
@@ -157,27 +157,27 @@ export class WriteQueue {
    * those of earlier writes and is a rejection if one of them is refused.
    */
   append(records: readonly QueuedRecord[], sync: SyncMode): Promise<unknown> {
-    const isDurable = sync !== "always" || !this.log.hasUnsynced;
+    const isDurable = sync !== "always" || !this.#log.hasUnsynced;
     if (records.length === 0 && this.backlog.calls === 0 && isDurable) return SETTLED;
     const size = sizeOf(records);
-    const refusal = this.indexRoom.refusalOf(records, size);
+    const refusal = this.#indexRoom.refusalOf(records, size);
     if (refusal !== undefined) throw refusal;
-    const answer = this.enqueue("write", records, size, sync);
-    this.indexRoom.reserve(size.keys, size.keyBytes);
-    this.startPump();
+    const answer = this.#enqueue("write", records, size, sync);
+    this.#indexRoom.reserve(size.keys, size.keyBytes);
+    this.#startPump();
     return answer;
   }
 
   /** Resolves when everything submitted before is durable. */
   sync(): Promise<void> {
-    if (this.queuedWrites === 0 && !this.log.hasUnsynced) return Promise.resolve();
-    return this.submit("sync", NO_RECORDS, "always") as Promise<void>;
+    if (this.queuedWrites === 0 && !this.#log.hasUnsynced) return Promise.resolve();
+    return this.#submit("sync", NO_RECORDS, "always") as Promise<void>;
   }
 
   /** Writes the time floor if one is wanted, and syncs everything. For closing and merging. */
   async settle(): Promise<void> {
-    if (this.time.wantsFloor) this.enqueueFloor();
-    await this.submit("sync", NO_RECORDS, "always");
+    if (this.#time.wantsFloor) this.#enqueueFloor();
+    await this.#submit("sync", NO_RECORDS, "always");
   }
 
   /** Settles, then takes nothing more: no timer and no call can add a record. For closing. */
@@ -185,7 +185,7 @@ export class WriteQueue {
     try {
       await this.settle();
       // A delete that was under way may have judged an expiry; nobody else is left who could.
-      if (this.time.wantsFloor) await this.settle();
+      if (this.#time.wantsFloor) await this.settle();
     } finally {
       this.stop();
     }
@@ -193,155 +193,155 @@ export class WriteQueue {
 
   /** Runs `work` between two groups, with no write under way; also when writes never pause. */
   async exclusively<T>(work: () => Promise<T>): Promise<T> {
-    if (this.isPumping) await new Promise<void>((resolve) => this.idleWaiters.push(resolve));
-    this.isPumping = true;
+    if (this.#isPumping) await new Promise<void>((resolve) => this.#idleWaiters.push(resolve));
+    this.#isPumping = true;
     try {
       return await work();
     } finally {
-      this.passOn();
+      this.#passOn();
     }
   }
 
   /** Cancels timers and refuses every further call; queued writes must have settled. */
   stop(): void {
-    this.isStopped = true;
-    this.timers.stop();
-    this.time.onFloorWanted = undefined;
+    this.#isStopped = true;
+    this.#timers.stop();
+    this.#time.onFloorWanted = undefined;
   }
 
-  private submit(
-    kind: CohortKind,
-    records: readonly QueuedRecord[],
-    sync: SyncMode,
-  ): Promise<unknown> {
+  #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode): Promise<unknown> {
     const size = sizeOf(records);
-    const refusal = this.refusalOf(kind) ?? this.indexRoom.refusalOf(records, size);
+    const refusal = this.#refusalOf(kind) ?? this.#indexRoom.refusalOf(records, size);
     if (refusal !== undefined) return Promise.reject(refusal);
     let answer: Promise<unknown>;
     try {
       answer =
-        this.waiting.count > 0 || !this.fits(size.bytes)
-          ? this.waiting.add(kind, records, size, sync)
-          : this.enqueue(kind, records, size, sync);
+        this.#waiting.count > 0 || !this.#fits(size.bytes)
+          ? this.#waiting.add(kind, records, size, sync)
+          : this.#enqueue(kind, records, size, sync);
     } catch (error) {
       // A string that UTF-8 cannot express, a codec that throws, too much outside: nothing was queued.
       return rejection(error);
     }
-    this.indexRoom.reserve(size.keys, size.keyBytes);
-    this.startPump();
+    this.#indexRoom.reserve(size.keys, size.keyBytes);
+    this.#startPump();
     return answer;
   }
 
   /** Whether a put need neither wait nor be refused, and nothing has to go ahead of it. */
-  private takesAtOnce(bytes: number, keyBytes: number): boolean {
+  #takesAtOnce(bytes: number, keyBytes: number): boolean {
     return (
-      !this.isStopped &&
-      this.waiting.count === 0 &&
-      this.backlog.calls < this.options.maxQueuedWrites &&
-      this.fits(bytes) &&
-      !this.time.wantsFloor &&
-      this.indexRoom.fits(1, keyBytes)
+      !this.#isStopped &&
+      this.#waiting.count === 0 &&
+      this.backlog.calls < this.#options.maxQueuedWrites &&
+      this.#fits(bytes) &&
+      !this.#time.wantsFloor &&
+      this.#indexRoom.fits(1, keyBytes)
     );
   }
 
-  private refusalOf(kind: CohortKind): BitcaskError | undefined {
-    if (this.isStopped) return notApplied("BITCASK_CLOSED", "the store is closed");
-    if (this.queuedWrites < this.options.maxQueuedWrites || kind === "sync") return undefined;
+  #refusalOf(kind: CohortKind): BitcaskError | undefined {
+    if (this.#isStopped) return notApplied("BITCASK_CLOSED", "the store is closed");
+    if (this.queuedWrites < this.#options.maxQueuedWrites || kind === "sync") return undefined;
     const message = `${this.queuedWrites} writes are waiting (maxQueuedWrites); await earlier ones`;
     return notApplied("BITCASK_OVERLOADED", message);
   }
 
-  private fits(bytes: number): boolean {
+  #fits(bytes: number): boolean {
     const { bytes: queued } = this.backlog;
-    return queued === 0 || queued + bytes <= this.options.maxQueuedBytes;
+    return queued === 0 || queued + bytes <= this.#options.maxQueuedBytes;
   }
 
   /**
    * @returns the answer, shared by the calls of a cohort
    * @throws BitcaskError `BITCASK_INVALID_STRING` with nothing queued
    */
-  private enqueue(
+  #enqueue(
     kind: CohortKind,
     records: readonly QueuedRecord[],
     size: WriteSize,
     sync: SyncMode,
   ): Promise<unknown> {
-    if (this.time.wantsFloor && kind !== "sync") this.enqueueFloor();
+    if (this.#time.wantsFloor && kind !== "sync") this.#enqueueFloor();
     return this.backlog.add(kind, sync, records, size);
   }
 
   /** A time floor travels ahead of the next write; see `store-time.ts`. */
-  private enqueueFloor(): void {
-    const { floor } = this.time;
-    this.time.markRecorded(floor);
-    this.timers.cancelFloor();
-    const sync = this.options.sync === "interval" ? "interval" : "never";
-    this.backlog.addFloor(floor, sync).catch(() => this.time.markRefused());
+  #enqueueFloor(): void {
+    const { floor } = this.#time;
+    this.#time.markRecorded(floor);
+    this.#timers.cancelFloor();
+    const sync = this.#options.sync === "interval" ? "interval" : "never";
+    this.backlog.addFloor(floor, sync).catch(() => this.#time.markRefused());
   }
 
-  private answered(cohort: WriteCohort): void {
+  #answered(cohort: WriteCohort): void {
     this.backlog.answered(cohort);
-    this.indexRoom.release(cohort);
+    this.#indexRoom.release(cohort);
   }
 
-  private startPump(): void {
-    if (this.isPumping || (this.backlog.next === undefined && this.waiting.count === 0)) return;
-    this.isPumping = true;
+  #startPump(): void {
+    if (this.#isPumping || (this.backlog.next === undefined && this.#waiting.count === 0)) return;
+    this.#isPumping = true;
     // A microtask later, so that all writes of this turn share the group.
     // Not by `queueMicrotask`, which fake timers of test runners hold back.
-    void SETTLED.then(this.begin);
+    void SETTLED.then(this.#begin);
   }
 
   /** One function: a put of a caller on its own pays for each promise. */
-  private async pump(): Promise<void> {
+  async #pump(): Promise<void> {
     try {
-      for (let segment = this.nextSegment(); segment !== undefined; segment = this.nextSegment()) {
-        const before = this.committer.writtenBytes;
-        const pause = this.committer.commit(segment);
+      for (
+        let segment = this.#nextSegment();
+        segment !== undefined;
+        segment = this.#nextSegment()
+      ) {
+        const before = this.#committer.writtenBytes;
+        const pause = this.#committer.commit(segment);
         if (pause !== undefined) await pause;
-        const rest = this.brake?.wrote(this.committer.writtenBytes - before);
+        const rest = this.brake?.wrote(this.#committer.writtenBytes - before);
         if (rest !== undefined) await rest;
       }
     } catch (error) {
-      this.health.poisonUnexpected(error);
+      this.#health.poisonUnexpected(error);
     }
-    if (this.health.isPoisoned) this.rejectAll();
-    this.passOn();
+    if (this.#health.isPoisoned) this.#rejectAll();
+    this.#passOn();
   }
 
   /** What is to be written next, unless the store has stopped or somebody waits for the log. */
-  private nextSegment(): WriteSegment | undefined {
-    if (this.health.isPoisoned || this.idleWaiters.length > 0) return undefined;
-    this.admitWaiting();
+  #nextSegment(): WriteSegment | undefined {
+    if (this.#health.isPoisoned || this.#idleWaiters.length > 0) return undefined;
+    this.#admitWaiting();
     return this.backlog.next;
   }
 
   /** Hands the log to whoever waits for it, first come first served; writes come last. */
-  private passOn(): void {
-    const next = this.idleWaiters.shift();
+  #passOn(): void {
+    const next = this.#idleWaiters.shift();
     if (next !== undefined) {
       next(); // The log stays taken.
       return;
     }
-    this.isPumping = false;
-    this.startPump();
+    this.#isPumping = false;
+    this.#startPump();
   }
 
-  private admitWaiting(): void {
-    if (this.waiting.count === 0) return;
-    this.waiting.admitWhile(
-      (bytes) => this.fits(bytes),
-      (call) => this.admit(call),
+  #admitWaiting(): void {
+    if (this.#waiting.count === 0) return;
+    this.#waiting.admitWhile(
+      (bytes) => this.#fits(bytes),
+      (call) => this.#admit(call),
     );
   }
 
   /** A call that cannot be encoded, as its codec throws say, is refused as it would be without a wait. */
-  private admit({ kind, records, size, sync, step, resolve, reject }: WaitingCall): void {
+  #admit({ kind, records, size, sync, step, resolve, reject }: WaitingCall): void {
     try {
       if (step !== undefined) resolve(step());
-      else this.enqueue(kind, records, size, sync).then(resolve, reject);
+      else this.#enqueue(kind, records, size, sync).then(resolve, reject);
     } catch (error) {
-      this.indexRoom.release(size);
+      this.#indexRoom.release(size);
       reject(error);
     }
   }
@@ -350,48 +350,48 @@ export class WriteQueue {
    * A group was refused, for lack of space say. Writes called after it may build on it, so they are
    * refused as well: what is applied is always a prefix of what was called. Syncs stay.
    */
-  private refuseFollowers(error: unknown): void {
+  #refuseFollowers(error: unknown): void {
     const left = this.backlog.drain();
-    const waiting = this.waiting.drain();
+    const waiting = this.#waiting.drain();
     for (const cohort of left) {
-      this.indexRoom.release(cohort);
+      this.#indexRoom.release(cohort);
       if (cohort.kind === "sync") this.backlog.addAgain(cohort);
       else cohort.reject(error);
     }
     for (const call of waiting) {
-      this.indexRoom.release(call.size);
-      if (call.kind === "sync") this.admit(call);
+      this.#indexRoom.release(call.size);
+      if (call.kind === "sync") this.#admit(call);
       else call.reject(error);
     }
   }
 
   /** The store is poisoned: what has not been written will not be. */
-  private rejectAll(): void {
-    const refusal = this.health.refusal("not-applied");
-    const waiting = this.waiting.drain();
+  #rejectAll(): void {
+    const refusal = this.#health.refusal("not-applied");
+    const waiting = this.#waiting.drain();
     for (const cohort of this.backlog.drain()) {
-      this.indexRoom.release(cohort);
+      this.#indexRoom.release(cohort);
       cohort.reject(refusal);
     }
     for (const call of waiting) {
-      this.indexRoom.release(call.size);
+      this.#indexRoom.release(call.size);
       call.reject(refusal);
     }
   }
 
-  private scheduleSync(): void {
-    this.timers.syncSoon(() => {
+  #scheduleSync(): void {
+    this.#timers.syncSoon(() => {
       // A failure poisons the store, so that every later call reports it.
-      if (!this.health.isPoisoned) this.sync().catch(() => undefined);
+      if (!this.#health.isPoisoned) this.sync().catch(() => undefined);
     });
   }
 
   /** Nothing was written since an expiry was judged: the floor goes on its own after a while. */
-  private scheduleFloor(): void {
-    this.timers.floorSoon(() => {
-      if (this.health.isPoisoned || !this.time.wantsFloor) return;
-      this.enqueueFloor();
-      this.startPump();
+  #scheduleFloor(): void {
+    this.#timers.floorSoon(() => {
+      if (this.#health.isPoisoned || !this.#time.wantsFloor) return;
+      this.#enqueueFloor();
+      this.#startPump();
     });
   }
 }

@@ -16,37 +16,38 @@ export class Bench {
   readonly clock = new ManualClock();
   readonly machine = new FakeMachine();
   fileSystem: MemoryFileSystem;
-  private readonly disk: MemoryFileSystemOptions;
-  private readonly random = new SeededRandom(1);
-  private nextPid = 100;
+  readonly #disk: MemoryFileSystemOptions;
+  readonly #random = new SeededRandom(1);
+  #nextPid = 100;
 
   /**
    * @param disk what lies on it already
    * @param kind what it cannot do
    */
   constructor(disk?: MemoryDisk, kind: MemoryFileSystemOptions = {}) {
-    this.disk = { ...kind, clock: this.clock };
-    this.fileSystem = new MemoryFileSystem(this.disk, disk);
+    this.#disk = { ...kind, clock: this.clock };
+    this.fileSystem = new MemoryFileSystem(this.#disk, disk);
   }
 
   /** Opens the store as a new process. */
   open(options: InternalOptions = {}): Promise<Bitcask> {
-    const processes = this.machine.start(this.nextPid++);
-    const { fileSystem, clock, random } = this;
+    const processes = this.machine.start(this.#nextPid++);
+    const { fileSystem, clock } = this;
+    const random = this.#random;
     return Bitcask.open(DIRECTORY, { ...options, ports: { fileSystem, clock, random, processes } });
   }
 
   /** Kills every process so far; what they wrote is in the page cache still. */
   kill(): void {
-    for (let pid = 100; pid < this.nextPid; pid++) this.machine.kill(pid);
+    for (let pid = 100; pid < this.#nextPid; pid++) this.machine.kill(pid);
     const disk = this.fileSystem.snapshot();
     this.fileSystem.cutPower();
-    this.fileSystem = new MemoryFileSystem(this.disk, disk);
+    this.fileSystem = new MemoryFileSystem(this.#disk, disk);
   }
 
   /** Cuts the power: everything that was not synced is lost. */
   cutPower(): void {
-    for (let pid = 100; pid < this.nextPid; pid++) this.machine.kill(pid);
+    for (let pid = 100; pid < this.#nextPid; pid++) this.machine.kill(pid);
     this.fileSystem = this.fileSystem.crash();
   }
 

@@ -25,100 +25,100 @@ type Contents = Map<string, Version>;
 type Reader = Pick<Bitcask | Snapshot, "get" | "getSync" | "getMany" | "entriesSync">;
 
 class Twins {
-  private readonly bench = new Bench();
-  private readonly random: SeededRandom;
-  private readonly form: FormName;
-  private contents: Contents = new Map();
-  private views: { readonly snapshot: Snapshot; readonly contents: Contents }[] = [];
-  private step = 0;
-  private hits = 0;
-  private misses = 0;
+  readonly #bench = new Bench();
+  readonly #random: SeededRandom;
+  readonly #form: FormName;
+  #contents: Contents = new Map();
+  #views: { readonly snapshot: Snapshot; readonly contents: Contents }[] = [];
+  #step = 0;
+  #hits = 0;
+  #misses = 0;
 
   constructor(form: FormName, seed: number) {
-    this.form = form;
-    this.random = new SeededRandom(seed);
+    this.#form = form;
+    this.#random = new SeededRandom(seed);
   }
 
   async run(): Promise<void> {
-    let db = await this.open();
-    for (this.step = 1; this.step <= STEPS; this.step++) {
-      if (this.isOneIn(500)) {
-        await this.close(db);
-        db = await this.open();
+    let db = await this.#open();
+    for (this.#step = 1; this.#step <= STEPS; this.#step++) {
+      if (this.#isOneIn(500)) {
+        await this.#close(db);
+        db = await this.#open();
       }
-      if (this.isOneIn(100)) await db.merge();
-      if (this.isOneIn(20)) this.bench.clock.advance(this.random.nextInt(500));
-      if (this.isOneIn(50)) this.changeViews(db);
-      if (this.isOneIn(3)) await this.write(db);
-      await this.compare(db, this.contents, this.bench.clock.wallMs());
+      if (this.#isOneIn(100)) await db.merge();
+      if (this.#isOneIn(20)) this.#bench.clock.advance(this.#random.nextInt(500));
+      if (this.#isOneIn(50)) this.#changeViews(db);
+      if (this.#isOneIn(3)) await this.#write(db);
+      await this.#compare(db, this.#contents, this.#bench.clock.wallMs());
       // What had not expired when the view was taken stays in it.
-      for (const { snapshot, contents } of this.views) await this.compare(snapshot, contents, 0);
+      for (const { snapshot, contents } of this.#views) await this.#compare(snapshot, contents, 0);
     }
-    await this.close(db);
-    expect(Math.min(this.hits, this.misses)).toBeGreaterThan(STEPS);
+    await this.#close(db);
+    expect(Math.min(this.#hits, this.#misses)).toBeGreaterThan(STEPS);
   }
 
-  private async close(db: Bitcask): Promise<void> {
+  async #close(db: Bitcask): Promise<void> {
     const { hits, misses } = db.stats().cache;
-    this.hits += hits;
-    this.misses += misses;
-    this.views = [];
+    this.#hits += hits;
+    this.#misses += misses;
+    this.#views = [];
     await db.close();
   }
 
-  private open(): Promise<Bitcask> {
+  #open(): Promise<Bitcask> {
     const options = {
       valueCacheBytes: CACHE_BYTES,
       dataFileMaxBytes: 16_384,
       sync: "never",
     } as const;
-    return this.bench.open({ ...options, ...FORMS[this.form] });
+    return this.#bench.open({ ...options, ...FORMS[this.#form] });
   }
 
-  private changeViews(db: Bitcask): void {
-    if (this.views.length === MAX_VIEWS) this.views.shift()?.snapshot.release();
-    const now = this.bench.clock.wallMs();
-    const rows = [...this.contents].filter(([, { expiresAtMs }]) => expiresAtMs > now);
-    this.views.push({ snapshot: db.snapshot(), contents: new Map(rows) });
+  #changeViews(db: Bitcask): void {
+    if (this.#views.length === MAX_VIEWS) this.#views.shift()?.snapshot.release();
+    const now = this.#bench.clock.wallMs();
+    const rows = [...this.#contents].filter(([, { expiresAtMs }]) => expiresAtMs > now);
+    this.#views.push({ snapshot: db.snapshot(), contents: new Map(rows) });
   }
 
-  private async write(db: Bitcask): Promise<void> {
-    const count = this.isOneIn(4) ? 30 : 1;
-    const operations = Array.from({ length: count }, () => this.operation());
+  async #write(db: Bitcask): Promise<void> {
+    const count = this.#isOneIn(4) ? 30 : 1;
+    const operations = Array.from({ length: count }, () => this.#operation());
     const [first] = operations;
     if (count > 1 || first === undefined) await db.batch(operations);
     else if (first.type === "delete") await db.delete(first.key);
     else await db.put(first.key, first.value, { ttlMs: first.ttlMs });
   }
 
-  private operation(): BatchOperation {
-    const key = this.key();
-    if (this.isOneIn(5)) {
-      this.contents.delete(key);
+  #operation(): BatchOperation {
+    const key = this.#key();
+    if (this.#isOneIn(5)) {
+      this.#contents.delete(key);
       return { type: "delete", key };
     }
     // Often of the size that it had: such a value is replaced in the cache.
-    const value = `${this.step}/${this.random.nextInt(1000)}`.padEnd(
-      this.isOneIn(4) ? 90 : 60,
+    const value = `${this.#step}/${this.#random.nextInt(1000)}`.padEnd(
+      this.#isOneIn(4) ? 90 : 60,
       "-",
     );
-    const ttlMs = this.isOneIn(4) ? 1 + this.random.nextInt(2000) : undefined;
-    const expiresAtMs = this.bench.clock.wallMs() + (ttlMs ?? Number.POSITIVE_INFINITY);
-    this.contents.set(key, { value, expiresAtMs });
+    const ttlMs = this.#isOneIn(4) ? 1 + this.#random.nextInt(2000) : undefined;
+    const expiresAtMs = this.#bench.clock.wallMs() + (ttlMs ?? Number.POSITIVE_INFINITY);
+    this.#contents.set(key, { value, expiresAtMs });
     return { type: "put", key, value, ttlMs };
   }
 
-  private async compare(db: Reader, contents: Contents, now: number): Promise<void> {
+  async #compare(db: Reader, contents: Contents, now: number): Promise<void> {
     const expected = (key: string) => {
       const version = contents.get(key);
       return version !== undefined && version.expiresAtMs > now ? version.value : undefined;
     };
-    const keys = Array.from({ length: 3 }, () => this.key());
+    const keys = Array.from({ length: 3 }, () => this.#key());
     const [first = "", second = ""] = keys;
     assert.equal(text(db.getSync(first)), expected(first), first);
     assert.equal(text(await db.get(second)), expected(second), second);
     assert.deepEqual((await db.getMany(keys)).map(text), keys.map(expected), keys.join());
-    if (!this.isOneIn(10)) return;
+    if (!this.#isOneIn(10)) return;
     const rows = [...db.entriesSync({ gte: first, limit: 20 })];
     const sorted = [...contents.keys()].filter((key) => key >= first && expected(key)).sort();
     expect(rows.map(({ key, value }) => [text(key), text(value)])).toEqual(
@@ -127,12 +127,12 @@ class Twins {
   }
 
   /** Half of all calls go to a tenth of the keys. */
-  private key(): string {
-    return `key ${1000 + this.random.nextInt(this.isOneIn(2) ? KEYS / 10 : KEYS)}`;
+  #key(): string {
+    return `key ${1000 + this.#random.nextInt(this.#isOneIn(2) ? KEYS / 10 : KEYS)}`;
   }
 
-  private isOneIn(count: number): boolean {
-    return this.random.nextInt(count) === 0;
+  #isOneIn(count: number): boolean {
+    return this.#random.nextInt(count) === 0;
   }
 }
 

@@ -15,8 +15,8 @@ class BusyLoop {
   nowMs = 0;
   turns = 0;
   mostBlockedMs = 0;
-  private blockedMs = 0;
-  private isOver = false;
+  #blockedMs = 0;
+  #isOver = false;
 
   constructor(writeMs: number) {
     const { clock } = this.bench;
@@ -26,25 +26,25 @@ class BusyLoop {
     this.bench.fileSystem.onOperation = ({ kind }) => {
       if (kind !== "write") return;
       this.nowMs += writeMs;
-      this.blockedMs += writeMs;
-      this.mostBlockedMs = Math.max(this.mostBlockedMs, this.blockedMs);
+      this.#blockedMs += writeMs;
+      this.mostBlockedMs = Math.max(this.mostBlockedMs, this.#blockedMs);
     };
   }
 
   /** Runs `work` on a store, watching the loop. */
   async watch(sync: SyncMode, work: (db: Bitcask) => Promise<void>): Promise<void> {
     const db = await this.bench.open({ sync });
-    this.turn();
+    this.#turn();
     this.mostBlockedMs = 0;
     await work(db);
-    this.isOver = true;
+    this.#isOver = true;
     await db.close();
   }
 
-  private turn(): void {
-    this.blockedMs = 0;
+  #turn(): void {
+    this.#blockedMs = 0;
     this.turns += 1;
-    if (!this.isOver) setImmediate(() => this.turn());
+    if (!this.#isOver) setImmediate(() => this.#turn());
   }
 }
 

@@ -29,10 +29,10 @@ class Crowd {
   }
 
   async run(db: Bitcask, callers = CALLERS): Promise<void> {
-    await Promise.all(Array.from({ length: callers }, () => this.caller(db)));
+    await Promise.all(Array.from({ length: callers }, () => this.#caller(db)));
   }
 
-  private async caller(db: Bitcask): Promise<void> {
+  async #caller(db: Bitcask): Promise<void> {
     for (let round = 0; round < ROUNDS; round++) {
       const call = this.calls++;
       try {

@@ -12,67 +12,67 @@ function keyOf(number: number): string {
 }
 
 class Race {
-  private readonly db: Bitcask;
-  private readonly random: SeededRandom;
-  private readonly answered = new Set<string>();
-  private nextKey = 0;
+  readonly #db: Bitcask;
+  readonly #random: SeededRandom;
+  readonly #answered = new Set<string>();
+  #nextKey = 0;
   scans = 0;
 
   constructor(db: Bitcask, random: SeededRandom) {
-    this.db = db;
-    this.random = random;
+    this.#db = db;
+    this.#random = random;
   }
 
   async run(callers: number): Promise<void> {
-    const writers = Array.from({ length: callers }, () => this.write());
-    await Promise.all([...writers, this.scanSlowly(), this.merge()]);
-    this.scanAtOnce();
-    expect(this.answered.size).toBe(KEYS);
+    const writers = Array.from({ length: callers }, () => this.#write());
+    await Promise.all([...writers, this.#scanSlowly(), this.#merge()]);
+    this.#scanAtOnce();
+    expect(this.#answered.size).toBe(KEYS);
   }
 
-  private get isOver(): boolean {
-    return this.nextKey >= KEYS;
+  get #isOver(): boolean {
+    return this.#nextKey >= KEYS;
   }
 
-  private async write(): Promise<void> {
-    while (!this.isOver) {
-      const key = keyOf(this.nextKey++);
-      await this.db.put(key, "value");
-      this.answered.add(key);
-      if (this.random.nextInt(4) === 0) await this.db.put(key, "another");
-      if (this.random.nextInt(1000) === 0) this.scanAtOnce();
-      if (this.random.nextInt(50) === 0) await turn();
+  async #write(): Promise<void> {
+    while (!this.#isOver) {
+      const key = keyOf(this.#nextKey++);
+      await this.#db.put(key, "value");
+      this.#answered.add(key);
+      if (this.#random.nextInt(4) === 0) await this.#db.put(key, "another");
+      if (this.#random.nextInt(1000) === 0) this.#scanAtOnce();
+      if (this.#random.nextInt(50) === 0) await turn();
     }
   }
 
-  private scanAtOnce(): void {
-    const expected = new Set(this.answered);
-    for (const key of this.db.keysSync()) expected.delete(Buffer.from(key).toString());
-    this.check(expected);
+  #scanAtOnce(): void {
+    const expected = new Set(this.#answered);
+    for (const key of this.#db.keysSync()) expected.delete(Buffer.from(key).toString());
+    this.#check(expected);
   }
 
   /** With pauses, so that writes, sorting scans and merges come between its rows. */
-  private async scanSlowly(): Promise<void> {
+  async #scanSlowly(): Promise<void> {
     do {
-      const expected = new Set(this.answered);
-      const reverse = this.random.nextInt(2) === 0;
-      for await (const key of this.db.keys({ reverse })) {
+      const expected = new Set(this.#answered);
+      const reverse = this.#random.nextInt(2) === 0;
+      for await (const key of this.#db.keys({ reverse })) {
         expected.delete(Buffer.from(key).toString());
-        if (this.random.nextInt(200) === 0) await turn();
+        if (this.#random.nextInt(200) === 0) await turn();
       }
-      this.check(expected);
+      this.#check(expected);
       await turn();
-    } while (!this.isOver);
+    } while (!this.#isOver);
   }
 
-  private async merge(): Promise<void> {
-    while (!this.isOver) {
+  async #merge(): Promise<void> {
+    while (!this.#isOver) {
       for (let waited = 0; waited < 20; waited++) await turn();
-      await this.db.merge();
+      await this.#db.merge();
     }
   }
 
-  private check(missing: ReadonlySet<string>): void {
+  #check(missing: ReadonlySet<string>): void {
     this.scans += 1;
     expect([...missing]).toEqual([]);
   }

@@ -67,15 +67,15 @@ type Fingerprint = string;
 
 export class Explorer {
   readonly counts: ExploreCounts = { points: 0, crashes: 0, images: 0, nestedCrashes: 0, kills: 0 };
-  private readonly options: BitcaskOptions;
-  private readonly bounds: ExploreBounds;
-  private readonly random: Random;
-  private readonly recoveries = new Map<Fingerprint, Recovery>();
+  readonly #options: BitcaskOptions;
+  readonly #bounds: ExploreBounds;
+  readonly #random: Random;
+  readonly #recoveries = new Map<Fingerprint, Recovery>();
 
   constructor(options: BitcaskOptions, bounds: ExploreBounds, random: Random) {
-    this.options = options;
-    this.bounds = bounds;
-    this.random = random;
+    this.#options = options;
+    this.#bounds = bounds;
+    this.#random = random;
   }
 
   /**
@@ -86,64 +86,64 @@ export class Explorer {
     for (const [index, point] of run.points.entries()) {
       this.counts.points += 1;
       const where = `point ${index}, before ${point.before}`;
-      await this.cutPowerAt(point, run, where, isOver);
+      await this.#cutPowerAt(point, run, where, isOver);
       if (isOver()) return;
-      await this.killAt(point, run, where);
+      await this.#killAt(point, run, where);
     }
   }
 
-  private async cutPowerAt(
+  async #cutPowerAt(
     point: CrashPoint,
     run: RecordedRun,
     where: string,
     isOver: () => boolean,
   ): Promise<void> {
     const decisions = point.disk.crashDecisions();
-    for (const choice of crashChoices(decisions, this.random, this.bounds.crash)) {
+    for (const choice of crashChoices(decisions, this.#random, this.#bounds.crash)) {
       if (isOver()) return;
       this.counts.crashes += 1;
       const what = `${where}, power cut that leaves [${choice.join(" ")}]`;
       const image = point.disk.crash(choice);
-      await this.recover({ image, what, depth: 0 });
-      for (const state of this.reachable(fingerprint(image))) {
-        this.check(run, state, point.durable, point.submitted, what);
+      await this.#recover({ image, what, depth: 0 });
+      for (const state of this.#reachable(fingerprint(image))) {
+        this.#check(run, state, point.durable, point.submitted, what);
       }
     }
   }
 
   /** The process dies, the page cache lives on; then the power goes. */
-  private async killAt(point: CrashPoint, run: RecordedRun, where: string): Promise<void> {
+  async #killAt(point: CrashPoint, run: RecordedRun, where: string): Promise<void> {
     this.counts.kills += 1;
-    const machine = this.boot(point.disk.clone());
+    const machine = this.#boot(point.disk.clone());
     const what = `${where}, process killed`;
-    const state = await this.openAndRead(machine, what);
-    this.check(run, state, point.answered, point.submitted, what);
+    const state = await this.#openAndRead(machine, what);
+    this.#check(run, state, point.answered, point.submitted, what);
     const disk = machine.fileSystem.snapshot();
     machine.stop();
-    for (const choice of crashChoices(disk.crashDecisions(), this.random, this.bounds.kill)) {
+    for (const choice of crashChoices(disk.crashDecisions(), this.#random, this.#bounds.kill)) {
       this.counts.crashes += 1;
       const then = `${what}, opened, then power cut that leaves [${choice.join(" ")}]`;
-      await this.recover({
+      await this.#recover({
         image: disk.crash(choice),
         what: then,
-        depth: this.bounds.maxDepth,
+        depth: this.#bounds.maxDepth,
         expected: state,
       });
     }
   }
 
-  private check(run: RecordedRun, state: State, from: number, to: number, what: string): void {
+  #check(run: RecordedRun, state: State, from: number, to: number, what: string): void {
     if (run.history.allows(state, from, to)) return;
     const expected = run.history.describe(from, to);
     throw new Error(`${what}\nfound: ${shorten(state)}\nallowed:\n${expected}`);
   }
 
   /** States that `image` may come up with, should its recovery be cut short again and again. */
-  private reachable(image: Fingerprint): ReadonlySet<State> {
+  #reachable(image: Fingerprint): ReadonlySet<State> {
     const states = new Set<State>();
     const seen = new Set([image]);
     for (const next of seen) {
-      const recovery = this.recoveries.get(next);
+      const recovery = this.#recoveries.get(next);
       if (recovery === undefined) throw new Error("an image was left out");
       states.add(recovery.state);
       for (const successor of recovery.successors) seen.add(successor);
@@ -152,35 +152,39 @@ export class Explorer {
   }
 
   /** Recovers the image, then those that its recovery may leave, until there is no new one. */
-  private async recover(first: Task): Promise<void> {
+  async #recover(first: Task): Promise<void> {
     const tasks = [first];
     for (let task = tasks.pop(); task !== undefined; task = tasks.pop()) {
       const key = fingerprint(task.image);
-      let recovery = this.recoveries.get(key);
+      let recovery = this.#recoveries.get(key);
       if (recovery === undefined || task.depth < recovery.depth) {
         if (recovery === undefined) this.counts.images += 1;
-        recovery = await this.recoverAnew(task, tasks);
-        this.recoveries.set(key, recovery);
+        recovery = await this.#recoverAnew(task, tasks);
+        this.#recoveries.set(key, recovery);
       }
       if (task.expected !== undefined) assertSame(recovery.state, task.expected, task.what);
     }
   }
 
-  private async recoverAnew({ image, what, depth }: Task, tasks: Task[]): Promise<Recovery> {
-    const machine = this.boot(image.clone());
+  async #recoverAnew({ image, what, depth }: Task, tasks: Task[]): Promise<Recovery> {
+    const machine = this.#boot(image.clone());
     const moments: MemoryDisk[] = [];
     machine.fileSystem.onOperation = (operation) => {
       if (isChange(operation)) moments.push(machine.fileSystem.snapshot());
     };
-    const state = await this.openAndRead(machine, what);
+    const state = await this.#openAndRead(machine, what);
     machine.fileSystem.onOperation = undefined;
     const opened = machine.fileSystem.snapshot();
     machine.stop();
     const successors = new Set<Fingerprint>();
-    const crashable = depth < this.bounds.maxDepth ? [...moments, opened] : [];
+    const crashable = depth < this.#bounds.maxDepth ? [...moments, opened] : [];
     for (const [index, moment] of crashable.entries()) {
-      for (const choice of crashChoices(moment.crashDecisions(), this.random, this.bounds.nested)) {
-        if (this.random.nextInt(this.bounds.nestedOneIn) > 0) continue;
+      for (const choice of crashChoices(
+        moment.crashDecisions(),
+        this.#random,
+        this.#bounds.nested,
+      )) {
+        if (this.#random.nextInt(this.#bounds.nestedOneIn) > 0) continue;
         this.counts.nestedCrashes += 1;
         const survivor = moment.crash(choice);
         const then = `${what}, and at change ${index} of the recovery [${choice.join(" ")}]`;
@@ -190,18 +194,18 @@ export class Explorer {
         tasks.push({ image: survivor, what: then, depth: depth + 1, ...known });
       }
     }
-    await this.writeOn(opened, state, what);
+    await this.#writeOn(opened, state, what);
     return { depth, state, successors };
   }
 
   /** The recovered store takes writes, keeps them over a cut that loses all it may, and merges. */
-  private async writeOn(opened: MemoryDisk, state: State, what: string): Promise<void> {
-    const machine = this.boot(opened.clone());
-    const db = await this.open(machine, what);
+  async #writeOn(opened: MemoryDisk, state: State, what: string): Promise<void> {
+    const machine = this.#boot(opened.clone());
+    const db = await this.#open(machine, what);
     await db.put("~after", "written", { sync: "always" });
-    const after = this.boot(machine.fileSystem.snapshot().crash([]));
+    const after = this.#boot(machine.fileSystem.snapshot().crash([]));
     machine.stop();
-    const reopened = await this.open(after, `${what}, then a put and a power cut`);
+    const reopened = await this.#open(after, `${what}, then a put and a power cut`);
     const expected = [state, "~after=written"].filter((part) => part !== "").join("|");
     assertSame(await readState(reopened, KEYS), expected, `${what}, then a put and a power cut`);
     await reopened.merge();
@@ -210,12 +214,12 @@ export class Explorer {
     after.stop();
   }
 
-  private boot(disk: MemoryDisk): Machine {
-    return new Machine({ options: this.options, disk });
+  #boot(disk: MemoryDisk): Machine {
+    return new Machine({ options: this.#options, disk });
   }
 
-  private async openAndRead(machine: Machine, what: string): Promise<State> {
-    const db = await this.open(machine, what);
+  async #openAndRead(machine: Machine, what: string): Promise<State> {
+    const db = await this.#open(machine, what);
     try {
       return await readState(db, KEYS);
     } catch (error) {
@@ -223,10 +227,7 @@ export class Explorer {
     }
   }
 
-  private async open(
-    machine: Machine,
-    what: string,
-  ): Promise<Awaited<ReturnType<Machine["open"]>>> {
+  async #open(machine: Machine, what: string): Promise<Awaited<ReturnType<Machine["open"]>>> {
     try {
       return await machine.open();
     } catch (error) {

@@ -16,67 +16,67 @@ export interface Write {
 export type State = string;
 
 export class History {
-  private readonly contents = new Map<string, string>();
-  private readonly states: State[] = [""];
-  private durableCount = 0;
-  private readonly acknowledged = new Set<number>();
+  readonly #contents = new Map<string, string>();
+  readonly #states: State[] = [""];
+  #durableCount = 0;
+  readonly #acknowledged = new Set<number>();
 
   /** Writes called so far. */
   get submittedCount(): number {
-    return this.states.length - 1;
+    return this.#states.length - 1;
   }
 
   /** Writes, counted from the first, that no crash may lose. */
   get durable(): number {
-    return this.durableCount;
+    return this.#durableCount;
   }
 
   /** Writes, counted from the first, that survive while the operating system lives. */
   get answered(): number {
-    let count = this.durableCount;
-    while (this.acknowledged.has(count + 1)) count += 1;
+    let count = this.#durableCount;
+    while (this.#acknowledged.has(count + 1)) count += 1;
     return count;
   }
 
   /** The state when every write so far has taken effect. */
   get latest(): State {
-    return this.states.at(-1) ?? "";
+    return this.#states.at(-1) ?? "";
   }
 
   /** Whether `key` is there when every write so far has taken effect. */
   has(key: string): boolean {
-    return this.contents.has(key);
+    return this.#contents.has(key);
   }
 
   /** Notes a write's call. @returns its position, from 1 */
   submit(write: Write): number {
     for (const operation of write.operations) {
       const key = String(operation.key);
-      if (operation.type === "put") this.contents.set(key, String(operation.value));
-      else this.contents.delete(key);
+      if (operation.type === "put") this.#contents.set(key, String(operation.value));
+      else this.#contents.delete(key);
     }
-    this.states.push(stateOf(this.contents));
+    this.#states.push(stateOf(this.#contents));
     return this.submittedCount;
   }
 
   /** Notes that the store answered write `position`. */
   answer(position: number): void {
-    this.acknowledged.add(position);
+    this.#acknowledged.add(position);
   }
 
   /** Notes a promise that the first `count` writes survive a power cut. */
   promise(count: number): void {
-    this.durableCount = Math.max(this.durableCount, count);
+    this.#durableCount = Math.max(this.#durableCount, count);
   }
 
   /** Whether `state` is that after `from` to `to` writes, both included. */
   allows(state: State, from: number, to: number): boolean {
-    return this.states.slice(from, to + 1).includes(state);
+    return this.#states.slice(from, to + 1).includes(state);
   }
 
   /** The states after `from` to `to` writes, for a failure's message. */
   describe(from: number, to: number): string {
-    const states = this.states.slice(from, to + 1);
+    const states = this.#states.slice(from, to + 1);
     return states.map((state, index) => `  after ${from + index}: ${shorten(state)}`).join("\n");
   }
 }

@@ -34,23 +34,24 @@ export interface MachineParts {
 export class Machine {
   readonly fileSystem: MemoryFileSystem;
   readonly clock: ManualClock;
-  private readonly options: InternalOptions;
-  private readonly process: SimulatedProcess;
+  readonly #options: InternalOptions;
+  readonly #process: SimulatedProcess;
 
   constructor(parts: MachineParts = {}) {
     const { options = TINY_FILES, disk = new MemoryDisk(), clock = new ManualClock() } = parts;
-    this.options = options;
+    this.#options = options;
     this.clock = clock;
-    this.process = unknownProcess(disk);
+    this.#process = unknownProcess(disk);
     this.fileSystem = new MemoryFileSystem({ clock, ...parts.fileSystem }, disk);
   }
 
   /** Opens the store; nobody else is alive on this machine. */
   async open(): Promise<Bitcask> {
-    const { fileSystem, clock, process } = this;
+    const { fileSystem, clock } = this;
+    const process = this.#process;
     const ports = { fileSystem, clock, processes: process, random: process };
     // Crashed stores are never closed, so the cache that stores share would keep them all alive.
-    return Bitcask.open(DIRECTORY, { valueCacheBytes: 16_384, ...this.options, ports });
+    return Bitcask.open(DIRECTORY, { valueCacheBytes: 16_384, ...this.#options, ports });
   }
 
   /** Ends the process, and with the power its reach to the disk. */
@@ -61,25 +62,25 @@ export class Machine {
 
 /** A process with a number of its own, and dice that never give the same twice. */
 class SimulatedProcess implements ProcessTable, Random {
-  private readonly number: number;
-  private draws = 0;
+  readonly #number: number;
+  #draws = 0;
 
   constructor(number: number) {
-    this.number = number;
+    this.#number = number;
   }
 
   self(): ProcessIdentity {
-    return { pid: this.number, host: "test-host", startToken: tokenOf(this.number) };
+    return { pid: this.#number, host: "test-host", startToken: tokenOf(this.#number) };
   }
 
   /** Nobody else runs on a machine that has just booted. */
   isAlive(holder: ProcessIdentity): "alive" | "dead" {
-    return holder.startToken === tokenOf(this.number) ? "alive" : "dead";
+    return holder.startToken === tokenOf(this.#number) ? "alive" : "dead";
   }
 
   nextInt(bound: number): number {
-    this.draws += 1;
-    return (this.number * 0x10000 + this.draws) % bound;
+    this.#draws += 1;
+    return (this.#number * 0x10000 + this.#draws) % bound;
   }
 }
 

@@ -14,7 +14,7 @@ export const KEYS = ["a", "b", "c", "d", "e", "f", "long-key-".repeat(8)] as con
 
 /** Makes values that are all different, so that none can be taken for another. */
 class Writer {
-  private count = 0;
+  #count = 0;
 
   put(key: string, length: number): Write {
     return { operations: [this.putOperation(key, length)], isBatch: false };
@@ -29,8 +29,8 @@ class Writer {
   }
 
   putOperation(key: string, length: number): BatchOperation {
-    this.count += 1;
-    const value = length === 0 ? "" : `v${this.count}`.padEnd(length, ".");
+    this.#count += 1;
+    const value = length === 0 ? "" : `v${this.#count}`.padEnd(length, ".");
     return { type: "put", key, value };
   }
 }

@@ -4,16 +4,16 @@ import type { Write } from "../crash/history.js";
 type Value = string | undefined;
 
 export class FaultHistory {
-  private readonly allowed = new Map<string, Set<Value>>();
+  readonly #allowed = new Map<string, Set<Value>>();
 
   /** The write was answered with success: its keys have its values, and no others. */
   applied(write: Write): void {
-    for (const [key, value] of outcomes(write)) this.allowed.set(key, new Set([value]));
+    for (const [key, value] of outcomes(write)) this.#allowed.set(key, new Set([value]));
   }
 
   /** The write may have happened. */
   unknown(write: Write): void {
-    for (const [key, value] of outcomes(write)) this.of(key).add(value);
+    for (const [key, value] of outcomes(write)) this.#of(key).add(value);
   }
 
   /**
@@ -22,18 +22,18 @@ export class FaultHistory {
    * @throws Error when the key cannot have that value
    */
   show(key: string, found: Value, what: string): void {
-    const allowed = this.of(key);
+    const allowed = this.#of(key);
     if (allowed.has(found)) {
-      this.allowed.set(key, new Set([found]));
+      this.#allowed.set(key, new Set([found]));
       return;
     }
     const list = [...allowed].map((value) => String(value)).join(" or ");
     throw new Error(`${what}: "${key}" is ${found}, must be ${list}`);
   }
 
-  private of(key: string): Set<Value> {
-    const allowed = this.allowed.get(key) ?? new Set<Value>([undefined]);
-    this.allowed.set(key, allowed);
+  #of(key: string): Set<Value> {
+    const allowed = this.#allowed.get(key) ?? new Set<Value>([undefined]);
+    this.#allowed.set(key, allowed);
     return allowed;
   }
 }

@@ -11,12 +11,12 @@ export class FaultedRun {
   readonly history = new FaultHistory();
   /** Failures that the caller saw, first to last. */
   readonly failures: BitcaskError[] = [];
-  private readonly machine: Machine;
-  private db: Bitcask | undefined;
-  private poison: string | undefined;
+  readonly #machine: Machine;
+  #db: Bitcask | undefined;
+  #poison: string | undefined;
 
   constructor(machine: Machine) {
-    this.machine = machine;
+    this.#machine = machine;
   }
 
   /**
@@ -24,14 +24,14 @@ export class FaultedRun {
    * @throws Error when the store answers wrongly, or fails with anything but its own typed error
    */
   async play(steps: readonly Step[], stopsAtPoison = false): Promise<void> {
-    await this.open();
+    await this.#open();
     for (const step of steps) {
-      if (this.db === undefined) await this.open();
-      await this.step(step);
-      await this.attempt(async (db) => this.checkKeys(db, "while open"));
-      if (stopsAtPoison && this.poison !== undefined) break;
+      if (this.#db === undefined) await this.#open();
+      await this.#step(step);
+      await this.#attempt(async (db) => this.checkKeys(db, "while open"));
+      if (stopsAtPoison && this.#poison !== undefined) break;
     }
-    await this.close();
+    await this.#close();
   }
 
   /** Every key has a value that it may have, asked one by one and by a scan. */
@@ -50,96 +50,94 @@ export class FaultedRun {
     if (scanned.size > 0) throw new Error(`${what}: invented ${[...scanned.keys()].join()}`);
   }
 
-  private async step(step: Step): Promise<void> {
+  async #step(step: Step): Promise<void> {
     switch (step.type) {
       case "write":
-        await this.submitAll(step.writes);
+        await this.#submitAll(step.writes);
         return;
       case "merge":
-        await Promise.all([this.attempt(async (db) => db.merge()), this.submitAll(step.writes)]);
+        await Promise.all([this.#attempt(async (db) => db.merge()), this.#submitAll(step.writes)]);
         return;
       case "sync":
-        await this.attempt(async (db) => db.sync());
+        await this.#attempt(async (db) => db.sync());
         return;
       case "reopen":
-        await this.close();
-        await this.open();
+        await this.#close();
+        await this.#open();
         return;
       case "advance":
-        this.machine.clock.advance(step.milliseconds);
+        this.#machine.clock.advance(step.milliseconds);
         for (let turn = 0; turn < 20; turn += 1) await Promise.resolve();
         return;
     }
   }
 
-  private async submitAll(writes: readonly Write[]): Promise<void> {
+  async #submitAll(writes: readonly Write[]): Promise<void> {
     await Promise.all(
       writes.map(async (write) => {
-        const outcome = await this.submit(write);
+        const outcome = await this.#submit(write);
         if (outcome === "applied") this.history.applied(write);
         if (outcome === "unknown") this.history.unknown(write);
       }),
     );
   }
 
-  private async submit(write: Write): Promise<BitcaskError["outcome"]> {
-    if (this.db === undefined) return "not-applied";
-    const error = await this.attempt(async (db) => db.batch(write.operations, { sync: "always" }));
+  async #submit(write: Write): Promise<BitcaskError["outcome"]> {
+    if (this.#db === undefined) return "not-applied";
+    const error = await this.#attempt(async (db) => db.batch(write.operations, { sync: "always" }));
     if (error === undefined) return "applied";
     if (error.outcome === undefined) throw new Error("no outcome is given", { cause: error });
     return error.outcome;
   }
 
   /** @returns the store's error, if it failed */
-  private async attempt(
-    call: (db: Bitcask) => Promise<unknown>,
-  ): Promise<BitcaskError | undefined> {
-    const { db } = this;
+  async #attempt(call: (db: Bitcask) => Promise<unknown>): Promise<BitcaskError | undefined> {
+    const db = this.#db;
     if (db === undefined) return undefined;
     try {
       await call(db);
     } catch (error) {
-      return this.note(error);
+      return this.#note(error);
     }
-    if (this.poison !== undefined && this.db === db)
-      throw new Error(`${this.poison} was forgotten`);
+    if (this.#poison !== undefined && this.#db === db)
+      throw new Error(`${this.#poison} was forgotten`);
     return undefined;
   }
 
-  private async open(): Promise<void> {
-    this.poison = undefined;
+  async #open(): Promise<void> {
+    this.#poison = undefined;
     try {
-      this.db = await this.machine.open();
+      this.#db = await this.#machine.open();
     } catch (error) {
-      this.note(error);
+      this.#note(error);
       // An open that failed has left nothing behind.
-      if (this.machine.fileSystem.openHandleCount > 0)
+      if (this.#machine.fileSystem.openHandleCount > 0)
         throw new Error("open leaks", { cause: error });
-      this.poison = undefined;
+      this.#poison = undefined;
     }
   }
 
-  private async close(): Promise<void> {
-    const { db } = this;
-    this.db = undefined;
+  async #close(): Promise<void> {
+    const db = this.#db;
+    this.#db = undefined;
     try {
       await db?.close();
     } catch (error) {
-      this.note(error);
+      this.#note(error);
     }
-    this.poison = undefined;
-    if (this.machine.fileSystem.openHandleCount > 0) throw new Error("close leaks handles");
+    this.#poison = undefined;
+    if (this.#machine.fileSystem.openHandleCount > 0) throw new Error("close leaks handles");
   }
 
-  private note(error: unknown): BitcaskError {
+  #note(error: unknown): BitcaskError {
     if (!isBitcaskError(error)) throw new Error("not a BitcaskError", { cause: error });
     this.failures.push(error);
-    if (this.poison !== undefined && error.code !== this.poison) {
-      throw new Error(`poisoned by ${this.poison}, then refuses with ${error.code}`, {
+    if (this.#poison !== undefined && error.code !== this.#poison) {
+      throw new Error(`poisoned by ${this.#poison}, then refuses with ${error.code}`, {
         cause: error,
       });
     }
-    if (POISONS.includes(error.code)) this.poison = error.code;
+    if (POISONS.includes(error.code)) this.#poison = error.code;
     return error;
   }
 }

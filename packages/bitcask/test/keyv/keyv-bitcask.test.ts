@@ -10,12 +10,12 @@ const DIRECTORY = "/data/keyv";
 class Bench {
   readonly clock = new ManualClock(Date.now());
   readonly fileSystem = new MemoryFileSystem({ clock: this.clock });
-  private readonly machine = new FakeMachine();
-  private pid = 1;
+  readonly #machine = new FakeMachine();
+  #pid = 1;
 
   /** Options of a store in a process of its own. */
   options(options: BitcaskOptions = {}): BitcaskOptions {
-    const processes = this.machine.start(this.pid++);
+    const processes = this.#machine.start(this.#pid++);
     const { fileSystem, clock } = this;
     return { ...options, ports: { fileSystem, clock, processes } };
   }

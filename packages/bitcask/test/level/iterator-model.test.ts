@@ -51,128 +51,130 @@ function isWithin(key: string, { gt, gte, lt, lte }: Range): boolean {
 
 class Life {
   readonly counts = { seeks: 0, rows: 0, iterators: 0 };
-  private readonly random: SeededRandom;
-  private readonly db: BitcaskLevel;
-  private readonly model = new Map<string, string>();
-  private readers: Reader[] = [];
-  private writesUnderWay: Promise<void>[] = [];
-  private writes = 0;
+  readonly #random: SeededRandom;
+  readonly #db: BitcaskLevel;
+  readonly #model = new Map<string, string>();
+  #readers: Reader[] = [];
+  #writesUnderWay: Promise<void>[] = [];
+  #writes = 0;
 
   constructor(random: SeededRandom) {
-    this.random = random;
-    this.db = new LevelBench().create();
+    this.#random = random;
+    this.#db = new LevelBench().create();
   }
 
   async run(): Promise<void> {
-    await this.db.open();
-    for (let step = 0; step < STEPS; step++) await this.step();
-    await Promise.all(this.writesUnderWay);
-    for (const reader of this.readers) await this.read(reader, 100);
-    await this.db.close();
+    await this.#db.open();
+    for (let step = 0; step < STEPS; step++) await this.#step();
+    await Promise.all(this.#writesUnderWay);
+    for (const reader of this.#readers) await this.#read(reader, 100);
+    await this.#db.close();
   }
 
-  private async step(): Promise<void> {
-    const { random } = this;
-    const reader = this.readers[random.nextInt(this.readers.length + 1)];
+  async #step(): Promise<void> {
+    const random = this.#random;
+    const reader = this.#readers[random.nextInt(this.#readers.length + 1)];
     switch (random.nextInt(8)) {
       case 0:
         // At times a write is called just before, in the same turn, and shows at any moment after.
-        if (random.nextInt(2) === 0) this.write();
-        return this.openReader();
+        if (random.nextInt(2) === 0) this.#write();
+        return this.#openReader();
       case 1:
-        if (random.nextInt(8) === 0) return this.clear();
-        return this.write();
+        if (random.nextInt(8) === 0) return this.#clear();
+        return this.#write();
       case 2:
-        return this.write();
+        return this.#write();
       case 3:
-        await Promise.all(this.writesUnderWay.splice(0));
+        await Promise.all(this.#writesUnderWay.splice(0));
         return;
       case 4:
-        if (reader !== undefined) await this.read(reader, random.nextInt(4));
+        if (reader !== undefined) await this.#read(reader, random.nextInt(4));
         return;
       case 5:
       case 6:
-        if (reader !== undefined) await this.seek(reader);
+        if (reader !== undefined) await this.#seek(reader);
         return;
       default:
         if (reader === undefined || random.nextInt(4) > 0) return;
-        this.readers = this.readers.filter((other) => other !== reader);
+        this.#readers = this.#readers.filter((other) => other !== reader);
         return reader.cursor.close();
     }
   }
 
-  private key(): string {
-    return KEYS[this.random.nextInt(KEYS.length)] as string;
+  #key(): string {
+    return KEYS[this.#random.nextInt(KEYS.length)] as string;
   }
 
-  private range(): Range {
-    const range: Range = { reverse: this.random.nextInt(2) === 0 };
+  #range(): Range {
+    const range: Range = { reverse: this.#random.nextInt(2) === 0 };
     for (const bound of ["gt", "gte", "lt", "lte"] as const) {
-      if (this.random.nextInt(6) === 0) range[bound] = this.key();
+      if (this.#random.nextInt(6) === 0) range[bound] = this.#key();
     }
     return range;
   }
 
-  private async openReader(): Promise<void> {
-    const range = this.range();
-    const mode = (["iterator", "keys", "values"] as const)[this.random.nextInt(3)] as Mode;
-    const isQuiet = this.writesUnderWay.length === 0;
-    const cursor = this.open(mode, range);
+  async #openReader(): Promise<void> {
+    const range = this.#range();
+    const mode = (["iterator", "keys", "values"] as const)[this.#random.nextInt(3)] as Mode;
+    const isQuiet = this.#writesUnderWay.length === 0;
+    const cursor = this.#open(mode, range);
     // Made in the same turn: with writes under way, only the store knows which of them it shows.
-    const reference = this.db.iterator(range).all() as Promise<Entry[]>;
-    this.readers.push({ cursor, mode, range, rows: reference, index: 0 });
+    const reference = this.#db.iterator(range).all() as Promise<Entry[]>;
+    this.#readers.push({ cursor, mode, range, rows: reference, index: 0 });
     this.counts.iterators += 1;
-    if (isQuiet) expect(await reference).toEqual(this.modelRows(range));
+    if (isQuiet) expect(await reference).toEqual(this.#modelRows(range));
     else reference.catch(() => undefined);
   }
 
-  private open(mode: Mode, range: Range): Cursor {
-    if (mode === "iterator") return this.db.iterator(range);
-    return mode === "keys" ? this.db.keys(range) : this.db.values(range);
+  #open(mode: Mode, range: Range): Cursor {
+    if (mode === "iterator") return this.#db.iterator(range);
+    return mode === "keys" ? this.#db.keys(range) : this.#db.values(range);
   }
 
-  private modelRows(range: Range): Entry[] {
-    const rows = [...this.model].filter(([key]) => isWithin(key, range));
+  #modelRows(range: Range): Entry[] {
+    const rows = [...this.#model].filter(([key]) => isWithin(key, range));
     rows.sort(([a], [b]) => compare(a, b));
     return range.reverse ? rows.reverse() : rows;
   }
 
-  private write(): void {
-    const { random, model, db } = this;
-    const key = this.key();
-    const value = `v${this.writes++}`;
+  #write(): void {
+    const random = this.#random;
+    const model = this.#model;
+    const db = this.#db;
+    const key = this.#key();
+    const value = `v${this.#writes++}`;
     switch (random.nextInt(4)) {
       case 0:
         model.delete(key);
-        this.writesUnderWay.push(db.del(key));
+        this.#writesUnderWay.push(db.del(key));
         break;
       case 1: {
-        const other = this.key();
+        const other = this.#key();
         model.set(key, value).delete(other);
         const put = { type: "put", key, value } as const;
-        this.writesUnderWay.push(db.batch([put, { type: "del", key: other }]));
+        this.#writesUnderWay.push(db.batch([put, { type: "del", key: other }]));
         break;
       }
       case 2:
         model.set(key, value);
-        this.writesUnderWay.push(db.put(key, value, { sync: random.nextInt(2) === 0 }));
+        this.#writesUnderWay.push(db.put(key, value, { sync: random.nextInt(2) === 0 }));
         break;
       default:
         model.set(key, value);
-        this.writesUnderWay.push(db.put(key, value));
+        this.#writesUnderWay.push(db.put(key, value));
     }
   }
 
   /** Clears what is there, so nothing may be under way. */
-  private async clear(): Promise<void> {
-    await Promise.all(this.writesUnderWay.splice(0));
-    const range = this.range();
-    for (const [key] of this.modelRows(range)) this.model.delete(key);
-    await this.db.clear(range);
+  async #clear(): Promise<void> {
+    await Promise.all(this.#writesUnderWay.splice(0));
+    const range = this.#range();
+    for (const [key] of this.#modelRows(range)) this.#model.delete(key);
+    await this.#db.clear(range);
   }
 
-  private async seek(reader: Reader): Promise<void> {
-    const target = this.key();
+  async #seek(reader: Reader): Promise<void> {
+    const target = this.#key();
     const rows = await reader.rows;
     const { range, cursor } = reader;
     cursor.seek(target);
@@ -184,7 +186,7 @@ class Life {
     reader.index = found < 0 || !isWithin(target, range) ? rows.length : found;
   }
 
-  private async read(reader: Reader, size: number): Promise<void> {
+  async #read(reader: Reader, size: number): Promise<void> {
     const rows = await reader.rows;
     const expected = rows.slice(reader.index, reader.index + Math.max(1, size));
     const items = expected.map(([key, value]) =>

@@ -14,20 +14,20 @@ export class LevelBench {
   readonly clock = new ManualClock();
   readonly machine = new FakeMachine();
   fileSystem = new MemoryFileSystem({ clock: this.clock });
-  private pid = 100;
+  #pid = 100;
 
   /** A database that opens itself, as a process of its own. */
   create<K = string, V = string>(options: BitcaskLevelOptions<K, V> = {}): BitcaskLevel<K, V> {
     const { fileSystem, clock, machine } = this;
-    const random = new SeededRandom(this.pid);
-    const processes = machine.start(this.pid++);
+    const random = new SeededRandom(this.#pid);
+    const processes = machine.start(this.#pid++);
     const ports = { fileSystem, clock, random, processes };
     return new BitcaskLevel<K, V>(LOCATION, { ...options, ports });
   }
 
   /** Ends all processes and cuts the power: what was not synced is lost. */
   cutPower(): void {
-    for (let pid = 100; pid < this.pid; pid++) this.machine.kill(pid);
+    for (let pid = 100; pid < this.#pid; pid++) this.machine.kill(pid);
     this.fileSystem = this.fileSystem.crash();
   }
 }

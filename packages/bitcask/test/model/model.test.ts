@@ -11,10 +11,10 @@ import { Subject } from "./subject.js";
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 50);
 
 class Command implements fc.AsyncCommand<object, Subject> {
-  private readonly action: Action;
+  readonly #action: Action;
 
   constructor(action: Action) {
-    this.action = action;
+    this.#action = action;
   }
 
   check(): boolean {
@@ -22,11 +22,11 @@ class Command implements fc.AsyncCommand<object, Subject> {
   }
 
   async run(_model: object, subject: Subject): Promise<void> {
-    await subject.run(this.action);
+    await subject.run(this.#action);
   }
 
   toString(): string {
-    return JSON.stringify(this.action);
+    return JSON.stringify(this.#action);
   }
 }
 

@@ -17,17 +17,17 @@ export type ModelRow = readonly [key: string, entry: ModelEntry];
 
 export class Model {
   /** States after each write since the oldest that a power cut may bring back; the last is now. */
-  private states: Contents[] = [new Map()];
+  #states: Contents[] = [new Map()];
   /** Writes before the first of `states`. */
-  private durableCount = 0;
+  #durableCount = 0;
   /** Writes that survive the end of the process. */
-  private answeredCount = 0;
+  #answeredCount = 0;
   /** Milliseconds since the test began, those that the machine slept included. */
   nowMs = 0;
 
   /** @returns the write's position, from 1 */
   write(operations: readonly BatchOperation[]): number {
-    const contents = new Map(this.current);
+    const contents = new Map(this.#current);
     for (const operation of operations) {
       if (operation.type === "delete") {
         contents.delete(String(operation.key));
@@ -37,30 +37,30 @@ export class Model {
       const expiresAtMs = ttlMs === undefined ? undefined : this.nowMs + ttlMs;
       contents.set(String(operation.key), { value: String(value), expiresAtMs });
     }
-    this.states.push(contents);
-    return this.writeCount;
+    this.#states.push(contents);
+    return this.#writeCount;
   }
 
   /** The store has answered the write at `position`, and so all before it. */
   answer(position: number): void {
-    this.answeredCount = Math.max(this.answeredCount, position);
+    this.#answeredCount = Math.max(this.#answeredCount, position);
   }
 
   /** The writes up to `position` (default: all) have been promised to be durable. */
-  promise(position: number = this.writeCount): void {
+  promise(position: number = this.#writeCount): void {
     this.answer(position);
-    this.states.splice(0, Math.max(0, position - this.durableCount));
-    this.durableCount = Math.max(this.durableCount, position);
+    this.#states.splice(0, Math.max(0, position - this.#durableCount));
+    this.#durableCount = Math.max(this.#durableCount, position);
   }
 
   get(key: string): ModelEntry | undefined {
-    const entry = this.current.get(key);
-    return entry === undefined || this.hasExpired(entry) ? undefined : entry;
+    const entry = this.#current.get(key);
+    return entry === undefined || this.#hasExpired(entry) ? undefined : entry;
   }
 
   /** The rows of a scan, by byte order of their UTF-8 keys. */
   scan(options: ScanOptions = {}): ModelRow[] {
-    return this.rowsOf(this.current, options);
+    return this.#rowsOf(this.#current, options);
   }
 
   /**
@@ -70,36 +70,36 @@ export class Model {
   adopt(found: readonly ModelRow[], isPowerCut: boolean): boolean {
     const wanted = JSON.stringify(found);
     const possible = isPowerCut
-      ? this.states
-      : this.states.slice(this.answeredCount - this.durableCount);
-    const match = possible.find((state) => JSON.stringify(this.rowsOf(state, {})) === wanted);
+      ? this.#states
+      : this.#states.slice(this.#answeredCount - this.#durableCount);
+    const match = possible.find((state) => JSON.stringify(this.#rowsOf(state, {})) === wanted);
     if (match === undefined) return false;
-    this.states = [match];
-    this.answeredCount = this.durableCount;
+    this.#states = [match];
+    this.#answeredCount = this.#durableCount;
     return true;
   }
 
   /** States that a power cut may leave, for a failure's message. */
   describe(): string {
-    const rows = this.states.map((state) => JSON.stringify(this.rowsOf(state, {})));
+    const rows = this.#states.map((state) => JSON.stringify(this.#rowsOf(state, {})));
     return rows.join("\n");
   }
 
-  private get writeCount(): number {
-    return this.durableCount + this.states.length - 1;
+  get #writeCount(): number {
+    return this.#durableCount + this.#states.length - 1;
   }
 
-  private get current(): Contents {
-    return this.states.at(-1) ?? new Map<string, ModelEntry>();
+  get #current(): Contents {
+    return this.#states.at(-1) ?? new Map<string, ModelEntry>();
   }
 
-  private hasExpired({ expiresAtMs }: ModelEntry): boolean {
+  #hasExpired({ expiresAtMs }: ModelEntry): boolean {
     return expiresAtMs !== undefined && expiresAtMs <= this.nowMs;
   }
 
-  private rowsOf(contents: Contents, options: ScanOptions): ModelRow[] {
+  #rowsOf(contents: Contents, options: ScanOptions): ModelRow[] {
     const rows = [...contents].filter(
-      ([key, entry]) => !this.hasExpired(entry) && isWithin(Buffer.from(key), options),
+      ([key, entry]) => !this.#hasExpired(entry) && isWithin(Buffer.from(key), options),
     );
     rows.sort(([left], [right]) => Buffer.compare(Buffer.from(left), Buffer.from(right)));
     if (options.reverse === true) rows.reverse();

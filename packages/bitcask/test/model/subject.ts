@@ -30,228 +30,225 @@ const decoder = new TextDecoder();
 
 export class Subject {
   readonly counts = new Map<Action["type"], number>();
-  private readonly clock = new ManualClock();
-  private readonly model = new Model();
-  private readonly options: InternalOptions;
-  private machine: Machine;
-  private store: Bitcask | undefined;
-  private views: View[] = [];
+  readonly #clock = new ManualClock();
+  readonly #model = new Model();
+  readonly #options: InternalOptions;
+  #machine: Machine;
+  #store: Bitcask | undefined;
+  #views: View[] = [];
 
   constructor(form: FormName) {
-    this.options = { ...OPTIONS, ...FORMS[form] };
-    this.machine = new Machine({ options: this.options, clock: this.clock });
+    this.#options = { ...OPTIONS, ...FORMS[form] };
+    this.#machine = new Machine({ options: this.#options, clock: this.#clock });
   }
 
   async start(): Promise<void> {
-    this.store = await this.machine.open();
+    this.#store = await this.#machine.open();
   }
 
   async stop(): Promise<void> {
-    await this.db.close();
-    if (this.machine.fileSystem.openHandleCount > 0) throw new Error("handles are left open");
+    await this.#db.close();
+    if (this.#machine.fileSystem.openHandleCount > 0) throw new Error("handles are left open");
   }
 
   /** @throws Error when store and model differ */
   async run(action: Action): Promise<void> {
     this.counts.set(action.type, (this.counts.get(action.type) ?? 0) + 1);
-    await this.perform(action);
-    await this.compareAll();
-    await this.compareViews();
+    await this.#perform(action);
+    await this.#compareAll();
+    await this.#compareViews();
   }
 
   /** Bytes of the image, of all other files, and of the records that count. */
   get disk(): { readonly image: number; readonly bytes: number; readonly liveBytes: number } {
-    const { fileSystem } = this.machine;
+    const { fileSystem } = this.#machine;
     const sum = (paths: readonly string[]) =>
       paths.reduce((total, path) => total + fileSystem.contents(path).length, 0);
     const isImage = (path: string) => path.includes(IMAGE_NAME);
     const paths = fileSystem.paths();
     const bytes = sum(paths.filter((path) => !isImage(path)));
-    return { image: sum(paths.filter(isImage)), bytes, liveBytes: this.db.stats().liveBytes };
+    return { image: sum(paths.filter(isImage)), bytes, liveBytes: this.#db.stats().liveBytes };
   }
 
   /** Snapshots that are held: they keep files which merges have replaced. */
   get heldViews(): number {
-    return this.views.length;
+    return this.#views.length;
   }
 
-  private get db(): Bitcask {
-    if (this.store === undefined) throw new Error("the store is not open");
-    return this.store;
+  get #db(): Bitcask {
+    if (this.#store === undefined) throw new Error("the store is not open");
+    return this.#store;
   }
 
-  private async perform(action: Action): Promise<void> {
+  async #perform(action: Action): Promise<void> {
     switch (action.type) {
       case "write":
-        return this.write(action.operations, action.isBatch, action.sync);
+        return this.#write(action.operations, action.isBatch, action.sync);
       case "concurrent":
-        await Promise.all(this.submit(action.writes, action.sync));
+        await Promise.all(this.#submit(action.writes, action.sync));
         return;
       case "scan":
-        return this.compareScan(action.options);
+        return this.#compareScan(action.options);
       case "scan-across":
-        return this.scanAcross(action.options, action.operations);
+        return this.#scanAcross(action.options, action.operations);
       case "snapshot":
-        if (this.views.length === MAX_VIEWS) this.release();
-        this.views.push({ snapshot: this.db.snapshot(), rows: this.model.scan() });
+        if (this.#views.length === MAX_VIEWS) this.#release();
+        this.#views.push({ snapshot: this.#db.snapshot(), rows: this.#model.scan() });
         return;
       case "release":
-        this.release();
+        this.#release();
         return;
       case "sync":
-        await this.db.sync();
-        this.model.promise();
+        await this.#db.sync();
+        this.#model.promise();
         return;
       case "merge":
-        await this.db.merge();
+        await this.#db.merge();
         return;
       case "advance":
-        this.clock.advance(action.milliseconds);
-        this.model.nowMs += action.milliseconds;
+        this.#clock.advance(action.milliseconds);
+        this.#model.nowMs += action.milliseconds;
         return;
       case "sleep":
-        this.clock.sleep(action.milliseconds);
+        this.#clock.sleep(action.milliseconds);
         // Within a second of waking the store has noticed.
-        this.clock.advance(1000);
-        this.model.nowMs += action.milliseconds + 1000;
+        this.#clock.advance(1000);
+        this.#model.nowMs += action.milliseconds + 1000;
         return;
       case "jump-wall":
-        this.clock.jumpWall(action.hours * 3_600_000);
+        this.#clock.jumpWall(action.hours * 3_600_000);
         return;
       case "reopen":
-        await this.db.close();
-        this.views = [];
-        this.model.promise();
-        this.store = await this.machine.open();
-        this.expectImage();
+        await this.#db.close();
+        this.#views = [];
+        this.#model.promise();
+        this.#store = await this.#machine.open();
+        this.#expectImage();
         return;
       case "crash":
-        return this.powerCut(action);
+        return this.#powerCut(action);
       case "kill":
-        return this.kill(action);
+        return this.#kill(action);
     }
   }
 
-  private async write(
+  async #write(
     operations: readonly BatchOperation[],
     isBatch: boolean,
     sync: SyncMode,
   ): Promise<void> {
     const [first] = operations;
     if (isBatch || first === undefined) {
-      await this.db.batch(operations, { sync });
+      await this.#db.batch(operations, { sync });
     } else if (first.type === "put") {
-      await this.db.put(first.key, first.value, { sync, ttlMs: first.ttlMs });
+      await this.#db.put(first.key, first.value, { sync, ttlMs: first.ttlMs });
     } else {
-      const existed = await this.db.delete(first.key, { sync });
-      expectSame(existed, this.model.get(String(first.key)) !== undefined, "what delete answers");
+      const existed = await this.#db.delete(first.key, { sync });
+      expectSame(existed, this.#model.get(String(first.key)) !== undefined, "what delete answers");
     }
-    const position = this.model.write(operations);
-    this.model.answer(position);
-    if (sync === "always") this.model.promise(position);
+    const position = this.#model.write(operations);
+    this.#model.answer(position);
+    if (sync === "always") this.#model.promise(position);
   }
 
   /** Calls all writes without awaiting any. */
-  private submit(writes: readonly (readonly BatchOperation[])[], sync: SyncMode): Promise<void>[] {
+  #submit(writes: readonly (readonly BatchOperation[])[], sync: SyncMode): Promise<void>[] {
     return writes.map(async (operations) => {
-      const position = this.model.write(operations);
-      await this.db.batch(operations, { sync });
-      this.model.answer(position);
-      if (sync === "always") this.model.promise(position);
+      const position = this.#model.write(operations);
+      await this.#db.batch(operations, { sync });
+      this.#model.answer(position);
+      if (sync === "always") this.#model.promise(position);
     });
   }
 
-  private async scanAcross(
-    options: ScanOptions,
-    operations: readonly BatchOperation[],
-  ): Promise<void> {
-    const expected = this.model.scan(options);
+  async #scanAcross(options: ScanOptions, operations: readonly BatchOperation[]): Promise<void> {
+    const expected = this.#model.scan(options);
     const rows: ModelRow[] = [];
     let isChanged = false;
     const change = async (): Promise<void> => {
       if (isChanged) return;
       isChanged = true;
-      await this.write(operations, true, "always");
-      await this.db.merge();
+      await this.#write(operations, true, "always");
+      await this.#db.merge();
     };
-    for await (const row of this.db.entries(options)) {
-      rows.push(this.toRow(row.key, row));
+    for await (const row of this.#db.entries(options)) {
+      rows.push(this.#toRow(row.key, row));
       await change();
     }
     await change();
     expectSame(rows, expected, `the scan ${JSON.stringify(options)} across a write and a merge`);
   }
 
-  private async powerCut(action: Extract<Action, { type: "crash" }>): Promise<void> {
-    await this.failWhile(action);
+  async #powerCut(action: Extract<Action, { type: "crash" }>): Promise<void> {
+    await this.#failWhile(action);
     const random = new SeededRandom(action.seed % 2 ** 31);
-    const disk = this.machine.fileSystem.snapshot();
+    const disk = this.#machine.fileSystem.snapshot();
     const choice = disk.crashDecisions().map(({ options }) => random.nextInt(options));
-    await this.boot(disk.crash(choice));
-    await this.adopt(true, `a power cut that leaves [${choice.join(" ")}]`);
+    await this.#boot(disk.crash(choice));
+    await this.#adopt(true, `a power cut that leaves [${choice.join(" ")}]`);
   }
 
-  private async kill(action: Extract<Action, { type: "kill" }>): Promise<void> {
-    await this.failWhile(action);
-    const disk = this.machine.fileSystem.snapshot();
-    await this.boot(disk);
-    await this.adopt(false, "the end of the process");
+  async #kill(action: Extract<Action, { type: "kill" }>): Promise<void> {
+    await this.#failWhile(action);
+    const disk = this.#machine.fileSystem.snapshot();
+    await this.#boot(disk);
+    await this.#adopt(false, "the end of the process");
   }
 
   /** Calls writes, and takes the machine away after some turns, whatever has become of them. */
-  private async failWhile(action: Extract<Action, { type: "crash" | "kill" }>): Promise<void> {
-    const pending = this.submit(action.writes, action.sync);
+  async #failWhile(action: Extract<Action, { type: "crash" | "kill" }>): Promise<void> {
+    const pending = this.#submit(action.writes, action.sync);
     for (let turn = 0; turn < action.turns; turn += 1) await Promise.resolve();
-    this.machine.stop();
-    this.views = [];
+    this.#machine.stop();
+    this.#views = [];
     await Promise.allSettled(pending);
   }
 
-  private async boot(disk: MemoryDisk): Promise<void> {
-    this.machine = new Machine({ options: this.options, disk, clock: this.clock });
-    this.store = await this.machine.open();
+  async #boot(disk: MemoryDisk): Promise<void> {
+    this.#machine = new Machine({ options: this.#options, disk, clock: this.#clock });
+    this.#store = await this.#machine.open();
   }
 
-  private async adopt(isPowerCut: boolean, what: string): Promise<void> {
-    const found = await this.scan();
-    if (this.model.adopt(found, isPowerCut)) return;
-    const allowed = this.model.describe();
+  async #adopt(isPowerCut: boolean, what: string): Promise<void> {
+    const found = await this.#scan();
+    if (this.#model.adopt(found, isPowerCut)) return;
+    const allowed = this.#model.describe();
     throw new Error(`${what}\nfound: ${JSON.stringify(found)}\nallowed:\n${allowed}`);
   }
 
-  private async compareAll(): Promise<void> {
-    await this.compareScan({});
-    const values = await this.db.getMany(MODEL_KEYS);
-    const expected = MODEL_KEYS.map((key) => this.model.get(key)?.value);
+  async #compareAll(): Promise<void> {
+    await this.#compareScan({});
+    const values = await this.#db.getMany(MODEL_KEYS);
+    const expected = MODEL_KEYS.map((key) => this.#model.get(key)?.value);
     expectSame(
       values.map((value) => value && decoder.decode(value)),
       expected,
       "getMany",
     );
     for (const key of MODEL_KEYS) {
-      const entry = this.db.getEntrySync(key);
-      const found = entry === undefined ? undefined : this.toRow(Buffer.from(key), entry)[1];
-      expectSame(found, this.model.get(key), `get of ${JSON.stringify(key)}`);
-      expectSame(this.db.has(key), found !== undefined, `has of ${JSON.stringify(key)}`);
+      const entry = this.#db.getEntrySync(key);
+      const found = entry === undefined ? undefined : this.#toRow(Buffer.from(key), entry)[1];
+      expectSame(found, this.#model.get(key), `get of ${JSON.stringify(key)}`);
+      expectSame(this.#db.has(key), found !== undefined, `has of ${JSON.stringify(key)}`);
     }
   }
 
-  private release(): void {
-    this.views.shift()?.snapshot.release();
+  #release(): void {
+    this.#views.shift()?.snapshot.release();
   }
 
   /** After a clean end the index has come from its image, which the manifest then names. */
-  private expectImage(): void {
-    const { ignoredHints } = this.db.stats().open;
-    const manifest = this.machine.fileSystem.contents(`${this.db.directory}/manifest`);
+  #expectImage(): void {
+    const { ignoredHints } = this.#db.stats().open;
+    const manifest = this.#machine.fileSystem.contents(`${this.#db.directory}/manifest`);
     const isFromImage = Buffer.from(manifest).includes("imageCrc");
     expectSame({ isFromImage, ignoredHints }, { isFromImage: true, ignoredHints: [] }, "open");
   }
 
-  private async compareViews(): Promise<void> {
-    for (const { snapshot, rows } of this.views) {
+  async #compareViews(): Promise<void> {
+    for (const { snapshot, rows } of this.#views) {
       const found: ModelRow[] = [];
-      for await (const row of snapshot.entries()) found.push(this.toRow(row.key, row));
+      for await (const row of snapshot.entries()) found.push(this.#toRow(row.key, row));
       expectSame(found, rows, "a snapshot");
       const values = await snapshot.getMany(MODEL_KEYS);
       const expected = new Map(rows);
@@ -263,23 +260,23 @@ export class Subject {
     }
   }
 
-  private async compareScan(options: ScanOptions): Promise<void> {
-    const expected = this.model.scan(options);
-    expectSame(await this.scan(options), expected, `the scan ${JSON.stringify(options)}`);
+  async #compareScan(options: ScanOptions): Promise<void> {
+    const expected = this.#model.scan(options);
+    expectSame(await this.#scan(options), expected, `the scan ${JSON.stringify(options)}`);
   }
 
-  private async scan(options: ScanOptions = {}): Promise<ModelRow[]> {
+  async #scan(options: ScanOptions = {}): Promise<ModelRow[]> {
     const rows: ModelRow[] = [];
-    for await (const row of this.db.entries(options)) rows.push(this.toRow(row.key, row));
+    for await (const row of this.#db.entries(options)) rows.push(this.#toRow(row.key, row));
     return rows;
   }
 
   /** A row as the model has it: by time as it passes, not by the wall clock of this moment. */
-  private toRow(
+  #toRow(
     key: Uint8Array,
     entry: { readonly value: Uint8Array; readonly expiresAtMs: number | undefined },
   ): ModelRow {
-    const wallIsAheadBy = this.clock.wallMs() - this.model.nowMs;
+    const wallIsAheadBy = this.#clock.wallMs() - this.#model.nowMs;
     const expiresAtMs = entry.expiresAtMs && entry.expiresAtMs - wallIsAheadBy;
     const content: ModelEntry = { value: decoder.decode(entry.value), expiresAtMs };
     return [decoder.decode(key), content];

@@ -13,26 +13,29 @@ export interface LoggedChange {
 }
 
 export class ChangeLog {
-  private readonly changes: LoggedChange[] = [];
-  private floorRevision = 0;
+  readonly #mostChanges: number;
+  readonly #changes: LoggedChange[] = [];
+  #floorRevision = 0;
 
-  constructor(private readonly mostChanges: number) {}
+  constructor(mostChanges: number) {
+    this.#mostChanges = mostChanges;
+  }
 
   /** Every change with a revision above this one is here. */
   get floor(): number {
-    return this.floorRevision;
+    return this.#floorRevision;
   }
 
   /** @param change with a revision no lower than those before */
   add(change: LoggedChange): void {
-    this.changes.push(change);
-    if (this.changes.length <= this.mostChanges) return;
-    this.floorRevision = this.changes.shift()?.revision ?? this.floorRevision;
+    this.#changes.push(change);
+    if (this.#changes.length <= this.#mostChanges) return;
+    this.#floorRevision = this.#changes.shift()?.revision ?? this.#floorRevision;
   }
 
   /** Changes after `revision`, in order. */
   after(revision: number): readonly LoggedChange[] {
-    const first = this.changes.findLastIndex((change) => change.revision <= revision) + 1;
-    return this.changes.slice(first);
+    const first = this.#changes.findLastIndex((change) => change.revision <= revision) + 1;
+    return this.#changes.slice(first);
   }
 }

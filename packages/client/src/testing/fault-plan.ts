@@ -42,25 +42,25 @@ export interface MetFailure {
 }
 
 export class FaultPlan {
-  private planned: { readonly failure: TestFailure; left: number }[] = [];
+  #planned: { readonly failure: TestFailure; left: number }[] = [];
   /** Of every answer. */
   delayMs = 0;
 
   add(failure: TestFailure): void {
-    this.planned.push({ failure, left: failure.times ?? 1 });
+    this.#planned.push({ failure, left: failure.times ?? 1 });
   }
 
   clear(): void {
-    this.planned = [];
+    this.#planned = [];
     this.delayMs = 0;
   }
 
   /** The failure that the next call of this method meets; those that were planned first come first. */
   take(method: TestMethod): MetFailure | undefined {
-    const next = this.planned.find(({ failure }) => (failure.method ?? method) === method);
+    const next = this.#planned.find(({ failure }) => (failure.method ?? method) === method);
     if (next === undefined) return undefined;
     next.left -= 1;
-    if (next.left <= 0) this.planned = this.planned.filter((one) => one !== next);
+    if (next.left <= 0) this.#planned = this.#planned.filter((one) => one !== next);
     const { reason } = next.failure;
     const { outcome = reason === undefined ? "unknown" : "not-applied" } = next.failure;
     const isKnown = outcome === "not-applied";

@@ -20,41 +20,41 @@ export interface KeySpan {
 }
 
 export class KeyTable {
-  private readonly entries = new Map<string, StoredEntry>();
+  readonly #entries = new Map<string, StoredEntry>();
   /** All names, sorted; made when somebody looks for a range, dropped when a key comes or goes. */
-  private order: readonly string[] | undefined;
+  #order: readonly string[] | undefined;
 
   get size(): number {
-    return this.entries.size;
+    return this.#entries.size;
   }
 
   get(key: Uint8Array): StoredEntry | undefined {
-    return this.entries.get(nameOf(key));
+    return this.#entries.get(nameOf(key));
   }
 
   set(entry: StoredEntry): void {
     const name = nameOf(entry.key);
-    if (!this.entries.has(name)) this.order = undefined;
-    this.entries.set(name, entry);
+    if (!this.#entries.has(name)) this.#order = undefined;
+    this.#entries.set(name, entry);
   }
 
   delete(key: Uint8Array): void {
-    this.entries.delete(nameOf(key));
-    this.order = undefined;
+    this.#entries.delete(nameOf(key));
+    this.#order = undefined;
   }
 
   all(): readonly StoredEntry[] {
-    return [...this.entries.values()];
+    return [...this.#entries.values()];
   }
 
   /** The entries of a range in byte order. The table must not change meanwhile. */
   *within({ from, to }: KeySpan, isReverse: boolean): Generator<StoredEntry, void> {
-    this.order ??= [...this.entries.keys()].sort();
-    const first = firstFrom(this.order, nameOf(from));
-    const end = to.length === 0 ? this.order.length : firstFrom(this.order, nameOf(to));
+    this.#order ??= [...this.#entries.keys()].sort();
+    const first = firstFrom(this.#order, nameOf(from));
+    const end = to.length === 0 ? this.#order.length : firstFrom(this.#order, nameOf(to));
     for (let step = 0; step < end - first; step += 1) {
-      const name = this.order[isReverse ? end - 1 - step : first + step] ?? "";
-      const entry = this.entries.get(name);
+      const name = this.#order[isReverse ? end - 1 - step : first + step] ?? "";
+      const entry = this.#entries.get(name);
       if (entry !== undefined) yield entry;
     }
   }

@@ -19,23 +19,24 @@ const NODE_NUMBER = 1;
 const CONCURRENT_REQUESTS = 4096;
 
 export class MemoryCluster {
-  private isBalancerPaused = false;
-  private readonly startedMs: number;
+  readonly #state: MemoryState;
+  /** `host:port` for clients. */
+  readonly #address: string;
+  #isBalancerPaused = false;
+  readonly #startedMs: number;
 
-  constructor(
-    private readonly state: MemoryState,
-    /** `host:port` for clients. */
-    private readonly address: string,
-  ) {
-    this.startedMs = state.store.nowMs();
+  constructor(state: MemoryState, address: string) {
+    this.#state = state;
+    this.#address = address;
+    this.#startedMs = state.store.nowMs();
   }
 
   status(): GetStatusResponse {
-    const { store, limits } = this.state;
+    const { store, limits } = this.#state;
     return {
       nodeId: NODE_ID,
       version: "0.0.0",
-      uptimeMs: store.nowMs() - this.startedMs,
+      uptimeMs: store.nowMs() - this.#startedMs,
       requestsInFlight: 1,
       limits: {
         keyBytes: limits.maxKeyBytes,
@@ -45,20 +46,20 @@ export class MemoryCluster {
         concurrentRequests: CONCURRENT_REQUESTS,
       },
       store: {
-        ...sum([...this.countsByShard().values()]),
+        ...sum([...this.#countsByShard().values()]),
         deadBytes: 0,
         dataFiles: 0,
         diskFreeBytes: Number.MAX_SAFE_INTEGER,
         keyMemoryBytes: 0,
         maxKeyMemoryBytes: Number.MAX_SAFE_INTEGER,
       },
-      cluster: this.clusterStatus(),
+      cluster: this.#clusterStatus(),
     };
   }
 
   map(): GetClusterMapResponse {
-    const { shards } = this.state.store;
-    const { clusterId, epoch, nodes } = this.clusterStatus();
+    const { shards } = this.#state.store;
+    const { clusterId, epoch, nodes } = this.#clusterStatus();
     const size = 2n ** 64n / BigInt(shards.length);
     return {
       clusterId,
@@ -76,34 +77,34 @@ export class MemoryCluster {
 
   /** @throws Refusal `NODE_UNKNOWN`, `CLUSTER_STATE`: it is the last node */
   leave({ nodeId, cancel }: LeaveRequest): LeaveResponse {
-    this.requireNode(nodeId);
-    if (cancel) return { replicas: this.state.store.shards.length };
+    this.#requireNode(nodeId);
+    if (cancel) return { replicas: this.#state.store.shards.length };
     const message = `node ${NODE_ID} is the last active node: add another one first`;
     throw new Refusal("CLUSTER_STATE", message);
   }
 
   /** @throws Refusal `NODE_UNKNOWN`, `FIELD_INVALID` */
   transferLeader({ shard, nodeId }: TransferLeaderRequest): TransferLeaderResponse {
-    this.requireNode(nodeId);
-    const { length } = this.state.store.shards;
+    this.#requireNode(nodeId);
+    const { length } = this.#state.store.shards;
     if (shard < length) return {};
     throw invalidField("shard", `there are shards 0 to ${length - 1}`);
   }
 
   setBalancer({ paused }: SetBalancerRequest): SetBalancerResponse {
-    this.isBalancerPaused = paused;
+    this.#isBalancerPaused = paused;
     return {};
   }
 
-  private requireNode(nodeId: string): void {
+  #requireNode(nodeId: string): void {
     if (nodeId === "" || nodeId === NODE_ID) return;
     const message = `there is no node ${JSON.stringify(nodeId)}`;
     throw new Refusal("NODE_UNKNOWN", message, { node_id: nodeId });
   }
 
-  private clusterStatus(): ClusterStatus {
-    const counts = this.countsByShard();
-    const shards = this.state.store.shards.map(({ number: shard, revision }) => ({
+  #clusterStatus(): ClusterStatus {
+    const counts = this.#countsByShard();
+    const shards = this.#state.store.shards.map(({ number: shard, revision }) => ({
       shard,
       leader: NODE_NUMBER,
       term: 1,
@@ -116,7 +117,7 @@ export class MemoryCluster {
     const node = {
       number: NODE_NUMBER,
       nodeId: NODE_ID,
-      grpcAddr: this.address,
+      grpcAddr: this.#address,
       raftAddr: "",
       zone: "",
       weightPercent: 100,
@@ -132,14 +133,14 @@ export class MemoryCluster {
       nodeNumber: NODE_NUMBER,
       metaLeader: NODE_NUMBER,
       clockCorrectionMs: 0,
-      balancerPaused: this.isBalancerPaused,
+      balancerPaused: this.#isBalancerPaused,
       nodes: [{ node, ...seen, leads: shards.length, replicas: shards.length }],
       shards,
     };
   }
 
-  private countsByShard(): Map<number, Counts> {
-    const { store, keyspaces } = this.state;
+  #countsByShard(): Map<number, Counts> {
+    const { store, keyspaces } = this.#state;
     const counts = new Map<number, Counts>();
     const entries = keyspaces.list().flatMap(({ number }) => store.table(number).all());
     for (const { shard, key, value } of entries) {

@@ -15,17 +15,17 @@ const MOST = 1024;
 const DEFAULT: MemoryKeyspace = { name: "default", number: 1, defaultTtlMs: 0 };
 
 export class MemoryKeyspaces {
-  private readonly byName = new Map([[DEFAULT.name, DEFAULT]]);
-  private nextNumber = DEFAULT.number + 1;
+  readonly #byName = new Map([[DEFAULT.name, DEFAULT]]);
+  #nextNumber = DEFAULT.number + 1;
 
   /** By name. */
   list(): readonly MemoryKeyspace[] {
-    return [...this.byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
+    return [...this.#byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
   /** @param name "": the default one. @throws Refusal `KEYSPACE_UNKNOWN` */
   get(name: string): MemoryKeyspace {
-    const found = this.byName.get(name === "" ? DEFAULT.name : name);
+    const found = this.#byName.get(name === "" ? DEFAULT.name : name);
     if (found !== undefined) return found;
     const shown = name.slice(0, 64);
     const message = `there is no keyspace ${JSON.stringify(shown)}`;
@@ -39,15 +39,15 @@ export class MemoryKeyspaces {
       const problem = '1 to 64 of a-z, 0-9, "-", "_", beginning with a letter';
       throw invalidField("keyspace.name", problem);
     }
-    if (this.byName.has(name)) {
+    if (this.#byName.has(name)) {
       const message = `there is a keyspace ${name} already`;
       throw new Refusal("KEYSPACE_EXISTS", message, { keyspace: name });
     }
-    if (this.byName.size >= MOST) {
+    if (this.#byName.size >= MOST) {
       throw new Refusal("CLUSTER_STATE", `there are ${MOST} keyspaces already`);
     }
-    this.byName.set(name, { name, number: this.nextNumber, defaultTtlMs });
-    this.nextNumber += 1;
+    this.#byName.set(name, { name, number: this.#nextNumber, defaultTtlMs });
+    this.#nextNumber += 1;
   }
 
   /** @returns the keyspace whose keys are to go. @throws Refusal `FIELD_INVALID`, `KEYSPACE_UNKNOWN` */
@@ -56,7 +56,7 @@ export class MemoryKeyspaces {
       throw invalidField("name", `the keyspace ${DEFAULT.name} cannot be dropped`);
     }
     const dropped = this.get(name);
-    this.byName.delete(name);
+    this.#byName.delete(name);
     return dropped;
   }
 }

@@ -13,13 +13,16 @@ interface Session {
 }
 
 export class MemorySessions {
-  private readonly sessions = new Map<string, Session>();
+  readonly #nowMs: () => number;
+  readonly #sessions = new Map<string, Session>();
 
-  constructor(private readonly nowMs: () => number) {}
+  constructor(nowMs: () => number) {
+    this.#nowMs = nowMs;
+  }
 
   open(sessionId: Uint8Array, idleTimeoutMs: number): void {
-    const usedAtMs = this.nowMs();
-    this.sessions.set(nameOf(sessionId), {
+    const usedAtMs = this.#nowMs();
+    this.#sessions.set(nameOf(sessionId), {
       idleTimeoutMs,
       usedAtMs,
       acknowledgedBelow: 0,
@@ -28,11 +31,11 @@ export class MemorySessions {
   }
 
   close(sessionId: Uint8Array): void {
-    this.sessions.delete(nameOf(sessionId));
+    this.#sessions.delete(nameOf(sessionId));
   }
 
   clear(): void {
-    this.sessions.clear();
+    this.#sessions.clear();
   }
 
   /**
@@ -41,7 +44,7 @@ export class MemorySessions {
    */
   once<Result>(writeId: WriteId, write: () => Result): Result {
     const { sequence } = writeId;
-    const session = this.use(writeId);
+    const session = this.#use(writeId);
     if (session.results.has(sequence)) return unwrap(session.results.get(sequence)) as Result;
     if (sequence < session.acknowledgedBelow) {
       const message = "the answer to this write has been acknowledged before, and is forgotten";
@@ -56,15 +59,15 @@ export class MemorySessions {
     return unwrap(result);
   }
 
-  private use({ sessionId, acknowledgedBelow }: WriteId): Session {
+  #use({ sessionId, acknowledgedBelow }: WriteId): Session {
     const name = nameOf(sessionId);
-    const session = this.sessions.get(name);
-    if (session === undefined || session.usedAtMs + session.idleTimeoutMs <= this.nowMs()) {
-      this.sessions.delete(name);
+    const session = this.#sessions.get(name);
+    if (session === undefined || session.usedAtMs + session.idleTimeoutMs <= this.#nowMs()) {
+      this.#sessions.delete(name);
       const message = "the session was closed, or not used for too long: this write was not done";
       throw new Refusal("SESSION_EXPIRED", message);
     }
-    session.usedAtMs = this.nowMs();
+    session.usedAtMs = this.#nowMs();
     session.acknowledgedBelow = Math.max(session.acknowledgedBelow, acknowledgedBelow);
     for (const sequence of session.results.keys()) {
       if (sequence < session.acknowledgedBelow) session.results.delete(sequence);

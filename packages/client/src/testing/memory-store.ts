@@ -39,18 +39,18 @@ export class MemoryShard {
 
 export class MemoryStore {
   readonly shards: readonly MemoryShard[];
-  private readonly ranges: TokenRanges;
+  readonly #ranges: TokenRanges;
   /** By number of the keyspace. */
-  private readonly tables = new Map<number, KeyTable>();
-  private readonly listeners = new Set<() => void>();
-  private earliestMs = Number.POSITIVE_INFINITY;
+  readonly #tables = new Map<number, KeyTable>();
+  readonly #listeners = new Set<() => void>();
+  #earliestMs = Number.POSITIVE_INFINITY;
 
   constructor(
     { shards, historyChanges }: { readonly shards: number; readonly historyChanges: number },
     /** Whole milliseconds. */
     readonly nowMs: () => number,
   ) {
-    this.ranges = TokenRanges.even(shards);
+    this.#ranges = TokenRanges.even(shards);
     this.shards = Array.from(
       { length: shards },
       (_, number) => new MemoryShard(number, historyChanges, nowMs),
@@ -59,18 +59,18 @@ export class MemoryStore {
 
   /** No key expires before this. */
   get earliestExpiryMs(): number {
-    return this.earliestMs;
+    return this.#earliestMs;
   }
 
   shardOf(key: Uint8Array): MemoryShard {
-    const shard = this.shards[this.ranges.rangeOf(key)];
+    const shard = this.shards[this.#ranges.rangeOf(key)];
     if (shard === undefined) throw new Error("assertion: every key has a shard");
     return shard;
   }
 
   table(keyspace: number): KeyTable {
-    const table = this.tables.get(keyspace) ?? new KeyTable();
-    this.tables.set(keyspace, table);
+    const table = this.#tables.get(keyspace) ?? new KeyTable();
+    this.#tables.set(keyspace, table);
     return table;
   }
 
@@ -87,9 +87,9 @@ export class MemoryStore {
   ): void {
     const { number: shard, revision, log } = this.shardOf(key);
     this.table(keyspace).set({ key, value, shard, revision, expiresAtMs });
-    this.earliestMs = Math.min(this.earliestMs, expiresAtMs ?? Number.POSITIVE_INFINITY);
+    this.#earliestMs = Math.min(this.#earliestMs, expiresAtMs ?? Number.POSITIVE_INFINITY);
     log.add({ kind: ChangeKind.PUT, keyspace, key, value, revision, expiresAtMs });
-    this.tell();
+    this.#tell();
   }
 
   /** @returns whether it was there */
@@ -102,15 +102,15 @@ export class MemoryStore {
     const { revision, log } = this.shardOf(key);
     this.table(keyspace).delete(key);
     log.add({ kind, keyspace, key, value: NO_BYTES, revision, expiresAtMs: undefined });
-    this.tell();
+    this.#tell();
     return true;
   }
 
   /** Removes what has expired. To be called before anything is read or written. */
   expire(): void {
     const nowMs = this.nowMs();
-    if (this.earliestMs > nowMs) return;
-    const expiring = [...this.tables].flatMap(([keyspace, table]) =>
+    if (this.#earliestMs > nowMs) return;
+    const expiring = [...this.#tables].flatMap(([keyspace, table]) =>
       table.all().flatMap((entry) => {
         const { expiresAtMs } = entry;
         return expiresAtMs === undefined ? [] : [{ keyspace, entry, expiresAtMs }];
@@ -118,8 +118,8 @@ export class MemoryStore {
     );
     const byTime = expiring.sort((a, b) => a.expiresAtMs - b.expiresAtMs);
     const due = byTime.filter(({ expiresAtMs }) => expiresAtMs <= nowMs);
-    this.earliestMs = byTime[due.length]?.expiresAtMs ?? Number.POSITIVE_INFINITY;
-    this.removeTogether(due, ChangeKind.EXPIRE);
+    this.#earliestMs = byTime[due.length]?.expiresAtMs ?? Number.POSITIVE_INFINITY;
+    this.#removeTogether(due, ChangeKind.EXPIRE);
   }
 
   /** Removes all keys of a keyspace. */
@@ -129,7 +129,7 @@ export class MemoryStore {
 
   /** Deletes entries, with one new revision on each of their shards. */
   removeAll(keyspace: number, entries: readonly StoredEntry[]): void {
-    this.removeTogether(
+    this.#removeTogether(
       entries.map((entry) => ({ keyspace, entry })),
       ChangeKind.DELETE,
     );
@@ -137,12 +137,12 @@ export class MemoryStore {
 
   /** Calls `listener` behind every change. @returns ends that */
   onChange(listener: () => void): () => void {
-    this.listeners.add(listener);
-    return () => this.listeners.delete(listener);
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
   }
 
   /** Those of one shard with one revision. */
-  private removeTogether(
+  #removeTogether(
     some: readonly { readonly keyspace: number; readonly entry: StoredEntry }[],
     kind: ChangeKind.DELETE | ChangeKind.EXPIRE,
   ): void {
@@ -152,7 +152,7 @@ export class MemoryStore {
     for (const { keyspace, entry } of some) this.remove(keyspace, entry.key, kind);
   }
 
-  private tell(): void {
-    for (const listener of this.listeners) listener();
+  #tell(): void {
+    for (const listener of this.#listeners) listener();
   }
 }

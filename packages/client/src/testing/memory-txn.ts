@@ -57,20 +57,23 @@ export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
 }
 
 class TxnRun {
+  readonly #store: MemoryStore;
+  readonly #keyspace: MemoryKeyspace;
+  readonly #revision: number;
   /** What the steps so far leave; `undefined`: nothing. */
-  private readonly changes = new Map<
+  readonly #changes = new Map<
     string,
     { readonly key: Uint8Array; readonly entry: Seen | undefined }
   >();
 
-  constructor(
-    private readonly store: MemoryStore,
-    private readonly keyspace: MemoryKeyspace,
-    private readonly revision: number,
-  ) {}
+  constructor(store: MemoryStore, keyspace: MemoryKeyspace, revision: number) {
+    this.#store = store;
+    this.#keyspace = keyspace;
+    this.#revision = revision;
+  }
 
   holds({ key, operator, target }: Compare): boolean {
-    const entry = this.store.table(this.keyspace.number).get(key);
+    const entry = this.#store.table(this.#keyspace.number).get(key);
     switch (target?.$case) {
       case "exists":
         return (entry !== undefined) === target.value;
@@ -86,31 +89,31 @@ class TxnRun {
 
   step({ $case, value: operation }: Step): StepResult {
     const { key } = operation;
-    if ($case === "get") return { type: "get", entry: this.seen(key) };
+    if ($case === "get") return { type: "get", entry: this.#seen(key) };
     if ($case === "delete") {
-      const existed = this.seen(key) !== undefined;
-      if (existed) this.changes.set(nameOf(key), { key, entry: undefined });
+      const existed = this.#seen(key) !== undefined;
+      if (existed) this.#changes.set(nameOf(key), { key, entry: undefined });
       return { type: "delete", existed };
     }
-    const ttlMs = operation.ttlMs || this.keyspace.defaultTtlMs;
-    const expiresAtMs = ttlMs > 0 ? this.store.nowMs() + ttlMs : undefined;
-    const entry = { value: operation.value, revision: this.revision, expiresAtMs };
-    this.changes.set(nameOf(key), { key, entry });
+    const ttlMs = operation.ttlMs || this.#keyspace.defaultTtlMs;
+    const expiresAtMs = ttlMs > 0 ? this.#store.nowMs() + ttlMs : undefined;
+    const entry = { value: operation.value, revision: this.#revision, expiresAtMs };
+    this.#changes.set(nameOf(key), { key, entry });
     return { type: "put" };
   }
 
   commit(): void {
-    const { number } = this.keyspace;
-    for (const { key, entry } of this.changes.values()) {
-      if (entry === undefined) this.store.remove(number, key);
-      else this.store.putUntil(number, key, entry.value, entry.expiresAtMs);
+    const { number } = this.#keyspace;
+    for (const { key, entry } of this.#changes.values()) {
+      if (entry === undefined) this.#store.remove(number, key);
+      else this.#store.putUntil(number, key, entry.value, entry.expiresAtMs);
     }
   }
 
   /** With the transaction's own changes so far. */
-  private seen(key: Uint8Array): Seen | undefined {
-    const own = this.changes.get(nameOf(key));
-    return own === undefined ? this.store.table(this.keyspace.number).get(key) : own.entry;
+  #seen(key: Uint8Array): Seen | undefined {
+    const own = this.#changes.get(nameOf(key));
+    return own === undefined ? this.#store.table(this.#keyspace.number).get(key) : own.entry;
   }
 }
 

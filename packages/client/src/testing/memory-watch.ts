@@ -68,36 +68,37 @@ export async function* watchFrames(
 
 /** How far a watch has come, by shard. */
 class Position {
-  private readonly told: Map<MemoryShard, number>;
+  readonly #state: MemoryState;
+  readonly #request: WatchRequest;
+  readonly #told: Map<MemoryShard, number>;
   /** Number of the keyspace that the position is of. */
   readonly keyspace: number;
-  private readonly isMeant: (change: LoggedChange) => boolean;
+  readonly #isMeant: (change: LoggedChange) => boolean;
 
-  constructor(
-    private readonly state: MemoryState,
-    private readonly request: WatchRequest,
-  ) {
+  constructor(state: MemoryState, request: WatchRequest) {
+    this.#state = state;
+    this.#request = request;
     const { shards } = state.store;
     const { number } = state.keyspaces.get(request.keyspace);
     this.keyspace = request.keyspaceNumber ?? number;
     const span = spanOf(request.range);
-    this.isMeant = ({ keyspace, key }) =>
+    this.#isMeant = ({ keyspace, key }) =>
       keyspace === number && span !== undefined && isWithin(span, key);
     const from = new Map<number, number>();
     for (const { shard, revision } of request.from) {
       if (shard >= shards.length) throw invalidField("from", `there is no shard ${shard}`);
       from.set(shard, Math.max(revision, from.get(shard) ?? 0));
     }
-    this.told = new Map(shards.map((shard) => [shard, from.get(shard.number) ?? shard.revision]));
+    this.#told = new Map(shards.map((shard) => [shard, from.get(shard.number) ?? shard.revision]));
   }
 
   all(): ShardRevision[] {
-    return [...this.told].map(([{ number: shard }, revision]) => ({ shard, revision }));
+    return [...this.#told].map(([{ number: shard }, revision]) => ({ shard, revision }));
   }
 
   /** Where a watch can begin in shards whose history does not go back far enough, or has not come that far. */
   compacted(): ShardRevision[] {
-    return [...this.told].flatMap(([{ number: shard, log, revision: latest }, revision]) => {
+    return [...this.#told].flatMap(([{ number: shard, log, revision: latest }, revision]) => {
       if (revision < log.floor) return [{ shard, revision: log.floor }];
       return revision > latest ? [{ shard, revision: latest }] : [];
     });
@@ -105,24 +106,24 @@ class Position {
 
   /** Moves to the latest revision of each shard in which only other keys have changed. */
   skipOtherKeys(): void {
-    for (const [shard, told] of this.told) {
-      if (!shard.log.after(told).some(this.isMeant)) this.told.set(shard, shard.revision);
+    for (const [shard, told] of this.#told) {
+      if (!shard.log.after(told).some(this.#isMeant)) this.#told.set(shard, shard.revision);
     }
   }
 
   /** One frame for each shard in which watched keys have changed. */
   takeChanges(): WatchResponse[] {
     const frames: WatchResponse[] = [];
-    const { store } = this.state;
-    for (const [shard, told] of this.told) {
+    const { store } = this.#state;
+    for (const [shard, told] of this.#told) {
       const { number, log, revision } = shard;
       if (revision <= told) continue;
-      this.told.set(shard, revision);
-      const changes = log.after(told).filter(this.isMeant);
+      this.#told.set(shard, revision);
+      const changes = log.after(told).filter(this.#isMeant);
       if (changes.length === 0) continue;
       frames.push({
         changes: changes.map((change) => {
-          const entry = toKeyValue(change, store.nowMs(), this.request.keysOnly);
+          const entry = toKeyValue(change, store.nowMs(), this.#request.keysOnly);
           return { kind: change.kind, entry, shard: number };
         }),
         progress: [{ shard: number, revision }],

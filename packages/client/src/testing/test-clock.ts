@@ -18,20 +18,23 @@ export const RUNNING: Clock = { ...systemClock, monotonicMs: () => Date.now() };
 export const STOPPED: Clock = { monotonicMs: () => 0, schedule: () => nothing };
 
 export class TestClock implements Clock {
-  private skippedMs = 0;
-  private readonly timers = new Set<Timer>();
+  readonly #base: Clock;
+  #skippedMs = 0;
+  readonly #timers = new Set<Timer>();
 
-  constructor(private readonly base: Clock) {}
+  constructor(base: Clock) {
+    this.#base = base;
+  }
 
   monotonicMs(): number {
-    return this.base.monotonicMs() + this.skippedMs;
+    return this.#base.monotonicMs() + this.#skippedMs;
   }
 
   schedule(delayMs: number, callback: () => void): () => void {
     const timer = { atMs: this.monotonicMs() + delayMs, callback, cancel: nothing };
-    this.timers.add(timer);
-    this.arm(timer);
-    return () => this.drop(timer);
+    this.#timers.add(timer);
+    this.#arm(timer);
+    return () => this.#drop(timer);
   }
 
   /** Skips time: fires what is due meanwhile in order, and lets promises settle in between. */
@@ -39,47 +42,48 @@ export class TestClock implements Clock {
     const untilMs = this.monotonicMs() + byMs;
     await settle();
     for (
-      let timer = this.next();
+      let timer = this.#next();
       timer !== undefined && timer.atMs <= untilMs;
-      timer = this.next()
+      timer = this.#next()
     ) {
-      this.skipTo(timer.atMs);
-      this.fire(timer);
+      this.#skipTo(timer.atMs);
+      this.#fire(timer);
       await settle();
     }
-    this.skipTo(untilMs);
-    for (const timer of this.timers) this.arm(timer);
+    this.#skipTo(untilMs);
+    for (const timer of this.#timers) this.#arm(timer);
     await settle();
   }
 
-  private next(): Timer | undefined {
+  #next(): Timer | undefined {
     let next: Timer | undefined;
-    for (const timer of this.timers) if (next === undefined || timer.atMs < next.atMs) next = timer;
+    for (const timer of this.#timers)
+      if (next === undefined || timer.atMs < next.atMs) next = timer;
     return next;
   }
 
-  private skipTo(atMs: number): void {
-    this.skippedMs += Math.max(0, atMs - this.monotonicMs());
+  #skipTo(atMs: number): void {
+    this.#skippedMs += Math.max(0, atMs - this.monotonicMs());
   }
 
-  private arm(timer: Timer): void {
+  #arm(timer: Timer): void {
     timer.cancel();
     const leftMs = Math.max(0, timer.atMs - this.monotonicMs());
-    timer.cancel = this.base.schedule(Math.min(MAX_TIMER_MS, leftMs), () => {
+    timer.cancel = this.#base.schedule(Math.min(MAX_TIMER_MS, leftMs), () => {
       // One that waits for longer than a timer can is armed again.
-      if (timer.atMs - this.monotonicMs() > 1) this.arm(timer);
-      else this.fire(timer);
+      if (timer.atMs - this.monotonicMs() > 1) this.#arm(timer);
+      else this.#fire(timer);
     });
   }
 
-  private fire(timer: Timer): void {
-    this.drop(timer);
+  #fire(timer: Timer): void {
+    this.#drop(timer);
     timer.callback();
   }
 
-  private drop(timer: Timer): void {
+  #drop(timer: Timer): void {
     timer.cancel();
-    this.timers.delete(timer);
+    this.#timers.delete(timer);
   }
 }
 

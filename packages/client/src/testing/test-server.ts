@@ -107,25 +107,25 @@ export function createTestServer(options: TestServerOptions = {}): TestServer {
 class MemoryServer implements TestServer {
   readonly endpoint = ENDPOINT;
   readonly ports: ClientPorts;
-  private readonly clock: TestClock;
-  private readonly state: MemoryState;
-  private readonly transport: MemoryTransport;
-  private readonly faults = new FaultPlan();
-  private readonly clients = new Set<AsyncDisposable>();
+  readonly #clock: TestClock;
+  readonly #state: MemoryState;
+  readonly #transport: MemoryTransport;
+  readonly #faults = new FaultPlan();
+  readonly #clients = new Set<AsyncDisposable>();
 
   constructor({ clock = RUNNING, ...options }: TestServerOptions) {
     const { shards, historyChanges, ...limits } = resolve(options);
-    this.clock = new TestClock(clock === "stopped" ? STOPPED : clock);
-    const nowMs = () => Math.floor(this.clock.monotonicMs());
+    this.#clock = new TestClock(clock === "stopped" ? STOPPED : clock);
+    const nowMs = () => Math.floor(this.#clock.monotonicMs());
     const store = new MemoryStore({ shards, historyChanges }, nowMs);
-    this.state = { store, keyspaces: new MemoryKeyspaces(), limits };
-    this.transport = new MemoryTransport({
-      state: this.state,
-      faults: this.faults,
-      clock: this.clock,
-      calls: createMemoryCalls(this.state, new MemoryCluster(this.state, ENDPOINT)),
+    this.#state = { store, keyspaces: new MemoryKeyspaces(), limits };
+    this.#transport = new MemoryTransport({
+      state: this.#state,
+      faults: this.#faults,
+      clock: this.#clock,
+      calls: createMemoryCalls(this.#state, new MemoryCluster(this.#state, ENDPOINT)),
     });
-    this.ports = { clock: this.clock, random: systemRandom, transport: this.transport };
+    this.ports = { clock: this.#clock, random: systemRandom, transport: this.#transport };
   }
 
   client<V>(options: ClientOptions<"json", "string"> & { readonly values: "json" }): Client<V>;
@@ -136,12 +136,12 @@ class MemoryServer implements TestServer {
     options?: ClientOptions<Values, Keys>,
   ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>> {
     const client = new TitanClient({ endpoints: [ENDPOINT], ...options }, this.ports);
-    this.clients.add(client);
+    this.#clients.add(client);
     return client;
   }
 
   async advance(ms: number): Promise<void> {
-    await this.clock.advance(checkInteger(ms, "ms", 0, Number.MAX_SAFE_INTEGER));
+    await this.#clock.advance(checkInteger(ms, "ms", 0, Number.MAX_SAFE_INTEGER));
   }
 
   failNext(failure: TestFailure = {}): void {
@@ -149,36 +149,36 @@ class MemoryServer implements TestServer {
     if (times !== Number.POSITIVE_INFINITY) {
       checkInteger(times, "times", 1, Number.MAX_SAFE_INTEGER);
     }
-    this.faults.add(failure);
+    this.#faults.add(failure);
   }
 
   delay(ms: number): void {
-    this.faults.delayMs = checkInteger(ms, "ms", 0, 2 ** 31 - 1);
+    this.#faults.delayMs = checkInteger(ms, "ms", 0, 2 ** 31 - 1);
   }
 
   stop(): void {
-    this.transport.stop();
+    this.#transport.stop();
   }
 
   start(): void {
-    this.transport.start();
+    this.#transport.start();
   }
 
   clear(): void {
-    const { store, keyspaces } = this.state;
+    const { store, keyspaces } = this.#state;
     for (const { name, number } of keyspaces.list()) {
       store.drop(number);
       if (name !== "default") keyspaces.drop(name);
     }
     for (const { sessions } of store.shards) sessions.clear();
-    this.faults.clear();
+    this.#faults.clear();
   }
 
   async close(): Promise<void> {
     // Before the clients: they would end their sessions, and may have to wait for that.
     this.stop();
-    const clients = [...this.clients];
-    this.clients.clear();
+    const clients = [...this.#clients];
+    this.#clients.clear();
     await Promise.all(clients.map((client) => client[Symbol.asyncDispose]()));
   }
 

@@ -76,43 +76,43 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
 class Driver implements TitanDriver {
   readonly name = "titan";
   readonly flags = { ttl: true } as const;
-  private readonly text: Api;
-  private readonly bytes: Api<Uint8Array>;
-  private readonly ownsClient: boolean;
-  private readonly prefix: string;
+  readonly #text: Api;
+  readonly #bytes: Api<Uint8Array>;
+  readonly #ownsClient: boolean;
+  readonly #prefix: string;
 
   constructor(readonly options: TitanDriverOptions) {
     const { client = {}, base = "" } = options;
-    this.ownsClient = !("withValues" in client);
-    this.text =
+    this.#ownsClient = !("withValues" in client);
+    this.#text =
       "withValues" in client
         ? client.withValues("string")
         : new TitanClient({ ...client, keys: "string", values: "string" });
-    this.bytes = this.text.withValues("bytes");
-    this.prefix = base === "" || base.endsWith(":") ? base : `${base}:`;
+    this.#bytes = this.#text.withValues("bytes");
+    this.#prefix = base === "" || base.endsWith(":") ? base : `${base}:`;
   }
 
   // As properties: unstorage calls them without their object.
-  readonly getInstance = (): Api => this.text;
+  readonly getInstance = (): Api => this.#text;
 
   readonly hasItem = async (key: string): Promise<boolean> =>
-    (await this.bytes.get(this.stored(key))) !== undefined;
+    (await this.#bytes.get(this.#stored(key))) !== undefined;
 
   readonly getItem = async (key: string): Promise<string | null> =>
-    (await this.text.get(this.stored(key))) ?? null;
+    (await this.#text.get(this.#stored(key))) ?? null;
 
   readonly getItems = async (
     items: readonly { readonly key: string }[],
   ): Promise<{ key: string; value: string | null }[]> => {
-    const values = await this.text.getMany(items.map(({ key }) => this.stored(key)));
+    const values = await this.#text.getMany(items.map(({ key }) => this.#stored(key)));
     return items.map(({ key }, at) => ({ key, value: values[at] ?? null }));
   };
 
   readonly getItemRaw = async (key: string): Promise<Uint8Array | null> =>
-    (await this.bytes.get(this.stored(key))) ?? null;
+    (await this.#bytes.get(this.#stored(key))) ?? null;
 
   readonly setItem = async (key: string, value: string, settings?: CallSettings): Promise<void> => {
-    await this.text.put(this.stored(key), value, { ttlMs: this.ttlMs(settings) });
+    await this.#text.put(this.#stored(key), value, { ttlMs: this.#ttlMs(settings) });
   };
 
   readonly setItems = async (
@@ -120,10 +120,10 @@ class Driver implements TitanDriver {
     settings?: CallSettings,
   ): Promise<void> => {
     const entries = items.map(({ key, value, options }) => {
-      const ttlMs = this.ttlMs({ ...settings, ...options });
-      return { key: this.stored(key), value, ttlMs };
+      const ttlMs = this.#ttlMs({ ...settings, ...options });
+      return { key: this.#stored(key), value, ttlMs };
     });
-    await this.text.putMany(entries);
+    await this.#text.putMany(entries);
   };
 
   readonly setItemRaw = async (
@@ -132,31 +132,31 @@ class Driver implements TitanDriver {
     settings?: CallSettings,
   ): Promise<void> => {
     const bytes = typeof value === "string" ? Buffer.from(value) : value;
-    await this.bytes.put(this.stored(key), bytes, { ttlMs: this.ttlMs(settings) });
+    await this.#bytes.put(this.#stored(key), bytes, { ttlMs: this.#ttlMs(settings) });
   };
 
   readonly removeItem = async (key: string): Promise<void> => {
-    await this.text.delete(this.stored(key));
+    await this.#text.delete(this.#stored(key));
   };
 
   readonly getMeta = async (key: string): Promise<{ readonly ttl?: number } | null> => {
-    const entry = await this.bytes.getEntry(this.stored(key));
+    const entry = await this.#bytes.getEntry(this.#stored(key));
     if (entry === undefined) return null;
     return entry.ttlMs === undefined ? {} : { ttl: Math.ceil(entry.ttlMs / 1_000) };
   };
 
   readonly getKeys = async (base = ""): Promise<string[]> => {
     const keys: string[] = [];
-    for await (const key of keysOf(this.scan(base))) keys.push(key.slice(this.prefix.length));
+    for await (const key of keysOf(this.#scan(base))) keys.push(key.slice(this.#prefix.length));
     return keys;
   };
 
   readonly clear = async (base = ""): Promise<void> => {
-    await deleteEach(keysOf(this.scan(base)), (key) => this.text.delete(key));
+    await deleteEach(keysOf(this.#scan(base)), (key) => this.#text.delete(key));
   };
 
   readonly dispose = async (): Promise<void> => {
-    if (this.ownsClient) await this.text.close();
+    if (this.#ownsClient) await this.#text.close();
   };
 
   /** Resolves once what is written from then on is told. */
@@ -164,8 +164,8 @@ class Driver implements TitanDriver {
     const stop = new AbortController();
     const { signal } = stop;
     const begin = () =>
-      this.text.watch({
-        prefix: this.prefix,
+      this.#text.watch({
+        prefix: this.#prefix,
         keysOnly: true,
         signal,
         giveUpAfterMs: Number.POSITIVE_INFINITY,
@@ -174,14 +174,14 @@ class Driver implements TitanDriver {
     for (let isBegun = false; !isBegun; ) {
       const { value } = await first.next();
       isBegun = value === undefined || value.type === "progress";
-      if (value !== undefined) this.tell(value, callback);
+      if (value !== undefined) this.#tell(value, callback);
     }
-    void this.follow(first, begin, callback, signal);
+    void this.#follow(first, begin, callback, signal);
     return () => stop.abort();
   };
 
   /** Until it is stopped, or the client closed. Never rejects. */
-  private async follow(
+  async #follow(
     first: KeyWatch,
     begin: () => KeyWatch,
     callback: WatchCallback,
@@ -189,7 +189,7 @@ class Driver implements TitanDriver {
   ): Promise<void> {
     for (let watch = first; ; watch = begin()) {
       try {
-        for await (const event of watch) this.tell(event, callback);
+        for await (const event of watch) this.#tell(event, callback);
         return;
       } catch (error) {
         const code = isClientError(error) ? error.code : undefined;
@@ -202,20 +202,20 @@ class Driver implements TitanDriver {
     }
   }
 
-  private tell(event: KeyWatchEvent, callback: WatchCallback): void {
+  #tell(event: KeyWatchEvent, callback: WatchCallback): void {
     if (event.type === "progress") return;
-    callback(event.type === "put" ? "update" : "remove", event.key.slice(this.prefix.length));
+    callback(event.type === "put" ? "update" : "remove", event.key.slice(this.#prefix.length));
   }
 
-  private stored(key: string): string {
-    return this.prefix + key;
+  #stored(key: string): string {
+    return this.#prefix + key;
   }
 
-  private scan(base: string) {
-    return this.text.scan({ prefix: this.prefix + base, keysOnly: true });
+  #scan(base: string) {
+    return this.#text.scan({ prefix: this.#prefix + base, keysOnly: true });
   }
 
-  private ttlMs(settings: CallSettings | undefined): number | undefined {
+  #ttlMs(settings: CallSettings | undefined): number | undefined {
     const seconds = settings?.ttl ?? this.options.ttl;
     return seconds === undefined ? undefined : Math.ceil(seconds * 1_000);
   }

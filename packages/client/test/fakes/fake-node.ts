@@ -26,6 +26,7 @@ interface Stored {
 export type Misbehaviour = (method: string, context: CallContext) => Promise<void> | void;
 
 export class FakeNode {
+  readonly #server: ReturnType<typeof createServer>;
   /** Calls that arrived, by method. */
   readonly calls: string[] = [];
   /** What the cluster was ordered to do. */
@@ -50,14 +51,16 @@ export class FakeNode {
   pageSize = 3;
   /** Positions in the answer to a batch: many make it a large one. */
   batchPositions = 1;
-  private readonly stored = new Map<string, Stored>();
-  private revision = 0;
-  private running = 0;
+  readonly #stored = new Map<string, Stored>();
+  #revision = 0;
+  #running = 0;
 
   private constructor(
-    private readonly server: ReturnType<typeof createServer>,
+    server: ReturnType<typeof createServer>,
     readonly port: number,
-  ) {}
+  ) {
+    this.#server = server;
+  }
 
   get endpoint(): string {
     return `127.0.0.1:${this.port}`;
@@ -81,12 +84,12 @@ export class FakeNode {
 
   /** Cuts every connection and stops listening. */
   kill(): void {
-    this.server.forceShutdown();
+    this.#server.forceShutdown();
   }
 
   /** Stops as a server should: finishes what it has begun, takes nothing new. */
   async stop(): Promise<void> {
-    await this.server.shutdown();
+    await this.#server.shutdown();
   }
 
   count(method: string): number {
@@ -95,15 +98,15 @@ export class FakeNode {
 
   async enter<T>(method: string, context: CallContext, work: () => T): Promise<T> {
     this.calls.push(method);
-    this.running += 1;
-    this.peak = Math.max(this.peak, this.running);
+    this.#running += 1;
+    this.peak = Math.max(this.peak, this.#running);
     try {
       await this.misbehave(method, context);
       const answer = work();
       await this.misbehaveAfter(method, context);
       return answer;
     } finally {
-      this.running -= 1;
+      this.#running -= 1;
     }
   }
 
@@ -126,23 +129,23 @@ export class FakeNode {
   }
 
   put(key: Uint8Array, value: Uint8Array, ttlMs: number): number {
-    this.revision += 1;
+    this.#revision += 1;
     const ttl = ttlMs === 0 ? undefined : ttlMs;
-    this.stored.set(hex(key), {
+    this.#stored.set(hex(key), {
       value: Uint8Array.from(value),
-      revision: this.revision,
+      revision: this.#revision,
       ttlMs: ttl,
     });
-    return this.revision;
+    return this.#revision;
   }
 
   read(key: Uint8Array): Stored | undefined {
-    return this.stored.get(hex(key));
+    return this.#stored.get(hex(key));
   }
 
   remove(key: Uint8Array): boolean {
-    this.revision += 1;
-    return this.stored.delete(hex(key));
+    this.#revision += 1;
+    return this.#stored.delete(hex(key));
   }
 
   batch(request: BatchRequest): number {
@@ -151,7 +154,7 @@ export class FakeNode {
         this.put(operation.value.key, operation.value.value, operation.value.ttlMs);
       } else if (operation?.$case === "delete") this.remove(operation.value.key);
     }
-    return this.revision;
+    return this.#revision;
   }
 
   compareAndSet(request: CompareAndSetRequest) {
@@ -169,13 +172,13 @@ export class FakeNode {
     }
     if (update?.$case === "newValue") this.put(request.key, update.value, request.ttlMs);
     else this.remove(request.key);
-    return { applied: true, revision: this.revision, current: undefined, shard: 0 };
+    return { applied: true, revision: this.#revision, current: undefined, shard: 0 };
   }
 
   /** Pages of a scan, its cursor being the hex of the next key. */
   *pages(request: ScanRequest) {
     const { prefix, start, end } = request.range ?? {};
-    let keys = [...this.stored.keys()].sort().filter((key) => {
+    let keys = [...this.#stored.keys()].sort().filter((key) => {
       const inPrefix = key.startsWith(hex(prefix ?? new Uint8Array()));
       return inPrefix && key >= hex(start ?? new Uint8Array()) && (!end?.length || key < hex(end));
     });
@@ -185,7 +188,7 @@ export class FakeNode {
     if (request.limit > 0) keys = keys.slice(0, request.limit);
     for (let at = 0; at === 0 || at < keys.length; at += this.pageSize) {
       const entries = keys.slice(at, at + this.pageSize).map((key) => {
-        const found = this.stored.get(key)!;
+        const found = this.#stored.get(key)!;
         const value = request.keysOnly ? new Uint8Array() : found.value;
         return {
           key: Buffer.from(key, "hex"),

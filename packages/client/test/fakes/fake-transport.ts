@@ -47,50 +47,50 @@ export class FakeTransport implements Transport {
   frames: (address: string, request: WatchRequest, signal: AbortSignal) => Frames = () => [];
   /** What a server answers to a scan. */
   pages: (address: string, signal: AbortSignal) => AsyncIterable<ScanResponse> = () => noPages();
-  private readonly listeners: OnLeader[] = [];
-  private readonly connections = new Set<{ readonly address: string; up: boolean }>();
+  readonly #listeners: OnLeader[] = [];
+  readonly #connections = new Set<{ readonly address: string; up: boolean }>();
 
   async connect(
     { address }: Endpoint,
     signal: AbortSignal,
     onLeader: OnLeader = () => {},
   ): Promise<Connection> {
-    this.listeners.push(onLeader);
+    this.#listeners.push(onLeader);
     this.dialled.push(address);
     const how = this.reach.get(address) ?? "up";
     if (how === "refused") throw new Error("connect ECONNREFUSED");
     if (how === "silent") await rejection(signal);
     const state = { address, up: true };
-    this.connections.add(state);
+    this.#connections.add(state);
     return {
-      call: (method, _request, callSignal) => this.answer(method, state, callSignal),
+      call: (method, _request, callSignal) => this.#answer(method, state, callSignal),
       scan: (_request, scanSignal) => this.pages(address, scanSignal),
-      watch: (request, watchSignal) => this.tell(address, request, watchSignal),
+      watch: (request, watchSignal) => this.#tell(address, request, watchSignal),
       isUp: () => state.up,
       close: () => {
         state.up = false;
-        this.connections.delete(state);
+        this.#connections.delete(state);
       },
     };
   }
 
   /** Connections that nobody has closed. */
   get open(): number {
-    return this.connections.size;
+    return this.#connections.size;
   }
 
   /** A server says who leads a shard. */
   hint(shard: number, node: number): void {
-    for (const listener of this.listeners) listener(shard, node);
+    for (const listener of this.#listeners) listener(shard, node);
   }
 
   /** Cuts the connections to `address`, and refuses others. */
   cut(address: string): void {
     this.reach.set(address, "refused");
-    for (const each of this.connections) if (each.address === address) each.up = false;
+    for (const each of this.#connections) if (each.address === address) each.up = false;
   }
 
-  private async *tell(
+  async *#tell(
     address: string,
     request: WatchRequest,
     signal: AbortSignal,
@@ -103,7 +103,7 @@ export class FakeTransport implements Transport {
     }
   }
 
-  private async answer<M extends keyof UnaryCalls>(
+  async #answer<M extends keyof UnaryCalls>(
     method: M,
     state: { readonly address: string },
     signal: AbortSignal,

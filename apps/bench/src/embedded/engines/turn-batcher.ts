@@ -10,31 +10,31 @@ interface Waiting extends Put {
 }
 
 export class TurnBatcher {
-  private readonly commit: (puts: readonly Put[]) => Promise<unknown> | undefined;
-  private waiting: Waiting[] = [];
-  private isBusy = false;
+  readonly #commit: (puts: readonly Put[]) => Promise<unknown> | undefined;
+  #waiting: Waiting[] = [];
+  #isBusy = false;
 
   /** @param commit writes one batch durably; blocking ones return `undefined` */
   constructor(commit: (puts: readonly Put[]) => Promise<unknown> | undefined) {
-    this.commit = commit;
+    this.#commit = commit;
   }
 
   put(key: string, value: Buffer): Promise<void> {
     return new Promise((resolve, reject) => {
-      this.waiting.push({ key, value, resolve, reject });
-      if (this.isBusy) return;
-      this.isBusy = true;
+      this.#waiting.push({ key, value, resolve, reject });
+      if (this.#isBusy) return;
+      this.#isBusy = true;
       // After the promise jobs of this turn: all that is put in it shares the batch.
-      setImmediate(() => void this.drain());
+      setImmediate(() => void this.#drain());
     });
   }
 
-  private async drain(): Promise<void> {
-    while (this.waiting.length > 0) {
-      const batch = this.waiting;
-      this.waiting = [];
+  async #drain(): Promise<void> {
+    while (this.#waiting.length > 0) {
+      const batch = this.#waiting;
+      this.#waiting = [];
       try {
-        const pending = this.commit(batch);
+        const pending = this.#commit(batch);
         if (pending !== undefined) await pending;
         for (const { resolve } of batch) resolve();
       } catch (error) {
@@ -44,6 +44,6 @@ export class TurnBatcher {
       await Promise.resolve();
       await new Promise((resolve) => setImmediate(resolve));
     }
-    this.isBusy = false;
+    this.#isBusy = false;
   }
 }
