@@ -1,5 +1,6 @@
 export { isBytes, isError, isRangeError, posixCode, reasonOf } from "./any-realm.js";
 export { bootId } from "./boot-id.js";
+export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
 export { DirectoryInUse, DirectoryLock } from "./directory-lock.js";
 export { availableBytes, isUnableToSync, syncNames } from "./disk-limits.js";
 export { type DirectoryHold, HeldDirectory, holdOnDisk } from "./held-directory.js";

@@ -1,0 +1,197 @@
+/** The fields of which binary formats are made. Fixed-width numbers are little-endian. */
+
+/** The input is truncated, or is not what a {@link ByteWriter} writes. */
+export class MalformedBytes extends Error {
+  override readonly name: string = "MalformedBytes";
+}
+
+const utf8 = /* @__PURE__ */ new TextDecoder("utf-8", { fatal: true });
+
+/**
+ * Reads `[from, to)` of untrusted bytes once, front to back. Every method throws
+ * {@link MalformedBytes} on bad input. Byte arrays that it returns are views, not copies.
+ */
+export class ByteReader {
+  readonly #bytes: Uint8Array;
+  readonly #end: number;
+  #at: number;
+
+  constructor(bytes: Uint8Array, from = 0, to: number = bytes.length) {
+    this.#bytes = bytes;
+    this.#at = from;
+    this.#end = to;
+  }
+
+  get remaining(): number {
+    return this.#end - this.#at;
+  }
+
+  u8(): number {
+    const byte = this.#at < this.#end ? this.#bytes[this.#at] : undefined;
+    if (byte === undefined) throw new MalformedBytes("truncated");
+    this.#at += 1;
+    return byte;
+  }
+
+  u32(): number {
+    const low = this.u8() + this.u8() * 2 ** 8;
+    return low + this.u8() * 2 ** 16 + this.u8() * 2 ** 24;
+  }
+
+  flag(): boolean {
+    const byte = this.u8();
+    if (byte > 1) throw new MalformedBytes(`${byte} is no flag`);
+    return byte === 1;
+  }
+
+  varint(): number {
+    let value = this.u8();
+    if (value < 128) return value;
+    value -= 128;
+    for (let scale = 128; scale <= 2 ** 49; scale *= 128) {
+      const byte = this.u8();
+      value += (byte & 127) * scale;
+      if (byte < 128) {
+        if (!Number.isSafeInteger(value)) break;
+        return value;
+      }
+    }
+    throw new MalformedBytes("a number too large");
+  }
+
+  signed(): number {
+    return this.flag() ? 0 - this.varint() : this.varint();
+  }
+
+  /** Reads a count of items of `leastBytes` or more each. A false count cannot exhaust memory. */
+  count(leastBytes: number): number {
+    const count = this.varint();
+    if (count * leastBytes > this.remaining) throw new MalformedBytes("a count beyond the end");
+    return count;
+  }
+
+  bytes(length: number): Uint8Array {
+    if (length > this.remaining) throw new MalformedBytes("truncated");
+    const from = this.#at;
+    this.#at += length;
+    return this.#bytes.subarray(from, this.#at);
+  }
+
+  sizedBytes(): Uint8Array {
+    return this.bytes(this.varint());
+  }
+
+  text(): string {
+    const bytes = this.sizedBytes();
+    try {
+      return utf8.decode(bytes);
+    } catch {
+      throw new MalformedBytes("not UTF-8");
+    }
+  }
+
+  rest(): Uint8Array {
+    return this.bytes(this.remaining);
+  }
+
+  expectEnd(): void {
+    if (this.remaining !== 0) throw new MalformedBytes(`${this.remaining} bytes left over`);
+  }
+}
+
+/** Appends fields to a buffer that grows. */
+export class ByteWriter {
+  #buffer: Buffer;
+  #length = 0;
+
+  /** @param capacity the expected size in bytes; a good guess saves a copy */
+  constructor(capacity = 256) {
+    this.#buffer = Buffer.allocUnsafe(Math.max(16, capacity));
+  }
+
+  get length(): number {
+    return this.#length;
+  }
+
+  u8(value: number): void {
+    this.#reserve(1);
+    this.#buffer[this.#length] = value;
+    this.#length += 1;
+  }
+
+  u32(value: number): void {
+    this.#reserve(4);
+    this.#buffer.writeUInt32LE(value, this.#length);
+    this.#length += 4;
+  }
+
+  flag(value: boolean): void {
+    this.u8(value ? 1 : 0);
+  }
+
+  /** Unsigned LEB128 of a safe integer of at least 0: 1 to 8 bytes. */
+  varint(value: number): void {
+    this.#reserve(8);
+    const buffer = this.#buffer;
+    let at = this.#length;
+    let rest = value;
+    while (rest >= 2 ** 31) {
+      buffer[at] = (rest % 128) + 128;
+      rest = Math.floor(rest / 128);
+      at += 1;
+    }
+    while (rest >= 128) {
+      buffer[at] = (rest & 127) | 128;
+      rest >>>= 7;
+      at += 1;
+    }
+    buffer[at] = rest;
+    this.#length = at + 1;
+  }
+
+  /** A safe integer of either sign: a flag for the sign, then a varint of the magnitude. */
+  signed(value: number): void {
+    this.flag(value < 0);
+    this.varint(Math.abs(value));
+  }
+
+  bytes(data: Uint8Array): void {
+    this.#reserve(data.length);
+    this.#buffer.set(data, this.#length);
+    this.#length += data.length;
+  }
+
+  /** A varint of the length, then the bytes. */
+  sizedBytes(data: Uint8Array): void {
+    this.varint(data.length);
+    this.bytes(data);
+  }
+
+  /** A varint of the length in bytes, then UTF-8. */
+  text(text: string): void {
+    this.sizedBytes(Buffer.from(text, "utf8"));
+  }
+
+  /** Writes over 4 bytes at `at`, which must have been written before. */
+  patchU32(value: number, at: number): void {
+    this.#buffer.writeUInt32LE(value, at);
+  }
+
+  /** Takes back what was written from `length` on. */
+  cutTo(length: number): void {
+    this.#length = Math.min(this.#length, length);
+  }
+
+  /** Returns what was written. The writer must not be used afterwards. */
+  finish(): Uint8Array {
+    return this.#buffer.subarray(0, this.#length);
+  }
+
+  #reserve(bytes: number): void {
+    const needed = this.#length + bytes;
+    if (needed <= this.#buffer.length) return;
+    const grown = Buffer.allocUnsafe(Math.max(needed, this.#buffer.length * 2));
+    this.#buffer.copy(grown, 0, 0, this.#length);
+    this.#buffer = grown;
+  }
+}
