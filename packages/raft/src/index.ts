@@ -3,11 +3,11 @@
 // Members and places in the log.
 export type { ConfigChange, MemberChange } from "./core/config-change.js";
 export { parseMemberChanges } from "./core/config-change.js";
-export type { ConfigState } from "./core/configuration.js";
 export type { RaftErrorCode } from "./core/errors.js";
 export { isRaftError, RaftError } from "./core/errors.js";
 export type { LogIndex, LogPosition, NodeId, Term } from "./core/ids.js";
 export { toNodeId } from "./core/ids.js";
+export type { ConfigState } from "./core/membership.js";
 export type { CoreEvent, Role } from "./core/options.js";
 export type { MemberStatus, NodeStatus } from "./core/status.js";
 export type { SessionRequest } from "./host/envelope.js";

@@ -2,7 +2,7 @@
 
 import { campaign } from "./election.js";
 import type { RaftErrorCode } from "./errors.js";
-import { handleAppend, handleHeartbeat, handleSnapshot } from "./following.js";
+import { handleAppend, handleHeartbeat, handleSnapshot } from "./handle-leader-messages.js";
 import type { RoleMessage, VoteResponse } from "./message.js";
 import type { NodeState } from "./node-state.js";
 import { broadcastAppend } from "./replication.js";

@@ -1,8 +1,7 @@
 /** Campaigns and votes (Raft paper §5.2, §5.4.1; thesis §9.6 for the vote before the vote). */
 
 import { isConfigEntry } from "./entry.js";
-import type { LogPosition } from "./ids.js";
-import { toTerm } from "./ids.js";
+import { type LogPosition, toTerm } from "./ids.js";
 import type { VoteRequest } from "./message.js";
 import type { NodeState } from "./node-state.js";
 import { voterIds } from "./quorum.js";

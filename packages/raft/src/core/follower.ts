@@ -2,7 +2,7 @@
 
 import { startElection } from "./election.js";
 import { invariant, type RaftErrorCode } from "./errors.js";
-import { handleAppend, handleHeartbeat, handleSnapshot } from "./following.js";
+import { handleAppend, handleHeartbeat, handleSnapshot } from "./handle-leader-messages.js";
 import type { ProposeRequest, RoleMessage } from "./message.js";
 import type { NodeState } from "./node-state.js";
 

@@ -6,9 +6,9 @@
  * to somebody who does not know who the founders were.
  */
 
-import { foundingConfig } from "./configuration.js";
 import { NO_BYTES } from "./entry.js";
 import { toLogIndex, toTerm } from "./ids.js";
+import { foundingConfig } from "./membership.js";
 import type { Snapshot } from "./storage.js";
 
 /** @param data state that the group starts from; empty by default */

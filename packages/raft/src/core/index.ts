@@ -15,8 +15,6 @@ export {
   LEAVE_JOINT,
   parseMemberChanges,
 } from "./config-change.js";
-export type { ConfigState } from "./configuration.js";
-export { EMPTY_CONFIG_STATE, foundingConfig, isSameMembership } from "./configuration.js";
 export type { Entry, EntryType, ProposedEntry } from "./entry.js";
 // The log, and bring-your-own storage.
 export { entryBytes } from "./entry.js";
@@ -26,6 +24,8 @@ export { foundingSnapshot } from "./founding.js";
 export type { LogIndex, LogPosition, NodeId, Term } from "./ids.js";
 // Numbers.
 export { toLogIndex, toNodeId, toTerm } from "./ids.js";
+export type { ConfigState } from "./membership.js";
+export { EMPTY_CONFIG_STATE, foundingConfig, isSameMembership } from "./membership.js";
 export { MemoryStorage } from "./memory-storage.js";
 export type {
   AppendDone,

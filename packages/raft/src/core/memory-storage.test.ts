@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { foundingConfig } from "./configuration.js";
 import { type Entry, entryBytes, NO_BYTES } from "./entry.js";
 import { toLogIndex, toTerm } from "./ids.js";
+import { foundingConfig } from "./membership.js";
 import { MemoryStorage } from "./memory-storage.js";
 
 function entries(firstIndex: number, ...terms: readonly number[]): Entry[] {

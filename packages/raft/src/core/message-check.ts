@@ -3,9 +3,9 @@
  * are untrusted, however well their checksums match.
  */
 
-import { isRestorable } from "./config-changer.js";
 import type { EntryType, ProposedEntry } from "./entry.js";
 import type { LogPosition, NodeId } from "./ids.js";
+import { isRestorable } from "./joint-consensus.js";
 import type { AppendRequest, PeerMessage } from "./message.js";
 import type { SnapshotMeta } from "./storage.js";
 

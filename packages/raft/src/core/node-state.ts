@@ -10,10 +10,7 @@
  * for stored state (`afterAppend`) never leaves before that state is durable.
  */
 
-import type { Membership } from "./config-changer.js";
-import { EMPTY_MEMBERSHIP } from "./config-changer.js";
-import type { ProposedEntry } from "./entry.js";
-import { type Entry, NO_BYTES, payloadBytes } from "./entry.js";
+import { type Entry, NO_BYTES, type ProposedEntry, payloadBytes } from "./entry.js";
 import { invariant } from "./errors.js";
 import {
   INDEX_ZERO,
@@ -25,6 +22,7 @@ import {
   type Term,
   toTerm,
 } from "./ids.js";
+import { EMPTY_MEMBERSHIP, type Membership } from "./joint-consensus.js";
 import type { PeerMessage, ReadRequest } from "./message.js";
 import type {
   CoreEvent,

@@ -1,18 +1,18 @@
 /** What a leader takes into its log, and what it refuses. */
 
+import { followingMembership } from "./apply-config-change.js";
 import {
   type ConfigChange,
   decodeConfigChange,
   encodeConfigChange,
   LEAVE_JOINT,
 } from "./config-change.js";
-import { isJoint } from "./configuration.js";
 import { isConfigEntry, NO_BYTES, type ProposedEntry, payloadBytes } from "./entry.js";
 import { type ConfigChangeReason, isRaftError, RaftError } from "./errors.js";
 import { type NodeId, shiftIndex } from "./ids.js";
 import { hasCommittedInTerm } from "./leader-reads.js";
+import { isJoint } from "./membership.js";
 import type { NodeState } from "./node-state.js";
-import { followingMembership } from "./reconfiguration.js";
 import { broadcastAppend } from "./replication.js";
 
 const EMPTY: ProposedEntry = { type: "normal", data: NO_BYTES };

@@ -9,6 +9,7 @@
  * stored state contradicts itself or the group: stop this node, others may go on.
  */
 
+import { applyConfigChange } from "./apply-config-change.js";
 import { stepCandidate } from "./candidate.js";
 import {
   type ConfigChange,
@@ -17,12 +18,11 @@ import {
   encodeSingleConfigChange,
   type MemberChange,
 } from "./config-change.js";
-import type { ConfigState } from "./configuration.js";
 import { answerVote, learnCommit, startElection } from "./election.js";
 import type { Entry, ProposedEntry } from "./entry.js";
 import { invariant, RaftError, type RaftErrorCode } from "./errors.js";
 import { forgetLeader, stepFollower } from "./follower.js";
-import { adoptConfig } from "./following.js";
+import { adoptConfig } from "./handle-leader-messages.js";
 import { INDEX_ZERO, type LogIndex, type NodeId, type Term, toNodeId } from "./ids.js";
 import {
   handleSnapshotStatus,
@@ -31,6 +31,7 @@ import {
   transferLeadership,
 } from "./leader.js";
 import { holdsLease } from "./leader-reads.js";
+import type { ConfigState } from "./membership.js";
 import {
   isResponse,
   isStorageMessage,
@@ -44,10 +45,9 @@ import { type RaftCoreDeps, type RaftCoreOptions, type Role, resolveOptions } fr
 import { acceptProposal } from "./proposals.js";
 import type { Ready } from "./ready.js";
 import { ReadyBuilder } from "./ready-builder.js";
-import { applyConfigChange } from "./reconfiguration.js";
 import { type NodeStatus, statusOf } from "./status.js";
 import { handleAppendDone, handleApplyDone } from "./storage-reports.js";
-import { passTermGate } from "./term-gate.js";
+import { checkTerm } from "./term-check.js";
 import { tick } from "./ticking.js";
 
 /** Where a proposal was put. It is committed if, once applied, that index has that term. */
@@ -291,7 +291,7 @@ export class RaftCore {
   #stepPeer(message: PeerMessage): RaftErrorCode | undefined {
     const node = this.#node;
     if ("committed" in message) learnCommit(node, message.committed);
-    if (!passTermGate(node, message)) return undefined;
+    if (!checkTerm(node, message)) return undefined;
     if (isVoteRequest(message)) {
       answerVote(node, message);
       return undefined;

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { EMPTY_CONFIG_STATE } from "./configuration.js";
 import { type Entry, entryBytes, NO_BYTES } from "./entry.js";
 import { type LogPosition, toLogIndex, toTerm } from "./ids.js";
+import { EMPTY_CONFIG_STATE } from "./membership.js";
 import { MemoryStorage } from "./memory-storage.js";
 import { RaftLog } from "./raft-log.js";
 import type { Snapshot } from "./storage.js";

@@ -3,10 +3,10 @@
  * compacted entries, heartbeats to all.
  */
 
-import { isMember } from "./configuration.js";
 import { payloadBytes } from "./entry.js";
 import { invariant } from "./errors.js";
 import { earlierIndex, type NodeId, shiftIndex, toLogIndex } from "./ids.js";
+import { isMember } from "./membership.js";
 import type { NodeState } from "./node-state.js";
 import type { Progress } from "./progress.js";
 

@@ -1,7 +1,7 @@
 /** A look at a node from outside. */
 
-import { type ConfigState, toConfigState } from "./configuration.js";
 import type { LogIndex, NodeId, Term } from "./ids.js";
+import { type ConfigState, toConfigState } from "./membership.js";
 import type { NodeState } from "./node-state.js";
 import type { Role } from "./options.js";
 import type { ProgressState } from "./progress.js";

@@ -5,9 +5,9 @@
  * done, reads of its entries are answered from memory, so the storage may show them late.
  */
 
-import type { ConfigState } from "./configuration.js";
 import type { Entry } from "./entry.js";
 import type { LogIndex, LogPosition, NodeId, Term } from "./ids.js";
+import type { ConfigState } from "./membership.js";
 
 /** What must survive a crash beside the log (Raft paper, figure 2: persistent state). */
 export interface HardState {

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { EMPTY_CONFIG_STATE } from "./configuration.js";
 import { type Entry, NO_BYTES } from "./entry.js";
 import { type LogPosition, toLogIndex, toTerm } from "./ids.js";
+import { EMPTY_CONFIG_STATE } from "./membership.js";
 import type { Snapshot } from "./storage.js";
 import { UnstableLog } from "./unstable-log.js";
 

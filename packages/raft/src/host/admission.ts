@@ -1,6 +1,6 @@
 /** What a host does not let through to a group, whoever sent it: peers are trusted with as little as can be. */
 
-import { type ConfigState, isMember } from "../core/configuration.js";
+import { type ConfigState, isMember } from "../core/membership.js";
 import type { SnapshotRequest } from "../core/message.js";
 import type { DropReason } from "./observer.js";
 import type { ResumeMessage, WireMessage } from "./wire/host-message.js";

@@ -4,8 +4,8 @@
  */
 
 import type { MemberChange } from "../core/config-change.js";
-import type { ConfigState } from "../core/configuration.js";
 import { type NodeId, toNodeId } from "../core/ids.js";
+import type { ConfigState } from "../core/membership.js";
 import type { RaftGroup } from "../host/raft-group.js";
 import type { Fault } from "./fault-schedule.js";
 import type { SimContext } from "./sim-context.js";

@@ -3,7 +3,6 @@
  * log and its writing apply records here, by the same code.
  */
 
-import { type ConfigState, EMPTY_CONFIG_STATE } from "../core/configuration.js";
 import { type Entry, entryBytes } from "../core/entry.js";
 import { RaftError } from "../core/errors.js";
 import {
@@ -15,6 +14,7 @@ import {
   type Term,
   toLogIndex,
 } from "../core/ids.js";
+import { type ConfigState, EMPTY_CONFIG_STATE } from "../core/membership.js";
 import { INITIAL_HARD_STATE } from "../core/memory-storage.js";
 import type { HardState, LogStorage, Snapshot } from "../core/storage.js";
 import { CachedTail, type EntryCache } from "./entry-cache.js";

@@ -5,9 +5,9 @@
  * written in the order in which they were accepted.
  */
 
-import type { ConfigState } from "../core/configuration.js";
 import type { Entry } from "../core/entry.js";
 import type { LogIndex } from "../core/ids.js";
+import type { ConfigState } from "../core/membership.js";
 import type { HardState, Snapshot } from "../core/storage.js";
 import { RaftWalError } from "./errors.js";
 import type { GroupLog } from "./group-log.js";

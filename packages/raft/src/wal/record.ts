@@ -23,9 +23,9 @@
  */
 
 import { isRangeError } from "@titan/platform";
-import type { ConfigState } from "../core/configuration.js";
 import type { Entry } from "../core/entry.js";
 import type { LogPosition } from "../core/ids.js";
+import type { ConfigState } from "../core/membership.js";
 import type { HardState, Snapshot } from "../core/storage.js";
 import {
   alignUp,

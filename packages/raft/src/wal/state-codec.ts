@@ -8,8 +8,8 @@
  *     snapshot     index, term, bytes of the data, the data, zeros up to a multiple of 8, config
  */
 
-import type { ConfigState } from "../core/configuration.js";
 import { type LogPosition, type NodeId, toLogIndex, toNodeId, toTerm } from "../core/ids.js";
+import type { ConfigState } from "../core/membership.js";
 import type { HardState, Snapshot } from "../core/storage.js";
 import { alignUp, readU64, writeU64 } from "./byte-layout.js";
 

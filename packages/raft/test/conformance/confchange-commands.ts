@@ -1,14 +1,14 @@
 /** The commands of configuration scripts: `simple`, `enter-joint` and `leave-joint`. */
 
 import { type MemberChange, parseMemberChanges } from "../../src/core/config-change.js";
+import { isRaftError, type RaftError, toLogIndex } from "../../src/core/index.js";
 import {
   changeSimply,
   EMPTY_MEMBERSHIP,
   enterJoint,
   leaveJoint,
   type Membership,
-} from "../../src/core/config-changer.js";
-import { isRaftError, type RaftError, toLogIndex } from "../../src/core/index.js";
+} from "../../src/core/joint-consensus.js";
 import type { Directive } from "./datadriven.js";
 import { renderProgress } from "./render.js";
 

@@ -2,8 +2,8 @@
 
 import { afterEach, expect, test } from "vitest";
 import { encodeConfigChange } from "../../src/core/config-change.js";
-import { foundingConfig } from "../../src/core/configuration.js";
 import { toLogIndex, toNodeId, toTerm } from "../../src/core/ids.js";
+import { foundingConfig } from "../../src/core/membership.js";
 import type { PeerMessage } from "../../src/core/message.js";
 import type { RaftGroup } from "../../src/host/raft-group.js";
 import { encodeFrame, FRAME_VERSION } from "../../src/host/wire/frame-codec.js";

@@ -2,8 +2,8 @@
 
 import { MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { type ConfigState, foundingConfig } from "../../src/core/configuration.js";
 import { toLogIndex, toTerm } from "../../src/core/ids.js";
+import { type ConfigState, foundingConfig } from "../../src/core/membership.js";
 import { MemoryStorage } from "../../src/core/memory-storage.js";
 import { Compaction } from "../../src/host/group/compaction.js";
 import { SessionTable } from "../../src/host/session/session-table.js";

@@ -80,7 +80,7 @@ export const REPLICATION: readonly Mutant[] = [
     id: "acknowledged-before-durable",
     pitfall: 12,
     rig: "core",
-    file: "core/following.ts",
+    file: "core/handle-leader-messages.ts",
     before:
       '  node.sendAfterAppend({ type: "append-response", from: node.id, to, term: node.term, index });',
     after: '  node.send({ type: "append-response", from: node.id, to, term: node.term, index });',

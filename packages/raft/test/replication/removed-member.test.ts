@@ -1,8 +1,8 @@
 /** A host that has removed a group, and waits to be added to it again. */
 
 import { describe, expect, test } from "vitest";
-import { EMPTY_CONFIG_STATE } from "../../src/core/configuration.js";
 import { foundingSnapshot, toNodeId, toTerm } from "../../src/core/index.js";
+import { EMPTY_CONFIG_STATE } from "../../src/core/membership.js";
 import { appendRequest, at, heartbeat, voteRequest } from "../support/messages.js";
 import { bytes, entriesOf, TestNode } from "../support/test-node.js";
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { foundingConfig } from "../../src/core/configuration.js";
 import { toLogIndex, toNodeId, toTerm } from "../../src/core/ids.js";
 import { RaftCore } from "../../src/core/index.js";
+import { foundingConfig } from "../../src/core/membership.js";
 import { createWorld, openWal, reopened, SMALL } from "./support/wal-world.js";
 import { entry, entryRange, snapshotAt } from "./support/workload.js";
 

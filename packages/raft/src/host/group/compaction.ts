@@ -7,7 +7,6 @@
  * It cuts the log only if no member seems to need it.
  */
 
-import type { ConfigState } from "../../core/configuration.js";
 import type { Entry } from "../../core/entry.js";
 import {
   type LogIndex,
@@ -16,6 +15,7 @@ import {
   shiftIndex,
   toLogIndex,
 } from "../../core/ids.js";
+import type { ConfigState } from "../../core/membership.js";
 import type { NodeStatus } from "../../core/status.js";
 import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";

@@ -3,8 +3,7 @@
  * on from it must stay, or by the time that they have it they need the next.
  */
 
-import type { LogIndex } from "../../core/ids.js";
-import { shiftIndex } from "../../core/ids.js";
+import { type LogIndex, shiftIndex } from "../../core/ids.js";
 import type { NodeStatus } from "../../core/status.js";
 
 /**

@@ -1,8 +1,8 @@
 /** What a group needs of its host, and what it is made of. */
 
-import type { ConfigState } from "../../core/configuration.js";
 import type { RaftErrorCode } from "../../core/errors.js";
 import type { LogPosition, NodeId } from "../../core/ids.js";
+import type { ConfigState } from "../../core/membership.js";
 import type { PeerMessage, SnapshotRequest } from "../../core/message.js";
 import type { RaftCore } from "../../core/raft-core.js";
 import type { Snapshot } from "../../core/storage.js";

@@ -5,9 +5,9 @@
  * Checkpoints (`compaction.ts`) keep that snapshot close to what a state machine on disk holds.
  */
 
-import { type ConfigState, EMPTY_CONFIG_STATE } from "../../core/configuration.js";
 import type { Entry } from "../../core/entry.js";
 import { INDEX_ZERO, type LogIndex, laterIndex, type Term } from "../../core/ids.js";
+import { type ConfigState, EMPTY_CONFIG_STATE } from "../../core/membership.js";
 import type { HardState, LogStorage, Snapshot } from "../../core/storage.js";
 
 export class GroupStorage implements LogStorage {

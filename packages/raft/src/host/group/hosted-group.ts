@@ -9,10 +9,10 @@
  */
 
 import type { ConfigChange } from "../../core/config-change.js";
-import type { ConfigState } from "../../core/configuration.js";
 import type { Entry } from "../../core/entry.js";
 import { isRaftError } from "../../core/errors.js";
 import type { LogPosition, NodeId } from "../../core/ids.js";
+import type { ConfigState } from "../../core/membership.js";
 import type { Message, PeerMessage } from "../../core/message.js";
 import type { ConfigChangeOptions, RaftCore } from "../../core/raft-core.js";
 import type { ApplyTask } from "../../core/ready.js";

@@ -1,8 +1,8 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { describe, expect, test } from "vitest";
-import type { ConfigState } from "../../core/configuration.js";
 import { foundingSnapshot } from "../../core/founding.js";
 import { toNodeId, toTerm } from "../../core/ids.js";
+import type { ConfigState } from "../../core/membership.js";
 import type { LeaseMessage } from "../wire/host-message.js";
 import { type LeasedCore, TimedLease } from "./leader-lease.js";
 

@@ -19,8 +19,8 @@
  * those of a configuration two changes back, an unpromised majority could exist.
  */
 
-import type { ConfigState } from "../../core/configuration.js";
 import type { NodeId, Term } from "../../core/ids.js";
+import type { ConfigState } from "../../core/membership.js";
 import type { LeaderLease } from "../../core/options.js";
 import { jointAcked } from "../../core/quorum.js";
 import type { RaftCore } from "../../core/raft-core.js";

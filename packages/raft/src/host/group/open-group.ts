@@ -1,6 +1,5 @@
 /** Brings a group up from its log and its state machine. */
 
-import { type ConfigState, EMPTY_CONFIG_STATE } from "../../core/configuration.js";
 import {
   INDEX_ZERO,
   type LogIndex,
@@ -8,6 +7,7 @@ import {
   TERM_ZERO,
   toLogIndex,
 } from "../../core/ids.js";
+import { type ConfigState, EMPTY_CONFIG_STATE } from "../../core/membership.js";
 import type { CoreEvent } from "../../core/options.js";
 import { RaftCore } from "../../core/raft-core.js";
 import type { LogStorage, Snapshot } from "../../core/storage.js";

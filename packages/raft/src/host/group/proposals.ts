@@ -8,10 +8,10 @@
  * Bounds: `maxPending` proposals; bytes of those that wait for a turn by a budget of the host.
  */
 
-import type { ConfigState } from "../../core/configuration.js";
 import { type Entry, NO_BYTES } from "../../core/entry.js";
 import { isRaftError, RaftError } from "../../core/errors.js";
 import type { LogIndex } from "../../core/ids.js";
+import type { ConfigState } from "../../core/membership.js";
 import type { Proposed, RaftCore } from "../../core/raft-core.js";
 import type { ByteBudget } from "../byte-budget.js";
 import { RaftHostError } from "../errors.js";

@@ -6,8 +6,9 @@
  *
  * Bound: one held message per member.
  */
-import type { ConfigState } from "../../core/configuration.js";
+
 import type { NodeId } from "../../core/ids.js";
+import type { ConfigState } from "../../core/membership.js";
 import type { HeartbeatRequest, HeartbeatResponse } from "../../core/message.js";
 
 /** Which peers were last among the first to answer. One for all groups, so that they share frames. */

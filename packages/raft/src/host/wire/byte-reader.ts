@@ -1,7 +1,12 @@
 /** Reads what {@link ByteWriter} wrote, from bytes that nobody vouches for. */
 
-import type { Term } from "../../core/ids.js";
-import { type LogIndex, type LogPosition, type NodeId, toNodeId } from "../../core/ids.js";
+import {
+  type LogIndex,
+  type LogPosition,
+  type NodeId,
+  type Term,
+  toNodeId,
+} from "../../core/ids.js";
 
 /** Bytes that no correct host writes. Never leaves this folder: callers get the message. */
 export class MalformedBytes extends Error {

@@ -3,9 +3,8 @@
  * learnersNext, each a count and its ids. All numbers are varints.
  */
 
-import type { ConfigState } from "../../core/configuration.js";
-import type { ByteReader } from "./byte-reader.js";
-import { MalformedBytes } from "./byte-reader.js";
+import type { ConfigState } from "../../core/membership.js";
+import { type ByteReader, MalformedBytes } from "./byte-reader.js";
 import type { ByteWriter } from "./byte-writer.js";
 
 export function writeConfig(writer: ByteWriter, config: ConfigState): void {

@@ -1,8 +1,8 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { foundingConfig } from "../../core/configuration.js";
 import type { Entry } from "../../core/entry.js";
 import { toLogIndex, toNodeId, toTerm } from "../../core/ids.js";
+import { foundingConfig } from "../../core/membership.js";
 import { decodeFrame, encodeFrame } from "./frame-codec.js";
 import type { WireMessage } from "./host-message.js";
 

@@ -1,8 +1,8 @@
 /** What the log promises, as plainly as it can be said: one object per group, copied for each batch. */
 
-import { EMPTY_CONFIG_STATE } from "../../../src/core/configuration.js";
 import type { Entry } from "../../../src/core/entry.js";
 import { toLogIndex } from "../../../src/core/ids.js";
+import { EMPTY_CONFIG_STATE } from "../../../src/core/membership.js";
 import type { GroupUpdate } from "../../../src/wal/group-update.js";
 import type { RaftWal } from "../../../src/wal/raft-wal.js";
 

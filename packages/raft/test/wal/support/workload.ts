@@ -1,9 +1,9 @@
 /** Updates that a few Raft groups might make, drawn from a seed. */
 
-import { foundingConfig } from "../../../src/core/configuration.js";
 import type { Entry } from "../../../src/core/entry.js";
 import { toLogIndex, toNodeId, toTerm } from "../../../src/core/ids.js";
 import type { Random } from "../../../src/core/index.js";
+import { foundingConfig } from "../../../src/core/membership.js";
 import type { Snapshot } from "../../../src/core/storage.js";
 import type { GroupUpdate } from "../../../src/wal/group-update.js";
 

@@ -9,6 +9,8 @@
  */
 
 import type { MemberChange } from "./config-change.js";
+import { type ConfigChangeReason, isRaftError, RaftError } from "./errors.js";
+import { INDEX_ZERO, type LogIndex, laterIndex, type NodeId, shiftIndex } from "./ids.js";
 import {
   type ConfigState,
   type Configuration,
@@ -18,9 +20,7 @@ import {
   isSameMembership,
   type ProgressMap,
   toConfigState,
-} from "./configuration.js";
-import { type ConfigChangeReason, isRaftError, RaftError } from "./errors.js";
-import { INDEX_ZERO, type LogIndex, laterIndex, type NodeId, shiftIndex } from "./ids.js";
+} from "./membership.js";
 import { Progress } from "./progress.js";
 
 export interface Membership {

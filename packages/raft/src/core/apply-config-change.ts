@@ -1,10 +1,10 @@
 /** Switching a running node to another configuration. */
 
 import { type ConfigChange, entersJoint, leavesJoint } from "./config-change.js";
-import { changeSimply, enterJoint, leaveJoint, type Membership } from "./config-changer.js";
-import { type ConfigState, toConfigState } from "./configuration.js";
 import type { LogIndex } from "./ids.js";
+import { changeSimply, enterJoint, leaveJoint, type Membership } from "./joint-consensus.js";
 import { releaseConfirmedReads, releaseReadsBeforeCommit } from "./leader-reads.js";
+import { type ConfigState, toConfigState } from "./membership.js";
 import type { NodeState } from "./node-state.js";
 import { broadcastAppend, broadcastMissing, maybeCommit } from "./replication.js";
 

@@ -1,9 +1,9 @@
 /** What a node does with messages from the leader of its term. */
 
-import { restoreMembership } from "./config-changer.js";
-import { type ConfigState, isMember, isSameMembership, toConfigState } from "./configuration.js";
 import { invariant } from "./errors.js";
 import { earlierIndex, type LogIndex, type NodeId, TERM_ZERO } from "./ids.js";
+import { restoreMembership } from "./joint-consensus.js";
+import { type ConfigState, isMember, isSameMembership, toConfigState } from "./membership.js";
 import type { AppendRequest, HeartbeatRequest, SnapshotRequest } from "./message.js";
 import type { NodeState } from "./node-state.js";
 import type { Snapshot } from "./storage.js";

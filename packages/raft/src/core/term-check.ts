@@ -9,14 +9,14 @@ import type { PeerMessage } from "./message.js";
 import type { NodeState } from "./node-state.js";
 
 /** @returns whether the message is to be handled further */
-export function passTermGate(node: NodeState, message: PeerMessage): boolean {
+export function checkTerm(node: NodeState, message: PeerMessage): boolean {
   if (!("term" in message) || message.term === node.term) return true;
-  return message.term > node.term ? passLaterTerm(node, message) : passEarlierTerm(node, message);
+  return message.term > node.term ? checkLaterTerm(node, message) : checkEarlierTerm(node, message);
 }
 
 type InTerm = Extract<PeerMessage, { readonly term: unknown }>;
 
-function passLaterTerm(node: NodeState, message: InTerm): boolean {
+function checkLaterTerm(node: NodeState, message: InTerm): boolean {
   switch (message.type) {
     case "vote-request":
     case "pre-vote-request":
@@ -48,7 +48,7 @@ function passLaterTerm(node: NodeState, message: InTerm): boolean {
   }
 }
 
-function passEarlierTerm(node: NodeState, message: InTerm): boolean {
+function checkEarlierTerm(node: NodeState, message: InTerm): boolean {
   const { checkQuorum, preVote } = node.options;
   const { id, term } = node;
   const isFromLeader = message.type === "append-request" || message.type === "heartbeat-request";
