@@ -2,9 +2,9 @@
 
 import { type ConfigChange, entersJoint, leavesJoint } from "./config-change.js";
 import type { LogIndex } from "./ids.js";
-import { changeSimply, enterJoint, leaveJoint, type Membership } from "./joint-consensus.js";
+import { changeSimply, enterJoint, leaveJoint } from "./joint-consensus.js";
 import { releaseConfirmedReads, releaseReadsBeforeCommit } from "./leader-reads.js";
-import { type ConfigState, toConfigState } from "./membership.js";
+import { type ConfigState, type Membership, toConfigState } from "./membership.js";
 import type { NodeState } from "./node-state.js";
 import { broadcastAppend, broadcastMissing, maybeCommit } from "./replication.js";
 
@@ -22,7 +22,7 @@ export function applyConfigChange(
   if (changedAt <= restoredThrough(node)) {
     return toConfigState(node.membership.config, node.configChangedAt);
   }
-  const membership = followingMembership(node, change);
+  const membership = nextMembership(node, change);
   node.configChangedAt = changedAt;
   return switchTo(node, membership);
 }
@@ -37,14 +37,14 @@ function restoredThrough(node: NodeState): number {
  * What `change` makes of the present membership, which stays as it is.
  * @throws RaftError `RAFT_CONFIG_CHANGE_REFUSED`
  */
-export function followingMembership(node: NodeState, change: ConfigChange): Membership {
+export function nextMembership(node: NodeState, change: ConfigChange): Membership {
   const { maxInflightMessages, maxInflightBytes } = node.options;
   const lastIndex = node.log.lastIndex();
-  const terms = { lastIndex, maxInflightMessages, maxInflightBytes };
-  if (leavesJoint(change)) return leaveJoint(node.membership, terms);
-  if (!entersJoint(change)) return changeSimply(node.membership, change.changes, terms);
+  const tracking = { lastIndex, maxInflightMessages, maxInflightBytes };
+  if (leavesJoint(change)) return leaveJoint(node.membership, tracking);
+  if (!entersJoint(change)) return changeSimply(node.membership, change.changes, tracking);
   const autoLeave = change.transition !== "explicit";
-  return enterJoint(node.membership, change.changes, { ...terms, autoLeave });
+  return enterJoint(node.membership, change.changes, { ...tracking, autoLeave });
 }
 
 function switchTo(node: NodeState, membership: Membership): ConfigState {

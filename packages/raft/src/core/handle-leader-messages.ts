@@ -78,8 +78,8 @@ function restoreSnapshot(node: NodeState, snapshot: Snapshot): boolean {
 export function adoptConfig(node: NodeState, config: ConfigState): void {
   const { maxInflightMessages, maxInflightBytes } = node.options;
   const lastIndex = node.log.lastIndex();
-  const terms = { lastIndex, maxInflightMessages, maxInflightBytes };
-  node.membership = restoreMembership(config, terms);
+  const tracking = { lastIndex, maxInflightMessages, maxInflightBytes };
+  node.membership = restoreMembership(config, tracking);
   node.configChangedAt = config.changedAt;
   const restored = toConfigState(node.membership.config, config.changedAt);
   invariant(isSameMembership(config, restored), () => "a stored configuration does not restore");

@@ -20,12 +20,16 @@ export type { Entry, EntryType, ProposedEntry } from "./entry.js";
 export { entryBytes } from "./entry.js";
 export type { ConfigChangeReason, InvariantReason, RaftErrorCode } from "./errors.js";
 export { isRaftError, RaftError } from "./errors.js";
-export { foundingSnapshot } from "./founding.js";
 export type { LogIndex, LogPosition, NodeId, Term } from "./ids.js";
 // Numbers.
 export { toLogIndex, toNodeId, toTerm } from "./ids.js";
 export type { ConfigState } from "./membership.js";
-export { EMPTY_CONFIG_STATE, foundingConfig, isSameMembership } from "./membership.js";
+export {
+  EMPTY_CONFIG_STATE,
+  foundingConfig,
+  foundingSnapshot,
+  isSameMembership,
+} from "./membership.js";
 export { MemoryStorage } from "./memory-storage.js";
 export type {
   AppendDone,

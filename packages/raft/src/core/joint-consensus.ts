@@ -15,28 +15,21 @@ import {
   type ConfigState,
   type Configuration,
   checkConfiguration,
-  EMPTY_CONFIGURATION,
+  EMPTY_MEMBERSHIP,
   isJoint,
   isSameMembership,
-  type ProgressMap,
+  type Membership,
   toConfigState,
 } from "./membership.js";
 import { Progress } from "./progress.js";
 
-export interface Membership {
-  readonly config: Configuration;
-  readonly progress: ProgressMap;
-}
-
 /** What new members are tracked with. */
-export interface NewMemberTerms {
+export interface NewProgress {
   /** Last index of the log: where probing of new members begins. */
   readonly lastIndex: LogIndex;
   readonly maxInflightMessages: number;
   readonly maxInflightBytes: number;
 }
-
-export const EMPTY_MEMBERSHIP: Membership = { config: EMPTY_CONFIGURATION, progress: new Map() };
 
 /**
  * Makes `changes` directly.
@@ -46,10 +39,10 @@ export const EMPTY_MEMBERSHIP: Membership = { config: EMPTY_CONFIGURATION, progr
 export function changeSimply(
   before: Membership,
   changes: readonly MemberChange[],
-  terms: NewMemberTerms,
+  tracking: NewProgress,
 ): Membership {
   if (isJoint(before.config)) throw refused("joint-active", "a joint configuration is active");
-  const draft = new Draft(before, terms);
+  const draft = new Draft(before, tracking);
   draft.apply(changes);
   if (differingVoters(before.config.voters.incoming, draft.incoming) > 1) {
     throw refused("multiple-voters", "more than one voter differs");
@@ -65,16 +58,16 @@ export function changeSimply(
 export function enterJoint(
   before: Membership,
   changes: readonly MemberChange[],
-  terms: NewMemberTerms & { readonly autoLeave: boolean },
+  tracking: NewProgress & { readonly autoLeave: boolean },
 ): Membership {
   if (isJoint(before.config)) throw refused("already-joint", "the configuration is joint already");
   if (before.config.voters.incoming.size === 0) {
     throw refused("no-voters", "a configuration without voters cannot become joint");
   }
-  const draft = new Draft(before, terms);
+  const draft = new Draft(before, tracking);
   draft.outgoing = new Set(draft.incoming);
   draft.apply(changes);
-  return draft.finish(terms.autoLeave);
+  return draft.finish(tracking.autoLeave);
 }
 
 /**
@@ -82,15 +75,15 @@ export function enterJoint(
  * learners, and members that are in neither are forgotten.
  * @throws RaftError `RAFT_CONFIG_CHANGE_REFUSED` with reason `not-joint`
  */
-export function leaveJoint(before: Membership, terms: NewMemberTerms): Membership {
+export function leaveJoint(before: Membership, tracking: NewProgress): Membership {
   if (!isJoint(before.config)) throw refused("not-joint", "the configuration is not joint");
-  const draft = new Draft(before, terms);
+  const draft = new Draft(before, tracking);
   draft.leave();
   return draft.finish(false);
 }
 
 /** Rebuilds the membership that a snapshot or the storage describes. */
-export function restoreMembership(state: ConfigState, terms: NewMemberTerms): Membership {
+export function restoreMembership(state: ConfigState, tracking: NewProgress): Membership {
   const add = (operation: MemberChange["operation"], ids: readonly NodeId[]): MemberChange[] =>
     ids.map((node) => ({ operation, node }));
   const incoming = [
@@ -100,21 +93,21 @@ export function restoreMembership(state: ConfigState, terms: NewMemberTerms): Me
   ];
   // One at a time: each is a simple change of its own, and the set in between is no real one.
   const oneByOne = (start: Membership, changes: readonly MemberChange[]): Membership =>
-    changes.reduce((membership, one) => changeSimply(membership, [one], terms), start);
+    changes.reduce((membership, one) => changeSimply(membership, [one], tracking), start);
   if (state.votersOutgoing.length === 0) return oneByOne(EMPTY_MEMBERSHIP, incoming);
   const outgoing = oneByOne(EMPTY_MEMBERSHIP, add("add-voter", state.votersOutgoing));
   const removals = add("remove", state.votersOutgoing);
   return enterJoint(outgoing, [...removals, ...incoming], {
-    ...terms,
+    ...tracking,
     autoLeave: state.autoLeave,
   });
 }
 
 /** Whether {@link restoreMembership} makes of `state` just what it says. */
 export function isRestorable(state: ConfigState): boolean {
-  const terms = { lastIndex: INDEX_ZERO, maxInflightMessages: 1, maxInflightBytes: 1 };
+  const tracking = { lastIndex: INDEX_ZERO, maxInflightMessages: 1, maxInflightBytes: 1 };
   try {
-    const { config } = restoreMembership(state, terms);
+    const { config } = restoreMembership(state, tracking);
     return isSameMembership(state, toConfigState(config, state.changedAt));
   } catch (error) {
     if (isRaftError(error)) return false;
@@ -129,16 +122,16 @@ class Draft {
   readonly #learners: Set<NodeId>;
   readonly #learnersNext: Set<NodeId>;
   readonly #progress: Map<NodeId, Progress>;
-  readonly #terms: NewMemberTerms;
+  readonly #tracking: NewProgress;
 
-  constructor(before: Membership, terms: NewMemberTerms) {
+  constructor(before: Membership, tracking: NewProgress) {
     checkConfiguration(before.config, before.progress);
     this.incoming = new Set(before.config.voters.incoming);
     this.outgoing = new Set(before.config.voters.outgoing);
     this.#learners = new Set(before.config.learners);
     this.#learnersNext = new Set(before.config.learnersNext);
     this.#progress = new Map([...before.progress].map(([id, one]) => [id, one.clone()]));
-    this.#terms = terms;
+    this.#tracking = tracking;
   }
 
   apply(changes: readonly MemberChange[]): void {
@@ -217,8 +210,8 @@ class Draft {
   }
 
   #track(id: NodeId, isLearner: boolean): void {
-    const next = laterIndex(this.#terms.lastIndex, shiftIndex(INDEX_ZERO, 1));
-    const { maxInflightMessages, maxInflightBytes } = this.#terms;
+    const next = laterIndex(this.#tracking.lastIndex, shiftIndex(INDEX_ZERO, 1));
+    const { maxInflightMessages, maxInflightBytes } = this.#tracking;
     // Active from the start: a check of the quorum must not come before its first chance to speak.
     const recentActive = true;
     this.#progress.set(

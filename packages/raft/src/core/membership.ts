@@ -10,10 +10,12 @@
  * - every member has a progress.
  */
 
+import { NO_BYTES } from "./entry.js";
 import { RaftError } from "./errors.js";
-import { type LogIndex, type NodeId, toLogIndex, toNodeId } from "./ids.js";
+import { type LogIndex, type NodeId, toLogIndex, toNodeId, toTerm } from "./ids.js";
 import type { Progress } from "./progress.js";
 import { isVoter, type JointVoters, voterIds } from "./quorum.js";
+import type { Snapshot } from "./storage.js";
 
 /** A configuration at work. Treated as immutable. */
 export interface Configuration {
@@ -38,11 +40,19 @@ export interface ConfigState {
 /** In ascending order of id, so that leaders visit members in the same order everywhere. */
 export type ProgressMap = ReadonlyMap<NodeId, Progress>;
 
-export const EMPTY_CONFIGURATION: Configuration = {
-  voters: { incoming: new Set(), outgoing: new Set() },
-  learners: new Set(),
-  learnersNext: new Set(),
-  autoLeave: false,
+export interface Membership {
+  readonly config: Configuration;
+  readonly progress: ProgressMap;
+}
+
+export const EMPTY_MEMBERSHIP: Membership = {
+  config: {
+    voters: { incoming: new Set(), outgoing: new Set() },
+    learners: new Set(),
+    learnersNext: new Set(),
+    autoLeave: false,
+  },
+  progress: new Map(),
 };
 
 export const EMPTY_CONFIG_STATE: ConfigState = {
@@ -135,4 +145,19 @@ function inconsistent(what: string): RaftError {
     reason: "inconsistent",
     message: `inconsistent configuration: ${what}`,
   });
+}
+
+/**
+ * The snapshot that every founder stores before its first start. Members that join later start empty
+ * and are sent a snapshot: it stands at index 1, so that nobody gets the log without the founders.
+ * @param data state that the group starts from; empty by default
+ */
+export function foundingSnapshot(
+  members: Parameters<typeof foundingConfig>[0],
+  data: Uint8Array = NO_BYTES,
+): Snapshot {
+  return {
+    meta: { index: toLogIndex(1), term: toTerm(1), config: foundingConfig(members) },
+    data,
+  };
 }

@@ -14,7 +14,7 @@ import { type Entry, NO_BYTES, type ProposedEntry, payloadBytes } from "./entry.
 import { invariant } from "./errors.js";
 import {
   INDEX_ZERO,
-  isAsGood,
+  isAsUpToDate,
   type LogIndex,
   type LogPosition,
   type NodeId,
@@ -22,7 +22,8 @@ import {
   type Term,
   toTerm,
 } from "./ids.js";
-import { EMPTY_MEMBERSHIP, type Membership } from "./joint-consensus.js";
+import { ReadQueue } from "./leader-reads.js";
+import { EMPTY_MEMBERSHIP, type Membership } from "./membership.js";
 import type { PeerMessage, ReadRequest } from "./message.js";
 import type {
   CoreEvent,
@@ -36,7 +37,6 @@ import type {
 import { Progress } from "./progress.js";
 import { isVoter, jointAcked, jointVote, type VoteResult } from "./quorum.js";
 import { RaftLog } from "./raft-log.js";
-import { ReadQueue } from "./read-queue.js";
 import type { ReadState } from "./ready.js";
 import type { HardState } from "./storage.js";
 
@@ -133,7 +133,7 @@ export class NodeState {
    * as the one that was forgotten.
    */
   get hasForgottenGroup(): boolean {
-    return this.forgotten !== undefined && !isAsGood(this.log.lastPosition(), this.forgotten);
+    return this.forgotten !== undefined && !isAsUpToDate(this.log.lastPosition(), this.forgotten);
   }
 
   /** May become leader: a voter that lacks nothing, and is not in the middle of restoring a snapshot. */

@@ -1,6 +1,6 @@
 /** What a leader takes into its log, and what it refuses. */
 
-import { followingMembership } from "./apply-config-change.js";
+import { nextMembership } from "./apply-config-change.js";
 import {
   type ConfigChange,
   decodeConfigChange,
@@ -122,7 +122,7 @@ function strictRefusal(node: NodeState, change: ConfigChange): ConfigChangeReaso
  */
 function impossibility(node: NodeState, change: ConfigChange): ConfigChangeReason | undefined {
   try {
-    followingMembership(node, change);
+    nextMembership(node, change);
     return undefined;
   } catch (error) {
     const reason = isRaftError(error) ? error.reason : undefined;

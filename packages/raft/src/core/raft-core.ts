@@ -19,11 +19,11 @@ import {
   type MemberChange,
 } from "./config-change.js";
 import { answerVote, learnCommit, startElection } from "./election.js";
-import type { Entry, ProposedEntry } from "./entry.js";
+import { type Entry, type ProposedEntry, payloadBytes, totalEntryBytes } from "./entry.js";
 import { invariant, RaftError, type RaftErrorCode } from "./errors.js";
 import { forgetLeader, stepFollower } from "./follower.js";
 import { adoptConfig } from "./handle-leader-messages.js";
-import { INDEX_ZERO, type LogIndex, type NodeId, type Term, toNodeId } from "./ids.js";
+import { INDEX_ZERO, type LogIndex, laterIndex, type NodeId, type Term, toNodeId } from "./ids.js";
 import {
   handleSnapshotStatus,
   handleUnreachable,
@@ -33,6 +33,8 @@ import {
 import { holdsLease } from "./leader-reads.js";
 import type { ConfigState } from "./membership.js";
 import {
+  type AppendDone,
+  type ApplyDone,
   isResponse,
   isStorageMessage,
   isVoteRequest,
@@ -42,11 +44,9 @@ import {
 import { whatIsWrong } from "./message-check.js";
 import { NodeState } from "./node-state.js";
 import { type RaftCoreDeps, type RaftCoreOptions, type Role, resolveOptions } from "./options.js";
-import { acceptProposal } from "./proposals.js";
-import type { Ready } from "./ready.js";
-import { ReadyBuilder } from "./ready-builder.js";
+import { acceptProposal, maybeLeaveJoint } from "./proposals.js";
+import { type Ready, ReadyBuilder } from "./ready.js";
 import { type NodeStatus, statusOf } from "./status.js";
-import { handleAppendDone, handleApplyDone } from "./storage-reports.js";
 import { checkTerm } from "./term-check.js";
 import { tick } from "./ticking.js";
 
@@ -337,4 +337,32 @@ export class RaftCore {
     const message = `node ${id} at term ${term}: ${code}`;
     return new RaftError({ code, message, ...(leader === undefined ? {} : { leader }) });
   }
+}
+
+/** An append task, and all before it, is durable. */
+export function handleAppendDone(node: NodeState, report: AppendDone): void {
+  // In a later term those entries may have been replaced, in writes that are still under way.
+  if (report.last !== undefined && report.term === node.term) {
+    node.log.unstable.stableTo(report.last);
+  }
+  // A snapshot is committed state: true in any term.
+  if (report.snapshot !== undefined) {
+    const { index } = report.snapshot.meta;
+    node.log.unstable.stableSnapshotTo(index);
+    appliedTo(node, index, 0);
+  }
+}
+
+/** An apply task, and all before it, has been applied. */
+export function handleApplyDone(node: NodeState, report: ApplyDone): void {
+  const last = report.entries.at(-1);
+  if (last === undefined) return;
+  appliedTo(node, last.index, totalEntryBytes(report.entries));
+  node.uncommittedBytes = Math.max(0, node.uncommittedBytes - payloadBytes(report.entries));
+}
+
+function appliedTo(node: NodeState, index: LogIndex, bytes: number): void {
+  // Entries reported late may lie behind a snapshot that has been restored meanwhile.
+  node.log.appliedTo(laterIndex(index, node.log.applied), bytes);
+  maybeLeaveJoint(node);
 }

@@ -11,7 +11,7 @@ import { invariant, isRaftError } from "./errors.js";
 import {
   earlierIndex,
   INDEX_ZERO,
-  isAsGood,
+  isAsUpToDate,
   type LogIndex,
   type LogPosition,
   laterIndex,
@@ -86,7 +86,7 @@ export class RaftLog {
 
   /** Whether a log ending at `last` may win this node's vote (Raft paper §5.4.1). */
   isUpToDate(last: LogPosition): boolean {
-    return isAsGood(last, this.lastPosition());
+    return isAsUpToDate(last, this.lastPosition());
   }
 
   /**

@@ -2,13 +2,8 @@
 
 import { type MemberChange, parseMemberChanges } from "../../src/core/config-change.js";
 import { isRaftError, type RaftError, toLogIndex } from "../../src/core/index.js";
-import {
-  changeSimply,
-  EMPTY_MEMBERSHIP,
-  enterJoint,
-  leaveJoint,
-  type Membership,
-} from "../../src/core/joint-consensus.js";
+import { changeSimply, enterJoint, leaveJoint } from "../../src/core/joint-consensus.js";
+import { EMPTY_MEMBERSHIP, type Membership } from "../../src/core/membership.js";
 import type { Directive } from "./datadriven.js";
 import { renderProgress } from "./render.js";
 

@@ -34,7 +34,7 @@ export const CORNERS: readonly Mutant[] = [
     id: "old-answers-confirm-new-reads",
     pitfall: 6,
     rig: "reads",
-    file: "core/read-queue.ts",
+    file: "core/leader-reads.ts",
     before: "    this.#acked.set(voter, Math.max(position, this.#acked.get(voter) ?? 0));",
     after: "    this.#acked.set(voter, newest);",
     bug: "The answer to an old heartbeat confirms reads that came after it.",

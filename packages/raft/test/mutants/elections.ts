@@ -53,7 +53,7 @@ export const ELECTIONS: readonly Mutant[] = [
     id: "vote-need-not-be-synced",
     pitfall: 1,
     rig: "core",
-    file: "core/ready-builder.ts",
+    file: "core/ready.ts",
     before:
       "        entries.length > 0 || hardState.term !== previous.term || hardState.vote !== previous.vote,",
     after: "        entries.length > 0 || hardState.term !== previous.term,",
@@ -63,7 +63,7 @@ export const ELECTIONS: readonly Mutant[] = [
     id: "term-need-not-be-synced",
     pitfall: 1,
     rig: "core",
-    file: "core/ready-builder.ts",
+    file: "core/ready.ts",
     before:
       "        entries.length > 0 || hardState.term !== previous.term || hardState.vote !== previous.vote,",
     after: "        entries.length > 0,",

@@ -1,7 +1,7 @@
 /** Founds a group in the log of a host that knows nothing of it, and lets the log forget one. */
 
-import { foundingSnapshot } from "../../core/founding.js";
-import { INDEX_ZERO, isAsGood, type LogPosition, toTerm } from "../../core/ids.js";
+import { INDEX_ZERO, isAsUpToDate, type LogPosition, toTerm } from "../../core/ids.js";
+import { foundingSnapshot } from "../../core/membership.js";
 import type { LogStorage } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
 import { onLog } from "../host-failure.js";
@@ -66,5 +66,5 @@ function laterEnd(storage: LogStorage, earlier: LogPosition | undefined): LogPos
   const term = storage.term(index);
   if (index === 0 || term === undefined) return earlier;
   const last = { index, term };
-  return earlier === undefined || isAsGood(last, earlier) ? last : earlier;
+  return earlier === undefined || isAsUpToDate(last, earlier) ? last : earlier;
 }

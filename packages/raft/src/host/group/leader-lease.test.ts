@@ -1,8 +1,7 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { describe, expect, test } from "vitest";
-import { foundingSnapshot } from "../../core/founding.js";
 import { toNodeId, toTerm } from "../../core/ids.js";
-import type { ConfigState } from "../../core/membership.js";
+import { type ConfigState, foundingSnapshot } from "../../core/membership.js";
 import type { LeaseMessage } from "../wire/host-message.js";
 import { type LeasedCore, TimedLease } from "./leader-lease.js";
 
