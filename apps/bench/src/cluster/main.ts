@@ -1,88 +1,135 @@
-/**
- * Three nodes of Titan beside three of etcd, each a process on this machine with its defaults, asked in turn by the
- * same kind of client; and what faults and moves cost. Each part writes its own section of docs/benchmarks.md.
- *
- *   pnpm --filter @titan/bench bench:cluster [--parts unary,client,cost,cores,open-loop,capacity,failover,restart,transfer,move,idle,watches] [--rounds 3]
- *     [--seconds 1] [--trials 20] [--directory /tmp] [--no-etcd] [--dry]
- */
+/** `bench:cluster`: nodes of Titan and hosts of Raft beside etcd and Redis, all on this machine. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { circumstances, writeSection } from "../report.js";
-import { capacityPart } from "./capacity-part.js";
-import { clientPart } from "./client-part.js";
-import { coresPart } from "./cores-part.js";
-import { costPart } from "./cost-part.js";
-import { etcdVersion } from "./etcd-members.js";
-import { failoverPart } from "./failover-part.js";
-import { idlePart } from "./idle-part.js";
-import { movePart } from "./move-part.js";
-import { openLoopPart } from "./open-loop-part.js";
-import type { Part } from "./part.js";
-import { restartPart } from "./restart-part.js";
-import { securityPart } from "./security-part.js";
-import { transferPart } from "./transfer-part.js";
-import { unaryPart } from "./unary-part.js";
-import { watchesPart } from "./watches-part.js";
+import { ROOT, toCheckout } from "../checkout.js";
+import { table } from "../figures.js";
+import { circumstances, commitOf, writeSection } from "../report.js";
+import { compare, takingTurns } from "./comparison.js";
+import { capacity } from "./parts/capacity.js";
+import { client } from "./parts/client.js";
+import { cores } from "./parts/cores.js";
+import { cost } from "./parts/cost.js";
+import { failover } from "./parts/failover.js";
+import { idle } from "./parts/idle.js";
+import { move } from "./parts/move.js";
+import { openLoop } from "./parts/open-loop.js";
+import { raft } from "./parts/raft.js";
+import { raftCore } from "./parts/raft-core.js";
+import { restart } from "./parts/restart.js";
+import { security } from "./parts/security.js";
+import { transfer } from "./parts/transfer.js";
+import { unary } from "./parts/unary.js";
+import { watches } from "./parts/watches.js";
+import { etcdVersion } from "./servers/etcd.js";
+import { type Part, type Settings, Stage } from "./stage.js";
 
-const PARTS: Readonly<Record<string, Part>> = {
-  unary: unaryPart,
-  client: clientPart,
-  cost: costPart,
-  cores: coresPart,
-  "open-loop": openLoopPart,
-  capacity: capacityPart,
-  failover: failoverPart,
-  restart: restartPart,
-  transfer: transferPart,
-  move: movePart,
-  idle: idlePart,
-  watches: watchesPart,
-  security: securityPart,
-};
+const PARTS = new Map<string, Part>([
+  ["client", client],
+  ["cost", cost],
+  ["cores", cores],
+  ["open-loop", openLoop],
+  ["unary", unary],
+  ["capacity", capacity],
+  ["security", security],
+  ["watches", watches],
+  ["restart", restart],
+  ["failover", failover],
+  ["transfer", transfer],
+  ["move", move],
+  ["idle", idle],
+  ["raft", raft],
+  ["raft-core", raftCore],
+]);
 
-const { values: flags } = parseArgs({
-  options: {
-    parts: { type: "string", default: Object.keys(PARTS).join(",") },
-    rounds: { type: "string", default: "3" },
-    seconds: { type: "string", default: "1" },
-    trials: { type: "string", default: "20" },
-    directory: { type: "string", default: tmpdir() },
-    "no-etcd": { type: "boolean", default: false },
-    dry: { type: "boolean", default: false },
-  },
-});
+const USAGE = `pnpm --filter @titan/bench bench:cluster [options]
+  --parts a,b      of ${[...PARTS.keys()].join(", ")} [all]
+  --rounds n       interleaved rounds, whose medians are reported [3]
+  --seconds s      time of one measurement [1]
+  --trials n       kills and hand-overs [20]
+  --before dir     compares with a built checkout of another commit, and prints only that
+  --directory d    on the disk to measure [the system's temporary directory]
+  --no-etcd        leaves the peers out
+  --dry            does not write docs/benchmarks.md`;
 
-// So that what was started ends too.
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
+function parseCommandLine() {
+  const { values } = parseArgs({
+    options: {
+      parts: { type: "string", default: [...PARTS.keys()].join(",") },
+      rounds: { type: "string", default: "3" },
+      seconds: { type: "string", default: "1" },
+      trials: { type: "string", default: "20" },
+      before: { type: "string" },
+      directory: { type: "string", default: tmpdir() },
+      "no-etcd": { type: "boolean", default: false },
+      dry: { type: "boolean", default: false },
+    },
+  });
+  for (const name of ["rounds", "seconds", "trials"] as const) {
+    if (!(Number(values[name]) > 0)) throw new TypeError(`--${name} must be a positive number`);
+  }
+  const parts = values.parts.split(",").map((name) => {
+    const part = PARTS.get(name);
+    if (part === undefined) throw new TypeError(`there is no part "${name}"`);
+    return { name, part };
+  });
+  return { ...values, parts, before: values.before && toCheckout(values.before) };
+}
 
-const version = flags["no-etcd"] ? undefined : etcdVersion();
-for (const name of flags.parts.split(",")) {
-  const part = PARTS[name];
-  if (part === undefined) throw new Error(`there is no part "${name}"`);
-  const where = circumstances();
-  const directory = await mkdtemp(join(flags.directory, "titan-bench-cluster-"));
+let flags: ReturnType<typeof parseCommandLine>;
+try {
+  flags = parseCommandLine();
+} catch (error) {
+  console.error(`${(error as Error).message}\n\n${USAGE}`);
+  process.exit(2);
+}
+// The handlers of "exit" end the servers.
+for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
+const etcd = flags["no-etcd"] || flags.before ? undefined : etcdVersion();
+
+async function run(part: Part, checkout: string, inTurn: Settings["inTurn"]) {
+  const directory = await mkdtemp(join(flags.directory, "titan-bench-"));
+  const stage = new Stage({
+    checkout,
+    directory,
+    inTurn,
+    rounds: Number(flags.rounds),
+    ms: Number(flags.seconds) * 1_000,
+    trials: Number(flags.trials),
+    hasEtcd: etcd !== undefined,
+  });
   try {
-    const figures = await part({
-      directory,
-      rounds: Number(flags.rounds),
-      seconds: Number(flags.seconds),
-      trials: Number(flags.trials),
-      hasEtcd: version !== undefined,
-      log: (text) => console.error(text),
-    });
-    const beside = version === undefined ? "" : `, etcd ${version}`;
-    const markdown = `## A cluster of three nodes: ${name}
-
-\`pnpm --filter @titan/bench bench:cluster --parts ${name} --rounds ${flags.rounds} --seconds ${flags.seconds} --trials ${flags.trials}\`.
-${where}${beside}. Three processes on one disk, every write synced, loopback.
-
-${figures}`;
-    console.log(markdown);
-    if (!flags.dry) writeSection(`cluster-${name}`, markdown);
+    return { stage, text: await part(stage) };
   } finally {
+    await stage.close();
     await rm(directory, { recursive: true, force: true });
   }
+}
+
+for (const { name, part } of flags.parts) {
+  console.error(`measuring ${name} …`);
+  const where = `${circumstances()}${etcd === undefined ? "" : `, etcd ${etcd}`}`;
+  if (flags.before) {
+    const inTurn = takingTurns();
+    const [now, before] = await Promise.all([
+      run(part, ROOT, inTurn),
+      run(part, flags.before, inTurn),
+    ]);
+    const head = [
+      "work",
+      "figure",
+      commitOf(flags.before),
+      commitOf(ROOT),
+      "speed (95 % interval)",
+    ];
+    console.log(`${table(head, compare(name, now.stage, before.stage))}\n`);
+    continue;
+  }
+  const { stage, text } = await run(part, ROOT, (sample) => sample());
+  const options = `--parts ${name} --rounds ${flags.rounds} --seconds ${flags.seconds}`;
+  const markdown = `${text}\n\n\`bench:cluster ${options}\`; ${where}.`;
+  console.log(`${markdown}\n`);
+  if (!flags.dry) writeSection(name, markdown, stage.headlines);
 }
 process.exit(0);

@@ -1,17 +1,14 @@
 /** The command line of the benchmark, checked once. */
-import { existsSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { join, resolve } from "node:path";
 import { parseArgs } from "node:util";
+import { toCheckout } from "../checkout.js";
 import { PEERS, STORES, type StoreName } from "./engines/engine.js";
 import { ROWS, type Row } from "./rows.js";
 
 export const USAGE = `pnpm --filter @titan/bench bench:embedded [options]
   --quick          small stores, one round: shows that everything runs
-  --defaults       a short run of gets, durable puts, closing and recovery with default options;
-                   with --write it has a section of its own
   --stores a,b     of titan, ${PEERS.join(", ")}
-  --before dir     beside them Titan as another commit has it: a checkout in which it is built
+  --before dir     also measures a built checkout of another commit, and compares
   --rows a,b       of ${ROWS.map(({ id }) => id).join(", ")};
                    a name that ends in * stands for all that begin so
   --rounds n       interleaved rounds, whose medians are reported [5]
@@ -29,22 +26,18 @@ export interface Arguments {
   readonly before: string | undefined;
   readonly rows: readonly Row[];
   readonly rounds: number;
-  /** After which no round should end. */
+  /** No round begins that would end later than this. */
   readonly minutes: number;
   readonly keys: number;
   readonly seconds: number;
   readonly seed: number;
   readonly directory: string;
-  readonly isOfDefaults: boolean;
   readonly mayWrite: boolean;
   /** As given, to be repeated by the report. */
   readonly given: string;
 }
 
 const QUICK = { rounds: 1, keys: 20_000, seconds: 0.1 };
-const SHORT = { rounds: 3, keys: 1_000_000, seconds: 0.5 };
-const DEFAULTS_ROWS =
-  "default-get-*,durable-put-1,durable-put-16,durable-put-256,recovery-stall,close,reopen";
 const FULL = { rounds: 5, keys: 1_000_000, seconds: 1 };
 /** Ten times as many must fit 32 bits, and a tenth must hold a scan of 100 from any start. */
 const KEYS = { least: 10_000, most: 100_000_000 };
@@ -55,7 +48,6 @@ export function parseArguments(args: readonly string[]): Arguments {
     args: [...args],
     options: {
       quick: { type: "boolean", default: false },
-      defaults: { type: "boolean", default: false },
       stores: { type: "string" },
       before: { type: "string" },
       rows: { type: "string" },
@@ -69,7 +61,7 @@ export function parseArguments(args: readonly string[]): Arguments {
       dry: { type: "boolean", default: false },
     },
   });
-  const size = values.quick ? QUICK : values.defaults ? SHORT : FULL;
+  const size = values.quick ? QUICK : FULL;
   const keys = integer("keys", values.keys, size.keys);
   if (keys < KEYS.least || keys > KEYS.most) {
     throw new TypeError(`--keys must be from ${KEYS.least} to ${KEYS.most}`);
@@ -89,9 +81,8 @@ export function parseArguments(args: readonly string[]): Arguments {
     seconds >= FULL.seconds;
   return {
     stores: chosenStores(values.stores, values.before !== undefined),
-    before: checkoutAt(values.before),
-    rows: chosenRows(values.rows ?? (values.defaults ? DEFAULTS_ROWS : undefined)),
-    isOfDefaults: values.defaults,
+    before: values.before === undefined ? undefined : toCheckout(values.before),
+    rows: chosenRows(values.rows),
     rounds,
     minutes,
     keys,
@@ -118,14 +109,6 @@ function chosenStores(given: string | undefined, hasBefore: boolean): readonly S
     if (!choice.includes(name)) throw new TypeError(`no such store: ${name}`);
   }
   return STORES.filter((store) => (store === "titan-before" ? hasBefore : names.includes(store)));
-}
-
-function checkoutAt(given: string | undefined): string | undefined {
-  if (given === undefined) return undefined;
-  if (!existsSync(join(given, "packages", "bitcask", "dist", "index.js"))) {
-    throw new TypeError(`--before: ${given} is no checkout in which @titan/bitcask is built`);
-  }
-  return resolve(given);
 }
 
 function chosenRows(given: string | undefined): readonly Row[] {

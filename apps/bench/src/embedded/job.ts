@@ -35,8 +35,8 @@ export type ValueCache = "none" | "tenth" | "all" | "default";
 
 export interface Job {
   readonly store: StoreName;
-  /** The checkout that has built `titan-before`. */
-  readonly before: string | undefined;
+  /** The built checkout from which Titan is loaded. */
+  readonly checkout: string;
   readonly phase: Phase;
   /** Exists; holds `keys` keys already unless the phase writes its own. */
   readonly directory: string;
@@ -50,9 +50,5 @@ export interface Job {
 /** Figures by name, e.g. `opsPerSecond`. */
 export type Metrics = Readonly<Record<string, number>>;
 
-export interface JobResult {
-  readonly metrics: Metrics;
-}
-
 /** What a worker sends to its parent. */
-export type JobMessage = { readonly result: JobResult } | { readonly error: string };
+export type JobMessage = { readonly metrics: Metrics } | { readonly error: string };

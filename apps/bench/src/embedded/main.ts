@@ -12,9 +12,9 @@ import { type Arguments, parseArguments, USAGE } from "./arguments.js";
 import { isPeer } from "./engines/engine.js";
 import { preparePeers } from "./peers.js";
 import { BenchmarkRun } from "./run.js";
-import { toMarkdown, toSummary } from "./table.js";
+import { headlinesOf, toMarkdown } from "./table.js";
 
-/** Of Linux's statfs(2): a file system in memory, on which an fsync says nothing. */
+/** Linux's statfs(2) reports this for a file system in memory, where an fsync does nothing. */
 const TMPFS_MAGIC = 0x01021994;
 
 async function benchmark(options: Arguments): Promise<number> {
@@ -35,9 +35,8 @@ async function benchmark(options: Arguments): Promise<number> {
   try {
     const outcome = await new BenchmarkRun(options, stores, directory).run();
     const markdown = toMarkdown({ options, peers, outcome, circumstances: where });
-    console.log(`${markdown}\n\n${toSummary(options.rows, outcome)}`);
-    const section = options.isOfDefaults ? "embedded-defaults" : "embedded";
-    if (options.mayWrite) writeSection(section, markdown);
+    console.log(markdown);
+    if (options.mayWrite) writeSection("embedded", markdown, headlinesOf(options.rows, outcome));
     else console.log("docs/benchmarks.md is left as it is: the run is reduced, or --dry was given");
     return outcome.failures.length === 0 ? 0 : 1;
   } finally {

@@ -2,13 +2,15 @@
  * Installs the native peers on demand, in a folder with a package.json of its own: the workspace stays
  * free of native code. A peer that can't be had is reported as missing, with the reason.
  */
+
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
+import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { PEERS_DIRECTORY } from "../checkout.js";
 import { isPeer, type PeerName, type StoreName } from "./engines/engine.js";
-import { PEERS_DIRECTORY, peerVersion } from "./engines/peer-module.js";
 
 export interface MissingPeer {
   readonly name: PeerName;
@@ -102,4 +104,16 @@ function essence(text: string): string {
   const lines = text.split("\n").filter((line) => line.trim() !== "");
   const line = lines.find((line) => /error/i.test(line)) ?? lines.at(-1) ?? "";
   return line.trim().slice(0, REASON_CHARACTERS);
+}
+
+const requirePeer = createRequire(join(PEERS_DIRECTORY, "package.json"));
+
+/** The module's exports, whose shape the caller knows. @throws when it cannot be loaded */
+export function loadPeer(name: PeerName): unknown {
+  return requirePeer(name);
+}
+
+function peerVersion(name: PeerName): string {
+  const manifest = join(PEERS_DIRECTORY, "node_modules", name, "package.json");
+  return (JSON.parse(readFileSync(manifest, "utf8")) as { version: string }).version;
 }

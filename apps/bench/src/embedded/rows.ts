@@ -1,7 +1,7 @@
 /** The rows of the table, with the targets that they should meet. */
 import { isPeer, type PeerName, type StoreName } from "./engines/engine.js";
 import type { Phase, ValueCache } from "./job.js";
-import { atLeast, atMost, NO_TARGET, type Target } from "./targets.js";
+import { atLeast, atMost, type Target } from "./targets.js";
 
 /** What the stores hold while a row is measured. */
 export interface Dataset {
@@ -53,7 +53,7 @@ const DURABLE_TARGETS = new Map([
 
 function durablePuts(dataset: Dataset, suffix: string): Row[] {
   return [...DURABLE_TARGETS].map(([callers, target]) => {
-    const largeTarget = callers < 16 ? NO_TARGET : [atLeast(2, "best")];
+    const largeTarget = callers < 16 ? [] : [atLeast(2, "best")];
     return {
       id: `durable-put-${callers}${suffix}`,
       label: `durable put, ${callers} ${callers === 1 ? "caller" : "callers"}`,
@@ -71,7 +71,7 @@ const FLOOR: Omit<Row, "dataset"> = {
   phase: { kind: "read-floor" },
   ...RATE,
   isOwn: true,
-  targets: NO_TARGET,
+  targets: [],
 };
 
 const GET_ROWS: readonly Omit<Row, "dataset">[] = [
@@ -102,7 +102,7 @@ const GET_ROWS: readonly Omit<Row, "dataset">[] = [
 function defaultGet(keys: "uniform" | "zipf", isAwaited: boolean): Row {
   return {
     id: `default-get-${keys}${isAwaited ? "-awaited" : ""}`,
-    label: `${isAwaited ? "await get" : "getSync"} ${keys}, default caches, each key read once before`,
+    label: `${isAwaited ? "await get" : "getSync"} ${keys}, default caches`,
     dataset: SMALL,
     phase: read(keys, "default"),
     titanPhase: { kind: "read", keys, cache: "default", isAwaited },
@@ -154,8 +154,8 @@ function mixes(dataset: Dataset, suffix: string): Row[] {
   });
   const isSmall = dataset === SMALL;
   return [
-    row("C", 1, isSmall ? [atLeast(0.8, "best")] : NO_TARGET),
-    row("B", 0.95, isSmall ? [atLeast(1.8, "best")] : NO_TARGET),
+    row("C", 1, isSmall ? [atLeast(0.8, "best")] : []),
+    row("B", 0.95, isSmall ? [atLeast(1.8, "best")] : []),
     row("A", 0.5, [atLeast(3, "best")]),
   ];
 }
@@ -177,7 +177,7 @@ function scans(dataset: Dataset, suffix: string, ratio: number): Row[] {
       label: "first scan after open",
       metric: "firstMs",
       unit: "ms",
-      targets: dataset === SMALL ? [atMost(10)] : NO_TARGET,
+      targets: dataset === SMALL ? [atMost(10)] : [],
     },
   ];
 }
@@ -232,11 +232,11 @@ const COST_ROWS: readonly Row[] = [
     metric: `${call}: ${what}`,
     unit: what === "bytes" ? "bytes" : "count",
     isOwn: true,
-    targets: NO_TARGET,
+    targets: [],
   })),
 );
 
-/** Of one dataset in the order in which they run: what changes the data comes last. */
+/** The rows of a dataset run in this order, so those that change the data come last. */
 export const ROWS: readonly Row[] = [
   load(SMALL, ""),
   ...durablePuts(SMALL, ""),
@@ -275,7 +275,7 @@ export const ROWS: readonly Row[] = [
     metric: "timesLiveClosed",
     unit: "times",
     isOwn: true,
-    targets: NO_TARGET,
+    targets: [],
   },
   ...ORDER_ROWS,
   ...COST_ROWS,

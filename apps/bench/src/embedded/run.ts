@@ -2,14 +2,16 @@
  * Runs the jobs that the chosen rows need: round by round, in each round phase by phase, in each phase
  * store by store, so that a noisy moment hits all of them alike.
  */
+
+import { fork } from "node:child_process";
 import { mkdir, rm } from "node:fs/promises";
 import { loadavg } from "node:os";
 import { join } from "node:path";
+import { ROOT } from "../checkout.js";
 import type { Arguments } from "./arguments.js";
 import type { StoreName } from "./engines/engine.js";
-import type { Job, Phase } from "./job.js";
+import type { Job, JobMessage, Phase } from "./job.js";
 import { DATASETS, type Dataset, isMeasured, phaseOf, type Row } from "./rows.js";
-import { runInProcess } from "./worker-process.js";
 
 export interface Failure {
   readonly store: StoreName;
@@ -22,8 +24,6 @@ export interface Outcome {
   /** By row and store, one figure per round. */
   readonly figures: ReadonlyMap<Row, ReadonlyMap<StoreName, readonly number[]>>;
   readonly failures: readonly Failure[];
-  /** Time that reading Titan's hint files alone took when it was opened, by row, in ms. */
-  readonly hintReadMs: ReadonlyMap<Row, readonly number[]>;
   /** The machine's load average at the end of each round; the benchmark itself makes 1 to 2. */
   readonly loadAverages: readonly number[];
 }
@@ -33,7 +33,7 @@ const LOAD: Phase = { kind: "load" };
 const FRESH: readonly Phase["kind"][] = ["durable-put", "space", "order-cost"];
 /** What does not vary, or takes so long that it is measured in the first round only. */
 const ONCE: readonly Phase["kind"][] = ["space", "call-cost"];
-/** A bound in minutes leaves so many, of which there is a median. */
+/** A bound in minutes still leaves this many rounds, so that there is a median. */
 const LEAST_ROUNDS = 3;
 
 export class BenchmarkRun {
@@ -41,7 +41,6 @@ export class BenchmarkRun {
   readonly #stores: readonly StoreName[];
   readonly #directory: string;
   readonly #figures = new Map<Row, Map<StoreName, number[]>>();
-  readonly #hintReadMs = new Map<Row, number[]>();
   readonly #loadAverages: number[] = [];
   readonly #failures: Failure[] = [];
   /** Stores whose load of the current dataset failed: there is nothing to measure. */
@@ -66,11 +65,7 @@ export class BenchmarkRun {
       console.error(`round ${round + 1} of ${rounds} done after ${minutes} minutes`);
       if (this.#isTimeUp(round + 1, now - beganAt, now - roundBeganAt)) break;
     }
-    const figures = this.#figures;
-    const failures = this.#failures;
-    const hintReadMs = this.#hintReadMs;
-    const loadAverages = this.#loadAverages;
-    return { figures, failures, hintReadMs, loadAverages };
+    return { figures: this.#figures, failures: this.#failures, loadAverages: this.#loadAverages };
   }
 
   /** Whether another round like the last one would end too late. The first one is the longest. */
@@ -116,7 +111,8 @@ export class BenchmarkRun {
     const { before, keys, seed, seconds } = this.#options;
     const { valueBytes } = dataset;
     const count = Math.round(keys * dataset.keysFactor);
-    const job: Job = { store, before, phase, directory, keys: count, valueBytes, seed, seconds };
+    const checkout = store === "titan-before" && before !== undefined ? before : ROOT;
+    const job: Job = { store, checkout, phase, directory, keys: count, valueBytes, seed, seconds };
     const message = await runInProcess(job);
     if (isFresh) await rm(directory, { recursive: true, force: true });
     const what = `${count} keys, ${valueBytes} B: ${keyOf(phase)}`;
@@ -126,7 +122,7 @@ export class BenchmarkRun {
       if (phase.kind === "load") this.#unloaded.add(store);
       return;
     }
-    const { metrics } = message.result;
+    const { metrics } = message;
     console.error(`${store}, ${what}: ${JSON.stringify(metrics)}`);
     for (const row of rows) this.#record(row, store, metrics);
   }
@@ -137,10 +133,6 @@ export class BenchmarkRun {
     const byStore = this.#figures.get(row) ?? new Map<StoreName, number[]>();
     this.#figures.set(row, byStore);
     byStore.set(store, [...(byStore.get(store) ?? []), figure]);
-    const { hintReadMs } = metrics;
-    if (store === "titan" && hintReadMs !== undefined && row.metric === "openMs") {
-      this.#hintReadMs.set(row, [...(this.#hintReadMs.get(row) ?? []), hintReadMs]);
-    }
   }
 
   async #dropData(dataset: Dataset): Promise<void> {
@@ -167,4 +159,28 @@ function keyOf(phase: Phase): string {
 function rotated<T>(items: readonly T[], by: number): readonly T[] {
   const at = by % items.length;
   return [...items.slice(at), ...items.slice(0, at)];
+}
+
+const WORKER = join(import.meta.dirname, "worker.js");
+/** The slowest peer takes minutes to load ten million keys. */
+const TIMEOUT_MS = 30 * 60_000;
+const HEAP_MEBIBYTES = 8192;
+
+/** Never rejects: a worker that crashes or takes too long gives an error message. */
+function runInProcess(job: Job): Promise<JobMessage> {
+  return new Promise((resolve) => {
+    const child = fork(WORKER, [JSON.stringify(job)], {
+      execArgv: ["--expose-gc", `--max-old-space-size=${HEAP_MEBIBYTES}`],
+      stdio: ["ignore", "ignore", "inherit", "ipc"],
+      timeout: TIMEOUT_MS,
+    });
+    let message: JobMessage | undefined;
+    child.once("message", (received: JobMessage) => {
+      message = received;
+    });
+    child.once("error", (error) => resolve({ error: error.message }));
+    child.once("close", (code, signal) =>
+      resolve(message ?? { error: `the process ended with ${signal ?? code ?? "nothing"}` }),
+    );
+  });
 }

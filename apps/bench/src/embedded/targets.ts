@@ -9,8 +9,6 @@ export type Target =
   /** In the row's unit. */
   | { readonly kind: "limit"; readonly atMost: number };
 
-export const NO_TARGET: readonly Target[] = [];
-
 export function atLeast(ratio: number, to: Reference): Target {
   return { kind: "ratio", atLeast: ratio, to };
 }

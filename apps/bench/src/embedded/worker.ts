@@ -1,12 +1,19 @@
 /**
- * One store, one phase, one process: runs the job given as JSON on the command line and sends what came
- * of it to the parent, or prints it when there is none.
+ * One store, one phase, one process: runs the job given as JSON on the command line, and sends the
+ * result to the parent, or prints it when there is none.
  */
 import { join } from "node:path";
-import { importEngine } from "./engines/open-engine.js";
-import type { Job, JobMessage, JobResult } from "./job.js";
+import type { Engine, EngineSettings, StoreName } from "./engines/engine.js";
+import type { Job, JobMessage, Metrics, Phase } from "./job.js";
 import { Dice, KeySpace } from "./key-space.js";
-import { phaseRun } from "./phases/run-phase.js";
+import { runCallCost } from "./phases/call-cost.js";
+import { runMergeLatency } from "./phases/merge-latency.js";
+import { mix } from "./phases/mix.js";
+import { runClose, runOpen, runRecovery } from "./phases/opening.js";
+import { runOrderCost } from "./phases/order-cost.js";
+import type { PhaseRun } from "./phases/phase.js";
+import { readKeys, readMany, runReadFloor, runScan } from "./phases/reads.js";
+import { durablePut, runLoad, runRemove, runSpace } from "./phases/writes.js";
 
 const CHEAPEST = {
   isDurable: false,
@@ -16,17 +23,16 @@ const CHEAPEST = {
   hasIndexImage: true,
 };
 
-async function runJob(job: Job): Promise<JobResult> {
-  const openEngine = await importEngine(job.store, job.before);
+async function runJob(job: Job): Promise<Metrics> {
+  const openEngine = await importEngine(job.store, job.checkout);
   const { directory } = job;
-  const metrics = await phaseRun(job.phase)({
+  return phaseRun(job.phase)({
     job,
     keySpace: new KeySpace(job.seed),
     dice: new Dice(job.seed + 1),
     open: async ({ folder = "", ...settings } = {}) =>
       openEngine({ ...CHEAPEST, directory: join(directory, folder), ...settings }),
   });
-  return { metrics };
 }
 
 function report(message: JobMessage): void {
@@ -37,9 +43,68 @@ function report(message: JobMessage): void {
 const [argument] = process.argv.slice(2);
 if (argument === undefined) throw new Error("usage: worker <job as JSON>");
 try {
-  report({ result: await runJob(JSON.parse(argument) as Job) });
+  report({ metrics: await runJob(JSON.parse(argument) as Job) });
 } catch (error) {
   process.exitCode = 1;
   report({ error: error instanceof Error ? (error.stack ?? error.message) : String(error) });
 }
 process.disconnect?.();
+
+/** Loads the store's module, without opening anything: what follows can then be timed. */
+async function importEngine(
+  store: StoreName,
+  checkout: string,
+): Promise<(settings: EngineSettings) => Promise<Engine>> {
+  switch (store) {
+    case "titan":
+    case "titan-before":
+      return (await import("./engines/titan-engine.js")).importTitan(checkout);
+    case "lmdb": {
+      const { openLmdb } = await import("./engines/lmdb-engine.js");
+      return async (settings) => openLmdb(settings);
+    }
+    case "classic-level":
+      return (await import("./engines/level-engine.js")).openLevel;
+    case "better-sqlite3": {
+      const { openSqlite } = await import("./engines/sqlite-engine.js");
+      return async (settings) => openSqlite(settings);
+    }
+    case "rocksdb":
+      return (await import("./engines/rocksdb-engine.js")).openRocksdb;
+  }
+}
+
+function phaseRun(phase: Phase): PhaseRun {
+  switch (phase.kind) {
+    case "load":
+      return runLoad;
+    case "durable-put":
+      return durablePut(phase.callers);
+    case "read":
+      return readKeys(phase);
+    case "get-many":
+      return readMany(phase);
+    case "mix":
+      return mix(phase.readShare);
+    case "scan":
+      return runScan;
+    case "remove":
+      return runRemove;
+    case "open":
+      return runOpen;
+    case "close":
+      return runClose;
+    case "recovery":
+      return runRecovery;
+    case "space":
+      return runSpace;
+    case "merge-latency":
+      return runMergeLatency;
+    case "order-cost":
+      return runOrderCost;
+    case "read-floor":
+      return runReadFloor;
+    case "call-cost":
+      return runCallCost;
+  }
+}

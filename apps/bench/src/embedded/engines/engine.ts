@@ -15,17 +15,17 @@ export function isPeer(store: StoreName): store is PeerName {
 
 /** What the settings of a store depend on. */
 export interface EngineSettings {
-  /** Made by the caller. */
+  /** The caller has created it. */
   readonly directory: string;
   /** Whether a write is acknowledged only once it survives a power cut. */
   readonly isDurable: boolean;
   /** Callers that write at once, where the best setting depends on it. */
   readonly callers: number;
-  /** Of Titan's value cache: 0 for none, `undefined` for its default. Peers keep 128 MiB. */
+  /** The size of Titan's value cache: 0 for none, `undefined` for its default. Peers keep 128 MiB. */
   readonly valueCacheBytes: number | undefined;
-  /** Whether keys are to be kept in order; of Titan. */
+  /** Whether Titan keeps its keys in order. */
   readonly isOrdered: boolean;
-  /** Whether an image of the index is to be left; of Titan. */
+  /** Whether Titan leaves an image of its index when it closes. */
   readonly hasIndexImage: boolean;
 }
 
@@ -45,7 +45,7 @@ export interface Engine {
   readonly batchOperations: number;
   /** Reads in place; `undefined` in a store that can't. */
   readonly getSync: ((key: string) => ReadValue | undefined) | undefined;
-  /** As callers who await use it; of Titan. */
+  /** Titan's awaited get. */
   readonly get?: (key: string) => Promise<ReadValue | undefined>;
   /** Used where there is no `getSync`; calls back once. */
   readonly getAsync:
@@ -63,7 +63,7 @@ export interface Engine {
   removeAll(keys: readonly string[]): Promise<unknown>;
   /** Reads keys and values of up to `limit` rows from `from` on. @returns how many there were */
   scan(from: string, limit: number): number | Promise<number>;
-  /** Has the index of all keys in memory, where a store reads its parts when they are needed. */
+  /** Loads the whole index, in a store that otherwise loads it piece by piece. */
   readonly readIndex?: (keys: Iterable<string>) => void;
   /** Makes everything written so far durable. */
   sync(): Promise<unknown>;
@@ -72,7 +72,7 @@ export interface Engine {
   close(): Promise<unknown>;
 }
 
-/** What suits all stores that do not say otherwise. */
+/** The size of a batch, unless a store is faster with another. */
 export const BATCH_OPERATIONS = 10_000;
 
 /** Bytes for the block or page cache of peers. */

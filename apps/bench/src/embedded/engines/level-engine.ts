@@ -1,4 +1,5 @@
 import { syncDirectory } from "../disk.js";
+import { loadPeer } from "../peers.js";
 import {
   BATCH_OPERATIONS,
   type Engine,
@@ -6,7 +7,6 @@ import {
   PEER_CACHE_BYTES,
   type Put,
 } from "./engine.js";
-import { loadPeer } from "./peer-module.js";
 import { TurnBatcher } from "./turn-batcher.js";
 
 interface ClassicLevel {

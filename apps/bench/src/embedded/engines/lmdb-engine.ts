@@ -1,7 +1,7 @@
 import { open } from "node:fs/promises";
 import { join } from "node:path";
+import { loadPeer } from "../peers.js";
 import type { Engine, EngineSettings, Put, ReadValue } from "./engine.js";
-import { loadPeer } from "./peer-module.js";
 
 interface Lmdb {
   readonly open: (options: Record<string, unknown>) => LmdbDatabase;

@@ -1,5 +1,6 @@
 import { promisify } from "node:util";
 import { syncDirectory } from "../disk.js";
+import { loadPeer } from "../peers.js";
 import {
   BATCH_OPERATIONS,
   type Engine,
@@ -8,7 +9,6 @@ import {
   type Put,
   type ReadValue,
 } from "./engine.js";
-import { loadPeer } from "./peer-module.js";
 import { TurnBatcher } from "./turn-batcher.js";
 
 type Callback<T> = (error: Error | null | undefined, result: T) => void;

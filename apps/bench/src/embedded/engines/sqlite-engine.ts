@@ -1,5 +1,6 @@
 import { join } from "node:path";
 import { syncDirectory } from "../disk.js";
+import { loadPeer } from "../peers.js";
 import {
   BATCH_OPERATIONS,
   type Engine,
@@ -7,7 +8,6 @@ import {
   PEER_CACHE_BYTES,
   type Put,
 } from "./engine.js";
-import { loadPeer } from "./peer-module.js";
 import { TurnBatcher } from "./turn-batcher.js";
 
 type BetterSqlite = new (file: string) => SqliteDatabase;

@@ -1,24 +1,13 @@
-import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { Bitcask } from "@titan/bitcask";
+import type { Bitcask } from "@titan/bitcask";
+import { importFrom } from "../../checkout.js";
 import { BATCH_OPERATIONS, type Engine, type EngineSettings, type Put } from "./engine.js";
 
-type Library = Pick<typeof Bitcask, "open">;
-
-export function openTitan(settings: EngineSettings): Promise<Engine> {
-  return openWith(Bitcask, settings);
+export async function importTitan(checkout: string) {
+  const library = await importFrom(checkout, "packages/bitcask/dist/index.js");
+  return (settings: EngineSettings) => openTitan(library.Bitcask, settings);
 }
 
-/** @param checkout in which the library is built */
-export async function importTitanOf(
-  checkout: string,
-): Promise<(settings: EngineSettings) => Promise<Engine>> {
-  const path = join(checkout, "packages", "bitcask", "dist", "index.js");
-  const library = (await import(pathToFileURL(path).href)) as { readonly Bitcask: Library };
-  return (settings) => openWith(library.Bitcask, settings);
-}
-
-async function openWith(library: Library, settings: EngineSettings): Promise<Engine> {
+async function openTitan(library: typeof Bitcask, settings: EngineSettings): Promise<Engine> {
   const store = await library.open(settings.directory, {
     sync: settings.isDurable ? "always" : "never",
     // Merges are asked for by the phase that measures them.

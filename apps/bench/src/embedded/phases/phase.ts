@@ -3,14 +3,13 @@ import type { Engine, EngineSettings } from "../engines/engine.js";
 import type { Job, Metrics, ValueCache } from "../job.js";
 import { type Dice, KEY_BYTES, type KeySpace } from "../key-space.js";
 
-/** The job, with what is made of it. */
+/** A job, with its keys and its random numbers. */
 export interface PhaseContext {
   readonly job: Job;
   readonly keySpace: KeySpace;
   readonly dice: Dice;
   /**
-   * Opens the store of the job, or another in a folder of its own; the settings that are left out are the
-   * cheapest.
+   * Opens the job's store, or another in a subfolder. Settings that are left out are the cheapest.
    */
   readonly open: (
     settings?: Partial<Omit<EngineSettings, "directory">> & { readonly folder?: string },
@@ -22,7 +21,7 @@ export type PhaseRun = (context: PhaseContext) => Promise<Metrics>;
 /** Time before a measurement in which the same is done, so that code is compiled and caches are warm. */
 export const WARM_UP_SHARE = 0.4;
 
-/** The same where a cache takes a part of the data only: it has to find out first what is popular. */
+/** A cache that holds only part of the data needs a longer warm-up, to learn what is popular. */
 export const PART_CACHE_WARM_UP_SHARE = 1.5;
 
 /** Bytes of keys and values. */
@@ -33,18 +32,17 @@ export function dataBytes({ keys, valueBytes }: Job): number {
 export function valueCacheBytes(job: Job, cache: ValueCache): number | undefined {
   if (cache === "default") return undefined;
   if (cache === "none") return 0;
-  // A cache that is to hold everything needs room for its own books.
+  // A cache that is to hold everything needs room for its index, too.
   return cache === "all" ? dataBytes(job) * 2 : Math.ceil(dataBytes(job) / 10);
 }
 
-/** Ends the turn of the event loop. */
-export function nextTurn(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
+/** Reads one key by whichever way the store has, and returns the length of its value. */
+export function readLength({ getSync, getAsync }: Engine, key: string): number | Promise<number> {
+  if (getSync !== undefined) return getSync(key)?.length ?? 0;
+  return new Promise((resolve) => getAsync?.(key, (value) => resolve(value?.length ?? 0)));
 }
 
-/** A store that gives wrong answers has no speed. */
+/** Fails the measurement when a store gives a wrong answer. */
 export function assertCount(actual: number, expected: number, what: string): void {
   if (actual !== expected) throw new Error(`${what}: ${actual} instead of ${expected}`);
 }

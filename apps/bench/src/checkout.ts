@@ -1,0 +1,41 @@
+/** A built checkout of Titan to measure: this one, or an earlier one to compare with. */
+import { existsSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { pathToFileURL } from "node:url";
+import type * as bitcask from "@titan/bitcask";
+import type * as client from "@titan/client";
+import type * as node from "@titan/node";
+import type * as raft from "@titan/raft";
+import type * as transport from "@titan/raft/transport";
+import type * as wal from "@titan/raft/wal";
+
+/** This checkout. */
+export const ROOT = rootAbove(import.meta.dirname);
+/** Programs and packages of other stores, installed on demand and outside the workspace. */
+export const PEERS_DIRECTORY = join(ROOT, "apps", "bench", "peers");
+
+interface Modules {
+  "apps/node/dist/index.js": typeof node;
+  "packages/bitcask/dist/index.js": typeof bitcask;
+  "packages/client/dist/index.js": typeof client;
+  "packages/raft/dist/index.js": typeof raft;
+  "packages/raft/dist/transport/index.js": typeof transport;
+  "packages/raft/dist/wal/index.js": typeof wal;
+}
+
+export function importFrom<Path extends keyof Modules>(checkout: string, path: Path) {
+  return import(pathToFileURL(join(checkout, path)).href) as Promise<Modules[Path]>;
+}
+
+/** @throws TypeError unless Titan is built in `folder` */
+export function toCheckout(folder: string): string {
+  if (existsSync(join(folder, "packages", "bitcask", "dist", "index.js"))) return resolve(folder);
+  throw new TypeError(`${folder} is no checkout in which Titan is built`);
+}
+
+function rootAbove(directory: string): string {
+  if (existsSync(join(directory, "pnpm-workspace.yaml"))) return directory;
+  const parent = dirname(directory);
+  if (parent === directory) throw new Error("this file lies in no checkout of the repository");
+  return rootAbove(parent);
+}

@@ -1,0 +1,75 @@
+/** System calls and processor time that a put costs three nodes, beside etcd with its Go client. */
+import { fixed, table, withGoal } from "../../figures.js";
+import { type Measurement, measure, worksOf } from "../load.js";
+import { Etcd } from "../servers/etcd.js";
+import { countSystemCalls, cpuMicros } from "../servers/process-cost.js";
+import { Titan } from "../servers/titan.js";
+import type { Part } from "../stage.js";
+
+const LOADS = [
+  { callers: 1, maxSystemCalls: 30 },
+  { callers: 64, maxSystemCalls: 2.5, maxCpuRatio: 0.5 },
+  { callers: 1024 },
+];
+/** Until then, compiling takes much of a node's processor time. */
+const WARM_UP_PUTS = 150_000;
+
+interface Servers {
+  readonly pids: readonly number[];
+  readonly put: (callers: number) => Promise<Measurement>;
+}
+
+export const cost: Part = async (stage) => {
+  const { ms } = stage.settings;
+  const titan = await Titan.start(stage);
+  const { put } = worksOf(await titan.connect());
+  const etcd = await Etcd.start(stage);
+  const ours: Servers = { pids: titan.pids, put: (callers) => measure(put, callers, ms) };
+  const theirs: Servers | undefined = etcd && {
+    pids: etcd.pids,
+    put: (callers) => etcd.measure("put", callers, ms),
+  };
+  await theirs?.put(64);
+  for (let puts = 0; puts < WARM_UP_PUTS; ) {
+    puts += (await ours.put(1)).calls + (await ours.put(64)).calls;
+  }
+  const rows = [];
+  for (const { callers, maxSystemCalls, maxCpuRatio } of LOADS) {
+    const labels = [`put ${callers}`, `put ${callers}, etcd`] as const;
+    await stage.interleave([
+      [labels[0], () => cpuPerPut(ours, callers)],
+      ...(theirs ? [[labels[1], () => cpuPerPut(theirs, callers)] as const] : []),
+    ]);
+    const [ourMicros = 0, theirMicros = 0] = labels.map((one) => stage.median(one, "cpuMicros"));
+    const ourCalls = await systemCallsPerPut(ours, callers);
+    const theirCalls = theirs && (await systemCallsPerPut(theirs, callers));
+    const byEtcd = withGoal(ourMicros / theirMicros, 2, "≤", maxCpuRatio);
+    const total = withGoal(ourCalls.get("total") ?? Number.NaN, 1, "≤", maxSystemCalls);
+    const frequent = [...ourCalls].slice(0, 6).map(([name, count]) => `${name} ${fixed(count, 2)}`);
+    stage.headlines.set(`processor time per put, ${callers} at once, by etcd's`, byEtcd);
+    stage.headlines.set(`system calls per put, ${callers} at once`, total);
+    const calls = [total, fixed(theirCalls?.get("total"), 1), frequent.join(", ")];
+    rows.push([callers, fixed(ourMicros), fixed(theirMicros), byEtcd, ...calls]);
+  }
+  const calls = ["system calls, Titan", "system calls, etcd", "Titan's most frequent"];
+  return `## What a put costs
+
+The three servers together, heartbeats included and clients not, after ${fixed(WARM_UP_PUTS)} puts to warm up. etcd is asked by
+its Go client. System calls are counted in a further round by strace, which slows the servers.
+
+${table(["callers", "µs, Titan", "µs, etcd", "by etcd", ...calls], rows)}`;
+};
+
+async function cpuPerPut({ pids, put }: Servers, callers: number) {
+  const before = cpuMicros(pids);
+  const { calls } = await put(callers);
+  return { cpuMicros: (cpuMicros(pids) - before) / calls };
+}
+
+async function systemCallsPerPut({ pids, put }: Servers, callers: number) {
+  let puts = 0;
+  const counts = await countSystemCalls(pids, async () => {
+    puts = (await put(callers)).calls;
+  });
+  return new Map([...(counts ?? [])].map(([name, count]) => [name, count / puts]));
+}

@@ -1,0 +1,58 @@
+/** From kill -9 of a node to the next successful write on every shard, beside etcd's. */
+import { table, withGoal } from "../../figures.js";
+import { pick, untilAnswered, VALUE } from "../load.js";
+import { Etcd } from "../servers/etcd.js";
+import { Titan } from "../servers/titan.js";
+import type { Cell, Part } from "../stage.js";
+
+export const failover: Part = async (stage) => {
+  const titan = await Titan.start(stage);
+  const keys = await titan.keyOfEachShard();
+  const etcd = await Etcd.start(stage);
+  const cells: Cell[] = [["Titan", () => killTitan(titan, keys)]];
+  if (etcd !== undefined) cells.push(["etcd", () => killEtcd(etcd)]);
+  await stage.interleave(cells, stage.settings.trials);
+  const rows = cells.map(([store]) => {
+    const [medianGoal, worstGoal] = store === "Titan" ? [1_000, 2_000] : [];
+    const median = withGoal(stage.median(store, "ms"), 0, "≤", medianGoal);
+    stage.headlines.set(`ms of a failover, ${store}`, median);
+    return [store, median, withGoal(Math.max(...stage.all(store, "ms")), 0, "≤", worstGoal)];
+  });
+  return `## Failover
+
+From \`kill -9\` of the node that leads most shards to a successful write on each of ${keys.length} shards, through the
+other nodes; ${stage.settings.trials} trials. etcd loses the leader of its one group.
+
+${table(["store", "median, ms", "worst, ms"], rows)}`;
+};
+
+async function killTitan(titan: Titan, keys: readonly Buffer[]) {
+  const leaders = await titan.leaders();
+  const counts = titan.nodes.map((node) => leaders.filter((leader) => leader === node).length);
+  const victim = pick(titan.nodes, counts.indexOf(Math.max(...counts)));
+  const others = titan.nodes.filter((node) => node !== victim);
+  const killedAt = performance.now();
+  const killed = victim.process.kill();
+  const put = (key: Buffer, at: number) =>
+    untilAnswered((limit, tries) => pick(others, at + tries).kv.put({ key, value: VALUE }, limit));
+  await Promise.all(keys.map(put));
+  const ms = performance.now() - killedAt;
+  await killed;
+  victim.process.start();
+  await victim.process.listening();
+  return { ms };
+}
+
+async function killEtcd(etcd: Etcd) {
+  const victim = await etcd.leader();
+  const others = etcd.members.filter((member) => member !== victim);
+  const killedAt = performance.now();
+  const killed = etcd.killMember(victim.name);
+  const request = { key: VALUE, value: VALUE };
+  await untilAnswered((limit, tries) => pick(others, tries).kv.put(request, limit));
+  const ms = performance.now() - killedAt;
+  await killed;
+  etcd.startMember(victim.name);
+  await etcd.untilServing();
+  return { ms };
+}

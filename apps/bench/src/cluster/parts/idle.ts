@@ -1,0 +1,29 @@
+/** What a cluster costs that nobody asks for anything. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { table, withGoal } from "../../figures.js";
+import { cpuMicros, residentBytes } from "../servers/process-cost.js";
+import { Titan } from "../servers/titan.js";
+import type { Part } from "../stage.js";
+
+const SHARDS = 64;
+const SETTLE_MS = 20_000;
+const MEASURED_MS = 20_000;
+
+export const idle: Part = async (stage) => {
+  const { pids } = await Titan.start(stage, ["--shards", String(SHARDS)]);
+  await sleep(SETTLE_MS);
+  const sample = async () => {
+    const before = cpuMicros(pids);
+    await sleep(MEASURED_MS);
+    return { cpuMicros: (cpuMicros(pids) - before) / pids.length };
+  };
+  await stage.interleave([["a node", sample]]);
+  const percent = stage.median("a node", "cpuMicros") / MEASURED_MS / 10;
+  const megabytes = Math.max(...pids.map(residentBytes)) / 1e6;
+  const row = [withGoal(percent, 2, "≤", 2), withGoal(megabytes, 0, "≤", 200)];
+  return `## An idle cluster
+
+Three nodes with ${SHARDS} shards and no calls, in rounds of ${MEASURED_MS / 1_000} s.
+
+${table(["processor time per node, % of a core", "most resident memory, MB"], [row])}`;
+};

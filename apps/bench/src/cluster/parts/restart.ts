@@ -1,0 +1,103 @@
+/** The time from starting all three nodes until every shard takes a write, beside etcd's. */
+import { KvServiceDefinition } from "@titan/proto";
+import { type Channel, createChannel, createClient, waitForChannelReady } from "nice-grpc";
+import { fixed, table, withGoal } from "../../figures.js";
+import { KEYS, keyOf, repeat, untilAnswered, VALUE } from "../load.js";
+import { Etcd } from "../servers/etcd.js";
+import { etcdKv } from "../servers/etcd-rpc.js";
+import { cpuMicros } from "../servers/process-cost.js";
+import { Titan } from "../servers/titan.js";
+import type { Part, Stage } from "../stage.js";
+
+const SIZES = [
+  { keys: KEYS.length, goalMs: 1_500 },
+  { keys: 1_000_000, goalMs: 2_000 },
+];
+const ETCD_TXN_PUTS = 100;
+
+export const restart: Part = async (stage) => {
+  const rows = [];
+  for (const { keys, goalMs } of SIZES) {
+    for (const sample of [sampleTitan, sampleEtcd]) {
+      await sample(stage, keys);
+      await stage.close();
+    }
+    const of = (how: string, field = "ms"): number => stage.median(`${keys} keys, ${how}`, field);
+    const killed = withGoal(of("kill"), 0, "≤", goalMs);
+    stage.headlines.set(`ms to serve after all nodes were killed, ${fixed(keys)} keys`, killed);
+    const others = [of("kill", "cpuMs"), of("terminate"), of("etcd")];
+    rows.push([fixed(keys), killed, ...others.map((ms) => fixed(ms))]);
+  }
+  const head = ["keys", "killed", "the nodes' processor time", "stopped cleanly", "etcd, killed"];
+  return `## Restart
+
+Milliseconds from starting all three processes until every shard has taken a write.
+Titan got its keys by single puts, and etcd by transactions of ${ETCD_TXN_PUTS}.
+
+${table(head, rows)}`;
+};
+
+async function sampleTitan(stage: Stage, count: number): Promise<void> {
+  const titan = await Titan.start(stage);
+  const keys = await titan.keyOfEachShard();
+  const client = await titan.connect();
+  const load = (at: number) => {
+    const put = () => client.put(keyOf(at, count), VALUE);
+    return put().catch(() => untilAnswered(put));
+  };
+  await repeat(load, 2048, count);
+  await client.close();
+  const once = async (end: "kill" | "terminate") => {
+    await Promise.all(titan.nodes.map(({ process }) => process[end]()));
+    const startedAt = performance.now();
+    for (const { process } of titan.nodes) process.start();
+    const listening = titan.nodes.map((node) => node.process.listening().then(() => node));
+    await probe((await Promise.any(listening)).address, (channel) => {
+      const kv = createClient(KvServiceDefinition, channel);
+      const put = (key: Buffer) => untilAnswered((limit) => kv.put({ key, value: VALUE }, limit));
+      return Promise.all(keys.map(put));
+    });
+    const figures = { ms: performance.now() - startedAt, cpuMs: cpuMicros(titan.pids) / 1_000 };
+    await titan.cluster.listening();
+    return figures;
+  };
+  for (const end of ["kill", "terminate"] as const) {
+    await stage.interleave([[`${count} keys, ${end}`, () => once(end)]]);
+  }
+}
+
+async function sampleEtcd(stage: Stage, count: number): Promise<void> {
+  const etcd = await Etcd.start(stage);
+  if (etcd === undefined) return;
+  const { kv, address } = await etcd.leader();
+  const load = (txn: number) => {
+    const success = Array.from({ length: ETCD_TXN_PUTS }, (_, at) => ({
+      put: { key: keyOf(txn * ETCD_TXN_PUTS + at, count), value: VALUE },
+    }));
+    return kv.txn({ success });
+  };
+  await repeat(load, 8, count / ETCD_TXN_PUTS);
+  const once = async () => {
+    await Promise.all(etcd.members.map(({ name }) => etcd.killMember(name)));
+    const startedAt = performance.now();
+    for (const { name } of etcd.members) etcd.startMember(name);
+    await probe(address, (channel) =>
+      untilAnswered((limit) => etcdKv(channel).put({ key: VALUE, value: VALUE }, limit)),
+    );
+    const ms = performance.now() - startedAt;
+    await etcd.untilServing();
+    return { ms };
+  };
+  await stage.interleave([[`${count} keys, etcd`, once]]);
+}
+
+/** Probes over a new channel, because an old one would add its pause between reconnections. */
+async function probe(address: string, ask: (channel: Channel) => Promise<unknown>): Promise<void> {
+  const channel = createChannel(address, undefined, {
+    "grpc.use_local_subchannel_pool": 1,
+    "grpc.initial_reconnect_backoff_ms": 20,
+    "grpc.max_reconnect_backoff_ms": 20,
+  });
+  await waitForChannelReady(channel, new Date(Date.now() + 120_000));
+  await ask(channel).finally(() => channel.close());
+}

@@ -1,0 +1,46 @@
+/** What writes cost beside watches of other keys. */
+import { fixed, table, withGoal } from "../../figures.js";
+import { measure } from "../load.js";
+import { cpuMicros } from "../servers/process-cost.js";
+import { Titan } from "../servers/titan.js";
+import type { Part } from "../stage.js";
+
+const WATCHES = 250;
+const CALLERS = 64;
+const VALUE = Buffer.alloc(1_000, "x");
+
+export const watches: Part = async (stage) => {
+  const titan = await Titan.start(stage);
+  const [writer, watcher] = [await titan.connect(), await titan.connect()];
+  const write = async (ms = stage.settings.ms) => {
+    const before = cpuMicros(titan.pids);
+    const put = (sequence: number) => writer.put(`written/${sequence % 10_000}`, VALUE);
+    const { calls, opsPerSecond } = await measure(put, CALLERS, ms);
+    return { opsPerSecond, cpuMicros: (cpuMicros(titan.pids) - before) / calls };
+  };
+  const writeWatched = async () => {
+    const all = Array.from({ length: WATCHES }, (_, at) =>
+      watcher.watch(at % 2 === 0 ? { key: `waits/${at}` } : { prefix: `waits/${at}/` }),
+    );
+    await Promise.all(all.map((watch) => watch.next()));
+    const reading = all.map((watch) => watch.next());
+    const figures = await write();
+    await Promise.all([...all.map((watch) => watch[Symbol.asyncDispose]()), ...reading]);
+    return figures;
+  };
+  await write(5_000);
+  await stage.interleave([
+    ["none", write],
+    [String(WATCHES), writeWatched],
+  ]);
+  const rows = [...stage.samples.keys()].map((label) => {
+    const micros = stage.median(label, "cpuMicros");
+    const ratio = withGoal(micros / stage.median("none", "cpuMicros"), 2, "≤", 1.1);
+    return [label, fixed(stage.median(label)), fixed(micros), label === "none" ? "" : ratio];
+  });
+  return `## Writes beside watches
+
+${CALLERS} callers put values of 1 kB, alone and beside watches of keys and prefixes that nobody writes.
+
+${table(["watches", "puts per second", "the nodes' µs per put", "by none"], rows)}`;
+};

@@ -1,0 +1,75 @@
+/**
+ * The clients by which Node programs reach other stores, installed by npm when they are first
+ * needed: etcd3, and ioredis with a Redis server (Debian's package redis-server).
+ */
+import { execFileSync, spawn } from "node:child_process";
+import { existsSync } from "node:fs";
+import { createRequire } from "node:module";
+import { join } from "node:path";
+import { freeAddresses } from "@titan/testkit";
+import { PEERS_DIRECTORY } from "../../checkout.js";
+import type { Store } from "../load.js";
+import type { Stage } from "../stage.js";
+import { adopt } from "./processes.js";
+
+interface Clients {
+  etcd3: {
+    Etcd3: new (
+      options: object,
+    ) => {
+      put(key: Buffer): { value(value: Buffer): { exec(): Promise<unknown> } };
+      get(key: Buffer): { buffer(): Promise<unknown> };
+      close(): void;
+    };
+  };
+  ioredis: {
+    Redis: new (
+      url: string,
+      options: object,
+    ) => {
+      on(event: "error", listener: () => void): unknown;
+      ping(): Promise<unknown>;
+      set: Store["put"];
+      get: Store["get"];
+      disconnect(): void;
+    };
+  };
+}
+
+function load<Name extends keyof Clients>(name: Name): Clients[Name] {
+  const cwd = join(PEERS_DIRECTORY, "clients");
+  if (!existsSync(join(cwd, "node_modules", name))) {
+    execFileSync("npm", ["install", "--no-package-lock", "--no-audit", "--no-fund"], { cwd });
+  }
+  return createRequire(join(cwd, "package.json"))(name) as Clients[Name];
+}
+
+export function connectEtcd3(stage: Stage, addresses: readonly string[]): Store {
+  const hosts = addresses.map((address) => `http://${address}`);
+  const client = stage.use(new (load("etcd3").Etcd3)({ hosts }));
+  return {
+    put: (key, value) => client.put(key).value(value).exec(),
+    get: (key) => client.get(key).buffer(),
+  };
+}
+
+/** One server that syncs every write, asked with autopipelining. Undefined if it is not installed. */
+export async function startRedis(stage: Stage): Promise<Store | undefined> {
+  try {
+    execFileSync("redis-server", ["--version"]);
+  } catch {
+    console.error("without Redis: redis-server is not installed");
+    return undefined;
+  }
+  const [address = ""] = await freeAddresses(1);
+  const [host = "", port = ""] = address.split(":");
+  const args = ["--bind", host, "--port", port, "--dir", stage.settings.directory, "--save", ""];
+  args.push("--appendonly", "yes", "--appendfsync", "always");
+  stage.use(adopt(spawn("redis-server", args, { stdio: "ignore" })));
+  const client = new (load("ioredis").Redis)(`redis://${address}`, { enableAutoPipelining: true });
+  stage.use({ close: () => client.disconnect() });
+  // The client reconnects until the server is up; a failure that lasts rejects the calls.
+  client.on("error", () => {});
+  await client.ping();
+  return { put: (key, value) => client.set(key, value), get: (key) => client.get(key) };
+}

@@ -1,0 +1,65 @@
+/** What running processes cost, as Linux reports it. */
+import { spawn } from "node:child_process";
+import { readFileSync } from "node:fs";
+
+/** The numbers of proc(5)'s stat, indexed as there. The name, field 2, may hold blanks. */
+function statOf(path: string): number[] {
+  const stat = readFileSync(`/proc/${path}/stat`, "latin1");
+  return [
+    0,
+    0,
+    0,
+    ...stat
+      .slice(stat.lastIndexOf(")") + 2)
+      .split(" ")
+      .map(Number),
+  ];
+}
+
+/** Processor time so far, of processes by their pids or of threads by `<pid>/task/<tid>`. */
+export function cpuMicros(ids: readonly (number | string)[]): number {
+  // User and system time count in hundredths of a second.
+  const ticks = ids.flatMap((id) => statOf(String(id)).slice(14, 16));
+  return ticks.reduce((sum, one) => sum + one * 10_000, 0);
+}
+
+export function residentBytes(pid: number): number {
+  return (statOf(String(pid))[24] ?? 0) * 4096;
+}
+
+/**
+ * Counts the system calls of the processes during `work`, by name and as "total", most frequent first.
+ * @returns undefined, with the reason on stderr, where strace is missing or may not attach
+ */
+export async function countSystemCalls(
+  pids: readonly number[],
+  work: () => Promise<void>,
+): Promise<ReadonlyMap<string, number> | undefined> {
+  const args = ["-fc", "-U", "calls,name", "-S", "calls", "-p", pids.join(",")];
+  const strace = spawn("strace", args, { stdio: ["ignore", "ignore", "pipe"] });
+  let output = "";
+  strace.on("error", (error) => {
+    output += error.message;
+  });
+  const closed = new Promise<false>((resolve) => {
+    strace.once("close", () => resolve(false));
+  });
+  const attached = new Promise<true>((resolve) => {
+    strace.stderr.setEncoding("utf8").on("data", (text: string) => {
+      output += text;
+      if (pids.every((pid) => output.includes(`Process ${pid} attached`))) resolve(true);
+    });
+  });
+  if (!(await Promise.race([attached, closed]))) {
+    console.error(`without system calls: ${output}`);
+    return undefined;
+  }
+  try {
+    await work();
+  } finally {
+    strace.kill("SIGINT");
+    await closed;
+  }
+  const lines = [...output.matchAll(/^ *(\d+) (\w+)$/gm)];
+  return new Map(lines.map(([, count, name = ""]) => [name, Number(count)]));
+}

@@ -1,0 +1,66 @@
+/** Child processes that end with the benchmark, and workers that answer its orders. */
+import { type ChildProcess, fork } from "node:child_process";
+import { once } from "node:events";
+import { join } from "node:path";
+import { ROOT } from "../../checkout.js";
+
+/** Makes sure that `child` does not outlive this process. `close` kills it and waits for its end. */
+export function adopt(child: ChildProcess): { close: () => Promise<unknown> } {
+  const kill = (): unknown => child.kill("SIGKILL");
+  process.setMaxListeners(0).once("exit", kill);
+  const ended = once(child, "exit").finally(() => process.off("exit", kill));
+  return {
+    close: () => {
+      kill();
+      return ended;
+    },
+  };
+}
+
+/** A worker sets itself up by its start function, which returns how it answers orders. */
+type Start = (setup: never) => Promise<(order: never) => unknown>;
+type Answerer<Of extends Start> = Awaited<ReturnType<Of>>;
+
+export interface Worker<Of extends Start> {
+  /** Takes one order at a time. Rejects if the worker fails or ends. */
+  ask(...order: Parameters<Answerer<Of>>): Promise<Awaited<ReturnType<Answerer<Of>>>>;
+  close(): Promise<unknown>;
+}
+
+/** Starts `workers/<name>.ts` as a process, and resolves when it is set up. */
+export async function startWorker<Of extends Start>(
+  name: string,
+  ...[setup]: Parameters<Of>
+): Promise<Worker<Of>> {
+  const script = join(ROOT, "apps", "bench", "dist", "cluster", "workers", `${name}.js`);
+  const child = fork(script, { execArgv: ["--expose-gc"] });
+  const ask = (...[message]: unknown[]) =>
+    new Promise<never>((resolve, reject) => {
+      const fail = (): void => reject(new Error(`the worker ${name} has ended`));
+      child.once("exit", fail).once("message", (answer: { result: never; error?: string }) => {
+        child.off("exit", fail);
+        if (answer.error === undefined) resolve(answer.result);
+        else reject(new Error(`${name}: ${answer.error}`));
+      });
+      child.send({ message });
+    });
+  const { close } = adopt(child);
+  await ask(setup);
+  return { ask, close };
+}
+
+/** The worker's side of {@link startWorker}. The first message sets it up. */
+export function serve(start: Start): void {
+  let answer = async (setup: never): Promise<unknown> => {
+    const started = await start(setup);
+    answer = async (order) => started(order);
+    return undefined;
+  };
+  process.on("disconnect", () => process.exit(0));
+  process.on("message", ({ message }: { message: never }) => {
+    answer(message).then(
+      (result) => process.send?.({ result }),
+      (error: Error) => process.send?.({ error: error.stack }),
+    );
+  });
+}

@@ -1,0 +1,78 @@
+/** What a part of the benchmark runs on: its settings, its clean-up and its samples. */
+import { fixed, median } from "../figures.js";
+
+export interface Settings {
+  /** The built checkout of Titan that is measured. */
+  readonly checkout: string;
+  /** For the part's data; removed afterwards. */
+  readonly directory: string;
+  readonly rounds: number;
+  /** The duration of one measurement. */
+  readonly ms: number;
+  /** How often a fault is repeated. */
+  readonly trials: number;
+  /** Whether etcd is installed and wanted. Without it, no peer is measured. */
+  readonly hasEtcd: boolean;
+  /** Decides when a sample is taken, so that two stages can take turns. */
+  readonly inTurn: <Result>(run: () => Promise<Result>) => Promise<Result>;
+}
+
+export type Figures = Readonly<Record<string, number>>;
+
+/** Measures one subject, and returns its section of docs/benchmarks.md. */
+export type Part = (stage: Stage) => Promise<string>;
+
+export class Stage {
+  readonly settings: Settings;
+  readonly samples = new Map<string, Figures[]>();
+  /** Figures for the table on top of the page, by their row. */
+  readonly headlines = new Map<string, string>();
+  readonly #closers: (() => unknown)[] = [];
+
+  constructor(settings: Settings) {
+    this.settings = settings;
+  }
+
+  /** Has `resource` closed when the part ends, in reverse order. */
+  use<Resource extends { close(): unknown }>(resource: Resource): Resource {
+    this.#closers.unshift(() => resource.close());
+    return resource;
+  }
+
+  async close(): Promise<void> {
+    for (const close of this.#closers.splice(0)) await close();
+  }
+
+  /** Takes one sample, and keeps it under `label`. */
+  async sample(label: string, run: () => Promise<Figures>): Promise<void> {
+    const figures = await this.settings.inTurn(run);
+    this.samples.set(label, [...(this.samples.get(label) ?? []), figures]);
+  }
+
+  /** Samples all cells round by round, so that a noisy moment hits them alike. */
+  async interleave(cells: readonly Cell[], rounds = this.settings.rounds): Promise<void> {
+    for (let round = 1; round <= rounds; round += 1) {
+      for (const [label, run] of round % 2 === 1 ? cells : cells.toReversed()) {
+        await this.sample(label, run);
+      }
+    }
+  }
+
+  all(label: string, field = "opsPerSecond"): number[] {
+    return (this.samples.get(label) ?? []).map((figures) => figures[field] ?? Number.NaN);
+  }
+
+  /** NaN where nothing was measured. */
+  median(label: string, field?: string): number {
+    return median(this.all(label, field));
+  }
+
+  /** Calls per second, with the median and the 99th percentile of their latency in ms. */
+  describe(label: string): string {
+    if (!this.samples.has(label)) return "–";
+    const [p50, p99] = [this.median(label, "p50Ms"), this.median(label, "p99Ms")];
+    return `${fixed(this.median(label))} (${fixed(p50, 2)} / ${fixed(p99, 1)})`;
+  }
+}
+
+export type Cell = readonly [label: string, run: () => Promise<Figures>];

@@ -1,0 +1,40 @@
+/** One of three members of a Raft group. The one that gets an order takes the lead, and calls. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { importFrom } from "../../checkout.js";
+import { measure } from "../load.js";
+import { serve } from "../servers/processes.js";
+import { Tally } from "./raft-trio.js";
+
+interface Setup {
+  readonly checkout: string;
+  readonly nodeId: number;
+  readonly directory: string;
+  readonly peers: Record<number, string>;
+  readonly bytes: number;
+}
+
+export async function startMember({ checkout, nodeId, directory, peers, bytes }: Setup) {
+  const { openHost } = await importFrom(checkout, "packages/raft/dist/index.js");
+  let syncs = 0;
+  const onAppend = ({ syncMs }: { syncMs: number }): void => {
+    if (syncMs > 0) syncs += 1;
+  };
+  const place = { nodeId, cluster: "bench", directory, peers };
+  const { host } = await openHost(place, { log: { observer: { onAppend } } });
+  const founders = { voters: [1, 2, 3] };
+  const group = await host.openGroup({ group: 1, stateMachine: new Tally(), founders });
+  const value = new Uint8Array(bytes).fill(7);
+  return async ({ work, callers, ms }: { work: "put" | "get"; callers: number; ms: number }) => {
+    while (group.role !== "leader") {
+      if (group.leader === undefined) group.campaign();
+      else group.transferLeadership(nodeId);
+      await sleep(5);
+    }
+    syncs = 0;
+    const call = work === "put" ? () => group.propose(value) : () => group.readIndex();
+    const measured = await measure(call, callers, ms);
+    return { ...measured, perSync: measured.calls / syncs };
+  };
+}
+
+serve(startMember);

@@ -1,0 +1,97 @@
+import { createHistogram, type RecordableHistogram } from "node:perf_hooks";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import type { Engine } from "../engines/engine.js";
+import { createValues } from "../key-space.js";
+import { coprimeTo } from "../zipf.js";
+import { type PhaseContext, type PhaseRun, readLength, WARM_UP_SHARE } from "./phase.js";
+import { loadKeys } from "./writes.js";
+
+/** Callers that each put, durably, and then get, with no pause. */
+const CALLERS = 16;
+/** All keys are written this often, so that the merge lasts long enough to be measured. */
+const PASSES = 2;
+
+const RANKS = new Map([
+  ["p50", 50],
+  ["p99", 99],
+  ["p99.9", 99.9],
+  ["max", 100],
+]);
+
+/** Histograms of nanoseconds. Lists that grow would themselves stall the process. */
+interface Latencies {
+  readonly put: RecordableHistogram;
+  readonly get: RecordableHistogram;
+}
+
+/** Latencies of puts and gets while the store collects its garbage, as multiples of those without. */
+export const runMergeLatency: PhaseRun = async (context) => {
+  const { job } = context;
+  const engine = await context.open({ isDurable: true, callers: CALLERS });
+  const stride = coprimeTo(job.keys);
+  for (let pass = 0; pass < PASSES; pass += 1) {
+    await loadKeys(context, engine, (index) => (index * stride + pass * 7919) % job.keys);
+  }
+  const timeIsUp = (seconds: number) => {
+    const end = performance.now() + seconds * 1000;
+    return () => performance.now() > end;
+  };
+  await measure(context, engine, timeIsUp(job.seconds * WARM_UP_SHARE));
+  const begunAt = performance.now();
+  let isMerging = true;
+  const merge = engine.compact().finally(() => {
+    isMerging = false;
+  });
+  const merging = await measure(context, engine, () => !isMerging);
+  await merge;
+  // The calm lasts as long as the merge did, because a maximum grows with the time observed.
+  const seconds = (performance.now() - begunAt) / 1000;
+  const calm = await measure(context, engine, timeIsUp(seconds));
+  await engine.close();
+  return { ...ratios("put", merging.put, calm.put), ...ratios("get", merging.get, calm.get) };
+};
+
+async function measure(
+  { job, keySpace, dice }: PhaseContext,
+  engine: Engine,
+  isOver: () => boolean,
+): Promise<Latencies> {
+  const values = createValues(job.seed, job.valueBytes);
+  const put = createHistogram();
+  const get = createHistogram();
+  const caller = async (): Promise<void> => {
+    while (!isOver()) {
+      const key = keySpace.key(dice.below(job.keys));
+      const value = values[dice.below(values.length)] ?? Buffer.alloc(0);
+      const startedAt = performance.now();
+      await engine.put(key, value);
+      const putAt = performance.now();
+      await readLength(engine, key);
+      const gotAt = performance.now();
+      put.record(toNanoseconds(putAt - startedAt));
+      get.record(toNanoseconds(gotAt - putAt));
+    }
+  };
+  await Promise.all(Array.from({ length: CALLERS }, caller));
+  await nextTurn();
+  return { put, get };
+}
+
+function ratios(
+  name: string,
+  during: RecordableHistogram,
+  without: RecordableHistogram,
+): Record<string, number> {
+  const figures: Record<string, number> = {};
+  for (const [rank, percentile] of RANKS) {
+    const duringNs = during.percentile(percentile);
+    figures[`${name} ${rank}`] = duringNs / without.percentile(percentile);
+    figures[`${name} ${rank} ms`] = duringNs / 1e6;
+  }
+  return figures;
+}
+
+/** A histogram takes whole numbers from 1 on. */
+function toNanoseconds(ms: number): number {
+  return Math.max(1, Math.round(ms * 1e6));
+}

@@ -1,0 +1,75 @@
+/** What opening, closing and recovering cost. */
+
+import { readdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { syncDirectory } from "../disk.js";
+import type { KeySpace } from "../key-space.js";
+import { assertCount, type PhaseRun, readLength } from "./phase.js";
+
+/**
+ * From the call of open to the first value, files in the page cache; then the memory that an open
+ * store takes, per key, over a process that has opened nothing; of a store that keeps its index in
+ * memory, once all of that is there.
+ */
+export const runOpen: PhaseRun = async ({ job, keySpace, open }) => {
+  const key = keySpace.key(job.keys >> 1);
+  collectGarbage();
+  const emptyBytes = process.memoryUsage.rss();
+  const startedAt = performance.now();
+  const engine = await open();
+  const length = await readLength(engine, key);
+  const openMs = performance.now() - startedAt;
+  assertCount(length, job.valueBytes, "bytes read");
+  engine.readIndex?.(allKeys(keySpace, job.keys));
+  collectGarbage();
+  const residentBytesPerKey = Math.max(0, process.memoryUsage.rss() - emptyBytes) / job.keys;
+  await engine.close();
+  return { openMs, residentBytesPerKey };
+};
+
+function* allKeys(keySpace: KeySpace, count: number): Generator<string> {
+  for (let number = 0; number < count; number += 1) yield keySpace.key(number);
+}
+
+function collectGarbage(): void {
+  if (globalThis.gc === undefined) throw new Error("run with --expose-gc");
+  globalThis.gc();
+}
+
+/** Closes after one durable put, and opens again. */
+export const runClose: PhaseRun = async ({ job, keySpace, open }) => {
+  // Otherwise the system would still be writing out the loaded store during the measurement.
+  await syncDirectory(job.directory);
+  const key = keySpace.key(0);
+  const engine = await open({ isDurable: true });
+  await engine.put(key, Buffer.alloc(job.valueBytes));
+  const startedAt = performance.now();
+  await engine.close();
+  const closedAt = performance.now();
+  const again = await open();
+  assertCount(again.getSync?.(key)?.length ?? 0, job.valueBytes, "bytes read");
+  const reopenMs = performance.now() - closedAt;
+  await again.close();
+  return { closeMs: closedAt - startedAt, reopenMs };
+};
+
+/** The longest wait of a timer while the index is rebuilt, without the files that closing wrote. */
+export const runRecovery: PhaseRun = async ({ job, open }) => {
+  const dataFiles = (await readdir(job.directory)).filter((name) => name.endsWith(".data")).sort();
+  const newestHint = dataFiles.slice(-1).map((name) => name.replace(".data", ".hint"));
+  for (const name of ["keydir.image", ...newestHint]) {
+    await rm(join(job.directory, name), { force: true });
+  }
+  let stallMs = 0;
+  let tickedAt = performance.now();
+  const tick = (): void => {
+    const now = performance.now();
+    stallMs = Math.max(stallMs, now - tickedAt);
+    tickedAt = now;
+  };
+  const timer = setInterval(tick, 1);
+  const engine = await open({ hasIndexImage: false }).finally(() => clearInterval(timer));
+  tick();
+  await engine.close();
+  return { stallMs };
+};

@@ -1,0 +1,143 @@
+/** Bulk loads, durable puts, removals, and the space that overwriting leaves. */
+
+import { allocatedBytes } from "../disk.js";
+import { type Engine, isPeer } from "../engines/engine.js";
+import { createValues } from "../key-space.js";
+import { coprimeTo } from "../zipf.js";
+import { dataBytes, type PhaseContext, type PhaseRun } from "./phase.js";
+
+/** Bytes that one batch of a load has at most. */
+const BATCH_BYTES = 4 * 1024 * 1024;
+
+/** Loads all keys in no order, and makes them durable once at the end; making keys is not timed. */
+export const runLoad: PhaseRun = async (context) => {
+  const engine = await context.open();
+  const elapsedMs = await loadKeys(context, engine, (number) => number);
+  const startedAt = performance.now();
+  await engine.sync();
+  const syncMs = performance.now() - startedAt;
+  await engine.close();
+  return { opsPerSecond: (context.job.keys / (elapsedMs + syncMs)) * 1000, syncMs };
+};
+
+/**
+ * Puts every key once, in batches.
+ * @param order a permutation of [0, keys)
+ * @returns the time that the store took, in ms
+ */
+export async function loadKeys(
+  { job, keySpace }: PhaseContext,
+  engine: Engine,
+  order: (index: number) => number,
+): Promise<number> {
+  const values = createValues(job.seed, job.valueBytes);
+  const step = Math.max(
+    1,
+    Math.min(engine.batchOperations, Math.floor(BATCH_BYTES / job.valueBytes)),
+  );
+  let elapsedMs = 0;
+  for (let first = 0; first < job.keys; first += step) {
+    const puts = Array.from({ length: Math.min(step, job.keys - first) }, (_, index) => {
+      const number = order(first + index);
+      return {
+        key: keySpace.key(number),
+        value: values[number % values.length] ?? Buffer.alloc(0),
+      };
+    });
+    const startedAt = performance.now();
+    await engine.load(puts);
+    elapsedMs += performance.now() - startedAt;
+  }
+  return elapsedMs;
+}
+
+/** Keys made before the clock starts; more are made as needed. */
+const READY_KEYS = 500_000;
+
+/** Callers that each put a fresh key, wait until it is durable, and put the next. */
+export function durablePut(callers: number): PhaseRun {
+  return async (context) => {
+    const { job } = context;
+    const engine = await context.open({ isDurable: true, callers });
+    const nextKey = keySource(context);
+    const values = createValues(job.seed, job.valueBytes);
+    const empty = Buffer.alloc(0);
+    const run = async (seconds: number): Promise<number> => {
+      const startedAt = performance.now();
+      const end = startedAt + seconds * 1000;
+      let puts = 0;
+      const caller = async (): Promise<void> => {
+        while (performance.now() < end) {
+          await engine.put(nextKey(), values[puts % values.length] ?? empty);
+          puts += 1;
+        }
+      };
+      await Promise.all(Array.from({ length: callers }, caller));
+      return (puts / (performance.now() - startedAt)) * 1000;
+    };
+    await run(job.seconds / 4);
+    const opsPerSecond = await run(job.seconds);
+    await engine.close();
+    return { opsPerSecond };
+  };
+}
+
+function keySource({ keySpace }: PhaseContext): () => string {
+  const ready = keySpace.keys(0, READY_KEYS);
+  let next = 0;
+  return () => {
+    const number = next++;
+    return ready[number] ?? keySpace.key(number);
+  };
+}
+
+/** Slow stores need not remove everything: measurements last at most so many times `seconds`. */
+const LIMIT_FACTOR = 4;
+
+/** Removes keys in no order, in batches, and makes that durable once at the end. */
+export const runRemove: PhaseRun = async ({ job, keySpace, open }) => {
+  const engine = await open();
+  const stride = coprimeTo(job.keys);
+  let elapsedMs = 0;
+  let removed = 0;
+  while (removed < job.keys && elapsedMs < job.seconds * 1000 * LIMIT_FACTOR) {
+    const count = Math.min(engine.batchOperations, job.keys - removed);
+    const first = removed;
+    const keys = Array.from({ length: count }, (_, index) =>
+      keySpace.key(((first + index) * stride) % job.keys),
+    );
+    const startedAt = performance.now();
+    await engine.removeAll(keys);
+    elapsedMs += performance.now() - startedAt;
+    removed += count;
+  }
+  const startedAt = performance.now();
+  await engine.sync();
+  elapsedMs += performance.now() - startedAt;
+  await engine.close();
+  return { opsPerSecond: (removed / elapsedMs) * 1000 };
+};
+
+const OVERWRITES = 5;
+
+/**
+ * Disk space after every key was overwritten five times and garbage was collected, by live data: as the
+ * store is closed, and, of one that leaves more behind to be opened by, without that.
+ */
+export const runSpace: PhaseRun = async (context) => {
+  const { job } = context;
+  const engine = await context.open();
+  const stride = coprimeTo(job.keys);
+  for (let pass = 0; pass <= OVERWRITES; pass += 1) {
+    await loadKeys(context, engine, (index) => (index * stride + pass * 7919) % job.keys);
+  }
+  const startedAt = performance.now();
+  await engine.compact();
+  const compactMs = performance.now() - startedAt;
+  await engine.close();
+  const closedBytes = await allocatedBytes(job.directory);
+  if (!isPeer(job.store)) await (await context.open({ hasIndexImage: false })).close();
+  const bytes = await allocatedBytes(job.directory);
+  const live = dataBytes(job);
+  return { timesLive: bytes / live, timesLiveClosed: closedBytes / live, compactMs };
+};

@@ -1,0 +1,18 @@
+import { expect, test } from "vitest";
+import { pairedRatio, withGoal } from "./figures.js";
+
+test("few ratios give their whole range", () => {
+  expect(pairedRatio([1.2, 0.9, 1, Number.NaN])).toBe("1.00 (0.90 to 1.20)");
+  expect(pairedRatio([])).toBe("–");
+});
+
+test("of 100 ratios, the 40th and the 61st bound the median, as the sign test has it", () => {
+  const ratios = Array.from({ length: 100 }, (_, at) => 100 - at);
+  expect(pairedRatio(ratios)).toBe("51.00 (40.00 to 61.00)");
+});
+
+test("a goal is judged by the exact figure, not the rounded one", () => {
+  expect(withGoal(1.999, 2, "≥", 2)).toBe("2.00 (≥ 2: missed)");
+  expect(withGoal(1_500, 0, "≤", 1_500)).toBe("1,500 (≤ 1,500: met)");
+  expect(withGoal(Number.NaN, 2, "≥", 2)).toBe("–");
+});

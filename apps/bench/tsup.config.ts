@@ -1,0 +1,8 @@
+import { defineConfig } from "tsup";
+
+export default defineConfig({
+  entry: ["src/*/main.ts", "src/embedded/worker.ts", "src/cluster/workers/*.ts"],
+  format: "esm",
+  clean: true,
+  silent: true,
+});
