@@ -1,13 +1,14 @@
 /** The command: one thing when arguments name one, else a shell. */
-import { withCredentials } from "./credential-flags.js";
+
 import type { ExitCode } from "./exit-codes.js";
 import { Interrupted } from "./interrupted.js";
-import { Performer } from "./performer.js";
+import { withCredentials } from "./parse/credential-flags.js";
+import { type Parsed, parseWords } from "./parse/program.js";
+import { initialSettings, type Settings } from "./parse/settings.js";
 import type { CliPorts } from "./ports.js";
-import { type Parsed, parseWords } from "./program.js";
 import type { ByteClient } from "./report.js";
-import { initialSettings, type Settings } from "./settings.js";
-import { runShell } from "./shell.js";
+import { Performer } from "./runner.js";
+import { runShell } from "./shell/shell.js";
 
 /**
  * Runs the command with `words`, the arguments after its name. Everything printed has left the process

@@ -2,13 +2,13 @@
 import { createReadStream, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { isatty } from "node:tty";
-import { runProcess } from "./child-process.js";
 import { runCli } from "./cli.js";
-import { createFile, sizeOf } from "./files.js";
 import type { ClientSettings, CliPorts } from "./ports.js";
 import type { ByteClient } from "./report.js";
-import { createSignals } from "./signals.js";
-import { systemClock, systemRandom } from "./system-ports.js";
+import { runProcess } from "./system/child-process.js";
+import { systemClock, systemRandom } from "./system/clock.js";
+import { createFile, sizeOf } from "./system/files.js";
+import { createSignals } from "./system/signals.js";
 import { UsageError } from "./usage-error.js";
 
 const manifest = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")) as {

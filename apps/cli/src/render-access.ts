@@ -1,9 +1,9 @@
 /** Users, roles and tokens as people and scripts read them. */
 import type { CallerInfo, NewToken, RoleInfo, UserInfo } from "@titan/client";
-import { jsonBytes } from "./json-bytes.js";
-import { printable } from "./printable.js";
+import { jsonBytes } from "./input/operations.js";
+import { printable } from "./output/printable.js";
+import { table } from "./output/table.js";
 import type { Rendering, TextStyle } from "./rendering.js";
-import { table } from "./table.js";
 
 export type AccessReport = { readonly kind: "access" } & (
   | { readonly about: "users" | "tokens"; readonly users: readonly UserInfo[] }

@@ -1,8 +1,8 @@
 /** A cluster in text: rows of a node's status, and tables of members and shards. */
 import type { ClusterStatus, KeyspaceInfo, ShardStatus } from "@titan/client";
-import type { Colors } from "./colors.js";
-import { formatCount, formatSize } from "./format.js";
-import { table } from "./table.js";
+import type { Colors } from "./output/colors.js";
+import { formatCount, formatSize } from "./output/format.js";
+import { table } from "./output/table.js";
 
 /** What a node says of its cluster, as rows of its status. */
 export function clusterRows(cluster: ClusterStatus): [string, string][] {

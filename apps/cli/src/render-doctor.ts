@@ -1,7 +1,8 @@
 /** A diagnosis as people read it: what is wrong comes first. */
-import type { Colors } from "./colors.js";
+
 import type { Diagnosis } from "./doctor/diagnose.js";
 import type { Severity } from "./doctor/finding.js";
+import type { Colors } from "./output/colors.js";
 
 type Paint = Pick<Colors, "red" | "bold" | "green">;
 

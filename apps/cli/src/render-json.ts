@@ -4,7 +4,7 @@
  */
 import type { BenchResult } from "./bench/bench.js";
 import type { Failure } from "./failure.js";
-import { jsonBytes } from "./json-bytes.js";
+import { jsonBytes } from "./input/operations.js";
 import { accessJson } from "./render-access.js";
 import type { Renderer, Rendering } from "./rendering.js";
 import type { ByteEntry, ByteKeyEntry, Report } from "./report.js";

@@ -1,6 +1,7 @@
 /** What `lock` has to say, for people; standard output belongs to the command that it runs. */
-import { formatDuration } from "./duration.js";
-import { printable } from "./printable.js";
+
+import { printable } from "./output/printable.js";
+import { formatDuration } from "./parse/quantities.js";
 import type { Rendering, TextStyle } from "./rendering.js";
 import type { Report } from "./report.js";
 

@@ -1,7 +1,7 @@
 /** Log levels as a table, with a column for each node that answered. */
 import type { NodeLogLevels } from "@titan/client";
-import type { Colors } from "./colors.js";
-import { table } from "./table.js";
+import type { Colors } from "./output/colors.js";
+import { table } from "./output/table.js";
 
 export function logLevelsText(
   nodes: readonly NodeLogLevels[],

@@ -1,7 +1,8 @@
 /** A look of `status --watch`: in place on a terminal, else below the one before. */
-import { formatDuration } from "./duration.js";
+
 import type { Failure } from "./failure.js";
-import { frameText } from "./frame.js";
+import { frameText } from "./output/frame.js";
+import { formatDuration } from "./parse/quantities.js";
 import { statusText } from "./render-status.js";
 import type { Rendering, TextStyle } from "./rendering.js";
 import type { StatusLook } from "./server-report.js";

@@ -1,8 +1,8 @@
 /** Quotas and their usage as a table. */
 import type { QuotaInfo } from "@titan/client";
-import type { Colors } from "./colors.js";
-import { formatCount, formatSize } from "./format.js";
-import { table } from "./table.js";
+import type { Colors } from "./output/colors.js";
+import { formatCount, formatSize } from "./output/format.js";
+import { table } from "./output/table.js";
 
 export function quotasText(quotas: readonly QuotaInfo[], colors: Colors): string {
   if (quotas.length === 0) return "No keyspace has a quota. See `titan quota --help`.\n";

@@ -1,8 +1,8 @@
 /** A node's status as a small table. */
 import type { NodeStatus } from "@titan/client";
-import type { Colors } from "./colors.js";
-import { formatDuration } from "./duration.js";
-import { formatCount, formatSize } from "./format.js";
+import type { Colors } from "./output/colors.js";
+import { formatCount, formatSize } from "./output/format.js";
+import { formatDuration } from "./parse/quantities.js";
 import { clusterRows } from "./render-cluster.js";
 
 export function statusText(status: NodeStatus, colors: Pick<Colors, "dim">): string {

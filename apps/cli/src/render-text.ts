@@ -1,7 +1,8 @@
 /** Answers as people read them, and as scripts that want plain bytes do. */
-import { formatDuration } from "./duration.js";
-import { printable, terminalText } from "./printable.js";
-import { renderBenchReport } from "./render-bench.js";
+
+import { renderBenchReport } from "./bench/result-text.js";
+import { printable, terminalText } from "./output/printable.js";
+import { formatDuration } from "./parse/quantities.js";
 import { renderLock } from "./render-lock.js";
 import { renderFailure, renderServerReport } from "./render-server.js";
 import { renderTransfer } from "./render-transfer.js";

@@ -1,8 +1,8 @@
 /** What `export`, `import`, `backup` and `restore` have to say, for people. */
 import { Buffer } from "node:buffer";
-import { formatCount, formatSize } from "./format.js";
-import { printable } from "./printable.js";
-import { progressText } from "./render-progress.js";
+import { formatCount, formatSize } from "./output/format.js";
+import { printable } from "./output/printable.js";
+import { progressText } from "./output/progress.js";
 import type { Rendering, TextStyle } from "./rendering.js";
 import type { Report } from "./report.js";
 

@@ -1,7 +1,8 @@
 /** What a renderer is: reports and failures in, text for the two output streams out. */
-import type { Colors } from "./colors.js";
-import type { Encodings } from "./encoding.js";
+
 import type { Failure } from "./failure.js";
+import type { Colors } from "./output/colors.js";
+import type { Encodings } from "./parse/encoding.js";
 import type { Screen } from "./ports.js";
 import type { Report } from "./report.js";
 

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClientSettings } from "../src/ports.js";
-import { systemClock } from "../src/system-ports.js";
+import { systemClock } from "../src/system/clock.js";
 import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
 

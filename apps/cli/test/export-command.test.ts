@@ -14,7 +14,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { formatEntryLine } from "../src/entry-line.js";
+import { formatEntryLine } from "../src/output/json.js";
 import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
 import { TickingClock } from "./ticking-clock.js";

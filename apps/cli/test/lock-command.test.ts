@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
+import { GRACE_MS } from "../src/commands/supervise.js";
 import type { CliPorts, Environment, PassedSignal, ProcessEnd } from "../src/ports.js";
-import { GRACE_MS } from "../src/supervise.js";
 import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";
 import { VirtualClock } from "./virtual-clock.js";

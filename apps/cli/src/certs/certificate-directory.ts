@@ -3,7 +3,7 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { chmod, mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import { createFile } from "../files.js";
+import { createFile } from "../system/files.js";
 import { UsageError } from "../usage-error.js";
 import type { KeyedCertificate } from "./issue.js";
 

@@ -1,11 +1,11 @@
 /** Commands about who may do what: `access`, `user`, `role`, `token` and `whoami`. */
 import type { Permission } from "@titan/client";
 import { Argument, type Command } from "commander";
-import { parseDuration } from "../duration.js";
-import { decodeArgument } from "../encoding.js";
+import type { CommandContext, Grammar } from "../parse/command.js";
+import { decodeArgument } from "../parse/encoding.js";
+import { parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import type { CommandContext, Grammar } from "./command.js";
 
 /** Each command has some of them. */
 interface Flags {

@@ -1,4 +1,6 @@
 /** Every command, in the order in which help lists them. */
+
+import type { Register } from "../parse/command.js";
 import { registerAccess } from "./access.js";
 import { registerBackup } from "./backup.js";
 import { registerBatch } from "./batch.js";
@@ -13,7 +15,6 @@ import {
   registerShards,
   registerTransfer,
 } from "./cluster.js";
-import type { Register } from "./command.js";
 import { registerCompletion } from "./completion.js";
 import { registerDelete } from "./delete.js";
 import { registerDoctor } from "./doctor.js";

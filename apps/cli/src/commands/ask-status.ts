@@ -1,7 +1,7 @@
 /** Asks endpoints how they are. */
 import { failureOf } from "../failure.js";
+import type { CommandContext } from "../parse/command.js";
 import type { StatusAnswer } from "../server-report.js";
-import type { CommandContext } from "./command.js";
 
 type Asking = Pick<CommandContext, "ports" | "endpoints" | "call">;
 /** With what made a call fail, for who has nothing else to tell. */

@@ -1,9 +1,9 @@
 /** What `backup`, `backup verify` and `restore` have in common. */
 import type { BackupManifest, BackupProgress, BackupSource } from "@titan/client/backup";
-import { readChunks, readValue } from "../input.js";
+import { readChunks, readValue } from "../input/read.js";
+import type { CommandContext } from "../parse/command.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import type { CommandContext } from "./command.js";
 import { toRange } from "./range.js";
 
 /** With the global options, which are absent unless they were given. */

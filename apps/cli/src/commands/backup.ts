@@ -1,6 +1,7 @@
 import type { Command } from "commander";
 import { isClientError } from "../failure.js";
-import { formatCount, formatSize } from "../format.js";
+import { formatCount, formatSize } from "../output/format.js";
+import type { CommandContext, Grammar } from "../parse/command.js";
 import { keyCount } from "../render-transfer.js";
 import type { Report } from "../report.js";
 import { StoppedMidway } from "../stopped-midway.js";
@@ -13,7 +14,6 @@ import {
   transferOptions,
   withProgress,
 } from "./backup-run.js";
-import type { CommandContext, Grammar } from "./command.js";
 
 interface BackupFlags extends TransferFlags {
   readonly base?: string;

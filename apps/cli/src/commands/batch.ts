@@ -1,11 +1,11 @@
 import type { BatchOperation } from "@titan/client";
 import type { Command } from "commander";
-import { readChunks } from "../input.js";
-import { linesOf } from "../lines.js";
-import { parseOperationLine } from "../operation-line.js";
+import { linesOf } from "../input/lines.js";
+import { parseOperationLine } from "../input/operation-line.js";
+import { readChunks } from "../input/read.js";
+import type { CommandContext, Grammar } from "../parse/command.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import type { CommandContext, Grammar } from "./command.js";
 
 /** Most bytes of keys and values in one batch; far above what servers take, so that they say the limit. */
 const MAX_BATCH_BYTES = 256 * 1024 * 1024;

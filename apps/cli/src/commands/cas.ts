@@ -1,10 +1,10 @@
 import type { CasRequest, Expected } from "@titan/client";
 import type { Command } from "commander";
-import { parseDuration } from "../duration.js";
-import { decodeArgument } from "../encoding.js";
+import { type CommandContext, type Grammar, toKey, toValue } from "../parse/command.js";
+import { decodeArgument } from "../parse/encoding.js";
+import { parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import { type CommandContext, type Grammar, toKey, toValue } from "./command.js";
 
 interface CasFlags {
   readonly ifValue?: string;

@@ -2,10 +2,10 @@ import { isIP } from "node:net";
 import { type Command, Option } from "commander";
 import { CertificateDirectory } from "../certs/certificate-directory.js";
 import type { CertificateRequest, KeyedCertificate } from "../certs/issue.js";
-import { parseDuration } from "../duration.js";
+import type { Grammar } from "../parse/command.js";
+import { parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import type { Grammar } from "./command.js";
 
 interface Flags {
   readonly dir: string;

@@ -1,9 +1,9 @@
 /** Commands that look at a cluster, and that give it orders. */
 import type { ClusterStatus } from "@titan/client";
 import { Argument, type Command } from "commander";
+import type { CommandContext, Grammar } from "../parse/command.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import type { CommandContext, Grammar } from "./command.js";
 
 export function registerMembers(parent: Command, grammar: Grammar): void {
   parent

@@ -1,10 +1,10 @@
 import { Argument, type Command } from "commander";
-import { bashCompletion } from "../completion-bash.js";
-import { fishCompletion } from "../completion-fish.js";
-import { zshCompletion } from "../completion-zsh.js";
-import { outlineOf, type ProgramOutline } from "../outline.js";
+import { bashCompletion } from "../completion/bash.js";
+import { fishCompletion } from "../completion/fish.js";
+import { outlineOf, type ProgramOutline } from "../completion/outline.js";
+import { zshCompletion } from "../completion/zsh.js";
+import type { Grammar } from "../parse/command.js";
 import { UsageError } from "../usage-error.js";
-import type { Grammar } from "./command.js";
 
 const SCRIPTS = { bash: bashCompletion, zsh: zshCompletion, fish: fishCompletion } as const;
 const SHELLS = Object.keys(SCRIPTS);

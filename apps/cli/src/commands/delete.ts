@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import { type CommandContext, type Grammar, toKey } from "../parse/command.js";
 import type { Report } from "../report.js";
-import { type CommandContext, type Grammar, toKey } from "./command.js";
 
 interface DeleteFlags {
   readonly ignoreMissing?: true;

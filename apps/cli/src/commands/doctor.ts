@@ -1,10 +1,10 @@
 import type { Command } from "commander";
 import { diagnose, judgedForRestart } from "../doctor/diagnose.js";
-import { parseDuration } from "../duration.js";
+import type { CommandContext, Grammar } from "../parse/command.js";
+import { parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
 import { sleep } from "../sleep.js";
 import { askAll } from "./ask-status.js";
-import type { CommandContext, Grammar } from "./command.js";
 
 interface DoctorFlags {
   readonly wait?: number;

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { parseDuration } from "../duration.js";
+import { type CommandContext, type Grammar, toKey } from "../parse/command.js";
+import { parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
-import { type CommandContext, type Grammar, toKey } from "./command.js";
 
 export function registerExpire(parent: Command, grammar: Grammar): void {
   parent

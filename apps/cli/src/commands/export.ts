@@ -1,11 +1,11 @@
 import { Buffer } from "node:buffer";
 import type { Command } from "commander";
-import { formatEntryLine } from "../entry-line.js";
-import { formatCount } from "../format.js";
-import { ProgressMeter } from "../progress-meter.js";
+import { formatCount } from "../output/format.js";
+import { formatEntryLine } from "../output/json.js";
+import { ProgressMeter } from "../output/progress-meter.js";
+import type { CommandContext, Grammar } from "../parse/command.js";
 import type { Report } from "../report.js";
 import { StoppedMidway } from "../stopped-midway.js";
-import type { CommandContext, Grammar } from "./command.js";
 import { type RangeFlags, toRange } from "./range.js";
 
 interface ExportFlags extends RangeFlags {

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import { type CommandContext, type Grammar, toKey } from "../parse/command.js";
 import type { Report } from "../report.js";
-import { type CommandContext, type Grammar, toKey } from "./command.js";
 import { type ConsistencyFlags, consistencyOption, toConsistency } from "./consistency.js";
 
 interface GetFlags extends ConsistencyFlags {

@@ -1,13 +1,13 @@
 import type { Command } from "commander";
-import { formatCount } from "../format.js";
-import { readChunks } from "../input.js";
-import { linesOf } from "../lines.js";
-import { parseImportLine } from "../operation-line.js";
-import { ProgressMeter } from "../progress-meter.js";
-import { type LineFailure, PutWindow, unknownAmong } from "../put-window.js";
+import { linesOf } from "../input/lines.js";
+import { parseImportLine } from "../input/operation-line.js";
+import { readChunks } from "../input/read.js";
+import { formatCount } from "../output/format.js";
+import { ProgressMeter } from "../output/progress-meter.js";
+import type { CommandContext, Grammar } from "../parse/command.js";
 import type { Report } from "../report.js";
 import { StoppedMidway } from "../stopped-midway.js";
-import type { CommandContext, Grammar } from "./command.js";
+import { type LineFailure, PutWindow, unknownAmong } from "./put-window.js";
 
 interface ImportFlags {
   readonly dryRun?: true;

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import { parseDuration } from "../duration.js";
+import { type CommandContext, type Grammar, toKey } from "../parse/command.js";
+import { parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import { type CommandContext, type Grammar, toKey } from "./command.js";
 
 interface IncrementFlags {
   readonly ttl?: number;

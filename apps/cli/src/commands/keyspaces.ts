@@ -1,9 +1,9 @@
 /** Commands about keyspaces: which there are, making and dropping them. */
 import { Argument, type Command } from "commander";
-import { parseDuration } from "../duration.js";
+import type { CommandContext, Grammar } from "../parse/command.js";
+import { parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import type { CommandContext, Grammar } from "./command.js";
 
 export function registerKeyspaces(parent: Command, grammar: Grammar): void {
   parent

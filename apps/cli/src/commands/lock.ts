@@ -1,13 +1,13 @@
 import type { Lock } from "@titan/client";
 import type { Command } from "commander";
-import { formatDuration, parseDuration } from "../duration.js";
 import { EXIT } from "../exit-codes.js";
 import { failureOf, isClientError } from "../failure.js";
 import { LockFailure } from "../lock-failure.js";
+import { type CommandContext, type Grammar, toKey } from "../parse/command.js";
+import { formatDuration, parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
-import { superviseCommand } from "../supervise.js";
 import { UsageError } from "../usage-error.js";
-import { type CommandContext, type Grammar, toKey } from "./command.js";
+import { superviseCommand } from "./supervise.js";
 
 const DEFAULT_TTL_MS = 10_000;
 const LEAST_TTL_MS = 1_000;

@@ -1,9 +1,9 @@
 /** Shows and changes the log levels of running nodes. */
 import type { NodeLogLevel } from "@titan/client";
 import { Argument, type Command } from "commander";
+import type { Grammar } from "../parse/command.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import type { Grammar } from "./command.js";
 
 const LEVELS: readonly NodeLogLevel[] = ["debug", "info", "warn", "error", "silent", "default"];
 

@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import { parseDuration } from "../duration.js";
+import { type CommandContext, type Grammar, toKey, toValue } from "../parse/command.js";
+import { parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
-import { type CommandContext, type Grammar, toKey, toValue } from "./command.js";
 
 interface PutFlags {
   readonly file?: string;

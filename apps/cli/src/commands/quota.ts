@@ -1,8 +1,8 @@
 /** Commands that show and change the quotas of keyspaces. */
 import type { Command } from "commander";
+import type { Grammar } from "../parse/command.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import type { Grammar } from "./command.js";
 import { parseCount } from "./count.js";
 import { parseSize } from "./size.js";
 

@@ -1,8 +1,9 @@
 /** Which keys a command is about: a prefix, two bounds. */
-import { decodeArgument } from "../encoding.js";
-import { checkBound } from "../key.js";
+
+import type { CommandContext } from "../parse/command.js";
+import { decodeArgument } from "../parse/encoding.js";
+import { checkBound } from "../parse/key.js";
 import { UsageError } from "../usage-error.js";
-import type { CommandContext } from "./command.js";
 
 export interface RangeFlags {
   readonly prefix?: string;

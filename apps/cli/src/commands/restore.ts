@@ -1,4 +1,5 @@
 import { type Command, Option } from "commander";
+import type { CommandContext, Grammar } from "../parse/command.js";
 import { keyCount } from "../render-transfer.js";
 import type { Report } from "../report.js";
 import { StoppedMidway } from "../stopped-midway.js";
@@ -9,7 +10,6 @@ import {
   transferOptions,
   withProgress,
 } from "./backup-run.js";
-import type { CommandContext, Grammar } from "./command.js";
 
 interface RestoreFlags extends TransferFlags {
   readonly ttl?: "deadline" | "remaining";

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
+import type { CommandContext, Grammar } from "../parse/command.js";
 import type { Report } from "../report.js";
-import type { CommandContext, Grammar } from "./command.js";
 import { type ConsistencyFlags, consistencyOption, toConsistency } from "./consistency.js";
 import { parseCount } from "./count.js";
 import { type RangeFlags, toRange } from "./range.js";

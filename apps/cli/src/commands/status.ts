@@ -1,10 +1,10 @@
 import type { Command } from "commander";
-import { parseDuration } from "../duration.js";
+import type { CommandContext, Grammar } from "../parse/command.js";
+import { parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
 import { sleep } from "../sleep.js";
 import { UsageError } from "../usage-error.js";
 import { askAll, askOne } from "./ask-status.js";
-import type { CommandContext, Grammar } from "./command.js";
 
 interface StatusFlags {
   readonly watch?: true;

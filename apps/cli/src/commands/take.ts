@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import { parseDuration } from "../duration.js";
+import type { CommandContext, Grammar } from "../parse/command.js";
+import { parseDuration } from "../parse/quantities.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import type { CommandContext, Grammar } from "./command.js";
 import { parseCount } from "./count.js";
 import { type RangeFlags, toRange } from "./range.js";
 

@@ -1,8 +1,8 @@
 import type { Command } from "commander";
-import { readValue } from "../input.js";
+import { readValue } from "../input/read.js";
+import { parseTxn } from "../input/txn-file.js";
+import type { CommandContext, Grammar } from "../parse/command.js";
 import type { Report } from "../report.js";
-import { parseTxn } from "../txn-file.js";
-import type { CommandContext, Grammar } from "./command.js";
 
 export function registerTxn(parent: Command, grammar: Grammar): void {
   parent

@@ -1,9 +1,9 @@
 import type { WatchPosition } from "@titan/client";
 import type { Command } from "commander";
+import type { CommandContext, Grammar } from "../parse/command.js";
+import { toKey } from "../parse/command.js";
 import type { Report } from "../report.js";
 import { UsageError } from "../usage-error.js";
-import type { CommandContext, Grammar } from "./command.js";
-import { toKey } from "./command.js";
 import { parseCount } from "./count.js";
 import { type RangeFlags, toRange } from "./range.js";
 

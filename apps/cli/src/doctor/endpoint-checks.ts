@@ -1,7 +1,7 @@
 /** Whether endpoints answer, and what those that do say of themselves. */
 import type { ClusterStatus, NodeStatus } from "@titan/client";
-import { formatDuration } from "../duration.js";
-import { formatCount, formatSize } from "../format.js";
+import { formatCount, formatSize } from "../output/format.js";
+import { formatDuration } from "../parse/quantities.js";
 import type { StatusAnswer } from "../server-report.js";
 import { type Finding, listed, ok, orFine, problem, type View, warning } from "./finding.js";
 

@@ -1,0 +1,61 @@
+/** Flags for TLS and tokens. Each one overrides the environment variable of the same name. */
+import { type Command, Option } from "commander";
+import type { CliPorts, Environment } from "../ports.js";
+import { UsageError } from "../usage-error.js";
+
+const FLAGS = {
+  "--tls-enabled": "use TLS; implied by https:// and by the other --tls options",
+  "--tls-ca-file <path>": "trust servers of these CAs (default: the public ones)",
+  "--tls-cert-file <path>": "the client's certificate",
+  "--tls-key-file <path>": "the private key of that certificate",
+  "--tls-server-name <name>": "expect this name in servers' certificates, in place of their hosts",
+  "--tls-insecure-skip-verify": "accept any server, even an impostor",
+  "--token-file <path>": "read the token from this file (default: $TITAN_TOKEN)",
+};
+
+const VARIABLES = Object.keys(FLAGS).map((flags) => {
+  const option = new Option(flags);
+  const variable = `TITAN_${option.name().replaceAll("-", "_").toUpperCase()}`;
+  return { variable, flag: option.long, attribute: option.attributeName() };
+});
+
+export function declareCredentials(program: Command): void {
+  for (const [flags, help] of Object.entries(FLAGS)) program.option(flags, help);
+  // Commander's message about an unknown option would repeat the secret.
+  const token = new Option("--token <token>").hideHelp().argParser(() => {
+    throw new UsageError("other users can see arguments: use --token-file or TITAN_TOKEN");
+  });
+  program.addOption(token);
+}
+
+/** The variables of `env` that hold credentials. */
+export function credentialsIn(env: Environment): Environment {
+  const names = new Set(["TITAN_TOKEN", ...VARIABLES.map(({ variable }) => variable)]);
+  return Object.fromEntries(Object.entries(env).filter(([name]) => names.has(name)));
+}
+
+export function applyCredentialFlags(base: Environment, flags: object): Environment {
+  const result = { ...base };
+  for (const { variable, flag, attribute } of VARIABLES) {
+    const value = (flags as Record<string, string | true | undefined>)[attribute];
+    if (value === undefined) continue;
+    if (value === "") throw new UsageError(`${flag} needs a value`);
+    result[variable] = String(value);
+    if (variable === "TITAN_TOKEN_FILE") result["TITAN_TOKEN"] = undefined;
+    else result["TITAN_TLS_ENABLED"] = "true";
+  }
+  return result;
+}
+
+/** Gives the credentials to every client of a run, also to those for single nodes. */
+export function withCredentials(
+  ports: CliPorts,
+  run: { readonly endpoints: readonly string[]; readonly credentials: Environment },
+): CliPorts {
+  const isSecure = run.endpoints.some((endpoint) => /^https:/i.test(endpoint));
+  const credentials = isSecure
+    ? { ...run.credentials, TITAN_TLS_ENABLED: "true" }
+    : run.credentials;
+  if (Object.keys(credentials).length === 0) return ports;
+  return { ...ports, openClient: (settings) => ports.openClient({ ...settings, credentials }) };
+}
