@@ -1,20 +1,23 @@
-/** Errors as people and scripts get to see them: what happened, what to do next, what to exit with. */
+/** Turns an error into what users see: what happened, what to do next, and the exit code. */
 import type { ClientError, ClientErrorCode } from "@titan/client";
 import type { BackupError, BackupErrorCode } from "@titan/client/backup";
+import {
+  Interrupted,
+  LockFailure,
+  type LockFailureDetails,
+  messageOf,
+  OutputFailed,
+  StoppedMidway,
+  UsageError,
+} from "./errors.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
-import { Interrupted } from "./interrupted.js";
-import { LockFailure, type LockFailureCode } from "./lock-failure.js";
-import { OutputFailed } from "./output-failed.js";
-import { StoppedMidway } from "./stopped-midway.js";
-import { UsageError } from "./usage-error.js";
 
-/** A command that failed. */
+/** `--json` prints this object as it is, so its fields and their order are public. */
 export interface Failure {
-  /** A code of the client or of `lock`, or `USAGE`, `INTERRUPTED`, `OUTPUT`, `UNFORESEEN`. */
   readonly code:
     | ClientErrorCode
     | BackupErrorCode
-    | LockFailureCode
+    | LockFailureDetails["code"]
     | "USAGE"
     | "INTERRUPTED"
     | "OUTPUT"
@@ -22,11 +25,11 @@ export interface Failure {
   readonly message: string;
   /** What to do next, when there is something. */
   readonly advice: string | undefined;
-  /** Whether a write happened: as far as is known. */
+  /** Is `"unknown"` when a write may have happened. */
   readonly outcome: "not-applied" | "unknown";
   /** The server's reason, when a server answered. */
   readonly reason: string | undefined;
-  /** How far work of many steps came, in numbers. */
+  /** How far a command of many steps came. */
   readonly soFar?: Readonly<Record<string, number>>;
   readonly exitCode: ExitCode;
 }
@@ -61,13 +64,9 @@ const ADVICE_BY_CODE: Readonly<Partial<Record<ClientErrorCode, string>>> = {
   CLIENT_TIMEOUT: "Try again, or give it longer with --timeout 30s.",
 };
 
-const UNAVAILABLE_CODES: ReadonlySet<ClientErrorCode> = new Set<ClientErrorCode>([
-  "CLIENT_UNAVAILABLE",
-  "CLIENT_TIMEOUT",
-  "CLIENT_OVERLOADED",
-]);
+const UNAVAILABLE_CODES = new Set(["CLIENT_UNAVAILABLE", "CLIENT_TIMEOUT", "CLIENT_OVERLOADED"]);
 
-/** Whether `error` is a failed call of the client. By its shape, so that help needs not load the client. */
+/** Judges by shape, so that printing help does not have to load the SDK. */
 export function isClientError(error: unknown): error is ClientError {
   const { code, outcome } = (error ?? {}) as Partial<Record<string, unknown>>;
   return (
@@ -77,16 +76,21 @@ export function isClientError(error: unknown): error is ClientError {
   );
 }
 
-/** What to tell of `error`, which befell a command that talks to `endpoints`. */
+/** @param endpoints are the servers that the failed command talked to */
 export function failureOf(error: unknown, endpoints: readonly string[]): Failure {
+  const message = messageOf(error);
   if (error instanceof LockFailure) {
-    const { code, message, advice, outcome, exitCode } = error;
+    const { code, advice, outcome, exitCode } = error.details;
     return { code, message, advice, outcome, reason: undefined, exitCode };
   }
   if (isClientError(error)) return clientFailure(error, endpoints);
   if (error instanceof StoppedMidway) return midwayFailure(error, endpoints);
-  if (error instanceof OutputFailed) return outputFailure(error.cause);
-  const message = error instanceof Error ? error.message : String(error);
+  if (error instanceof OutputFailed) {
+    // The command may have been a write that was done before its result could be printed.
+    const outcome = "unknown";
+    const exitCode = EXIT.failed;
+    return { code: "OUTPUT", message, advice: undefined, outcome, reason: undefined, exitCode };
+  }
   const none = { advice: undefined, outcome: "not-applied", reason: undefined } as const;
   if (error instanceof Error && error.name === "BackupError") {
     const { code, outcome } = error as BackupError;
@@ -105,19 +109,6 @@ export function failureOf(error: unknown, endpoints: readonly string[]): Failure
     message,
     advice: "This is a defect of the titan command; please report it.",
     outcome: "unknown",
-    exitCode: EXIT.failed,
-  };
-}
-
-/** Output that cannot be written, for example because the disk is full. */
-export function outputFailure(error: unknown): Failure {
-  return {
-    code: "OUTPUT",
-    message: `cannot write the output: ${error instanceof Error ? error.message : String(error)}`,
-    advice: undefined,
-    // The command may have been a write, done before its report could be printed.
-    outcome: "unknown",
-    reason: undefined,
     exitCode: EXIT.failed,
   };
 }
@@ -151,7 +142,7 @@ function clientFailure(error: ClientError, endpoints: readonly string[]): Failur
   return { code, message, advice, outcome, reason, exitCode: exitCodeOf(error) };
 }
 
-/** Who was asked matters when nobody answers, and not every message of the client says it. */
+/** When nobody answers, the message must name the servers. Not all messages of the SDK do. */
 function withEndpoints({ message }: ClientError, endpoints: readonly string[]): string {
   const isNamed = endpoints.some((endpoint) => message.includes(endpoint.replace(/^\w+:\/\//, "")));
   return isNamed ? message : `${message} (${endpoints.join(", ")})`;

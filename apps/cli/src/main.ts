@@ -1,24 +1,25 @@
-/** The process around the command. */
+/** The entry point: connects the command to the real process. */
 import { createReadStream, readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { isatty } from "node:tty";
 import { runCli } from "./cli.js";
-import type { ClientSettings, CliPorts } from "./ports.js";
-import type { ByteClient } from "./report.js";
+import { UsageError } from "./errors.js";
+import type { ByteClient, ClientSettings, CliPorts } from "./ports.js";
 import { runProcess } from "./system/child-process.js";
-import { systemClock, systemRandom } from "./system/clock.js";
+import { systemClock } from "./system/clock.js";
 import { createFile, sizeOf } from "./system/files.js";
 import { createSignals } from "./system/signals.js";
-import { UsageError } from "./usage-error.js";
 
 const manifest = JSON.parse(readFileSync(new URL("../package.json", import.meta.url), "utf8")) as {
   version: string;
 };
 
-/** Room for the largest batch that `titan batch` reads, so that it is the server that says its limit. */
+/**
+ * Fits the largest batch that `titan batch` reads, so that it is the server that names its limit.
+ */
 const MAX_MESSAGE_BYTES = 320 * 1024 * 1024;
 
-/** The client is loaded when it is needed: help and usage errors do without gRPC. */
+/** The SDK is loaded on demand, so that help and usage errors need no gRPC. */
 async function openClient({
   endpoints,
   timeoutMs,
@@ -26,7 +27,7 @@ async function openClient({
 }: ClientSettings): Promise<ByteClient> {
   const { TitanClient, optionsFromEnv } = await import("@titan/client");
   try {
-    // Someone waits: a server that is down is reported after a few tries, not after many.
+    // A person is waiting, so a server that is down is reported after a few tries.
     const retry = { maxAttempts: 4 };
     return new TitanClient({
       ...optionsFromEnv(credentials),
@@ -39,7 +40,7 @@ async function openClient({
     });
   } catch (error) {
     if (!(error instanceof TypeError || error instanceof RangeError)) throw error;
-    throw new UsageError(error.message, undefined, { cause: error });
+    throw new UsageError(error.message, { cause: error });
   }
 }
 
@@ -49,7 +50,8 @@ const ports: CliPorts = {
   stderr: process.stderr,
   env: process.env,
   clock: systemClock,
-  random: systemRandom,
+  // Only `bench` draws numbers, and none of them is a secret.
+  random: { nextInt: (bound) => Math.floor(Math.random() * bound) },
   homeDirectory: homedir(),
   version: manifest.version,
   openFile: (path) => createReadStream(path),
@@ -60,5 +62,5 @@ const ports: CliPorts = {
   ...createSignals(process, [0, 1, 2].some(isatty)),
 };
 
-// Everything printed has left the process by then. Without exit() an open standard input would keep us.
+// All output has been flushed by then. An open standard input would keep the process alive.
 process.exit(await runCli(process.argv.slice(2), ports));

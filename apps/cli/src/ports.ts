@@ -1,20 +1,39 @@
-/** What the command asks of the outside world; tests play all of it in process. */
+/** Everything that the command needs from outside. Tests replace all of it in process. */
+
 import type { Readable, Writable } from "node:stream";
-import type { ByteClient } from "./report.js";
+import type { Entry, TitanClient } from "@titan/client";
+
+/** What the commands use of a client that takes and gives bytes. */
+export type ByteClient = Omit<
+  TitanClient<Uint8Array, Uint8Array>,
+  | "deleteRange"
+  | "election"
+  | "entries"
+  | "getMany"
+  | "has"
+  | "keys"
+  | "keyspace"
+  | "lease"
+  | "mirror"
+  | "putMany"
+  | "update"
+  | "values"
+  | "view"
+  | "withValues"
+> & {
+  keyspace(name: string): ByteClient;
+};
+export type ByteEntry = Entry<Uint8Array, Uint8Array>;
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 
-/** Time. Tests pass a virtual one. */
+/** Tests pass a virtual clock. */
 export interface Clock {
   /** Milliseconds with fractions from an arbitrary origin; never goes back. For durations only. */
   monotonicMs(): number;
   /** Milliseconds since the Unix epoch; may jump. For times that users give and see. */
   wallMs(): number;
-  /**
-   * Calls `callback` soon after `delayMs` have passed, never before this call has returned; at most
-   * 2^31 - 1.
-   * @returns what ends the wait
-   */
+  /** Calls `callback` after `delayMs`, never synchronously. @returns a function that cancels it */
   schedule(delayMs: number, callback: () => void): () => void;
 }
 
@@ -30,30 +49,23 @@ export interface ClientSettings {
   readonly credentials?: Environment;
 }
 
-/** What a terminal tells of itself. */
-export interface Screen {
-  readonly isTTY?: boolean;
-  /** Lines that it has at the moment; absent or 0 when it does not say. */
-  readonly rows?: number;
-}
-
 /** Signals that are passed on to a command. */
 export type PassedSignal = "SIGINT" | "SIGTERM";
 
 export type ProcessEnd = { readonly code: number } | { readonly signal: NodeJS.Signals };
 
-/** A command that runs, with our input and output. */
+/** A child process that shares this one's input and output. */
 export interface RunningProcess {
   /** Rejects with LockFailure `NOT_STARTED` when it could not be started. */
   readonly ended: Promise<ProcessEnd>;
-  /** Without effect once it has ended. */
+  /** Does nothing once the process has ended. */
   kill(signal: PassedSignal | "SIGKILL"): void;
 }
 
 /** A file that has its name only once it is whole. Calls fail with OutputFailed. */
 export interface NewFile {
   write(text: string): Promise<void>;
-  /** Puts it in its place, on stable storage. */
+  /** Syncs the file and gives it its name. */
   commit(): Promise<void>;
   /** Leaves nothing behind, unless it was committed. Idempotent; never rejects. */
   discard(): Promise<void>;
@@ -61,7 +73,7 @@ export interface NewFile {
 
 export interface CliPorts {
   readonly stdin: Readable & { readonly isTTY?: boolean };
-  readonly stdout: Writable & Screen;
+  readonly stdout: Writable & { readonly isTTY?: boolean; readonly rows?: number };
   readonly stderr: Writable & { readonly isTTY?: boolean; readonly columns?: number };
   readonly env: Environment;
   readonly clock: Clock;
@@ -70,7 +82,7 @@ export interface CliPorts {
   readonly homeDirectory: string;
   readonly version: string;
   readonly openFile: (path: string) => Readable;
-  /** Bytes in the file at `path`, or in what `"-"` reads from; `undefined` when only reading it tells. */
+  /** The size of a file, or of standard input for `"-"`; `undefined` for a pipe or a device. */
   readonly sizeOf: (path: string) => Promise<number | undefined>;
   /** Begins a file that is to be at `path` once it is whole. @throws UsageError when it cannot */
   readonly createFile: (path: string, options?: { isSecret: boolean }) => Promise<NewFile>;
@@ -80,13 +92,13 @@ export interface CliPorts {
     args: readonly string[],
     env: Environment,
   ) => RunningProcess;
-  /** Connects when first used. @throws UsageError when an endpoint is not an address */
+  /** The client connects on its first call. @throws UsageError for a malformed endpoint */
   readonly openClient: (settings: ClientSettings) => Promise<ByteClient>;
-  /** Calls `listener` on each Ctrl-C; returns what ends that. */
+  /** Calls `listener` on each Ctrl-C. @returns a function that removes it */
   readonly onInterrupt: (listener: () => void) => () => void;
   /**
-   * Tells signals to `listener` and nobody else until what it returns is called; not those that commands which we run have
-   * got as well.
+   * Sends signals to `listener` alone, until the returned function is called. It leaves out a
+   * Ctrl-C that the terminal has already sent to child processes.
    */
   readonly onSignal: (listener: (signal: PassedSignal) => void) => () => void;
 }

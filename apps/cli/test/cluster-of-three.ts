@@ -1,6 +1,6 @@
 /** A cluster of three nodes that is well, as a node of it answers; tests break what they are about. */
 import type { ClusterNodeStatus, ClusterStatus, NodeStatus, ShardStatus } from "@titan/client";
-import type { StatusAnswer } from "../src/server-report.js";
+import type { StatusAnswer } from "../src/doctor/finding.js";
 
 const NODE_IDS = ["n1", "n2", "n3"] as const;
 

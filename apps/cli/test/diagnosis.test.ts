@@ -2,8 +2,8 @@
 import type { ClusterStatus } from "@titan/client";
 import { describe, expect, test } from "vitest";
 import { diagnose } from "../src/doctor/diagnose.js";
+import type { StatusAnswer } from "../src/doctor/finding.js";
 import { listed } from "../src/doctor/finding.js";
-import type { StatusAnswer } from "../src/server-report.js";
 import { answerOf, noAnswerOf, THREE, withNodes, withReplicas } from "./cluster-of-three.js";
 
 const GIB = 1024 ** 3;

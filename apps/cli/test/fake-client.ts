@@ -8,6 +8,7 @@ import type {
   CasResult,
   ClusterStatus,
   IncrementResult,
+  KeyEntry,
   Lock,
   LockOptions,
   NodeStatus,
@@ -21,7 +22,7 @@ import type {
   WriteResult,
 } from "@titan/client";
 import { ClientError } from "@titan/client";
-import type { ByteClient, ByteEntry, ByteKeyEntry } from "../src/report.js";
+import type { ByteClient, ByteEntry } from "../src/ports.js";
 import { FakeQuotas } from "./fake-quotas.js";
 
 export type ClientErrorInit = ConstructorParameters<typeof ClientError>[0];
@@ -117,7 +118,7 @@ export class FakeClient implements ByteClient {
 
   readonly scan = ((options?: ScanOptions) => this.#entries(options)) as ByteClient["scan"];
 
-  async *#entries(options: ScanOptions = {}): AsyncGenerator<ByteEntry | ByteKeyEntry> {
+  async *#entries(options: ScanOptions = {}): AsyncGenerator<ByteEntry | KeyEntry<Uint8Array>> {
     const { prefix = "", start = "", end, reverse, limit, keysOnly } = options;
     const keys = [...this.stored.keys()]
       .filter((key) => key.startsWith(hex(prefix)) && key >= hex(start))
@@ -138,7 +139,7 @@ export class FakeClient implements ByteClient {
   readonly watches: WatchOptions[] = [];
 
   /** Where watches say that they stand. */
-  position: WatchPosition | undefined;
+  position: WatchPosition = [];
 
   readonly watch = ((options: WatchOptions = {}) =>
     Object.assign(this.#tell(options), {

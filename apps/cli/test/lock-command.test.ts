@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import { GRACE_MS } from "../src/commands/supervise.js";
+import { GRACE_MS } from "../src/commands/lock.js";
 import type { CliPorts, Environment, PassedSignal, ProcessEnd } from "../src/ports.js";
 import { FakeClient } from "./fake-client.js";
 import { titan } from "./rig.js";

@@ -1,25 +1,21 @@
 /**
- * When calls begin. Synchronous: a moment in, the calls that are to begin out. All times are
- * milliseconds since the load began. Who asks says when a call has settled; no call is queued here.
+ * Decides when calls begin. All times are milliseconds since the load began.
  *
- * An **open** loop has calls arrive on a schedule, whatever became of those before: a server that
- * stalls does not have the load wait for it, as real users do not. Latency counts from the
- * scheduled time, also when the call could only be sent later. Otherwise one stall of a second
- * would be one slow call, in place of all that would have been made meanwhile (G. Tene's
- * "coordinated omission"). A **closed** loop has so many callers, each of which calls again once it
- * is answered.
+ * In an **open** loop calls arrive on a schedule, as real users do, even while the server stalls.
+ * Latency counts from the scheduled time. Otherwise a stall of one second would show as one slow
+ * call, and hide all that would have been made meanwhile (G. Tene's "coordinated omission"). In a
+ * **closed** loop a fixed number of callers each call again once they are answered.
  */
 export interface Arrivals {
   /**
-   * Calls that are to begin by now, as the times from which their latency counts; ascending. They
-   * are in flight from then on.
-   * @param nowMs never less than the time before
+   * The calls that are due, as the ascending times from which their latency counts. They are in
+   * flight from then on. `nowMs` never decreases.
    */
   due(nowMs: number): readonly number[];
   /** A call has settled. */
   settled(): void;
   readonly inFlight: number;
-  /** When to ask again; `undefined`: not before a call settles, or never. */
+  /** When to call {@link due} again; `undefined` if not before a call settles. */
   readonly nextMs: number | undefined;
   /** Calls that were due and not begun, as too many were in flight. */
   readonly notSent: number;
@@ -35,10 +31,7 @@ export interface OpenLoopOptions {
 
 export class OpenLoop implements Arrivals {
   readonly #options: OpenLoopOptions;
-  /**
-   * Calls that have arrived. From their number, not from the one before, follows the next time:
-   * nothing adds up.
-   */
+  /** The next arrival time is computed from this count, so rounding errors do not add up. */
   #arrived = 0;
   // Invariant: 0 <= inFlight <= maxInFlight.
   inFlight = 0;
@@ -53,7 +46,7 @@ export class OpenLoop implements Arrivals {
     const times: number[] = [];
     for (let at = this.nextMs; at !== undefined && at <= nowMs; at = this.nextMs) {
       if (this.inFlight === maxInFlight) {
-        // All others that are due: counted at once, however long it was that nobody asked.
+        // All other calls that are due are counted in one step, however many they are.
         const end = Math.min(nowMs, durationMs);
         const dueCount = Math.floor((end * ratePerSecond) / 1_000) + 1;
         const lastCount = Math.ceil((durationMs * ratePerSecond) / 1_000);
@@ -104,7 +97,7 @@ export class ClosedLoop implements Arrivals {
     this.inFlight -= 1;
   }
 
-  /** At once, when a caller is free. */
+  /** Is 0, which means at once, when a caller is free. */
   get nextMs(): number | undefined {
     return this.#isOver || this.inFlight === this.#callers ? undefined : 0;
   }

@@ -1,9 +1,9 @@
 /**
- * Keys of a benchmark: its prefix, `key-` and ten digits. Only what has this form is removed
- * afterwards, so that a prefix under which somebody else has keys costs those nothing.
+ * A benchmark's key is its prefix, `key-` and ten digits. Only keys of this form are removed
+ * afterwards, so other keys under the prefix are safe.
  */
 import { Buffer } from "node:buffer";
-import type { ByteClient } from "../report.js";
+import type { ByteClient } from "../ports.js";
 
 /** The digits of {@link benchKey} suffice up to here. */
 export const MAX_BENCH_KEYS = 1_000_000_000;
@@ -15,10 +15,7 @@ export function benchKey(prefix: Uint8Array, number: number): Uint8Array {
   return Buffer.concat([prefix, Buffer.from(`key-${String(number).padStart(10, "0")}`)]);
 }
 
-/**
- * Removes the keys of benchmarks under `prefix`. @throws what the client throws; some may be left
- * then
- */
+/** @throws the client's errors, and may leave some keys then */
 export async function removeBenchKeys(
   client: Pick<ByteClient, "scan" | "batch">,
   prefix: Uint8Array,

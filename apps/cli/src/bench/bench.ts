@@ -1,16 +1,16 @@
-/** A benchmark from a plan: what to call, how often, and what came of it. */
+/** Runs a benchmark from its plan. */
+
 import { Buffer } from "node:buffer";
 import { failureOf } from "../failure.js";
-import type { Clock, Random } from "../ports.js";
-import type { ByteClient } from "../report.js";
+import type { CommandContext } from "../parse/command.js";
 import { ClosedLoop, OpenLoop } from "./arrivals.js";
 import { benchKey } from "./bench-keys.js";
-import { runLoad } from "./load-run.js";
+import { type LoadEnd, runLoad } from "./load-run.js";
 import { type CallOutcome, Measurements, type OperationResult } from "./measurements.js";
 import { type BenchOperation, drawFrom, type Mix } from "./mix.js";
 import { zipf } from "./zipf.js";
 
-/** Who calls: an open loop, or a closed one. */
+/** An open loop with a rate, or a closed loop with callers. See `arrivals.ts`. */
 export type Load =
   | { readonly ratePerSecond: number; readonly maxInFlight: number }
   | { readonly callers: number };
@@ -23,42 +23,24 @@ export interface BenchPlan {
   readonly keyCount: number;
   readonly valueBytes: number;
   readonly distribution: "uniform" | "zipf";
-  /** Whether the keys stay afterwards. */
-  readonly keep: boolean;
 }
 
-export interface BenchResult {
+export interface BenchResult extends LoadEnd {
   readonly plan: BenchPlan;
   readonly operations: readonly OperationResult[];
-  readonly elapsedMs: number;
-  /** Calls per second that were answered well. */
+  /** Successful calls per second. */
   readonly perSecond: number;
   /** Calls that were due and not begun, because too many were in flight. */
   readonly notSent: number;
-  /** Calls without an answer when nobody waited any more. */
-  readonly unanswered: number;
-  readonly isInterrupted: boolean;
 }
 
-export interface BenchPort {
-  readonly client: Pick<ByteClient, BenchOperation>;
-  /** Where the client goes, for messages. */
-  readonly endpoints: readonly string[];
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly call: { readonly timeoutMs: number; readonly signal: AbortSignal };
-}
-
-/** The client settles each call by its timeout. What it does not is waited for this much longer. */
+/** How long to wait for a call that the client has not settled by its timeout. */
 const GRACE_MS = 1_000;
 
-/**
- * Runs `plan`, for at most its duration, a timeout and {@link GRACE_MS}. Rejects never; keys are
- * left behind.
- */
-export async function runBench(plan: BenchPlan, port: BenchPort): Promise<BenchResult> {
+/** Takes at most the duration, one timeout and {@link GRACE_MS}. Never rejects. Leaves its keys. */
+export async function runBench(plan: BenchPlan, context: CommandContext): Promise<BenchResult> {
   const { load, durationMs } = plan;
-  const { clock, call } = port;
+  const { call, ports } = context;
   const arrivals =
     "callers" in load
       ? new ClosedLoop({ ...load, durationMs })
@@ -66,10 +48,10 @@ export async function runBench(plan: BenchPlan, port: BenchPort): Promise<BenchR
   const measurements = new Measurements(plan.mix.keys());
   const end = await runLoad<CallOutcome>(
     {
-      clock,
+      clock: ports.clock,
       arrivals,
       signal: call.signal,
-      call: callerOf(plan, port),
+      call: callerOf(plan, context),
       onAnswer: (outcome, latencyMs) => measurements.record(outcome, latencyMs),
     },
     { durationMs, drainMs: call.timeoutMs + GRACE_MS },
@@ -79,25 +61,25 @@ export async function runBench(plan: BenchPlan, port: BenchPort): Promise<BenchR
   return { plan, operations, perSecond, notSent: arrivals.notSent, ...end };
 }
 
-/** @returns what makes the next call; that never rejects */
-function callerOf(plan: BenchPlan, port: BenchPort): () => Promise<CallOutcome> {
-  const { random } = port;
+/** @returns a function that makes one call and never rejects */
+function callerOf(plan: BenchPlan, context: CommandContext): () => Promise<CallOutcome> {
+  const { random } = context.ports;
   const drawOperation = drawFrom(plan.mix, random);
   const drawKey =
     plan.distribution === "zipf"
       ? zipf(plan.keyCount, random)
       : () => random.nextInt(plan.keyCount);
-  // Random, as what repeats itself could be compressed; the same for all.
+  // All puts use one value. It is random, so that it cannot be compressed.
   const value = Buffer.alloc(plan.valueBytes);
   for (let at = 0; at < value.length; at += 1) value[at] = random.nextInt(256);
   return async () => {
     const operation = drawOperation();
     const key = benchKey(plan.prefix, drawKey());
     try {
-      const isMissing = await callOne(operation, { key, value }, port);
+      const isMissing = await callOne(operation, { key, value }, context);
       return { operation, error: undefined, isMissing };
     } catch (error) {
-      return { operation, error: failureOf(error, port.endpoints), isMissing: false };
+      return { operation, error: failureOf(error, context.endpoints), isMissing: false };
     }
   };
 }
@@ -106,7 +88,7 @@ function callerOf(plan: BenchPlan, port: BenchPort): () => Promise<CallOutcome> 
 async function callOne(
   operation: BenchOperation,
   { key, value }: { readonly key: Uint8Array; readonly value: Uint8Array },
-  { client, call }: BenchPort,
+  { client, call }: CommandContext,
 ): Promise<boolean> {
   switch (operation) {
     case "get":

@@ -58,7 +58,7 @@ export class Histogram {
 
 function bucketOf(us: number): number {
   if (us < LINEAR_BELOW) return us;
-  // Not with bit operations: those have 32 bits.
+  // A shift would overflow at 32 bits.
   const exponent = octaveOf(us) - Math.log2(BUCKETS_PER_OCTAVE);
   return exponent * BUCKETS_PER_OCTAVE + Math.floor(us / 2 ** exponent);
 }

@@ -1,7 +1,6 @@
 /**
- * Has calls begin as their arrivals say, for a time, and waits for their answers, for a time. It
- * ends within `durationMs + drainMs` also when no call ever settles, and at once when its signal
- * fires.
+ * Begins calls when they are due, then waits for the last answers. A run ends within `durationMs +
+ * drainMs` even if no call settles, and at once when its signal fires.
  */
 import type { Clock } from "../ports.js";
 import type { Arrivals } from "./arrivals.js";
@@ -11,10 +10,7 @@ export interface LoadPort<Answer> {
   readonly arrivals: Arrivals;
   /** Never rejects. */
   readonly call: () => Promise<Answer>;
-  /**
-   * Takes what came of a call, with the time since it was due. Not called any more once the run has
-   * ended.
-   */
+  /** Gets each answer with the time since its call was due, until the run ends. */
   readonly onAnswer: (answer: Answer, latencyMs: number) => void;
   readonly signal: AbortSignal;
 }
@@ -27,14 +23,14 @@ export interface LoadBounds {
 }
 
 export interface LoadEnd {
-  /** From the first call to the last answer, or to when nobody waited any more. */
+  /** The time from the first call to the last answer, or to the end of the wait. */
   readonly elapsedMs: number;
   /** Calls that had no answer by then. */
   readonly unanswered: number;
   readonly isInterrupted: boolean;
 }
 
-/** Rejects never. */
+/** Never rejects. */
 export function runLoad<Answer>(port: LoadPort<Answer>, bounds: LoadBounds): Promise<LoadEnd> {
   return new Promise((resolve) => new LoadRun(port, bounds, resolve).start());
 }
@@ -79,7 +75,7 @@ class LoadRun<Answer> {
     const { arrivals, clock } = this.#port;
     const { nextMs } = arrivals;
     if (this.#isDraining || this.#cancelNext !== undefined || nextMs === undefined) return;
-    // Always by way of the clock: calls that settle at once must not keep the event loop from all else.
+    // Going through the clock keeps calls that settle at once from starving the event loop.
     const delayMs = Math.max(0, nextMs - this.#elapsedMs);
     this.#cancelNext = clock.schedule(delayMs, () => this.#begin());
   }
@@ -95,7 +91,7 @@ class LoadRun<Answer> {
 
   #drain(): void {
     this.#cancelNext?.();
-    // What was due before the end and not seen to yet.
+    // Calls that were due before the end are still made.
     this.#begin();
     this.#isDraining = true;
     this.#cancelNext?.();

@@ -1,4 +1,5 @@
 /** What a benchmark has measured, operation by operation. */
+
 import { Histogram } from "./histogram.js";
 import type { BenchOperation } from "./mix.js";
 
@@ -7,7 +8,7 @@ export interface CallOutcome {
   readonly operation: BenchOperation;
   /** Why it failed, by a code of the client and in words; `undefined` when it did not. */
   readonly error: { readonly code: string; readonly message: string } | undefined;
-  /** Whether it found a value: of those that look for one and did not fail. */
+  /** Whether a successful get or delete found no value. */
   readonly isMissing: boolean;
 }
 
@@ -21,12 +22,12 @@ export interface Latency {
 
 export interface OperationResult {
   readonly operation: BenchOperation;
-  /** Calls that were answered well. */
+  /** The number of successful calls. */
   readonly count: number;
   readonly perSecond: number;
-  /** Of those, in milliseconds; `undefined` when there are none. */
+  /** The latency of successful calls; `undefined` when there are none. */
   readonly latencyMs: Latency | undefined;
-  /** Of those, the ones that found no value. */
+  /** The number of successful calls that found no value. */
   readonly missing: number;
   /** Calls that failed, by code. */
   readonly errors: Readonly<Record<string, ErrorTally>>;
@@ -34,7 +35,7 @@ export interface OperationResult {
 
 export interface ErrorTally {
   readonly count: number;
-  /** What the first of them said. */
+  /** The message of the first failure with this code. */
   readonly example: string;
 }
 
@@ -47,7 +48,7 @@ interface Tally {
 export class Measurements {
   readonly #tallies: ReadonlyMap<BenchOperation, Tally>;
 
-  /** @param operations that there are going to be, in the order of the results */
+  /** @param operations are all that will be recorded, in the order of the results */
   constructor(operations: Iterable<BenchOperation>) {
     this.#tallies = new Map(
       [...operations].map((operation) => [

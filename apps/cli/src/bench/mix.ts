@@ -1,6 +1,6 @@
 /** Which operations a benchmark does, and how often: `get=95,put=5`. */
+import { UsageError } from "../errors.js";
 import type { Random } from "../ports.js";
-import { UsageError } from "../usage-error.js";
 
 export const BENCH_OPERATIONS = ["get", "put", "delete"] as const;
 export type BenchOperation = (typeof BENCH_OPERATIONS)[number];
@@ -33,7 +33,7 @@ export function parseMix(text: string): Mix {
   return mix;
 }
 
-/** @returns what draws operations, each as often as its weight says */
+/** @returns a function that draws operations in proportion to their weights */
 export function drawFrom(mix: Mix, random: Random): () => BenchOperation {
   const total = [...mix.values()].reduce((sum, weight) => sum + weight);
   return () => {

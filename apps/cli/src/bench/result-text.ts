@@ -1,35 +1,11 @@
 /** What a benchmark measured, as people read it. */
 
-import type { BenchReport } from "../bench-report.js";
-import { formatCount, formatSize } from "../output/format.js";
-import { printable } from "../output/printable.js";
-import { table } from "../output/table.js";
-import { formatDuration } from "../parse/quantities.js";
-import type { Rendering, TextStyle } from "../rendering.js";
+import { formatCount, formatDuration, formatSize, table } from "../output/format.js";
+import type { Colors } from "../output/printer.js";
 import type { BenchPlan, BenchResult } from "./bench.js";
 import type { OperationResult } from "./measurements.js";
 
-export function renderBenchReport(report: BenchReport, style: TextStyle): Rendering {
-  const { isTerminal, audience, colors, noteColors, encodings } = style;
-  switch (report.kind) {
-    case "bench-begun":
-      return isTerminal || audience === "shell"
-        ? { note: `${noteColors.dim(planText(report.plan))}\n` }
-        : {};
-    case "bench-ended":
-      return { out: resultText(report.result, colors) };
-    case "bench-keys-left": {
-      const prefix = printable(report.prefix, encodings.key);
-      const why = report.failure.message;
-      const text = `Not all keys of the benchmark under '${prefix}' were removed: ${why}`;
-      return {
-        note: `${noteColors.red("titan:")} ${text}\nThe next one with this --prefix does.\n`,
-      };
-    }
-  }
-}
-
-function planText({ load, durationMs, keyCount, valueBytes, mix }: BenchPlan): string {
+export function planText({ load, durationMs, keyCount, valueBytes, mix }: BenchPlan): string {
   const who =
     "callers" in load
       ? `${formatCount(load.callers)} ${load.callers === 1 ? "caller" : "callers"}`
@@ -41,7 +17,7 @@ function planText({ load, durationMs, keyCount, valueBytes, mix }: BenchPlan): s
   );
 }
 
-function resultText(result: BenchResult, colors: Pick<TextStyle["colors"], "dim" | "red">): string {
+export function resultText(result: BenchResult, colors: Colors): string {
   const { plan, operations, elapsedMs, perSecond, notSent, unanswered, isInterrupted } = result;
   const head = [
     "CALLS OF",
@@ -81,10 +57,7 @@ function latencyCells({ latencyMs }: OperationResult): readonly string[] {
   return [p50, p90, p99, p999, max].map(formatMs);
 }
 
-function failedText(
-  { errors }: OperationResult,
-  { red }: Pick<TextStyle["colors"], "red">,
-): string {
+function failedText({ errors }: OperationResult, { red }: Colors): string {
   const codes = Object.entries(errors).map(([code, { count }]) => `${code} ${formatCount(count)}`);
   return codes.length === 0 ? "0" : red(codes.join(", "));
 }
@@ -113,7 +86,7 @@ function notSentText({ plan: { load }, notSent }: BenchResult): string {
   return `${formatCount(notSent)} calls were due and not sent, as ${formatCount(most)} were under way`;
 }
 
-/** Three digits that count. */
+/** Shows three significant digits. */
 function formatMs(ms: number): string {
   if (ms < 10) return ms.toFixed(2);
   return ms < 100 ? ms.toFixed(1) : formatCount(Math.round(ms));

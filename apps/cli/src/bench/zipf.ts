@@ -8,8 +8,8 @@
 import type { Random } from "../ports.js";
 
 /**
- * As YCSB has it: of a million keys the hottest one takes 6 % of the calls, the hottest thousand
- * half.
+ * YCSB's exponent. Of a million keys, the hottest gets 6 % of the calls and the hottest thousand
+ * get half.
  */
 const EXPONENT = 0.99;
 
@@ -18,11 +18,11 @@ const integral = (x: number): number => x ** (1 - EXPONENT) / (1 - EXPONENT);
 const inverse = (y: number): number => (y * (1 - EXPONENT)) ** (1 / (1 - EXPONENT));
 const weight = (k: number): number => k ** -EXPONENT;
 
-/** @returns what draws a number in [0, count), 0 most often */
+/** @returns a function that draws a number in [0, count), 0 most often */
 export function zipf(count: number, random: Random): () => number {
   const low = integral(1.5) - weight(1);
   const high = integral(count + 0.5);
-  /** Closer than this to its rank, a draw needs no look at the law. */
+  /** A draw this close to its rank is accepted without evaluating the law. */
   const sure = 2 - inverse(integral(2.5) - weight(2));
   return () => {
     for (;;) {

@@ -1,11 +1,14 @@
 /** The directory of `titan certs`: NAME.crt and NAME.key for the CA, each node and each client. */
+
 import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { chmod, mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { messageOf, UsageError } from "../errors.js";
 import { createFile } from "../system/files.js";
-import { UsageError } from "../usage-error.js";
 import type { KeyedCertificate } from "./issue.js";
+
+const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 export class CertificateDirectory {
   readonly #path: string;
@@ -30,9 +33,7 @@ export class CertificateDirectory {
     try {
       const bundle = await readFile(certFile, "utf8");
       const key = createPrivateKey(await readFile(keyFile));
-      const found = (
-        bundle.match(/-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g) ?? []
-      )
+      const found = (bundle.match(PEM_CERTIFICATE) ?? [])
         .map((block) => new X509Certificate(block))
         .find((certificate) => certificate.ca && certificate.checkPrivateKey(key));
       if (found === undefined) throw new Error("ca.key fits no CA in ca.crt");
@@ -41,11 +42,9 @@ export class CertificateDirectory {
       }
       return { pem: found.toString(), key, expires: new Date(found.validTo), bundle };
     } catch (cause) {
-      const why = cause instanceof Error ? cause.message : String(cause);
+      const why = messageOf(cause);
       const advice = "make one with `titan certs ca`, or name its directory with --dir";
-      throw new UsageError(`no usable CA in ${this.#path} (${why}): ${advice}`, undefined, {
-        cause,
-      });
+      throw new UsageError(`no usable CA in ${this.#path} (${why}): ${advice}`, { cause });
     }
   }
 

@@ -1,13 +1,16 @@
 /** Commands about who may do what: `access`, `user`, `role`, `token` and `whoami`. */
-import type { Permission } from "@titan/client";
-import { Argument, type Command } from "commander";
-import type { CommandContext, Grammar } from "../parse/command.js";
-import { decodeArgument } from "../parse/encoding.js";
-import { parseDuration } from "../parse/quantities.js";
-import type { Report } from "../report.js";
-import { UsageError } from "../usage-error.js";
 
-/** Each command has some of them. */
+import type { Permission, RoleInfo } from "@titan/client";
+import { Argument } from "commander";
+import { UsageError } from "../errors.js";
+import { formatTime, table } from "../output/format.js";
+import { jsonBytes } from "../output/json.js";
+import { printable } from "../output/printable.js";
+import type { Printer } from "../output/printer.js";
+import type { CliCommand, CommandContext } from "../parse/command.js";
+import { decodeArgument } from "../parse/encoding.js";
+
+/** The options of all these commands together. */
 interface Flags {
   readonly output?: string;
   readonly force?: boolean;
@@ -17,11 +20,12 @@ interface Flags {
   readonly prefix?: string;
 }
 
+/** What the first argument of a command selects, such as `create` in `titan user create`. */
 interface Action {
-  /** The arguments that it needs. */
+  /** The arguments that the action needs, and the options that it accepts. */
   readonly args?: readonly string[];
   readonly flags?: readonly (keyof Flags)[];
-  run(context: CommandContext, args: readonly string[], flags: Flags): AsyncIterable<Report>;
+  run(context: CommandContext, args: readonly string[], flags: Flags): Promise<unknown>;
 }
 
 type Actions = Readonly<Record<string, Action>>;
@@ -36,7 +40,7 @@ const ACCESS: Actions = {
 };
 
 const USER: Actions = {
-  list: list("users"),
+  list: { run: listUsers },
   create: changeUser("createUser"),
   grant: changeUser("grantUser"),
   revoke: changeUser("revokeUser"),
@@ -44,14 +48,14 @@ const USER: Actions = {
 };
 
 const ROLE: Actions = {
-  list: list("roles"),
+  list: { run: listRoles },
   grant: changeRole("grantRole"),
   revoke: changeRole("revokeRole"),
   delete: remove("deleteRole", "role"),
 };
 
 const TOKEN: Actions = {
-  list: list("tokens"),
+  list: { run: listTokens },
   create: {
     args: ["<user>"],
     flags: ["ttl", "output"],
@@ -60,9 +64,8 @@ const TOKEN: Actions = {
   revoke: remove("revokeToken", "token"),
 };
 
-export function registerAccess(parent: Command, grammar: Grammar): void {
-  withActions(parent.command("access"), ACCESS, grammar)
-    .summary("switch access control on or off")
+export function registerAccess(program: CliCommand): void {
+  defineWithActions(program, "access", "switch access control on or off", ACCESS)
     .description(
       "enable switches access control on. Unless you call as an administrator, it first makes " +
         "the user admin and a token for it. permissive allows all calls, and logs those that " +
@@ -70,14 +73,12 @@ export function registerAccess(parent: Command, grammar: Grammar): void {
     )
     .option("-o, --output <path>", `enable: ${OUTPUT_HELP}`)
     .option("--force", "enable: go on although a node is down, which stays open until it is back");
-  withActions(parent.command("user"), USER, grammar)
-    .summary("list, create, change and delete users")
+  defineWithActions(program, "user", "list, create, change and delete users", USER)
     .description("Manages users. grant and revoke add and remove roles and certificate names.")
     .argument("[name]", "the user")
     .option("--role <name>", "a role, such as admin, read-write or read-only; repeatable", collect)
     .option("--cert-name <name>", "a name in the user's client certificate; repeatable", collect);
-  withActions(parent.command("role"), ROLE, grammar)
-    .summary("say what a role may read, write and administer")
+  defineWithActions(program, "role", "say what a role may read, write and administer", ROLE)
     .description(
       "Manages roles; grant creates one if needed. A grant is for the keyspace of --keyspace, " +
         "where '*' means all. Example: titan role grant orders read,write --prefix orders/",
@@ -85,105 +86,98 @@ export function registerAccess(parent: Command, grammar: Grammar): void {
     .argument("[name]", "the role")
     .argument("[permissions]", "read, write or admin, with commas between them")
     .option("--prefix <prefix>", "only keys that begin with this (default: all keys)");
-  withActions(parent.command("token"), TOKEN, grammar)
-    .summary("list, create and revoke tokens")
+  defineWithActions(program, "token", "list, create and revoke tokens", TOKEN)
     .description("Manages tokens. A user can have several, so that they can be replaced in turn.")
     .argument("[name]", "create: the user; revoke: the token's id")
-    .option("--ttl <duration>", "create: how long it is valid (default: until revoked)", (text) =>
-      parseDuration(text, "--ttl"),
-    )
+    .durationOption("--ttl <duration>", "create: how long it is valid (default: until revoked)")
     .option("-o, --output <path>", `create: ${OUTPUT_HELP}`);
-  parent
-    .command("whoami")
-    .usage("")
-    .summary("show which user you are, and what you may do")
+  program
+    .define("whoami", "", "show which user you are, and what you may do")
     .description("Shows your user, its roles, and whether access control is on.")
-    .action(() => {
-      grammar.submit(async function* whoami({ client, call }): AsyncGenerator<Report> {
-        yield { kind: "access", about: "caller", caller: await client.access.whoAmI(call) };
-      });
-    });
+    .run(whoami);
 }
 
-/** Arguments and options that the chosen action would ignore are refused. */
-function withActions(command: Command, actions: Actions, grammar: Grammar): Command {
+/** The command refuses arguments and options that the chosen action would ignore. */
+function defineWithActions(program: CliCommand, name: string, summary: string, actions: Actions) {
   const takesName = Object.values(actions).some(({ args }) => args !== undefined);
-  return command
-    .usage(`<action>${takesName ? " [name]" : ""} [options]`)
-    .addArgument(new Argument("<action>", "what to do").choices(Object.keys(actions)))
-    .action(() => {
-      const [name = "", ...args] = command.args;
-      const action = actions[name];
-      const wanted = action?.args ?? [];
-      const called = `${command.name()} ${name}`;
-      if (action === undefined || args.length !== wanted.length) {
-        throw new UsageError(`${called} takes ${wanted.join(" ") || "no arguments"}`);
-      }
-      const flags = command.opts<Flags>();
-      for (const option of command.options) {
-        const flag = option.attributeName() as keyof Flags;
-        if (flags[flag] === undefined || action.flags?.includes(flag) === true) continue;
-        throw new UsageError(`--${option.name()} does not go with ${called}`);
-      }
-      grammar.submit((context) => action.run(context, args, flags));
-    });
+  const command = program
+    .define(name, `<action>${takesName ? " [name]" : ""} [options]`, summary)
+    .addArgument(new Argument("<action>", "what to do").choices(Object.keys(actions)));
+  return command.plan(() => {
+    const [chosen = "", ...args] = command.args;
+    const action = actions[chosen];
+    const wanted = action?.args ?? [];
+    if (action === undefined || args.length !== wanted.length) {
+      throw new UsageError(`${name} ${chosen} takes ${wanted.join(" ") || "no arguments"}`);
+    }
+    const flags = command.opts<Flags>();
+    for (const option of command.options) {
+      const flag = option.attributeName() as keyof Flags;
+      if (flags[flag] === undefined || action.flags?.includes(flag) === true) continue;
+      throw new UsageError(`--${option.name()} does not go with ${name} ${chosen}`);
+    }
+    return async (context) => void (await action.run(context, args, flags));
+  });
 }
 
 /** The token is handed over before the cluster closes, so no failure can lock its owner out. */
-async function* enable(context: CommandContext, flags: Flags): AsyncGenerator<Report> {
-  const { client, call } = context;
+async function enable(context: CommandContext, flags: Flags): Promise<void> {
+  const { client, call, print } = context;
   const { access } = client;
   const { isAdmin } = await access.whoAmI(call);
   const names = (await access.list(call)).users.map(({ name }) => name);
   let adminToken: string | undefined;
   if (!isAdmin || flags.output !== undefined) {
-    await access[names.includes(ADMIN) ? "grantUser" : "createUser"](ADMIN, {
-      ...call,
-      roles: [ADMIN],
-    });
-    adminToken = yield* createToken(context, ADMIN, flags);
+    const method = names.includes(ADMIN) ? "grantUser" : "createUser";
+    await access[method](ADMIN, { ...call, roles: [ADMIN] });
+    adminToken = await createToken(context, ADMIN, flags);
   }
   await access.setMode("on", { ...call, adminToken, force: flags.force });
   const review =
     names.length === 0 ? "" : " Check what was made while it was off: titan user list.";
   const advice = `Give commands a token with TITAN_TOKEN_FILE or TITAN_TOKEN.${review}`;
-  yield { kind: "access", about: "mode", mode: "on", advice };
+  await printMode("on", advice, print);
 }
 
-async function* createToken(
-  { client, call, ports }: CommandContext,
+function setMode(mode: "permissive" | "off", advice: string): Action {
+  return {
+    async run({ client, call, print }) {
+      await client.access.setMode(mode, call);
+      await printMode(mode, advice, print);
+    },
+  };
+}
+
+/** The text goes to standard error, since `access enable` may print a token on standard output. */
+function printMode(mode: string, advice: string, print: Printer): Promise<void> {
+  if (print.isJson) return print.json({ mode });
+  return print.streams.note(`Access control is ${mode}. ${advice}\n`);
+}
+
+/** Prints the secret, unless it goes to a file, and returns it. */
+async function createToken(
+  { client, call, ports, print }: CommandContext,
   user: string,
   { ttl, output }: Flags,
-): AsyncGenerator<Report, string> {
+): Promise<string> {
   const path = output === "-" ? undefined : output;
   const file = path === undefined ? undefined : await ports.createFile(path, { isSecret: true });
   try {
     const made = await client.access.createToken(user, { ...call, ttlMs: ttl });
     await file?.write(`${made.token}\n`);
     await file?.commit();
-    yield { kind: "access", about: "new-token", user, made, file: path };
+    if (print.isJson) {
+      await print.json({ user, ...made, token: file ? undefined : made.token, file: path });
+      return made.token;
+    }
+    const what = `token ${made.id} for user ${user} (expires: ${timeText(made.expiresAtMs)})`;
+    const note = file ? `Wrote ${what} to ${path}.` : `Made ${what}. It cannot be shown again.`;
+    if (file === undefined) await print.streams.write(`${made.token}\n`);
+    await print.streams.note(`${note}\n`);
     return made.token;
   } finally {
     await file?.discard();
   }
-}
-
-function setMode(mode: "permissive" | "off", advice: string): Action {
-  return {
-    async *run({ client, call }) {
-      await client.access.setMode(mode, call);
-      yield { kind: "access", about: "mode", mode, advice };
-    },
-  };
-}
-
-function list(about: "users" | "roles" | "tokens"): Action {
-  return {
-    async *run({ client, call }) {
-      const { users, roles } = await client.access.list(call);
-      yield about === "roles" ? { kind: "access", about, roles } : { kind: "access", about, users };
-    },
-  };
 }
 
 function changeUser(method: "createUser" | "grantUser" | "revokeUser"): Action {
@@ -191,12 +185,13 @@ function changeUser(method: "createUser" | "grantUser" | "revokeUser"): Action {
   return {
     args: ["<name>"],
     flags: ["role", "certName"],
-    async *run({ client, call }, [name = ""], { role, certName }) {
-      if (!isNew && (role ?? certName) === undefined)
+    async run({ client, call, print }, [name = ""], { role, certName }) {
+      if (!isNew && (role ?? certName) === undefined) {
         throw new UsageError("give --role or --cert-name");
+      }
       const roles = role?.flatMap((names) => names.split(","));
       await client.access[method](name, { ...call, roles, certificateNames: certName });
-      yield ordered(isNew ? "Created" : "Changed", "user", name);
+      await confirm(print, isNew ? "Created" : "Changed", "user", name);
     },
   };
 }
@@ -205,7 +200,7 @@ function changeRole(method: "grantRole" | "revokeRole"): Action {
   return {
     args: ["<name>", "<permissions>"],
     flags: ["prefix"],
-    async *run({ client, call, encodings }, [name = "", permissions = ""], flags) {
+    async run({ client, call, encodings, print }, [name = "", permissions = ""], flags) {
       // An unset shell variable must not open the whole keyspace.
       if (flags.prefix === "") throw new UsageError("--prefix is empty; leave it out for all keys");
       const prefix = decodeArgument(flags.prefix ?? "", encodings.key, "prefix");
@@ -213,7 +208,7 @@ function changeRole(method: "grantRole" | "revokeRole"): Action {
         .split(",")
         .map((one) => ({ permission: toPermission(one), prefix }));
       await client.access[method](name, grants, call);
-      yield ordered("Changed", "role", name);
+      await confirm(print, "Changed", "role", name);
     },
   };
 }
@@ -222,16 +217,73 @@ function remove(method: "deleteUser" | "deleteRole" | "revokeToken", what: strin
   const isToken = method === "revokeToken";
   return {
     args: [isToken ? "<id>" : "<name>"],
-    async *run({ client, call }, [name = ""]) {
+    async run({ client, call, print }, [name = ""]) {
       await client.access[method](name, call);
-      yield ordered(isToken ? "Revoked" : "Deleted", what, name);
+      await confirm(print, isToken ? "Revoked" : "Deleted", what, name);
     },
   };
 }
 
-function ordered(verb: string, what: string, name: string): Report {
-  const fields = { [what]: name, [verb.toLowerCase()]: true };
-  return { kind: "ordered", text: `${verb} ${what} '${name}'`, fields };
+function confirm(print: Printer, verb: string, what: string, name: string): Promise<void> {
+  return print.done(`${verb} ${what} '${name}'`, { [what]: name, [verb.toLowerCase()]: true });
+}
+
+async function listUsers({ client, call, print }: CommandContext): Promise<void> {
+  const { users } = await client.access.list(call);
+  const head = ["USER", "ROLES", "TOKENS", "CERTIFICATE NAMES"];
+  const rows = users.map(({ name, roles, tokens, certificateNames }) => [
+    name,
+    roles.join(", ") || "-",
+    String(tokens.length),
+    certificateNames.join(", ") || "-",
+  ]);
+  await print.answer({ users }, (colors) => table(head, rows, colors));
+}
+
+async function listTokens({ client, call, print }: CommandContext): Promise<void> {
+  const { users } = await client.access.list(call);
+  const tokens = users.flatMap((user) => user.tokens.map((one) => ({ user: user.name, ...one })));
+  await print.answer({ tokens }, (colors) => {
+    const rows = tokens.map(({ id, user, createdAtMs, expiresAtMs }) => [
+      id,
+      user,
+      timeText(createdAtMs),
+      timeText(expiresAtMs),
+    ]);
+    return table(["ID", "USER", "CREATED", "EXPIRES"], rows, colors);
+  });
+}
+
+async function listRoles(context: CommandContext): Promise<void> {
+  const { roles } = await context.client.access.list(context.call);
+  await context.print.answer({ roles: roles.map(roleJson) }, () => rolesText(roles, context));
+}
+
+async function whoami(context: CommandContext): Promise<void> {
+  const caller = await context.client.access.whoAmI(context.call);
+  const { user = "(none)", mode, roles } = caller;
+  const grants = roles.length === 0 ? "" : `\n${rolesText(roles, context)}`;
+  const text = `User: ${user}\nAccess control: ${mode}\n${grants}`;
+  await context.print.answer({ ...caller, roles: roles.map(roleJson) }, () => text);
+}
+
+function rolesText(roles: readonly RoleInfo[], { print, encodings }: CommandContext): string {
+  const rows = roles.flatMap(({ name, grants }) => {
+    if (grants.length === 0) return [[name, "-", "-", "-"]];
+    return grants.map(({ permission, keyspace, prefix }) => {
+      const keys = prefix.length === 0 ? "(all keys)" : printable(prefix, encodings.key);
+      return [name, permission, keyspace, keys];
+    });
+  });
+  return table(["ROLE", "PERMISSION", "KEYSPACE", "PREFIX"], rows, print.colors);
+}
+
+function roleJson({ name, grants }: RoleInfo): object {
+  return { name, grants: grants.map((grant) => ({ ...grant, prefix: jsonBytes(grant.prefix) })) };
+}
+
+function timeText(ms: number | undefined): string {
+  return ms === undefined ? "never" : formatTime(ms);
 }
 
 function toPermission(text: string): Permission {

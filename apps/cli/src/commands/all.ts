@@ -1,41 +1,30 @@
 /** Every command, in the order in which help lists them. */
-
-import type { Register } from "../parse/command.js";
+import type { CliCommand } from "../parse/command.js";
 import { registerAccess } from "./access.js";
-import { registerBackup } from "./backup.js";
-import { registerBatch } from "./batch.js";
+import { registerBackup, registerRestore } from "./backup.js";
+import { registerBatch, registerTxn } from "./batch.js";
 import { registerBench } from "./bench.js";
-import { registerCas } from "./cas.js";
 import { registerCerts } from "./certs.js";
-import {
-  registerBalancer,
-  registerJoin,
-  registerLeave,
-  registerMembers,
-  registerShards,
-  registerTransfer,
-} from "./cluster.js";
+import { registerCluster } from "./cluster.js";
 import { registerCompletion } from "./completion.js";
-import { registerDelete } from "./delete.js";
 import { registerDoctor } from "./doctor.js";
-import { registerExpire, registerPersist } from "./expire.js";
 import { registerExport } from "./export.js";
-import { registerGet } from "./get.js";
 import { registerImport } from "./import.js";
-import { registerIncrement } from "./increment.js";
-import { registerKeyspace, registerKeyspaces } from "./keyspaces.js";
+import {
+  registerCas,
+  registerDelete,
+  registerExpiry,
+  registerGet,
+  registerIncrement,
+  registerPut,
+} from "./keys.js";
+import { registerKeyspaces, registerQuotas } from "./keyspaces.js";
 import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
-import { registerPut } from "./put.js";
-import { registerQuota, registerQuotas } from "./quota.js";
-import { registerRestore } from "./restore.js";
-import { registerScan } from "./scan.js";
+import { registerScan, registerTake, registerWatch } from "./ranges.js";
 import { registerStatus } from "./status.js";
-import { registerTake } from "./take.js";
-import { registerTxn } from "./txn.js";
-import { registerWatch } from "./watch.js";
 
-export const COMMANDS: readonly Register[] = Object.freeze([
+export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerPut,
   registerGet,
   registerDelete,
@@ -48,8 +37,7 @@ export const COMMANDS: readonly Register[] = Object.freeze([
   registerRestore,
   registerCas,
   registerIncrement,
-  registerExpire,
-  registerPersist,
+  registerExpiry,
   registerTake,
   registerTxn,
   registerLock,
@@ -57,17 +45,10 @@ export const COMMANDS: readonly Register[] = Object.freeze([
   registerDoctor,
   registerLogLevel,
   registerBench,
-  registerMembers,
-  registerShards,
-  registerJoin,
-  registerLeave,
-  registerTransfer,
-  registerBalancer,
+  registerCluster,
   registerAccess,
   registerKeyspaces,
-  registerKeyspace,
   registerCerts,
   registerQuotas,
-  registerQuota,
   registerCompletion,
-]);
+];

@@ -1,19 +1,25 @@
-import type { Command } from "commander";
+/** `backup`, `backup verify` and `restore`. They load the SDK's backup code only when they run. */
+
+import { Buffer } from "node:buffer";
+import type { BackupManifest, BackupProgress, BackupSource } from "@titan/client/backup";
+import { type Command, Option } from "commander";
+import { StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
-import { formatCount, formatSize } from "../output/format.js";
-import type { CommandContext, Grammar } from "../parse/command.js";
-import { keyCount } from "../render-transfer.js";
-import type { Report } from "../report.js";
-import { StoppedMidway } from "../stopped-midway.js";
-import { UsageError } from "../usage-error.js";
-import {
-  describe,
-  readKey,
-  type TransferFlags,
-  toSources,
-  transferOptions,
-  withProgress,
-} from "./backup-run.js";
+import { readChunks, readValue } from "../input/read.js";
+import { formatCount, formatSize, keyCount } from "../output/format.js";
+import { PROGRESS_INTERVAL_MS, progressText } from "../output/progress.js";
+import { toRange } from "../parse/arguments.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+
+/** These include the global options, which are absent unless they were given. */
+interface TransferFlags {
+  readonly encryptionKeyFile?: string;
+  readonly keyspace?: string;
+  readonly prefix?: string;
+  readonly access: boolean;
+  readonly resume?: true;
+  readonly timeout?: number;
+}
 
 interface BackupFlags extends TransferFlags {
   readonly base?: string;
@@ -22,11 +28,13 @@ interface BackupFlags extends TransferFlags {
   readonly allowMissingShards?: true;
 }
 
-export function registerBackup(parent: Command, grammar: Grammar): void {
-  const command = parent
-    .command("backup")
-    .usage("[verify] <path> [options]")
-    .summary("back up the cluster, or verify a backup")
+interface RestoreFlags extends TransferFlags {
+  readonly ttl?: "deadline" | "remaining";
+}
+
+export function registerBackup(program: CliCommand): void {
+  const command = program
+    .define("backup", "[verify] <path> [options]", "back up the cluster, or verify a backup")
     .description("Backs up a cluster while it serves. `backup verify` needs no cluster.")
     .argument("<path...>", "a new directory, or - for standard output; after verify, backups")
     .option("--base <path>", "make it incremental on this backup or manifest")
@@ -37,14 +45,13 @@ export function registerBackup(parent: Command, grammar: Grammar): void {
     .option("--resume", "continue an interrupted backup in the directory")
     .option("--stale", "read what survives without a majority; writes may be missing")
     .option("--allow-missing-shards", "with --stale, leave out shards of which nothing survives")
-    .addHelpText("after", grammar.isShell ? "" : EXAMPLES);
-  command.action(([first = "", ...rest]: string[]) => {
+    .examples(BACKUP_HELP);
+  command.plan(([first = "", ...rest]: string[]) => {
     const flags = command.optsWithGlobals<BackupFlags>();
     if (first === "verify") {
       checkVerifyFlags(command);
       if (rest.length === 0) throw new UsageError("name the backup to verify");
-      grammar.submit((context) => verify(rest, flags, context));
-      return;
+      return (context) => runVerify(context, rest, flags);
     }
     if (rest.length > 0) throw new UsageError("name one destination");
     if (first === "-" && flags.resume) throw new UsageError("--resume needs a directory");
@@ -54,9 +61,20 @@ export function registerBackup(parent: Command, grammar: Grammar): void {
     if (flags.manifest?.endsWith(".json") === false) {
       throw new UsageError("--manifest takes a path that ends in .json");
     }
-    grammar.submit((context) => take(first, flags, context));
+    return (context) => runBackup(context, first, flags);
   });
 }
+
+const BACKUP_HELP = `
+It covers all keyspaces, unless --keyspace names some (a,b). --timeout is for each call, and 30s
+by default. --json prints the manifest.
+
+Examples:
+  titan backup backups/mon
+  titan backup backups/tue --base backups/mon
+  titan backup verify backups/mon backups/tue
+  titan backup - --encryption-key-file backup.key | ssh vault 'cat > mon.titan'
+`;
 
 function checkVerifyFlags(command: Command): void {
   for (const option of command.options) {
@@ -66,14 +84,10 @@ function checkVerifyFlags(command: Command): void {
   }
 }
 
-async function* take(
-  path: string,
-  flags: BackupFlags,
-  context: CommandContext,
-): AsyncGenerator<Report> {
-  const { client, ports } = context;
+async function runBackup(context: CommandContext, path: string, flags: BackupFlags): Ending {
+  const { client, ports, print } = context;
   const isStream = path === "-";
-  if (isStream && ports.stdout.isTTY === true) {
+  if (isStream && print.streams.isTerminal) {
     throw new UsageError("a backup is binary: pipe it somewhere, or name a directory");
   }
   const { backup } = await import("@titan/client/backup");
@@ -81,28 +95,30 @@ async function* take(
   const options = { ...(await transferOptions(flags, context)), base, stale, allowMissingShards };
   const file = flags.manifest === undefined ? undefined : await ports.createFile(flags.manifest);
   let keys: number | undefined;
+  let manifest: BackupManifest;
   try {
-    const manifest = yield* withProgress(context, (show) =>
-      backup(client, isStream ? ports.stdout : path, {
-        ...options,
-        onProgress: (progress) => {
-          if (progress.phase === "backup") keys = progress.keys;
-          show(progress);
-        },
-      }),
-    );
+    manifest = await withProgress(context, (show) => {
+      const onProgress = (progress: BackupProgress): void => {
+        if (progress.phase === "backup") keys = progress.keys;
+        show(progress);
+      };
+      return backup(client, isStream ? ports.stdout : path, { ...options, onProgress });
+    });
     await file?.write(`${JSON.stringify(manifest, undefined, 2)}\n`);
     await file?.commit();
-    const changed = base === undefined ? "" : ` (${formatCount(manifest.changed)} changed)`;
-    const amount = `${keyCount(manifest.keys)}${changed}, ${formatSize(manifest.bytes)}`;
-    const text = `Backed up ${amount}${describe(manifest)}`;
-    yield { kind: "backup-summary", text, fields: manifest, isBesideAnswer: isStream };
   } catch (error) {
     throw stopped(error, keys, isStream);
   } finally {
     await file?.discard();
   }
+  const changed = base === undefined ? "" : ` (${formatCount(manifest.changed)} changed)`;
+  const amount = `${keyCount(manifest.keys)}${changed}, ${formatSize(manifest.bytes)}`;
+  const text = `Backed up ${amount}${describe(manifest)}`;
+  await (isStream ? print.aside(text, manifest) : print.done(text, manifest));
 }
+
+const NO_MAJORITY =
+  "Check the cluster with `titan doctor`. If its majority is lost, --stale saves what is left.";
 
 function stopped(cause: unknown, keys: number | undefined, isStream: boolean): unknown {
   const isFromNode = isClientError(cause) && cause.endpoint !== undefined;
@@ -117,33 +133,154 @@ function stopped(cause: unknown, keys: number | undefined, isStream: boolean): u
   });
 }
 
-async function* verify(
-  paths: readonly string[],
-  flags: BackupFlags,
-  context: CommandContext,
-): AsyncGenerator<Report> {
+async function runVerify(context: CommandContext, paths: string[], flags: BackupFlags): Ending {
   const { verifyBackup } = await import("@titan/client/backup");
   const sources = toSources(paths, context);
   const only = sources.length === 1 ? sources[0] : undefined;
   const options = { encryptionKey: await readKey(flags, context), signal: context.call.signal };
-  const manifest = yield* withProgress(context, (onProgress) =>
+  const manifest = await withProgress(context, (onProgress) =>
     verifyBackup(only ?? sources, { ...options, onProgress }),
   );
   const note = only !== undefined && manifest.baseId !== null ? "; its base was not checked" : "";
   const text = `Verified ${keyCount(manifest.keys)}${note}${describe(manifest)}`;
-  yield { kind: "backup-summary", text, fields: manifest, isBesideAnswer: false };
+  await context.print.done(text, manifest);
 }
 
-const NO_MAJORITY =
-  "Check the cluster with `titan doctor`. If its majority is lost, --stale saves what is left.";
+export function registerRestore(program: CliCommand): void {
+  const ttl = "keys keep their deadline (default), or the time that they had left at the backup";
+  const command = program
+    .define("restore", "<path...> [options]", "restore a backup into an empty cluster")
+    .description("Verifies a backup and restores it into a cluster of any size.")
+    .argument("<path...>", "a full backup and its incremental ones; - for standard input")
+    .option("--prefix <prefix>", "only keys that begin with this")
+    .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
+    .option("--no-access", "leave out users and roles")
+    .addOption(new Option("--ttl <mode>", ttl).choices(["deadline", "remaining"]))
+    .option("--resume", "continue an interrupted restore")
+    .examples(RESTORE_HELP);
+  command.run((context, paths: string[]) => runRestore(context, paths, command.optsWithGlobals()));
+}
 
-const EXAMPLES = `
-It covers all keyspaces, unless --keyspace names some (a,b). --timeout is for each call, and 30s
-by default. --json prints the manifest.
+const RESTORE_HELP = `
+It restores all keyspaces, unless --keyspace names some (a,b). It never overwrites: what it
+restores into must have no keys. --timeout is for each call, and 30s by default.
 
 Examples:
-  titan backup backups/mon
-  titan backup backups/tue --base backups/mon
-  titan backup verify backups/mon backups/tue
-  titan backup - --encryption-key-file backup.key | ssh vault 'cat > mon.titan'
+  titan restore backups/mon backups/tue
+  titan restore backups/mon --keyspace shop --prefix orders/
+  ssh vault cat mon.titan | titan restore - --encryption-key-file backup.key
 `;
+
+async function runRestore(context: CommandContext, paths: string[], flags: RestoreFlags): Ending {
+  const { restore } = await import("@titan/client/backup");
+  const sources = toSources(paths, context);
+  const options = { ...(await transferOptions(flags, context)), ttl: flags.ttl };
+  const result = await withProgress(context, (onProgress) =>
+    restore(context.client, sources, { ...options, onProgress }),
+  ).catch((error: unknown) => {
+    const hasBegun = (error as { outcome?: string }).outcome === "unknown";
+    if (!hasBegun && !context.call.signal.aborted) throw error;
+    throw new StoppedMidway(error, {
+      text: "the restore is unfinished",
+      counts: { unknown: 1 },
+      outcome: "unknown",
+      advice: "To continue, repeat the command with --resume.",
+    });
+  });
+  const { keys, expired, keptAccess, manifest } = result;
+  const kept = keptAccess.map((name) => `\n  KEPT       ${name}, which differs from the backup`);
+  const skipped = expired === 0 ? "" : `; skipped ${keyCount(expired)} that had expired`;
+  const text = `Restored ${keyCount(keys)}${skipped}${describe(manifest)}${kept.join("")}`;
+  await context.print.done(text, result);
+}
+
+async function transferOptions(flags: TransferFlags, context: CommandContext) {
+  return {
+    encryptionKey: await readKey(flags, context),
+    keyspaces: flags.keyspace?.split(","),
+    prefix: toRange(undefined, flags, context).prefix,
+    access: flags.access ? undefined : false,
+    resume: flags.resume,
+    timeoutMs: flags.timeout,
+    signal: context.call.signal,
+  };
+}
+
+/**
+ * A text file gives the same key whatever its encoding, line ends and surrounding white space. Any
+ * other file is taken byte for byte.
+ */
+async function readKey(
+  { encryptionKeyFile }: TransferFlags,
+  { ports, call }: CommandContext,
+): Promise<string | Uint8Array | undefined> {
+  if (encryptionKeyFile === undefined) return undefined;
+  const bytes = await readValue(ports, encryptionKeyFile, call.signal);
+  const mark = Buffer.from(bytes.subarray(0, 2)).toString("hex");
+  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[mark] ?? "utf-8";
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes).replaceAll("\r\n", "\n").trim();
+  } catch {
+    return bytes;
+  }
+}
+
+function toSources(paths: readonly string[], context: CommandContext): BackupSource[] {
+  if (paths.indexOf("-") !== paths.lastIndexOf("-")) {
+    throw new UsageError("only one backup can come from standard input");
+  }
+  const { ports, call } = context;
+  return paths.map((path) => (path === "-" ? readChunks(ports, path, call.signal) : path));
+}
+
+/** Shows the progress that `task` reports in the status line, until it ends. */
+async function withProgress<Result>(
+  { ports: { clock }, call, print }: CommandContext,
+  task: (onProgress: (progress: BackupProgress) => void) => Promise<Result>,
+): Promise<Result> {
+  let latest: BackupProgress | undefined;
+  let startedMs = clock.monotonicMs();
+  const show = async (): Promise<void> => {
+    if (latest === undefined) return;
+    const { phase, keys: entries, bytes, fraction } = latest;
+    const totalBytes = fraction ? bytes / fraction : undefined;
+    const elapsedMs = clock.monotonicMs() - startedMs;
+    await print.status(`${phase} ${progressText({ entries, bytes, totalBytes, elapsedMs })}`);
+  };
+  const tick = (): void => {
+    cancel = clock.schedule(PROGRESS_INTERVAL_MS, tick);
+    void show();
+  };
+  let cancel = clock.schedule(PROGRESS_INTERVAL_MS, tick);
+  try {
+    return await task((progress) => {
+      // The rate is measured anew for each phase, and when a phase starts over.
+      const { phase, keys } = latest ?? progress;
+      if (phase !== progress.phase || keys > progress.keys) startedMs = clock.monotonicMs();
+      latest = progress;
+    });
+  } catch (error) {
+    throw call.signal.aborted ? call.signal.reason : error;
+  } finally {
+    cancel();
+    await show();
+  }
+}
+
+/** The lines that describe a backup below the summary. */
+function describe(manifest: BackupManifest): string {
+  const { id, baseId, encrypted, stale, moment, selection, missingShards } = manifest;
+  const kind = baseId === null ? "full" : `incremental on ${baseId}`;
+  const prefix = JSON.stringify(Buffer.from(selection.prefix, "hex").toString());
+  const lines = [
+    `backup     ${id}, ${kind}, ${encrypted ? "encrypted" : "not encrypted"}`,
+    `moment     ${moment.from} to ${moment.to}`,
+    `keyspaces  ${manifest.keyspaces.map(({ name }) => name).join(", ")}`,
+  ];
+  if (selection.prefix !== "") lines.push(`prefix     ${prefix}`);
+  if (stale) lines.push("STALE      read without a majority: acknowledged writes may be missing");
+  if (missingShards.length > 0) {
+    lines.push(`MISSING    all keys of these shards: ${missingShards.join(", ")}`);
+  }
+  return lines.map((line) => `\n  ${line}`).join("");
+}

@@ -1,60 +1,57 @@
-import type { BatchOperation } from "@titan/client";
-import type { Command } from "commander";
-import { linesOf } from "../input/lines.js";
-import { parseOperationLine } from "../input/operation-line.js";
-import { readChunks } from "../input/read.js";
-import type { CommandContext, Grammar } from "../parse/command.js";
-import type { Report } from "../report.js";
-import { UsageError } from "../usage-error.js";
+/** Commands that apply the operations in a file together: `batch` and `txn`. */
 
-/** Most bytes of keys and values in one batch; far above what servers take, so that they say the limit. */
+import { Buffer } from "node:buffer";
+import type { BatchOperation } from "@titan/client";
+import { UsageError } from "../errors.js";
+import { EXIT } from "../exit-codes.js";
+import { linesOf } from "../input/lines.js";
+import { parseBatchLine, parseTxn } from "../input/operations.js";
+import { readChunks, readValue } from "../input/read.js";
+import { counted } from "../output/format.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { printMissing } from "./keys.js";
+
+/** These bounds are far above what servers take, so that it is the server that names its limit. */
 const MAX_BATCH_BYTES = 256 * 1024 * 1024;
-/** Most operations in one batch, likewise. */
 const MAX_BATCH_OPERATIONS = 1_000_000;
 
-interface BatchFlags {
-  readonly nonAtomic?: boolean;
-}
-
-export function registerBatch(parent: Command, grammar: Grammar): void {
-  parent
-    .command("batch")
-    .usage(grammar.isShell ? "<file>" : "[file] [options]")
-    .summary("apply puts and deletes together")
+export function registerBatch(program: CliCommand): void {
+  const usage = program.isShell ? "<file>" : "[file] [options]";
+  program
+    .define("batch", usage, "apply puts and deletes together")
     .description(
       "Applies puts and deletes from a file together: all of them or none. In a cluster their keys must be on " +
         "one shard, as those with the same {hash tag} are.",
     )
-    .argument(
-      "[file]",
-      grammar.isShell ? "the file" : "the file; standard input when left out or -",
-    )
+    .fileArgument()
     .option("--non-atomic", "take keys of several shards: each shard's part is applied by itself")
-    .addHelpText("after", FORMAT)
-    .action((file: string | undefined, flags: BatchFlags) => {
-      grammar.submit((context) => batch(file ?? "-", flags, context));
+    .addHelpText("after", BATCH_HELP)
+    .run(async (context, file: string | undefined, flags: { nonAtomic?: true }) => {
+      const { client, call, print } = context;
+      const operations = await readOperations(file ?? "-", context);
+      await client.batch(operations, { ...call, allowNonAtomic: flags.nonAtomic });
+      const json = { applied: true, operations: operations.length };
+      await print.done(`Applied ${counted(operations.length, "operation")}`, json);
     });
 }
 
-async function* batch(
-  file: string,
-  { nonAtomic }: BatchFlags,
-  context: CommandContext,
-): AsyncGenerator<Report> {
-  const operations = await readOperations(file, context);
-  await context.client.batch(operations, { ...context.call, allowNonAtomic: nonAtomic });
-  yield { kind: "batch-applied", operationCount: operations.length };
-}
+const BATCH_HELP = `
+Each line of the file is a JSON object:
+  {"type":"put","key":"user:1","value":"Ada","ttlMs":60000}
+  {"type":"delete","key":"user:2"}
+Keys and values that are not text are {"base64":"…"} or {"hex":"…"}. Empty lines are skipped. A line that
+is wrong is named, and nothing is sent.
+`;
 
 async function readOperations(
   file: string,
-  { inputs, call }: CommandContext,
+  { ports, call }: CommandContext,
 ): Promise<BatchOperation<Uint8Array>[]> {
   const operations: BatchOperation<Uint8Array>[] = [];
   let bytes = 0;
-  for await (const line of linesOf(readChunks(inputs, file, call.signal))) {
+  for await (const line of linesOf(readChunks(ports, file, call.signal))) {
     if (line.text.trim() === "") continue;
-    const operation = parseOperationLine(line, ["put", "delete"]);
+    const operation = parseBatchLine(line);
     bytes += operation.key.length + (operation.type === "put" ? operation.value.length : 0);
     if (operations.length === MAX_BATCH_OPERATIONS || bytes > MAX_BATCH_BYTES) {
       throw new UsageError(
@@ -67,10 +64,41 @@ async function readOperations(
   return operations;
 }
 
-const FORMAT = `
-Each line of the file is a JSON object:
-  {"type":"put","key":"user:1","value":"Ada","ttlMs":60000}
-  {"type":"delete","key":"user:2"}
-Keys and values that are not text are {"base64":"…"} or {"hex":"…"}. Empty lines are skipped. A line that
-is wrong is named, and nothing is sent.
+export function registerTxn(program: CliCommand): void {
+  const usage = program.isShell ? "<file>" : "[file]";
+  program
+    .define("txn", usage, "compare, then do one list of operations or the other")
+    .description(
+      "Does all of one list of operations when all conditions hold, and all of another when one does not, at one " +
+        "moment. In a cluster their keys must be on one shard, as those with the same {hash tag} are.",
+    )
+    .fileArgument()
+    .addHelpText("after", TXN_HELP)
+    .run(txn);
+}
+
+const TXN_HELP = `
+The file is a JSON object:
+  {"if":[{"key":"{cart}owner","value":"Ada"},{"key":"{cart}closed","exists":false}],
+   "then":[{"type":"put","key":"{cart}total","value":"3"},{"type":"get","key":"{cart}note"}],
+   "otherwise":[{"type":"get","key":"{cart}owner"}]}
+A condition names a value, a revision (0: there is none) or whether there is one; "is" relates the first two: equal
+(when left out), not-equal, less, greater. Keys and values that are not text are {"base64":"…"} or {"hex":"…"}.
+Exit code 6 says that a condition did not hold, and "otherwise" was done.
 `;
+
+async function txn({ client, ports, call, print }: CommandContext, file = "-"): Ending {
+  const request = parseTxn((await readValue(ports, file, call.signal)).toString("utf8"));
+  const { succeeded, revision, answers } = await client.txn(request, call);
+  const steps = (succeeded ? request.then : request.otherwise) ?? [];
+  for (const [index, answer] of answers.entries()) {
+    if (answer.type !== "get") continue;
+    if (answer.entry === undefined) await printMissing(Buffer.from(steps[index]?.key ?? ""), print);
+    else await print.entry(answer.entry);
+  }
+  const json = { succeeded, operations: steps.length, revision };
+  const done = counted(steps.length, "operation");
+  if (succeeded) return print.done(`The conditions hold; did ${done}`, json);
+  await print.remark(`A condition does not hold; did ${done} of "otherwise"`, json);
+  return EXIT.conditionNotMet;
+}

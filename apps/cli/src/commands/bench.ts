@@ -1,17 +1,20 @@
-import { type Command, Option } from "commander";
-import { type BenchPlan, type Load, runBench } from "../bench/bench.js";
+/** `bench` puts load on a cluster and measures it. The load itself is made in `bench/`. */
+
+import { Buffer } from "node:buffer";
+import { Option } from "commander";
+import { type BenchPlan, type BenchResult, type Load, runBench } from "../bench/bench.js";
 import { benchKey, MAX_BENCH_KEYS, removeBenchKeys } from "../bench/bench-keys.js";
 import { DEFAULT_MIX, type Mix, parseMix } from "../bench/mix.js";
-import { type Failure, failureOf } from "../failure.js";
+import { planText, resultText } from "../bench/result-text.js";
+import { UsageError } from "../errors.js";
+import { EXIT, type ExitCode } from "../exit-codes.js";
+import { failureOf } from "../failure.js";
 import { MAX_VALUE_BYTES } from "../input/read.js";
-import type { CommandContext, Grammar } from "../parse/command.js";
+import { jsonBytes } from "../output/json.js";
+import { checkKey } from "../parse/arguments.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { decodeArgument } from "../parse/encoding.js";
-import { checkKey } from "../parse/key.js";
-import { parseDuration } from "../parse/quantities.js";
-import type { Report } from "../report.js";
-import { UsageError } from "../usage-error.js";
-import { parseCount } from "./count.js";
-import { parseSize } from "./size.js";
+import { DAY_MS, parseSize } from "../parse/quantities.js";
 
 interface BenchFlags {
   readonly rate?: number;
@@ -36,39 +39,33 @@ const DEFAULTS = {
 };
 const MAX_RATE = 1_000_000;
 const MAX_AT_ONCE = 65_536;
-/** A day: well below what timers can hold. */
-const MAX_DURATION_MS = 86_400_000;
 
-export function registerBench(parent: Command, grammar: Grammar): void {
-  parent
-    .command("bench")
-    .usage("[options]")
-    .summary("put load on a cluster, and measure it")
+export function registerBench(program: CliCommand): void {
+  program
+    .define("bench", "[options]", "put load on a cluster, and measure it")
     .description(
       "Puts load on a cluster, and prints how long calls took, how many there were and how many " +
         "failed. With --rate calls come at fixed times, whatever becomes of those before, and latency " +
         "counts from these times; without, so many callers call again once they are answered. Ends " +
         "with 1 when a call failed.",
     )
-    .option("--rate <count>", "calls per second", parseCount("--rate", MAX_RATE))
-    .option(
+    .countOption("--rate <count>", "calls per second", MAX_RATE)
+    .countOption(
       "--max-in-flight <count>",
       `with --rate: calls under way at once; more are not sent, but counted (default: ${DEFAULTS.maxInFlight})`,
-      parseCount("--max-in-flight", MAX_AT_ONCE),
+      MAX_AT_ONCE,
     )
-    .option(
+    .countOption(
       "--callers <count>",
       `without --rate: callers (default: ${DEFAULTS.callers})`,
-      parseCount("--callers", MAX_AT_ONCE),
+      MAX_AT_ONCE,
     )
-    .option("--duration <duration>", "how long calls are made (default: 10s)", (text) =>
-      parseDuration(text, "--duration", MAX_DURATION_MS),
-    )
+    .durationOption("--duration <duration>", "how long calls are made (default: 10s)", DAY_MS)
     .option("--mix <mix>", "get, put, delete, and how often (default: get=95,put=5)", parseMix)
-    .option(
+    .countOption(
       "--keys <count>",
       `how many different keys (default: ${DEFAULTS.keyCount})`,
-      parseCount("--keys", MAX_BENCH_KEYS),
+      MAX_BENCH_KEYS,
     )
     .option(
       "--value-size <size>",
@@ -82,10 +79,10 @@ export function registerBench(parent: Command, grammar: Grammar): void {
     )
     .option("--prefix <prefix>", `what its keys begin with (default: ${DEFAULTS.prefix})`)
     .option("--keep", "leave its keys there afterwards")
-    .addHelpText("after", grammar.isShell ? "" : OUTPUT)
-    .action((flags: BenchFlags) => {
+    .examples(HELP)
+    .plan((flags: BenchFlags) => {
       const load = toLoad(flags);
-      grammar.submit((context) => bench(toPlan(flags, load, context), context));
+      return (context) => bench(context, toPlan(flags, load, context), flags.keep === true);
     });
 }
 
@@ -99,56 +96,65 @@ function toLoad({ rate, maxInFlight, callers }: BenchFlags): Load {
 }
 
 function toPlan(flags: BenchFlags, load: Load, { encodings }: CommandContext): BenchPlan {
-  const { prefix } = flags;
-  const plan = {
+  const prefix =
+    flags.prefix === undefined
+      ? Buffer.from(DEFAULTS.prefix)
+      : decodeArgument(flags.prefix, encodings.key, "prefix");
+  checkKey(benchKey(prefix, 0));
+  return {
     load,
     durationMs: flags.duration ?? DEFAULTS.durationMs,
     mix: flags.mix ?? DEFAULT_MIX,
-    prefix:
-      prefix === undefined
-        ? Buffer.from(DEFAULTS.prefix)
-        : decodeArgument(prefix, encodings.key, "prefix"),
+    prefix,
     keyCount: flags.keys ?? DEFAULTS.keyCount,
     valueBytes: flags.valueSize ?? DEFAULTS.valueBytes,
     distribution: flags.distribution,
-    keep: flags.keep === true,
   };
-  checkKey(benchKey(plan.prefix, 0));
-  return plan;
 }
 
-async function* bench(plan: BenchPlan, context: CommandContext): AsyncGenerator<Report> {
-  const { client, call } = context;
-  // Says what is wrong before there is load, and has the connection made before anything is measured.
+async function bench(context: CommandContext, plan: BenchPlan, keepsKeys: boolean): Ending {
+  const { client, call, print } = context;
+  // This first call shows errors before there is load, and connects before anything is measured.
   await client.get(benchKey(plan.prefix, 0), call);
-  yield { kind: "bench-begun", plan };
-  const result = await runBench(plan, { ...context, ...context.ports });
-  let failure: Failure | undefined;
+  await print.hint(planText(plan));
+  const result = await runBench(plan, context);
+  let cleanUpCode: ExitCode = EXIT.ok;
   try {
-    yield { kind: "bench-ended", result };
+    await print.answer(resultJson(result), (colors) => resultText(result, colors));
   } finally {
-    // Also when Ctrl-C has ended the load, or nobody reads the result.
-    if (plan.mix.has("put") && !plan.keep) failure = await clean(plan, context);
+    // The keys also go when Ctrl-C has ended the load, or nobody reads the result.
+    if (plan.mix.has("put") && !keepsKeys) cleanUpCode = await cleanUp(plan.prefix, context);
   }
-  if (failure !== undefined) yield { kind: "bench-keys-left", prefix: plan.prefix, failure };
+  if (result.isInterrupted) return EXIT.interrupted;
+  const hasErrors = result.operations.some(({ errors }) => Object.keys(errors).length > 0);
+  return hasErrors || result.unanswered > 0 ? EXIT.failed : cleanUpCode;
 }
 
-/** Never rejects. */
-async function clean(
-  { prefix }: BenchPlan,
-  { client, call, endpoints }: CommandContext,
-): Promise<Failure | undefined> {
-  const { timeoutMs, signal } = call;
+function resultJson({ plan, operations, ...totals }: BenchResult): object {
+  const { load, ...rest } = plan;
+  const mix = Object.fromEntries(plan.mix);
+  return { plan: { ...load, ...rest, mix, prefix: jsonBytes(plan.prefix) }, ...totals, operations };
+}
+
+/** Removes the benchmark's keys, and says so if that fails. Never rejects. */
+async function cleanUp(prefix: Uint8Array, context: CommandContext): Promise<ExitCode> {
+  const { client, call, endpoints, print } = context;
+  // A Ctrl-C that has ended the load must not end this too. A second one ends the process.
+  const options = call.signal.aborted ? { timeoutMs: call.timeoutMs } : call;
   try {
-    // The signal that has ended the load must not end this, too: then a second Ctrl-C ends the process.
-    await removeBenchKeys(client, prefix, signal.aborted ? { timeoutMs } : { timeoutMs, signal });
-    return undefined;
+    await removeBenchKeys(client, prefix, options);
+    return EXIT.ok;
   } catch (error) {
-    return failureOf(error, endpoints);
+    const failure = failureOf(error, endpoints);
+    const text = `Not all keys of the benchmark under ${print.quoted(prefix)} were removed`;
+    const lead = print.errorColors.red("titan:");
+    const note = `${lead} ${text}: ${failure.message}\nThe next one with this --prefix does.\n`;
+    await (print.isJson ? print.failure(failure) : print.streams.note(note));
+    return failure.exitCode === EXIT.interrupted ? EXIT.interrupted : EXIT.failed;
   }
 }
 
-const OUTPUT = `
+const HELP = `
 Latencies are in milliseconds, of calls that were answered well, and within 1 % (p99.9: one in a
 thousand took longer). Keys are <prefix>key-0000000000 and so on; what has this form under the prefix is
 removed in the end, unless nothing was put. Gets of keys that nobody has put yet find nothing: to fill the

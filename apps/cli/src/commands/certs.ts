@@ -1,11 +1,13 @@
+/** `certs` makes a CA, and certificates for nodes and clients. It talks to no server. */
+
 import { isIP } from "node:net";
-import { type Command, Option } from "commander";
+import { Option } from "commander";
 import { CertificateDirectory } from "../certs/certificate-directory.js";
 import type { CertificateRequest, KeyedCertificate } from "../certs/issue.js";
-import type { Grammar } from "../parse/command.js";
-import { parseDuration } from "../parse/quantities.js";
-import type { Report } from "../report.js";
-import { UsageError } from "../usage-error.js";
+import { UsageError } from "../errors.js";
+import type { Printer } from "../output/printer.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { DAY_MS } from "../parse/quantities.js";
 
 interface Flags {
   readonly dir: string;
@@ -17,36 +19,33 @@ interface Flags {
 
 /** The default of the server's --tls-node-names. */
 const NODE_NAME = "titan-node";
-const YEAR_MS = 365 * 86_400_000;
+const YEAR_MS = 365 * DAY_MS;
 const LOCAL_HOSTS = ["localhost", "127.0.0.1", "::1"];
 
-export function registerCerts(parent: Command, grammar: Grammar): void {
-  if (grammar.isShell) return;
-  parent
-    .command("certs")
-    .usage("<ca|node|client> [name] [host...] [options]")
-    .summary("make a CA, and certificates for nodes and clients")
+export function registerCerts(program: CliCommand): void {
+  if (program.isShell) return;
+  const summary = "make a CA, and certificates for nodes and clients";
+  const lifetimeHelp = "its lifetime (default: 365d; 3650d for a CA)";
+  program
+    .define("certs", "<ca|node|client> [name] [host...] [options]", summary)
     .description("Writes a certificate and its key into a directory. It needs no server.")
     .argument("<kind>", "ca, node or client")
     .argument("[name]", "of the node's files, or of the client")
     .argument("[host...]", "names and IP addresses of a node (default: the loopback ones)")
     .option("--dir <path>", "where the CA is and new files go", "certs")
-    .option("--valid-for <duration>", "its lifetime (default: 365d; 3650d for a CA)", (text) =>
-      parseDuration(text, "--valid-for", 100 * YEAR_MS),
-    )
+    .durationOption("--valid-for <duration>", lifetimeHelp, 100 * YEAR_MS)
     .option("--overwrite", "node, client: replace the certificate and key")
     .option("--rotate", "ca: sign with a new CA from now on, and keep the old one in ca.crt")
     .addOption(new Option("--retire", "ca: remove the old CAs from ca.crt").conflicts("rotate"))
-    .addHelpText("after", EXAMPLES)
-    .action((kind: string, name: string | undefined, hosts: string[], flags: Flags) => {
+    .examples(HELP)
+    .plan((kind: string, name: string | undefined, hosts: string[], flags: Flags) => {
       // The environment may name files that this command has yet to make.
-      parent.setOptionValue("isOffline", true);
-      grammar.submit(async function* ({ ports }) {
-        const nowMs = ports.clock.wallMs();
-        if (kind !== "ca") yield await makeLeaf(toLeaf(kind, name, hosts), flags, nowMs);
-        else if (name === undefined) yield await makeCa(flags, nowMs);
-        else throw new UsageError("a CA takes no name; choose its directory with --dir");
-      });
+      program.setOptionValue("isOffline", true);
+      return async (context) => {
+        if (kind !== "ca") return makeLeaf(context, toLeaf(kind, name, hosts), flags);
+        if (name === undefined) return makeCa(context, flags);
+        throw new UsageError("a CA takes no name; choose its directory with --dir");
+      };
     });
 }
 
@@ -72,7 +71,8 @@ function toLeaf(kind: string, name: string | undefined, hosts: readonly string[]
   return { kind, file, commonName: NODE_NAME, hosts: hosts.length > 0 ? hosts : LOCAL_HOSTS };
 }
 
-async function makeLeaf(leaf: Leaf, flags: Flags, nowMs: number): Promise<Report> {
+async function makeLeaf({ ports, print }: CommandContext, leaf: Leaf, flags: Flags): Ending {
+  const nowMs = ports.clock.wallMs();
   if (flags.rotate ?? flags.retire) throw new UsageError("--rotate and --retire are for the CA");
   const directory = new CertificateDirectory(flags.dir);
   if (!flags.overwrite) directory.checkUnused(leaf.file, "renew it with --overwrite");
@@ -82,36 +82,38 @@ async function makeLeaf(leaf: Leaf, flags: Flags, nowMs: number): Promise<Report
   }
   const { issue } = await import("../certs/issue.js");
   const made = await issue({ ...leaf, nowMs, validForMs: flags.validFor ?? YEAR_MS }, ca);
-  return save(directory, leaf.file, made, leaf.hosts);
+  return save(print, directory, leaf.file, made, leaf.hosts);
 }
 
-async function makeCa(flags: Flags, nowMs: number): Promise<Report> {
+async function makeCa({ ports, print }: CommandContext, flags: Flags): Ending {
+  const nowMs = ports.clock.wallMs();
   const directory = new CertificateDirectory(flags.dir);
-  if (flags.retire) return save(directory, "ca", await directory.readCa());
+  if (flags.retire) return save(print, directory, "ca", await directory.readCa());
   if (!flags.rotate) directory.checkUnused("ca", "replace a CA with --rotate");
   const old = flags.rotate ? (await directory.readCa()).bundle : "";
   const { issue } = await import("../certs/issue.js");
   const commonName = `Titan CA ${new Date(nowMs).toISOString()}`;
   const validForMs = flags.validFor ?? 10 * YEAR_MS;
   const made = await issue({ kind: "ca", commonName, hosts: [], nowMs, validForMs });
-  return save(directory, "ca", { ...made, pem: made.pem + old });
+  return save(print, directory, "ca", { ...made, pem: made.pem + old });
 }
 
 async function save(
+  print: Printer,
   directory: CertificateDirectory,
   name: string,
   made: KeyedCertificate,
   hosts: readonly string[] = [],
-): Promise<Report> {
+): Promise<void> {
   await directory.write(name, made);
   const { certFile, keyFile } = directory.filesOf(name);
   const expires = made.expires.toISOString();
   const where = hosts.length > 0 ? ` for ${hosts.join(", ")}` : "";
   const text = `wrote ${certFile} and ${keyFile}, valid${where} until ${expires.slice(0, 10)}`;
-  return { kind: "ordered", text, fields: { certFile, keyFile, expires } };
+  await print.done(text, { certFile, keyFile, expires });
 }
 
-const EXAMPLES = `
+const HELP = `
 Nodes and clients need ca.crt and their own two files. Keep ca.key away from them.
 
 Examples:

@@ -1,55 +1,64 @@
-import type { Command } from "commander";
-import { diagnose, judgedForRestart } from "../doctor/diagnose.js";
-import type { CommandContext, Grammar } from "../parse/command.js";
-import { parseDuration } from "../parse/quantities.js";
-import type { Report } from "../report.js";
-import { sleep } from "../sleep.js";
-import { askAll } from "./ask-status.js";
+/** `doctor` asks every endpoint, and prints the findings of `doctor/diagnose.ts`. */
 
-interface DoctorFlags {
-  readonly wait?: number;
-}
+import { type Diagnosis, diagnose, judgedForRestart } from "../doctor/diagnose.js";
+import { EXIT } from "../exit-codes.js";
+import { counted } from "../output/format.js";
+import type { Colors } from "../output/printer.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { DAY_MS } from "../parse/quantities.js";
+import { sleep } from "../system/clock.js";
+import { askAll } from "./status.js";
 
-const LOOK_MS = 500;
-/** A day: well below what timers can hold. */
-const MAX_WAIT_MS = 86_400_000;
+const POLL_MS = 500;
+const LABELS = { problem: "PROBLEM", warning: "warning", ok: "ok" };
+const LABEL_WIDTH = LABELS.problem.length;
 
-export function registerDoctor(parent: Command, grammar: Grammar): void {
-  parent
-    .command("doctor")
-    .usage("[options]")
-    .summary("say what is wrong with a cluster, and what to do")
+export function registerDoctor(program: CliCommand): void {
+  program
+    .define("doctor", "[options]", "say what is wrong with a cluster, and what to do")
     .description(
       "Asks every endpoint, and says of what is not as it should be what it means and what to do about it: servers " +
         "that do not answer, nodes that are down, shards without leader or with too few replicas, replicas that " +
         "are behind, full disks, clocks and versions that differ. Changes nothing. Ends with 7 when there is a problem.",
     )
-    .option(
+    .durationOption(
       "--wait <duration>",
       "look again until every node is up and every shard has all its replicas, for so long at most",
-      (text) => parseDuration(text, "--wait", MAX_WAIT_MS),
+      DAY_MS,
     )
-    .addHelpText("after", grammar.isShell ? "" : OUTPUT)
-    .action(({ wait }: DoctorFlags) => {
-      grammar.submit((context) => doctor(wait ?? 0, context));
-    });
+    .examples(HELP)
+    .run(doctor);
 }
 
-async function* doctor(waitMs: number, context: CommandContext): AsyncGenerator<Report> {
-  const { clock } = context.ports;
-  const endMs = clock.monotonicMs() + waitMs;
+async function doctor(context: CommandContext, { wait = 0 }: { wait?: number }): Ending {
+  const { ports, call, print } = context;
+  const endMs = ports.clock.monotonicMs() + wait;
   for (;;) {
     const found = diagnose(await askAll(context));
-    const diagnosis = waitMs === 0 ? found : judgedForRestart(found);
-    if (diagnosis.counts.problem === 0 || clock.monotonicMs() >= endMs) {
-      yield { kind: "diagnosed", diagnosis };
-      return;
+    const diagnosis = wait === 0 ? found : judgedForRestart(found);
+    const { counts, findings } = diagnosis;
+    const healthy = counts.problem === 0;
+    if (healthy || ports.clock.monotonicMs() >= endMs) {
+      await print.answer({ healthy, counts, findings }, (colors) => textOf(diagnosis, colors));
+      return healthy ? EXIT.ok : EXIT.problemFound;
     }
-    await sleep(clock, LOOK_MS, context.call.signal);
+    await sleep(ports.clock, POLL_MS, call.signal);
   }
 }
 
-const OUTPUT = `
+function textOf({ findings, counts }: Diagnosis, colors: Colors): string {
+  const paint = { problem: colors.red, warning: colors.bold, ok: colors.green };
+  const lines = findings.flatMap(({ severity, meaning, advice }) => [
+    `${paint[severity](LABELS[severity].padEnd(LABEL_WIDTH))}  ${meaning}`,
+    ...(advice === undefined ? [] : [`${" ".repeat(LABEL_WIDTH)}  → ${advice}`]),
+  ]);
+  const totals = (["problem", "warning"] as const)
+    .filter((severity) => counts[severity] > 0)
+    .map((severity) => counted(counts[severity], severity));
+  return `${lines.join("\n")}\n\n${totals.join(", ") || "All is well."}\n`;
+}
+
+const HELP = `
 Problems come first, then warnings, which do not change the exit code. What only a node itself knows, such as
 room on its disk, is known of the endpoints that are named. With --json it is one object.
 

@@ -1,75 +1,69 @@
+/** `export` writes a range of keys as lines of JSON. */
+
 import { Buffer } from "node:buffer";
-import type { Command } from "commander";
-import { formatCount } from "../output/format.js";
+import { StoppedMidway } from "../errors.js";
+import { formatSize, keyCount } from "../output/format.js";
 import { formatEntryLine } from "../output/json.js";
-import { ProgressMeter } from "../output/progress-meter.js";
-import type { CommandContext, Grammar } from "../parse/command.js";
-import type { Report } from "../report.js";
-import { StoppedMidway } from "../stopped-midway.js";
-import { type RangeFlags, toRange } from "./range.js";
+import { printable } from "../output/printable.js";
+import { ProgressMeter } from "../output/progress.js";
+import { type RangeFlags, toRange, withRange } from "../parse/arguments.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 
 interface ExportFlags extends RangeFlags {
   readonly output?: string;
 }
 
-export function registerExport(parent: Command, grammar: Grammar): void {
-  parent
-    .command("export")
-    .usage("[prefix] [options]")
-    .summary("write keys and values to a file")
+export function registerExport(program: CliCommand): void {
+  withRange(program.define("export", "[prefix] [options]", "write keys and values to a file"))
     .description(
       "Writes keys with their values and times to live, one JSON object per line, for `titan import`.",
     )
-    .argument("[prefix]", "only keys that begin with this")
-    .option("--prefix <prefix>", "the same as an option")
-    .option("--start <key>", "begin with this key, included")
-    .option("--end <key>", "end before this key")
     .option("-o, --output <path>", "write to this file, which is there once it is whole")
-    .addHelpText("after", grammar.isShell ? "" : FORMAT)
-    .action((prefix: string | undefined, flags: ExportFlags) => {
-      grammar.submit((context) => exportEntries(prefix, flags, context));
-    });
+    .examples(HELP)
+    .run(run);
 }
 
-async function* exportEntries(
+async function run(
+  context: CommandContext,
   prefix: string | undefined,
   flags: ExportFlags,
-  context: CommandContext,
-): AsyncGenerator<Report> {
-  const { client, call, ports } = context;
+): Ending {
+  const { client, call, ports, print } = context;
+  const { streams } = print;
   const range = toRange(prefix, flags, context);
   const path = flags.output === "-" ? undefined : flags.output;
   const file = path === undefined ? undefined : await ports.createFile(path);
-  const isBesideAnswer = file === undefined;
-  const meter = new ProgressMeter(ports.clock, { totalBytes: undefined, isBesideAnswer });
+  // On a terminal that shows the lines themselves, progress would be in their way.
+  const showsProgress = file !== undefined || !streams.isTerminal;
+  const meter = new ProgressMeter(ports.clock);
   try {
     for await (const entry of client.scan({ ...call, ...range, keysOnly: false })) {
       const line = formatEntryLine(entry);
-      if (file === undefined) yield { kind: "export-line", line };
-      else await file.write(line);
+      await (file ?? streams).write(line);
       meter.entries += 1;
       meter.bytes += Buffer.byteLength(line);
       const progress = meter.update();
-      if (progress !== undefined) yield { kind: "progress", progress };
+      if (progress !== undefined && showsProgress) await print.status(progress);
     }
     await file?.commit();
   } catch (error) {
-    throw stopped(call.signal.aborted ? call.signal.reason : error, meter.entries, path);
+    const rest = path === undefined ? "the output is not whole" : `${path} was not written`;
+    throw new StoppedMidway(call.signal.aborted ? call.signal.reason : error, {
+      text: `${keyCount(meter.entries)} had been exported, ${rest}`,
+      counts: { exported: meter.entries },
+      outcome: "not-applied",
+    });
   } finally {
     await file?.discard();
   }
-  const { entries, bytes } = meter;
-  yield { kind: "exported", entries, bytes, file: path };
+  const text = `Exported ${keyCount(meter.entries)}, ${formatSize(meter.bytes)}`;
+  const json = { exported: meter.entries, bytes: meter.bytes, file: path ?? null };
+  if (path !== undefined) return print.done(`${text}, to ${printable(Buffer.from(path))}`, json);
+  // A script gets the lines and nothing else, unless it asks for the summary with --json.
+  if (print.isJson || (streams.isErrorTerminal && showsProgress)) await print.aside(text, json);
 }
 
-function stopped(cause: unknown, exported: number, path: string | undefined): StoppedMidway {
-  const keys = `${formatCount(exported)} key${exported === 1 ? "" : "s"}`;
-  const rest = path === undefined ? "the output is not whole" : `${path} was not written`;
-  const text = `${keys} had been exported, ${rest}`;
-  return new StoppedMidway(cause, { text, counts: { exported }, outcome: "not-applied" });
-}
-
-const FORMAT = `
+const HELP = `
 Lines are {"key":"user:1","value":"Ada","ttlMs":60000}; keys and values that are not text are
 {"base64":"…"}. What is written while it runs may or may not be among them. With -o a file that was there
 before is replaced when the new one is whole, and stays as it is when something fails. --json prints a

@@ -1,96 +1,89 @@
-import type { Command } from "commander";
+/** `import` stores the lines of an export, many at once. */
+
+import { StoppedMidway } from "../errors.js";
+import { isClientError } from "../failure.js";
 import { linesOf } from "../input/lines.js";
-import { parseImportLine } from "../input/operation-line.js";
+import { parseImportLine } from "../input/operations.js";
 import { readChunks } from "../input/read.js";
-import { formatCount } from "../output/format.js";
-import { ProgressMeter } from "../output/progress-meter.js";
-import type { CommandContext, Grammar } from "../parse/command.js";
-import type { Report } from "../report.js";
-import { StoppedMidway } from "../stopped-midway.js";
-import { type LineFailure, PutWindow, unknownAmong } from "./put-window.js";
+import { formatCount, keyCount } from "../output/format.js";
+import { ProgressMeter } from "../output/progress.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { PutWindow } from "./put-window.js";
 
-interface ImportFlags {
-  readonly dryRun?: true;
-}
-
-export function registerImport(parent: Command, grammar: Grammar): void {
-  parent
-    .command("import")
-    .usage(grammar.isShell ? "<file> [options]" : "[file] [options]")
-    .summary("store the keys and values of a file")
+export function registerImport(program: CliCommand): void {
+  const usage = program.isShell ? "<file> [options]" : "[file] [options]";
+  program
+    .define("import", usage, "store the keys and values of a file")
     .description(
       "Stores keys and values from a file, as `titan export` writes it. Other keys stay as they are. Each key " +
         "is stored by itself: an import that fails has stored some, says which, and can be repeated.",
     )
-    .argument(
-      "[file]",
-      grammar.isShell ? "the file" : "the file; standard input when left out or -",
-    )
+    .fileArgument()
     .option("--dry-run", "check the file, store nothing")
-    .addHelpText("after", FORMAT + (grammar.isShell ? "" : EXAMPLES))
-    .action((file: string | undefined, flags: ImportFlags) => {
-      grammar.submit((context) => importEntries(file ?? "-", flags, context));
-    });
+    .addHelpText("after", FORMAT + (program.isShell ? "" : EXAMPLES))
+    .run((context, file: string | undefined, { dryRun }: { dryRun?: true }) =>
+      run(context, file ?? "-", dryRun === true),
+    );
 }
 
-async function* importEntries(
-  file: string,
-  flags: ImportFlags,
-  { client, inputs, ports, call }: CommandContext,
-): AsyncGenerator<Report> {
-  const isDryRun = flags.dryRun === true;
-  const totalBytes = await inputs.sizeOf(file);
-  const meter = new ProgressMeter(ports.clock, { totalBytes, isBesideAnswer: false });
+async function run(context: CommandContext, file: string, dryRun: boolean): Ending {
+  const { client, ports, call, print } = context;
+  const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
   const window = new PutWindow(client, call);
   let lastLine = 0;
   let expired = 0;
   try {
-    for await (const line of linesOf(meter.counted(readChunks(inputs, file, call.signal)))) {
+    for await (const line of linesOf(meter.counted(readChunks(ports, file, call.signal)))) {
       if (line.text.trim() !== "") {
         const put = parseImportLine(line, ports.clock.wallMs());
         if (put === "expired") expired += 1;
-        else if (!isDryRun) await window.add(line.number, put);
+        else if (!dryRun) await window.add(line.number, put);
         meter.entries += 1;
       }
       if (window.hasFailed) break;
       lastLine = line.number;
       const progress = meter.update();
-      if (progress !== undefined) yield { kind: "progress", progress };
+      if (progress !== undefined) await print.status(progress);
     }
     await window.settled();
   } catch (error) {
     await window.settled();
-    const cause = call.signal.aborted ? call.signal.reason : error;
-    // Nothing was sent: a file that is wrong, or could not be read, and that is all.
+    // When nothing was sent, the error about the file says all that there is to say.
     if (!call.signal.aborted && !window.hasFailed && window.applied === 0) throw error;
-    throw stopped(cause, window, lastLine);
+    throw stopped(call.signal.aborted ? call.signal.reason : error, window, lastLine);
   }
-  if (window.hasFailed) {
-    throw stopped(call.signal.aborted ? call.signal.reason : undefined, window, lastLine);
-  }
-  const { entries, bytes } = meter;
-  yield { kind: "imported", entries, expired, bytes, isDryRun };
+  if (window.hasFailed) throw stopped(call.signal.reason, window, lastLine);
+  const { entries: checked, bytes } = meter;
+  const imported = dryRun ? 0 : checked - expired;
+  const json = { imported, checked, bytes, dryRun };
+  const text = dryRun
+    ? `Checked ${keyCount(checked)}; nothing was written`
+    : `Imported ${keyCount(imported)}`;
+  if (expired === 0) return print.done(text, json);
+  await print.done(`${text}; skipped ${keyCount(expired)} that had expired`, { ...json, expired });
 }
 
-/** @param cause why it was stopped; when left out, that a put failed */
-function stopped(cause: unknown, window: PutWindow, lastLine: number): StoppedMidway {
-  const { applied, failures } = window;
-  const unknown = unknownAmong(failures);
-  const first = failures.reduce<LineFailure | undefined>(
-    (least, one) => (least !== undefined && least.line < one.line ? least : one),
-    undefined,
-  );
+/** @param cause is `undefined` when a failed put has stopped the import */
+function stopped(
+  cause: unknown,
+  { applied, failures }: PutWindow,
+  lastLine: number,
+): StoppedMidway {
+  const unknown = failures.filter(
+    ({ error }) => !isClientError(error) || error.outcome === "unknown",
+  ).length;
+  const [first] = failures.toSorted((a, b) => a.line - b.line);
   const wholeUpToLine = first === undefined ? lastLine : first.line - 1;
-  const written = `${formatCount(applied)} key${applied === 1 ? " was" : "s were"} written`;
+  const written = `${keyCount(applied)} ${applied === 1 ? "was" : "were"} written`;
   const open = unknown === 0 ? "" : `, ${formatCount(unknown)} more may have been`;
   const upTo = `those up to line ${formatCount(wholeUpToLine)} are among them`;
-  const what = applied === 0 && unknown === 0 ? "nothing was written" : `${written}${open}`;
-  const place = cause === undefined && first !== undefined ? `line ${first.line}: ` : "";
+  const isUntouched = applied === 0 && unknown === 0;
+  const what = isUntouched ? "nothing was written" : `${written}${open}`;
   return new StoppedMidway(cause ?? first?.error, {
-    place,
+    place: cause === undefined && first !== undefined ? `line ${first.line}: ` : "",
     text: applied > 0 && wholeUpToLine > 0 ? `${what}; ${upTo}` : what,
     counts: { applied, unknown, wholeUpToLine },
-    outcome: unknown === 0 && applied === 0 ? "not-applied" : "unknown",
+    outcome: isUntouched ? "not-applied" : "unknown",
     advice: "The import can be repeated: keys that are stored already are stored again.",
   });
 }

@@ -1,68 +1,120 @@
-/** Commands about keyspaces: which there are, making and dropping them. */
-import { Argument, type Command } from "commander";
-import type { CommandContext, Grammar } from "../parse/command.js";
-import { parseDuration } from "../parse/quantities.js";
-import type { Report } from "../report.js";
-import { UsageError } from "../usage-error.js";
+/** Commands that list, create and drop keyspaces, and that show and change their quotas. */
 
-export function registerKeyspaces(parent: Command, grammar: Grammar): void {
-  parent
-    .command("keyspaces")
-    .usage("")
-    .summary("list the keyspaces")
+import type { QuotaInfo } from "@titan/client";
+import { Argument } from "commander";
+import { UsageError } from "../errors.js";
+import { formatCount, formatSize, table } from "../output/format.js";
+import type { Colors } from "../output/printer.js";
+import type { CliCommand, Work } from "../parse/command.js";
+import { parseCount, parseSize } from "../parse/quantities.js";
+
+export function registerKeyspaces(program: CliCommand): void {
+  program
+    .define("keyspaces", "", "list the keyspaces")
     .description(
       "Lists the keyspaces, each a set of keys by itself, and how long their values live.",
     )
-    .action(() => {
-      grammar.submit(async function* list({
-        client,
-        call,
-      }: CommandContext): AsyncGenerator<Report> {
-        yield { kind: "keyspaces", keyspaces: await client.admin.listKeyspaces(call) };
-      });
+    .run(async ({ client, call, print }) => {
+      const keyspaces = await client.admin.listKeyspaces(call);
+      const rows = keyspaces.map(({ name, defaultTtlMs }) => [
+        name,
+        defaultTtlMs === undefined ? "do not expire" : `live ${defaultTtlMs} ms`,
+      ]);
+      await print.answer({ keyspaces }, (colors) => table(["KEYSPACE", "VALUES"], rows, colors));
     });
-}
-
-interface KeyspaceFlags {
-  readonly defaultTtl?: number;
-}
-
-export function registerKeyspace(parent: Command, grammar: Grammar): void {
-  parent
-    .command("keyspace")
-    .usage("<create|drop> <name> [options]")
-    .summary("make a keyspace, or drop one with all its keys")
+  const summary = "make a keyspace, or drop one with all its keys";
+  program
+    .define("keyspace", "<create|drop> <name> [options]", summary)
     .description(
       "Makes a keyspace, or drops one with all its keys, for good. Commands work in one with --keyspace <name>.",
     )
-    .addArgument(
-      new Argument("<order>", "what to do").choices(["create", "drop"]).argParser(parseOrder),
-    )
+    .choiceArgument("<order>", "what to do", ["create", "drop"], "keyspace")
     .argument("<name>", "1 to 64 of a-z, 0-9, - and _, beginning with a letter")
-    .option(
+    .durationOption(
       "--default-ttl <duration>",
       "create: how long values live that say nothing else (default: they do not expire)",
-      (text) => parseDuration(text, "--default-ttl"),
     )
-    .action((order: "create" | "drop", name: string, { defaultTtl }: KeyspaceFlags) => {
-      grammar.submit(async function* keyspace({ client, call }): AsyncGenerator<Report> {
-        if (order === "create") {
-          await client.admin.createKeyspace(name, { ...call, defaultTtlMs: defaultTtl });
-          yield ordered(`Made keyspace '${name}'`, { keyspace: name, created: true });
-          return;
-        }
-        if (defaultTtl !== undefined) throw new UsageError("--default-ttl goes with create");
-        await client.admin.dropKeyspace(name, call);
-        yield ordered(`Dropped keyspace '${name}'`, { keyspace: name, dropped: true });
-      });
+    .run(async (context, order: string, keyspace: string, flags: { defaultTtl?: number }) => {
+      const { client, call, print } = context;
+      if (order === "create") {
+        await client.admin.createKeyspace(keyspace, { ...call, defaultTtlMs: flags.defaultTtl });
+        return print.done(`Made keyspace '${keyspace}'`, { keyspace, created: true });
+      }
+      if (flags.defaultTtl !== undefined) throw new UsageError("--default-ttl goes with create");
+      await client.admin.dropKeyspace(keyspace, call);
+      await print.done(`Dropped keyspace '${keyspace}'`, { keyspace, dropped: true });
     });
 }
 
-function ordered(text: string, fields: Readonly<Record<string, string | boolean>>): Report {
-  return { kind: "ordered", text, fields };
+interface QuotaFlags {
+  readonly maxBytes?: string;
+  readonly maxKeys?: string;
+  readonly maxRate?: string;
 }
 
-function parseOrder(text: string): "create" | "drop" {
-  if (text === "create" || text === "drop") return text;
-  throw new UsageError(`keyspace takes create or drop, not '${text}'`);
+export function registerQuotas(program: CliCommand): void {
+  program
+    .define("quotas", "", "list the quotas and their usage")
+    .description("Lists the keyspaces that have a quota, and how much of it they use.")
+    .run(async ({ client, call, print }) => {
+      const quotas = await client.quotas.list(call);
+      await print.answer({ quotas }, (colors) => quotasText(quotas, colors));
+    });
+  program
+    .define("quota", "<set|clear> <keyspace> [options]", "limit a keyspace's bytes, keys or calls")
+    .description(
+      "Sets limits of a keyspace, or clears them all. A limit that is not named stays as it is, " +
+        "and 'none' removes it.",
+    )
+    .addArgument(new Argument("<order>", "what to do").choices(["set", "clear"]))
+    .argument("<keyspace>", "the name of the keyspace")
+    .option("--max-bytes <size>", "bytes of keys and values, such as 10GiB")
+    .option("--max-keys <count>", "number of keys")
+    .option("--max-rate <count>", "calls per second, over all nodes")
+    .plan(planQuota);
+}
+
+function planQuota(order: "set" | "clear", keyspace: string, flags: QuotaFlags): Work {
+  const limits = {
+    maxBytes: toLimit(flags.maxBytes, "--max-bytes", parseSize),
+    maxKeys: toLimit(flags.maxKeys, "--max-keys", parseCount),
+    maxRate: toLimit(flags.maxRate, "--max-rate", parseCount),
+  };
+  const cleared = order === "clear";
+  const hasLimits = Object.values(limits).some((limit) => limit !== undefined);
+  if (keyspace === "") throw new UsageError("the name of the keyspace is empty");
+  if (cleared && hasLimits) throw new UsageError("quota clear takes no limits");
+  if (!cleared && !hasLimits) {
+    throw new UsageError("quota set needs --max-bytes, --max-keys or --max-rate");
+  }
+  return async ({ client, call, print }) => {
+    if (cleared) await client.quotas.clear(keyspace, call);
+    else await client.quotas.set(keyspace, limits, call);
+    const text = `${cleared ? "Cleared" : "Set"} the quota of keyspace '${keyspace}'`;
+    await print.done(text, { keyspace, cleared });
+  };
+}
+
+/** Returns `null` to remove the limit, and `undefined` to leave it as it is. */
+function toLimit(text: string | undefined, name: string, parse: typeof parseCount) {
+  if (text === undefined) return undefined;
+  const limit = text === "none" ? null : parse(text, name);
+  if (limit === 0) throw new UsageError(`${name} is at least 1, or 'none' for no limit`);
+  return limit;
+}
+
+function quotasText(quotas: readonly QuotaInfo[], colors: Colors): string {
+  if (quotas.length === 0) return "No keyspace has a quota. See `titan quota --help`.\n";
+  const rows = quotas.map((quota) => [
+    quota.isCounted ? quota.keyspace : `${quota.keyspace} (still counting)`,
+    usageText(quota.usedBytes, quota.maxBytes, formatSize),
+    usageText(quota.usedKeys, quota.maxKeys, formatCount),
+    usageText(quota.usedRate, quota.maxRate, formatCount),
+  ]);
+  return table(["KEYSPACE", "SIZE", "KEYS", "CALLS/S"], rows, colors);
+}
+
+function usageText(used: number, limit: number | null, format: (value: number) => string): string {
+  if (limit === null) return format(used);
+  return `${format(used)} of ${format(limit)} (${Math.floor((100 * used) / limit)}%)`;
 }

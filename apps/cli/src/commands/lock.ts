@@ -1,35 +1,38 @@
-import type { Lock } from "@titan/client";
-import type { Command } from "commander";
-import { EXIT } from "../exit-codes.js";
-import { failureOf, isClientError } from "../failure.js";
-import { LockFailure } from "../lock-failure.js";
-import { type CommandContext, type Grammar, toKey } from "../parse/command.js";
-import { formatDuration, parseDuration } from "../parse/quantities.js";
-import type { Report } from "../report.js";
-import { UsageError } from "../usage-error.js";
-import { superviseCommand } from "./supervise.js";
+/** `lock` runs a command while it holds a lock. Standard output belongs to that command. */
+
+import { constants } from "node:os";
+import type { Lock, Outcome } from "@titan/client";
+import { LockFailure, UsageError } from "../errors.js";
+import { EXIT, type ExitCode, toChildExitCode } from "../exit-codes.js";
+import { type Failure, failureOf, isClientError } from "../failure.js";
+import { formatDuration } from "../output/format.js";
+import { jsonBytes } from "../output/json.js";
+import { toKey } from "../parse/arguments.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { DAY_MS, parseDuration } from "../parse/quantities.js";
+import type { RunningProcess } from "../ports.js";
 
 const DEFAULT_TTL_MS = 10_000;
 const LEAST_TTL_MS = 1_000;
-/** Most for both durations, and the default of the wait: well below what timers can hold. */
-const DAY_MS = 86_400_000;
+/** Time between SIGTERM and SIGKILL for a command whose lock is lost. */
+export const GRACE_MS = 5_000;
 
 interface LockFlags {
   readonly ttl?: number;
-  /** `false`: not at all. */
+  /** Is `false` with `--no-wait`. */
   readonly wait?: number | false;
 }
 
-/** A command line, as `lock` has it behind the key. */
-type Words = readonly [command: string, args: readonly string[]];
-
-export function registerLock(parent: Command, grammar: Grammar): void {
-  // The shell reads the terminal that the command would have to share with it.
-  if (grammar.isShell) return;
-  parent
-    .command("lock")
-    .usage("<key> [options] -- <command> [arguments]")
-    .summary("run a command while holding a lock")
+export function registerLock(program: CliCommand): void {
+  // The command would have to share the terminal that the shell reads.
+  if (program.isShell) return;
+  const ttlHelp = "until the lock is free when this machine is gone (default: 10s)";
+  program
+    .define(
+      "lock",
+      "<key> [options] -- <command> [arguments]",
+      "run a command while holding a lock",
+    )
     .description(
       "Takes the lock that a key stands for, runs a command, and frees the lock. The key is the lock's alone: no value " +
         "is to be stored under it. The lock is renewed for as long as the command runs.",
@@ -37,19 +40,11 @@ export function registerLock(parent: Command, grammar: Grammar): void {
     .argument("<key>", "the lock's key")
     .argument("<command>", "what to run")
     .argument("[arguments...]", "its arguments")
-    .option(
-      "--ttl <duration>",
-      "until the lock is free when this machine is gone (default: 10s)",
-      parseTtl,
-    )
-    .option("--wait <duration>", "wait at most so long for the lock (default: 24h)", (text) =>
-      parseDuration(text, "--wait", DAY_MS),
-    )
+    .option("--ttl <duration>", ttlHelp, parseTtl)
+    .durationOption("--wait <duration>", "wait at most so long for the lock (default: 24h)", DAY_MS)
     .option("--no-wait", "give up at once when somebody else holds it")
-    .addHelpText("after", NOTES)
-    .action((key: string, command: string, args: readonly string[], flags: LockFlags) => {
-      grammar.submit((context) => lockAndRun(key, [command, args], flags, context));
-    });
+    .examples(HELP)
+    .run(lockAndRun);
 }
 
 function parseTtl(text: string): number {
@@ -58,88 +53,119 @@ function parseTtl(text: string): number {
   throw new UsageError("--ttl must be at least 1s");
 }
 
-async function* lockAndRun(
-  key: string,
-  [command, args]: Words,
-  flags: LockFlags,
+async function lockAndRun(
   context: CommandContext,
-): AsyncGenerator<Report> {
-  const { ports, call, endpoints } = context;
+  keyText: string,
+  command: string,
+  args: readonly string[],
+  flags: LockFlags,
+): Ending {
+  const { ports, call, endpoints, print } = context;
   if (command === "") throw new UsageError("the command is empty");
-  const keyBytes = toKey(key, context);
-  const lock = yield* take(keyBytes, flags, context);
-  let releaseError: unknown;
-  let exitCode: Extract<Report, { kind: "command-ended" }>["exitCode"];
+  const key = toKey(keyText, context);
+  const lock = await acquire(key, flags, context);
+  let failure: Failure | undefined;
+  let exitCode: ExitCode;
   try {
-    yield { kind: "lock-taken" };
-    if (call.signal.aborted) throw call.signal.reason;
-    const env = { TITAN_LOCK_KEY: key, TITAN_LOCK_TOKEN: String(lock.token) };
-    exitCode = await superviseCommand({ command, args, env }, lock, ports);
+    await print.status("");
+    call.signal.throwIfAborted();
+    const env = { TITAN_LOCK_KEY: keyText, TITAN_LOCK_TOKEN: String(lock.token) };
+    exitCode = await supervise(() => ports.runProcess(command, args, env), lock.signal, context);
   } finally {
-    await lock.release().catch((error: unknown) => (releaseError = error));
+    await lock.release().catch((error: unknown) => (failure = failureOf(error, endpoints)));
   }
-  if (releaseError !== undefined) {
-    const ttlMs = flags.ttl ?? DEFAULT_TTL_MS;
-    const failure = failureOf(releaseError, endpoints);
-    yield { kind: "lock-not-released", key: keyBytes, ttlMs, failure };
+  if (failure !== undefined) {
+    const end = `it is free in ${formatDuration(flags.ttl ?? DEFAULT_TTL_MS)} at the latest`;
+    const text = `the lock ${print.quoted(key)} could not be freed (${failure.message}); ${end}`;
+    await print.aside(text, { released: false, key: jsonBytes(key), error: failure });
   }
-  yield { kind: "command-ended", exitCode };
+  return exitCode;
 }
 
-async function* take(
+async function acquire(
   key: Uint8Array,
   { ttl: ttlMs = DEFAULT_TTL_MS, wait = DAY_MS }: LockFlags,
-  { client, call, endpoints }: CommandContext,
-): AsyncGenerator<Report, Lock> {
-  // Asked first, within --timeout: a server that does not answer is something else than a lock that is held.
+  { client, call, endpoints, print }: CommandContext,
+): Promise<Lock> {
+  // One try within --timeout tells a server that does not answer from a lock that is held.
   const free = await client.tryLock(key, { ...call, ttlMs }).catch((error: unknown) => {
-    if (call.signal.aborted) throw call.signal.reason;
-    // The client's own words are about a lock that is not free.
+    call.signal.throwIfAborted();
+    // The client's own message would speak of a lock that is not free.
     throw isTimeout(error) ? noAnswer(call.timeoutMs, ttlMs, endpoints) : error;
   });
   if (free !== undefined) return free;
   if (wait === false) throw notFree("somebody else holds the lock", "not-applied");
-  yield { kind: "lock-awaited", key };
-  try {
-    return await client.lock(key, { ...call, ttlMs, timeoutMs: wait });
-  } catch (error) {
-    if (call.signal.aborted) throw call.signal.reason;
+  await print.status(`waiting for the lock ${print.quoted(key)}, which somebody else holds`);
+  return client.lock(key, { ...call, ttlMs, timeoutMs: wait }).catch((error: unknown) => {
+    call.signal.throwIfAborted();
     if (!isTimeout(error)) throw error;
     throw notFree(`the lock was not free within ${formatDuration(wait)}`, "unknown");
-  }
+  });
 }
 
-/** Whether the time for it was over, given that it was not we who gave up. */
+/** The end of a wait aborts the call that is under way, so an abort counts as a timeout here. */
 function isTimeout(error: unknown): boolean {
-  if (!isClientError(error)) return false;
-  // The end of the wait aborts the call that is under way just then, and it may be that which is told.
-  return error.code === "CLIENT_TIMEOUT" || error.code === "CLIENT_ABORTED";
+  return isClientError(error) && ["CLIENT_TIMEOUT", "CLIENT_ABORTED"].includes(error.code);
+}
+
+/** Starts the command, passes signals on to it, and ends it when `lost` fires. */
+async function supervise(
+  start: () => RunningProcess,
+  lost: AbortSignal,
+  { ports }: CommandContext,
+): Promise<ExitCode> {
+  // Without a listener a signal would end this process, and the command would go on unlocked.
+  const stopPassing = ports.onSignal((signal) => running.kill(signal));
+  const running = start();
+  let cancelKill = (): void => {};
+  const terminate = (): void => {
+    running.kill("SIGTERM");
+    cancelKill = ports.clock.schedule(GRACE_MS, () => running.kill("SIGKILL"));
+  };
+  lost.addEventListener("abort", terminate, { once: true });
+  try {
+    if (lost.aborted) terminate();
+    const end = await running.ended;
+    if (lost.aborted) throw lockLost(lost.reason);
+    // Shells report a command that a signal has ended as 128 plus the signal's number.
+    return toChildExitCode("signal" in end ? 128 + constants.signals[end.signal] : end.code);
+  } finally {
+    stopPassing();
+    cancelKill();
+    lost.removeEventListener("abort", terminate);
+  }
 }
 
 function noAnswer(timeoutMs: number, ttlMs: number, endpoints: readonly string[]): LockFailure {
   const within = `no server answered within ${formatDuration(timeoutMs)}`;
   const end = `should the lock be ours, it is free in ${formatDuration(ttlMs)}`;
-  return new LockFailure({
+  return new LockFailure(`${within} (${endpoints.join(", ")}); ${end}`, {
     code: "CLIENT_TIMEOUT",
+    advice: "The command was not run. Try again, or give it longer with --timeout 30s.",
     outcome: "unknown",
     exitCode: EXIT.unavailable,
-    message: `${within} (${endpoints.join(", ")}); ${end}`,
-    advice: "The command was not run. Try again, or give it longer with --timeout 30s.",
   });
 }
 
-function notFree(message: string, outcome: "not-applied" | "unknown"): LockFailure {
+function notFree(message: string, outcome: Outcome): LockFailure {
   const advice = "The command was not run.";
-  return new LockFailure({
-    code: "LOCK_NOT_FREE",
-    advice,
-    outcome,
-    message,
-    exitCode: EXIT.lockNotFree,
+  const exitCode = EXIT.lockNotFree;
+  return new LockFailure(message, { code: "LOCK_NOT_FREE", advice, outcome, exitCode });
+}
+
+function lockLost(reason: unknown): LockFailure {
+  const why = reason instanceof Error ? reason.message : "the lock is lost";
+  return new LockFailure(`${why}; the command was ended`, {
+    code: "LOCK_LOST",
+    advice:
+      "Somebody else may have held it before the command had ended. With a longer --ttl a lock outlives longer " +
+      "failures; what must never happen twice at once is to be fenced by TITAN_LOCK_TOKEN.",
+    outcome: "unknown",
+    exitCode: EXIT.lockLost,
   });
 }
 
-const NOTES = `
+const HELP = `
 The command gets TITAN_LOCK_KEY, the key as it is given here, and TITAN_LOCK_TOKEN, a number that grows with
 each holder of the lock: whoever takes orders from holders can refuse those with a smaller one. SIGINT and
 SIGTERM are passed on to it, and then the lock is freed.

@@ -1,47 +1,40 @@
 /**
- * Puts under way: many at once, within bounds of count and bytes, those of one key in the order of their lines.
+ * Runs the puts of an import concurrently, within bounds of count and bytes. Puts of one key keep
+ * the order of their lines.
  *
- * Each is a call of its own rather than a share of `putMany`, which does not say which of its entries failed. Those made in
- * one turn travel together all the same.
+ * It does not use `putMany`, which cannot say which entry failed. The SDK still sends the puts of
+ * one turn together.
  */
+
 import { Buffer } from "node:buffer";
-import { setMaxListeners } from "node:events";
 import type { PutEntry } from "@titan/client";
-import { isClientError } from "../failure.js";
-import type { ByteClient } from "../report.js";
+import type { CommandContext } from "../parse/command.js";
+import type { ByteClient } from "../ports.js";
 
 const MAX_PUTS = 512;
-/** Most bytes of keys and values at once; one entry may be larger, and then goes alone. */
+/** Most bytes of keys and values under way. A larger entry is sent alone. */
 const MAX_BYTES = 8 * 1024 * 1024;
 
 type Put = PutEntry<Uint8Array>;
 
-/** The put of a line that failed. */
-export interface LineFailure {
-  readonly line: number;
-  readonly error: unknown;
-}
-
 export class PutWindow {
-  /** Puts that are certainly done. */
+  /** The number of puts that were acknowledged. */
   applied = 0;
-  /** At most as many as were under way when the first one failed: none is begun after that. */
-  readonly failures: LineFailure[] = [];
+  /** Stays short, because no put is begun after the first failure. */
+  readonly failures: { readonly line: number; readonly error: unknown }[] = [];
   // Invariant: `bytes` is the sum of the entries whose keys are in `underWay`.
   readonly #underWay = new Set<string>();
   #bytes = 0;
   #wake: () => void = () => {};
-  readonly #client: Pick<ByteClient, "put">;
-  readonly #call: { readonly timeoutMs: number; readonly signal: AbortSignal };
+  readonly #client: ByteClient;
+  readonly #call: CommandContext["call"];
 
-  constructor(client: Pick<ByteClient, "put">, call: { timeoutMs: number; signal: AbortSignal }) {
+  constructor(client: ByteClient, call: CommandContext["call"]) {
     this.#client = client;
     this.#call = call;
-    // Each put listens to it, and Node would take so many listeners for a leak.
-    setMaxListeners(0, call.signal);
   }
 
-  /** Begins the put of `line` as soon as there is room. Not to be called before the last call is done. */
+  /** Begins the put of `line` as soon as there is room. Await each call before the next. */
   async add(line: number, put: Put): Promise<void> {
     const key = Buffer.from(put.key);
     const name = key.toString("latin1");
@@ -79,17 +72,11 @@ export class PutWindow {
   /** Never rejects. */
   async #send(line: number, { key, value, ttlMs }: Put): Promise<void> {
     try {
-      // The line says what the value is to be, however often it is written.
+      // Writing the same value twice does no harm, so an unknown outcome is retried.
       await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
       this.applied += 1;
     } catch (error) {
       this.failures.push({ line, error });
     }
   }
-}
-
-/** Of `failures`, how many puts may have been done. */
-export function unknownAmong(failures: readonly LineFailure[]): number {
-  return failures.filter(({ error }) => !isClientError(error) || error.outcome === "unknown")
-    .length;
 }

@@ -1,63 +1,35 @@
-import type { Command } from "commander";
-import type { CommandContext, Grammar } from "../parse/command.js";
-import { parseDuration } from "../parse/quantities.js";
-import type { Report } from "../report.js";
-import { sleep } from "../sleep.js";
-import { UsageError } from "../usage-error.js";
-import { askAll, askOne } from "./ask-status.js";
+/** `status` asks every endpoint about itself, once or again and again. */
 
-interface StatusFlags {
-  readonly watch?: true;
-  readonly interval?: number;
-}
+import type { ClusterStatus, NodeStatus } from "@titan/client";
+import type { StatusAnswer } from "../doctor/finding.js";
+import { UsageError } from "../errors.js";
+import { EXIT, type ExitCode } from "../exit-codes.js";
+import { failureOf } from "../failure.js";
+import { counted, formatCount, formatDuration, formatSize, formatTime } from "../output/format.js";
+import { frameText } from "../output/frame.js";
+import type { Colors } from "../output/printer.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { DAY_MS } from "../parse/quantities.js";
+import { sleep } from "../system/clock.js";
 
 const DEFAULT_INTERVAL_MS = 1_000;
-/** A day: well below what timers can hold. */
-const MAX_INTERVAL_MS = 86_400_000;
 
-export function registerStatus(parent: Command, grammar: Grammar): void {
-  parent
-    .command("status")
-    .usage("[options]")
-    .summary("show how the servers are")
+export function registerStatus(program: CliCommand): void {
+  const intervalHelp = "how long --watch waits between looks (default: 1s)";
+  program
+    .define("status", "[options]", "show how the servers are")
     .description("Asks every endpoint how it is. Ends with 4 when one cannot be reached.")
     .option("--watch", "look again and again, until Ctrl-C")
-    .option("--interval <duration>", "how long --watch waits between looks (default: 1s)", (text) =>
-      parseDuration(text, "--interval", MAX_INTERVAL_MS),
-    )
-    .addHelpText("after", grammar.isShell ? "" : OUTPUT)
-    .action(({ watch, interval }: StatusFlags) => {
-      if (watch === true) {
-        grammar.submit((context) => watchStatus(interval ?? DEFAULT_INTERVAL_MS, context));
-        return;
-      }
+    .durationOption("--interval <duration>", intervalHelp, DAY_MS)
+    .examples(HELP)
+    .plan(({ watch, interval }: { watch?: true; interval?: number }) => {
+      if (watch) return (context) => watchStatus(context, interval ?? DEFAULT_INTERVAL_MS);
       if (interval !== undefined) throw new UsageError("--interval goes with --watch");
-      grammar.submit(status);
+      return showStatus;
     });
 }
 
-async function* status(context: CommandContext): AsyncGenerator<Report> {
-  const { endpoints } = context;
-  for (const endpoint of endpoints) {
-    const answer = await askOne(endpoint, context);
-    // With several endpoints the next one may still answer; otherwise this is the whole answer.
-    if (answer.kind === "no-status" && endpoints.length === 1) throw answer.error;
-    yield answer;
-  }
-}
-
-/** An endpoint that does not answer is shown as such: it may come back. */
-async function* watchStatus(intervalMs: number, context: CommandContext): AsyncGenerator<Report> {
-  const { call, ports } = context;
-  const { clock } = ports;
-  for (let isFirst = true; ; isFirst = false) {
-    const answers = await askAll(context);
-    yield { kind: "status-look", answers, atMs: clock.wallMs(), intervalMs, isFirst };
-    await sleep(clock, intervalMs, call.signal);
-  }
-}
-
-const OUTPUT = `
+const HELP = `
 With --watch a terminal shows the newest look in place; into a pipe or a file they go one after the other, with
 --json one object per endpoint and line, with the time. An endpoint that does not answer does not end it; Ctrl-C
 does, with 130.
@@ -67,3 +39,151 @@ Examples:
   titan status --endpoint a:7420,b:7420,c:7420 --watch
   titan status --watch --interval 10s --json >> status.ndjson
 `;
+
+/**
+ * Each endpoint gets a client of its own, because a shared one rejects answers from nodes of
+ * another cluster or of none. A failure is returned as the answer, unless `mustAnswer` is set or
+ * the call's signal has fired.
+ */
+async function ask(
+  endpoint: string,
+  context: CommandContext,
+  mustAnswer = false,
+): Promise<StatusAnswer> {
+  const { connect, call } = context;
+  const client = await connect(endpoint);
+  try {
+    return { kind: "status", status: await client.status(endpoint, call) };
+  } catch (error) {
+    if (mustAnswer || call.signal.aborted) throw error;
+    return { kind: "no-status", endpoint, failure: failureOf(error, [endpoint]) };
+  } finally {
+    await client.close().catch(() => {});
+  }
+}
+
+/** Asks all endpoints at once, so that those that hang cost one timeout together. */
+export function askAll(context: CommandContext): Promise<readonly StatusAnswer[]> {
+  return Promise.all(context.endpoints.map((endpoint) => ask(endpoint, context)));
+}
+
+async function showStatus(context: CommandContext): Ending {
+  const { endpoints, print } = context;
+  let exitCode: ExitCode = EXIT.ok;
+  for (const endpoint of endpoints) {
+    // With one endpoint, its failure is the failure of the whole command.
+    const answer = await ask(endpoint, context, endpoints.length === 1);
+    if (answer.kind === "status") {
+      await print.answer(answerJson(answer), (colors) => statusText(answer.status, colors));
+      continue;
+    }
+    exitCode ||= answer.failure.exitCode;
+    if (print.isJson) await print.json(answerJson(answer));
+    else await print.failure(answer.failure);
+  }
+  return exitCode;
+}
+
+/** Goes on when an endpoint does not answer, since it may come back. */
+async function watchStatus(context: CommandContext, intervalMs: number): Ending {
+  const { call, ports, print } = context;
+  const { streams, colors } = print;
+  for (let isFirst = true; ; isFirst = false) {
+    const answers = await askAll(context);
+    const atMs = ports.clock.wallMs();
+    const textOf = (answer: StatusAnswer): string =>
+      answer.kind === "status"
+        ? statusText(answer.status, colors)
+        : print.failureText(answer.failure);
+    if (print.isJson) {
+      const time = new Date(atMs).toISOString();
+      for (const answer of answers) await print.json({ time, ...answerJson(answer) });
+    } else if (streams.isTerminal && ports.env["TERM"] !== "dumb") {
+      const head = `${formatTime(atMs)}, every ${formatDuration(intervalMs)}; Ctrl-C ends it`;
+      const text = [`${colors.dim(head)}\n`, ...answers.map(textOf)].join("\n");
+      await streams.write(frameText(text, { isFirst, rows: ports.stdout.rows }));
+    } else {
+      const all = (kind: StatusAnswer["kind"]): string =>
+        answers.flatMap((answer) => (answer.kind === kind ? textOf(answer) : [])).join("");
+      await streams.write(`${isFirst ? "" : "\n"}${formatTime(atMs)}\n${all("status")}`);
+      await streams.note(all("no-status"));
+    }
+    await sleep(ports.clock, intervalMs, call.signal);
+  }
+}
+
+function answerJson(answer: StatusAnswer): object {
+  return answer.kind === "status"
+    ? { available: true, ...answer.status }
+    : { available: false, endpoint: answer.endpoint, error: answer.failure };
+}
+
+function statusText(status: NodeStatus, { dim }: Colors): string {
+  const { store, limits, cluster } = status;
+  const most = limits === undefined ? "" : `, at most ${formatCount(limits.concurrentRequests)}`;
+  const rows: Row[] = [
+    ["node", `${status.nodeId} at ${status.endpoint}`],
+    ["version", status.version],
+    ["up for", formatDuration(status.uptimeMs)],
+    ["requests", `${formatCount(status.requestsInFlight)} under way${most}`],
+  ];
+  if (store !== undefined) rows.push(...storeRows(store));
+  if (cluster !== undefined) rows.push(...clusterRows(cluster));
+  if (limits !== undefined) {
+    const entry = `key ${formatCount(limits.keyBytes)} bytes; value ${formatSize(limits.valueBytes)}`;
+    const batch = `${formatCount(limits.batchOperations)} operations, ${formatSize(limits.batchBytes)}`;
+    rows.push(["limits", `${entry}; batch ${batch}`]);
+  }
+  const width = Math.max(...rows.map(([name]) => name.length));
+  return rows.map(([name, value]) => `${dim(name.padEnd(width))}  ${value}\n`).join("");
+}
+
+type Row = [name: string, value: string];
+
+function storeRows(store: NonNullable<NodeStatus["store"]>): Row[] {
+  const rows: Row[] = [
+    ["keys", formatCount(store.keys)],
+    ["data", `${formatSize(store.liveBytes)} live, ${formatSize(store.deadBytes)} dead`],
+    ["data files", formatCount(store.dataFiles)],
+    ["disk free", formatSize(store.diskFreeBytes)],
+  ];
+  // Nodes of the first release do not report their memory for keys.
+  const { keyMemoryBytes: used = 0, maxKeyMemoryBytes: most = 0 } = store;
+  if (most > 0) rows.push(["key memory", `${formatSize(used)} of ${formatSize(most)}`]);
+  return rows;
+}
+
+function clusterRows(cluster: ClusterStatus): Row[] {
+  const { nodes, balancer, divergent } = cluster;
+  const rows: Row[] = [["cluster", `${cluster.clusterId}, epoch ${cluster.epoch}`]];
+  if (nodes.length !== 1) rows.push(["nodes", nodesText(cluster)]);
+  rows.push(["shards", shardsText(cluster)]);
+  rows.push(["balancer", balancer.paused ? "paused" : balancer.activity || "not known"]);
+  if (divergent.length > 0) {
+    const places = divergent.map(({ shard, nodeId }) => `shard ${shard} on ${nodeId}`).join(", ");
+    rows.push(["DIVERGED", `${places}: not the data of the majority`]);
+  }
+  for (const { nodeId, troubles = [] } of nodes) {
+    for (const trouble of troubles) rows.push(["TROUBLE", `${nodeId}: ${trouble}`]);
+  }
+  return rows;
+}
+
+function nodesText({ nodes }: ClusterStatus): string {
+  const away = nodes.filter(({ reachable }) => !reachable).map(({ nodeId }) => nodeId);
+  const leaving = nodes.filter(({ state }) => state === "draining").map(({ nodeId }) => nodeId);
+  return [
+    nodes.map(({ nodeId }) => nodeId).join(", "),
+    ...(away.length > 0 ? [`not reachable: ${away.join(", ")}`] : []),
+    ...(leaving.length > 0 ? [`leaving: ${leaving.join(", ")}`] : []),
+  ].join("; ");
+}
+
+function shardsText({ shards, replicationFactor }: ClusterStatus): string {
+  const orphans = shards.filter(({ leader }) => leader === undefined).map(({ shard }) => shard);
+  const moving = shards.filter(({ move }) => move !== undefined).length;
+  const parts = [`${shards.length} with ${counted(replicationFactor, "replica")}`];
+  if (orphans.length > 0) parts.push(`without leader: ${orphans.join(", ")}`);
+  if (moving > 0) parts.push(`${counted(moving, "replica")} on the move`);
+  return parts.join("; ");
+}

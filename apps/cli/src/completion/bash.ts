@@ -7,8 +7,8 @@ export function bashCompletion({ options, commands }: ProgramOutline): string {
 
 # Sets the options that fit command $1, and those of them that take a value.
 _titan_options() {
-  options='${namesOf(options)}'
-  valued=' ${namesOf(options.filter(takesValue))} '
+  options='${flagsOf(options)}'
+  valued=' ${flagsOf(options.filter(takesValue))} '
   case $1 in
 ${commands.flatMap(optionCase).join("\n")}
   esac
@@ -59,9 +59,9 @@ complete -F _titan titan
 
 function optionCase({ names, options }: CommandOutline): string[] {
   if (options.length === 0) return [];
-  const valued = namesOf(options.filter(takesValue));
+  const valued = flagsOf(options.filter(takesValue));
   const more = valued === "" ? "" : ` valued+='${valued} '`;
-  return [`    ${names.join("|")}) options+=' ${namesOf(options)}'${more} ;;`];
+  return [`    ${names.join("|")}) options+=' ${flagsOf(options)}'${more} ;;`];
 }
 
 function valueCases({ names, options, args }: CommandOutline): string[] {
@@ -71,7 +71,7 @@ function valueCases({ names, options, args }: CommandOutline): string[] {
     return action === undefined ? [] : [`    ${patterns.join("|")}) ${action} ;;`];
   });
   const isCommandLine = args.some(({ value }) => value.kind === "command");
-  // Whatever command it is, most take files.
+  // The arguments of an unknown command are completed as files.
   const rest = isCommandLine ? names.map((name) => `    '${name} '*[0-9]) kind=file ;;`) : [];
   return [...options.flatMap((option) => optionValueCase(names, option)), ...places, ...rest];
 }
@@ -98,7 +98,7 @@ function setting(value: ValueOutline): string | undefined {
   }
 }
 
-function namesOf(options: readonly OptionOutline[]): string {
+function flagsOf(options: readonly OptionOutline[]): string {
   return options.flatMap(({ names }) => names).join(" ");
 }
 

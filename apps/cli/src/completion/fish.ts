@@ -27,7 +27,7 @@ function commandLines({ names, options, args }: CommandOutline): string[] {
       case "choice": {
         const choices = value.choices.join(" ");
         const isOpen = `${isNamed}; and not __fish_seen_subcommand_from ${choices}`;
-        // What `help` explains are commands, of which it is one.
+        // `help` is among its own choices, so "already seen" would always be true for it.
         const condition = value.choices.includes(names[0] ?? "") ? isNamed : isOpen;
         return [`complete -c titan -n ${quoted(condition)} -a ${quoted(choices)}`];
       }

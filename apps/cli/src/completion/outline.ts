@@ -1,51 +1,45 @@
-/** The commands, their options and arguments, as completion needs them: read from the program itself. */
+/** The commands, options and arguments as completion needs them, read from the parser itself. */
 import type { Argument, Command, Option } from "commander";
 
-/** What stands behind an option or in an argument's place. */
+/** The kind of value that an option or an argument takes. */
 export type ValueOutline =
-  /** One of these. */
   | { readonly kind: "choice"; readonly choices: readonly string[] }
   | { readonly kind: "file" | "key" }
   /** A command of the system, with arguments of its own. */
   | { readonly kind: "command" }
-  /** Nobody can guess. */
+  /** A value that cannot be completed. */
   | { readonly kind: "other" };
 
 export interface OptionOutline {
   /** `-f`, `--file`. Not empty. */
   readonly names: readonly string[];
   readonly description: string;
-  /** `undefined`: the option stands alone. */
+  /** Is `undefined` for an option that takes no value. */
   readonly value: (ValueOutline & { readonly name: string }) | undefined;
-}
-
-export interface ArgumentOutline {
-  readonly name: string;
-  readonly value: ValueOutline;
 }
 
 export interface CommandOutline {
   /** Its name, then its aliases. */
   readonly names: readonly string[];
   readonly summary: string;
-  /** Without those of the program. */
+  /** Leaves out the global options. */
   readonly options: readonly OptionOutline[];
-  readonly args: readonly ArgumentOutline[];
+  readonly args: readonly { readonly name: string; readonly value: ValueOutline }[];
 }
 
 export interface ProgramOutline {
-  /** These fit any command. */
+  /** The global options. */
   readonly options: readonly OptionOutline[];
   readonly commands: readonly CommandOutline[];
 }
 
-/** In order of help, `help` included. */
+/** The commands are in the order of the help text, and include `help`. */
 export function outlineOf(program: Command): ProgramOutline {
   const help = program.createHelp();
   const commands = help.visibleCommands(program);
-  const names = commands.flatMap((command) => [command.name(), ...command.aliases()]);
+  const names = commands.flatMap(namesOf);
   const options = help.visibleOptions(program).map(outlineOfOption);
-  // Each command has --help once more.
+  // Commander repeats --help for each command.
   const isEverywhere = ({ names }: OptionOutline): boolean =>
     options.some((option) => option.names.join() === names.join());
   const optionsOf = (command: Command): OptionOutline[] =>
@@ -56,16 +50,20 @@ export function outlineOf(program: Command): ProgramOutline {
   return {
     options,
     commands: commands.map((command) => ({
-      names: [command.name(), ...command.aliases()],
+      names: namesOf(command),
       summary: command.summary() || command.description(),
       options: optionsOf(command),
       args: command.registeredArguments.map((argument) => ({
         name: argument.name(),
-        // `help` is commander's own, and takes one of ours.
+        // Commander adds `help` itself. Its argument is the name of a command.
         value: command.name() === "help" ? { kind: "choice", choices: names } : valueOf(argument),
       })),
     })),
   };
+}
+
+export function namesOf(command: Command): string[] {
+  return [command.name(), ...command.aliases()];
 }
 
 function outlineOfOption(option: Option): OptionOutline {
@@ -79,7 +77,7 @@ function valueOf(argument: Argument): ValueOutline {
   return kindOf(argument.name(), argument.argChoices);
 }
 
-/** The placeholder in the help says to a person, too, what is meant. */
+/** The kind follows from the placeholder in the help, such as `<path>`. */
 function kindOf(name: string, choices: readonly string[] | undefined): ValueOutline {
   if (choices !== undefined) return { kind: "choice", choices };
   if (name === "path" || name === "file") return { kind: "file" };

@@ -51,7 +51,7 @@ function commandCase({ names, options, args }: CommandOutline): string {
 }
 
 function argumentSpec(name: string, value: ValueOutline, place: number): string {
-  // All behind `--` is a command line of its own.
+  // Everything after `--` is a command line of its own.
   if (value.kind === "command") {
     return "${${(M)words[1,CURRENT-1]:#--}:+'*:::command:_normal'}";
   }

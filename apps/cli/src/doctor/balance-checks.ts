@@ -1,10 +1,9 @@
-/** Whether the cluster keeps itself in order. */
+/** Checks that the balancer runs and that leaders are spread evenly. */
 import type { ClusterStatus } from "@titan/client";
 import { type Finding, ok, warning } from "./finding.js";
 
 /**
- * A node's leaders may be off its share by this part of it, and by one more, before it is worth a
- * word.
+ * A node's count of leaders may differ from its share by this fraction plus one without a warning.
  */
 const UNEVEN_SHARE = 0.5;
 
@@ -20,7 +19,7 @@ export function checkBalancer({ balancer, metaLeader }: ClusterStatus): readonly
   }
   if (balancer.activity !== "")
     return [ok("balancer", `The balancer is on: ${balancer.activity}.`)];
-  // Without a leader of its group there is no one who could tell; that is a finding of its own.
+  // The meta group's leader runs the balancer, and its absence has a finding of its own.
   if (metaLeader === undefined) return [];
   return [
     warning(

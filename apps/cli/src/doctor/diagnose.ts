@@ -1,12 +1,12 @@
 /**
- * From what endpoints answered to what is to be done. Pure.
+ * Turns the answers of endpoints into findings, without any I/O.
  *
- * Each answer is a node's own state (disk, load) and the cluster as that node sees it. What nodes
- * see may differ: who reaches whom is taken from all of them, all else from the best view, which is
- * that of the node that reaches most others and, of those, has the newest map. A node that is cut
- * off thus does not speak for the rest.
+ * Each answer has a node's own state (disk, load) and the cluster as that node sees it. Views may
+ * differ. Who reaches whom is taken from all of them, and the rest from the best view: that of the
+ * node that reaches the most others and has the newest map. So a node that is cut off does not
+ * speak for the rest.
  */
-import type { StatusAnswer } from "../server-report.js";
+
 import { checkAccess } from "./access-checks.js";
 import { checkBalancer, checkEvenness } from "./balance-checks.js";
 import {
@@ -16,7 +16,7 @@ import {
   checkEndpoints,
   checkLoad,
 } from "./endpoint-checks.js";
-import type { Check, Finding, Severity, View } from "./finding.js";
+import type { Check, Finding, Severity, StatusAnswer, View } from "./finding.js";
 import {
   checkClocks,
   checkLeaving,
@@ -34,21 +34,25 @@ export interface Diagnosis {
   readonly counts: Readonly<Record<Severity, number>>;
 }
 
-/** What has to be well before a node may be stopped without harm to the others' work. */
-const REDUNDANCY: ReadonlySet<Check> = new Set<Check>([
-  ...(["endpoint", "cluster", "nodes", "map", "meta-leader"] as const),
-  ...(["shard-leaders", "replicas", "lag", "divergence"] as const),
-]);
+/** The checks that must pass before another node may be stopped. */
+const REDUNDANCY: readonly Check[] = [
+  "endpoint",
+  "cluster",
+  "nodes",
+  "map",
+  "meta-leader",
+  "shard-leaders",
+  "replicas",
+  "lag",
+  "divergence",
+];
 
-/**
- * The same findings for who waits to restart another node: what keeps it from being spared is a problem, all else that
- * is not well a warning.
- */
+/** Grades findings for `--wait`: what makes a restart unsafe is a problem, the rest a warning. */
 export function judgedForRestart({ findings }: Diagnosis): Diagnosis {
   return inOrder(
     findings.map((one) => {
       if (one.severity === "ok") return one;
-      const delays = one.delaysRestart ?? REDUNDANCY.has(one.check);
+      const delays = one.delaysRestart ?? REDUNDANCY.includes(one.check);
       return { ...one, severity: delays ? "problem" : "warning" };
     }),
   );

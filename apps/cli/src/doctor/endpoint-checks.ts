@@ -1,15 +1,23 @@
 /** Whether endpoints answer, and what those that do say of themselves. */
+
 import type { ClusterStatus, NodeStatus } from "@titan/client";
-import { formatCount, formatSize } from "../output/format.js";
-import { formatDuration } from "../parse/quantities.js";
-import type { StatusAnswer } from "../server-report.js";
-import { type Finding, listed, ok, orFine, problem, type View, warning } from "./finding.js";
+import { formatCount, formatDuration, formatSize } from "../output/format.js";
+import {
+  type Finding,
+  listed,
+  ok,
+  orFine,
+  problem,
+  type StatusAnswer,
+  type View,
+  warning,
+} from "./finding.js";
 
 const MIB = 1024 * 1024;
 /** Below this a node refuses writes, unless --min-free-bytes says otherwise. */
 const FULL_BYTES = 256 * MIB;
 const SCARCE_BYTES = 1024 * MIB;
-/** Share of the requests that a node takes at once, from which on more may soon be refused. */
+/** A node that uses this share of its limit on concurrent requests gets a warning. */
 const BUSY_SHARE = 0.8;
 
 export function checkEndpoints(
@@ -54,7 +62,7 @@ function knownAt(
   return seen.find(({ reachable }) => reachable) ?? seen[0];
 }
 
-/** That all endpoints belong to a cluster, and to the same one. */
+/** Checks that all endpoints belong to one cluster. */
 export function checkClusters(nodes: readonly NodeStatus[]): readonly Finding[] {
   const homeless = nodes
     .filter(({ cluster }) => cluster === undefined)
@@ -81,7 +89,7 @@ export function checkClusters(nodes: readonly NodeStatus[]): readonly Finding[] 
   ];
 }
 
-/** Nodes of which only others could tell something. */
+/** Names the nodes that are up but were not asked. */
 export function checkCoverage(
   views: readonly View[],
   { nodes }: ClusterStatus,

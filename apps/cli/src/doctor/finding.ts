@@ -1,10 +1,8 @@
 /** What `titan doctor` finds, and the words for it. */
 import type { ClusterStatus, NodeStatus } from "@titan/client";
+import type { Failure } from "../failure.js";
 
-/**
- * `"problem"`: something does not work, or is about to. `"warning"`: it works, with less in hand
- * than it should have.
- */
+/** A problem means that something fails or is about to. A warning means that reserves are low. */
 export type Severity = "ok" | "warning" | "problem";
 
 /** What a finding is about. API: scripts test it. */
@@ -32,13 +30,18 @@ export type Check =
 export interface Finding {
   readonly severity: Severity;
   readonly check: Check;
-  /** What is so and what that means, in a sentence. */
+  /** One sentence that says what was found and what it means. */
   readonly meaning: string;
   /** What to do; `undefined` where nothing has to be done. */
   readonly advice: string | undefined;
   /** Whether it keeps `--wait` waiting, where that does not follow from its check. */
   readonly delaysRestart?: boolean;
 }
+
+/** What came of asking one endpoint. */
+export type StatusAnswer =
+  | { readonly kind: "status"; readonly status: NodeStatus }
+  | { readonly kind: "no-status"; readonly endpoint: string; readonly failure: Failure };
 
 /** A node that answered, with the cluster as it sees it. */
 export interface View extends NodeStatus {
@@ -57,12 +60,12 @@ export function problem(check: Check, meaning: string, advice: string): Finding 
   return { severity: "problem", check, meaning, advice };
 }
 
-/** `found`, or when there is nothing that all is well. */
+/** Returns `found`, or `fine` when nothing was found. */
 export function orFine(found: readonly Finding[], fine: Finding): readonly Finding[] {
   return found.length === 0 ? [fine] : found;
 }
 
-/** Names in a list that are not counted. */
+/** A list spells out this many names, and counts the rest. */
 const MAX_NAMES = 8;
 
 /** `n1`, `n1 and n2`, `n1, n2 and 40 more`. */
@@ -81,7 +84,7 @@ export function shardsNamed(
   return `${shards.length === 1 ? "shard" : "shards"} ${listed(shards.map(({ shard }) => shard))}`;
 }
 
-/** The sentence with a capital. */
+/** Capitalizes the first letter. */
 export function sentence(text: string): string {
   return text.charAt(0).toUpperCase() + text.slice(1);
 }

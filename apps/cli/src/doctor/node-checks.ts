@@ -1,19 +1,12 @@
 /** Whether the nodes of a cluster are there, reach each other, and agree. */
 import type { ClusterStatus } from "@titan/client";
-import {
-  type Finding,
-  listed,
-  ok,
-  orFine,
-  problem,
-  sentence,
-  type View,
-  warning,
-} from "./finding.js";
+import { type Finding, listed, ok, orFine, problem, type View, warning } from "./finding.js";
 
 type Node = ClusterStatus["nodes"][number];
 
-/** Times to live are off by about as much on a shard whose leader's clock is. */
+/**
+ * A clock that is off by more than the first bound is a warning, and beyond the second a problem.
+ */
 const CLOCK_OFF_MS = 500;
 const CLOCK_FAR_OFF_MS = 5_000;
 
@@ -24,7 +17,7 @@ export function checkNodes(
 ): readonly Finding[] {
   const found = nodes.flatMap((node) => checkNode(node, views, metaLeader !== undefined));
   const asked = listed(views.map(({ nodeId }) => nodeId));
-  // Of one that is down and leaves for good another check tells.
+  // `checkLeaving` reports a node that is down and leaving.
   const staying = nodes.filter(({ state, reachable }) => reachable || state !== "draining").length;
   const all = `All ${staying} nodes${staying === nodes.length ? "" : " that stay"}`;
   const fine =
@@ -59,7 +52,7 @@ function checkNode(
       "what others can reach.";
     return [problem("nodes", meaning, advice)];
   }
-  // Without a majority nobody can leave, and its data may be the last there is.
+  // Without a majority no node can leave, and this one may hold the last copy of some data.
   if (state === "draining" && canReplace) return [];
   return [
     problem(
@@ -77,7 +70,7 @@ function replacing(nodeId: string): string {
   );
 }
 
-/** Nodes that lag behind with the map. */
+/** Warns of nodes whose cluster map is out of date. */
 export function checkMaps(views: readonly View[]): readonly Finding[] {
   const newest = Math.max(...views.map(({ cluster }) => cluster.epoch));
   return views
@@ -122,7 +115,7 @@ export function checkLeaving(cluster: ClusterStatus): readonly Finding[] {
     );
 }
 
-/** What the replicas of a node that leaves and does not answer wait for. */
+/** Says what the replicas of a node that is down and leaving are waiting for. */
 export function howToReplace({ nodes, replicationFactor, balancer }: ClusterStatus): string {
   if (balancer.paused) return "The balancer is paused, which makes them: `titan balancer resume`.";
   const active = nodes.filter(({ state, reachable }) => state === "active" && reachable).length;
@@ -150,23 +143,20 @@ export function checkVersions({ nodes }: ClusterStatus): readonly Finding[] {
 /** What nodes say of themselves: full and slow disks, damaged replicas, memory that is short. */
 export function checkTroubles({ nodes }: ClusterStatus): readonly Finding[] {
   return nodes.flatMap(({ nodeId, troubles = [] }) =>
-    troubles.map((trouble) => ({
-      ...problem(
-        "troubles",
-        `${nodeId}: ${trouble}.`,
-        `See to it on that machine; its log says more.`,
-      ),
-      ...(isOfReplica(trouble) && { delaysRestart: true }),
-    })),
+    troubles.map((trouble) => {
+      const advice = "See to it on that machine; its log says more.";
+      const finding = problem("troubles", `${nodeId}: ${trouble}.`, advice);
+      return isOfReplica(trouble) ? { ...finding, delaysRestart: true } : finding;
+    }),
   );
 }
 
-/** Nodes begin with the shard when they tell of a replica that is damaged, lost or does not open. */
+/** A node's report on a replica that is damaged, lost or does not open begins with the shard. */
 export function isOfReplica(trouble: string): boolean {
   return /^shard \d+ /.test(trouble);
 }
 
-/** Clocks are compared with the one in the middle, as the cluster does. */
+/** Clocks are compared with the median, as the cluster does. */
 export function checkClocks({ nodes }: ClusterStatus): readonly Finding[] {
   const known = nodes.filter(({ reachable }) => reachable);
   if (known.length < 2) return [];
@@ -181,5 +171,5 @@ export function checkClocks({ nodes }: ClusterStatus): readonly Finding[] {
     return [judge("clocks", meaning, "Have that machine set its clock by NTP.")];
   });
   const apart = Math.max(...sorted) - Math.min(...sorted);
-  return orFine(found, ok("clocks", sentence(`clocks differ by ${apart} ms at most.`)));
+  return orFine(found, ok("clocks", `Clocks differ by ${apart} ms at most.`));
 }

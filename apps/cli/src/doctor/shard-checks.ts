@@ -1,4 +1,4 @@
-/** Whether shards are led, have the replicas that they should, and those the same data. */
+/** Checks that shards have leaders and enough replicas, and that those hold the same data. */
 import type { ClusterStatus, ShardStatus } from "@titan/client";
 import {
   type Finding,
@@ -13,13 +13,12 @@ import {
 import { howToReplace, isOfReplica } from "./node-checks.js";
 
 /**
- * Log entries that a replica may be behind under load; the cluster's own bound for handing
- * leadership over.
+ * A replica this many entries behind gets a warning. The cluster hands no leadership to it either.
  */
 const LAG_ENTRIES = 1_000;
 
 const votersOf = ({ replicas }: ShardStatus) => replicas.filter(({ voter }) => voter);
-const has = (shards: readonly unknown[], one: string, many: string): string =>
+const plural = (shards: readonly unknown[], one: string, many: string): string =>
   shards.length === 1 ? one : many;
 
 export function checkLeaders({ shards }: ClusterStatus): readonly Finding[] {
@@ -27,7 +26,7 @@ export function checkLeaders({ shards }: ClusterStatus): readonly Finding[] {
   if (orphans.length === 0) {
     return [ok("shard-leaders", `All ${shards.length} shards have a leader.`)];
   }
-  const verb = has(orphans, "has", "have");
+  const verb = plural(orphans, "has", "have");
   return [
     problem(
       "shard-leaders",
@@ -40,7 +39,7 @@ export function checkLeaders({ shards }: ClusterStatus): readonly Finding[] {
   ];
 }
 
-/** What is lost first: the majority, the spare, the wanted number. */
+/** Reports shards that have lost their majority, lack a replica, or have fewer than wanted. */
 export function checkReplicas(cluster: ClusterStatus): readonly Finding[] {
   const { shards, replicationFactor } = cluster;
   const upOf = (shard: ShardStatus): number =>
@@ -52,13 +51,13 @@ export function checkReplicas(cluster: ClusterStatus): readonly Finding[] {
   const few = shards.filter((shard) => votersOf(shard).length < replicationFactor);
   const found: Finding[] = [];
   if (lost.length > 0) {
-    const verb = has(lost, "has lost the majority of its", "have lost the majority of their");
+    const verb = plural(lost, "has lost the majority of its", "have lost the majority of their");
     const meaning = `${shardsNamed(lost, shards.length)} ${verb} replicas: no writes.`;
     const advice = `Start ${listed(awayFrom(lost))} again, with the data they had. Do not empty their directories.`;
     found.push(problem("replicas", sentence(meaning), advice));
   }
   if (thin.length > 0) {
-    const verb = has(thin, "lacks some of its", "lack some of their");
+    const verb = plural(thin, "lacks some of its", "lack some of their");
     const meaning = `${shardsNamed(thin, shards.length)} ${verb} replicas: fewer failures can be borne.`;
     const leaving = new Set(
       cluster.nodes.filter(({ state }) => state === "draining").map(({ nodeId }) => nodeId),
@@ -71,19 +70,19 @@ export function checkReplicas(cluster: ClusterStatus): readonly Finding[] {
     found.push(warning("replicas", sentence(meaning), advice));
   }
   if (few.length > 0) found.push(tooFew(few, cluster));
-  // Of those another check tells.
+  // `checkTroubles` reports damaged replicas, so the replicas must not be called fine here.
   if (cluster.nodes.some(({ troubles }) => troubles?.some(isOfReplica))) return found;
   const each = `${replicationFactor} ${replicationFactor === 1 ? "replica" : "replicas"}`;
   return orFine(found, ok("replicas", `Every shard has its ${each}, and all of them answer.`));
 }
 
-/** As bad as a node that is down, if there are nodes that could keep them; without such it is what was chosen. */
+/** Too few replicas are a problem if the cluster has nodes for more, and else a warning. */
 function tooFew(
   few: readonly ShardStatus[],
   { nodes, shards, replicationFactor, balancer }: ClusterStatus,
 ): Finding {
   const active = nodes.filter(({ state }) => state === "active").length;
-  const verb = has(few, "has", "have");
+  const verb = plural(few, "has", "have");
   const wanted = `fewer than the ${replicationFactor} replicas wanted`;
   const meaning = `${shardsNamed(few, shards.length)} ${verb} ${wanted}: a lost disk may cost data.`;
   const advice =

@@ -1,8 +1,9 @@
 /** Lines of a byte stream, with a bound on how long one may be. */
-import { Buffer } from "node:buffer";
-import { UsageError } from "../usage-error.js";
 
-/** Most bytes in one line: room for the largest value of a server (64 MiB) in its longest spelling. */
+import { Buffer } from "node:buffer";
+import { UsageError } from "../errors.js";
+
+/** Leaves room for the largest value (64 MiB) in hex or base64. */
 export const MAX_LINE_BYTES = 256 * 1024 * 1024;
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });

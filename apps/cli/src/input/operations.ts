@@ -1,61 +1,109 @@
-/** Keys, values and operations as JSON has them: in the output of `--json`, in the files of `batch`, `import` and `txn`. */
-import { Buffer, isUtf8 } from "node:buffer";
-import type { TxnOperation } from "@titan/client";
-import { decodeArgument } from "../parse/encoding.js";
-import { checkKey } from "../parse/key.js";
-import { UsageError } from "../usage-error.js";
+/**
+ * Reads the JSON that `batch`, `import` and `txn` take. An operation is an object:
+ *
+ *     {"type":"put","key":"user:1","value":"Ada","ttlMs":60000}
+ *     {"type":"delete","key":{"base64":"/w=="}}
+ *
+ * Whatever is wrong throws a UsageError that says where.
+ */
 
-export type ByteOperation = TxnOperation<Uint8Array>;
+import { Buffer } from "node:buffer";
+import type { TxnCompare, TxnOperation, TxnRequest } from "@titan/client";
+import { messageOf, UsageError } from "../errors.js";
+import { oneOf } from "../output/format.js";
+import { checkKey } from "../parse/arguments.js";
+import { decodeArgument } from "../parse/encoding.js";
+import type { Line } from "./lines.js";
+
+type JsonObject = Record<string, unknown>;
+type OperationType = keyof typeof FIELDS;
+type Operation<Type> = Extract<TxnOperation<Uint8Array>, { readonly type: Type }>;
 
 const FIELDS = {
   put: ["type", "key", "value", "ttlMs", "revision"],
   delete: ["type", "key"],
   get: ["type", "key"],
 } as const;
-export type OperationType = keyof typeof FIELDS;
+const OPERATORS = ["equal", "not-equal", "less", "greater"] as const;
+const LINE_EXAMPLE = '{"type":"put","key":"k","value":"v"}';
+const TXN_EXAMPLE =
+  '{"if":[{"key":"k","exists":false}],"then":[{"type":"put","key":"k","value":"v"}]}';
 
-/** Text where it is UTF-8, else base64. */
-export type JsonBytes = string | { readonly base64: string };
-
-/** What {@link toBytes} turns back into the same bytes. */
-export function jsonBytes(bytes: Uint8Array): JsonBytes {
-  return isUtf8(bytes) ? bufferOf(bytes).toString("utf8") : base64Bytes(bytes);
+export function parseBatchLine({ number, text }: Line): Operation<"put" | "delete"> {
+  return at(`line ${number}`, () =>
+    toOperation(parseObject(text, LINE_EXAMPLE), ["put", "delete"]),
+  );
 }
 
-/** Base64, whatever the bytes are. */
-export function base64Bytes(bytes: Uint8Array): JsonBytes {
-  return { base64: bufferOf(bytes).toString("base64") };
+/**
+ * A line of `import` may have `expiresAtMs` in place of `ttlMs`, as `bitcask dump` writes it.
+ * @param nowMs milliseconds since the Unix epoch
+ */
+export function parseImportLine(line: Line, nowMs: number): Operation<"put"> | "expired" {
+  return at(`line ${line.number}`, () => {
+    const { expiresAtMs, ...fields } = parseObject(line.text, LINE_EXAMPLE);
+    const put = toOperation(fields, ["put"]);
+    if (expiresAtMs === undefined) return put;
+    if (put.ttlMs !== undefined) throw new UsageError('give "ttlMs" or "expiresAtMs", not both');
+    if (!isIntegerFrom(1, expiresAtMs)) {
+      throw new UsageError('"expiresAtMs" is a whole number of milliseconds since 1970');
+    }
+    return expiresAtMs <= nowMs ? "expired" : { ...put, ttlMs: Math.ceil(expiresAtMs - nowMs) };
+  });
 }
 
-function bufferOf(bytes: Uint8Array): Buffer {
-  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+/** The file of `txn` is one object with the lists `if`, `then` and `otherwise`. */
+export function parseTxn(text: string): TxnRequest<Uint8Array> {
+  const object = parseObject(text, TXN_EXAMPLE);
+  checkFields(object, "a transaction", ["if", "then", "otherwise"]);
+  const toStep = (step: JsonObject) => toOperation(step, ["put", "delete", "get"]);
+  return {
+    if: listOf(object, "if", toCompare),
+    // biome-ignore lint/suspicious/noThenProperty: the word of the API
+    then: listOf(object, "then", toStep),
+    otherwise: listOf(object, "otherwise", toStep),
+  };
 }
 
-/** @throws UsageError unless it is JSON text of an object. @param example such an object */
-export function parseObject(text: string, example: string): Record<string, unknown> {
+export function isIntegerFrom(least: number, value: unknown): value is number {
+  return Number.isSafeInteger(value) && Number(value) >= least;
+}
+
+/** Puts `place` before the message of a UsageError that `parse` throws. */
+function at<T>(place: string, parse: () => T): T {
+  try {
+    return parse();
+  } catch (error) {
+    throw error instanceof UsageError ? new UsageError(`${place}: ${error.message}`) : error;
+  }
+}
+
+function parseObject(text: string, example: string): JsonObject {
   let value: unknown;
   try {
     value = JSON.parse(text);
   } catch (error) {
-    throw new UsageError(`not JSON: ${error instanceof Error ? error.message : String(error)}`);
+    throw new UsageError(`not JSON: ${messageOf(error)}`);
   }
   return toObject(value, example);
 }
 
-/** @throws UsageError */
-export function toObject(value: unknown, example: string): Record<string, unknown> {
+function toObject(value: unknown, example: string): JsonObject {
   if (typeof value !== "object" || value === null || Array.isArray(value)) {
     throw new UsageError(`expected an object such as ${example}`);
   }
-  return value as Record<string, unknown>;
+  return value as JsonObject;
 }
 
-/** @throws UsageError that names a field which is none of `fields` */
-export function checkFields(
-  object: Record<string, unknown>,
-  what: string,
-  fields: readonly string[],
-): void {
+function listOf<Item>(txn: JsonObject, name: string, toItem: (item: JsonObject) => Item): Item[] {
+  const list = txn[name] ?? [];
+  if (!Array.isArray(list)) throw new UsageError(`"${name}" is a list`);
+  return list.map((item, index) =>
+    at(`${name}[${index}]`, () => toItem(toObject(item, TXN_EXAMPLE))),
+  );
+}
+
+function checkFields(object: JsonObject, what: string, fields: readonly string[]): void {
   const stray = Object.keys(object).find((name) => !fields.includes(name));
   if (stray === undefined) return;
   throw new UsageError(
@@ -63,61 +111,62 @@ export function checkFields(
   );
 }
 
-/**
- * One operation. `type` may be left out of a put, and a `revision` is ignored, so that lines of `titan scan --json` can be
- * put back as they are.
- * @throws UsageError
- */
-export function toOperation<const Type extends OperationType>(
-  object: Record<string, unknown>,
+/** A put needs no `type` and may have a `revision`, so that lines of `scan --json` can be put back. */
+function toOperation<const Type extends OperationType>(
+  object: JsonObject,
   types: readonly Type[],
-): Extract<ByteOperation, { readonly type: Type }> {
+): Operation<Type> {
   const type = types.find((one) => one === (object["type"] ?? "put"));
   if (type === undefined) {
-    const names = types.map((one) => JSON.stringify(one));
-    const allButLast = names.length > 1 ? `${names.slice(0, -1).join(", ")} or ` : "";
-    const given = JSON.stringify(object["type"]);
-    throw new UsageError(`"type" is ${allButLast}${names.at(-1)}, not ${given}`);
+    const names = oneOf(types.map((one) => `"${one}"`));
+    throw new UsageError(`"type" is ${names}, not ${JSON.stringify(object["type"])}`);
   }
-  checkFields(object, `a ${JSON.stringify(type)}`, FIELDS[type]);
+  checkFields(object, `a "${type}"`, FIELDS[type]);
   const key = checkKey(toBytes(object["key"], "key"));
-  return withType(type, key, object) as Extract<ByteOperation, { readonly type: Type }>;
+  return (type === "put" ? toPut(key, object) : { type, key }) as Operation<Type>;
 }
 
-function withType(
-  type: OperationType,
-  key: Uint8Array,
-  object: Record<string, unknown>,
-): ByteOperation {
-  if (type !== "put") return { type, key };
-  const ttlMs = toTtl(object["ttlMs"]);
+function toPut(key: Uint8Array, object: JsonObject): Operation<"put"> {
+  const { ttlMs } = object;
+  if (ttlMs !== undefined && !isIntegerFrom(1, ttlMs)) {
+    throw new UsageError('"ttlMs" is a whole number of milliseconds, at least 1');
+  }
   const value = toBytes(object["value"], "value");
-  return ttlMs === undefined ? { type, key, value } : { type, key, value, ttlMs };
+  return ttlMs === undefined ? { type: "put", key, value } : { type: "put", key, value, ttlMs };
 }
 
-/** Text, or bytes as `{"base64":"…"}` or `{"hex":"…"}`. @throws UsageError */
-export function toBytes(field: unknown, name: string): Uint8Array {
+function toCompare(object: JsonObject): TxnCompare<Uint8Array> {
+  checkFields(object, "a condition", ["key", "is", "value", "revision", "exists"]);
+  const key = checkKey(toBytes(object["key"], "key"));
+  const { value, revision, exists, is: operator } = object;
+  if ([value, revision, exists].filter((field) => field !== undefined).length !== 1) {
+    throw new UsageError('a condition has one of "value", "revision" and "exists"');
+  }
+  if (exists !== undefined) {
+    if (typeof exists !== "boolean") throw new UsageError('"exists" is true or false');
+    if (operator !== undefined) throw new UsageError('"is" does not go with "exists"');
+    return { key, exists };
+  }
+  const is = OPERATORS.find((one) => one === (operator ?? "equal"));
+  if (is === undefined) {
+    throw new UsageError(`"is" is one of ${OPERATORS.join(", ")}, not ${JSON.stringify(operator)}`);
+  }
+  if (revision === undefined) return { key, is, value: toBytes(value, "value") };
+  if (!isIntegerFrom(0, revision)) throw new UsageError('"revision" is a whole number from 0 on');
+  return { key, is, revision };
+}
+
+/** Reads text, or bytes as `{"base64":"…"}` or `{"hex":"…"}`. */
+function toBytes(field: unknown, name: string): Uint8Array {
   if (typeof field === "string") {
-    if (/\p{Surrogate}/u.test(field))
-      throw new UsageError(`"${name}" has half of a surrogate pair`);
-    return Buffer.from(field, "utf8");
+    if (!/\p{Surrogate}/u.test(field)) return Buffer.from(field, "utf8");
+    throw new UsageError(`"${name}" has half of a surrogate pair`);
   }
   if (typeof field === "object" && field !== null) {
     const [[encoding, text] = [], more] = Object.entries(field);
-    if (
-      more === undefined &&
-      typeof text === "string" &&
-      (encoding === "base64" || encoding === "hex")
-    ) {
-      return decodeArgument(text, encoding, name);
-    }
+    const isEncoded = typeof text === "string" && (encoding === "base64" || encoding === "hex");
+    if (isEncoded && more === undefined) return decodeArgument(text, encoding, name);
   }
   const what = field === undefined ? `"${name}" is missing; it` : `"${name}"`;
   throw new UsageError(`${what} is a string, {"base64":"…"} or {"hex":"…"}`);
-}
-
-function toTtl(field: unknown): number | undefined {
-  if (field === undefined) return undefined;
-  if (typeof field === "number" && Number.isSafeInteger(field) && field >= 1) return field;
-  throw new UsageError('"ttlMs" is a whole number of milliseconds, at least 1');
 }

@@ -1,19 +1,17 @@
-/** Reads values and batches: from standard input or from a file, bounded, and given up on Ctrl-C. */
+/** Reads a file or standard input, until Ctrl-C at the latest. */
+
 import { Buffer } from "node:buffer";
 import type { Readable } from "node:stream";
-import { UsageError } from "../usage-error.js";
+import { messageOf, UsageError } from "../errors.js";
 
-/** Most bytes of a value read from a file or standard input: the largest that any server can take. */
+/** The largest value that any server can be set to take. */
 export const MAX_VALUE_BYTES = 64 * 1024 * 1024;
 
-/** Where values and batches come from. */
 export interface Inputs {
-  /** Standard input; `undefined` where it is the shell that reads it. */
+  /** Is `undefined` in the shell, which reads standard input itself. */
   readonly stdin: Readable | undefined;
   /** Opens a file; the stream fails when there is none. */
   readonly openFile: (path: string) => Readable;
-  /** Bytes in `path`, where that is known beforehand. */
-  readonly sizeOf: (path: string) => Promise<number | undefined>;
 }
 
 /**
@@ -28,7 +26,7 @@ export async function* readChunks(
   const stream = path === "-" ? inputs.stdin : inputs.openFile(path);
   if (stream === undefined)
     throw new UsageError("the shell reads standard input itself; name a file");
-  const stop = (): void => void stream.destroy(toError(signal.reason));
+  const stop = (): void => void stream.destroy(signal.reason as Error);
   signal.addEventListener("abort", stop, { once: true });
   try {
     if (signal.aborted) stop();
@@ -38,9 +36,7 @@ export async function* readChunks(
   } catch (error) {
     if (signal.aborted) throw error;
     const source = path === "-" ? "standard input" : path;
-    throw new UsageError(`cannot read ${source}: ${toError(error).message}`, undefined, {
-      cause: error,
-    });
+    throw new UsageError(`cannot read ${source}: ${messageOf(error)}`, { cause: error });
   } finally {
     signal.removeEventListener("abort", stop);
   }
@@ -51,7 +47,7 @@ export async function readValue(
   inputs: Inputs,
   path: string,
   signal: AbortSignal,
-): Promise<Uint8Array> {
+): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   let bytes = 0;
   for await (const chunk of readChunks(inputs, path, signal)) {
@@ -62,8 +58,4 @@ export async function readValue(
     chunks.push(chunk);
   }
   return Buffer.concat(chunks);
-}
-
-function toError(reason: unknown): Error {
-  return reason instanceof Error ? reason : new Error(String(reason));
 }

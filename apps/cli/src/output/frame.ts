@@ -12,13 +12,13 @@ const NO_WRAP = "\u001b[?7l";
 const WRAP = "\u001b[?7h";
 
 export interface FrameBounds {
-  /** The first one takes the screen from what was there. */
+  /** The first frame clears the screen. */
   readonly isFirst: boolean;
-  /** Lines of the screen; 0 or `undefined`: not known, nothing is left out. */
+  /** The height of the screen. With 0 or `undefined` no line is left out. */
   readonly rows: number | undefined;
 }
 
-/** @param text lines, each ended by a line break. What does not fit is counted in the last line. */
+/** Lines of `text` that do not fit on the screen are counted in its last line. */
 export function frameText(text: string, { isFirst, rows }: FrameBounds): string {
   const lines = text.replace(/\n$/, "").split("\n");
   // The cursor needs a line below, or the screen would scroll.

@@ -1,4 +1,5 @@
-/** A stream to write to: batched, with backpressure, and with failures that are seen. */
+/** Buffers writes to a stream, with backpressure, and remembers when the stream has failed. */
+
 import { Buffer } from "node:buffer";
 import type { Writable } from "node:stream";
 
@@ -10,13 +11,11 @@ export class OutputClosed extends Error {
   override readonly name: string = "OutputClosed";
 }
 
-/** Whether the reader of a stream went away. */
-export function isClosedPipe(error: unknown): boolean {
-  const code = (error as { code?: unknown } | undefined)?.code;
-  return (
-    code === "EPIPE" || code === "ERR_STREAM_DESTROYED" || code === "ERR_STREAM_WRITE_AFTER_END"
-  );
-}
+const CLOSED_CODES: readonly unknown[] = [
+  "EPIPE",
+  "ERR_STREAM_DESTROYED",
+  "ERR_STREAM_WRITE_AFTER_END",
+];
 
 export class Output {
   readonly #stream: Writable;
@@ -73,16 +72,15 @@ export class Output {
     if (this.failure !== undefined) throw this.failure;
   }
 
-  /** Stops listening to the stream, which stays open: it is the process's. */
+  /** Stops listening to the stream, and leaves it open for the process. */
   release(): void {
     this.#stream.off("error", this.#listener);
   }
 
   #fail(error: Error): void {
     if (this.failure !== undefined) return;
-    this.failure = isClosedPipe(error)
-      ? new OutputClosed("nobody reads the output any more")
-      : error;
+    const isClosed = CLOSED_CODES.includes((error as NodeJS.ErrnoException).code);
+    this.failure = isClosed ? new OutputClosed("nobody reads the output any more") : error;
     this.#onFailure();
   }
 }

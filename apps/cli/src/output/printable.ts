@@ -1,4 +1,5 @@
-/** Bytes as text that a terminal, a column or a person can take. */
+/** Escapes bytes so that they are safe to show in a terminal or on one line. */
+
 import { Buffer, isUtf8 } from "node:buffer";
 import type { Encoding } from "../parse/encoding.js";
 
@@ -19,7 +20,7 @@ const NAMED: Readonly<Record<string, string>> = {
  * every other unsafe or non-UTF-8 byte `\xNN`; the shell's double quotes read all of that back.
  */
 export function printable(bytes: Uint8Array, encoding: Encoding = "utf8"): string {
-  const buffer = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+  const buffer = bufferOf(bytes);
   if (encoding !== "utf8") return buffer.toString(encoding);
   if (isUtf8(buffer)) {
     const text = buffer.toString("utf8");
@@ -39,9 +40,14 @@ export function printable(bytes: Uint8Array, encoding: Encoding = "utf8"): strin
  * `isExact` says which.
  */
 export function terminalText(bytes: Uint8Array): { text: string; isExact: boolean } {
-  const text = isUtf8(bytes) ? Buffer.from(bytes).toString("utf8") : undefined;
+  const text = isUtf8(bytes) ? bufferOf(bytes).toString("utf8") : undefined;
   if (text !== undefined && !UNSAFE_IN_PROSE.test(text)) return { text, isExact: true };
   return { text: printable(bytes), isExact: false };
+}
+
+/** A view of the same memory, not a copy. */
+export function bufferOf(bytes: Uint8Array): Buffer {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
 }
 
 /** The bytes of the UTF-8 character that begins at `at`, or one byte when there is none. */

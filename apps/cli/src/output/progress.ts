@@ -1,18 +1,28 @@
-/** How far work is, on one short line: a bar where the end is known, else what was done. */
-import { formatDuration } from "../parse/quantities.js";
-import type { Progress } from "../report.js";
-import { formatCount, formatSize } from "./format.js";
+/** The progress of a long command, on one line. */
 
+import type { Clock } from "../ports.js";
+import { formatCount, formatDuration, formatSize, keyCount } from "./format.js";
+
+/** Time between two updates of the line: short enough to look alive. */
+export const PROGRESS_INTERVAL_MS = 200;
 const BAR_WIDTH = 24;
+
+export interface Progress {
+  readonly entries: number;
+  readonly bytes: number;
+  /** Is `undefined` when the end is not known. */
+  readonly totalBytes: number | undefined;
+  readonly elapsedMs: number;
+}
 
 /** `[######------------------]  25%  1,200 keys  400/s  9s left` or `1,200 keys  3 MiB  400/s`. */
 export function progressText({ entries, bytes, totalBytes, elapsedMs }: Progress): string {
-  const keys = `${formatCount(entries)} key${entries === 1 ? "" : "s"}`;
+  const keys = keyCount(entries);
   const rate = `${formatCount(Math.round((entries * 1_000) / Math.max(1, elapsedMs)))}/s`;
   if (totalBytes === undefined || totalBytes === 0) {
     return [keys, formatSize(bytes), rate].join("  ");
   }
-  // A file that grows meanwhile is not done twice over.
+  // A file may grow while it is read.
   const share = Math.min(1, bytes / totalBytes);
   const full = Math.floor(share * BAR_WIDTH);
   const bar = `[${"#".repeat(full)}${"-".repeat(BAR_WIDTH - full)}]`;
@@ -20,4 +30,39 @@ export function progressText({ entries, bytes, totalBytes, elapsedMs }: Progress
   const left =
     share === 0 || share === 1 ? "" : `${formatDuration(elapsedMs / share - elapsedMs)} left`;
   return [bar, percent, keys, rate, left].join("  ").trimEnd();
+}
+
+/** Counts the entries and bytes of an export or an import. */
+export class ProgressMeter {
+  entries = 0;
+  bytes = 0;
+  readonly #clock: Clock;
+  readonly #totalBytes: number | undefined;
+  readonly #startedAtMs: number;
+  #shownAtMs: number;
+
+  constructor(clock: Clock, totalBytes?: number) {
+    this.#clock = clock;
+    this.#totalBytes = totalBytes;
+    this.#startedAtMs = clock.monotonicMs();
+    this.#shownAtMs = this.#startedAtMs;
+  }
+
+  /** Passes chunks on and counts their bytes. */
+  async *counted(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      this.bytes += chunk.length;
+      yield chunk;
+    }
+  }
+
+  /** The progress line, when it is time for a new one. */
+  update(): string | undefined {
+    const nowMs = this.#clock.monotonicMs();
+    if (nowMs - this.#shownAtMs < PROGRESS_INTERVAL_MS) return undefined;
+    this.#shownAtMs = nowMs;
+    const { entries, bytes } = this;
+    const elapsedMs = nowMs - this.#startedAtMs;
+    return progressText({ entries, bytes, totalBytes: this.#totalBytes, elapsedMs });
+  }
 }

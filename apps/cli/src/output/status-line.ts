@@ -1,7 +1,7 @@
 /** A line at the bottom of a terminal that changes in place, such as a progress bar. */
 import type { Output } from "./output.js";
 
-/** To the first column, and nothing behind it. */
+/** Moves the cursor to the first column and erases the line. */
 const CLEAR = "\r\u001b[K";
 const USUAL_COLUMNS = 80;
 
@@ -10,7 +10,7 @@ export class StatusLine {
   readonly #columns: number | undefined;
   #isShown = false;
 
-  /** @param columns of the terminal; `undefined` where it is none, and nothing is ever shown */
+  /** @param columns is the terminal's width, or `undefined` to show nothing */
   constructor(output: Output, columns: number | undefined) {
     this.#output = output;
     this.#columns = columns;
@@ -21,12 +21,12 @@ export class StatusLine {
     if (this.#columns === undefined) return;
     if (text === "") return this.clear();
     this.#isShown = true;
-    // One that wraps could not be taken back. Some terminals say that they have no columns.
+    // A line that wraps could not be erased. Some terminals report a width of 0.
     const room = (this.#columns || USUAL_COLUMNS) - 1;
     await this.#output.write(`${CLEAR}${text.slice(0, room)}`);
   }
 
-  /** Takes it away, so that other text has the line. */
+  /** Erases the line, so that other text can be written there. */
   async clear(): Promise<void> {
     if (!this.#isShown) return;
     this.#isShown = false;

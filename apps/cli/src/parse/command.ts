@@ -1,77 +1,104 @@
-/** What every command is made of. */
-import type { Command } from "commander";
-import { type Inputs, readValue } from "../input/read.js";
-import type { CliPorts } from "../ports.js";
-import type { ByteClient, Report } from "../report.js";
-import { UsageError } from "../usage-error.js";
-import { decodeArgument, type Encodings } from "./encoding.js";
-import { checkKey } from "./key.js";
+/** How a command is declared, and what it gets when it runs. */
 
-/** What commands ask of the outside world beside the client and the inputs. */
-type WorkPorts = Pick<
-  CliPorts,
-  "stdout" | "clock" | "random" | "createFile" | "onSignal" | "runProcess" | "openClient"
->;
+import { Argument, Command, Option } from "commander";
+import { UsageError } from "../errors.js";
+import type { ExitCode } from "../exit-codes.js";
+import type { Inputs } from "../input/read.js";
+import { oneOf } from "../output/format.js";
+import type { Printer } from "../output/printer.js";
+import type { ByteClient, CliPorts } from "../ports.js";
+import type { Encodings } from "./encoding.js";
+import { parseCount, parseDuration } from "./quantities.js";
 
-/** What a command works with. */
 export interface CommandContext {
   readonly client: ByteClient;
+  /** Opens another client, for one endpoint alone. The caller closes it. */
+  readonly connect: (endpoint: string) => Promise<ByteClient>;
   /** The servers that were named, or the default. Not empty. */
   readonly endpoints: readonly string[];
-  readonly inputs: Inputs;
-  readonly ports: WorkPorts;
-  readonly encodings: Encodings;
-  /** Bounds of each call. `signal` fires on Ctrl-C and when nobody reads the output any more. */
+  /** The options of every call. `signal` fires on Ctrl-C and when nobody reads the output any more. */
   readonly call: { readonly timeoutMs: number; readonly signal: AbortSignal };
-}
-
-/** A command with its arguments, ready to run. Fails with UsageError or what the client throws. */
-export type Work = (context: CommandContext) => AsyncIterable<Report>;
-
-/** Where a command line comes from, and where the work it asks for goes. */
-export interface Grammar {
-  /** In the shell `-` is a value like any other, because standard input holds the commands. */
+  readonly encodings: Encodings;
   readonly isShell: boolean;
-  /** Takes the work that a parsed line asks for. */
-  readonly submit: (work: Work) => void;
-  /** Takes text that is all there is to say, without a server. */
-  readonly print: (text: string) => void;
+  readonly ports: Omit<CliPorts, "stdin"> & Inputs;
+  readonly print: Printer;
 }
 
-/** Declares a command on `parent`. */
-export type Register = (parent: Command, grammar: Grammar) => void;
+/** A command's exit code; none means success. It rejects with UsageError or the client's errors. */
+export type Ending = Promise<ExitCode | void>;
 
-/** A key from an argument. @throws UsageError when it cannot be one or is not in its encoding */
-export function toKey(text: string, { encodings }: CommandContext): Uint8Array {
-  return checkKey(decodeArgument(text, encodings.key, "key"));
+/** A command with its arguments, ready to run. */
+export type Work = (context: CommandContext) => Ending;
+
+/** What parsing leaves behind: the work to run, or text to print in its place. */
+export interface Chosen {
+  work?: Work;
+  text: string;
 }
 
-/** Where a value comes from: an argument, standard input or a file. */
-export interface ValueSource {
-  readonly argument: string | undefined;
-  readonly file: string | undefined;
-}
+/** Commander's command, whose action hands work to the caller of the parser instead of doing it. */
+export class CliCommand extends Command {
+  readonly isShell: boolean;
+  readonly chosen: Chosen;
 
-/**
- * The value that `source` names. What is read from standard input or a file is taken as it is, whatever
- * the encoding of arguments.
- */
-export async function toValue(
-  { argument, file }: ValueSource,
-  context: CommandContext,
-  { isShell }: Pick<Grammar, "isShell">,
-): Promise<Uint8Array> {
-  const { inputs, call, encodings } = context;
-  if (file !== undefined) {
-    if (argument !== undefined) throw new UsageError("give a value or --file, not both");
-    return readValue(inputs, file, call.signal);
+  constructor(name: string | undefined, isShell: boolean, chosen: Chosen) {
+    super(name);
+    this.isShell = isShell;
+    this.chosen = chosen;
   }
-  if (argument === undefined) {
-    const stdin = isShell ? "" : ", or - to read it from standard input";
-    throw new UsageError(
-      `the value is missing; give one ("" for an empty one), or --file <path>${stdin}`,
+
+  override createCommand(name?: string): CliCommand {
+    return new CliCommand(name, this.isShell, this.chosen);
+  }
+
+  /** Adds a subcommand. `summary` is its line in the list of commands. */
+  define(name: string, usage: string, summary: string): CliCommand {
+    return this.command(name).usage(usage).summary(summary);
+  }
+
+  durationOption(flags: string, help: string, maxMs?: number): this {
+    return this.option(flags, help, (text) => parseDuration(text, longName(flags), maxMs));
+  }
+
+  countOption(flags: string, help: string, max?: number): this {
+    return this.option(flags, help, (text) => parseCount(text, longName(flags), max));
+  }
+
+  /** Adds an argument that is one of `choices`. `subject` begins the message that refuses another. */
+  choiceArgument(name: string, help: string, choices: readonly string[], subject: string): this {
+    const parse = (text: string): string => {
+      if (choices.includes(text)) return text;
+      throw new UsageError(`${subject} takes ${oneOf(choices)}, not '${text}'`);
+    };
+    return this.addArgument(new Argument(name, help).choices(choices).argParser(parse));
+  }
+
+  /** Adds the argument of a command that reads a file or standard input. */
+  fileArgument(): this {
+    const help = this.isShell ? "the file" : "the file; standard input when left out or -";
+    return this.argument("[file]", help);
+  }
+
+  /** Adds text below the help, except in the shell, where examples of command lines do not fit. */
+  examples(text: string): this {
+    return this.isShell ? this : this.addHelpText("after", text);
+  }
+
+  /** Sets what the command does. `handler` gets the arguments in order, then the options. */
+  run(handler: (context: CommandContext, ...args: never[]) => Ending): this {
+    return this.plan(
+      (...args: never[]) =>
+        (context) =>
+          handler(context, ...args),
     );
   }
-  if (argument === "-" && !isShell) return readValue(inputs, "-", call.signal);
-  return decodeArgument(argument, encodings.value, "value");
+
+  /** Like {@link run}, for a command that checks its options before any client is opened. */
+  plan(toWork: (...args: never[]) => Work): this {
+    return this.action((...args) => void (this.chosen.work = toWork(...(args as never[]))));
+  }
+}
+
+function longName(flags: string): string {
+  return `--${new Option(flags).name()}`;
 }

@@ -1,7 +1,7 @@
 /** Flags for TLS and tokens. Each one overrides the environment variable of the same name. */
 import { type Command, Option } from "commander";
-import type { CliPorts, Environment } from "../ports.js";
-import { UsageError } from "../usage-error.js";
+import { UsageError } from "../errors.js";
+import type { Environment } from "../ports.js";
 
 const FLAGS = {
   "--tls-enabled": "use TLS; implied by https:// and by the other --tls options",
@@ -45,17 +45,4 @@ export function applyCredentialFlags(base: Environment, flags: object): Environm
     else result["TITAN_TLS_ENABLED"] = "true";
   }
   return result;
-}
-
-/** Gives the credentials to every client of a run, also to those for single nodes. */
-export function withCredentials(
-  ports: CliPorts,
-  run: { readonly endpoints: readonly string[]; readonly credentials: Environment },
-): CliPorts {
-  const isSecure = run.endpoints.some((endpoint) => /^https:/i.test(endpoint));
-  const credentials = isSecure
-    ? { ...run.credentials, TITAN_TLS_ENABLED: "true" }
-    : run.credentials;
-  if (Object.keys(credentials).length === 0) return ports;
-  return { ...ports, openClient: (settings) => ports.openClient({ ...settings, credentials }) };
 }

@@ -1,12 +1,13 @@
 /**
- * Between what people type and the bytes that Titan stores.
+ * Decodes what people type into the bytes that Titan stores.
  *
- * Text is UTF-8. The shell's tokenizer lets `\xNN` stand for any byte; inside a JavaScript string such a
- * byte travels as the lone surrogate U+DC00 + byte, as in Python's PEP 383, because no valid text
+ * Text is UTF-8. In the shell `\xNN` stands for any byte. Inside a JavaScript string such a byte
+ * travels as the lone surrogate U+DC00 + byte, as in Python's PEP 383, because no valid text
  * contains one. {@link decodeArgument} turns it back.
  */
+
 import { Buffer } from "node:buffer";
-import { UsageError } from "../usage-error.js";
+import { UsageError } from "../errors.js";
 
 export const ENCODINGS = Object.freeze(["utf8", "hex", "base64"] as const);
 

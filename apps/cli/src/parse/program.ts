@@ -1,19 +1,22 @@
-/** Command lines, of the process and of the shell, turned into work. Pure: nothing runs here. */
-import { Command, CommanderError, type Help } from "commander";
+/** Parses a command line, or a line of the shell, into work. Nothing runs here. */
+
+import { type Command, CommanderError, type Help } from "commander";
 import { COMMANDS } from "../commands/all.js";
-import { outlineOf, type ProgramOutline } from "../completion/outline.js";
-import { UsageError } from "../usage-error.js";
-import type { Work } from "./command.js";
+import { namesOf, outlineOf, type ProgramOutline } from "../completion/outline.js";
+import { UsageError } from "../errors.js";
+import { CliCommand, type Work } from "./command.js";
 import { applyFlags, declareRunSettings, declareSettings, type Settings } from "./settings.js";
 
+export interface ParsedWork {
+  readonly kind: "work";
+  readonly work: Work;
+  readonly settings: Settings;
+  /** The command's usage line, for errors that show only when it runs. */
+  readonly usage: string;
+}
+
 export type Parsed =
-  | {
-      readonly kind: "work";
-      readonly work: Work;
-      readonly settings: Settings;
-      /** How the command is used, for errors that only running it shows. */
-      readonly usage: string;
-    }
+  | ParsedWork
   /** No command was named. */
   | { readonly kind: "shell"; readonly settings: Settings }
   /** Help or the version was asked for. */
@@ -21,12 +24,6 @@ export type Parsed =
 
 /** Who wrote a line: `"command"` is the process's arguments, `"shell"` a line of the shell. */
 export type Audience = "command" | "shell";
-
-/** What parsing leaves behind: the work asked for, and text that is to be printed. */
-interface Chosen {
-  work?: Work;
-  text: string;
-}
 
 /**
  * Parses `words`, which name a command and its arguments.
@@ -37,9 +34,11 @@ export function parseWords(
   words: readonly string[],
   { audience, base, version }: { audience: Audience; base: Settings; version: string },
 ): Parsed {
-  const chosen: Chosen = { text: "" };
-  const program = buildProgram(audience, version, chosen);
-  const command = namedCommand(program, words);
+  const program = buildProgram(audience, version);
+  const { chosen } = program;
+  const [command] = words.flatMap((word) =>
+    program.commands.filter((one) => namesOf(one).includes(word)),
+  );
   const usage = command === undefined ? undefined : usageOf(command, audience);
   try {
     program.parse([...words], { from: "user" });
@@ -50,30 +49,24 @@ export function parseWords(
   } catch (error) {
     if (error instanceof CommanderError) {
       if (error.exitCode === 0) return { kind: "text", text: chosen.text };
-      // Without a command commander has only help to offer, as an error. Ours is the shell.
+      // Commander reports a missing command as an error. Here it starts the shell.
       if (error.code === "commander.help" && program.args.length === 0) {
         return { kind: "shell", settings: applyFlags(base, program.opts()) };
       }
-      throw new UsageError(messageOf(error, program.args, audience), usage);
+      throw new UsageError(explain(error, program.args, audience), { usage });
     }
-    throw error instanceof UsageError ? new UsageError(error.message, usage) : error;
+    throw error instanceof UsageError ? new UsageError(error.message, { usage }) : error;
   }
-}
-
-function namedCommand(program: Command, words: readonly string[]): Command | undefined {
-  const names = (command: Command): string[] => [command.name(), ...command.aliases()];
-  const name = words.find((word) => program.commands.some((one) => names(one).includes(word)));
-  return program.commands.find((command) => name !== undefined && names(command).includes(name));
 }
 
 /** The commands that the shell takes, for completion. */
 export function shellOutline(): ProgramOutline {
-  return outlineOf(buildProgram("shell", "", { text: "" }));
+  return outlineOf(buildProgram("shell"));
 }
 
 /** What the shell's HELP prints without an argument. */
 export function shellHelp(): string {
-  const program = buildProgram("shell", "", { text: "" });
+  const program = buildProgram("shell");
   const rows: (readonly [string, string])[] = [
     ...program.commands.map((command) => [usageOf(command, "shell"), command.summary()] as const),
     ["HELP [command]", "explain a command and its options"],
@@ -87,19 +80,19 @@ line break and \\xNN a byte; single quotes take everything as it is. A line that
 `;
 }
 
-function buildProgram(audience: Audience, version: string, chosen: Chosen): Command {
-  const program = new Command("titan");
+function buildProgram(audience: Audience, version = ""): CliCommand {
+  const program = new CliCommand("titan", audience === "shell", { text: "" });
   program
     .description("Talks to Titan, a key-value store. Without a command it is an interactive shell.")
     .exitOverride()
     .configureOutput({
-      writeOut: (text) => void (chosen.text += text),
+      writeOut: (text) => void (program.chosen.text += text),
       writeErr: () => {},
     })
     .configureHelp({
       showGlobalOptions: true,
       commandUsage: (command) => (command === program ? PROGRAM_USAGE : usageOf(command, audience)),
-      subcommandTerm: (command) => termOf(command),
+      subcommandTerm: termOf,
       subcommandDescription: (command: Command) => command.summary() || command.description(),
     } satisfies Partial<Help>);
   program.helpCommand("help [command]", "explain a command");
@@ -108,12 +101,7 @@ function buildProgram(audience: Audience, version: string, chosen: Chosen): Comm
     program.version(version).addHelpText("after", EXIT_CODES);
   }
   declareSettings(program);
-  const grammar = {
-    isShell: audience === "shell",
-    submit: (work: Work): void => void (chosen.work = work),
-    print: (text: string): void => void (chosen.text += text),
-  };
-  for (const register of COMMANDS) register(program, grammar);
+  for (const register of COMMANDS) register(program);
   return program;
 }
 
@@ -128,7 +116,7 @@ function termOf(command: Command): string {
   return `${command.name()} ${command.usage()}`.replace(/ \[options\]$/, "").trimEnd();
 }
 
-function messageOf(error: CommanderError, args: readonly string[], audience: Audience): string {
+function explain(error: CommanderError, args: readonly string[], audience: Audience): string {
   const list = audience === "shell" ? "HELP" : "titan help";
   // Commander answers `help nonsense` with all of its help, as an error without words.
   if (error.code === "commander.help")

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { formatDuration, parseDuration } from "./quantities.js";
+import { formatDuration } from "../output/format.js";
+import { parseDuration } from "./quantities.js";
 
 test.each([
   ["1ms", 1],

@@ -1,11 +1,21 @@
-/** Durations as people write them: `500ms`, `5s`, `1.5m`, `2h`, `7d`. */
-import { UsageError } from "../usage-error.js";
+/** Durations, sizes and counts as people write them. `name` is the option's, for messages. */
+import { UsageError } from "../errors.js";
 
-const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+export const UNIT_MS = { ms: 1, s: 1_000, m: 60_000, h: 3_600_000, d: 86_400_000 } as const;
+/** The longest wait that options take; well below what a timer can hold. */
+export const DAY_MS = UNIT_MS.d;
+
+const UNIT_BYTES: Readonly<Record<string, number>> = {
+  "": 1,
+  KiB: 1024,
+  MiB: 1024 ** 2,
+  GiB: 1024 ** 3,
+  TiB: 1024 ** 4,
+};
 
 /**
- * Whole milliseconds in `text`; at least 1, at most `maxMs`. `name` is the option's, for messages. A bare
- * number is refused: other tools mean seconds by it, Titan's APIs milliseconds.
+ * Reads `500ms`, `5s`, `1.5m`, `2h` or `7d` as whole milliseconds from 1 to `maxMs`. A bare number
+ * is refused, because other tools mean seconds by it and Titan's APIs milliseconds.
  */
 export function parseDuration(text: string, name: string, maxMs = Number.MAX_SAFE_INTEGER): number {
   const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text);
@@ -18,16 +28,23 @@ export function parseDuration(text: string, name: string, maxMs = Number.MAX_SAF
   return ms;
 }
 
-/** The two largest units of a duration: `3d 4h`, `5m 2s`, `850ms`. */
-export function formatDuration(ms: number): string {
-  if (ms < 1_000) return `${Math.round(ms)}ms`;
-  const parts = [
-    [Math.floor(ms / UNIT_MS.d), "d"],
-    [Math.floor(ms / UNIT_MS.h) % 24, "h"],
-    [Math.floor(ms / UNIT_MS.m) % 60, "m"],
-    [Math.floor(ms / UNIT_MS.s) % 60, "s"],
-  ] as const;
-  const first = parts.findIndex(([count]) => count > 0);
-  const shown = parts.slice(first, first + 2).filter(([count]) => count > 0);
-  return shown.map(([count, unit]) => `${count}${unit}`).join(" ");
+/** Reads `100`, `4KiB` or `1MiB` as bytes from 0 to `max`. */
+export function parseSize(text: string, name: string, max = Number.MAX_SAFE_INTEGER): number {
+  const match = /^(\d+)([KMGT]iB|)$/.exec(text);
+  if (match === null) {
+    throw new UsageError(`${name} takes a size, such as 100, 4KiB or 1MiB, not '${text}'`);
+  }
+  const bytes = Number(match[1]) * (UNIT_BYTES[match[2] ?? ""] ?? 1);
+  if (bytes > max) throw new UsageError(`${name} is at most ${max} bytes, not ${text}`);
+  return bytes;
+}
+
+/** Reads a whole number from 1 to `max`. */
+export function parseCount(text: string, name: string, max = Number.MAX_SAFE_INTEGER): number {
+  const count = Number(text);
+  if (/^\d+$/.test(text) && count >= 1 && count <= max) return count;
+  if (count > max && max < Number.MAX_SAFE_INTEGER) {
+    throw new UsageError(`${name} is at most ${max}, not ${text}`);
+  }
+  throw new UsageError(`${name} takes a whole number from 1 on, not '${text}'`);
 }

@@ -1,10 +1,11 @@
-/** What applies to every command: where to, how long, how to read arguments and print answers. */
+/** The global options: servers, timeout, keyspace, encodings and the form of the output. */
+
 import { type Command, Option } from "commander";
-import type { Environment } from "../ports.js";
-import { UsageError } from "../usage-error.js";
+import { UsageError } from "../errors.js";
+import type { ClientSettings, Environment } from "../ports.js";
+import type { CliCommand } from "./command.js";
 import { applyCredentialFlags, credentialsIn, declareCredentials } from "./credential-flags.js";
 import { ENCODINGS, type Encoding, type Encodings } from "./encoding.js";
-import { parseDuration } from "./quantities.js";
 
 export interface Settings {
   /** `host:port` of servers. Not empty. */
@@ -12,9 +13,9 @@ export interface Settings {
   readonly timeoutMs: number;
   readonly credentials: Environment;
   readonly json: boolean;
-  /** `undefined`: the default one. */
+  /** Is `undefined` for the default keyspace. */
   readonly keyspace: string | undefined;
-  /** `undefined`: as the environment and the terminal say. */
+  /** Is `undefined` when the environment and the terminal decide. */
   readonly color: boolean | undefined;
   readonly encodings: Encodings;
 }
@@ -23,7 +24,7 @@ export const DEFAULT_ENDPOINT = "127.0.0.1:7420";
 const DEFAULT_TIMEOUT_MS = 5_000;
 
 /** Settings before any option is looked at. */
-export function initialSettings(env: Readonly<Record<string, string | undefined>>): Settings {
+export function initialSettings(env: Environment): Settings {
   const named = splitEndpoints(env["TITAN_ENDPOINTS"] ?? "");
   return {
     endpoints: named.length === 0 ? [DEFAULT_ENDPOINT] : named,
@@ -52,11 +53,9 @@ interface Flags {
 }
 
 /** Declares the options that fit any command. */
-export function declareSettings(program: Command): void {
+export function declareSettings(program: CliCommand): void {
   program
-    .option("--timeout <duration>", "give up after so long (default: 5s)", (text) =>
-      parseDuration(text, "--timeout"),
-    )
+    .durationOption("--timeout <duration>", "give up after so long (default: 5s)")
     .option("--keyspace <name>", "work on the keys of this keyspace (default: default)", (name) => {
       if (name === "") throw new UsageError("--keyspace takes the name of a keyspace");
       return name;
@@ -72,7 +71,7 @@ export function declareSettings(program: Command): void {
     );
 }
 
-/** Declares the options that only make sense once per run. */
+/** Declares the options that a line of the shell cannot change. */
 export function declareRunSettings(program: Command): void {
   program
     .option(
@@ -112,6 +111,19 @@ export function applyFlags(base: Settings, flags: Flags): Settings {
       value: flags.valueEncoding ?? both ?? base.encodings.value,
     },
   };
+}
+
+/** One `https://` endpoint turns TLS on for every client of a run, also for those of single nodes. */
+export function toClientSettings(
+  settings: Settings,
+  endpoints = settings.endpoints,
+): ClientSettings {
+  const { timeoutMs } = settings;
+  const credentials = { ...settings.credentials };
+  const isSecure = settings.endpoints.some((endpoint) => /^https:/i.test(endpoint));
+  if (isSecure) credentials["TITAN_TLS_ENABLED"] = "true";
+  const isEmpty = Object.keys(credentials).length === 0;
+  return isEmpty ? { endpoints, timeoutMs } : { endpoints, timeoutMs, credentials };
 }
 
 function splitEndpoints(text: string): string[] {

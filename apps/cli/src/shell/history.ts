@@ -3,6 +3,7 @@
  * owner can read. A line that begins with a blank is not kept, nor is one longer than
  * {@link MAX_LINE_LENGTH}. Where the file cannot be used there is history for this run only.
  */
+
 import { appendFile, chmod, mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { dirname, isAbsolute, join } from "node:path";
 import type { Environment } from "../ports.js";
@@ -25,7 +26,7 @@ export function historyPath(env: Environment, homeDirectory: string): string | u
 export class History {
   readonly #path: string | undefined;
   readonly #lines: string[];
-  /** Writes happen one after the other. Never rejects. */
+  /** Chains the writes, so that they keep their order. Never rejects. */
   #writing: Promise<void> = Promise.resolve();
 
   private constructor(path: string | undefined, lines: string[]) {
@@ -47,7 +48,7 @@ export class History {
     }
   }
 
-  /** As readline wants it. */
+  /** Readline expects this order. */
   newestFirst(): string[] {
     return this.#lines.toReversed();
   }

@@ -1,8 +1,8 @@
-/** What lines of the shell mean. Pure. */
-import type { Parsed } from "../parse/program.js";
-import { parseWords, shellHelp } from "../parse/program.js";
+/** Parses a line of the shell. */
+
+import { UsageError } from "../errors.js";
+import { type Parsed, parseWords, shellHelp } from "../parse/program.js";
 import type { Settings } from "../parse/settings.js";
-import { UsageError } from "../usage-error.js";
 import { type Token, tokenize } from "./tokenize.js";
 
 export type ShellLine =
@@ -33,8 +33,8 @@ export function parseShellLine(line: string, base: Settings): ShellLine {
 }
 
 /**
- * `PUT key several plain words` stores the rest of the line, blanks between the words included. Only
- * when no word needs a decision: with a quote, a backslash or an option in it, quoting rules alone hold.
+ * `PUT key several plain words` stores the rest of the line, with its blanks. If the line has a
+ * quote, a backslash or an option, the usual quoting rules apply instead.
  */
 function withWholeValue(line: string, tokens: readonly Token[]): readonly Token[] {
   const [verb, key, first, ...more] = tokens;

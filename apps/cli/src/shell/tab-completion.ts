@@ -1,9 +1,10 @@
 /** What Tab offers in the shell: commands, their options, and keys that exist. */
+
 import { Buffer } from "node:buffer";
 import type { CommandOutline, OptionOutline } from "../completion/outline.js";
 import { printable } from "../output/printable.js";
 import { shellOutline } from "../parse/program.js";
-import type { ByteClient } from "../report.js";
+import type { ByteClient } from "../ports.js";
 
 /** Most keys offered at once, and how long Tab waits for them. */
 const MAX_KEYS = 50;

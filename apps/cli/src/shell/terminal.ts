@@ -1,7 +1,8 @@
 /** The shell at a terminal: prompt, editing, history, completion, Ctrl-C and Ctrl-D. */
+
 import { createInterface, type Interface } from "node:readline";
+import { Interrupted } from "../errors.js";
 import { EXIT, type ExitCode } from "../exit-codes.js";
-import { Interrupted } from "../interrupted.js";
 import { HISTORY_LINES, History, historyPath } from "./history.js";
 import type { Shell } from "./shell.js";
 import { type Completion, completeLine } from "./tab-completion.js";
@@ -64,7 +65,7 @@ class TerminalSession {
     return exitCode;
   }
 
-  /** Offers nothing when the server does not say in time what there is. */
+  /** Offers nothing when the server does not answer in time. */
   async #complete(line: string, done: CompletionDone): Promise<void> {
     done(null, await completeLine(line, this.#shell.client).catch(() => [[], line] as Completion));
   }
@@ -81,9 +82,9 @@ class TerminalSession {
   async #drain(): Promise<void> {
     for (let line = this.#ahead.shift(); line !== undefined; line = this.#ahead.shift()) {
       this.#running = new AbortController();
-      const { isQuit } = await this.#shell.run(line, this.#running.signal);
+      await this.#shell.run(line, this.#running.signal);
       this.#running = undefined;
-      if (isQuit || !this.#shell.isHeard) {
+      if (this.#shell.isOver) {
         this.#isLeaving = true;
         return this.#leave(EXIT.ok);
       }
@@ -111,7 +112,9 @@ class TerminalSession {
     this.#editor.prompt();
   }
 
-  /** Ctrl-D, or the terminal is gone. What runs may finish; what waits is run, as in a script. */
+  /**
+   * Handles Ctrl-D and a lost terminal. The running line and those that wait are finished first.
+   */
   #hangUp(): void {
     if (this.#isLeaving) return;
     this.#isLeaving = true;

@@ -1,7 +1,8 @@
-/** Processes of the real system. */
+/** Starts the command of `titan lock`. */
+
 import { spawn } from "node:child_process";
+import { LockFailure, messageOf } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
-import { LockFailure } from "../lock-failure.js";
 import type { Environment, ProcessEnd, RunningProcess } from "../ports.js";
 
 /** Runs `command` with our input, output and environment, and `env` on top of that. */
@@ -17,7 +18,7 @@ export function runProcess(
       const child = spawn(command, args, { stdio: "inherit", env: { ...process.env, ...env } });
       signalTo = (signal) => void child.kill(signal);
       child.once("error", fail);
-      // Not "close": who inherited the streams from the command may keep them for longer.
+      // "close" could come much later: children of the command may keep its streams open.
       child.once("exit", (code, signal) => {
         resolve(signal === null ? { code: code ?? 0 } : { signal });
       });
@@ -30,10 +31,11 @@ export function runProcess(
 
 function notStarted(command: string, error: unknown): LockFailure {
   const isMissing = (error as { code?: unknown }).code === "ENOENT";
-  const why = error instanceof Error ? error.message : String(error);
-  return new LockFailure({
+  const message = isMissing
+    ? `no command is called '${command}'`
+    : `cannot run '${command}': ${messageOf(error)}`;
+  return new LockFailure(message, {
     code: "NOT_STARTED",
-    message: isMissing ? `no command is called '${command}'` : `cannot run '${command}': ${why}`,
     advice: isMissing ? "A pipe or a list of commands takes a shell: sh -c 'a | b'." : undefined,
     outcome: "not-applied",
     exitCode: isMissing ? EXIT.commandNotFound : EXIT.commandNotRun,

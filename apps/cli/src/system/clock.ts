@@ -1,11 +1,11 @@
-/** Real time and randomness. */
-import type { Clock, Random } from "../ports.js";
+/** The real clock, and waiting that Ctrl-C can end. */
+import type { Clock } from "../ports.js";
 
-/** Longest time that a Node timer can wait; beyond it would fire at once. */
+/** A Node timer with a longer delay would fire at once. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 function schedule(delayMs: number, callback: () => void): () => void {
-  // Timers know whole milliseconds only, and would turn less into one.
+  // A timer would round a shorter delay up to one millisecond.
   if (delayMs < 1) {
     const immediate = setImmediate(callback);
     return () => clearImmediate(immediate);
@@ -26,7 +26,21 @@ export const systemClock: Clock = Object.freeze({
   schedule,
 });
 
-/** Good enough for load; nothing here is a secret. */
-export const systemRandom: Random = Object.freeze({
-  nextInt: (bound: number) => Math.floor(Math.random() * bound),
-});
+/**
+ * Resolves after `delayMs`. Rejects with the reason of `signal` when it fires, also when it already
+ * has.
+ */
+export function sleep(clock: Clock, delayMs: number, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    signal.throwIfAborted();
+    const cancel = clock.schedule(delayMs, () => {
+      signal.removeEventListener("abort", stop);
+      resolve();
+    });
+    const stop = (): void => {
+      cancel();
+      reject(signal.reason as Error);
+    };
+    signal.addEventListener("abort", stop, { once: true });
+  });
+}

@@ -1,57 +1,62 @@
-/** Files of the real file system. */
+/** Output files that appear under their name only once they are whole. */
+
 import { randomUUID } from "node:crypto";
 import { fstatSync } from "node:fs";
 import { type FileHandle, open, realpath, rename, rm, stat } from "node:fs/promises";
 import { dirname } from "node:path";
-import { OutputFailed } from "../output-failed.js";
+import { messageOf, OutputFailed, UsageError } from "../errors.js";
 import type { NewFile } from "../ports.js";
-import { UsageError } from "../usage-error.js";
 
-/** Text held back before it is written. */
+/** Characters that are buffered before a write. */
 const BUFFER_LENGTH = 256 * 1024;
 const STDIN = 0;
 
-/** Bytes in the file at `path`; of what standard input reads from for `"-"`. */
+/** The size of the file at `path`, or of standard input for `"-"`. */
 export async function sizeOf(path: string): Promise<number | undefined> {
   try {
     const stats = path === "-" ? fstatSync(STDIN) : await stat(path);
     return stats.isFile() ? stats.size : undefined;
   } catch {
-    // Whoever opens it says what is wrong.
+    // The attempt to open the file will report the error.
     return undefined;
   }
 }
 
 /**
- * Begins a file that is to be at `path`, under another name in the same folder. What is there already and is no file,
- * such as /dev/null or a pipe, is written to as it is.
+ * Begins a file under a temporary name beside `path`. If `path` is a device or a pipe, such as
+ * /dev/null, it is written to directly.
  */
 export async function createFile(path: string, { isSecret = false } = {}): Promise<NewFile> {
   try {
-    // A link stays one, and leads to the new file.
+    // A symbolic link is kept, and leads to the new file.
     const target = await realpath(path).catch(() => path);
     const old = await stat(target).catch(() => undefined);
     if (old?.isDirectory()) throw new Error("it is a folder");
     if (old?.isFile() === false) return new OpenFile(await open(target, "w"));
     const temporary = `${target}.${randomUUID()}.tmp`;
-    // Data is its owner's to read. A file that is there keeps the mode that it was given,
-    // but a secret is never open to everybody.
+    // A new file is readable by its owner only. A replaced file keeps its mode, except that a
+    // secret is never open to everybody.
     const mode = old === undefined ? 0o600 : old.mode & (isSecret ? 0o770 : 0o777);
     return new OpenFile(await open(temporary, "wx", mode), { temporary, target });
   } catch (error) {
-    const why = error instanceof Error ? error.message : String(error);
-    throw new UsageError(`cannot write ${path}: ${why}`, undefined, { cause: error });
+    throw new UsageError(`cannot write ${path}: ${messageOf(error)}`, { cause: error });
   }
+}
+
+/** A file is written under a temporary name, and renamed to its target when it is whole. */
+interface Names {
+  readonly temporary: string;
+  readonly target: string;
 }
 
 class OpenFile implements NewFile {
   readonly #handle: FileHandle;
-  readonly #names: { readonly temporary: string; readonly target: string } | undefined;
+  readonly #names: Names | undefined;
   #pending: string[] = [];
   #length = 0;
   #isOver = false;
 
-  constructor(handle: FileHandle, names?: { temporary: string; target: string }) {
+  constructor(handle: FileHandle, names?: Names) {
     this.#handle = handle;
     this.#names = names;
   }
@@ -64,8 +69,8 @@ class OpenFile implements NewFile {
 
   async commit(): Promise<void> {
     await this.#flush();
-    if (this.#names !== undefined) await orFail(place(this.#handle, this.#names));
-    else await orFail(this.#handle.close());
+    if (this.#names !== undefined) await place(this.#handle, this.#names).catch(failOutput);
+    else await this.#handle.close().catch(failOutput);
     this.#isOver = true;
   }
 
@@ -80,19 +85,16 @@ class OpenFile implements NewFile {
     const text = this.#pending.join("");
     this.#pending = [];
     this.#length = 0;
-    await orFail(this.#handle.appendFile(text));
+    await this.#handle.appendFile(text).catch(failOutput);
   }
 }
 
-/** Synced before it is renamed: else a crash could leave an empty file where there was a whole one. */
-async function place(
-  handle: FileHandle,
-  { temporary, target }: { readonly temporary: string; readonly target: string },
-): Promise<void> {
+/** Without the sync before the rename, a crash could replace a whole file with an empty one. */
+async function place(handle: FileHandle, { temporary, target }: Names): Promise<void> {
   await handle.sync();
   await handle.close();
   await rename(temporary, target);
-  // So that the name survives a crash, too. Windows cannot sync folders.
+  // Syncing the folder makes the rename survive a crash. Windows cannot do that.
   if (process.platform === "win32") return;
   const folder = await open(dirname(target), "r");
   try {
@@ -102,10 +104,6 @@ async function place(
   }
 }
 
-async function orFail(work: Promise<void>): Promise<void> {
-  try {
-    await work;
-  } catch (error) {
-    throw new OutputFailed(error);
-  }
+function failOutput(error: unknown): never {
+  throw new OutputFailed(error);
 }

@@ -1,8 +1,9 @@
-/** Ctrl-C and other signals of the process: who hears them. */
+/** Decides who handles Ctrl-C and SIGTERM. */
+
 import { EXIT } from "../exit-codes.js";
 import type { CliPorts, PassedSignal } from "../ports.js";
 
-/** The process, or what plays it. */
+/** The process, or a stand-in for it in tests. */
 export interface SignalSource {
   on(signal: PassedSignal, listener: () => void): unknown;
   off(signal: PassedSignal, listener: () => void): unknown;
@@ -10,8 +11,8 @@ export interface SignalSource {
 }
 
 /**
- * @param hasTerminal whether we have one: its Ctrl-C goes to all that runs there, a command of ours included, and many take
- * a second one for impatience
+ * @param hasTerminal A terminal sends Ctrl-C to child processes itself. Passing it on as well would
+ * look like a second Ctrl-C, on which many programs quit without cleaning up.
  */
 export function createSignals(
   source: SignalSource,
@@ -28,7 +29,7 @@ export function createSignals(
       if (!hasTerminal) tell("SIGINT");
       return;
     }
-    // The second Ctrl-C does not wait for anything, nor does one that nobody is there to handle.
+    // A second Ctrl-C ends the process at once, and so does one that nobody handles.
     if (isInterrupted || interruptListeners.size === 0) source.exit(EXIT.interrupted);
     isInterrupted = true;
     for (const listener of interruptListeners) listener();
@@ -40,7 +41,7 @@ export function createSignals(
       return () => interruptListeners.delete(listener);
     },
     onSignal(listener) {
-      // Only then: without a listener of ours SIGTERM ends the process, as it should.
+      // SIGTERM is caught only while somebody listens. Otherwise it ends the process.
       if (signalListeners.size === 0) source.on("SIGTERM", onTerminate);
       signalListeners.add(listener);
       return () => {

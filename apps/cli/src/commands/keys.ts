@@ -1,0 +1,254 @@
+/** Commands on one key: `put`, `get`, `delete`, `cas`, `increment`, `expire` and `persist`. */
+
+import type { CasRequest, Expected } from "@titan/client";
+import { UsageError } from "../errors.js";
+import { EXIT, type ExitCode } from "../exit-codes.js";
+import { formatDuration } from "../output/format.js";
+import { jsonBytes, jsonEntry } from "../output/json.js";
+import { printable, terminalText } from "../output/printable.js";
+import type { Printer } from "../output/printer.js";
+import {
+  type ConsistencyFlags,
+  consistencyOption,
+  toConsistency,
+  toKey,
+  toValue,
+} from "../parse/arguments.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+import { decodeArgument, type Encoding } from "../parse/encoding.js";
+import { parseDuration } from "../parse/quantities.js";
+import type { ByteEntry } from "../ports.js";
+
+interface PutFlags {
+  readonly file?: string;
+  readonly ttl?: number;
+}
+
+export function registerPut(program: CliCommand): void {
+  program
+    .define("put", "<key> <value> [options]", "store a value")
+    .description("Stores a value under a key, replacing what was there.")
+    .argument("<key>", "the key")
+    .argument("[value]", `the value${program.isShell ? "" : ", or - for standard input"}`)
+    .option("-f, --file <path>", "read the value from a file, byte for byte")
+    .durationOption("--ttl <duration>", "how long the value lives (30s, 5m, 2h, 7d)")
+    .examples(PUT_HELP)
+    .run(async (context, keyText: string, argument: string | undefined, flags: PutFlags) => {
+      const { client, call, print } = context;
+      const key = toKey(keyText, context);
+      const value = await toValue(argument, flags.file, context);
+      const { revision } = await client.put(key, value, { ...call, ttlMs: flags.ttl });
+      await print.done(`Stored key ${print.quoted(key)}`, { key: jsonBytes(key), revision });
+    });
+}
+
+const PUT_HELP = `
+Examples:
+  titan put greeting "hello, world"
+  titan put session:42 alice --ttl 30m
+  titan put photo --file cat.jpg
+  date | titan put now -
+  titan put -- --odd-key -x        (after -- nothing is an option)
+`;
+
+export function registerGet(program: CliCommand): void {
+  const command = program
+    .define("get", "<key> [options]", "print a value")
+    .description("Prints the value of a key.")
+    .argument("<key>", "the key")
+    .addOption(consistencyOption())
+    .examples(GET_HELP)
+    .run(async (context, keyText: string, flags: ConsistencyFlags & { raw?: true }) => {
+      const { client, call, print } = context;
+      const key = toKey(keyText, context);
+      const entry = await client.getEntry(key, { ...call, ...toConsistency(flags) });
+      if (entry === undefined) return printMissing(key, print);
+      if (print.isJson) return print.json({ found: true, ...jsonEntry(entry) });
+      return flags.raw ? print.streams.write(entry.value) : printValue(entry.value, context);
+    });
+  if (!program.isShell) command.option("--raw", "print the bytes as they are, even to a terminal");
+}
+
+const GET_HELP = `
+Into a pipe or a file go the value's bytes and nothing else. On a terminal a line break is added, and
+control characters and bytes that are not UTF-8 are shown as \\xNN. Ends with 3 when there is no such key.
+
+Examples:
+  titan get greeting
+  titan get photo > cat.jpg
+  titan get greeting --json        (with revision and time to live)
+`;
+
+export async function printMissing(key: Uint8Array, print: Printer): Promise<ExitCode> {
+  await print.remark(`Key ${print.quoted(key)} not found`, { found: false, key: jsonBytes(key) });
+  return EXIT.notFound;
+}
+
+/** A pipe gets the bytes and nothing else; a terminal gets text that ends in a line break. */
+async function printValue(value: Uint8Array, context: CommandContext): Promise<void> {
+  const { isShell, encodings, print } = context;
+  const { streams } = print;
+  const encoded = encodings.value === "utf8" ? undefined : printable(value, encodings.value);
+  if (isShell) return streams.write(`Value: ${encoded ?? terminalText(value).text}\n`);
+  if (encoded !== undefined) return streams.write(`${encoded}\n`);
+  if (!streams.isTerminal) return streams.write(value);
+  const { text, isExact } = terminalText(value);
+  await streams.write(text.endsWith("\n") ? text : `${text}\n`);
+  if (isExact) return;
+  await print.remark("shown with \\ escapes; pipe it, or use --raw, for the bytes themselves");
+}
+
+export function registerDelete(program: CliCommand): void {
+  program
+    .define("delete", "<key> [options]", "remove a key")
+    .alias("del")
+    .description("Removes a key. Ends with 3 when there was no such key.")
+    .argument("<key>", "the key")
+    .option("--ignore-missing", "a key that is not there is fine")
+    .run(async (context, keyText: string, flags: { ignoreMissing?: true }) => {
+      const { client, call, print } = context;
+      const key = toKey(keyText, context);
+      const deleted = await client.delete(key, call);
+      const json = { deleted, key: jsonBytes(key) };
+      if (deleted) return print.done(`Deleted key ${print.quoted(key)}`, json);
+      if (flags.ignoreMissing) return print.done(`Key ${print.quoted(key)} was not there`, json);
+      await print.remark(`Key ${print.quoted(key)} not found; nothing was deleted`, json);
+      return EXIT.notFound;
+    });
+}
+
+interface CasFlags extends PutFlags {
+  readonly ifValue?: string;
+  readonly ifRevision?: number;
+  readonly ifAbsent?: true;
+  readonly ifPresent?: true;
+  readonly remove?: true;
+}
+
+export function registerCas(program: CliCommand): void {
+  program
+    .define("cas", "<key> <value> --if-… [options]", "change a key if it is as expected")
+    .description(
+      "Compare and set: changes a key if it is as expected, as one step. Ends with 6 when it is not.",
+    )
+    .argument("<key>", "the key")
+    .argument("[value]", `the new value${program.isShell ? "" : ", or - for standard input"}`)
+    .option("--if-value <value>", "only if it has this value")
+    .option("--if-revision <number>", "only if it has this revision", parseRevision)
+    .option("--if-absent", "only if it does not exist")
+    .option("--if-present", "only if it exists")
+    .option("--remove", "remove the key instead of storing a value")
+    .option("-f, --file <path>", "read the new value from a file")
+    .durationOption("--ttl <duration>", "how long the new value lives (30s, 5m, 2h, 7d)")
+    .examples(CAS_HELP)
+    .run(async (context, keyText: string, argument: string | undefined, flags: CasFlags) => {
+      const { client, call, print, encodings } = context;
+      const key = toKey(keyText, context);
+      const result = await client.cas(key, await toCasRequest(argument, flags, context), call);
+      const json = { applied: result.applied, key: jsonBytes(key) };
+      const name = print.quoted(key);
+      if (result.applied) {
+        return print.done(`Changed key ${name}`, { ...json, revision: result.revision });
+      }
+      const { current } = result;
+      const text = `Key ${name} ${currentText(current, encodings.value)}; nothing was changed`;
+      await print.remark(text, { ...json, current: current ? jsonEntry(current) : null });
+      return EXIT.conditionNotMet;
+    });
+}
+
+const CAS_HELP = `
+Examples:
+  titan cas leader node-1 --if-absent --ttl 10s
+  titan cas config v2 --if-value v1
+  titan cas job --remove --if-revision 17
+`;
+
+function parseRevision(text: string): number {
+  const revision = Number(text);
+  if (/^\d+$/.test(text) && revision >= 1 && Number.isSafeInteger(revision)) return revision;
+  throw new UsageError(`--if-revision takes a revision, a whole number from 1 on, not '${text}'`);
+}
+
+async function toCasRequest(
+  argument: string | undefined,
+  { ifValue, ifRevision, ifAbsent, ifPresent, remove, file, ttl }: CasFlags,
+  context: CommandContext,
+): Promise<CasRequest<Uint8Array>> {
+  const conditions: Expected<Uint8Array>[] = [];
+  if (ifValue !== undefined) {
+    const value = decodeArgument(ifValue, context.encodings.value, "value of --if-value");
+    conditions.push({ value });
+  }
+  if (ifRevision !== undefined) conditions.push({ revision: ifRevision });
+  if (ifAbsent) conditions.push("absent");
+  if (ifPresent) conditions.push("present");
+  const [expected, second] = conditions;
+  if (expected === undefined || second !== undefined) {
+    throw new UsageError(
+      "cas takes one of --if-value <value>, --if-revision <number>, --if-absent, --if-present",
+    );
+  }
+  if (!remove) return { expected, value: await toValue(argument, file, context), ttlMs: ttl };
+  if (argument !== undefined || file !== undefined || ttl !== undefined) {
+    throw new UsageError("--remove takes no value, no --file and no --ttl");
+  }
+  return { expected, remove };
+}
+
+function currentText(current: ByteEntry | undefined, encoding: Encoding): string {
+  if (current === undefined) return "does not exist";
+  const shown = printable(current.value.subarray(0, 60), encoding);
+  const more = current.value.length > 60 ? "…" : "";
+  return `has revision ${current.revision} and value '${shown}${more}'`;
+}
+
+export function registerIncrement(program: CliCommand): void {
+  program
+    .define("increment", "<key> [delta] [options]", "add to a counter")
+    .alias("incr")
+    .description("Adds to a counter and prints it. A key that is not there counts as 0.")
+    .argument("<key>", "the key, whose value is a whole number as text")
+    .argument("[delta]", "what to add; may be negative (default: 1)", parseDelta)
+    .durationOption("--ttl <duration>", "how long the counter lives from now (default: as before)")
+    .run(async (context, keyText: string, delta: number | undefined, flags: { ttl?: number }) => {
+      const { client, call, print, isShell } = context;
+      const key = toKey(keyText, context);
+      const options = { ...call, ttlMs: flags.ttl };
+      const { value, revision } = await client.increment(key, delta ?? 1, options);
+      const text = isShell ? `Value: ${value}\n` : `${value}\n`;
+      await print.answer({ key: jsonBytes(key), value, revision }, () => text);
+    });
+}
+
+function parseDelta(text: string): number {
+  const delta = Number(text);
+  if (/^[+-]?\d+$/.test(text) && Number.isSafeInteger(delta)) return delta;
+  throw new UsageError(`the delta is a whole number within ±(2^53 - 1), not '${text}'`);
+}
+
+export function registerExpiry(program: CliCommand): void {
+  program
+    .define("expire", "<key> <duration> [options]", "set a key's time to live")
+    .description("Makes a key expire. Ends with 3 when there is no such key.")
+    .argument("<key>", "the key")
+    .argument("<duration>", "how long it lives from now, such as 30s", (text) =>
+      parseDuration(text, "expire"),
+    )
+    .run(setExpiry);
+  program
+    .define("persist", "<key> [options]", "remove a key's time to live")
+    .description("Keeps a key from expiring. Ends with 3 when there is no such key.")
+    .argument("<key>", "the key")
+    .run((context, key: string) => setExpiry(context, key, undefined));
+}
+
+async function setExpiry(context: CommandContext, keyText: string, ttlMs?: number): Ending {
+  const { client, call, print } = context;
+  const key = toKey(keyText, context);
+  const found =
+    ttlMs === undefined ? await client.persist(key, call) : await client.expire(key, ttlMs, call);
+  if (!found) return printMissing(key, print);
+  const expiry = ttlMs === undefined ? "does not expire" : `expires in ${formatDuration(ttlMs)}`;
+  await print.done(`Key ${print.quoted(key)} ${expiry}`, { found, key: jsonBytes(key), ttlMs });
+}

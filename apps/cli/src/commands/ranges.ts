@@ -1,0 +1,198 @@
+/** Commands on a range of keys: `scan`, `take` and `watch`. */
+
+import type { WatchPosition } from "@titan/client";
+import { UsageError } from "../errors.js";
+import { EXIT } from "../exit-codes.js";
+import { isIntegerFrom } from "../input/operations.js";
+import { counted } from "../output/format.js";
+import { jsonEntry } from "../output/json.js";
+import {
+  type ConsistencyFlags,
+  consistencyOption,
+  type RangeFlags,
+  toConsistency,
+  toKey,
+  toRange,
+  withRange,
+} from "../parse/arguments.js";
+import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
+
+interface ScanFlags extends RangeFlags, ConsistencyFlags {
+  readonly limit?: number;
+  readonly reverse?: true;
+  readonly keysOnly?: true;
+}
+
+export function registerScan(program: CliCommand): void {
+  withRange(program.define("scan", "[prefix] [options]", "list keys and values in order"))
+    .description("Lists keys with their values in byte order, one per line, a tab between.")
+    .countOption("-n, --limit <count>", "stop after so many keys")
+    .option("--reverse", "from the last key to the first")
+    .option("--keys-only", "leave the values out")
+    .addOption(consistencyOption())
+    .examples(SCAN_HELP)
+    .run(scan);
+}
+
+const SCAN_HELP = `
+Backslash, tab and line ends are written \\\\ \\t \\n \\r, other control characters and bytes that are not
+UTF-8 as \\xNN, so that each key is one line. With --json each line is an object that 'titan batch' takes.
+
+Examples:
+  titan scan user: --limit 10
+  titan scan --start a --end n --keys-only
+  titan scan --json > backup.ndjson
+`;
+
+async function scan(context: CommandContext, prefix: string | undefined, flags: ScanFlags): Ending {
+  const { client, call, print, isShell } = context;
+  const { reverse, limit } = flags;
+  const range = toRange(prefix, flags, context);
+  const options = { ...call, ...toConsistency(flags), ...range, reverse, limit };
+  const entries = flags.keysOnly
+    ? client.scan({ ...options, keysOnly: true })
+    : client.scan({ ...options, keysOnly: false });
+  let count = 0;
+  for await (const entry of entries) {
+    count += 1;
+    await print.entry(entry);
+  }
+  if (isShell) await print.remark(print.colors.dim(`(${counted(count, "key")})`));
+  else if (count === 0 && print.streams.isTerminal) await print.remark("no keys");
+}
+
+const MAX_TAKE = 1000;
+
+interface TakeFlags extends RangeFlags {
+  readonly limit?: number;
+  readonly reverse?: true;
+  readonly hold?: number;
+  readonly wait?: number;
+}
+
+export function registerTake(program: CliCommand): void {
+  const summary = "remove and print the first keys of a range";
+  withRange(program.define("take", "[prefix] [options]", summary))
+    .description(
+      "Removes the first keys of a range and prints them as scan does. Each key goes to one " +
+        "caller only. Ends with 3 when there is nothing to take.",
+    )
+    .countOption("-n, --limit <count>", "take up to so many keys (default: 1)")
+    .option("--reverse", "take the last keys")
+    .durationOption("--hold <duration>", "keep the keys, but hide them from takes for so long")
+    .durationOption("--wait <duration>", "wait so long when there is nothing to take")
+    .run(take);
+}
+
+async function take(context: CommandContext, text: string | undefined, flags: TakeFlags): Ending {
+  const { client, call, print } = context;
+  const { prefix, start: gte, end: lt } = toRange(text, flags, context);
+  const { limit = 1, reverse, hold: holdMs, wait: waitMs } = flags;
+  if (prefix === undefined && gte === undefined && lt === undefined) {
+    throw new UsageError('give a prefix, --start or --end; the prefix "" means all keys');
+  }
+  if (limit > MAX_TAKE) throw new UsageError(`--limit must be at most ${MAX_TAKE}`);
+  const entries = await client.take({ ...call, prefix, gte, lt, limit, reverse, holdMs, waitMs });
+  for (const entry of entries) await print.entry(entry);
+  if (entries.length > 0) return;
+  await print.remark("Nothing to take");
+  return EXIT.notFound;
+}
+
+interface WatchFlags extends RangeFlags {
+  readonly key?: string;
+  readonly from?: WatchPosition;
+  readonly limit?: number;
+  readonly keysOnly?: true;
+}
+
+export function registerWatch(program: CliCommand): void {
+  program
+    .define("watch", "[prefix] [options]", "show changes of keys as they happen")
+    .description(
+      "Shows changes as they happen, one per line: put, delete or expire, the key, and the value of a put, with " +
+        "tabs between. Goes on until Ctrl-C, also when nodes fail meanwhile; no change is left out or shown twice.",
+    )
+    .argument("[prefix]", "only keys that begin with this")
+    .option("--prefix <prefix>", "the same as an option")
+    .option("--key <key>", "only this key")
+    .option("--start <key>", "only keys from this one on")
+    .option("--end <key>", "only keys before this one")
+    .option("--from <position>", "begin behind a position that --json has shown", parsePosition)
+    .countOption("-n, --limit <count>", "stop after so many changes")
+    .option("--keys-only", "leave the values out")
+    .examples(WATCH_HELP)
+    .run(watch);
+}
+
+const WATCH_HELP = `
+Keys and values are written as by 'titan scan'. With --json each line is an object; lines of the type
+"progress" say how far all has been shown, for --from; the last line is one.
+
+Examples:
+  titan watch user:
+  titan watch --key config --limit 1
+  titan watch --json --from '[{"shard":0,"revision":7}]' > changes.ndjson
+`;
+
+async function watch(context: CommandContext, text: string | undefined, flags: WatchFlags): Ending {
+  const { client, call, print } = context;
+  const range = toRange(text, flags, context);
+  if (flags.key !== undefined && Object.values(range).some((bound) => bound !== undefined)) {
+    throw new UsageError("give --key, or a prefix and bounds, not both");
+  }
+  const enough = new AbortController();
+  const options = {
+    ...(flags.key === undefined ? range : { key: toKey(flags.key, context) }),
+    from: flags.from,
+    signal: AbortSignal.any([call.signal, enough.signal]),
+  };
+  const events = flags.keysOnly
+    ? client.watch({ ...options, keysOnly: true })
+    : client.watch({ ...options, keysOnly: false });
+  let left = flags.limit ?? Number.POSITIVE_INFINITY;
+  let hasBegun = false;
+  try {
+    for await (const event of events) {
+      const { type } = event;
+      if (type === "progress") {
+        if (print.isJson) await print.json({ type, position: event.position });
+        if (!hasBegun) await print.hint("watching; Ctrl-C ends it");
+        hasBegun = true;
+        continue;
+      }
+      if (print.isJson) await print.json({ type, ...jsonEntry(event), shard: event.shard });
+      else await print.streams.write(`${type}\t${print.entryLine(event)}`);
+      left -= 1;
+      if (left > 0) continue;
+      // Asking for the next event moves the position past this one, so `--from` will not repeat it.
+      const next = events.next();
+      enough.abort();
+      await next.catch(() => undefined);
+      return;
+    }
+  } finally {
+    // The last line says where `--from` can go on, however the watch has ended.
+    const { position } = events;
+    if (print.isJson && position.length > 0) await print.json({ type: "progress", position });
+  }
+}
+
+/** Reads a position as `--json` shows it: `[{"shard":0,"revision":7}]`. */
+function parsePosition(text: string): WatchPosition {
+  let position: unknown;
+  try {
+    position = JSON.parse(text);
+  } catch {
+    // The message below also covers text that is not JSON.
+  }
+  if (Array.isArray(position) && position.every(isPlace)) return position;
+  throw new UsageError(
+    `--from takes a position as 'watch --json' shows it, such as '[{"shard":0,"revision":7}]', not '${text}'`,
+  );
+}
+
+function isPlace(place: unknown): place is WatchPosition[number] {
+  const { shard, revision } = (place ?? {}) as Partial<Record<string, unknown>>;
+  return isIntegerFrom(0, shard) && isIntegerFrom(0, revision);
+}

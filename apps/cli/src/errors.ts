@@ -1,0 +1,82 @@
+/** The errors that the command throws itself. `failure.ts` turns them into what users see. */
+import type { Outcome } from "@titan/client";
+import type { ExitCode } from "./exit-codes.js";
+
+/** The arguments or the input are wrong. `message` says what to do instead. */
+export class UsageError extends Error {
+  override readonly name: string = "UsageError";
+  /** The usage line of the command, when it is known which command was meant. */
+  readonly usage: string | undefined;
+
+  constructor(message: string, options: ErrorOptions & { usage?: string | undefined } = {}) {
+    super(message, options);
+    this.usage = options.usage;
+  }
+}
+
+/** The reason with which a command's signal is aborted on Ctrl-C. */
+export class Interrupted extends Error {
+  override readonly name: string = "Interrupted";
+
+  constructor() {
+    super("interrupted");
+  }
+}
+
+/** The output cannot be written, for example because the disk is full. */
+export class OutputFailed extends Error {
+  override readonly name: string = "OutputFailed";
+
+  constructor(cause: unknown) {
+    super(`cannot write the output: ${messageOf(cause)}`, { cause });
+  }
+}
+
+/** How far a command of many steps came before it failed. */
+export interface SoFar {
+  /** Names the input that the server refused, such as `"line 3: "`. */
+  readonly place?: string;
+  /** Is appended to the message of the cause. */
+  readonly text: string;
+  /** The same in numbers, for scripts. */
+  readonly counts: Readonly<Record<string, number>>;
+  readonly outcome: Outcome;
+  /** What to do next, where that does not follow from the cause. */
+  readonly advice?: string | undefined;
+  /** Whether it is a failure if the reader of the output goes away. @default false */
+  readonly needsWholeOutput?: boolean;
+}
+
+/** A command of many steps ended early. `cause` says why, and decides the exit code. */
+export class StoppedMidway extends Error {
+  override readonly name: string = "StoppedMidway";
+  readonly soFar: SoFar;
+
+  constructor(cause: unknown, soFar: SoFar) {
+    super(soFar.text, { cause });
+    this.soFar = soFar;
+  }
+}
+
+export interface LockFailureDetails {
+  readonly code: "LOCK_NOT_FREE" | "LOCK_LOST" | "NOT_STARTED" | "CLIENT_TIMEOUT";
+  readonly advice: string | undefined;
+  /** Whether the lock may have been taken, or the command may have done something. */
+  readonly outcome: Outcome;
+  readonly exitCode: ExitCode;
+}
+
+/** A failure of `titan lock`, which has codes and exit codes of its own. */
+export class LockFailure extends Error {
+  override readonly name: string = "LockFailure";
+  readonly details: LockFailureDetails;
+
+  constructor(message: string, details: LockFailureDetails) {
+    super(message);
+    this.details = details;
+  }
+}
+
+export function messageOf(error: unknown): string {
+  return error instanceof Error ? error.message : String(error);
+}

@@ -1,0 +1,107 @@
+/**
+ * What a command prints with. A command gives each result in words and as an object, and the
+ * printer picks by `--json`. Answers go to standard output, and everything else to standard error.
+ */
+
+import picocolors from "picocolors";
+import type { Failure } from "../failure.js";
+import type { Encodings } from "../parse/encoding.js";
+import type { Settings } from "../parse/settings.js";
+import type { Environment } from "../ports.js";
+import { jsonEntry, jsonLine, type ShownEntry } from "./json.js";
+import { printable } from "./printable.js";
+import type { Streams } from "./streams.js";
+
+export type Colors = ReturnType<typeof picocolors.createColors>;
+
+export class Printer {
+  readonly isJson: boolean;
+  readonly streams: Streams;
+  /** The colours for standard output. They leave text as it is when colour is off. */
+  readonly colors: Colors;
+  readonly errorColors: Colors;
+  readonly #encodings: Encodings;
+  readonly #isShell: boolean;
+
+  constructor(streams: Streams, { json, color, encodings }: Settings, isShell: boolean) {
+    const { env, isTerminal, isErrorTerminal } = streams;
+    this.isJson = json;
+    this.streams = streams;
+    this.colors = picocolors.createColors(color ?? wantsColor(env, isTerminal));
+    this.errorColors = picocolors.createColors(color ?? wantsColor(env, isErrorTerminal));
+    this.#encodings = encodings;
+    this.#isShell = isShell;
+  }
+
+  json(object: object): Promise<void> {
+    return this.streams.write(jsonLine(object));
+  }
+
+  answer(json: object, text: (colors: Colors) => string): Promise<void> {
+    return this.isJson ? this.json(json) : this.streams.write(text(this.colors));
+  }
+
+  /** Confirms a change with a line that begins with `OK:`. */
+  done(text: string, json: object): Promise<void> {
+    return this.answer(json, ({ green }) => `${green("OK:")} ${text}\n`);
+  }
+
+  /** Says that there is no answer, as for a missing key. Only the shell says it on standard output. */
+  async remark(text: string, json?: object): Promise<void> {
+    if (this.isJson) return json && this.json(json);
+    await (this.#isShell ? this.streams.write(`${text}\n`) : this.streams.note(`titan: ${text}\n`));
+  }
+
+  /** Prints a result on standard error, for commands whose standard output carries data. */
+  aside(text: string, json: object): Promise<void> {
+    const line = this.isJson ? jsonLine(json) : `titan: ${text}\n`;
+    return this.streams.note(line);
+  }
+
+  /** Prints a line that is only for a person who is watching. */
+  async hint(text: string): Promise<void> {
+    const isWatched = !this.isJson && (this.streams.isTerminal || this.#isShell);
+    if (isWatched) await this.streams.note(`${this.errorColors.dim(text)}\n`);
+  }
+
+  /** Replaces the status line of a terminal; `""` removes it. */
+  async status(text: string): Promise<void> {
+    if (!this.isJson) await this.streams.status(text);
+  }
+
+  entry(entry: ShownEntry): Promise<void> {
+    return this.isJson ? this.json(jsonEntry(entry)) : this.streams.write(this.entryLine(entry));
+  }
+
+  failure(failure: Failure): Promise<void> {
+    const text = this.isJson ? jsonLine({ error: failure }) : this.failureText(failure);
+    return this.streams.note(text);
+  }
+
+  failureText({ message, advice }: Failure): string {
+    const lead = this.errorColors.red(this.#isShell ? "Error:" : "titan:");
+    return `${lead} ${message}\n${advice === undefined ? "" : `${advice}\n`}`;
+  }
+
+  entryLine({ key, value }: ShownEntry): string {
+    const name = this.colors.cyan(printable(key, this.#encodings.key));
+    if (value === undefined) return `${name}\n`;
+    return `${name}\t${printable(value, this.#encodings.value)}\n`;
+  }
+
+  /** The key as it stands in a sentence. */
+  quoted(key: Uint8Array): string {
+    return `'${printable(key, this.#encodings.key)}'`;
+  }
+}
+
+/**
+ * NO_COLOR wins (https://no-color.org: set and not empty), then FORCE_COLOR, then whether the
+ * stream is a terminal that has colours.
+ */
+function wantsColor(env: Environment, isTerminal: boolean): boolean {
+  if ((env["NO_COLOR"] ?? "") !== "") return false;
+  const forced = env["FORCE_COLOR"] ?? "";
+  if (forced !== "") return forced !== "0" && forced !== "false";
+  return isTerminal && env["TERM"] !== "dumb";
+}

@@ -1,0 +1,104 @@
+/** Keys, values, ranges and consistency levels, as several commands take them. */
+
+import { Option } from "commander";
+import { UsageError } from "../errors.js";
+import { readValue } from "../input/read.js";
+import type { CliCommand, CommandContext } from "./command.js";
+import { decodeArgument } from "./encoding.js";
+
+/** The limit that `kv.proto` sets. */
+const MAX_KEY_BYTES = 65_535;
+
+/** Returns `bytes`. @throws UsageError when they cannot be a key */
+export function checkKey(bytes: Uint8Array): Uint8Array {
+  if (bytes.length === 0) throw new UsageError("the key is empty; a key has at least one byte");
+  return checkLength(bytes, "key");
+}
+
+function checkLength(bytes: Uint8Array, what: string): Uint8Array {
+  if (bytes.length <= MAX_KEY_BYTES) return bytes;
+  throw new UsageError(`the ${what} has ${bytes.length} bytes; a key has at most ${MAX_KEY_BYTES}`);
+}
+
+/** @throws UsageError when `text` cannot be a key or is not in the keys' encoding */
+export function toKey(text: string, { encodings }: CommandContext): Uint8Array {
+  return checkKey(decodeArgument(text, encodings.key, "key"));
+}
+
+/**
+ * The value from the argument, `--file` or standard input. The last two are taken as they are,
+ * whatever the encoding. In the shell `-` is a plain value, since standard input holds the commands.
+ */
+export async function toValue(
+  argument: string | undefined,
+  file: string | undefined,
+  { ports, call, encodings, isShell }: CommandContext,
+): Promise<Uint8Array> {
+  if (file !== undefined) {
+    if (argument !== undefined) throw new UsageError("give a value or --file, not both");
+    return readValue(ports, file, call.signal);
+  }
+  if (argument === undefined) {
+    const stdin = isShell ? "" : ", or - to read it from standard input";
+    throw new UsageError(
+      `the value is missing; give one ("" for an empty one), or --file <path>${stdin}`,
+    );
+  }
+  if (argument === "-" && !isShell) return readValue(ports, "-", call.signal);
+  return decodeArgument(argument, encodings.value, "value");
+}
+
+export interface RangeFlags {
+  readonly prefix?: string;
+  readonly start?: string;
+  readonly end?: string;
+}
+
+/** Declares the argument and the options that {@link toRange} reads. */
+export function withRange(command: CliCommand): CliCommand {
+  return command
+    .argument("[prefix]", "only keys that begin with this")
+    .option("--prefix <prefix>", "the same as an option")
+    .option("--start <key>", "begin with this key, included")
+    .option("--end <key>", "end before this key");
+}
+
+/** @param prefix is the argument, which `--prefix` may replace. @throws UsageError */
+export function toRange(
+  prefix: string | undefined,
+  flags: RangeFlags,
+  { encodings }: CommandContext,
+): Record<keyof RangeFlags, Uint8Array | undefined> {
+  if (prefix !== undefined && flags.prefix !== undefined) {
+    throw new UsageError("give the prefix once: as an argument or with --prefix");
+  }
+  const bound = (text: string | undefined, what: string): Uint8Array | undefined =>
+    text === undefined ? undefined : checkLength(decodeArgument(text, encodings.key, what), what);
+  return {
+    prefix: bound(prefix ?? flags.prefix, "prefix"),
+    start: bound(flags.start, "start"),
+    end: bound(flags.end, "end"),
+  };
+}
+
+/** `one`, `quorum` and `all` are accepted for users who come from quorum stores. */
+const LEVELS = {
+  linearizable: "linearizable",
+  stale: "stale",
+  one: "stale",
+  quorum: "linearizable",
+  all: "linearizable",
+} as const;
+
+export interface ConsistencyFlags {
+  readonly consistency?: keyof typeof LEVELS;
+}
+
+export function consistencyOption(): Option {
+  const help = "stale, one: any replica answers; the others see every write (the default)";
+  return new Option("--consistency <level>", help).choices(Object.keys(LEVELS));
+}
+
+export function toConsistency(flags: ConsistencyFlags): { consistency?: "linearizable" | "stale" } {
+  return flags.consistency === undefined ? {} : { consistency: LEVELS[flags.consistency] };
+}
