@@ -9,7 +9,7 @@ import type { Entry, ProposedEntry } from "./entry.js";
 import type { LogIndex, LogPosition, NodeId, Term } from "./ids.js";
 import type { Snapshot } from "./storage.js";
 
-interface Addressed {
+export interface Addressed {
   readonly from: NodeId;
   readonly to: NodeId;
 }

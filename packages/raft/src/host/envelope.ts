@@ -10,9 +10,8 @@
  * A kind that is not known here must not be skipped: members would come to differ. It stops the group.
  */
 
+import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 import { RaftHostError } from "./errors.js";
-import { ByteReader, MalformedBytes } from "./wire/byte-reader.js";
-import { ByteWriter } from "./wire/byte-writer.js";
 
 const COMMAND = 1;
 const OPEN_SESSION = 2;
@@ -113,7 +112,7 @@ function unwrapSession(data: Uint8Array): Envelope {
       const client = reader.varint();
       const request = reader.varint();
       const answeredThrough = reader.varint();
-      const command = reader.bytes(reader.remaining);
+      const command = reader.rest();
       return { kind: "session-command", client, request, answeredThrough, command };
     }
     case CLOSE_SESSION:

@@ -3,7 +3,7 @@
  * gathered since the last. Order is kept, of all jobs.
  *
  * A shortage of space leaves jobs where they are, to be tried again: the log says that nothing was
- * written. A full index holds back jobs with entries only, until logs have been cut; see `held-jobs.ts`.
+ * written. A full index holds back jobs with entries only, until logs have been cut.
  * A job that contradicts the log is refused alone. Any other failure is final.
  *
  * Bound: what waits is what the cores handed out and have no acknowledgement for, which their limits on
@@ -14,7 +14,6 @@ import { type Entry, entryBytes } from "../core/entry.js";
 import { earlierIndex, shiftIndex } from "../core/ids.js";
 import { isRaftWalError, type RaftWalErrorCode } from "../wal/errors.js";
 import type { GroupUpdate } from "../wal/group-update.js";
-import { cuts, HeldJobs, hasEntries } from "./held-jobs.js";
 import type { HostMeter } from "./observer.js";
 import type { GroupLogs } from "./ports.js";
 
@@ -119,9 +118,9 @@ export class LogWriter {
 
   /** Tries again what found no space, or no room in the index. */
   retry(): void {
-    if (this.#held.isClosed) {
+    if (this.#held.isHolding) {
       this.#release();
-      if (this.#jobs.length === 0) this.#tellRoom();
+      if (this.#jobs.length === 0) this.#reportIndexRoom();
       this.flush();
     }
     if (this.#shortage !== "waiting") return;
@@ -139,8 +138,8 @@ export class LogWriter {
   }
 
   /** Resolves when the log has answered to what is under way now, whatever waits behind it. */
-  async settleUnderWay(): Promise<void> {
-    await this.#answer;
+  settleUnderWay(): Promise<void> {
+    return this.#answer;
   }
 
   /** Resolves when nothing is under way; what found no space may still wait. */
@@ -176,12 +175,12 @@ export class LogWriter {
     }
     this.#underWay = 0;
     this.#dropped.clear();
-    this.#tell(updates, sync);
+    this.#meter(updates, sync);
     if (this.#shortage !== "none") onSpace(false);
     this.#shortage = "none";
     this.#jobs.splice(0, count);
-    if (updates.some(hasEntries)) this.#tellRoom();
-    if (this.#held.isClosed && updates.some(cuts)) this.#release();
+    if (updates.some(hasEntries)) this.#reportIndexRoom();
+    if (this.#held.isHolding && updates.some(cuts)) this.#release();
     for (const job of jobs) job.onWritten();
     onProgress();
     return true;
@@ -189,16 +188,16 @@ export class LogWriter {
 
   /** What the index held back goes before what has come since: it is older. */
   #release(): void {
-    this.#jobs.splice(this.#underWay, 0, ...this.#held.open());
+    this.#jobs.splice(this.#underWay, 0, ...this.#held.release());
   }
 
-  #tellRoom(): void {
+  #reportIndexRoom(): void {
     if (this.#indexFullSince === undefined) return;
     this.#indexFullSince = undefined;
     this.#deps.onIndexRoom();
   }
 
-  #tell(updates: readonly GroupUpdate[], isSynced: boolean): void {
+  #meter(updates: readonly GroupUpdate[], isSynced: boolean): void {
     const { meter, livedMs } = this.#deps;
     if (meter.onWrite === undefined) return;
     let bytes = 0;
@@ -216,7 +215,7 @@ export class LogWriter {
       this.#jobs.splice(0, jobs.length, ...left);
       if (left.length === 0) return true;
       if (error.code === "RAFT_WAL_INDEX_FULL" && left.some(({ update }) => hasEntries(update))) {
-        this.#jobs = this.#held.close(this.#jobs);
+        this.#jobs = this.#held.hold(this.#jobs);
         this.#indexFullSince ??= this.#deps.livedMs();
         this.#deps.onIndexFull();
         return true;
@@ -310,6 +309,73 @@ function countEntries(entries: readonly Entry[], from: number, maxBytes: number)
   return count;
 }
 
-function ignore(): void {
-  // Only the last part of a job that was cut says that it is done.
+export function ignore(): void {
+  // Stands in for a callback whose news nobody needs.
+}
+
+/**
+ * Jobs that a full index holds back: those with entries, and whatever else their groups want written after
+ * them. Everything of other groups goes on, and so does what cuts a log, as only that makes room.
+ *
+ * Invariant: the jobs of one group stay in their order, but for those that only cut its log. What these keep
+ * and forget is applied, so no job that they overtake is about it.
+ */
+export class HeldJobs {
+  #jobs: WriteJob[] = [];
+  readonly #groups = new Set<number>();
+  #isHolding = false;
+
+  /** Whether jobs with entries are held back for now. */
+  get isHolding(): boolean {
+    return this.#isHolding;
+  }
+
+  /** The index is full. Takes from `jobs` what has to wait. @returns the others, in their order */
+  hold(jobs: readonly WriteJob[]): WriteJob[] {
+    this.#isHolding = true;
+    return jobs.filter((job) => !this.takes(job));
+  }
+
+  /** Keeps `job` if it has to wait. */
+  takes(job: WriteJob): boolean {
+    const { update } = job;
+    const mustWait = hasEntries(update) || this.#groups.has(update.group);
+    if (!this.#isHolding || !mustWait || onlyCuts(update)) return false;
+    this.#groups.add(update.group);
+    this.#jobs.push(job);
+    return true;
+  }
+
+  /** There may be room again. @returns all jobs, to be written before any that come later */
+  release(): readonly WriteJob[] {
+    const jobs = this.#jobs;
+    this.#jobs = [];
+    this.#groups.clear();
+    this.#isHolding = false;
+    return jobs;
+  }
+
+  /** Forgets what a group wants written. */
+  drop(group: number): void {
+    if (!this.#groups.delete(group)) return;
+    this.#jobs = this.#jobs.filter(({ update }) => update.group !== group);
+  }
+}
+
+export function hasEntries(update: GroupUpdate): boolean {
+  return "entries" in update && (update.entries?.length ?? 0) > 0;
+}
+
+/** It is about nothing but entries that are no longer needed. */
+function onlyCuts(update: GroupUpdate): boolean {
+  if ("remove" in update) return false;
+  const { hardState, installSnapshot, config } = update;
+  const isAboutState = (hardState ?? installSnapshot ?? config) !== undefined;
+  return !isAboutState && !hasEntries(update);
+}
+
+/** Whether a log is shorter for it. */
+export function cuts(update: GroupUpdate): boolean {
+  if ("remove" in update) return true;
+  return update.compactTo !== undefined || update.installSnapshot !== undefined;
 }

@@ -1,9 +1,10 @@
-/** What a group's log still tells of the commands that made its state. */
+/** Reads applied commands back from a group's log, for state machines on disk. */
+
 import { isConfigEntry } from "../core/entry.js";
 import { shiftIndex, toLogIndex } from "../core/ids.js";
 import type { LogStorage } from "../core/storage.js";
 import { unwrap } from "./envelope.js";
-import type { Command } from "./state-machine.js";
+import type { Command, OnDiskStateMachine } from "./state-machine.js";
 
 /**
  * Commands up to `through`, the newest first, as far back as the log goes: for a state machine on disk that holds them, and has
@@ -25,6 +26,38 @@ export function* latestCommands(
     if (envelope.kind !== "command") continue;
     yield { index, term: entry.term, data: envelope.command };
   }
-  // The founding snapshot stands at index 1.
-  return index <= 1;
+  return index < FIRST_ENTRY;
+}
+
+const BATCH_BYTES = 256 * 1024;
+/** The founding snapshot stands at index 1. */
+const FIRST_ENTRY = 2;
+
+/**
+ * Applies the commands in `(held, through]` to a state machine that has fallen behind its last
+ * checkpoint, for example because its files were removed. It gives up if the log lacks some, or at
+ * a command of a session, which may be a repetition.
+ * @returns the last command that the state machine holds afterwards
+ */
+export async function catchUp(
+  machine: OnDiskStateMachine,
+  log: LogStorage,
+  { held, through }: { readonly held: number; readonly through: number },
+): Promise<number> {
+  let reached = held;
+  let next = Math.max(held + 1, FIRST_ENTRY);
+  while (next <= through && next >= log.firstIndex()) {
+    const commands: Command[] = [];
+    for (const entry of log.entries(toLogIndex(next), toLogIndex(through + 1), BATCH_BYTES)) {
+      next += 1;
+      if (isConfigEntry(entry)) continue;
+      const envelope = unwrap(entry.data);
+      if (envelope.kind === "session-command") return reached;
+      if (envelope.kind !== "command") continue;
+      commands.push({ index: entry.index, term: entry.term, data: envelope.command });
+    }
+    if (commands.length > 0) await machine.apply(commands);
+    reached = commands.at(-1)?.index ?? reached;
+  }
+  return reached;
 }

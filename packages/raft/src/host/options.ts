@@ -1,6 +1,8 @@
 /** Settings of a host and of its groups, their defaults and their limits. */
 
 import type { RaftCoreOptions } from "../core/options.js";
+import { ENVELOPE_BYTES } from "./envelope.js";
+import { RaftHostError } from "./errors.js";
 import type { HostObserver } from "./observer.js";
 
 const KIB = 1024;
@@ -102,6 +104,8 @@ export interface GroupOptions
   readonly readProbeDelayMs?: number;
 }
 
+export type GroupLimits = ReturnType<typeof resolveGroupOptions>["limits"];
+
 /** What an entry may need in a batch beside its data. */
 const ENTRY_ROOM_BYTES = 2 * KIB;
 
@@ -122,7 +126,7 @@ export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number
   }
   return {
     compaction: resolveCompaction(compaction),
-    limits: { ...GROUP_DEFAULTS, ...limits, maxEntryBytes },
+    limits: { ...GROUP_DEFAULTS, ...limits, maxEntryBytes, commitNoticeDelayMs, readProbeDelayMs },
   };
 }
 
@@ -209,4 +213,34 @@ function given<Options extends object>(options: Options): Options {
 function requirePositive(name: string, value: unknown): void {
   if (typeof value === "number" && Number.isSafeInteger(value) && value > 0) return;
   throw new RangeError(`${name} must be an integer of at least 1: ${String(value)}`);
+}
+
+/** Version, length and code of a section, and the numbers of a message, at their largest. */
+const MESSAGE_ROOM_BYTES = 128;
+/** The most that an entry takes in a frame beside its command; see `entryBytes`. */
+const FRAMED_ENTRY_BYTES = 32 + ENVELOPE_BYTES;
+
+/**
+ * Checks that the largest messages fit a frame of the transport. One that does not would be refused
+ * at every attempt, and its member would never catch up.
+ * @throws RaftHostError `RAFT_HOST_SETTINGS_CONFLICT`
+ */
+export function assertFramesFit(limits: GroupLimits, maxFrameBytes: number): void {
+  const { maxEntryBytes, maxAppendBytes } = limits;
+  assertFits(
+    "maxEntryBytes",
+    maxEntryBytes,
+    FRAMED_ENTRY_BYTES + MESSAGE_ROOM_BYTES,
+    maxFrameBytes,
+  );
+  assertFits("maxAppendBytes", maxAppendBytes, MESSAGE_ROOM_BYTES, maxFrameBytes);
+}
+
+/** @throws RaftHostError `RAFT_HOST_SETTINGS_CONFLICT` */
+export function assertFits(name: string, bytes: number, room: number, maxFrameBytes: number): void {
+  if (bytes + room <= maxFrameBytes) return;
+  const message =
+    `${name} is ${bytes}, which takes up to ${bytes + room} bytes of a frame, but maxFrameBytes of the ` +
+    `transport is ${maxFrameBytes}`;
+  throw new RaftHostError({ code: "RAFT_HOST_SETTINGS_CONFLICT", message });
 }

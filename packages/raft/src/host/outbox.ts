@@ -2,49 +2,37 @@
 
 import type { NodeId } from "../core/ids.js";
 import type { Transport } from "../transport/transport.js";
+import type { Clock } from "../wal/ports.js";
+import type { HostedGroup } from "./group/hosted-group.js";
 import type { HostMeter } from "./observer.js";
 import { FrameBuilder } from "./wire/frame-codec.js";
 import type { WireMessage } from "./wire/host-message.js";
 
-/** A group that has messages to send, and is told when they could not be. */
-export interface OutboxGroup {
-  readonly group: number;
-  reportUnreachable(peer: NodeId): void;
-}
-
-export type FrameSender = Pick<Transport, "send" | "maxFrameBytes">;
-
 interface OpenFrame {
   builder: FrameBuilder;
   /** Whose messages are in it. */
-  readonly groups: Set<OutboxGroup>;
+  readonly groups: Set<HostedGroup>;
 }
 
 export class Outbox {
-  readonly #transport: FrameSender;
+  readonly #transport: Transport;
   readonly #maxFrameBytes: number;
   readonly #meter: HostMeter;
   readonly #frames = new Map<NodeId, OpenFrame>();
-  #dropped = 0;
 
-  constructor(transport: FrameSender, maxFrameBytes: number, meter: HostMeter) {
+  constructor(transport: Transport, maxFrameBytes: number, meter: HostMeter) {
     this.#transport = transport;
     this.#maxFrameBytes = maxFrameBytes;
     this.#meter = meter;
   }
 
-  /** Frames that the transport did not take, so far. */
-  get dropped(): number {
-    return this.#dropped;
-  }
-
   /** Puts a message into the peer's frame of this turn. */
-  add(group: OutboxGroup, message: WireMessage): void {
+  add(group: HostedGroup, message: WireMessage): void {
     const { to } = message;
     const frame = this.#frames.get(to) ?? this.#open(to);
     const { builder, groups } = frame;
     const before = builder.length;
-    builder.add({ group: group.group, message });
+    builder.add({ group: group.id, message });
     if (builder.length > this.#transport.maxFrameBytes && groups.size > 0) {
       // The transport would refuse all of it.
       builder.cutTo(before);
@@ -65,7 +53,7 @@ export class Outbox {
   }
 
   #open(to: NodeId): OpenFrame {
-    const frame = { builder: new FrameBuilder(), groups: new Set<OutboxGroup>() };
+    const frame = { builder: new FrameBuilder(), groups: new Set<HostedGroup>() };
     this.#frames.set(to, frame);
     return frame;
   }
@@ -80,8 +68,43 @@ export class Outbox {
     const isTaken = this.#transport.send(to, frame);
     this.#meter.onFrameSent?.(to, frame.length, isTaken);
     if (isTaken) return;
-    this.#dropped += 1;
     // Otherwise a leader would wait for an answer to what was never sent.
     for (const group of groups) group.reportUnreachable(to);
+  }
+}
+
+interface Flushable {
+  flush(): void;
+}
+
+/** One timer for messages that the groups of a host hold back, so that they share frames. */
+export class FlushTimer {
+  readonly #clock: Clock;
+  readonly #outbox: Outbox;
+  readonly #holders = new Set<Flushable>();
+  #delayMs = Number.POSITIVE_INFINITY;
+  #cancel: (() => void) | undefined;
+
+  constructor(clock: Clock, outbox: Outbox) {
+    this.#clock = clock;
+    this.#outbox = outbox;
+  }
+
+  /** Flushes `holder` after `delayMs` at the latest. */
+  add(holder: Flushable, delayMs: number): void {
+    // The running timer may be too late for a group with a shorter delay.
+    if (this.#cancel !== undefined && delayMs < this.#delayMs) this.flush();
+    this.#delayMs = Math.min(this.#delayMs, delayMs);
+    this.#holders.add(holder);
+    this.#cancel ??= this.#clock.schedule(this.#delayMs, () => this.flush());
+  }
+
+  flush(): void {
+    if (this.#cancel === undefined) return;
+    this.#cancel();
+    this.#cancel = undefined;
+    for (const holder of this.#holders) holder.flush();
+    this.#holders.clear();
+    this.#outbox.flush();
   }
 }

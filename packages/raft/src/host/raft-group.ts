@@ -60,7 +60,7 @@ export class RaftGroup {
   }
 
   get id(): number {
-    return this.#hosted.group;
+    return this.#hosted.id;
   }
 
   /** A group that does not run on this host counts as a follower. */
@@ -194,7 +194,7 @@ export class RaftGroup {
   }
 
   status(): GroupStatus {
-    const { core, group, state, proposals, reads } = this.#hosted;
+    const { core, id: group, state, proposals, reads } = this.#hosted;
     return {
       ...core.status(),
       role: this.role,
@@ -226,14 +226,14 @@ export class RaftGroup {
 
   #refusal(freesSpace: boolean): RaftHostError | undefined {
     if (this.#hosted.refusal !== undefined) return this.#hosted.refusal;
-    const { isOutOfSpace, isShortOfSpace, isIndexFull } = this.#engine;
-    if (freesSpace ? !isOutOfSpace : !isShortOfSpace) {
-      if (freesSpace || !isIndexFull) return undefined;
-      const message = "the index of the log is full: groups are cutting their logs";
-      return new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message });
+    const { isOutOfSpace, isShortOfSpace, isIndexFull } = this.#engine.health;
+    if (freesSpace ? isOutOfSpace : isShortOfSpace) {
+      const message = "space is short where the log is; reads go on";
+      return new RaftHostError({ code: "RAFT_HOST_NO_SPACE", message });
     }
-    const message = "space is short where the log is; reads go on";
-    return new RaftHostError({ code: "RAFT_HOST_NO_SPACE", message });
+    if (freesSpace || !isIndexFull) return undefined;
+    const message = "the index of the log is full: groups are cutting their logs";
+    return new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message });
   }
 
   #deadline({ timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): number {

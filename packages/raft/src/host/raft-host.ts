@@ -2,22 +2,18 @@
  * Many Raft groups in one process: they share a log, a transport, a clock, and the turns of the host.
  */
 
-import { type NodeId, toNodeId } from "../core/ids.js";
+import type { NodeId } from "../core/ids.js";
 import type { Transport } from "../transport/transport.js";
 import type { FileSystem } from "../wal/ports.js";
-import { RaftHostError } from "./errors.js";
-import { assertHostFramesFit } from "./frame-limits.js";
+import { onFiles, onLog, RaftHostError } from "./errors.js";
 import { removalOf } from "./group/founding.js";
 import type { HostedGroup } from "./group/hosted-group.js";
 import { type GroupInit, openGroup } from "./group/open-group.js";
 import { HostEngine } from "./host-engine.js";
-import { onFiles, onLog } from "./host-failure.js";
-import { type RaftHostOptions, resolveHostOptions } from "./options.js";
+import { assertFits, type RaftHostOptions, resolveHostOptions } from "./options.js";
 import type { GroupLogs, HostPorts } from "./ports.js";
 import { RaftGroup } from "./raft-group.js";
 import { SnapshotFiles } from "./snapshot/snapshot-files.js";
-import { SnapshotReceiver } from "./snapshot/snapshot-receiver.js";
-import { SnapshotSender } from "./snapshot/snapshot-sender.js";
 
 export interface RaftHostDeps {
   /** Of this host, in all of its groups: unique for the life of the cluster, never reused. */
@@ -58,37 +54,15 @@ const RESIGN_POLLS_PER_TICK = 2;
 
 export class RaftHost {
   readonly nodeId: NodeId;
-  readonly #deps: RaftHostDeps;
   readonly #engine: HostEngine;
-  readonly #files: SnapshotFiles;
-  readonly #sender: SnapshotSender;
-  readonly #receiver: SnapshotReceiver;
   readonly #handles = new Map<number, RaftGroup>();
   /** Groups that are being opened or removed. */
   readonly #changing = new Set<number>();
   #closing: Promise<void> | undefined;
 
-  private constructor(deps: RaftHostDeps, files: SnapshotFiles, options: RaftHostOptions) {
-    this.nodeId = toNodeId(deps.nodeId);
-    this.#deps = deps;
-    this.#files = files;
-    const { log, transport, ports } = deps;
-    const resolved = resolveHostOptions(options);
-    this.#engine = new HostEngine({
-      nodeId: this.nodeId,
-      log,
-      transport,
-      ports,
-      options: resolved,
-      freeBytes: deps.freeBytes,
-      sendSnapshot: (group, message) => this.#sender.send(group, message),
-      onResume: (group, message) => {
-        if (message.type === "resume-request") this.#receiver.onQuestion(group, message);
-        else this.#sender.onAnswer(group, message);
-      },
-    });
-    this.#sender = new SnapshotSender({ engine: this.#engine, transport, files });
-    this.#receiver = new SnapshotReceiver({ engine: this.#engine, files });
+  private constructor(engine: HostEngine) {
+    this.nodeId = engine.nodeId;
+    this.#engine = engine;
   }
 
   /**
@@ -97,18 +71,23 @@ export class RaftHost {
    *   `maxFrameBytes` above the transport's, `RAFT_HOST_FILES_FAILED`; RaftTransportError
    */
   static async start(deps: RaftHostDeps, options: RaftHostOptions = {}): Promise<RaftHost> {
-    assertHostFramesFit(resolveHostOptions(options), deps.transport.maxFrameBytes);
+    const resolved = resolveHostOptions(options);
+    assertFits(
+      "maxFrameBytes of the host",
+      resolved.maxFrameBytes,
+      0,
+      deps.transport.maxFrameBytes,
+    );
     const { fileSystem, directory } = deps.snapshots;
     const files = await onFiles(SnapshotFiles.open(fileSystem, directory, deps.ports.random));
-    const host = new RaftHost(deps, files, options);
-    const engine = host.#engine;
+    const engine = new HostEngine(deps, resolved, files);
     await deps.transport.start({
       onFrame: (from, frame) => engine.onFrame(from, frame),
       onPeerState: (peer, state) => engine.onPeerState(peer, state),
-      onStream: (from, header, chunks) => host.#receiver.receive(from, header, chunks),
+      onStream: (from, header, chunks) => engine.receiver.receive(from, header, chunks),
     });
-    engine.start();
-    return host;
+    engine.start(deps.freeBytes);
+    return new RaftHost(engine);
   }
 
   /**
@@ -129,7 +108,7 @@ export class RaftHost {
     }
     this.#changing.add(id);
     try {
-      const hosted = await this.#open(init);
+      const hosted = await openGroup(this.#engine, init);
       this.#assertUsable();
       const handle = new RaftGroup(hosted, this.#engine);
       this.#handles.set(id, handle);
@@ -156,13 +135,13 @@ export class RaftHost {
    *   not close: the group is closed all the same
    */
   async closeGroup(id: number): Promise<void> {
-    await this.#take(id, async (hosted) => {
+    await this.#detach(id, async (hosted) => {
       const checkpoint = await hosted.close(true);
-      await this.#engine.settleUnderWay();
+      await this.#engine.writer.settleUnderWay();
       if (checkpoint === undefined) return;
       // Without it the next start only takes longer.
-      await this.#deps.log.append([checkpoint], { sync: true }).catch((error: unknown) => {
-        this.#engine.onSnapshotFailed(hosted, error);
+      await this.#engine.log.append([checkpoint], { sync: true }).catch((error: unknown) => {
+        this.#engine.observer.onSnapshotFailed?.(id, error);
       });
     });
   }
@@ -179,12 +158,12 @@ export class RaftHost {
    *   the group is closed then, and not forgotten
    */
   async removeGroup(id: number): Promise<void> {
-    await this.#take(id, async (hosted) => {
+    await this.#detach(id, async (hosted) => {
       await hosted.close();
-      await this.#engine.settleUnderWay();
-      const { log } = this.#deps;
+      await this.#engine.writer.settleUnderWay();
+      const { log, files } = this.#engine;
       await onLog(log.append(removalOf(id, log.storage(id)), { sync: true }));
-      await onFiles(this.#files.clean(id, undefined));
+      await onFiles(files.clean(id, undefined));
     });
   }
 
@@ -196,7 +175,7 @@ export class RaftHost {
   async resign(timeoutMs = 5_000): Promise<boolean> {
     const { ports, options } = this.#engine;
     const endMs = ports.clock.monotonicMs() + timeoutMs;
-    this.#engine.resign();
+    this.#engine.health.resign();
     for (;;) {
       if (this.status().leads === 0) return true;
       const leftMs = endMs - ports.clock.monotonicMs();
@@ -209,8 +188,8 @@ export class RaftHost {
   }
 
   status(): HostStatus {
-    const { groups, inboxBytes, pendingWriteMs, isFit, failure } = this.#engine;
-    const { isShortOfSpace, isIndexFull } = this.#engine;
+    const { groups, inboxBytes, writer, health, failure } = this.#engine;
+    const { isFit, isShortOfSpace, isIndexFull } = health;
     const all = [...groups.values()];
     const running = all.filter(({ state }) => state === "running");
     return {
@@ -218,9 +197,9 @@ export class RaftHost {
       groups: all.length,
       leads: running.filter(({ core }) => core.role === "leader").length,
       failedGroups: all.filter(({ state }) => state === "failed").length,
-      sleepingGroups: running.filter(({ isAsleep }) => isAsleep).length,
+      sleepingGroups: running.filter(({ quiescence }) => quiescence.isAsleep).length,
       inboxBytes,
-      pendingWriteMs,
+      pendingWriteMs: writer.pendingMs,
       isFit,
       isShortOfSpace,
       isIndexFull,
@@ -244,34 +223,13 @@ export class RaftHost {
       [...this.#engine.groups.values()].map((hosted) => hosted.close()),
     );
     // First the transport: its end breaks off the streams that transfers wait for.
-    await this.#deps.transport.close();
-    await this.#sender.close();
-    await this.#receiver.close();
+    await this.#engine.transport.close();
+    await this.#engine.sender.close();
+    await this.#engine.receiver.close();
     for (const end of ends) if (end.status === "rejected") throw end.reason;
   }
 
-  #open(init: GroupInit): Promise<HostedGroup> {
-    const { observer } = this.#engine.options;
-    return openGroup(
-      {
-        context: this.#engine,
-        log: this.#deps.log,
-        files: this.#files,
-        onEvent: (group, event) => {
-          if (event.type === "snapshot-needed") this.#engine.groups.get(group)?.requestSnapshot();
-          observer.onGroupEvent?.(group, event);
-        },
-        maxFrameBytes: this.#deps.transport.maxFrameBytes,
-        onCompacted: (group, index) => observer.onCompacted?.(group, index),
-        onSnapshotFailed: (group, error) => observer.onSnapshotFailed?.(group, error),
-        wake: () => this.#engine.wake(),
-        oldestSent: (group) => this.#sender.oldestOf(group),
-      },
-      init,
-    );
-  }
-
-  async #take(id: number, end: (hosted: HostedGroup) => Promise<void>): Promise<void> {
+  async #detach(id: number, end: (hosted: HostedGroup) => Promise<void>): Promise<void> {
     this.#assertUsable();
     const hosted = this.#engine.groups.get(id);
     if (hosted === undefined) {
@@ -283,8 +241,8 @@ export class RaftHost {
     this.#engine.delete(hosted);
     try {
       await end(hosted);
-      await this.#sender.forget(id);
-      await this.#receiver.forget(id);
+      await this.#engine.sender.forget(id);
+      await this.#engine.receiver.forget(id);
     } finally {
       this.#changing.delete(id);
     }

@@ -1,7 +1,7 @@
 /** One node's end of the network, for one incarnation of its process. */
 
 import type { NodeId } from "../core/ids.js";
-import { decodeHeader } from "../host/snapshot/stream-header.js";
+import { decodeHeader } from "../host/snapshot/snapshot-format.js";
 import { RaftTransportError } from "../transport/errors.js";
 import type { OutgoingStream, Transport, TransportHandler } from "../transport/transport.js";
 import type { SimNetwork } from "./sim-network.js";

@@ -5,7 +5,10 @@ import { expect, test } from "vitest";
 import { toLogIndex, toTerm } from "../../src/core/ids.js";
 import { type ConfigState, foundingConfig } from "../../src/core/membership.js";
 import { MemoryStorage } from "../../src/core/memory-storage.js";
+import type { PipelineJob } from "../../src/host/group/apply-pipeline.js";
 import { Compaction } from "../../src/host/group/compaction.js";
+import type { HostedGroup } from "../../src/host/group/hosted-group.js";
+import type { WriteJob } from "../../src/host/log-writer.js";
 import { SessionTable } from "../../src/host/session/session-table.js";
 import { SnapshotFiles } from "../../src/host/snapshot/snapshot-files.js";
 import type { GroupUpdate } from "../../src/wal/group-update.js";
@@ -17,37 +20,33 @@ async function openCompaction() {
   await machine.apply([{ index: toLogIndex(11), term: toTerm(1), data: bytes("x") }]);
   const random = new SeededRandom(1);
   const written: GroupUpdate[] = [];
-  const compaction = new Compaction({
-    group: 1,
+  const jobs: unknown[] = [];
+  const fail = (error: unknown): never => {
+    throw error;
+  };
+  const group = {
+    id: 1,
     machine,
     sessions: new SessionTable(),
-    storage: new MemoryStorage(),
-    files: await SnapshotFiles.open(new MemoryFileSystem(), "/snapshots", random),
-    options: { everyBytes: 1, everyEntries: 1, keepEntries: 0, checkpointEntries: Infinity },
-    isUp: () => true,
-    write: ({ update }) => written.push(update),
-    wake: () => undefined,
-    oldestSent: () => undefined,
-    onCompacted: () => undefined,
-    onFailed: (error) => {
-      throw error;
+    applied: { index: toLogIndex(11), term: toTerm(1) },
+    config: FOUNDED,
+    core: { status: () => ({ firstIndex: toLogIndex(1), members: [] }) },
+    pipeline: { lastCommand: 11, run: (job: PipelineJob) => jobs.push(job()) },
+    fail,
+    host: {
+      files: await SnapshotFiles.open(new MemoryFileSystem(), "/snapshots", random),
+      writer: { add: ({ update }: WriteJob) => written.push(update) },
+      sender: { oldestOf: () => undefined },
+      observer: { onSnapshotFailed: (_: number, error: unknown) => fail(error) },
+      wake: () => undefined,
     },
-  });
+  };
+  const options = { everyBytes: 1, everyEntries: 1, keepEntries: 0, checkpointEntries: Infinity };
+  const compaction = new Compaction(group as unknown as HostedGroup, new MemoryStorage(), options);
   const consider = async (config: ConfigState): Promise<void> => {
-    const jobs: unknown[] = [];
+    group.config = config;
     compaction.count({ index: toLogIndex(11), term: toTerm(1), type: "normal", data: bytes("x") });
-    compaction.consider({
-      applied: { index: toLogIndex(11), term: toTerm(1) },
-      lastCommand: 11,
-      config,
-      core: { status: () => ({ firstIndex: toLogIndex(1), members: [] }) as never },
-      runBetweenApplies: (job) => {
-        jobs.push(job());
-      },
-      fail: (error) => {
-        throw error;
-      },
-    });
+    compaction.consider();
     await Promise.all(jobs);
   };
   return { consider, written };

@@ -10,31 +10,9 @@ import { type Entry, isConfigEntry } from "../../core/entry.js";
 import type { LogIndex } from "../../core/ids.js";
 import type { ApplyTask } from "../../core/ready.js";
 import { RaftHostError } from "../errors.js";
-import { ApplyBatch, type EntryOutcome } from "../session/apply-batch.js";
-import type { SessionTable } from "../session/session-table.js";
-import type { ApplyResults, StateMachine } from "../state-machine.js";
-import type { GroupMeter } from "./group-meter.js";
-
-const DONE: EntryOutcome = { isApplied: true, result: undefined };
-
-export interface ApplyPipelineDeps {
-  readonly machine: StateMachine;
-  /** Commands up to here are in the state machine already: they are not given to it again. */
-  readonly skipThrough: number;
-  /** The last command of the state that the group starts from. */
-  readonly lastCommand: number;
-  /** Switches the group to the configuration of a committed entry. */
-  readonly applyConfig: (entry: Entry) => void | Promise<void>;
-  /** Part of the group's state, beside the state machine's. */
-  readonly sessions: SessionTable;
-  readonly meter: GroupMeter;
-  /** An entry has been applied. */
-  readonly onEntry: (entry: Entry, outcome: EntryOutcome) => void;
-  /** A whole task has been applied. */
-  readonly onTask: (task: ApplyTask) => void;
-  /** The group cannot go on. */
-  readonly onFailed: (error: unknown) => void;
-}
+import { ApplyBatch, NO_RESULT } from "../session/apply-batch.js";
+import type { ApplyResults } from "../state-machine.js";
+import type { HostedGroup } from "./hosted-group.js";
 
 /** Work with the state machine; answers at once, or when the promise resolves. */
 export type PipelineJob = () => void | Promise<void>;
@@ -46,22 +24,19 @@ interface QueuedJob {
 }
 
 export class ApplyPipeline {
-  readonly #deps: ApplyPipelineDeps;
+  /** Index of the last applied command. Later entries do not concern the state machine. */
+  lastCommand: number;
+  readonly #group: HostedGroup;
   #queue: QueuedJob[] = [];
   #skipThrough: number;
-  #lastCommand: number;
   #busy: Promise<void> | undefined;
   #isStopped = false;
 
-  constructor(deps: ApplyPipelineDeps) {
-    this.#deps = deps;
-    this.#skipThrough = deps.skipThrough;
-    this.#lastCommand = deps.lastCommand;
-  }
-
-  /** Index of the last command among what has been applied: nothing after it concerns the state machine. */
-  get lastCommand(): number {
-    return this.#lastCommand;
+  /** @param skipThrough commands up to this index are in the state machine already */
+  constructor(group: HostedGroup, skipThrough: number, lastCommand: number) {
+    this.#group = group;
+    this.#skipThrough = skipThrough;
+    this.lastCommand = lastCommand;
   }
 
   apply(task: ApplyTask): void {
@@ -90,7 +65,7 @@ export class ApplyPipeline {
   /** The state machine stands at `index` now, restored from a snapshot. */
   restoredTo(index: LogIndex): void {
     this.#skipThrough = Math.max(this.#skipThrough, index);
-    this.#lastCommand = index;
+    this.lastCommand = index;
   }
 
   #pump(): void {
@@ -107,16 +82,13 @@ export class ApplyPipeline {
   }
 
   #wait(done: Promise<void>): void {
-    const end = (): void => {
-      this.#busy = undefined;
-    };
     this.#busy = done.then(
       () => {
-        end();
+        this.#busy = undefined;
         this.#pump();
       },
       (error: unknown) => {
-        end();
+        this.#busy = undefined;
         this.#fail(error);
       },
     );
@@ -125,7 +97,7 @@ export class ApplyPipeline {
   #fail(error: unknown): void {
     if (this.#isStopped) return;
     this.#drop();
-    this.#deps.onFailed(error);
+    this.#group.fail(error);
   }
 
   #drop(): void {
@@ -140,12 +112,12 @@ export class ApplyPipeline {
     if (entries.some(isConfigEntry)) return this.#applyMixed(task);
     const done = this.#applyCommands(entries);
     if (done === undefined) {
-      this.#deps.onTask(task);
+      this.#group.onTaskApplied(task);
       return undefined;
     }
     return done.then(() => {
       // Stopped meanwhile: whoever stopped it has told all that wait.
-      if (!this.#isStopped) this.#deps.onTask(task);
+      if (!this.#isStopped) this.#group.onTaskApplied(task);
     });
   }
 
@@ -156,8 +128,8 @@ export class ApplyPipeline {
     while (from < entries.length && !this.#isStopped) {
       const entry = entries[from];
       if (entry !== undefined && isConfigEntry(entry)) {
-        await this.#deps.applyConfig(entry);
-        if (!this.#isStopped) this.#deps.onEntry(entry, DONE);
+        await this.#group.applyConfig(entry);
+        if (!this.#isStopped) this.#group.onEntryApplied(entry, NO_RESULT);
         from += 1;
         continue;
       }
@@ -166,27 +138,33 @@ export class ApplyPipeline {
       await this.#applyCommands(entries.slice(from, to));
       from = to;
     }
-    if (!this.#isStopped) this.#deps.onTask(task);
+    if (!this.#isStopped) this.#group.onTaskApplied(task);
   }
 
   #applyCommands(entries: readonly Entry[]): void | Promise<void> {
-    const batch = new ApplyBatch(this.#deps.sessions, this.#skipThrough);
+    const batch = new ApplyBatch(this.#group.sessions, this.#skipThrough);
     for (const entry of entries) batch.add(entry);
     if (batch.commands.length === 0) {
       this.#settle(entries, batch, []);
       return undefined;
     }
-    const end = this.#deps.meter.beginCommands(batch.commands.length);
-    const answered = this.#deps.machine.apply(batch.commands);
+    const { machine, host } = this.#group;
+    const beginMs = host.observer.onCommands === undefined ? 0 : host.ports.clock.monotonicMs();
+    const answered = machine.apply(batch.commands);
     if (!("then" in answered)) {
-      end();
+      this.#meter(batch, beginMs);
       this.#settle(entries, batch, answered);
       return undefined;
     }
     return answered.then((results) => {
-      end();
+      this.#meter(batch, beginMs);
       if (!this.#isStopped) this.#settle(entries, batch, results);
     });
+  }
+
+  #meter({ commands }: ApplyBatch, beginMs: number): void {
+    const { id, host } = this.#group;
+    host.observer.onCommands?.(id, commands.length, host.ports.clock.monotonicMs() - beginMs);
   }
 
   #settle(entries: readonly Entry[], batch: ApplyBatch, results: ApplyResults): void {
@@ -195,9 +173,9 @@ export class ApplyPipeline {
       const message = `the state machine gave ${results.length} answers to ${length} commands`;
       throw new RaftHostError({ code: "RAFT_HOST_APPLY_FAILED", outcome: "unknown", message });
     }
-    this.#lastCommand = batch.lastCommand ?? this.#lastCommand;
+    this.lastCommand = batch.lastCommand ?? this.lastCommand;
     const outcomes = batch.finish(results);
     let at = 0;
-    for (const entry of entries) this.#deps.onEntry(entry, outcomes[at++] ?? DONE);
+    for (const entry of entries) this.#group.onEntryApplied(entry, outcomes[at++] ?? NO_RESULT);
   }
 }

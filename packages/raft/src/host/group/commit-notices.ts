@@ -13,20 +13,11 @@
 
 import type { NodeId } from "../../core/ids.js";
 import type { AppendResponse, PeerMessage } from "../../core/message.js";
-import type { RaftCore } from "../../core/raft-core.js";
-import type { WireMessage } from "../wire/host-message.js";
-
-export interface CommitNoticesDeps {
-  readonly core: Pick<RaftCore, "id" | "leader">;
-  /** Ticks for which a leader honours a request. */
-  readonly requestTicks: number;
-  readonly send: (message: WireMessage) => void;
-  /** Asks for a call of {@link CommitNotices.flush} within the delay. */
-  readonly flushLater: () => void;
-}
+import type { HostedGroup } from "./hosted-group.js";
 
 export class CommitNotices {
-  readonly #deps: CommitNoticesDeps;
+  readonly #group: HostedGroup;
+  readonly #delayMs: number;
   /** Slots are emptied and not deleted, which would rebuild the table again and again. */
   readonly #held = new Map<NodeId, PeerMessage | undefined>();
   /** The tick until which each follower wants notices at once. */
@@ -36,34 +27,35 @@ export class CommitNotices {
   #wantedUntil = 0;
   #suspendedUntil = 0;
 
-  constructor(deps: CommitNoticesDeps) {
-    this.#deps = deps;
+  constructor(group: HostedGroup, delayMs: number) {
+    this.#group = group;
+    this.#delayMs = delayMs;
   }
 
   /** Sends a message or holds it. Messages to one peer keep their order. */
   send(message: PeerMessage): void {
     const held = this.#held.get(message.to);
-    if (held !== undefined && held.type !== message.type) this.#deps.send(held);
+    if (held !== undefined && held.type !== message.type) this.#group.send(held);
     if (this.#canWait(message)) {
       this.#held.set(message.to, message);
       // An acknowledgement leaves with the answer to the next heartbeat at the latest.
-      if (message.type === "append-request") this.#deps.flushLater();
+      if (message.type === "append-request") this.#group.host.noticeTimer.add(this, this.#delayMs);
       return;
     }
     if (held !== undefined) this.#held.set(message.to, undefined);
     if (message.type === "append-response") this.#acknowledged = message;
-    this.#deps.send(message);
+    this.#group.send(message);
   }
 
   /** Sends all that is held. */
   flush(): void {
-    for (const held of this.#held.values()) if (held !== undefined) this.#deps.send(held);
+    for (const held of this.#held.values()) if (held !== undefined) this.#group.send(held);
     this.#held.clear();
   }
 
   /** Holds nothing for a while. */
   suspend(): void {
-    this.#suspendedUntil = this.#ticks + this.#deps.requestTicks;
+    this.#suspendedUntil = this.#ticks + this.#group.host.options.electionTicks;
     this.flush();
   }
 
@@ -76,7 +68,7 @@ export class CommitNotices {
   /** Somebody waits for commits on `member`. */
   hearRequest(member: NodeId): void {
     if (!this.#requests.has(member)) this.flush();
-    this.#requests.set(member, this.#ticks + this.#deps.requestTicks);
+    this.#requests.set(member, this.#ticks + this.#group.host.options.electionTicks);
   }
 
   tick(): void {
@@ -88,9 +80,11 @@ export class CommitNotices {
   }
 
   #request(): void {
-    const { id, leader } = this.#deps.core;
+    const { id, leader } = this.#group.core;
     if (leader === undefined || leader === id) return;
-    this.#deps.send({ type: "notice-request", from: id, to: leader });
+    this.#group.send({ type: "notice-request", from: id, to: leader });
+    // A request can come up between turns.
+    this.#group.host.markDirty(this.#group);
   }
 
   #canWait(message: PeerMessage): boolean {

@@ -8,74 +8,34 @@
  */
 
 import type { Entry } from "../../core/entry.js";
-import {
-  type LogIndex,
-  type LogPosition,
-  type NodeId,
-  shiftIndex,
-  toLogIndex,
-} from "../../core/ids.js";
-import type { ConfigState } from "../../core/membership.js";
-import type { NodeStatus } from "../../core/status.js";
+import { INDEX_ZERO, type LogIndex, shiftIndex } from "../../core/ids.js";
 import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
-import type { WriteJob } from "../log-writer.js";
 import type { CompactionOptions } from "../options.js";
 import { encodeSessions } from "../session/session-codec.js";
-import type { SessionTable } from "../session/session-table.js";
-import type { SnapshotFiles } from "../snapshot/snapshot-files.js";
-import { encodeChunks } from "../snapshot/snapshot-format.js";
+import { encodeChunks, joinState } from "../snapshot/snapshot-format.js";
 import { fileData, heldData, snapshotFile } from "../snapshot/snapshot-pointer.js";
-import { joinState } from "../snapshot/state-stream.js";
-import type { StateMachine } from "../state-machine.js";
-import type { PipelineJob } from "./apply-pipeline.js";
-import { unneededThrough } from "./followed-log.js";
+import type { OnDiskStateMachine } from "../state-machine.js";
+import type { HostedGroup } from "./hosted-group.js";
 
 /** The log of so many times `everyBytes` and `everyEntries` stays for a member that gets a snapshot. */
 const MAX_HELD = 8;
 
-/** The group, as compaction sees it. */
-export interface CompactedGroup {
-  readonly applied: LogPosition;
-  /** The last command among what is applied; what comes after it changes no state machine. */
-  readonly lastCommand: number;
-  readonly config: ConfigState;
-  readonly core: { status(): NodeStatus };
-  runBetweenApplies(job: PipelineJob): void;
-  fail(cause: unknown): void;
-}
-
-export interface CompactionDeps {
-  readonly group: number;
-  readonly machine: StateMachine;
-  readonly sessions: SessionTable;
-  readonly storage: LogStorage;
-  readonly files: SnapshotFiles;
-  readonly options: Required<CompactionOptions>;
-  readonly write: (job: WriteJob) => void;
-  /** Jobs have been queued outside of a turn. */
-  readonly wake: () => void;
-  /** Index of the oldest snapshot that is being sent, or whose transfer broke off. */
-  readonly oldestSent: () => LogIndex | undefined;
-  /** Whether a member can be reached; true for this host. */
-  readonly isUp: (member: NodeId) => boolean;
-  readonly onCompacted: (index: LogIndex) => void;
-  readonly onFailed: (error: unknown) => void;
-}
-
 export class Compaction {
-  readonly #deps: CompactionDeps;
+  readonly #group: HostedGroup;
+  readonly #storage: LogStorage;
+  readonly #options: Required<CompactionOptions>;
   #bytes = 0;
   #entries = 0;
   /** Of commands, about, in what stays in the log for members that get a snapshot. */
   #heldBytes = 0;
   #isBusy = false;
   #isWanted = false;
-  /** What the next cut leaves of what could go. */
-  #leaves: "the usual" | "what is followed" | "nothing" = "the usual";
+  /** Which entries before its snapshot the next compaction keeps. */
+  #retention: "default" | "needed-by-members" | "none" = "default";
   #isStopped = false;
   /** Whether the snapshot under way is only a checkpoint. */
-  #isEarly = false;
+  #isCheckpoint = false;
   /** The applied index at the last attempt. */
   #triedAt = 0;
   /** The file that is being written, to its end; never rejects. */
@@ -85,19 +45,21 @@ export class Compaction {
   /** Files that the log names no more once the snapshot at this index is written. */
   readonly #superseded = new Map<LogIndex, string>();
 
-  constructor(deps: CompactionDeps) {
-    this.#deps = deps;
-    const snapshot = deps.storage.snapshot();
-    const index = snapshot?.meta.index ?? toLogIndex(0);
+  constructor(group: HostedGroup, storage: LogStorage, options: Required<CompactionOptions>) {
+    this.#group = group;
+    this.#storage = storage;
+    this.#options = options;
+    const snapshot = this.#storage.snapshot();
+    const index = snapshot?.meta.index ?? INDEX_ZERO;
     this.#snapshot = { index, file: snapshotFile(snapshot) };
     if (!this.#hasCheckpoints) return;
     // Entries that checkpoints left for absent members still count after a restart.
-    this.#entries = Math.max(0, index - deps.storage.firstIndex() - deps.options.keepEntries);
+    this.#entries = Math.max(0, index - this.#storage.firstIndex() - options.keepEntries);
   }
 
-  /** Index of the first entry that is in the log. */
-  get firstIndex(): LogIndex {
-    return this.#deps.storage.firstIndex();
+  /** How many applied entries the log still holds. */
+  get appliedEntries(): number {
+    return this.#group.applied.index - this.#storage.firstIndex() + 1;
   }
 
   /** An entry has been applied. */
@@ -120,25 +82,25 @@ export class Compaction {
   restored(snapshot: Snapshot): void {
     this.#removeSuperseded(snapshot.meta.index);
     // One on disk now keeps the state twice: with the next command, the file can go.
-    if (this.#deps.machine.kind === "on-disk") this.#isWanted = true;
+    if (this.#group.machine.kind === "on-disk") this.#isWanted = true;
   }
 
   /** A member needs a newer snapshot than there is. */
-  request(group: CompactedGroup): void {
+  request(): void {
     this.#isWanted = true;
-    this.consider(group);
+    this.consider();
   }
 
   /**
    * The index of all logs is full: cuts all that can go, be it that less is left than usual.
-   * @param keepsFollowed whether what members with a snapshot under way follow on from stays
+   * @param sparesMembers whether what members with a snapshot under way follow on from stays
    * @returns whether something is done about it
    */
-  shorten(group: CompactedGroup, keepsFollowed: boolean): boolean {
+  shorten(sparesMembers: boolean): boolean {
     if (this.#isBusy || this.#isStopped) return false;
-    this.#leaves = keepsFollowed ? "what is followed" : "nothing";
-    if (group.applied.index > this.#snapshot.index) this.request(group);
-    else this.#cutAgain(group);
+    this.#retention = sparesMembers ? "needed-by-members" : "none";
+    if (this.#group.applied.index > this.#snapshot.index) this.request();
+    else this.#cutAgain();
     return this.#isBusy;
   }
 
@@ -156,68 +118,71 @@ export class Compaction {
    * running, and before its pipeline stops. Never rejects.
    * @returns what to append to the log; undefined if the next start has to replay entries instead
    */
-  async finish(group: CompactedGroup): Promise<GroupUpdate | undefined> {
-    const { machine, sessions, storage, onFailed } = this.#deps;
+  async finish(): Promise<GroupUpdate | undefined> {
+    const group = this.#group;
+    const { machine, sessions } = group;
     this.#isStopped = true;
     if (machine.kind !== "on-disk" || !this.#hasCheckpoints) return undefined;
     const pipeline = { isIdle: false };
-    group.runBetweenApplies(() => {
+    group.pipeline.run(() => {
       pipeline.isIdle = true;
     });
     const meta = metaOf(group);
-    const isNew = meta.index > this.#snapshot.index && storage.term(meta.index) === meta.term;
+    const isNew = meta.index > this.#snapshot.index && this.#storage.term(meta.index) === meta.term;
     if (!pipeline.isIdle || this.#isBusy || !isNew) return undefined;
     if (sessions.size > 0 || !knowsItsConfig(group)) return undefined;
-    const { lastCommand } = group;
+    const { lastCommand } = group.pipeline;
     try {
       if ((await machine.sync()) < lastCommand) return undefined;
-      this.#isEarly = true;
-      return this.#updateFor(group, { meta, data: heldData(lastCommand, undefined) });
+      this.#isCheckpoint = true;
+      return this.#updateFor({ meta, data: heldData(lastCommand, undefined) });
     } catch (error) {
-      onFailed(error);
+      this.#reportFailure(error);
       return undefined;
     }
   }
 
   /** Begins when it is time to. */
-  consider(group: CompactedGroup): void {
+  consider(): void {
+    const group = this.#group;
     // Nothing has happened since the last.
     if (group.applied.index <= this.#snapshot.index) return;
     if (!knowsItsConfig(group)) return;
     const sinceLast = group.applied.index - Math.max(this.#triedAt, this.#snapshot.index);
     const isDue =
-      this.#mustCut || (this.#hasCheckpoints && sinceLast >= this.#deps.options.checkpointEntries);
+      this.#mustCut || (this.#hasCheckpoints && sinceLast >= this.#options.checkpointEntries);
     if (!isDue || this.#isBusy || this.#isStopped) return;
     this.#isBusy = true;
-    const { machine } = this.#deps;
-    group.runBetweenApplies(() => {
+    const { machine, sessions } = group;
+    group.pipeline.run(() => {
       if (!knowsItsConfig(group)) {
         this.#isBusy = false;
         return undefined;
       }
       this.#triedAt = group.applied.index;
-      this.#isEarly = !this.#mustCut;
+      this.#isCheckpoint = !this.#mustCut;
       this.#isWanted = false;
-      if (!this.#isEarly) this.#countAnew();
-      if (machine.kind === "on-disk") return this.#cutBehind(group, () => machine.sync());
+      if (!this.#isCheckpoint) this.#countAnew();
+      if (machine.kind === "on-disk") return this.#cutBehind(machine);
       if (group.applied.index <= this.#snapshot.index) {
         this.#isBusy = false;
         return undefined;
       }
       // Taken now, written while commands are applied.
-      const state = joinState(encodeSessions(this.#deps.sessions), machine.snapshot());
-      this.#storing = this.#storeFile(group, metaOf(group), state, fileData);
+      const state = joinState(encodeSessions(sessions), machine.snapshot());
+      this.#storing = this.#storeFile(state, fileData);
       return undefined;
     });
   }
 
   get #hasCheckpoints(): boolean {
-    const { machine, options } = this.#deps;
-    return machine.kind === "on-disk" && Number.isFinite(options.checkpointEntries);
+    return (
+      this.#group.machine.kind === "on-disk" && Number.isFinite(this.#options.checkpointEntries)
+    );
   }
 
   get #mustCut(): boolean {
-    const { everyBytes, everyEntries } = this.#deps.options;
+    const { everyBytes, everyEntries } = this.#options;
     return this.#isWanted || this.#bytes >= everyBytes || this.#entries >= everyEntries;
   }
 
@@ -228,107 +193,108 @@ export class Compaction {
   }
 
   /** Whether a member may need what a cut at `index` removes. Only a leader knows who lags. */
-  #isNeeded({ config, core }: CompactedGroup, index: LogIndex): boolean {
-    const { isUp, options } = this.#deps;
+  #isNeeded(index: LogIndex): boolean {
+    const { config, core, host } = this.#group;
     const all = [...config.voters, ...config.votersOutgoing, ...config.learners];
-    if (!all.every((member) => isUp(member))) return true;
-    return core.status().members.some(({ match }) => match < index - options.keepEntries);
+    if (!all.every((member) => member === host.nodeId || host.upPeers.has(member))) return true;
+    return core.status().members.some(({ match }) => match < index - this.#options.keepEntries);
   }
 
   /** Asks the state machine to make all that it holds durable, and cuts the log behind that. */
-  async #cutBehind(group: CompactedGroup, sync: () => Promise<number>): Promise<void> {
-    const durable = await sync();
+  async #cutBehind(machine: OnDiskStateMachine): Promise<void> {
+    const durable = await machine.sync();
     if (this.#isStopped) return;
-    const { lastCommand } = group;
+    const group = this.#group;
+    const { lastCommand } = group.pipeline;
     // The sessions are as of now, so less than all is of no use.
     if (durable < lastCommand || group.applied.index <= this.#snapshot.index) {
       this.#isBusy = false;
       return;
     }
-    const { sessions } = this.#deps;
+    const { sessions } = group;
     if (sessions.size === 0) {
-      this.#save(group, { meta: metaOf(group), data: heldData(lastCommand, undefined) });
+      this.#save({ meta: metaOf(group), data: heldData(lastCommand, undefined) });
       return;
     }
     const toData = (file: string): Uint8Array => heldData(lastCommand, file);
     const state = joinState(encodeSessions(sessions), []);
-    this.#storing = this.#storeFile(group, metaOf(group), state, toData);
+    this.#storing = this.#storeFile(state, toData);
   }
 
   async #storeFile(
-    group: CompactedGroup,
-    meta: SnapshotMeta,
     state: AsyncIterable<Uint8Array>,
     toData: (file: string) => Uint8Array,
   ): Promise<void> {
+    const { id, host } = this.#group;
+    const meta = metaOf(this.#group);
     try {
-      const file = await this.#deps.files.store(this.#deps.group, meta.index, encodeChunks(state));
+      const file = await host.files.store(id, meta.index, encodeChunks(state));
       if (this.#isStopped || meta.index <= this.#snapshot.index) {
         // The group has ended, or a snapshot from the leader has overtaken this one.
         this.#isBusy = false;
-        await this.#deps.files.remove(file);
+        await host.files.remove(file);
         return;
       }
-      this.#save(group, { meta, data: toData(file) });
+      this.#save({ meta, data: toData(file) });
     } catch (error) {
       this.#isBusy = false;
-      this.#deps.onFailed(error);
+      this.#reportFailure(error);
     }
   }
 
-  #save(group: CompactedGroup, snapshot: Snapshot): void {
+  #save(snapshot: Snapshot): void {
     const { index } = snapshot.meta;
-    const update = this.#updateFor(group, snapshot);
+    const update = this.#updateFor(snapshot);
     this.#replace(index, snapshotFile(snapshot));
-    this.#write(group, update, index);
+    this.#write(update, index);
   }
 
-  #updateFor(group: CompactedGroup, snapshot: Snapshot): GroupUpdate {
+  #updateFor(snapshot: Snapshot): GroupUpdate {
     const { index } = snapshot.meta;
-    const update = { group: this.#deps.group, saveSnapshot: snapshot };
-    if (this.#isEarly) {
-      if (this.#isNeeded(group, index)) return update;
+    const update = { group: this.#group.id, saveSnapshot: snapshot };
+    if (this.#isCheckpoint) {
+      if (this.#isNeeded(index)) return update;
       this.#countAnew();
     }
-    const kept = this.#cutAt(group, index);
-    return kept >= this.#deps.storage.firstIndex() ? { ...update, compactTo: kept } : update;
+    const kept = this.#cutAt(index);
+    return kept >= this.#storage.firstIndex() ? { ...update, compactTo: kept } : update;
   }
 
   /** Cuts behind the snapshot that there is, as nothing has been applied since. */
-  #cutAgain(group: CompactedGroup): void {
-    const { storage } = this.#deps;
+  #cutAgain(): void {
     const { index } = this.#snapshot;
     // One that is on its way into the log cuts it by itself.
-    if (storage.snapshot()?.meta.index !== index) return;
-    const kept = this.#cutAt(group, index);
-    if (kept < storage.firstIndex()) return;
+    if (this.#storage.snapshot()?.meta.index !== index) return;
+    const kept = this.#cutAt(index);
+    if (kept < this.#storage.firstIndex()) return;
     this.#isBusy = true;
-    this.#write(group, { group: this.#deps.group, compactTo: kept }, index);
+    this.#write({ group: this.#group.id, compactTo: kept }, index);
   }
 
-  #write(group: CompactedGroup, update: GroupUpdate, index: LogIndex): void {
-    this.#deps.write({
+  #write(update: GroupUpdate, index: LogIndex): void {
+    const { id, host } = this.#group;
+    host.writer.add({
       update,
       mustSync: true,
       onWritten: () => {
         this.#isBusy = false;
         this.#removeSuperseded(index);
-        this.#deps.onCompacted(index);
+        host.observer.onCompacted?.(id, index);
       },
-      onRefused: (error) => group.fail(error),
+      onRefused: (error) => this.#group.fail(error),
     });
-    this.#deps.wake();
+    host.wake();
   }
 
   /** The last index that goes. */
-  #cutAt(group: CompactedGroup, index: LogIndex): LogIndex {
-    const { options, oldestSent } = this.#deps;
-    const leaves = this.#leaves;
-    this.#leaves = "the usual";
-    const keepEntries = leaves === "the usual" ? options.keepEntries : 0;
+  #cutAt(index: LogIndex): LogIndex {
+    const options = this.#options;
+    const retention = this.#retention;
+    this.#retention = "default";
+    const keepEntries = retention === "default" ? options.keepEntries : 0;
     const cut = shiftIndex(index, -Math.min(index, keepEntries));
-    const unneeded = unneededThrough(group.core.status(), oldestSent());
-    if (unneeded !== undefined && unneeded < cut && leaves !== "nothing") {
+    const unneeded = unneededThrough(this.#group);
+    if (unneeded !== undefined && unneeded < cut && retention !== "none") {
       const isBounded =
         cut - unneeded <= MAX_HELD * options.everyEntries &&
         this.#heldBytes <= MAX_HELD * options.everyBytes;
@@ -349,13 +315,12 @@ export class Compaction {
     for (const [by, file] of this.#superseded) {
       if (by > index) continue;
       this.#superseded.delete(by);
-      this.#remove(file);
+      this.#group.host.files.remove(file).catch((error: unknown) => this.#reportFailure(error));
     }
   }
 
-  #remove(file: string): void {
-    const { files, onFailed } = this.#deps;
-    files.remove(file).catch(onFailed);
+  #reportFailure(error: unknown): void {
+    this.#group.host.observer.onSnapshotFailed?.(this.#group.id, error);
   }
 }
 
@@ -363,10 +328,27 @@ export class Compaction {
  * Whether the configuration that the group has is the one of what it has applied. It is a later one, while a
  * snapshot is on its way to the state machine and entries before that one's last change are still applied.
  */
-function knowsItsConfig(group: Pick<CompactedGroup, "applied" | "config">): boolean {
+function knowsItsConfig(group: HostedGroup): boolean {
   return group.config.changedAt <= group.applied.index;
 }
 
-function metaOf({ applied, config }: CompactedGroup): SnapshotMeta {
+function metaOf({ applied, config }: HostedGroup): SnapshotMeta {
   return { ...applied, config };
+}
+
+/**
+ * The last index that no member needs after a snapshot; undefined if none is being sent one. The
+ * later entries must stay, or the member would need the next snapshot as soon as it has this one.
+ */
+function unneededThrough({ id, core, host }: HostedGroup): LogIndex | undefined {
+  const { firstIndex, members } = core.status();
+  const sent = host.sender.oldestOf(id);
+  const needed = sent === undefined ? [] : [sent];
+  for (const { state, next, recentActive } of members) {
+    // One that probes has just had its snapshot; one that says nothing may never come back.
+    const isFollowing = state === "snapshot" || (state === "probe" && recentActive);
+    if (isFollowing) needed.push(shiftIndex(next, -1));
+  }
+  // What the log has left behind already is of no use.
+  return needed.filter((index) => index + 1 >= firstIndex).sort((a, b) => a - b)[0];
 }

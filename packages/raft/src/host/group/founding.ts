@@ -4,7 +4,7 @@ import { INDEX_ZERO, isAsUpToDate, type LogPosition, toTerm } from "../../core/i
 import { foundingSnapshot } from "../../core/membership.js";
 import type { LogStorage } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
-import { onLog } from "../host-failure.js";
+import { onLog } from "../errors.js";
 import type { GroupLogs } from "../ports.js";
 
 /** The members that a group begins with. */

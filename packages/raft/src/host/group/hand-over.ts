@@ -5,7 +5,7 @@ import { decodeConfigChange, entersJoint, leavesJoint } from "../../core/config-
 import type { Entry } from "../../core/entry.js";
 import type { NodeId } from "../../core/ids.js";
 import type { RaftCore } from "../../core/raft-core.js";
-import type { MemberStatus, NodeStatus } from "../../core/status.js";
+import type { NodeStatus } from "../../core/status.js";
 
 /** Whether applying `entry` takes the vote from a node that has it in the present configuration. */
 function losesVote(entry: Entry, { id, config }: NodeStatus): boolean {
@@ -21,23 +21,19 @@ function losesVote(entry: Entry, { id, config }: NodeStatus): boolean {
 /** The voter that is best prepared to lead: heard of lately, then the furthest. */
 function bestSuccessor(
   { id, config, members }: NodeStatus,
-  except: ReadonlySet<NodeId>,
+  except?: ReadonlySet<NodeId>,
 ): NodeId | undefined {
   const voters = new Set(config.voters);
   return members
-    .filter((member) => member.id !== id && voters.has(member.id) && !except.has(member.id))
-    .sort((a, b) => rank(b) - rank(a) || b.match - a.match || a.id - b.id)[0]?.id;
+    .filter((member) => member.id !== id && voters.has(member.id) && !except?.has(member.id))
+    .sort(
+      (a, b) => Number(b.recentActive) - Number(a.recentActive) || b.match - a.match || a.id - b.id,
+    )[0]?.id;
 }
-
-function rank(member: MemberStatus): number {
-  return member.recentActive ? 1 : 0;
-}
-
-const NOBODY: ReadonlySet<NodeId> = new Set();
 
 /** Asks the best successor to take over. @returns whether there is one */
 function handOver(core: RaftCore): boolean {
-  const successor = bestSuccessor(core.status(), NOBODY);
+  const successor = bestSuccessor(core.status());
   if (successor !== undefined) ask(core, successor);
   return successor !== undefined;
 }
@@ -56,7 +52,8 @@ const REST_TIMEOUTS = 60;
  * timeout each. A host that is no better off declines. Where all do, this one leads on, as any leader serves reads
  * and what makes room, and none serves nothing; it asks again after a while.
  */
-export class Retreat {
+export class StepDown {
+  readonly #core: RaftCore;
   readonly #electionTicks: number;
   /** As of `RaftCore.setReluctance`. */
   #reluctanceTicks = 0;
@@ -64,7 +61,8 @@ export class Retreat {
   #successor: NodeId | undefined;
   #ticksLeft = 0;
 
-  constructor(electionTicks: number) {
+  constructor(core: RaftCore, electionTicks: number) {
+    this.#core = core;
     this.#electionTicks = electionTicks;
   }
 
@@ -74,7 +72,8 @@ export class Retreat {
   }
 
   /** @returns whether the host has become fit, or ceased to be */
-  setReluctance(core: RaftCore, ticks: number): boolean {
+  setReluctance(ticks: number): boolean {
+    const core = this.#core;
     const wasOn = this.isOn;
     this.#reluctanceTicks = ticks;
     core.setReluctance(ticks);
@@ -82,13 +81,13 @@ export class Retreat {
     // Who need not hand over need not refuse proposals until that times out.
     if (wasOn && core.role === "leader") core.transferLeadership(core.id);
     this.#forget();
-    this.tick(core);
+    this.tick();
     return true;
   }
 
-  /** Time passes. */
-  tick(core: RaftCore): void {
+  tick(): void {
     if (!this.isOn) return;
+    const core = this.#core;
     if (core.role !== "leader") {
       this.#forget();
       return;
@@ -121,37 +120,40 @@ export class Retreat {
 
 /** A leader that waits for its successor. */
 export class HandOver {
-  #waiting: { ticksLeft: number; readonly goOn: () => void } | undefined;
+  readonly #core: RaftCore;
+  readonly #maxTicks: number;
+  #waiting: { ticksLeft: number; readonly resolve: () => void } | undefined;
+
+  constructor(core: RaftCore, maxTicks: number) {
+    this.#core = core;
+    this.#maxTicks = maxTicks;
+  }
 
   /**
-   * A change is about to be applied. Where it takes the vote from this leader, resolves when somebody else
-   * leads, when nobody can, or after `maxTicks` all the same; else at once.
+   * Call it before a configuration change is applied. If that takes this leader's vote, it resolves
+   * when another member leads, when none can, or after `maxTicks`.
    */
-  before(entry: Entry, core: RaftCore, maxTicks: number): Promise<void> {
-    const isNeeded = core.role === "leader" && losesVote(entry, core.status());
-    if (!isNeeded || !handOver(core)) return Promise.resolve();
+  before(entry: Entry): Promise<void> {
+    const isNeeded = this.#core.role === "leader" && losesVote(entry, this.#core.status());
+    if (!isNeeded || !handOver(this.#core)) return Promise.resolve();
     return new Promise((resolve) => {
-      this.#waiting = { ticksLeft: maxTicks, goOn: resolve };
+      this.#waiting = { ticksLeft: this.#maxTicks, resolve };
     });
   }
 
-  /** Time passes. */
-  tick(core: RaftCore): void {
-    const waiting = this.#waiting;
-    if (waiting === undefined) return;
-    waiting.ticksLeft -= 1;
-    if (waiting.ticksLeft <= 0) this.end();
-    else handOver(core);
+  tick(): void {
+    if (this.#waiting === undefined) return;
+    this.#waiting.ticksLeft -= 1;
+    if (this.#waiting.ticksLeft <= 0) this.end();
+    else handOver(this.#core);
   }
 
-  /** The role may have changed. */
-  look(core: RaftCore): void {
-    if (core.role !== "leader") this.end();
+  checkRole(): void {
+    if (this.#core.role !== "leader") this.end();
   }
 
-  /** Waits no more. */
   end(): void {
-    this.#waiting?.goOn();
+    this.#waiting?.resolve();
     this.#waiting = undefined;
   }
 }

@@ -11,133 +11,117 @@
 import type { ConfigChange } from "../../core/config-change.js";
 import type { Entry } from "../../core/entry.js";
 import { isRaftError } from "../../core/errors.js";
-import type { LogPosition, NodeId } from "../../core/ids.js";
-import type { ConfigState } from "../../core/membership.js";
+import { INDEX_ZERO, type LogPosition, type NodeId, TERM_ZERO } from "../../core/ids.js";
+import { type ConfigState, EMPTY_CONFIG_STATE } from "../../core/membership.js";
 import type { Message, PeerMessage } from "../../core/message.js";
 import type { ConfigChangeOptions, RaftCore } from "../../core/raft-core.js";
 import type { ApplyTask } from "../../core/ready.js";
-import type { Snapshot } from "../../core/storage.js";
+import type { LogStorage, Snapshot } from "../../core/storage.js";
 import type { GroupUpdate } from "../../wal/group-update.js";
-import { RaftHostError } from "../errors.js";
-import { onMachine } from "../host-failure.js";
+import { onMachine, RaftHostError, toGroupFailure } from "../errors.js";
+import type { HostEngine } from "../host-engine.js";
+import type { CompactionOptions, GroupLimits } from "../options.js";
 import type { EntryOutcome } from "../session/apply-batch.js";
+import type { SessionTable } from "../session/session-table.js";
+import { heldCommand, stateFile } from "../snapshot/snapshot-pointer.js";
 import type { StateMachine } from "../state-machine.js";
-import { type GroupTalk, isLeaseMessage, isSleepMessage } from "../wire/host-message.js";
+import {
+  type HostMessage,
+  isLeaseMessage,
+  isSleepMessage,
+  type WireMessage,
+} from "../wire/host-message.js";
 import { AppendTasks } from "./append-tasks.js";
-import { ApplyPipeline, type PipelineJob } from "./apply-pipeline.js";
-import { createProposals, createReads } from "./call-queues.js";
+import { ApplyPipeline } from "./apply-pipeline.js";
 import { CommitNotices } from "./commit-notices.js";
-import type { Compaction } from "./compaction.js";
-import type { GroupContext, GroupParts } from "./group-context.js";
-import { toGroupFailure } from "./group-failure.js";
-import { GroupMeter } from "./group-meter.js";
-import { HandOver, Retreat } from "./hand-over.js";
-import type { AppliedConfig, Proposals } from "./proposals.js";
+import { Compaction } from "./compaction.js";
+import { type GroupState, restoreState } from "./group-state.js";
+import { HandOver, StepDown } from "./hand-over.js";
+import type { TimedLease } from "./leader-lease.js";
+import { type AppliedConfig, Proposals } from "./proposals.js";
 import { Quiescence } from "./quiescence.js";
 import { ReadProbes } from "./read-probes.js";
-import type { Reads } from "./reads.js";
-import { type TakenState, takeState } from "./take-state.js";
+import { Reads } from "./reads.js";
 
-export type GroupState = "running" | "failed" | "closed";
-
-export class HostedGroup {
-  readonly group: number;
+/** What `openGroup` has made of a group's log and state machine. */
+export interface GroupParts extends Omit<GroupState, "host"> {
+  readonly id: number;
   readonly core: RaftCore;
+  readonly lease: TimedLease | undefined;
+  readonly storage: LogStorage;
+  /** The snapshot that the group starts from. */
+  readonly snapshot: Snapshot | undefined;
+  /** Commands up to this index are in the state machine already. */
+  readonly skipThrough: number;
+  readonly limits: GroupLimits;
+  readonly compaction: Required<CompactionOptions>;
+}
+
+export class HostedGroup implements GroupState {
+  readonly id: number;
+  readonly host: HostEngine;
+  readonly core: RaftCore;
+  readonly machine: StateMachine;
+  readonly sessions: SessionTable;
+  readonly lease: TimedLease | undefined;
   readonly proposals: Proposals;
   readonly reads: Reads;
-  readonly #parts: GroupParts;
-  readonly #context: GroupContext;
-  readonly #pipeline: ApplyPipeline;
-  readonly #appends: AppendTasks;
-  readonly #quiescence: Quiescence;
+  readonly appends: AppendTasks;
+  readonly pipeline: ApplyPipeline;
+  readonly compaction: Compaction;
+  readonly quiescence = new Quiescence(this);
+  state: "running" | "failed" | "closed" = "running";
+  /** The error that every call gets once the group has stopped running. */
+  refusal: RaftHostError | undefined;
+  /** The configuration that was applied last. */
+  config: ConfigState;
+  applied: LogPosition;
+  /** A member needs a newer snapshot than there is. The next turn asks for one. */
+  isSnapshotWanted = false;
   readonly #notices: CommitNotices | undefined;
   readonly #probes: ReadProbes | undefined;
+  readonly #handOver: HandOver;
+  readonly #stepDown: StepDown;
   /** Whether the next turn may send the heartbeats of a tick. */
   #hasTicked = false;
-  readonly #meter: GroupMeter;
-  #state: GroupState = "running";
-  #failure: RaftHostError | undefined;
-  #config: ConfigState;
-  #applied: LogPosition;
-  #isSnapshotWanted = false;
-  readonly #handOver = new HandOver();
-  readonly #retreat: Retreat;
 
-  constructor(parts: GroupParts, context: GroupContext) {
-    this.#parts = parts;
-    this.#context = context;
-    this.group = parts.group;
-    this.core = parts.core;
-    this.#config = parts.start.config;
-    this.#applied = parts.start.applied;
-    const { options, ports, nodeId } = context;
-    const { electionTicks } = options;
-    this.#retreat = new Retreat(electionTicks);
-    const meter = new GroupMeter(this.group, options.observer, ports.clock);
-    this.#meter = meter;
-    this.proposals = createProposals(parts, context, meter);
-    this.reads = createReads(context, meter);
-    this.#appends = new AppendTasks({
-      group: this.group,
-      write: (job) => context.write(job),
-      deliver: (message) => this.#deliver(message, nodeId),
-      restore: (snapshot, done) => this.#restore(snapshot, done),
-      onDone: () => context.markDirty(this),
+  constructor(host: HostEngine, parts: GroupParts) {
+    const { id, core, snapshot, limits } = parts;
+    const { commitNoticeDelayMs, readProbeDelayMs } = limits;
+    this.id = id;
+    this.host = host;
+    this.core = core;
+    this.machine = parts.machine;
+    this.sessions = parts.sessions;
+    this.lease = parts.lease;
+    this.config = snapshot?.meta.config ?? EMPTY_CONFIG_STATE;
+    const { index, term } = snapshot?.meta ?? { index: INDEX_ZERO, term: TERM_ZERO };
+    this.applied = { index, term };
+    this.proposals = new Proposals(this, limits);
+    this.reads = new Reads(this);
+    this.appends = new AppendTasks({
+      group: id,
+      write: (job) => host.writer.add(job),
+      deliver: (message) => this.#deliver(message),
+      restore: (installed, done) => this.#restore(installed, done),
+      onDone: () => host.markDirty(this),
       onRefused: (error) => this.fail(error),
     });
-    this.#quiescence = new Quiescence({
-      idleTicks: options.quiesceTicks,
-      askTicks: Math.max(1, Math.floor(electionTicks / 3)),
-      isUp: (peer) => context.isUp(peer),
-      send: (message) => context.send(this, message),
-    });
-    this.#notices = this.#createNotices(parts.limits.commitNoticeDelayMs ?? 0);
-    this.#probes = this.#createProbes(parts.limits.readProbeDelayMs ?? 0);
-    this.#pipeline = new ApplyPipeline({
-      machine: parts.machine,
-      skipThrough: parts.start.skipThrough,
-      lastCommand: parts.start.lastCommand,
-      applyConfig: (entry) => this.#applyConfig(entry),
-      sessions: parts.sessions,
-      meter,
-      onEntry: (entry, outcome) => this.#onEntry(entry, outcome),
-      onTask: (task) => this.#onTask(task),
-      onFailed: (error) => this.fail(error),
-    });
-  }
-
-  get state(): GroupState {
-    return this.#state;
-  }
-
-  /** What every call is refused with once the group does not run. */
-  get refusal(): RaftHostError | undefined {
-    return this.#failure;
-  }
-
-  get machineKind(): StateMachine["kind"] {
-    return this.#parts.machine.kind;
-  }
-
-  /** The configuration that was applied last. */
-  get config(): ConfigState {
-    return this.#config;
-  }
-
-  /** What was applied last. */
-  get applied(): LogPosition {
-    return this.#applied;
-  }
-
-  get lastCommand(): number {
-    return this.#pipeline.lastCommand;
+    // A state machine that was restored from a snapshot stands at its index, command or not.
+    const lastCommand = stateFile(snapshot) === undefined ? heldCommand(snapshot) : index;
+    this.pipeline = new ApplyPipeline(this, parts.skipThrough, lastCommand);
+    this.compaction = new Compaction(this, parts.storage, parts.compaction);
+    if (commitNoticeDelayMs > 0) this.#notices = new CommitNotices(this, commitNoticeDelayMs);
+    if (readProbeDelayMs > 0) this.#probes = new ReadProbes(this, readProbeDelayMs);
+    this.#handOver = new HandOver(core, host.options.electionTicks);
+    this.#stepDown = new StepDown(core, host.options.electionTicks);
   }
 
   /** Whether a turn would do anything. */
   get hasWork(): boolean {
     return (
       this.core.hasReady ||
-      this.#isSnapshotWanted ||
+      this.isSnapshotWanted ||
       this.proposals.hasQueued ||
       this.reads.hasGathered
     );
@@ -145,7 +129,7 @@ export class HostedGroup {
 
   // ── input ────────────────────────────────────────────────────────────────
 
-  step(message: PeerMessage | GroupTalk): void {
+  step(message: PeerMessage | HostMessage): void {
     this.#guard(() => {
       if (message.type === "notice-request") {
         this.#notices?.hearRequest(message.from);
@@ -153,59 +137,50 @@ export class HostedGroup {
       }
       if (isSleepMessage(message)) {
         // Who waits here needs time to pass, be it only to learn that it is up.
-        if (message.type === "sleep-response" || !this.#isBusy) {
-          this.#quiescence.hear(this.core, message);
-        }
+        if (message.type === "sleep-response") this.quiescence.hearResponse(message);
+        else if (!this.#isBusy) this.quiescence.hearRequest(message);
         return;
       }
       if (isLeaseMessage(message)) {
-        const answer = this.#parts.lease?.hear(this.core, this.#config, message);
-        if (answer !== undefined) this.#context.send(this, answer);
+        const answer = this.lease?.hear(this.core, this.config, message);
+        if (answer !== undefined) this.send(answer);
         return;
       }
-      this.#quiescence.hearPeer(message);
+      this.quiescence.hearPeer(message);
       if (message.type === "heartbeat-response") this.#probes?.hear(message);
       const code = this.core.step(message);
-      if (code !== undefined) this.#context.onRefused(message, code);
+      if (code === undefined) return;
+      this.host.observer.onDropped?.(message.from, "refused", `${message.type}: ${code}`);
     });
   }
 
   /** Time passes; nothing happens while the group sleeps. */
   tick(nowMs: number): void {
-    if (this.#quiescence.isAsleep) return;
+    if (this.quiescence.isAsleep) return;
     this.#guard(() => {
       const { core } = this;
       core.tick();
       this.#hasTicked = core.hasReady;
       this.#notices?.tick();
       this.proposals.expire(nowMs);
-      this.reads.tick(core, nowMs);
-      this.#handOver.tick(core);
-      this.#retreat.tick(core);
-      this.#quiescence.tick(core, this.#isBusy);
-      if (!this.#quiescence.isAwake) return;
-      this.#parts.lease?.tick(core, this.#config, (message) => this.#context.send(this, message));
+      this.reads.tick(nowMs);
+      this.#handOver.tick();
+      this.#stepDown.tick();
+      this.quiescence.tick(this.#isBusy);
+      if (!this.quiescence.isAwake) return;
+      this.lease?.tick(core, this.config, (message) => this.send(message));
     });
   }
 
   /** Somebody calls, or the way to a member is lost: time counts again. */
   wake(): void {
-    this.#quiescence.wake();
-  }
-
-  get isAsleep(): boolean {
-    return this.#quiescence.isAsleep;
+    this.quiescence.wake();
   }
 
   /** See `RaftGroup.expectCommits`. */
   expectCommits(forMs: number): void {
-    if (this.#state !== "running") return;
-    this.#notices?.want(Math.ceil(forMs / this.#context.options.tickMs));
-  }
-
-  /** The process stood still. */
-  loseLease(): void {
-    this.#parts.lease?.lose();
+    if (this.state !== "running") return;
+    this.#notices?.want(Math.ceil(forMs / this.host.options.tickMs));
   }
 
   /**
@@ -214,7 +189,7 @@ export class HostedGroup {
    */
   setReluctance(ticks: number): void {
     this.#guard(() => {
-      if (this.#retreat.setReluctance(this.core, ticks)) this.#quiescence.wake();
+      if (this.#stepDown.setReluctance(ticks)) this.quiescence.wake();
     });
   }
 
@@ -233,51 +208,30 @@ export class HostedGroup {
     deadlineMs: number,
   ): Promise<AppliedConfig> {
     const proposed = this.call(() => this.core.proposeConfigChange(change, options));
-    const nowMs = this.#context.ports.clock.monotonicMs();
+    const nowMs = this.host.ports.clock.monotonicMs();
     const { index } = await this.proposals.track(proposed, deadlineMs, nowMs);
-    return { index, config: this.#config };
+    return { index, config: this.config };
   }
 
   /** Calls into the core for a user: a refusal is the user's, a broken invariant the group's. */
   call<Result>(run: () => Result): Result {
-    if (this.#failure !== undefined) throw this.#failure;
-    this.#quiescence.wake();
+    if (this.refusal !== undefined) throw this.refusal;
+    this.quiescence.wake();
     try {
       return run();
     } catch (error) {
       if (isRaftError(error) && error.code !== "RAFT_INVARIANT") throw error;
       // Nothing of the call has left the core, and now nothing will.
       this.fail(error);
-      throw this.#failure ?? error;
+      throw this.refusal ?? error;
     } finally {
-      this.#context.markDirty(this);
+      this.host.markDirty(this);
     }
   }
 
-  /** A member needs a newer snapshot than there is. The core is at work: later is soon enough. */
-  requestSnapshot(): void {
-    this.#isSnapshotWanted = true;
-  }
-
-  /** Runs `job` between two batches of the state machine. */
-  runBetweenApplies(job: PipelineJob): void {
-    this.#pipeline.run(job);
-  }
-
-  /**
-   * The state as it is between two batches, encoded for the road. For state machines on disk, whose
-   * snapshots are made when they are asked for.
-   */
-  takeSnapshot(): Promise<TakenState> {
-    const { machine, sessions } = this.#parts;
-    return takeState(this.#pipeline, { machine, sessions }, () => {
-      return { ...this.#applied, config: this.#config };
-    });
-  }
-
-  /** What cuts the group's log. */
-  get compaction(): Compaction {
-    return this.#parts.compaction;
+  /** Puts a message into this turn's frame for its addressee. */
+  send(message: WireMessage): void {
+    this.host.outbox.add(this, message);
   }
 
   // ── work ─────────────────────────────────────────────────────────────────
@@ -286,47 +240,43 @@ export class HostedGroup {
   work(nowMs: number): void {
     this.#guard(() => {
       const { core } = this;
-      this.#appends.release();
-      this.reads.release(core.appliedIndex);
-      this.proposals.submit(core, nowMs);
-      this.reads.submit(core, nowMs);
-      while (core.hasReady && this.#state === "running") this.#collect();
+      this.appends.release();
+      this.reads.release(this.core.appliedIndex);
+      this.proposals.submit(nowMs);
+      this.reads.submit(nowMs);
+      while (core.hasReady && this.state === "running") this.#collect();
       this.#hasTicked = false;
-      this.#handOver.look(core);
-      if (!this.#isSnapshotWanted) return;
-      this.#isSnapshotWanted = false;
-      this.#parts.compaction.request(this);
+      this.#handOver.checkRole();
+      if (!this.isSnapshotWanted) return;
+      this.isSnapshotWanted = false;
+      this.compaction.request();
     });
   }
 
   /** Stops the group on this host. */
   fail(cause: unknown): void {
-    if (this.#state !== "running") return;
-    this.#state = "failed";
-    this.#failure = toGroupFailure(this.group, cause);
-    this.#rejectAll(this.#failure);
-    this.#context.onFailed(this, cause);
-    void Promise.all([this.#parts.compaction.stop(), this.#pipeline.stop()]);
+    if (this.state !== "running") return;
+    this.state = "failed";
+    this.refusal = toGroupFailure(this.id, cause);
+    this.#rejectAll(this.refusal);
+    this.host.writer.drop(this.id);
+    this.host.observer.onGroupFailed?.(this.id, cause);
+    void Promise.all([this.compaction.stop(), this.pipeline.stop()]);
   }
 
   /** Ends the group's work on this host; what waits is told so. @returns its last checkpoint */
   async close(withCheckpoint = false): Promise<GroupUpdate | undefined> {
     let checkpoint: Promise<GroupUpdate | undefined> | undefined;
-    if (this.#state === "running") {
-      this.#state = "closed";
-      const message = `group ${this.group} has been closed`;
-      this.#failure = new RaftHostError({ code: "RAFT_HOST_CLOSED", message });
-      this.#rejectAll(this.#failure);
-      if (withCheckpoint) checkpoint = this.#parts.compaction.finish(this);
+    if (this.state === "running") {
+      this.state = "closed";
+      const message = `group ${this.id} has been closed`;
+      this.refusal = new RaftHostError({ code: "RAFT_HOST_CLOSED", message });
+      this.#rejectAll(this.refusal);
+      if (withCheckpoint) checkpoint = this.compaction.finish();
     }
-    await Promise.all([this.#parts.compaction.stop(), this.#pipeline.stop(), checkpoint]);
-    await onMachine(async () => this.#parts.machine.close?.());
+    await Promise.all([this.compaction.stop(), this.pipeline.stop(), checkpoint]);
+    await onMachine(async () => this.machine.close?.());
     return checkpoint;
-  }
-
-  /** The commit index, when it has not been written: for an orderly end. */
-  takeUnwritten(): GroupUpdate | undefined {
-    return this.#appends.takeUnwritten();
   }
 
   #collect(): void {
@@ -335,109 +285,82 @@ export class HostedGroup {
     for (const { context, index } of ready.readStates) {
       this.reads.confirm(context, index, core.appliedIndex);
     }
-    for (const message of ready.messages) this.#send(message);
+    for (const message of ready.messages) this.#route(message);
     if (ready.append !== undefined) {
-      this.#appends.add(ready.append);
+      this.appends.add(ready.append);
       const { snapshot } = ready.append;
-      if (snapshot !== undefined) this.#parts.compaction.installed(snapshot);
+      if (snapshot !== undefined) this.compaction.installed(snapshot);
     }
-    if (ready.apply !== undefined) this.#pipeline.apply(ready.apply);
-    this.#appends.release();
+    if (ready.apply !== undefined) this.pipeline.apply(ready.apply);
+    this.appends.release();
   }
 
-  #send(message: PeerMessage): void {
-    if (this.#quiescence.holdsBack(message)) return;
+  #route(message: PeerMessage): void {
+    if (this.quiescence.holdsBack(message)) return;
     const isProbe = message.type === "heartbeat-request" && !this.#hasTicked;
     if (isProbe && this.#probes?.holds(message) === true) return;
-    if (message.type === "snapshot-request") this.#context.sendSnapshot(this, message);
-    else if (this.#notices === undefined) this.#context.send(this, message);
+    if (message.type === "snapshot-request") this.host.sender.send(this, message);
+    else if (this.#notices === undefined) this.send(message);
     else this.#notices.send(message);
   }
 
-  #deliver(message: Message, self: NodeId): void {
-    if (message.to === self) this.core.step(message);
-    else this.#send(message as PeerMessage);
+  #deliver(message: Message): void {
+    if (message.to === this.host.nodeId) this.core.step(message);
+    else this.#route(message as PeerMessage);
   }
 
   #restore(snapshot: Snapshot, done: () => void): void {
-    this.#pipeline.run(async () => {
-      await this.#parts.restore(snapshot);
+    this.pipeline.run(async () => {
+      await restoreState(this, snapshot);
       const { meta } = snapshot;
-      this.#pipeline.restoredTo(meta.index);
-      this.#config = meta.config;
-      this.#applied = { index: meta.index, term: meta.term };
+      this.pipeline.restoredTo(meta.index);
+      this.config = meta.config;
+      this.applied = { index: meta.index, term: meta.term };
       this.proposals.loseSightThrough(meta.index);
-      this.#parts.compaction.restored(snapshot);
+      this.compaction.restored(snapshot);
       done();
     });
   }
 
   // ── applying ─────────────────────────────────────────────────────────────
 
-  async #applyConfig(entry: Entry): Promise<void> {
-    this.#context.markDirty(this);
+  /** Switches to the configuration of a committed entry. */
+  async applyConfig(entry: Entry): Promise<void> {
+    this.host.markDirty(this);
     // A member refuses to take over as leader until it has applied this change.
     this.#notices?.suspend();
-    await this.#handOver.before(entry, this.core, this.#context.options.electionTicks);
+    await this.#handOver.before(entry);
     // Nothing is written for a group that has ended meanwhile, so its closing would wait for ever.
-    if (this.#state === "running") await this.#appends.settleCommit();
-    if (this.#state !== "running") return;
-    this.#config = this.core.applyConfigChange(entry);
-    this.#parts.lease?.reconfigure(this.core, this.#config);
-    this.#context.markDirty(this);
+    if (this.state === "running") await this.appends.settleCommit();
+    if (this.state !== "running") return;
+    this.config = this.core.applyConfigChange(entry);
+    this.lease?.reconfigure(this.core, this.config);
+    this.host.markDirty(this);
   }
 
-  #onEntry(entry: Entry, outcome: EntryOutcome): void {
-    this.#applied = { index: entry.index, term: entry.term };
+  onEntryApplied(entry: Entry, outcome: EntryOutcome): void {
+    this.applied = { index: entry.index, term: entry.term };
     this.proposals.settle(entry, outcome);
-    this.#parts.compaction.count(entry);
+    this.compaction.count(entry);
   }
 
-  #onTask(task: ApplyTask): void {
-    this.#meter.tellApplied();
+  onTaskApplied(task: ApplyTask): void {
+    this.proposals.reportApplied();
     this.core.step(task.response);
     this.reads.release(this.core.appliedIndex);
-    this.#parts.compaction.consider(this);
-    if (this.hasWork) this.#context.markDirty(this);
+    this.compaction.consider();
+    if (this.hasWork) this.host.markDirty(this);
   }
 
   // ── inside ───────────────────────────────────────────────────────────────
 
-  #createNotices(delayMs: number): CommitNotices | undefined {
-    if (delayMs === 0) return undefined;
-    const context = this.#context;
-    const notices: CommitNotices = new CommitNotices({
-      core: this.core,
-      requestTicks: context.options.electionTicks,
-      send: (message) => {
-        context.send(this, message);
-        // A request can come up between turns.
-        if (message.type === "notice-request") context.markDirty(this);
-      },
-      flushLater: () => context.flushLater(notices, delayMs),
-    });
-    return notices;
-  }
-
-  #createProbes(delayMs: number): ReadProbes | undefined {
-    if (delayMs === 0) return undefined;
-    const context = this.#context;
-    const probes: ReadProbes = new ReadProbes({
-      ranking: context.ranking,
-      config: () => this.#config,
-      send: (message) => context.send(this, message),
-      flushLater: () => context.probeTimer.add(probes, delayMs),
-    });
-    return probes;
-  }
-
   /** Whether somebody waits for this member, or it for a successor. */
   get #isBusy(): boolean {
-    return this.proposals.count + this.reads.count > 0 || this.#retreat.isOn;
+    return this.proposals.count + this.reads.count > 0 || this.#stepDown.isOn;
   }
 
   #guard(run: () => void): void {
-    if (this.#state !== "running") return;
+    if (this.state !== "running") return;
     try {
       run();
     } catch (error) {
@@ -452,6 +375,6 @@ export class HostedGroup {
     });
     this.reads.rejectAll(error);
     this.#handOver.end();
-    this.#appends.end();
+    this.appends.end();
   }
 }

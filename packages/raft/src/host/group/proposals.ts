@@ -12,11 +12,11 @@ import { type Entry, NO_BYTES } from "../../core/entry.js";
 import { isRaftError, RaftError } from "../../core/errors.js";
 import type { LogIndex } from "../../core/ids.js";
 import type { ConfigState } from "../../core/membership.js";
-import type { Proposed, RaftCore } from "../../core/raft-core.js";
-import type { ByteBudget } from "../byte-budget.js";
+import type { Proposed } from "../../core/raft-core.js";
 import { RaftHostError } from "../errors.js";
+import type { GroupLimits } from "../options.js";
 import type { EntryOutcome } from "../session/apply-batch.js";
-import type { GroupMeter } from "./group-meter.js";
+import type { HostedGroup } from "./hosted-group.js";
 
 /** A command that was applied on this member, and so is committed. */
 export interface Applied {
@@ -50,27 +50,23 @@ interface Pending extends Waiter {
   readonly earlier: Pending | undefined;
 }
 
-export interface ProposalLimits {
-  readonly maxPending: number;
-  /** Payload bytes that are proposed, and so refused, together. */
-  readonly maxBatchBytes: number;
-  readonly maxEntryBytes: number;
-}
-
 export class Proposals {
-  readonly #limits: ProposalLimits;
+  readonly #group: HostedGroup;
+  readonly #limits: GroupLimits;
   readonly #budget: ByteBudget;
-  readonly #meter: GroupMeter;
   #queue: Queued[] = [];
   readonly #pending = new Map<LogIndex, Pending>();
   #pendingCount = 0;
   /** No deadline is earlier. */
   #nextDeadlineMs = Number.POSITIVE_INFINITY;
+  /** Proposals of the turn at `#appliedSinceMs` that are applied and not reported to the observer. */
+  #applied = 0;
+  #appliedSinceMs = 0;
 
-  constructor(limits: ProposalLimits, budget: ByteBudget, meter: GroupMeter) {
+  constructor(group: HostedGroup, limits: GroupLimits) {
+    this.#group = group;
     this.#limits = limits;
-    this.#budget = budget;
-    this.#meter = meter;
+    this.#budget = group.host.budget;
   }
 
   get count(): number {
@@ -83,13 +79,15 @@ export class Proposals {
 
   /** Takes a proposal for the next turn. `data` must not change afterwards. */
   enqueue(data: Uint8Array, deadlineMs: number): Promise<Applied> {
-    const { maxPending, maxEntryBytes } = this.#limits;
+    const { maxEntryBytes } = this.#limits;
+    const { maxPendingProposals } = this.#group.host.options;
     if (data.length > maxEntryBytes) {
       const message = `${data.length} bytes, limit ${maxEntryBytes}`;
       return Promise.reject(new RaftError({ code: "RAFT_ENTRY_TOO_LARGE", message }));
     }
-    if (this.count >= maxPending || !this.#budget.tryTake(data.length)) {
-      return Promise.reject(overloaded(`${this.count} proposals are under way`));
+    if (this.count >= maxPendingProposals || !this.#budget.tryTake(data.length)) {
+      const message = `${this.count} proposals are under way`;
+      return Promise.reject(new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message }));
     }
     return new Promise((resolve, reject) => {
       this.#queue.push({ data, deadlineMs, resolve, reject });
@@ -98,7 +96,7 @@ export class Proposals {
   }
 
   /** Hands all that wait to the core, in batches that are taken or refused whole. */
-  submit(core: RaftCore, nowMs: number): void {
+  submit(nowMs: number): void {
     const queue = this.#queue;
     if (queue.length === 0) return;
     let from = 0;
@@ -106,7 +104,7 @@ export class Proposals {
       while (from < queue.length) {
         const to = this.#batchEnd(queue, from);
         const batch = queue.slice(from, to);
-        this.#submitBatch(core, batch, nowMs);
+        this.#submitBatch(batch, nowMs);
         from = to;
         for (const { data } of batch) this.#budget.give(data.length);
       }
@@ -135,10 +133,21 @@ export class Proposals {
       if (pending.term !== entry.term) pending.reject(superseded(pending, entry));
       else if (!outcome.isApplied) pending.reject(outcome.error);
       else {
-        this.#meter.countApplied(pending.proposedMs);
+        if (pending.proposedMs !== this.#appliedSinceMs) this.reportApplied();
+        this.#appliedSinceMs = pending.proposedMs;
+        this.#applied += 1;
         pending.resolve({ index: entry.index, result: outcome.result ?? NO_BYTES });
       }
     }
+  }
+
+  /** Tells the observer of the proposals that were applied since the last call. */
+  reportApplied(): void {
+    if (this.#applied === 0) return;
+    const { id, host } = this.#group;
+    const { observer, ports } = host;
+    observer.onApplied?.(id, this.#applied, ports.clock.monotonicMs() - this.#appliedSinceMs);
+    this.#applied = 0;
   }
 
   /** The log up to `index` has been replaced by a snapshot, which tells nothing of single entries. */
@@ -173,10 +182,10 @@ export class Proposals {
     for (const queued of queue) this.#refuse(queued, toError("not-applied"));
   }
 
-  #submitBatch(core: RaftCore, batch: readonly Queued[], nowMs: number): void {
+  #submitBatch(batch: readonly Queued[], nowMs: number): void {
     let proposed: Proposed;
     try {
-      proposed = core.proposeBatch(batch.map(({ data }) => data));
+      proposed = this.#group.core.proposeBatch(batch.map(({ data }) => data));
     } catch (error) {
       if (!isRaftError(error) || error.code === "RAFT_INVARIANT") throw error;
       for (const { reject } of batch) reject(error);
@@ -198,7 +207,7 @@ export class Proposals {
     let to = from;
     for (; to < queue.length; to += 1) {
       bytes += queue[to]?.data.length ?? 0;
-      if (to > from && bytes > this.#limits.maxBatchBytes) break;
+      if (to > from && bytes > this.#limits.maxAppendBytes) break;
     }
     return to;
   }
@@ -235,10 +244,6 @@ export class Proposals {
   }
 }
 
-function overloaded(message: string): RaftHostError {
-  return new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message });
-}
-
 function timedOut(outcome: "not-applied" | "unknown"): RaftHostError {
   const message = `not known to be applied in the time given; outcome ${outcome}`;
   return new RaftHostError({ code: "RAFT_HOST_TIMEOUT", outcome, message });
@@ -252,4 +257,25 @@ function superseded(pending: Pending, entry: Entry): RaftHostError {
 function lostSight(index: LogIndex): RaftHostError {
   const message = `a snapshot at ${index} took the place of the log around the proposal`;
   return new RaftHostError({ code: "RAFT_HOST_LOST_SIGHT", outcome: "unknown", message });
+}
+
+/** Bytes that many share, with a limit. */
+export class ByteBudget {
+  readonly #max: number;
+  #used = 0;
+
+  constructor(max: number) {
+    this.#max = max;
+  }
+
+  /** Takes `bytes` when there is room for them. What finds nothing taken fits, whatever its size. */
+  tryTake(bytes: number): boolean {
+    if (this.#used > 0 && this.#used + bytes > this.#max) return false;
+    this.#used += bytes;
+    return true;
+  }
+
+  give(bytes: number): void {
+    this.#used -= bytes;
+  }
 }

@@ -13,26 +13,11 @@
  * sleeping member that is asked for its vote wakes, and its leader's lease then runs out as usual.
  */
 
-import type { LogIndex, NodeId, Term } from "../../core/ids.js";
+import type { LogPosition, NodeId } from "../../core/ids.js";
 import type { PeerMessage } from "../../core/message.js";
 import type { RaftCore } from "../../core/raft-core.js";
 import type { SleepMessage } from "../wire/host-message.js";
-
-export interface QuiescenceOptions {
-  /** Ticks of idleness before the leader asks. */
-  readonly idleTicks: number;
-  /** Ticks that it waits for answers, without heartbeats: fewer than followers wait for those. */
-  readonly askTicks: number;
-  /** Whether there is a way to `peer`, as far as the transport knows. */
-  readonly isUp: (peer: NodeId) => boolean;
-  readonly send: (message: SleepMessage) => void;
-}
-
-/** Where things stood at the last tick: a group that moves is not idle. */
-interface Standing {
-  readonly term: Term;
-  readonly index: LogIndex;
-}
+import type { HostedGroup } from "./hosted-group.js";
 
 type State =
   | { readonly kind: "awake" }
@@ -42,13 +27,14 @@ type State =
 const AWAKE: State = { kind: "awake" };
 
 export class Quiescence {
-  readonly #options: QuiescenceOptions;
+  readonly #group: HostedGroup;
   #state: State = AWAKE;
   #idleTicks = 0;
-  #standing: Standing | undefined;
+  /** The term, and the end of the log, at the last tick. A group where they move is not idle. */
+  #lastSeen: LogPosition | undefined;
 
-  constructor(options: QuiescenceOptions) {
-    this.#options = options;
+  constructor(group: HostedGroup) {
+    this.#group = group;
   }
 
   get isAsleep(): boolean {
@@ -77,7 +63,8 @@ export class Quiescence {
   }
 
   /** A tick of a group that is awake. */
-  tick(core: RaftCore, isBusy: boolean): void {
+  tick(isBusy: boolean): void {
+    const { core, host } = this.#group;
     if (core.role !== "leader" || isBusy || !this.#isStill(core)) {
       this.wake();
       return;
@@ -89,30 +76,25 @@ export class Quiescence {
       return;
     }
     this.#idleTicks += 1;
-    if (this.#idleTicks >= this.#options.idleTicks) this.#ask(core);
+    if (this.#idleTicks >= host.options.quiesceTicks) this.#ask(this.#group);
   }
 
-  hear(core: RaftCore, message: SleepMessage): void {
-    if (message.type === "sleep-request") this.#hearRequest(core, message);
-    else this.#hearResponse(core, message);
-  }
-
-  /** A leader asks this member. */
-  #hearRequest(core: RaftCore, { from, to, term, index }: SleepMessage): void {
+  hearRequest({ from, to, term, index }: SleepMessage): void {
+    const { core, host } = this.#group;
     const agrees =
       core.role === "follower" &&
       core.leader === from &&
       core.term === term &&
       core.lastIndex === index &&
       isAllApplied(core) &&
-      this.#options.isUp(from);
+      host.upPeers.has(from);
     if (!agrees) return;
-    this.#options.send({ type: "sleep-response", from: to, to: from, term, index });
+    this.#group.send({ type: "sleep-response", from: to, to: from, term, index });
     this.#state = { kind: "asleep" };
   }
 
-  /** A member agrees. */
-  #hearResponse(core: RaftCore, { from, term, index }: SleepMessage): void {
+  hearResponse({ from, term, index }: SleepMessage): void {
+    const { core } = this.#group;
     const state = this.#state;
     if (state.kind !== "asking" || core.term !== term || core.lastIndex !== index) return;
     state.missing.delete(from);
@@ -121,17 +103,12 @@ export class Quiescence {
 
   /** Nothing is under way, and nothing was since the last tick. */
   #isStill(core: RaftCore): boolean {
-    const before = this.#standing;
-    this.#standing = { term: core.term, index: core.lastIndex };
-    return (
-      before !== undefined &&
-      before.term === core.term &&
-      before.index === core.lastIndex &&
-      isAllApplied(core)
-    );
+    const last = this.#lastSeen;
+    this.#lastSeen = { term: core.term, index: core.lastIndex };
+    return last?.term === core.term && last.index === core.lastIndex && isAllApplied(core);
   }
 
-  #ask(core: RaftCore): void {
+  #ask({ core, host }: HostedGroup): void {
     this.#idleTicks = 0;
     const { id, term, config, transferee, members, lastIndex } = core.status();
     const others = members.filter((member) => member.id !== id);
@@ -139,10 +116,10 @@ export class Quiescence {
       config.votersOutgoing.length === 0 &&
       transferee === undefined &&
       others.every(({ id, match, recentActive }) => {
-        return match === lastIndex && recentActive && this.#options.isUp(id);
+        return match === lastIndex && recentActive && host.upPeers.has(id);
       });
     if (!isSettled) {
-      // Members count as silent just after each check of the quorum. Where `idleTicks` is a multiple
+      // Members count as silent just after each check of the quorum. Where `quiesceTicks` is a multiple
       // of its period, every later look would fall on such a tick again.
       this.#idleTicks = 1;
       return;
@@ -152,9 +129,11 @@ export class Quiescence {
       this.#state = { kind: "asleep" };
       return;
     }
-    this.#state = { kind: "asking", ticksLeft: this.#options.askTicks, missing };
+    // No heartbeats are sent meanwhile, so the wait must be well below an election timeout.
+    const ticksLeft = Math.max(1, Math.floor(host.options.electionTicks / 3));
+    this.#state = { kind: "asking", ticksLeft, missing };
     for (const to of missing) {
-      this.#options.send({ type: "sleep-request", from: id, to, term, index: lastIndex });
+      this.#group.send({ type: "sleep-request", from: id, to, term, index: lastIndex });
     }
   }
 }

@@ -8,8 +8,8 @@
  */
 
 import type { NodeId } from "../../core/ids.js";
-import type { ConfigState } from "../../core/membership.js";
 import type { HeartbeatRequest, HeartbeatResponse } from "../../core/message.js";
+import type { HostedGroup } from "./hosted-group.js";
 
 /** Which peers were last among the first to answer. One for all groups, so that they share frames. */
 export class PeerRanking {
@@ -33,54 +33,49 @@ export class PeerRanking {
   }
 }
 
-export interface ReadProbesDeps {
-  readonly ranking: PeerRanking;
-  readonly config: () => Pick<ConfigState, "voters" | "votersOutgoing">;
-  readonly send: (message: HeartbeatRequest) => void;
-  /** Asks for a call of {@link ReadProbes.flush} within the delay. */
-  readonly flushLater: () => void;
-}
-
 export class ReadProbes {
-  readonly #deps: ReadProbesDeps;
+  readonly #group: HostedGroup;
+  readonly #delayMs: number;
   readonly #held = new Map<NodeId, HeartbeatRequest>();
   /** The highest read position that each voter has confirmed in `#term`. */
   readonly #confirmed = new Map<NodeId, number>();
   #term = 0;
 
-  constructor(deps: ReadProbesDeps) {
-    this.#deps = deps;
+  constructor(group: HostedGroup, delayMs: number) {
+    this.#group = group;
+    this.#delayMs = delayMs;
   }
 
   /** @returns whether it has taken the message, to send it later or never */
   holds(message: HeartbeatRequest): boolean {
-    const { voters, votersOutgoing } = this.#deps.config();
+    const { voters, votersOutgoing } = this.#group.config;
+    const { ranking, probeTimer } = this.#group.host;
     const { readPosition, from, to } = message;
     if (readPosition === 0 || votersOutgoing.length > 0 || !voters.includes(from)) return false;
-    if (voters.includes(to) && this.#deps.ranking.placeOf(to, voters) < this.#needed) return false;
+    if (voters.includes(to) && ranking.placeOf(to, voters) < this.#needed) return false;
     this.#held.set(to, message);
-    this.#deps.flushLater();
+    probeTimer.add(this, this.#delayMs);
     return true;
   }
 
   hear(response: HeartbeatResponse): void {
     const { from, term, readPosition } = response;
     if (readPosition === 0 || term < this.#term) return;
-    if (!this.#deps.config().voters.includes(from)) return;
+    if (!this.#group.config.voters.includes(from)) return;
     if (term > this.#term) this.#confirmed.clear();
     this.#term = term;
-    if (!this.#isConfirmed(response)) this.#deps.ranking.promote(from);
+    if (!this.#isConfirmed(response)) this.#group.host.ranking.promote(from);
     this.#confirmed.set(from, readPosition);
   }
 
   flush(): void {
-    for (const held of this.#held.values()) if (!this.#isConfirmed(held)) this.#deps.send(held);
+    for (const held of this.#held.values()) if (!this.#isConfirmed(held)) this.#group.send(held);
     this.#held.clear();
   }
 
   /** Peers that make a majority together with the leader. */
   get #needed(): number {
-    return Math.floor(this.#deps.config().voters.length / 2);
+    return Math.floor(this.#group.config.voters.length / 2);
   }
 
   #isConfirmed({ term, readPosition }: HeartbeatRequest | HeartbeatResponse): boolean {

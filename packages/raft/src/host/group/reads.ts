@@ -11,10 +11,8 @@
 
 import { isRaftError } from "../../core/errors.js";
 import type { LogIndex } from "../../core/ids.js";
-import type { Random } from "../../core/options.js";
-import type { RaftCore } from "../../core/raft-core.js";
 import { RaftHostError } from "../errors.js";
-import type { GroupMeter } from "./group-meter.js";
+import type { HostedGroup } from "./hosted-group.js";
 
 interface Waiter {
   readonly deadlineMs: number;
@@ -28,34 +26,22 @@ interface Round {
 }
 
 /** Confirmed: to be served when `index` is applied. */
-interface Confirmed {
+interface Confirmed extends Round {
   readonly index: LogIndex;
-  readonly askedMs: number;
-  readonly waiters: readonly Waiter[];
 }
 
 export class Reads {
-  readonly #maxPending: number;
-  readonly #retryMs: number;
-  readonly #meter: GroupMeter;
+  readonly #group: HostedGroup;
   #gathering: Waiter[] = [];
   readonly #rounds = new Map<number, Round>();
   #confirmed: Confirmed[] = [];
   #count = 0;
   #nextContext: number;
 
-  /** @param retryMs a round without an answer for this long is asked again */
-  constructor(options: {
-    readonly maxPending: number;
-    readonly retryMs: number;
-    readonly random: Random;
-    readonly meter: GroupMeter;
-  }) {
-    this.#maxPending = options.maxPending;
-    this.#retryMs = options.retryMs;
-    this.#meter = options.meter;
+  constructor(group: HostedGroup) {
+    this.#group = group;
     // 2^51 numbers to start from leave as many to count on.
-    const { random } = options;
+    const { random } = group.host.ports;
     this.#nextContext = random.nextInt(2 ** 31) * 2 ** 20 + random.nextInt(2 ** 20);
   }
 
@@ -68,7 +54,7 @@ export class Reads {
   }
 
   enqueue(deadlineMs: number): Promise<LogIndex> {
-    if (this.#count >= this.#maxPending) {
+    if (this.#count >= this.#group.host.options.maxPendingReads) {
       const message = `${this.#count} reads are under way`;
       return Promise.reject(new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message }));
     }
@@ -79,11 +65,11 @@ export class Reads {
   }
 
   /** Asks the core for what has gathered. */
-  submit(core: RaftCore, nowMs: number): void {
+  submit(nowMs: number): void {
     if (this.#gathering.length === 0) return;
     const waiters = this.#gathering;
     this.#gathering = [];
-    this.#ask(core, waiters, nowMs);
+    this.#ask(waiters, nowMs);
   }
 
   /** The core answers a round. */
@@ -102,31 +88,33 @@ export class Reads {
     const ready = this.#confirmed.filter(({ index }) => index <= applied);
     if (ready.length === 0) return;
     this.#confirmed = this.#confirmed.filter(({ index }) => index > applied);
+    const { id, host } = this.#group;
     for (const { index, askedMs, waiters } of ready) {
       this.#count -= waiters.length;
-      this.#meter.tellReads(waiters.length, askedMs);
+      host.observer.onReads?.(id, waiters.length, host.ports.clock.monotonicMs() - askedMs);
       for (const { resolve } of waiters) resolve(index);
     }
   }
 
   /** Gives up on reads whose time is up, and asks again what was lost. */
-  tick(core: RaftCore, nowMs: number): void {
+  tick(nowMs: number): void {
     if (this.#count === 0) return;
     this.#gathering = this.#withoutExpired(this.#gathering, nowMs);
     this.#confirmed = this.#confirmed
       .map((read) => ({ ...read, waiters: this.#withoutExpired(read.waiters, nowMs) }))
       .filter(({ waiters }) => waiters.length > 0);
+    const { electionTicks, tickMs } = this.#group.host.options;
     const again: Waiter[] = [];
     for (const [context, { askedMs, waiters }] of this.#rounds) {
       const left = this.#withoutExpired(waiters, nowMs);
-      if (left.length > 0 && nowMs - askedMs < this.#retryMs) {
+      if (left.length > 0 && nowMs - askedMs < electionTicks * tickMs) {
         this.#rounds.set(context, { askedMs, waiters: left });
         continue;
       }
       this.#rounds.delete(context);
       again.push(...left);
     }
-    if (again.length > 0) this.#ask(core, again, nowMs);
+    if (again.length > 0) this.#ask(again, nowMs);
   }
 
   rejectAll(error: Error): void {
@@ -139,12 +127,12 @@ export class Reads {
     for (const { reject } of waiters) reject(error);
   }
 
-  #ask(core: RaftCore, waiters: readonly Waiter[], nowMs: number): void {
+  #ask(waiters: readonly Waiter[], nowMs: number): void {
     const context = this.#nextContext;
     this.#nextContext += 1;
     this.#rounds.set(context, { askedMs: nowMs, waiters });
     try {
-      core.readIndex(context);
+      this.#group.core.readIndex(context);
     } catch (error) {
       if (!isRaftError(error) || error.code === "RAFT_INVARIANT") throw error;
       this.#rounds.delete(context);

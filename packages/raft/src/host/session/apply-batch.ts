@@ -5,7 +5,7 @@
 
 import type { Entry } from "../../core/entry.js";
 import { unwrap } from "../envelope.js";
-import { RaftHostError, type RaftHostErrorCode } from "../errors.js";
+import { RaftHostError } from "../errors.js";
 import type { ApplyResults, Command } from "../state-machine.js";
 import type { KeptAnswer, SessionTable } from "./session-table.js";
 
@@ -20,14 +20,16 @@ type Slot =
   | { readonly kind: "command"; readonly at: number; readonly keep: KeptAnswer | undefined }
   | { readonly kind: "again"; readonly answer: KeptAnswer };
 
-const NOTHING: EntryOutcome = { isApplied: true, result: undefined };
+export const NO_RESULT: EntryOutcome = { isApplied: true, result: undefined };
 
 export class ApplyBatch {
+  /** What the state machine is to apply. */
+  readonly commands: Command[] = [];
+  /** Index of the last command, even if the state machine has that one already. */
+  lastCommand: number | undefined;
   readonly #sessions: SessionTable;
   readonly #skipThrough: number;
-  readonly #commands: Command[] = [];
   readonly #slots: Slot[] = [];
-  #lastCommand: number | undefined;
 
   /** @param skipThrough commands up to here are in the state machine already */
   constructor(sessions: SessionTable, skipThrough: number) {
@@ -35,33 +37,23 @@ export class ApplyBatch {
     this.#skipThrough = skipThrough;
   }
 
-  /** Index of the last entry that is a command for the state machine, be it one that it has already. */
-  get lastCommand(): number | undefined {
-    return this.#lastCommand;
-  }
-
-  /** What the state machine is to apply. */
-  get commands(): readonly Command[] {
-    return this.#commands;
-  }
-
   /** Takes the next entry. @throws RaftHostError `RAFT_HOST_APPLY_FAILED` */
   add(entry: Entry): void {
     const envelope = unwrap(entry.data);
     switch (envelope.kind) {
       case "none":
-        this.#slots.push({ kind: "known", outcome: NOTHING });
+        this.#slots.push({ kind: "known", outcome: NO_RESULT });
         return;
       case "command":
         this.#addCommand(entry, envelope.command, undefined);
         return;
       case "open-session":
         this.#sessions.open(entry.index);
-        this.#slots.push({ kind: "known", outcome: NOTHING });
+        this.#slots.push({ kind: "known", outcome: NO_RESULT });
         return;
       case "close-session":
         this.#sessions.close(envelope.client);
-        this.#slots.push({ kind: "known", outcome: NOTHING });
+        this.#slots.push({ kind: "known", outcome: NO_RESULT });
         return;
       case "session-command": {
         const verdict = this.#sessions.judge(envelope);
@@ -88,29 +80,18 @@ export class ApplyBatch {
   }
 
   #addCommand({ index, term }: Entry, data: Uint8Array, keep: KeptAnswer | undefined): void {
-    this.#lastCommand = index;
+    this.lastCommand = index;
     if (index <= this.#skipThrough) {
       // The state machine has it, and will not say again what it answered.
-      this.#slots.push({ kind: "known", outcome: NOTHING });
+      this.#slots.push({ kind: "known", outcome: NO_RESULT });
       return;
     }
-    this.#slots.push({ kind: "command", at: this.#commands.length, keep });
-    this.#commands.push({ index, term, data });
+    this.#slots.push({ kind: "command", at: this.commands.length, keep });
+    this.commands.push({ index, term, data });
   }
 }
 
-type RefusalKind = "answered" | "no-session" | "too-many-open" | "answer-lost";
-
-const REFUSALS: Readonly<
-  Record<
-    RefusalKind,
-    {
-      readonly code: RaftHostErrorCode;
-      readonly outcome: "applied" | "not-applied" | "unknown";
-      readonly message: string;
-    }
-  >
-> = {
+const REFUSALS = {
   answered: {
     code: "RAFT_HOST_ALREADY_ANSWERED",
     outcome: "unknown",
@@ -132,8 +113,8 @@ const REFUSALS: Readonly<
     outcome: "applied",
     message: "the request was applied before; its answer is not known any more",
   },
-};
+} as const;
 
-function refused(kind: RefusalKind): EntryOutcome {
+function refused(kind: keyof typeof REFUSALS): EntryOutcome {
   return { isApplied: false, error: new RaftHostError(REFUSALS[kind]) };
 }

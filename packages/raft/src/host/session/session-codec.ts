@@ -6,9 +6,8 @@
  *       and its bytes
  */
 
+import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 import { RaftHostError } from "../errors.js";
-import { ByteReader, MalformedBytes } from "../wire/byte-reader.js";
-import { ByteWriter } from "../wire/byte-writer.js";
 import type { KeptAnswer, Session, SessionTable } from "./session-table.js";
 
 const VERSION = 1;

@@ -11,7 +11,6 @@ import { syncNames } from "@titan/platform";
 import { makeDurableDirectory } from "../../wal/open-directory.js";
 import type { FileHandle, FileSystem, Random } from "../../wal/ports.js";
 import { RaftHostError } from "../errors.js";
-import { GrowingFile } from "./growing-file.js";
 import { ChunkDecoder } from "./snapshot-format.js";
 
 /** Bytes read at once. */
@@ -33,7 +32,7 @@ export class SnapshotFiles {
   /** Files that are being read or held, and how often. */
   readonly #readers = new Map<string, number>();
   /** Files to be removed once nobody reads them. */
-  readonly #doomed = new Set<string>();
+  readonly #toRemove = new Set<string>();
 
   private constructor(fileSystem: FileSystem, directory: string, random: Random) {
     this.#fileSystem = fileSystem;
@@ -70,7 +69,7 @@ export class SnapshotFiles {
   }
 
   /** Begins a file. It must be finished or discarded. */
-  async begin(group: number, index: number): Promise<GrowingFile> {
+  async begin(group: number, index: number): Promise<PartialFile> {
     const nonce = this.#random
       .nextInt(2 ** 32)
       .toString(16)
@@ -79,7 +78,7 @@ export class SnapshotFiles {
     const partial = `${stem}.partial`;
     const handle = await this.#fileSystem.open(this.#path(partial), "create-exclusive");
     this.#note(partial);
-    return new GrowingFile(handle, {
+    return new PartialFile(handle, {
       finish: async () => {
         const name = `${stem}.snapshot`;
         await this.#fileSystem.rename(this.#path(partial), this.#path(name));
@@ -129,16 +128,16 @@ export class SnapshotFiles {
       return;
     }
     this.#readers.delete(name);
-    if (this.#doomed.has(name)) await this.remove(name);
+    if (this.#toRemove.has(name)) await this.remove(name);
   }
 
   /** Removes a file, now or when nobody reads it any more. One that is gone already is no error. */
   async remove(name: string): Promise<void> {
     if (this.#readers.has(name)) {
-      this.#doomed.add(name);
+      this.#toRemove.add(name);
       return;
     }
-    this.#doomed.delete(name);
+    this.#toRemove.delete(name);
     const path = this.#path(name);
     if ((await this.#fileSystem.stat(path)) !== undefined) await this.#fileSystem.unlink(path);
     this.#forget(name);
@@ -187,5 +186,53 @@ async function* readAll(handle: FileHandle, from: number): AsyncGenerator<Uint8A
     if (count === 0) return;
     yield buffer.subarray(0, count);
     position += count;
+  }
+}
+
+/** What becomes of a partial file: it gets its final name, or is removed. */
+interface FileEnds {
+  finish(): Promise<string>;
+  discard(): Promise<void>;
+}
+
+/** A snapshot file that is being written, piece by piece, each checked before it is written. */
+export class PartialFile {
+  /** Bytes written so far. A resumed transfer continues from here. */
+  bytes = 0;
+  readonly #handle: FileHandle;
+  readonly #ends: FileEnds;
+  readonly #decoder = new ChunkDecoder();
+
+  constructor(handle: FileHandle, ends: FileEnds) {
+    this.#handle = handle;
+    this.#ends = ends;
+  }
+
+  /**
+   * Appends `piece`, of encoded chunks cut anywhere. After a failure only `discard` is of use.
+   * @throws RaftHostError `RAFT_HOST_SNAPSHOT_DAMAGED`; what the file system throws
+   */
+  async append(piece: Uint8Array): Promise<void> {
+    this.#decoder.push(piece);
+    await this.#handle.write(piece, this.bytes);
+    this.bytes += piece.length;
+  }
+
+  /** @returns the file's final name, once it is durable @throws as `append` */
+  async finish(): Promise<string> {
+    this.#decoder.expectComplete();
+    await this.#handle.sync();
+    await this.#handle.close();
+    return this.#ends.finish();
+  }
+
+  /** Never rejects: a file that cannot be removed is removed at the next start. */
+  async discard(): Promise<void> {
+    try {
+      await this.#handle.close();
+      await this.#ends.discard();
+    } catch {
+      // It has no meaning any more, and no name that anybody knows.
+    }
   }
 }

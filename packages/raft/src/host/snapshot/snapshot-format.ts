@@ -8,9 +8,12 @@
  */
 
 import { crc32 } from "node:zlib";
+import { NO_BYTES } from "../../core/entry.js";
+import type { Addressed, SnapshotRequest } from "../../core/message.js";
 import { readU64, writeU64 } from "../../wal/byte-layout.js";
 import { RaftHostError } from "../errors.js";
 import type { SnapshotChunks } from "../state-machine.js";
+import { decodeFrame, encodeFrame } from "../wire/frame-codec.js";
 
 /** Bytes of a chunk, but for the last one. */
 export const CHUNK_BYTES = 256 * 1024;
@@ -68,11 +71,6 @@ export class ChunkDecoder {
   #total = 0;
   #isComplete = false;
 
-  /** The end has been read: all of it is there and intact. */
-  get isComplete(): boolean {
-    return this.#isComplete;
-  }
-
   /**
    * @returns the data of the chunks that are complete with `bytes`, as copies or views of it
    * @throws RaftHostError `RAFT_HOST_SNAPSHOT_DAMAGED`
@@ -125,8 +123,103 @@ export class ChunkDecoder {
 }
 
 function damaged(what: string): RaftHostError {
-  return new RaftHostError({
-    code: "RAFT_HOST_SNAPSHOT_DAMAGED",
-    message: `a damaged snapshot: ${what}`,
-  });
+  const message = `a damaged snapshot: ${what}`;
+  return new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message });
+}
+
+const LENGTH_BYTES = 4;
+
+/**
+ * What a snapshot's chunks hold: the sessions of the group, then the state machine's own bytes.
+ *
+ *     bytes of the sessions (u32, little-endian), sessions (`session-codec.ts`), state
+ */
+export async function* joinState(
+  sessions: Uint8Array,
+  state: SnapshotChunks,
+): AsyncGenerator<Uint8Array> {
+  const length = Buffer.alloc(LENGTH_BYTES);
+  length.writeUInt32LE(sessions.length);
+  yield length;
+  yield sessions;
+  yield* state;
+}
+
+/**
+ * The inverse of {@link joinState}. `state` can be read once. The caller closes `chunks`.
+ * @throws RaftHostError `RAFT_HOST_SNAPSHOT_DAMAGED`; what `chunks` throws
+ */
+export async function splitState(
+  chunks: AsyncIterator<Uint8Array>,
+): Promise<{ readonly sessions: Uint8Array; readonly state: AsyncGenerator<Uint8Array> }> {
+  let head = Buffer.alloc(0);
+  const fill = async (bytes: number): Promise<void> => {
+    while (head.length < bytes) {
+      const next = await chunks.next();
+      if (next.done === true) throw tooShort(head.length);
+      head = Buffer.concat([head, next.value]);
+    }
+  };
+  await fill(LENGTH_BYTES);
+  const end = LENGTH_BYTES + head.readUInt32LE(0);
+  await fill(end);
+  const sessions = Uint8Array.from(head.subarray(LENGTH_BYTES, end));
+  return { sessions, state: rest(head.subarray(end), chunks) };
+}
+
+async function* rest(
+  first: Uint8Array,
+  iterator: AsyncIterator<Uint8Array>,
+): AsyncGenerator<Uint8Array> {
+  if (first.length > 0) yield first;
+  for (;;) {
+    const next = await iterator.next();
+    if (next.done === true) return;
+    yield next.value;
+  }
+}
+
+function tooShort(bytes: number): RaftHostError {
+  const message = `a snapshot that ends after ${bytes} bytes, amid its sessions`;
+  return new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message });
+}
+
+/**
+ * The header of a snapshot's stream: a frame with the snapshot-request that it answers, without data, and
+ * a resume-response that says what the snapshot is called and at which byte the body begins.
+ */
+export interface StreamHeader {
+  readonly group: number;
+  readonly message: SnapshotRequest;
+  readonly name: string;
+  readonly offset: number;
+}
+
+export function encodeHeader({ group, message, name, offset }: StreamHeader): Uint8Array {
+  const { from, to } = message;
+  // The data are a pointer to a file, which means nothing elsewhere.
+  const snapshot = { meta: message.snapshot.meta, data: NO_BYTES };
+  return encodeFrame([
+    { group, message: { ...message, snapshot } },
+    { group, message: { type: "resume-response", from, to, name, offset } },
+  ]);
+}
+
+/** @throws RaftHostError `RAFT_HOST_SNAPSHOT_DAMAGED` */
+export function decodeHeader(header: Uint8Array, ends: Addressed): StreamHeader {
+  const decoded = decodeFrame(header, ends);
+  if ("problem" in decoded) throw noHeader(decoded.problem);
+  const [first, second] = decoded.messages;
+  const isSnapshot =
+    first?.message.type === "snapshot-request" && first.message.snapshot.data.length === 0;
+  if (!isSnapshot || second?.message.type !== "resume-response") {
+    throw noHeader("other messages than it needs");
+  }
+  const { name, offset } = second.message;
+  return { group: first.group, message: first.message, name, offset };
+}
+
+function noHeader(what: string): RaftHostError {
+  const message = `not the header of a snapshot: ${what}`;
+  return new RaftHostError({ code: "RAFT_HOST_SNAPSHOT_DAMAGED", message });
 }

@@ -12,35 +12,29 @@ import { RaftHostError, type RaftHostErrorCode } from "../errors.js";
 import type { HostedGroup } from "../group/hosted-group.js";
 import type { HostEngine } from "../host-engine.js";
 import type { ResumeMessage } from "../wire/host-message.js";
-import type { GrowingFile } from "./growing-file.js";
-import type { SnapshotFiles } from "./snapshot-files.js";
+import type { PartialFile } from "./snapshot-files.js";
+import { decodeHeader, type StreamHeader } from "./snapshot-format.js";
 import { fileData } from "./snapshot-pointer.js";
-import { decodeHeader, type StreamHeader } from "./stream-header.js";
 
 const MAX_TRANSFERS = 8;
 
-export interface SnapshotReceiverDeps {
-  readonly engine: HostEngine;
-  readonly files: SnapshotFiles;
-}
-
 /** A snapshot on its way here, or one that broke off. */
-interface Arriving {
+interface Transfer {
   readonly group: number;
   readonly name: string;
-  readonly file: GrowingFile;
+  readonly file: PartialFile;
   isUnderWay: boolean;
 }
 
 export class SnapshotReceiver {
-  readonly #deps: SnapshotReceiverDeps;
+  readonly #host: HostEngine;
   /** By group and sender, oldest first. */
-  readonly #arriving = new Map<string, Arriving>();
+  readonly #transfers = new Map<string, Transfer>();
   readonly #underWay = new Set<Promise<void>>();
   #isClosed = false;
 
-  constructor(deps: SnapshotReceiverDeps) {
-    this.#deps = deps;
+  constructor(host: HostEngine) {
+    this.#host = host;
   }
 
   /**
@@ -53,24 +47,21 @@ export class SnapshotReceiver {
     header: Uint8Array,
     chunks: AsyncIterable<Uint8Array>,
   ): Promise<void> {
-    const { engine } = this.#deps;
-    const decoded = decodeHeader(header, { from, to: engine.nodeId });
-    const group = engine.groups.get(decoded.group);
+    const decoded = decodeHeader(header, { from, to: this.#host.nodeId });
+    const group = this.#host.groups.get(decoded.group);
     if (group === undefined || group.state !== "running") {
       throw refusal("RAFT_HOST_UNKNOWN_GROUP", `group ${decoded.group} does not run here`);
     }
     if (this.#isClosed || this.#underWay.size >= MAX_TRANSFERS) {
-      throw refusal(
-        "RAFT_HOST_OVERLOADED",
-        `${this.#underWay.size} snapshots are on their way here`,
-      );
+      const message = `${this.#underWay.size} snapshots are on their way here`;
+      throw refusal("RAFT_HOST_OVERLOADED", message);
     }
     const received = this.#receive(group, from, decoded, chunks);
     this.#underWay.add(received);
     try {
       await received;
     } catch (error) {
-      engine.onSnapshotFailed(group, error);
+      this.#host.observer.onSnapshotFailed?.(group.id, error);
       throw error;
     } finally {
       this.#underWay.delete(received);
@@ -78,20 +69,19 @@ export class SnapshotReceiver {
   }
 
   /** A sender asks how much is here of what broke off. */
-  onQuestion(id: number, { from, to, name }: ResumeMessage): void {
-    const { engine } = this.#deps;
-    const group = engine.groups.get(id);
+  onResumeRequest(id: number, { from, to, name }: ResumeMessage): void {
+    const group = this.#host.groups.get(id);
     if (group === undefined) return;
-    const arriving = this.#arriving.get(keyOf(id, from));
-    const isHere = arriving !== undefined && arriving.name === name && !arriving.isUnderWay;
-    const offset = isHere ? arriving.file.bytes : 0;
-    engine.send(group, { type: "resume-response", from: to, to: from, name, offset });
+    const transfer = this.#transfers.get(keyOf(id, from));
+    const isHere = transfer !== undefined && transfer.name === name && !transfer.isUnderWay;
+    const offset = isHere ? transfer.file.bytes : 0;
+    group.send({ type: "resume-response", from: to, to: from, name, offset });
   }
 
   /** The group ends on this host: what broke off is of no use any more. */
   async forget(group: number): Promise<void> {
-    for (const [key, arriving] of this.#arriving) {
-      if (arriving.group === group && !arriving.isUnderWay) await this.#discard(key, arriving);
+    for (const [key, transfer] of this.#transfers) {
+      if (transfer.group === group && !transfer.isUnderWay) await this.#discard(key, transfer);
     }
   }
 
@@ -99,7 +89,7 @@ export class SnapshotReceiver {
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled(this.#underWay);
-    for (const [key, arriving] of this.#arriving) await this.#discard(key, arriving);
+    for (const [key, transfer] of this.#transfers) await this.#discard(key, transfer);
   }
 
   async #receive(
@@ -108,27 +98,27 @@ export class SnapshotReceiver {
     header: StreamHeader,
     chunks: AsyncIterable<Uint8Array>,
   ): Promise<void> {
-    const key = keyOf(group.group, from);
-    const arriving = await this.#fileFor(key, header);
-    arriving.isUnderWay = true;
+    const key = keyOf(group.id, from);
+    const transfer = await this.#fileFor(key, header);
+    transfer.isUnderWay = true;
     try {
       for await (const piece of chunks) {
-        await this.#orDiscard(key, arriving, arriving.file.append(piece));
+        await this.#orDiscard(key, transfer, transfer.file.append(piece));
       }
     } catch (error) {
       // Cut off: what is here stays, for the next try.
-      arriving.isUnderWay = false;
+      transfer.isUnderWay = false;
       throw error;
     }
-    const file = await this.#orDiscard(key, arriving, arriving.file.finish());
-    this.#arriving.delete(key);
-    await this.#tell(group, header.message, file);
+    const file = await this.#orDiscard(key, transfer, transfer.file.finish());
+    this.#transfers.delete(key);
+    await this.#install(group, header.message, file);
   }
 
   /** A new file, or the one that the stream goes on with. */
-  async #fileFor(key: string, header: StreamHeader): Promise<Arriving> {
+  async #fileFor(key: string, header: StreamHeader): Promise<Transfer> {
     const { group, name, offset, message } = header;
-    const before = this.#arriving.get(key);
+    const before = this.#transfers.get(key);
     if (before?.isUnderWay === true) {
       throw refusal("RAFT_HOST_OVERLOADED", "a snapshot of the group is on its way from there");
     }
@@ -139,14 +129,14 @@ export class SnapshotReceiver {
     }
     if (before !== undefined) await this.#discard(key, before);
     await this.#makeRoom();
-    const file = await this.#deps.files.begin(group, message.snapshot.meta.index);
-    const arriving = { group, name, file, isUnderWay: true };
-    this.#arriving.set(key, arriving);
-    return arriving;
+    const file = await this.#host.files.begin(group, message.snapshot.meta.index);
+    const transfer = { group, name, file, isUnderWay: true };
+    this.#transfers.set(key, transfer);
+    return transfer;
   }
 
   async #makeRoom(): Promise<void> {
-    const idle = [...this.#arriving].filter(([, { isUnderWay }]) => !isUnderWay);
+    const idle = [...this.#transfers].filter(([, { isUnderWay }]) => !isUnderWay);
     const [oldest] = idle;
     if (idle.length >= MAX_TRANSFERS && oldest !== undefined) await this.#discard(...oldest);
   }
@@ -154,30 +144,29 @@ export class SnapshotReceiver {
   /** Waits for `work` on the file; what fails there cannot be gone on with. */
   async #orDiscard<Result>(
     key: string,
-    arriving: Arriving,
+    transfer: Transfer,
     work: Promise<Result>,
   ): Promise<Result> {
     try {
       return await work;
     } catch (error) {
-      await this.#discard(key, arriving);
+      await this.#discard(key, transfer);
       throw error;
     }
   }
 
-  async #discard(key: string, arriving: Arriving): Promise<void> {
-    if (this.#arriving.get(key) === arriving) this.#arriving.delete(key);
-    await arriving.file.discard();
+  async #discard(key: string, transfer: Transfer): Promise<void> {
+    if (this.#transfers.get(key) === transfer) this.#transfers.delete(key);
+    await transfer.file.discard();
   }
 
-  async #tell(group: HostedGroup, message: SnapshotRequest, file: string): Promise<void> {
-    const { engine, files } = this.#deps;
+  async #install(group: HostedGroup, message: SnapshotRequest, file: string): Promise<void> {
     const { meta } = message.snapshot;
     group.step({ ...message, snapshot: { meta, data: fileData(file) } });
     // At once, to see whether the core had any use for it.
-    group.work(engine.ports.clock.monotonicMs());
-    engine.markDirty(group);
-    if (!group.compaction.names(file)) await files.remove(file);
+    group.work(this.#host.ports.clock.monotonicMs());
+    this.#host.markDirty(group);
+    if (!group.compaction.names(file)) await this.#host.files.remove(file);
   }
 }
 

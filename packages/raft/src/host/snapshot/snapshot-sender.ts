@@ -13,22 +13,15 @@
 import type { LogIndex, NodeId } from "../../core/ids.js";
 import type { SnapshotRequest } from "../../core/message.js";
 import type { SnapshotMeta } from "../../core/storage.js";
-import type { OutgoingStream, Transport } from "../../transport/transport.js";
+import type { Clock } from "../../wal/ports.js";
+import { takeSnapshot } from "../group/group-state.js";
 import type { HostedGroup } from "../group/hosted-group.js";
 import type { HostEngine } from "../host-engine.js";
 import type { ResumeMessage } from "../wire/host-message.js";
-import { Pace } from "./pace.js";
-import type { SnapshotFiles } from "./snapshot-files.js";
+import { encodeHeader } from "./snapshot-format.js";
 import { snapshotFile } from "./snapshot-pointer.js";
-import { encodeHeader } from "./stream-header.js";
 
 const MAX_TRANSFERS = 8;
-
-export interface SnapshotSenderDeps {
-  readonly engine: HostEngine;
-  readonly transport: Pick<Transport, "openStream">;
-  readonly files: SnapshotFiles;
-}
 
 /** A file to send. Held, so that it stays while it is needed. */
 interface Source {
@@ -40,29 +33,28 @@ interface Source {
 }
 
 export class SnapshotSender {
-  readonly #deps: SnapshotSenderDeps;
+  readonly #host: HostEngine;
   readonly #pace: Pace;
   readonly #underWay = new Set<Promise<void>>();
   /** What is being sent, and what broke off. */
   readonly #sources = new Set<Source>();
   /** What broke off, by group and member, oldest first. */
-  readonly #cut = new Map<string, Source>();
+  readonly #interrupted = new Map<string, Source>();
   /** Who waits to hear how much is there, by group and member. */
   readonly #asking = new Map<string, (answer: ResumeMessage) => void>();
   #isClosed = false;
 
-  constructor(deps: SnapshotSenderDeps) {
-    this.#deps = deps;
-    const { ports, options } = deps.engine;
-    this.#pace = new Pace(ports.clock, options.maxSnapshotBytesPerSecond);
+  constructor(host: HostEngine) {
+    this.#host = host;
+    this.#pace = new Pace(host.ports.clock, host.options.maxSnapshotBytesPerSecond);
   }
 
   /** Begins to send the snapshot that `message` names; the group is told how it went. */
   send(group: HostedGroup, message: SnapshotRequest): void {
-    const isOnDisk = group.machineKind === "on-disk";
+    const isOnDisk = group.machine.kind === "on-disk";
     if (!isOnDisk && snapshotFile(message.snapshot) === undefined) {
       // Founded and never cut since: who is in the group is all that there is to say.
-      this.#deps.engine.send(group, message);
+      group.send(message);
       // Nobody will hear how it went: should it be lost, probing behind it finds out.
       group.reportSnapshot(message.to, true);
       return;
@@ -86,15 +78,15 @@ export class SnapshotSender {
   }
 
   /** A member says how much it has of what broke off. */
-  onAnswer(group: number, answer: ResumeMessage): void {
+  onResumeResponse(group: number, answer: ResumeMessage): void {
     this.#asking.get(keyOf(group, answer.from))?.(answer);
   }
 
   /** The group ends on this host: nothing is kept for it. */
   async forget(group: number): Promise<void> {
-    for (const [key, source] of this.#cut) {
+    for (const [key, source] of this.#interrupted) {
       if (source.group !== group) continue;
-      this.#cut.delete(key);
+      this.#interrupted.delete(key);
       await this.#release(source);
     }
   }
@@ -103,30 +95,29 @@ export class SnapshotSender {
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled(this.#underWay);
-    for (const source of this.#cut.values()) await this.#release(source);
-    this.#cut.clear();
+    for (const source of this.#interrupted.values()) await this.#release(source);
+    this.#interrupted.clear();
   }
 
   /** Never rejects. */
   async #transfer(group: HostedGroup, message: SnapshotRequest): Promise<void> {
-    const { engine } = this.#deps;
     const { to } = message;
-    const key = keyOf(group.group, to);
+    const key = keyOf(group.id, to);
     let isDelivered = false;
     let source: Source | undefined;
     try {
-      const cut = await this.#takeCut(key, group);
-      source = cut ?? (await this.#sourceOf(group, message));
+      const kept = await this.#takeInterrupted(key, group);
+      source = kept ?? (await this.#sourceOf(group, message));
       this.#sources.add(source);
-      const offset = cut === undefined ? 0 : await this.#ask(group, to, cut.file);
+      const offset = kept === undefined ? 0 : await this.#ask(group, to, kept.file);
       await this.#stream(group, message, source, offset);
       isDelivered = true;
     } catch (error) {
-      engine.onSnapshotFailed(group, error);
+      this.#host.observer.onSnapshotFailed?.(group.id, error);
     }
     if (source !== undefined) await this.#settle(key, source, isDelivered);
     group.reportSnapshot(to, isDelivered);
-    engine.markDirty(group);
+    this.#host.markDirty(group);
   }
 
   async #stream(
@@ -135,16 +126,12 @@ export class SnapshotSender {
     { file, meta }: Source,
     offset: number,
   ): Promise<void> {
-    const { transport, files } = this.#deps;
+    const { transport, files } = this.#host;
     const announced = { ...message, snapshot: { ...message.snapshot, meta } };
-    const header = encodeHeader({ group: group.group, message: announced, name: file, offset });
+    const header = encodeHeader({ group: group.id, message: announced, name: file, offset });
     const stream = await transport.openStream(message.to, header);
-    await this.#pour(files.readEncoded(file, offset), stream);
-  }
-
-  async #pour(chunks: AsyncIterable<Uint8Array>, stream: OutgoingStream): Promise<void> {
     try {
-      for await (const chunk of chunks) {
+      for await (const chunk of files.readEncoded(file, offset)) {
         await this.#pace.take(chunk.length);
         await stream.write(chunk);
       }
@@ -156,26 +143,26 @@ export class SnapshotSender {
   }
 
   async #sourceOf(group: HostedGroup, message: SnapshotRequest): Promise<Source> {
-    const { files } = this.#deps;
-    if (group.machineKind === "on-disk") {
-      const { meta, chunks } = await group.takeSnapshot();
-      const file = await files.store(group.group, meta.index, chunks);
+    const { files } = this.#host;
+    if (group.machine.kind === "on-disk") {
+      const { meta, chunks } = await takeSnapshot(group);
+      const file = await files.store(group.id, meta.index, chunks);
       files.hold(file);
-      return { group: group.group, file, meta, isTemporary: true };
+      return { group: group.id, file, meta, isTemporary: true };
     }
     const { snapshot } = message;
     const file = snapshotFile(snapshot) ?? "";
     files.hold(file);
-    return { group: group.group, file, meta: snapshot.meta, isTemporary: false };
+    return { group: group.id, file, meta: snapshot.meta, isTemporary: false };
   }
 
   /** What broke off on the way there, if the log still follows on from it. */
-  async #takeCut(key: string, group: HostedGroup): Promise<Source | undefined> {
-    const cut = this.#cut.get(key);
-    if (cut === undefined) return undefined;
-    this.#cut.delete(key);
-    if (cut.meta.index + 1 >= group.core.status().firstIndex) return cut;
-    await this.#release(cut);
+  async #takeInterrupted(key: string, group: HostedGroup): Promise<Source | undefined> {
+    const kept = this.#interrupted.get(key);
+    if (kept === undefined) return undefined;
+    this.#interrupted.delete(key);
+    if (kept.meta.index + 1 >= group.core.status().firstIndex) return kept;
+    await this.#release(kept);
     return undefined;
   }
 
@@ -184,10 +171,10 @@ export class SnapshotSender {
       await this.#release(source);
       return;
     }
-    this.#cut.set(key, source);
-    const [oldest] = this.#cut;
-    if (this.#cut.size <= MAX_TRANSFERS || oldest === undefined) return;
-    this.#cut.delete(oldest[0]);
+    this.#interrupted.set(key, source);
+    const [oldest] = this.#interrupted;
+    if (this.#interrupted.size <= MAX_TRANSFERS || oldest === undefined) return;
+    this.#interrupted.delete(oldest[0]);
     await this.#release(oldest[1]);
   }
 
@@ -195,7 +182,7 @@ export class SnapshotSender {
   async #release(source: Source): Promise<void> {
     this.#sources.delete(source);
     const { file, isTemporary } = source;
-    const { files } = this.#deps;
+    const { files } = this.#host;
     try {
       if (isTemporary) await files.remove(file);
       await files.release(file);
@@ -206,9 +193,8 @@ export class SnapshotSender {
 
   /** How much the member has; 0 when it does not say. */
   #ask(group: HostedGroup, to: NodeId, name: string): Promise<number> {
-    const { engine } = this.#deps;
-    const { ports, options, nodeId } = engine;
-    const key = keyOf(group.group, to);
+    const { ports, options, nodeId } = this.#host;
+    const key = keyOf(group.id, to);
     return new Promise((resolve) => {
       const settle = (offset: number): void => {
         cancel();
@@ -220,12 +206,36 @@ export class SnapshotSender {
       this.#asking.set(key, (answer) => {
         if (answer.name === name) settle(answer.offset);
       });
-      engine.send(group, { type: "resume-request", from: nodeId, to, name, offset: 0 });
-      engine.wake();
+      group.send({ type: "resume-request", from: nodeId, to, name, offset: 0 });
+      this.#host.wake();
     });
   }
 }
 
 function keyOf(group: number, member: NodeId): string {
   return `${group}/${member}`;
+}
+
+/** Holds transfers back to so many bytes a second, all of them together. */
+export class Pace {
+  readonly #clock: Clock;
+  readonly #bytesPerMs: number;
+  /** When all that was let through will have had its time. */
+  #freeAtMs = 0;
+
+  constructor(clock: Clock, bytesPerSecond: number) {
+    this.#clock = clock;
+    this.#bytesPerMs = bytesPerSecond / 1000;
+  }
+
+  /** Resolves when `bytes` may go. Those who ask later go later. */
+  async take(bytes: number): Promise<void> {
+    const nowMs = this.#clock.monotonicMs();
+    const startMs = Math.max(nowMs, this.#freeAtMs);
+    this.#freeAtMs = startMs + bytes / this.#bytesPerMs;
+    if (startMs <= nowMs) return;
+    await new Promise<void>((resolve) => {
+      this.#clock.schedule(startMs - nowMs, resolve);
+    });
+  }
 }

@@ -8,10 +8,8 @@
  * else wrong is dropped whole.
  */
 
-import { isRangeError } from "@titan/platform";
-import type { NodeId } from "../../core/ids.js";
-import { ByteReader, MalformedBytes } from "./byte-reader.js";
-import { ByteWriter } from "./byte-writer.js";
+import { ByteReader, ByteWriter, isRangeError, MalformedBytes } from "@titan/platform";
+import type { Addressed } from "../../core/message.js";
 import type { WireMessage } from "./host-message.js";
 import { MESSAGE_CODES, readMessageBody, writeMessageBody } from "./message-codec.js";
 
@@ -25,11 +23,9 @@ export interface GroupMessage {
 
 /** A frame under construction. */
 export class FrameBuilder {
-  readonly #writer: ByteWriter;
+  readonly #writer = new ByteWriter(512);
 
-  /** @param capacity expected bytes; more will do */
-  constructor(capacity?: number) {
-    this.#writer = new ByteWriter(capacity);
+  constructor() {
     this.#writer.u8(FRAME_VERSION);
   }
 
@@ -74,10 +70,7 @@ export type DecodedFrame =
   | { readonly problem: string };
 
 /** Data of entries are views of `frame`, which must not change afterwards. Never throws. */
-export function decodeFrame(
-  frame: Uint8Array,
-  ends: { readonly from: NodeId; readonly to: NodeId },
-): DecodedFrame {
+export function decodeFrame(frame: Uint8Array, ends: Addressed): DecodedFrame {
   try {
     return readFrame(frame, ends);
   } catch (error) {
@@ -88,10 +81,7 @@ export function decodeFrame(
   }
 }
 
-function readFrame(
-  frame: Uint8Array,
-  ends: { readonly from: NodeId; readonly to: NodeId },
-): DecodedFrame {
+function readFrame(frame: Uint8Array, ends: Addressed): DecodedFrame {
   if (frame[0] !== FRAME_VERSION) return { problem: `frame version ${frame[0] ?? "missing"}` };
   const messages: GroupMessage[] = [];
   let unknownSections = 0;

@@ -1,12 +1,7 @@
 /** What hosts say to each other about a group, beside the messages of the protocol. */
 
-import type { LogIndex, NodeId, Term } from "../../core/ids.js";
-import type { PeerMessage } from "../../core/message.js";
-
-interface Addressed {
-  readonly from: NodeId;
-  readonly to: NodeId;
-}
+import type { LogIndex, Term } from "../../core/ids.js";
+import type { Addressed, PeerMessage } from "../../core/message.js";
 
 /**
  * `sleep-request`: the leader of `term` has nothing to do; its log ends at `index`, all of it committed.
@@ -46,9 +41,9 @@ interface NoticeRequest extends Addressed {
 }
 
 /** What only hosts say about a group. */
-export type GroupTalk = SleepMessage | LeaseMessage | NoticeRequest;
+export type HostMessage = SleepMessage | LeaseMessage | NoticeRequest;
 
-export type WireMessage = PeerMessage | GroupTalk | ResumeMessage;
+export type WireMessage = PeerMessage | HostMessage | ResumeMessage;
 
 export function isSleepMessage(message: WireMessage): message is SleepMessage {
   return message.type === "sleep-request" || message.type === "sleep-response";

@@ -3,13 +3,18 @@
  * The layout of each type is in `docs/formats/raft-frames.md`.
  */
 
+import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
 import type { Entry, EntryType, ProposedEntry } from "../../core/entry.js";
-import type { LogIndex, LogPosition, NodeId, Term } from "../../core/ids.js";
-import type { AppendRequest, VoteRequest, VoteResponse } from "../../core/message.js";
+import {
+  type LogIndex,
+  type LogPosition,
+  type NodeId,
+  type Term,
+  toNodeId,
+} from "../../core/ids.js";
+import type { ConfigState } from "../../core/membership.js";
+import type { Addressed, AppendRequest, VoteRequest, VoteResponse } from "../../core/message.js";
 import type { Snapshot } from "../../core/storage.js";
-import { type ByteReader, MalformedBytes } from "./byte-reader.js";
-import type { ByteWriter } from "./byte-writer.js";
-import { readConfig, writeConfig } from "./config-codec.js";
 import type { WireMessage } from "./host-message.js";
 
 /** Numbers on the wire, never reused. */
@@ -61,7 +66,7 @@ export function writeMessageBody(writer: ByteWriter, message: WireMessage): void
       return;
     case "append-response":
       writer.varint(message.index);
-      writer.u8(message.rejectedHint === undefined ? 0 : 1);
+      writer.flag(message.rejectedHint !== undefined);
       if (message.rejectedHint !== undefined) writePosition(writer, message.rejectedHint);
       return;
     case "heartbeat-request":
@@ -98,7 +103,7 @@ export function writeMessageBody(writer: ByteWriter, message: WireMessage): void
     case "resume-request":
     case "resume-response":
       writer.varint(message.offset);
-      writer.sizedBytes(Buffer.from(message.name, "utf8"));
+      writer.text(message.name);
       return;
     case "lease-request":
     case "lease-response":
@@ -112,7 +117,7 @@ export function writeMessageBody(writer: ByteWriter, message: WireMessage): void
 export function readMessageBody(
   code: number,
   reader: ByteReader,
-  ends: { readonly from: NodeId; readonly to: NodeId },
+  ends: Addressed,
 ): WireMessage | undefined {
   const { from, to } = ends;
   switch (code) {
@@ -127,38 +132,41 @@ export function readMessageBody(
     case 5:
       return readAppend(reader, ends);
     case 6: {
-      const term = reader.term();
-      const index = reader.index();
+      const term = readTerm(reader);
+      const index = readIndex(reader);
       const base = { type: "append-response", from, to, term, index } as const;
-      return readFlag(reader) ? { ...base, rejectedHint: reader.position() } : base;
+      return reader.flag() ? { ...base, rejectedHint: readPosition(reader) } : base;
     }
     case 7: {
-      const term = reader.term();
-      const commit = reader.index();
+      const term = readTerm(reader);
+      const commit = readIndex(reader);
       const readPosition = reader.varint();
       return { type: "heartbeat-request", from, to, term, commit, readPosition };
     }
     case 8: {
-      const term = reader.term();
+      const term = readTerm(reader);
       return { type: "heartbeat-response", from, to, term, readPosition: reader.varint() };
     }
     case 9:
-      return { type: "timeout-now", from, to, term: reader.term() };
+      return { type: "timeout-now", from, to, term: readTerm(reader) };
     case 10: {
-      const term = reader.term();
-      return { type: "transfer-request", from, to, term, transferee: reader.nodeId() };
+      const term = readTerm(reader);
+      return { type: "transfer-request", from, to, term, transferee: readNodeId(reader) };
     }
-    case 11:
-      return { type: "propose-request", from, to, entries: readProposals(reader) };
+    case 11: {
+      const length = reader.count(LEAST_PROPOSAL_BYTES);
+      const entries = Array.from({ length }, () => readProposal(reader));
+      return { type: "propose-request", from, to, entries };
+    }
     case 12:
       return { type: "read-request", from, to, context: reader.varint() };
     case 13: {
-      const term = reader.term();
+      const term = readTerm(reader);
       const context = reader.varint();
-      return { type: "read-response", from, to, term, context, index: reader.index() };
+      return { type: "read-response", from, to, term, context, index: readIndex(reader) };
     }
     case 14: {
-      const term = reader.term();
+      const term = readTerm(reader);
       return { type: "snapshot-request", from, to, term, snapshot: readSnapshot(reader) };
     }
     default:
@@ -170,14 +178,14 @@ export function readMessageBody(
 function readHostBody(
   code: number,
   reader: ByteReader,
-  { from, to }: { readonly from: NodeId; readonly to: NodeId },
+  { from, to }: Addressed,
 ): WireMessage | undefined {
   switch (code) {
     case 15:
     case 16: {
       const type = code === 15 ? "sleep-request" : "sleep-response";
-      const term = reader.term();
-      return { type, from, to, term, index: reader.index() };
+      const term = readTerm(reader);
+      return { type, from, to, term, index: readIndex(reader) };
     }
     case 17:
     case 18: {
@@ -188,7 +196,7 @@ function readHostBody(
     case 19:
     case 20: {
       const type = code === 19 ? "lease-request" : "lease-response";
-      const term = reader.term();
+      const term = readTerm(reader);
       const round = reader.varint();
       return { type, from, to, term, round, promiseMs: reader.varint() };
     }
@@ -199,9 +207,26 @@ function readHostBody(
   }
 }
 
-interface Ends {
-  readonly from: NodeId;
-  readonly to: NodeId;
+function readTerm(reader: ByteReader): Term {
+  return reader.varint() as Term;
+}
+
+function readIndex(reader: ByteReader): LogIndex {
+  return reader.varint() as LogIndex;
+}
+
+function readPosition(reader: ByteReader): LogPosition {
+  return { term: readTerm(reader), index: readIndex(reader) };
+}
+
+function readNodeId(reader: ByteReader): NodeId {
+  const id = reader.varint();
+  if (id === 0) throw new MalformedBytes("node 0");
+  return toNodeId(id);
+}
+
+function readNodeIds(reader: ByteReader): NodeId[] {
+  return Array.from({ length: reader.count(1) }, () => readNodeId(reader));
 }
 
 function writePosition(writer: ByteWriter, position: LogPosition): void {
@@ -226,37 +251,35 @@ function writeVoteRequest(writer: ByteWriter, message: VoteRequest): void {
   if (committed !== undefined) writePosition(writer, committed);
 }
 
-function readVoteRequest(reader: ByteReader, type: VoteRequest["type"], ends: Ends): VoteRequest {
-  const term = reader.term();
-  const last = reader.position();
+function readVoteRequest(
+  reader: ByteReader,
+  type: VoteRequest["type"],
+  ends: Addressed,
+): VoteRequest {
+  const term = readTerm(reader);
+  const last = readPosition(reader);
   const flags = readFlags(reader);
   const priority = unzigzag(reader.varint());
   const isTransfer = flags % 2 === 1;
   const base = { type, from: ends.from, to: ends.to, term, last, isTransfer, priority };
-  return flags >= HAS_COMMITTED ? { ...base, committed: reader.position() } : base;
+  return flags >= HAS_COMMITTED ? { ...base, committed: readPosition(reader) } : base;
 }
 
 function readVoteResponse(
   reader: ByteReader,
   type: VoteResponse["type"],
-  ends: Ends,
+  ends: Addressed,
 ): VoteResponse {
-  const term = reader.term();
+  const term = readTerm(reader);
   const flags = readFlags(reader);
   const base = { type, from: ends.from, to: ends.to, term, granted: flags % 2 === 1 };
-  return flags >= HAS_COMMITTED ? { ...base, committed: reader.position() } : base;
+  return flags >= HAS_COMMITTED ? { ...base, committed: readPosition(reader) } : base;
 }
 
 function readFlags(reader: ByteReader): number {
   const flags = reader.u8();
   if (flags > 3) throw new MalformedBytes("unknown flags");
   return flags;
-}
-
-function readFlag(reader: ByteReader): boolean {
-  const flag = reader.u8();
-  if (flag > 1) throw new MalformedBytes("neither true nor false");
-  return flag === 1;
 }
 
 /** Entries follow each other, so only how much the term grows is written, not the index. */
@@ -273,10 +296,10 @@ function writeAppend(writer: ByteWriter, message: AppendRequest): void {
   }
 }
 
-function readAppend(reader: ByteReader, ends: Ends): AppendRequest {
-  const term = reader.term();
-  const previous = reader.position();
-  const commit = reader.index();
+function readAppend(reader: ByteReader, ends: Addressed): AppendRequest {
+  const term = readTerm(reader);
+  const previous = readPosition(reader);
+  const commit = readIndex(reader);
   const count = reader.count(LEAST_ENTRY_BYTES);
   const entries: Entry[] = [];
   let entryTerm: number = previous.term;
@@ -294,14 +317,8 @@ function writeProposal(writer: ByteWriter, entry: ProposedEntry): void {
   writer.sizedBytes(entry.data);
 }
 
-function readProposals(reader: ByteReader): ProposedEntry[] {
-  const count = reader.count(LEAST_PROPOSAL_BYTES);
-  const entries: ProposedEntry[] = [];
-  for (let taken = 0; taken < count; taken += 1) {
-    const type = readEntryType(reader);
-    entries.push({ type, data: reader.sizedBytes() });
-  }
-  return entries;
+function readProposal(reader: ByteReader): ProposedEntry {
+  return { type: readEntryType(reader), data: reader.sizedBytes() };
 }
 
 function readEntryType(reader: ByteReader): EntryType {
@@ -317,8 +334,33 @@ function writeSnapshot(writer: ByteWriter, { meta, data }: Snapshot): void {
 }
 
 function readSnapshot(reader: ByteReader): Snapshot {
-  const { term, index } = reader.position();
+  const { term, index } = readPosition(reader);
   const config = readConfig(reader);
   // A copy: snapshots outlive the frame that they came in.
   return { meta: { term, index, config }, data: Uint8Array.from(reader.sizedBytes()) };
+}
+
+/**
+ * A configuration as bytes: changedAt, autoLeave (0 or 1), then voters, votersOutgoing, learners and
+ * learnersNext, each a count and its ids. All numbers are varints.
+ */
+export function writeConfig(writer: ByteWriter, config: ConfigState): void {
+  writer.varint(config.changedAt);
+  writer.flag(config.autoLeave);
+  const { voters, votersOutgoing, learners, learnersNext } = config;
+  for (const list of [voters, votersOutgoing, learners, learnersNext]) {
+    writer.varint(list.length);
+    for (const id of list) writer.varint(id);
+  }
+}
+
+export function readConfig(reader: ByteReader): ConfigState {
+  return {
+    changedAt: readIndex(reader),
+    autoLeave: reader.flag(),
+    voters: readNodeIds(reader),
+    votersOutgoing: readNodeIds(reader),
+    learners: readNodeIds(reader),
+    learnersNext: readNodeIds(reader),
+  };
 }

@@ -1,0 +1,176 @@
+/**
+ * Decides whether this host is fit to lead, from how fast its log's disk writes and how much space is
+ * left on it and in the log's index. An unfit host hands its groups over, and leads only those that
+ * no fit host can.
+ */
+
+import type { HostEngine } from "./host-engine.js";
+
+/** How long a stalled write is remembered. */
+const STALL_MEMORY_MS = 30_000;
+const SPACE_CHECK_MS = 1000;
+/**
+ * With less free space than this, or than this share of `minFreeBytes`, even commands that free space
+ * are refused: a state machine on disk has to write them too, and reads would wait for it.
+ */
+const LEAST_FREE_BYTES = 4 * 1024 * 1024;
+const LEAST_FREE_SHARE = 1 / 64;
+/** A candidate writes its own vote, and each voter its; both may have to wait for another write. */
+const WRITES_PER_VOTE = 4;
+/** Bounds on the election timeouts for which an unfit host waits for others to campaign. */
+const LEAST_TIMEOUTS = 2;
+const MOST_TIMEOUTS = 20;
+
+interface StalledWrite {
+  readonly ms: number;
+  readonly endMs: number;
+}
+
+export class DiskHealth {
+  /** Ticks beyond the election timeout for which this host leaves elections to others; 0 if fit. */
+  reluctanceTicks = 0;
+  readonly #host: HostEngine;
+  #lastStall: StalledWrite | undefined;
+  #previousStall: StalledWrite | undefined;
+  #isStalled = false;
+  #isSpaceLow = false;
+  #isSpaceOut = false;
+  #isIndexFullReported = false;
+  #isResigning = false;
+  #isStopped = false;
+  #cancelCheck: (() => void) | undefined;
+
+  constructor(host: HostEngine) {
+    this.#host = host;
+  }
+
+  get isFit(): boolean {
+    return this.reluctanceTicks === 0;
+  }
+
+  /** No command can be accepted, not even one that frees space. */
+  get isOutOfSpace(): boolean {
+    return this.#host.writer.isShort || this.#isSpaceOut;
+  }
+
+  /** Less than `minFreeBytes` is left, or the index has been full for longer than `diskStallMs`. */
+  get isShortOfSpace(): boolean {
+    const { writer, options } = this.#host;
+    return writer.isShort || this.#isSpaceLow || (writer.indexFullMs ?? 0) > options.diskStallMs;
+  }
+
+  /** The log takes no entries until groups have compacted theirs. */
+  get isIndexFull(): boolean {
+    return this.#host.writer.indexFullMs !== undefined;
+  }
+
+  /** Checks the free space once a second, until {@link DiskHealth.stop}. */
+  async watchSpace(freeBytes: () => Promise<number>): Promise<void> {
+    const { ports, options } = this.#host;
+    let free = Number.NaN;
+    try {
+      free = await freeBytes();
+    } catch {
+      // The last known state stays.
+    }
+    if (this.#isStopped) return;
+    if (!Number.isNaN(free)) {
+      const wasLow = this.#isSpaceLow;
+      this.#isSpaceOut = free < Math.min(LEAST_FREE_BYTES, options.minFreeBytes * LEAST_FREE_SHARE);
+      this.#isSpaceLow = free < options.minFreeBytes;
+      if (this.#isSpaceLow !== wasLow) this.onSpace(this.#isSpaceLow);
+    }
+    this.#cancelCheck = ports.clock.schedule(SPACE_CHECK_MS, () => void this.watchSpace(freeBytes));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancelCheck?.();
+  }
+
+  /** Gives up all leaderships, for good. */
+  resign(): void {
+    this.#isResigning = true;
+    this.update();
+  }
+
+  onWriteEnded(ms: number): void {
+    if (ms <= this.#host.options.diskStallMs) return;
+    this.#previousStall = this.#lastStall;
+    this.#lastStall = { ms, endMs: this.#host.ports.clock.monotonicMs() };
+  }
+
+  onSpace(isShort: boolean): void {
+    this.#host.observer.onSpace?.(isShort);
+    this.update();
+  }
+
+  /**
+   * Compacts logs, the longest first, until half of all applied entries are about to go. That is
+   * cheaper than compacting all, and the rest is halved again if it is not enough.
+   */
+  onIndexFull(): void {
+    const { writer, observer, options, groups } = this.#host;
+    // Members with a snapshot under way keep the entries that they need, for a while.
+    const sparesMembers = (writer.indexFullMs ?? 0) * 2 < options.diskStallMs;
+    if (!this.#isIndexFullReported) observer.onIndexFull?.(true);
+    this.#isIndexFullReported = true;
+    const logs = [...groups.values()]
+      .filter(({ state }) => state === "running")
+      .map(({ compaction }) => ({ compaction, length: compaction.appliedEntries }))
+      .sort((a, b) => b.length - a.length);
+    const total = logs.reduce((sum, { length }) => sum + length, 0);
+    let gone = 0;
+    for (const { compaction, length } of logs) {
+      if (length === 0 || gone * 2 >= total) return;
+      // A group that is compacting already, or cannot, must not keep the others from it.
+      if (compaction.shorten(sparesMembers)) gone += length;
+    }
+  }
+
+  onIndexRoom(): void {
+    this.#isIndexFullReported = false;
+    this.#host.observer.onIndexFull?.(false);
+  }
+
+  /** Works out the reluctance again, and tells the groups if it has changed. */
+  update(): void {
+    const { writer, options, observer, groups } = this.#host;
+    const isStalled = writer.pendingMs > options.diskStallMs;
+    if (isStalled !== this.#isStalled) {
+      this.#isStalled = isStalled;
+      observer.onDiskStall?.(isStalled);
+    }
+    const ticks = this.#reluctance();
+    if (ticks === this.reluctanceTicks) return;
+    const hasFitnessChanged = this.isFit || ticks === 0;
+    this.reluctanceTicks = ticks;
+    for (const group of groups.values()) {
+      group.setReluctance(ticks);
+      if (hasFitnessChanged) this.#host.markDirty(group);
+    }
+  }
+
+  #reluctance(): number {
+    if (this.#isResigning) return Number.POSITIVE_INFINITY;
+    const slowMs = this.#slowMs();
+    if (!this.#isStalled && slowMs === 0 && !this.isShortOfSpace) return 0;
+    const { electionTicks, tickMs } = this.#host.options;
+    // Where all disks are slow, a campaign must get time for its votes, or campaigns never end.
+    const timeouts = Math.ceil((WRITES_PER_VOTE * slowMs) / (electionTicks * tickMs));
+    return electionTicks * Math.min(Math.max(timeouts, LEAST_TIMEOUTS), MOST_TIMEOUTS);
+  }
+
+  /**
+   * The longer of the last two stalled writes if both are recent, else 0. A single stall is forgiven.
+   * A disk that keeps stalling counts as slow in between too, or leaderships would go back and forth.
+   */
+  #slowMs(): number {
+    const [last, previous] = [this.#lastStall, this.#previousStall];
+    if (last === undefined || previous === undefined) return 0;
+    const nowMs = this.#host.ports.clock.monotonicMs();
+    const isOld =
+      nowMs - previous.endMs > 2 * STALL_MEMORY_MS || nowMs - last.endMs > STALL_MEMORY_MS;
+    return isOld ? 0 : Math.max(last.ms, previous.ms);
+  }
+}

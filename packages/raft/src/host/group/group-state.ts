@@ -1,0 +1,106 @@
+/** Opens, restores and snapshots a group's replicated state: its state machine and its sessions. */
+
+import { isError } from "@titan/platform";
+import type { LogStorage, Snapshot, SnapshotMeta } from "../../core/storage.js";
+import { RaftHostError } from "../errors.js";
+import type { HostEngine } from "../host-engine.js";
+import { catchUp } from "../logged-commands.js";
+import { decodeSessions, encodeSessions } from "../session/session-codec.js";
+import type { SessionTable } from "../session/session-table.js";
+import { encodeChunks, joinState, splitState } from "../snapshot/snapshot-format.js";
+import { heldCommand, snapshotFile, stateFile } from "../snapshot/snapshot-pointer.js";
+import type { StateMachine } from "../state-machine.js";
+import type { HostedGroup } from "./hosted-group.js";
+
+export interface GroupState {
+  readonly machine: StateMachine;
+  readonly sessions: SessionTable;
+  readonly host: HostEngine;
+}
+
+/** @returns the index of the last command that the state machine holds */
+export async function openState(
+  state: GroupState,
+  storage: LogStorage,
+  fail: (error: unknown) => void,
+): Promise<number> {
+  const { machine } = state;
+  const snapshot = storage.snapshot();
+  const from = snapshot?.meta.index ?? 0;
+  if (machine.kind === "in-memory") {
+    if (snapshot !== undefined) await restoreState(state, snapshot);
+    return from;
+  }
+  const found = await machine.open(fail);
+  const held = await catchUp(machine, storage, { held: found, through: heldCommand(snapshot) });
+  if (held > storage.lastIndex()) {
+    throw mismatch(`the state machine holds ${held}, the log ends at ${storage.lastIndex()}`);
+  }
+  if (held < heldCommand(snapshot)) {
+    throw mismatch(`the state machine ends at ${held}, the log begins behind ${from}`);
+  }
+  if (snapshot === undefined) return held;
+  const isBehind = held < from && stateFile(snapshot) !== undefined;
+  await restoreState(state, snapshot, isBehind ? "all" : "sessions");
+  return isBehind ? from : held;
+}
+
+export async function restoreState(
+  { machine, sessions, host }: GroupState,
+  snapshot: Snapshot,
+  what: "all" | "sessions" = "all",
+): Promise<void> {
+  const file = snapshotFile(snapshot);
+  if (file === undefined) {
+    // There are no sessions, and the state machine has its founding state or holds its own.
+    sessions.load([]);
+    return;
+  }
+  const chunks = host.files.read(file);
+  try {
+    const split = await splitState(chunks);
+    sessions.load(decodeSessions(split.sessions));
+    if (what === "sessions") return;
+    const { state } = split;
+    if (machine.kind === "in-memory") await machine.restore(state);
+    else await machine.restore({ index: snapshot.meta.index, chunks: state });
+    // Only the end proves that nothing is damaged, so read what the state machine has left unread.
+    for await (const _ of state);
+  } finally {
+    await chunks.return(undefined);
+  }
+}
+
+/**
+ * Snapshots a state machine on disk between two batches, for a member that needs it.
+ * @throws RaftHostError `RAFT_HOST_CLOSED` if the group ends first, `RAFT_HOST_LOST_SIGHT` while a
+ *   received snapshot is replacing the state; what the state machine throws, which the group survives
+ */
+export function takeSnapshot(
+  group: HostedGroup,
+): Promise<{ readonly meta: SnapshotMeta; readonly chunks: AsyncIterable<Uint8Array> }> {
+  return new Promise((resolve, reject) => {
+    const take = async (): Promise<void> => {
+      try {
+        const meta = { ...group.applied, config: group.config };
+        if (meta.config.changedAt > meta.index) {
+          const message = "a snapshot is taking the place of this state";
+          throw new RaftHostError({ code: "RAFT_HOST_LOST_SIGHT", message });
+        }
+        const taken = await group.machine.snapshot();
+        const state = "chunks" in taken ? taken.chunks : taken;
+        resolve({ meta, chunks: encodeChunks(joinState(encodeSessions(group.sessions), state)) });
+      } catch (error) {
+        reject(isError(error) ? error : new Error(String(error)));
+      }
+    };
+    group.pipeline.run(take, () => {
+      const message = "the group has ended on this host";
+      reject(new RaftHostError({ code: "RAFT_HOST_CLOSED", message }));
+    });
+  });
+}
+
+function mismatch(message: string): RaftHostError {
+  return new RaftHostError({ code: "RAFT_HOST_STATE_MISMATCH", message });
+}
