@@ -6,7 +6,7 @@
 export class ByteChannel implements AsyncIterable<Uint8Array> {
   #chunks: Uint8Array[] = [];
   #taken: (() => void)[] = [];
-  #waiting: { resolve(): void } | undefined;
+  #wake: () => void = () => undefined;
   #end: "open" | "ended" | { readonly failure: Error } = "open";
   #isAbandoned = false;
 
@@ -29,14 +29,14 @@ export class ByteChannel implements AsyncIterable<Uint8Array> {
   /** The rest is lost; chunks that wait are thrown away. */
   fail(failure: Error): void {
     if (this.#end === "open") this.#end = { failure };
-    this.#letGo();
+    this.#releaseWaiters();
     this.#wake();
   }
 
   /** Nobody takes any more: pushes resolve at once. */
   abandon(): void {
     this.#isAbandoned = true;
-    this.#letGo();
+    this.#releaseWaiters();
   }
 
   async *[Symbol.asyncIterator](): AsyncGenerator<Uint8Array, void, void> {
@@ -52,7 +52,7 @@ export class ByteChannel implements AsyncIterable<Uint8Array> {
           throw this.#end.failure;
         } else {
           await new Promise<void>((resolve) => {
-            this.#waiting = { resolve };
+            this.#wake = resolve;
           });
         }
       }
@@ -61,15 +61,10 @@ export class ByteChannel implements AsyncIterable<Uint8Array> {
     }
   }
 
-  #letGo(): void {
+  #releaseWaiters(): void {
     const taken = this.#taken;
     this.#chunks = [];
     this.#taken = [];
     for (const resolve of taken) resolve();
-  }
-
-  #wake(): void {
-    this.#waiting?.resolve();
-    this.#waiting = undefined;
   }
 }

@@ -1,5 +1,6 @@
 /** The one error class of the transports. Callers test `code`, which is API; messages are prose. */
 import { isError } from "@titan/platform";
+import type { NodeId } from "../core/ids.js";
 
 /** Why a call of a transport failed. */
 export type RaftTransportErrorCode =
@@ -38,4 +39,20 @@ export class RaftTransportError extends Error {
 /** Recognises a {@link RaftTransportError} by shape: two copies of the package may be installed. */
 export function isRaftTransportError(value: unknown): value is RaftTransportError {
   return isError(value) && value.name === "RaftTransportError" && "code" in value;
+}
+
+export function transportError(
+  code: RaftTransportErrorCode,
+  message: string,
+  options?: ErrorOptions,
+): RaftTransportError {
+  return new RaftTransportError({ code, message }, options);
+}
+
+export function closedError(): RaftTransportError {
+  return transportError("RAFT_TRANSPORT_CLOSED", "transport is closed");
+}
+
+export function noPeerError(peer: NodeId): RaftTransportError {
+  return transportError("RAFT_TRANSPORT_NO_PEER", `no address of node ${peer}`);
 }

@@ -5,7 +5,7 @@
 
 import type { NodeId } from "../core/ids.js";
 import type { Clock, Random } from "../wal/ports.js";
-import { RaftTransportError } from "./errors.js";
+import { type RaftTransportError, transportError } from "./errors.js";
 import type { OutgoingStream, Transport, TransportHandler } from "./transport.js";
 
 /** What befalls the frames that a node sends. Shares are numbers from 0 (never) to 1 (always). */
@@ -129,8 +129,7 @@ export class LossyTransport implements Transport {
 }
 
 function unreachable(to: NodeId): RaftTransportError {
-  const message = `the way to node ${to} is cut`;
-  return new RaftTransportError({ code: "RAFT_TRANSPORT_UNREACHABLE", message });
+  return transportError("RAFT_TRANSPORT_UNREACHABLE", `the way to node ${to} is cut`);
 }
 
 function checkFaults(faults: NetworkFaults): Required<NetworkFaults> {

@@ -4,9 +4,18 @@
  * is the same.
  */
 
+import { reasonOf } from "@titan/platform";
 import { type NodeId, toNodeId } from "../core/ids.js";
 import type { Clock } from "../wal/ports.js";
-import { MemoryTransport } from "./memory-transport.js";
+import { ByteChannel } from "./byte-channel.js";
+import { closedError, noPeerError, type RaftTransportError, transportError } from "./errors.js";
+import {
+  assertHeaderFits,
+  type OutgoingStream,
+  type PeerState,
+  type Transport,
+  type TransportHandler,
+} from "./transport.js";
 
 export interface MemoryNetworkOptions {
   /** Counts `latencyMs`; virtual in deterministic tests. @default none: the event loop's next turn */
@@ -60,5 +69,204 @@ export class MemoryNetwork {
   leave(id: NodeId): void {
     this.#running.delete(id);
     for (const other of this.#running.values()) other.lookAround();
+  }
+}
+
+/** What is known of a peer. */
+interface Peer {
+  /** As last told to the handler. */
+  reported: PeerState;
+  queuedBytes: number;
+  /** Frames of this turn, which arrive together. */
+  batch: Uint8Array[];
+}
+
+/** One node's end of a {@link MemoryNetwork}. */
+export class MemoryTransport implements Transport {
+  readonly #id: NodeId;
+  readonly #network: MemoryNetwork;
+  readonly #peers = new Map<NodeId, Peer>();
+  readonly #streams = new Set<MemoryStream>();
+  #handler: TransportHandler | undefined;
+  #isClosed = false;
+
+  /** @internal Use {@link MemoryNetwork.transport}. */
+  constructor(id: NodeId, network: MemoryNetwork) {
+    this.#id = id;
+    this.#network = network;
+  }
+
+  get maxFrameBytes(): number {
+    return this.#network.maxFrameBytes;
+  }
+
+  async start(handler: TransportHandler): Promise<void> {
+    if (this.#isClosed) throw closedError();
+    if (this.#handler !== undefined)
+      throw transportError("RAFT_TRANSPORT_STARTED", "already started");
+    if (!this.#network.join(this.#id, this)) {
+      throw transportError("RAFT_TRANSPORT_LISTEN_FAILED", `node ${this.#id} runs already`);
+    }
+    this.#handler = handler;
+    this.lookAround();
+  }
+
+  send(to: NodeId, frame: Uint8Array): boolean {
+    const peer = this.#peers.get(to);
+    if (peer === undefined || !this.#reaches(to)) return false;
+    const { maxFrameBytes, maxQueuedBytes } = this.#network;
+    if (frame.length === 0 || frame.length > maxFrameBytes) return false;
+    if (peer.queuedBytes + frame.length > maxQueuedBytes) return false;
+    peer.queuedBytes += frame.length;
+    // A copy: over a wire, too, neither end sees what the other does to its bytes later.
+    peer.batch.push(frame.slice());
+    if (peer.batch.length === 1) this.#network.later(() => this.#deliver(to, peer));
+    return true;
+  }
+
+  async openStream(to: NodeId, header: Uint8Array): Promise<OutgoingStream> {
+    assertHeaderFits(header);
+    if (this.#isClosed) throw closedError();
+    if (!this.#peers.has(to)) throw noPeerError(to);
+    const copy = header.slice();
+    await new Promise<void>((resolve) => this.#network.later(resolve));
+    const receiver = this.#network.running(to);
+    if (!this.#reaches(to) || receiver === undefined) {
+      throw transportError("RAFT_TRANSPORT_UNREACHABLE", `node ${to} does not answer`);
+    }
+    const stream: MemoryStream = new MemoryStream(this.#network, [this.#id, to], () => {
+      for (const end of [this, receiver]) end.#streams.delete(stream);
+    });
+    for (const end of [this, receiver]) end.#streams.add(stream);
+    receiver.#receive(this.#id, copy, stream).then(
+      () => stream.settle(undefined),
+      (error: RaftTransportError) => stream.settle(error),
+    );
+    return stream;
+  }
+
+  setPeer(id: NodeId, _address: string): void {
+    if (id === this.#id) throw new RangeError(`node ${id} is this node`);
+    if (!this.#peers.has(id)) this.#peers.set(id, { reported: "down", queuedBytes: 0, batch: [] });
+    this.lookAround();
+  }
+
+  removePeer(id: NodeId): void {
+    const peer = this.#peers.get(id);
+    if (peer === undefined) return;
+    this.#peers.delete(id);
+    for (const stream of this.#streams) if (stream.ends.includes(id)) stream.abort();
+    if (peer.reported === "up") this.#network.later(() => this.#report(id, "down", "removed"));
+  }
+
+  queuedBytes(to: NodeId): number {
+    return this.#peers.get(to)?.queuedBytes ?? 0;
+  }
+
+  async close(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    if (this.#handler !== undefined) this.#network.leave(this.#id);
+    for (const stream of this.#streams) stream.abort();
+  }
+
+  /** @internal Tells the handler of peers that came or went, in a later turn. */
+  lookAround(): void {
+    if (this.#handler === undefined) return;
+    this.#network.later(() => {
+      for (const [id, peer] of this.#peers) {
+        const state = this.#network.running(id) === undefined ? "down" : "up";
+        if (state === peer.reported) continue;
+        peer.reported = state;
+        this.#report(id, state, state === "down" ? "closed" : undefined);
+      }
+    });
+  }
+
+  #reaches(to: NodeId): boolean {
+    return (
+      this.#handler !== undefined && !this.#isClosed && this.#network.running(to) !== undefined
+    );
+  }
+
+  #report(id: NodeId, state: PeerState, reason?: string): void {
+    if (!this.#isClosed) this.#handler?.onPeerState(id, state, reason);
+  }
+
+  #deliver(to: NodeId, peer: Peer): void {
+    const frames = peer.batch;
+    peer.batch = [];
+    for (const frame of frames) {
+      peer.queuedBytes -= frame.length;
+      const receiver = this.#network.running(to);
+      const isKnown = this.#peers.get(to) === peer && !this.#isClosed;
+      if (isKnown && receiver !== undefined) receiver.#handler?.onFrame(this.#id, frame);
+    }
+  }
+
+  async #receive(from: NodeId, header: Uint8Array, stream: MemoryStream): Promise<void> {
+    if (this.#handler === undefined) throw new Error("not started");
+    try {
+      await this.#handler.onStream(from, header, stream.chunks);
+    } catch (error) {
+      throw transportError("RAFT_TRANSPORT_STREAM_REFUSED", reasonOf(error), { cause: error });
+    }
+  }
+}
+
+/** A stream within the process: one chunk on its way at a time. */
+export class MemoryStream implements OutgoingStream {
+  readonly chunks = new ByteChannel();
+  /** Sender and receiver. */
+  readonly ends: readonly NodeId[];
+  readonly #network: MemoryNetwork;
+  readonly #onSettled: () => void;
+  #isDone = false;
+  #failure: RaftTransportError | undefined;
+  #finish: () => void = () => undefined;
+  readonly #finished = new Promise<void>((resolve) => {
+    this.#finish = resolve;
+  });
+
+  constructor(network: MemoryNetwork, ends: readonly NodeId[], onSettled: () => void) {
+    this.#network = network;
+    this.ends = ends;
+    this.#onSettled = onSettled;
+  }
+
+  async write(chunk: Uint8Array): Promise<void> {
+    this.#assertUsable();
+    const copy = chunk.slice();
+    await new Promise<void>((resolve) => this.#network.later(resolve));
+    this.#assertUsable();
+    await Promise.race([this.chunks.push(copy), this.#finished]);
+    this.#assertUsable();
+  }
+
+  async end(): Promise<void> {
+    this.#assertUsable();
+    this.#network.later(() => this.chunks.end());
+    await this.#finished;
+    this.#assertUsable();
+  }
+
+  abort(): void {
+    if (this.#isDone) return;
+    const cut = transportError("RAFT_TRANSPORT_STREAM_CUT", "the stream was aborted");
+    this.chunks.fail(cut);
+    this.settle(cut);
+  }
+
+  settle(failure: RaftTransportError | undefined): void {
+    if (this.#isDone) return;
+    this.#isDone = true;
+    this.#failure = failure;
+    this.chunks.abandon();
+    this.#finish();
+    this.#onSettled();
+  }
+
+  #assertUsable(): void {
+    if (this.#failure !== undefined) throw this.#failure;
   }
 }

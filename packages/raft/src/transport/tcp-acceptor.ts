@@ -7,9 +7,8 @@ import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type TLSSocket } from "node:tls";
 import { reasonOf } from "@titan/platform";
 import { toNodeId } from "../core/ids.js";
-import { RaftTransportError } from "./errors.js";
+import { transportError } from "./errors.js";
 import { formatHostPort, toHostPort } from "./tcp-address.js";
-import { isAuthorized } from "./tcp-authorize.js";
 import type { AgreedSocket } from "./tcp-connection.js";
 import type { TcpFault } from "./tcp-faults.js";
 import {
@@ -17,18 +16,19 @@ import {
   encodeWelcome,
   type Hello,
   PROTOCOL_VERSION,
+  type Purpose,
   type Verdict,
 } from "./tcp-handshake.js";
-import type { TcpContext } from "./tcp-options.js";
+import { isAuthorized, type TcpContext } from "./tcp-options.js";
 
 export interface TcpAcceptorEvents {
   /** Whether the dialling node is known, and has room for what it wants. */
   judge(hello: Hello): Verdict;
-  onAgreed(hello: Hello, agreed: AgreedSocket): void;
+  onAgreed(purpose: Purpose, agreed: AgreedSocket): void;
 }
 
 /** A connection on its way to agreement. */
-interface Newcomer {
+interface Handshake {
   /** As it came in: below TLS, if there is any. */
   readonly raw: Socket;
   readonly cancelTimeout: () => void;
@@ -44,7 +44,7 @@ export class TcpAcceptor {
   readonly #events: TcpAcceptorEvents;
   readonly #server: Server;
   /** By address, the oldest first. */
-  readonly #newcomers = new Map<string, Newcomer>();
+  readonly #handshakes = new Map<string, Handshake>();
 
   constructor(context: TcpContext, events: TcpAcceptorEvents) {
     this.#context = context;
@@ -82,8 +82,7 @@ export class TcpAcceptor {
     await new Promise<void>((resolve, reject) => {
       const onError = (cause: Error): void => {
         const message = `cannot listen at ${this.#context.listen}: ${cause.message}`;
-        const code = "RAFT_TRANSPORT_LISTEN_FAILED";
-        reject(new RaftTransportError({ code, message }, { cause }));
+        reject(transportError("RAFT_TRANSPORT_LISTEN_FAILED", message, { cause }));
       };
       this.#server.once("error", onError);
       this.#server.listen({ host, port }, () => {
@@ -100,7 +99,7 @@ export class TcpAcceptor {
     const closed = new Promise<void>((resolve) => {
       this.#server.close(() => resolve());
     });
-    for (const { raw } of this.#newcomers.values()) raw.destroy();
+    for (const { raw } of this.#handshakes.values()) raw.destroy();
     await closed;
   }
 
@@ -113,34 +112,34 @@ export class TcpAcceptor {
     }
     const { clock, limits } = this.#context;
     const cancelTimeout = clock.schedule(limits.handshakeTimeoutMs, () => {
-      if (!newcomer.isRefused) this.#note("handshake-timeout", raw, "no hello in time");
+      if (!handshake.isRefused) this.#note("handshake-timeout", raw, "no hello in time");
       raw.destroy();
     });
-    const newcomer: Newcomer = { raw, cancelTimeout, isRefused: false };
-    raw.once("close", () => this.#release(key, newcomer));
-    this.#newcomers.set(key, newcomer);
-    if (this.#newcomers.size > limits.maxHandshakes) this.#makeRoom();
+    const handshake: Handshake = { raw, cancelTimeout, isRefused: false };
+    raw.once("close", () => this.#release(key, handshake));
+    this.#handshakes.set(key, handshake);
+    if (this.#handshakes.size > limits.maxHandshakes) this.#dropOldest();
   }
 
-  #makeRoom(): void {
-    for (const [key, newcomer] of this.#newcomers) {
-      if (!newcomer.isRefused) this.#note("handshake-flood", newcomer.raw, "too many at once");
-      this.#release(key, newcomer);
-      newcomer.raw.destroy();
+  #dropOldest(): void {
+    for (const [key, handshake] of this.#handshakes) {
+      if (!handshake.isRefused) this.#note("handshake-flood", handshake.raw, "too many at once");
+      this.#release(key, handshake);
+      handshake.raw.destroy();
       return;
     }
   }
 
-  #release(key: string, newcomer: Newcomer): void {
-    newcomer.cancelTimeout();
-    if (this.#newcomers.get(key) === newcomer) this.#newcomers.delete(key);
+  #release(key: string, handshake: Handshake): void {
+    handshake.cancelTimeout();
+    if (this.#handshakes.get(key) === handshake) this.#handshakes.delete(key);
   }
 
   #greet(socket: Socket, refusal?: string): void {
     socket.on("error", () => undefined);
     const key = keyOf(socket);
-    const newcomer = key === undefined ? undefined : this.#newcomers.get(key);
-    if (key === undefined || newcomer === undefined) {
+    const handshake = key === undefined ? undefined : this.#handshakes.get(key);
+    if (key === undefined || handshake === undefined) {
       socket.destroy();
       return;
     }
@@ -154,7 +153,7 @@ export class TcpAcceptor {
         const isTls = received[0] === TLS_HANDSHAKE_RECORD;
         this.#note(decoded.fault, socket, isTls ? UNEXPECTED_TLS : "the handshake failed");
         // Who speaks another version is told of this one; who speaks something else, nothing.
-        if (decoded.fault === "wrong-version") this.#refuse(socket, newcomer, decoded.fault, 0);
+        if (decoded.fault === "wrong-version") this.#refuse(socket, handshake, decoded.fault, 0);
         else socket.destroy();
         return;
       }
@@ -162,13 +161,14 @@ export class TcpAcceptor {
       const verdict = refusal === undefined ? this.#judge(hello, socket) : "unauthorized";
       if (verdict !== "welcome") {
         this.#note(verdict, socket, refusal ?? `node ${hello.from} dialled node ${hello.to}`);
-        this.#refuse(socket, newcomer, verdict, hello.from);
+        this.#refuse(socket, handshake, verdict, hello.from);
         return;
       }
-      this.#release(key, newcomer);
+      this.#release(key, handshake);
       socket.pause();
       socket.write(this.#welcome(verdict, hello.from));
-      this.#events.onAgreed(hello, { socket, rest: received.subarray(decoded.length) });
+      const rest = received.subarray(decoded.length);
+      this.#events.onAgreed(hello.purpose, { peer: toNodeId(hello.from), socket, rest });
     };
     socket.on("data", onData).resume();
   }
@@ -178,15 +178,15 @@ export class TcpAcceptor {
     if (!cluster.equals(hello.cluster)) return "wrong-cluster";
     if (hello.to !== nodeId) return "wrong-node";
     const verdict = this.#events.judge(hello);
-    if (verdict !== "welcome" || tls?.authorize === undefined) return verdict;
-    const certificate = (socket as TLSSocket).getPeerCertificate();
-    const isMeant = isAuthorized(tls.authorize, toNodeId(hello.from), certificate);
-    return isMeant ? "welcome" : "unauthorized";
+    if (verdict !== "welcome") return verdict;
+    return isAuthorized(tls, toNodeId(hello.from), socket as TLSSocket)
+      ? "welcome"
+      : "unauthorized";
   }
 
   /** Says why, and waits for the other end to hang up: closing first could destroy what was said. */
-  #refuse(socket: Socket, newcomer: Newcomer, verdict: Verdict, from: number): void {
-    newcomer.isRefused = true;
+  #refuse(socket: Socket, handshake: Handshake, verdict: Verdict, from: number): void {
+    handshake.isRefused = true;
     socket.end(this.#welcome(verdict, from));
     socket.resume();
   }

@@ -6,6 +6,7 @@
  */
 
 import type { Socket } from "node:net";
+import { NO_BYTES } from "../core/entry.js";
 import type { NodeId } from "../core/ids.js";
 import type { TcpFault } from "./tcp-faults.js";
 import type { TcpContext } from "./tcp-options.js";
@@ -19,6 +20,7 @@ import {
 
 /** What a handshake leaves behind. */
 export interface AgreedSocket {
+  readonly peer: NodeId;
   /** Paused, so that nothing is lost before somebody listens. */
   readonly socket: Socket;
   /** What has come after the handshake already. */
@@ -33,12 +35,13 @@ export interface TcpConnectionEvents {
   onClosed(reason: string): void;
 }
 
-const NOTHING = new Uint8Array(0);
 /** What a record that waits takes of memory beside its body, about: small ones must be bounded too. */
 const WAITING_RECORD_BYTES = 64;
 
 export class TcpConnection {
   readonly peer: NodeId;
+  /** Nothing more can be sent. */
+  isOver = false;
   readonly #context: TcpContext;
   readonly #socket: Socket;
   readonly #events: TcpConnectionEvents;
@@ -50,20 +53,14 @@ export class TcpConnection {
   /** Something else than a beat, since the last beat. */
   #hasSent = false;
   #silentBeats = 0;
-  #isHeld = false;
-  #isOver = false;
+  #isPaused = false;
   /** Whether `onClosed` has been called. */
   #isClosed = false;
   #reason: string | undefined;
   #flushed: (() => void)[] = [];
 
-  constructor(
-    context: TcpContext,
-    peer: NodeId,
-    agreed: AgreedSocket,
-    events: TcpConnectionEvents,
-  ) {
-    this.peer = peer;
+  constructor(context: TcpContext, agreed: AgreedSocket, events: TcpConnectionEvents) {
+    this.peer = agreed.peer;
     this.#context = context;
     this.#socket = agreed.socket;
     this.#events = events;
@@ -81,14 +78,9 @@ export class TcpConnection {
     return this.#waitingBytes + this.#socket.writableLength;
   }
 
-  /** Whether nothing more can be sent. */
-  get isOver(): boolean {
-    return this.#isOver;
-  }
-
   /** Sends a record soon; its body must not change until it has left. */
   send(kind: RecordKind, body: Uint8Array): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     if (kind !== RECORD_KIND.beat) this.#hasSent = true;
     this.#waiting.push({ kind, body });
     this.#waitingBytes += body.length + WAITING_RECORD_BYTES;
@@ -102,39 +94,39 @@ export class TcpConnection {
 
   /** Resolves once the kernel has taken all that was sent, or never will. */
   async flushed(): Promise<void> {
-    if (this.#isOver || (this.#waiting.length === 0 && !this.#isWriting)) return;
+    if (this.isOver || (this.#waiting.length === 0 && !this.#isWriting)) return;
     await new Promise<void>((resolve) => this.#flushed.push(resolve));
   }
 
   /** Reads no more until {@link TcpConnection.resume}, which holds the sender back. */
   pause(): void {
-    this.#isHeld = true;
+    this.#isPaused = true;
     this.#socket.pause();
   }
 
   resume(): void {
-    this.#isHeld = false;
+    this.#isPaused = false;
     this.#silentBeats = 0;
     this.#socket.resume();
   }
 
   /** Gives a sign of life, and looks for one of the other end. To be called every `keepAliveMs`. */
   beat(): void {
-    if (this.#isOver) return;
-    if (!this.#isHeld) {
+    if (this.isOver) return;
+    if (!this.#isPaused) {
       this.#silentBeats += 1;
       if (this.#silentBeats > this.#context.limits.maxSilentKeepAlives) {
         this.fail("peer-silent", "nothing was heard for too long");
         return;
       }
     }
-    if (!this.#hasSent && this.queuedBytes === 0) this.send(RECORD_KIND.beat, NOTHING);
+    if (!this.#hasSent && this.queuedBytes === 0) this.send(RECORD_KIND.beat, NO_BYTES);
     this.#hasSent = false;
   }
 
   /** Ends the connection because of a fault, which is counted. */
   fail(fault: TcpFault, message: string): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     const { remoteAddress: address } = this.#socket;
     const where = address === undefined ? {} : { address };
     this.#context.faults.add(fault, { peer: this.peer, ...where, message });
@@ -157,7 +149,7 @@ export class TcpConnection {
     process.nextTick(() => {
       if (rest.length > 0) this.#onData(rest);
       socket.on("data", (chunk: Buffer) => this.#onData(chunk));
-      if (!this.#isHeld) socket.resume();
+      if (!this.#isPaused) socket.resume();
       // It may have closed before anybody listened.
       if (socket.closed) this.#onClose();
     });
@@ -166,7 +158,7 @@ export class TcpConnection {
   #onClose(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
-    if (!this.#isOver && this.#reader.isWithinRecord) {
+    if (!this.isOver && this.#reader.isWithinRecord) {
       this.fail("cut-short", this.#reason ?? "the connection ended within a record");
     }
     this.#end();
@@ -174,7 +166,7 @@ export class TcpConnection {
   }
 
   #onData(chunk: Buffer): void {
-    if (this.#isOver) return;
+    if (this.isOver) return;
     this.#silentBeats = 0;
     this.#context.traffic.bytesReceived += chunk.length;
     const fault = this.#reader.push(chunk);
@@ -182,9 +174,9 @@ export class TcpConnection {
   }
 
   #flush(): void {
-    if (this.#isOver || this.#isWriting) return;
+    if (this.isOver || this.#isWriting) return;
     if (this.#waiting.length === 0) {
-      this.#letGo();
+      this.#releaseWaiters();
       return;
     }
     const pieces = encodeRecords(this.#waiting);
@@ -198,7 +190,7 @@ export class TcpConnection {
       this.#isWriting = false;
       this.#flush();
     };
-    const last = pieces.pop() ?? NOTHING;
+    const last = pieces.pop() ?? NO_BYTES;
     if (pieces.length === 0) {
       this.#socket.write(last, onWritten);
       return;
@@ -210,15 +202,15 @@ export class TcpConnection {
   }
 
   #end(): void {
-    if (this.#isOver) return;
-    this.#isOver = true;
+    if (this.isOver) return;
+    this.isOver = true;
     this.#reader.stop();
     this.#waiting = [];
     this.#waitingBytes = 0;
-    this.#letGo();
+    this.#releaseWaiters();
   }
 
-  #letGo(): void {
+  #releaseWaiters(): void {
     const flushed = this.#flushed;
     this.#flushed = [];
     for (const resolve of flushed) resolve();

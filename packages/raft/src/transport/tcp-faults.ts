@@ -2,42 +2,45 @@
 
 import type { NodeId } from "../core/ids.js";
 
-/** Why a connection ended, was refused, or a frame was dropped. */
-export type TcpFault =
+const NO_FAULTS = {
   /** The first bytes are not this protocol's. */
-  | "bad-magic"
+  "bad-magic": 0,
   /** A handshake that is damaged or says impossible things. */
-  | "bad-handshake"
+  "bad-handshake": 0,
   /** The other end speaks another version of the protocol. */
-  | "wrong-version"
+  "wrong-version": 0,
   /** The other end belongs to another cluster. */
-  | "wrong-cluster"
+  "wrong-cluster": 0,
   /** Somebody else was meant: an address leads to another node than the map says. */
-  | "wrong-node"
+  "wrong-node": 0,
   /** The address of the node that dials is not known, and there are `maxGuests` such nodes already. */
-  | "unknown-peer"
+  "unknown-peer": 0,
   /** TLS failed, or `authorize` refused the certificate. */
-  | "unauthorized"
+  unauthorized: 0,
   /** The other end did not finish the handshake in time. */
-  | "handshake-timeout"
+  "handshake-timeout": 0,
   /** Too many handshakes at once: the oldest made room. */
-  | "handshake-flood"
+  "handshake-flood": 0,
   /** A record above its limit, or of impossible length. */
-  | "too-large"
+  "too-large": 0,
   /** Bytes were changed on the way. */
-  | "bad-checksum"
+  "bad-checksum": 0,
   /** A record that is unknown, or has no place where it stands. */
-  | "unexpected-record"
+  "unexpected-record": 0,
   /** The connection ended within a record. */
-  | "cut-short"
+  "cut-short": 0,
   /** Nothing was heard for too long. */
-  | "peer-silent"
+  "peer-silent": 0,
   /** The same node came again; the older connection is taken for dead. */
-  | "displaced"
+  displaced: 0,
   /** A frame was refused because the queue was full. */
-  | "queue-full"
+  "queue-full": 0,
   /** A stream was refused because as many as allowed were open. */
-  | "stream-limit";
+  "stream-limit": 0,
+};
+
+/** Why a connection ended or was refused, or why a frame was dropped. */
+export type TcpFault = keyof typeof NO_FAULTS;
 
 /** What is known of a fault. */
 export interface TcpFaultDetail {
@@ -53,26 +56,6 @@ export interface TcpFaultDetail {
 export interface TcpTransportObserver {
   onFault?(fault: TcpFault, detail: TcpFaultDetail): void;
 }
-
-const NO_FAULTS: Readonly<Record<TcpFault, number>> = {
-  "bad-magic": 0,
-  "bad-handshake": 0,
-  "wrong-version": 0,
-  "wrong-cluster": 0,
-  "wrong-node": 0,
-  "unknown-peer": 0,
-  unauthorized: 0,
-  "handshake-timeout": 0,
-  "handshake-flood": 0,
-  "too-large": 0,
-  "bad-checksum": 0,
-  "unexpected-record": 0,
-  "cut-short": 0,
-  "peer-silent": 0,
-  displaced: 0,
-  "queue-full": 0,
-  "stream-limit": 0,
-};
 
 export class TcpFaults {
   readonly #counts = { ...NO_FAULTS };

@@ -10,9 +10,7 @@ import type { TcpContext } from "./tcp-options.js";
 import { RECORD_KIND } from "./tcp-record.js";
 import type { PeerAddress, PeerState } from "./transport.js";
 
-export interface TcpLinkEvents {
-  onState(state: PeerState, reason?: string): void;
-}
+type OnState = (state: PeerState, reason?: string) => void;
 
 /** Doubling more often than this changes nothing any more. */
 const MAX_DOUBLINGS = 30;
@@ -21,28 +19,23 @@ export class TcpLink {
   readonly peer: NodeId;
   readonly address: PeerAddress;
   readonly #context: TcpContext;
-  readonly #events: TcpLinkEvents;
-  readonly #end = new AbortController();
+  readonly #onState: OnState;
+  readonly #closed = new AbortController();
   #connection: TcpConnection | undefined;
   #cancelRedial: (() => void) | undefined;
   /** In a row, without a connection that held. */
   #failures = 0;
   #upSinceMs = 0;
 
-  constructor(context: TcpContext, peer: NodeId, address: PeerAddress, events: TcpLinkEvents) {
+  constructor(context: TcpContext, peer: NodeId, address: PeerAddress, onState: OnState) {
     this.peer = peer;
     this.address = address;
     this.#context = context;
-    this.#events = events;
+    this.#onState = onState;
   }
 
   get queuedBytes(): number {
     return this.#connection?.queuedBytes ?? 0;
-  }
-
-  /** Begins to dial. */
-  start(): void {
-    void this.#dial();
   }
 
   /** @returns false when the frame was dropped */
@@ -72,44 +65,45 @@ export class TcpLink {
 
   /** Ends it for good. No event follows. */
   close(): void {
-    this.#end.abort();
+    this.#closed.abort();
     this.#cancelRedial?.();
     this.#cancelRedial = undefined;
     this.#connection?.destroy("closed");
     this.#connection = undefined;
   }
 
-  async #dial(): Promise<void> {
-    const { signal } = this.#end;
+  /** Dials now, and again later whenever that fails or the connection is lost. */
+  async connect(): Promise<void> {
+    const { signal } = this.#closed;
     const target = { peer: this.peer, address: this.address, purpose: "frames" as const };
     try {
       const agreed = await dial(this.#context, target, signal);
       if (signal.aborted) agreed.socket.destroy();
-      else this.#connect(agreed);
+      else this.#onConnected(agreed);
     } catch {
       // Counted, if it is a fault; a peer that does not run is none.
       if (!signal.aborted) this.#onLost();
     }
   }
 
-  #connect(agreed: AgreedSocket): void {
+  #onConnected(agreed: AgreedSocket): void {
     this.#upSinceMs = this.#context.clock.monotonicMs();
-    this.#connection = new TcpConnection(this.#context, this.peer, agreed, {
+    this.#connection = new TcpConnection(this.#context, agreed, {
       // Frames go one way: each end dials for its own.
       maxBytes: () => -1,
       onRecord: () => undefined,
       onClosed: (reason) => {
-        if (this.#end.signal.aborted) return;
+        if (this.#closed.signal.aborted) return;
         const { clock, limits } = this.#context;
         const heldMs = clock.monotonicMs() - this.#upSinceMs;
         // One that breaks at once, each time, is no better than none.
         if (heldMs >= limits.maxRedialMs) this.#failures = 0;
         this.#connection = undefined;
-        this.#events.onState("down", reason);
+        this.#onState("down", reason);
         this.#onLost();
       },
     });
-    this.#events.onState("up");
+    this.#onState("up");
   }
 
   #onLost(): void {
@@ -125,7 +119,7 @@ export class TcpLink {
     this.#cancelRedial?.();
     this.#cancelRedial = clock.schedule(delayMs, () => {
       this.#cancelRedial = undefined;
-      void this.#dial();
+      void this.connect();
     });
   }
 }

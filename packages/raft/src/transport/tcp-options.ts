@@ -5,6 +5,7 @@ import type {
   ConnectionOptions,
   PeerCertificate,
   SecureContextOptions,
+  TLSSocket,
   TlsOptions,
 } from "node:tls";
 import { type NodeId, toNodeId } from "../core/ids.js";
@@ -159,4 +160,19 @@ export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOption
     faults: new TcpFaults(observer),
     traffic: { framesSent: 0, framesReceived: 0, bytesSent: 0, bytesReceived: 0 },
   };
+}
+
+/** Asks the user's `authorize`, if any. If it throws, that is a refusal and not the end of the process. */
+export function isAuthorized(
+  tls: TcpTlsOptions | undefined,
+  peer: NodeId,
+  socket: TLSSocket,
+): boolean {
+  const authorize = tls?.authorize;
+  if (authorize === undefined) return true;
+  try {
+    return authorize(peer, socket.getPeerCertificate());
+  } catch {
+    return false;
+  }
 }

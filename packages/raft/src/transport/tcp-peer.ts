@@ -4,15 +4,14 @@
  */
 
 import type { NodeId } from "../core/ids.js";
-import { RaftTransportError } from "./errors.js";
+import { noPeerError, transportError } from "./errors.js";
 import { type AgreedSocket, TcpConnection } from "./tcp-connection.js";
 import { dial } from "./tcp-dial.js";
-import type { Hello, Verdict } from "./tcp-handshake.js";
-import { TcpIncomingStream } from "./tcp-incoming-stream.js";
+import type { Hello, Purpose, Verdict } from "./tcp-handshake.js";
 import { TcpLink } from "./tcp-link.js";
 import type { TcpContext } from "./tcp-options.js";
-import { TcpOutgoingStream } from "./tcp-outgoing-stream.js";
 import { RECORD_KIND } from "./tcp-record.js";
+import { TcpIncomingStream, TcpOutgoingStream } from "./tcp-stream.js";
 import type { OutgoingStream, PeerAddress, PeerState, TransportHandler } from "./transport.js";
 
 export class TcpPeer {
@@ -27,7 +26,7 @@ export class TcpPeer {
   readonly #incomingStreams = new Set<TcpIncomingStream>();
   /** Streams that are being dialled. */
   #dialling = 0;
-  readonly #end = new AbortController();
+  readonly #closed = new AbortController();
   #state: PeerState = "down";
 
   constructor(context: TcpContext, id: NodeId, handler: TransportHandler, onGone: () => void) {
@@ -35,11 +34,6 @@ export class TcpPeer {
     this.#context = context;
     this.#handler = handler;
     this.#onGone = onGone;
-  }
-
-  /** As last told to the handler. */
-  get state(): PeerState {
-    return this.#state;
   }
 
   get isGuest(): boolean {
@@ -60,15 +54,13 @@ export class TcpPeer {
   moveTo(address: PeerAddress): void {
     if (this.#link?.address === address) return;
     this.#link?.close();
-    this.#tellDownLater("its address has changed");
+    this.#reportDownLater("its address has changed");
     for (const stream of this.#outgoingStreams) stream.abort();
-    this.#link = new TcpLink(this.#context, this.id, address, {
-      onState: (state, reason) => {
-        this.#state = state;
-        this.#handler.onPeerState(this.id, state, reason);
-      },
+    this.#link = new TcpLink(this.#context, this.id, address, (state, reason) => {
+      this.#state = state;
+      this.#handler.onPeerState(this.id, state, reason);
     });
-    this.#link.start();
+    void this.#link.connect();
   }
 
   send(frame: Uint8Array): boolean {
@@ -90,23 +82,19 @@ export class TcpPeer {
    */
   async openStream(header: Uint8Array): Promise<OutgoingStream> {
     const address = this.#link?.address;
-    if (address === undefined) {
-      const message = `no address of node ${this.id}`;
-      throw new RaftTransportError({ code: "RAFT_TRANSPORT_NO_PEER", message });
-    }
+    if (address === undefined) throw noPeerError(this.id);
     const { maxStreamsPerPeer } = this.#context.limits;
     if (this.#outgoingStreams.size + this.#dialling >= maxStreamsPerPeer) {
       const message = `${maxStreamsPerPeer} streams to node ${this.id} are open already`;
-      throw new RaftTransportError({ code: "RAFT_TRANSPORT_STREAM_LIMIT", message });
+      throw transportError("RAFT_TRANSPORT_STREAM_LIMIT", message);
     }
-    const { signal } = this.#end;
+    const { signal } = this.#closed;
     this.#dialling += 1;
     try {
       const target = { peer: this.id, address, purpose: "stream" } as const;
       const agreed = await dial(this.#context, target, signal);
-      const stream: TcpOutgoingStream = new TcpOutgoingStream(this.#context, this.id, agreed, {
-        header,
-        onSettled: () => this.#outgoingStreams.delete(stream),
+      const stream: TcpOutgoingStream = new TcpOutgoingStream(this.#context, agreed, header, () => {
+        this.#outgoingStreams.delete(stream);
       });
       this.#outgoingStreams.add(stream);
       // Between the end of the handshake and here.
@@ -126,7 +114,7 @@ export class TcpPeer {
   }
 
   /** Takes a connection that the peer has dialled. */
-  accept({ purpose }: Hello, agreed: AgreedSocket): void {
+  accept(purpose: Purpose, agreed: AgreedSocket): void {
     this.#link?.hurry();
     if (purpose === "frames") this.#acceptFrames(agreed);
     else this.#acceptStream(agreed);
@@ -134,9 +122,9 @@ export class TcpPeer {
 
   /** Ends all connections. The handler hears no more than that the peer is down, if it was up. */
   close(reason: string): void {
-    this.#end.abort();
+    this.#closed.abort();
     this.#link?.close();
-    this.#tellDownLater(reason);
+    this.#reportDownLater(reason);
     this.#incoming?.destroy(reason);
     for (const stream of this.#outgoingStreams) stream.abort();
     for (const stream of this.#incomingStreams) stream.connection.destroy(reason);
@@ -151,7 +139,7 @@ export class TcpPeer {
     }
   }
 
-  #tellDownLater(reason: string): void {
+  #reportDownLater(reason: string): void {
     if (this.#state === "down") return;
     this.#state = "down";
     process.nextTick(() => this.#handler.onPeerState(this.id, "down", reason));
@@ -167,7 +155,7 @@ export class TcpPeer {
     // A peer has one such connection: when it dials again, it knows the other one to be lost.
     this.#incoming?.fail("displaced", "the peer has dialled again");
     const { traffic, limits } = this.#context;
-    const connection: TcpConnection = new TcpConnection(this.#context, this.id, agreed, {
+    const connection: TcpConnection = new TcpConnection(this.#context, agreed, {
       maxBytes: (kind) => (kind === RECORD_KIND.frame ? limits.maxFrameBytes : -1),
       onRecord: (_kind, frame) => {
         traffic.framesReceived += 1;
@@ -182,13 +170,15 @@ export class TcpPeer {
   }
 
   #acceptStream(agreed: AgreedSocket): void {
-    const stream: TcpIncomingStream = new TcpIncomingStream(this.#context, this.id, agreed, {
-      onStream: (from, header, chunks) => this.#handler.onStream(from, header, chunks),
-      onClosed: () => {
+    const stream: TcpIncomingStream = new TcpIncomingStream(
+      this.#context,
+      agreed,
+      this.#handler,
+      () => {
         this.#incomingStreams.delete(stream);
         this.#onConnectionClosed();
       },
-    });
+    );
     this.#incomingStreams.add(stream);
   }
 }

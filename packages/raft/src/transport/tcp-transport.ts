@@ -12,10 +12,9 @@
  */
 
 import { type NodeId, toNodeId } from "../core/ids.js";
-import { RaftTransportError } from "./errors.js";
+import { closedError, noPeerError, transportError } from "./errors.js";
 import { TcpAcceptor } from "./tcp-acceptor.js";
 import { toHostPort } from "./tcp-address.js";
-import type { AgreedSocket } from "./tcp-connection.js";
 import type { TcpFault } from "./tcp-faults.js";
 import type { Hello, Verdict } from "./tcp-handshake.js";
 import {
@@ -27,7 +26,7 @@ import {
 } from "./tcp-options.js";
 import { TcpPeer } from "./tcp-peer.js";
 import {
-  MAX_STREAM_HEADER_BYTES,
+  assertHeaderFits,
   type OutgoingStream,
   type PeerAddress,
   type Transport,
@@ -56,7 +55,7 @@ export class TcpTransport implements Transport {
     this.#context = toTcpContext(deps, options);
     this.#acceptor = new TcpAcceptor(this.#context, {
       judge: (hello) => this.#judge(hello),
-      onAgreed: (hello, agreed) => this.#accept(hello, agreed),
+      onAgreed: (purpose, agreed) => this.#peer(agreed.peer).accept(purpose, agreed),
     });
     for (const [id, address] of Object.entries(options.peers ?? {})) {
       if (Number(id) !== this.#context.nodeId) this.setPeer(toNodeId(Number(id)), address);
@@ -74,9 +73,7 @@ export class TcpTransport implements Transport {
 
   async start(handler: TransportHandler): Promise<void> {
     if (this.#state === "closed") throw closedError();
-    if (this.#state !== "new") {
-      throw new RaftTransportError({ code: "RAFT_TRANSPORT_STARTED", message: "already started" });
-    }
+    if (this.#state !== "new") throw transportError("RAFT_TRANSPORT_STARTED", "already started");
     this.#state = "starting";
     try {
       await this.#acceptor.listen();
@@ -106,15 +103,10 @@ export class TcpTransport implements Transport {
   }
 
   async openStream(to: NodeId, header: Uint8Array): Promise<OutgoingStream> {
-    if (header.length > MAX_STREAM_HEADER_BYTES) {
-      throw new RangeError(`a stream's header has at most ${MAX_STREAM_HEADER_BYTES} bytes`);
-    }
+    assertHeaderFits(header);
     if (this.#isClosed) throw closedError();
     const peer = this.#peers.get(to);
-    if (peer === undefined) {
-      const message = `no address of node ${to}`;
-      throw new RaftTransportError({ code: "RAFT_TRANSPORT_NO_PEER", message });
-    }
+    if (peer === undefined) throw noPeerError(to);
     try {
       return await peer.openStream(header.slice());
     } catch (error) {
@@ -181,10 +173,6 @@ export class TcpTransport implements Transport {
     return guests < limits.maxGuests ? "welcome" : "unknown-peer";
   }
 
-  #accept(hello: Hello, agreed: AgreedSocket): void {
-    this.#peer(toNodeId(hello.from)).accept(hello, agreed);
-  }
-
   #beatLater(): void {
     const { clock, limits } = this.#context;
     // One after the other: a process that stood still has not heard less of its peers for it.
@@ -193,8 +181,4 @@ export class TcpTransport implements Transport {
       this.#beatLater();
     });
   }
-}
-
-function closedError(): RaftTransportError {
-  return new RaftTransportError({ code: "RAFT_TRANSPORT_CLOSED", message: "transport is closed" });
 }

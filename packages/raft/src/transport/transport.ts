@@ -91,3 +91,8 @@ export interface Transport {
 
 /** Largest header of a stream. */
 export const MAX_STREAM_HEADER_BYTES = 65_536;
+
+export function assertHeaderFits(header: Uint8Array): void {
+  if (header.length <= MAX_STREAM_HEADER_BYTES) return;
+  throw new RangeError(`a stream's header has at most ${MAX_STREAM_HEADER_BYTES} bytes`);
+}
