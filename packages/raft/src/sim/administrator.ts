@@ -6,12 +6,10 @@
 import type { MemberChange } from "../core/config-change.js";
 import { type NodeId, toNodeId } from "../core/ids.js";
 import type { ConfigState } from "../core/membership.js";
-import type { RaftGroup } from "../host/raft-group.js";
 import type { Fault } from "./fault-schedule.js";
-import type { SimContext } from "./sim-context.js";
 import type { SimNode } from "./sim-node.js";
+import type { Leader, SimWorld } from "./sim-world.js";
 
-const US_PER_MS = 1000;
 const PERIOD_MS = 60;
 const CALL_TIMEOUT_MS = 300;
 /** Within so much a group is removed, or stays. */
@@ -26,18 +24,15 @@ interface Replacement {
 }
 
 export class Administrator {
-  readonly #context: SimContext;
-  readonly #addNode: () => SimNode;
+  readonly #world: SimWorld;
   #replacement: Replacement | undefined;
   /** Groups in which a change is under way. */
   readonly #busy = new Map<number, symbol>();
   /** Whom nobody may add to a group, as the group is being removed there; `group/node`. */
   readonly #leaving = new Set<string>();
 
-  /** @param addNode adds a node that is in no group, and starts it */
-  constructor(context: SimContext, addNode: () => SimNode) {
-    this.#context = context;
-    this.#addNode = addNode;
+  constructor(world: SimWorld) {
+    this.#world = world;
   }
 
   get isReplacing(): boolean {
@@ -45,21 +40,21 @@ export class Administrator {
   }
 
   start(): void {
-    this.#context.loop.after(PERIOD_MS * US_PER_MS, () => {
-      this.#goOn();
+    this.#world.loop.afterMs(PERIOD_MS, () => {
+      this.#continueReplacement();
       this.start();
     });
   }
 
   /** A change of members, by chance. */
   changeMembers(group: number, dice: number): void {
-    const leader = this.#leaderOf(group);
-    const config = leader?.handle.status().config;
-    if (leader === undefined || config === undefined) return;
+    const leader = this.#world.leaderOf(group);
+    if (leader === undefined) return;
+    const { config } = leader.handle.status();
     const changes = this.#drawChanges(group, config, dice);
     if (changes.length === 0) return;
-    const { coverage, trace } = this.#context;
-    trace.tell(() => `group ${group}: change members by ${JSON.stringify(changes)}`);
+    const { coverage, trace } = this.#world;
+    trace.log(() => `group ${group}: change members by ${JSON.stringify(changes)}`);
     this.#propose(leader, changes, () => {
       const isPromotion = changes.some(({ operation, node }) => {
         return operation === "add-voter" && config.learners.some((learner) => learner === node);
@@ -75,10 +70,10 @@ export class Administrator {
    * before the group is gone: as a member it would forget what it acknowledged.
    */
   removeGroup({ group, dice, forMs }: Extract<Fault, { kind: "remove-group" }>): void {
-    const { settings, trace, nodes, loop } = this.#context;
-    const leader = this.#leaderOf(group);
-    const config = leader?.handle.status().config;
-    if (leader === undefined || config === undefined) return;
+    const { settings, trace, nodes, loop } = this.#world;
+    const leader = this.#world.leaderOf(group);
+    if (leader === undefined) return;
+    const { config } = leader.handle.status();
     const members = [...config.voters, ...config.learners];
     const id = members[dice % members.length];
     const node = id === undefined ? undefined : nodes.get(id);
@@ -88,7 +83,7 @@ export class Administrator {
     const isOver = (): void => {
       this.#leaving.delete(key);
     };
-    trace.tell(() => `group ${group}: remove node ${id}, and the group from it`);
+    trace.log(() => `group ${group}: remove node ${id}, and the group from it`);
     const remove = (): void => {
       node.process.after(0, () => {
         if (this.#leaving.has(key)) node.removeGroup(group, forMs, isOver);
@@ -97,7 +92,7 @@ export class Administrator {
     const isProposed = this.#propose(leader, [{ operation: "remove", node: id }], remove);
     if (!isProposed) return;
     this.#leaving.add(key);
-    loop.after(LEAVE_MS * US_PER_MS, isOver);
+    loop.afterMs(LEAVE_MS, isOver);
   }
 
   /** A bit of the node's log flips, if the groups can bear to lose its disk when that is found. */
@@ -108,24 +103,24 @@ export class Administrator {
   /** The node loses its disk, if the groups can bear it. */
   wipe(node: SimNode): void {
     if (!this.#canLose(node)) return;
-    this.#context.trace.tell(() => `node ${node.id} loses its disk`);
+    this.#world.trace.log(() => `node ${node.id} loses its disk`);
     node.wipe();
-    const fresh = this.#addNode();
+    const fresh = this.#world.addNode(false);
     this.#replacement = { dead: toNodeId(node.id), fresh: toNodeId(fresh.id) };
   }
 
   #canLose(node: SimNode): boolean {
-    const { settings, nodes } = this.#context;
+    const { settings, nodes } = this.#world;
     const isRotten = [...nodes.values()].some((one) => one.isRotten);
     const isWhole = this.#replacement === undefined && !isRotten && !node.isDead;
     return isWhole && settings.founders >= LEAST_TO_LOSE_ONE;
   }
 
   /** One step of the procedure, in each group. */
-  #goOn(): void {
+  #continueReplacement(): void {
     const replacement = this.#replacement;
     if (replacement === undefined) return;
-    const { settings, coverage } = this.#context;
+    const { settings, coverage } = this.#world;
     let isDone = true;
     for (let group = 1; group <= settings.groups; group += 1) {
       if (this.#isReplaced(group, replacement)) continue;
@@ -139,7 +134,7 @@ export class Administrator {
 
   /** Whether every member that there is knows of the replacement. */
   #isReplaced(group: number, { dead, fresh }: Replacement): boolean {
-    const members = [...this.#context.nodes.values()].filter(({ isDead }) => !isDead);
+    const members = [...this.#world.nodes.values()].filter(({ isDead }) => !isDead);
     return members.every((node) => {
       const config = node.host?.group(group)?.status().config;
       if (config === undefined) return false;
@@ -149,7 +144,7 @@ export class Administrator {
   }
 
   #replaceIn(group: number, { dead, fresh }: Replacement): void {
-    const leader = this.#leaderOf(group);
+    const leader = this.#world.leaderOf(group);
     if (leader === undefined) return;
     const { voters, learners } = leader.handle.status().config;
     if (voters.includes(dead) || learners.includes(dead)) {
@@ -163,7 +158,7 @@ export class Administrator {
   }
 
   #drawChanges(group: number, config: ConfigState, dice: number): MemberChange[] {
-    const { settings, nodes } = this.#context;
+    const { settings, nodes } = this.#world;
     const count = settings.founders + settings.spares;
     const { voters, learners } = config;
     const changes: MemberChange[] = [];
@@ -193,12 +188,11 @@ export class Administrator {
   }
 
   #propose(
-    leader: { readonly node: SimNode; readonly handle: RaftGroup },
+    { node, handle }: Leader,
     changes: readonly MemberChange[],
-    onApplied: () => void = () => undefined,
+    onApplied?: () => void,
   ): boolean {
-    const { loop } = this.#context;
-    const { node, handle } = leader;
+    const { loop } = this.#world;
     if (this.#busy.has(handle.id)) return false;
     const token = Symbol("change");
     this.#busy.set(handle.id, token);
@@ -207,27 +201,14 @@ export class Administrator {
       if (isOurs()) this.#busy.delete(handle.id);
     };
     // Also when the process dies, and nobody answers.
-    loop.after(2 * CALL_TIMEOUT_MS * US_PER_MS, free);
+    loop.afterMs(2 * CALL_TIMEOUT_MS, free);
     node.process.after(0, () => {
       // It stood still for too long: others may have been asked meanwhile.
       if (!isOurs()) return;
-      const call = handle.changeConfig(
-        { transition: "auto", changes },
-        { timeoutMs: CALL_TIMEOUT_MS },
-      );
+      const change = { transition: "auto", changes } as const;
+      const call = handle.changeConfig(change, { timeoutMs: CALL_TIMEOUT_MS });
       call.then(onApplied, () => undefined).then(free, free);
     });
     return true;
-  }
-
-  /** Who leads in the latest term. */
-  #leaderOf(group: number) {
-    let found: { readonly node: SimNode; readonly handle: RaftGroup } | undefined;
-    for (const node of this.#context.nodes.values()) {
-      const handle = node.host?.group(group);
-      if (handle?.role !== "leader" || node.process.isPaused) continue;
-      if (found === undefined || found.handle.term < handle.term) found = { node, handle };
-    }
-    return found;
   }
 }

@@ -7,9 +7,9 @@ import type { Entry } from "../core/entry.js";
 import type { CoreEvent } from "../core/options.js";
 import type { RaftGroup } from "../host/raft-group.js";
 import type { GroupUpdate } from "../wal/group-update.js";
-import type { CoverageCounter } from "./coverage.js";
 import { GroupFacts, type Voters } from "./group-facts.js";
-import type { LogModel } from "./log-model.js";
+import type { SimNode } from "./sim-node.js";
+import type { SimWorld } from "./sim-world.js";
 
 export type Invariant =
   | "election-safety"
@@ -34,14 +34,6 @@ export interface Violation {
   readonly step: number;
 }
 
-/** A member, as the checker sees it. */
-export interface CheckedNode {
-  readonly id: number;
-  readonly model: LogModel;
-  /** Its member of a group, while its process runs. */
-  handle(group: number): RaftGroup | undefined;
-}
-
 /** How far a member has come, in this incarnation. */
 interface Progress {
   commit: number;
@@ -53,83 +45,58 @@ interface Progress {
   voters: readonly Voters[];
 }
 
-export interface CheckerDeps {
-  readonly coverage: CoverageCounter;
-  readonly step: () => number;
-  readonly nodes: () => Iterable<CheckedNode>;
-}
-
 export class Checker {
-  readonly #deps: CheckerDeps;
+  /** The first violation. Later ones may be its consequences. */
+  violation: Violation | undefined;
+  readonly #world: SimWorld;
   readonly #groups = new Map<number, GroupFacts>();
   readonly #progress = new Map<string, Progress>();
-  #violation: Violation | undefined;
 
-  constructor(deps: CheckerDeps) {
-    this.#deps = deps;
-  }
-
-  /** The first one; what comes after it may be its consequence. */
-  get violation(): Violation | undefined {
-    return this.#violation;
+  constructor(world: SimWorld) {
+    this.#world = world;
   }
 
   report(invariant: Invariant, message: string): void {
-    this.#violation ??= { invariant, message, step: this.#deps.step() };
+    this.violation ??= { invariant, message, step: this.#world.loop.steps };
   }
 
   facts(group: number): GroupFacts {
-    let facts = this.#groups.get(group);
-    if (facts === undefined) {
-      facts = new GroupFacts(group);
-      this.#groups.set(group, facts);
-    }
-    return facts;
+    if (!this.#groups.has(group)) this.#groups.set(group, new GroupFacts());
+    return this.#groups.get(group) as GroupFacts;
   }
 
   // ── the log ──────────────────────────────────────────────────────────────
 
   /** To be called before the model is told. */
-  onSubmit(node: CheckedNode, update: GroupUpdate): void {
+  onSubmit(node: SimNode, update: GroupUpdate): void {
     if ("remove" in update) return;
     const model = node.model.submitted(update.group);
     const { entries = [] } = update;
     const [first] = entries;
     if (first === undefined) return;
     if (first.index <= model.lastIndex) this.#onTruncate(node, update.group, first);
-    this.#noteEntries(node, update.group, entries, model.termOf(first.index - 1));
+    this.noteEntries(node, update.group, entries, model.termOf(first.index - 1));
   }
 
-  /** A log was opened: what it holds must be what was written. */
-  onReopen(
-    node: CheckedNode,
+  /** Checks entries that were written, or found in a log that was opened, against all others. */
+  noteEntries(
+    { id }: SimNode,
     group: number,
     entries: readonly Entry[],
     termBefore: number | undefined,
   ): void {
-    this.#noteEntries(node, group, entries, termBefore);
-  }
-
-  #noteEntries(
-    { id }: CheckedNode,
-    group: number,
-    entries: readonly Entry[],
-    termBefore: number | undefined,
-  ): void {
-    const facts = this.facts(group);
     let before = termBefore;
     for (const entry of entries) {
-      const problem = facts.noteEntry(entry, before);
-      if (problem !== undefined)
-        this.report("log-matching", `group ${group}, node ${id}: ${problem}`);
+      const problem = this.facts(group).noteEntry(entry, before);
+      if (problem) this.report("log-matching", `group ${group}, node ${id}: ${problem}`);
       before = entry.term;
     }
   }
 
-  #onTruncate(node: CheckedNode, group: number, { index, term }: Entry): void {
+  #onTruncate(node: SimNode, group: number, { index, term }: Entry): void {
     const model = node.model.submitted(group);
     if (index <= model.compacted || model.termOf(index) === term) return;
-    this.#deps.coverage.hit("conflict-truncated");
+    this.#world.coverage.hit("conflict-truncated");
     const committed = this.facts(group).committed.get(index);
     if (committed === undefined || committed.term !== model.termOf(index)) return;
     const message = `group ${group}: node ${node.id} replaces the committed entry ${index}`;
@@ -138,10 +105,10 @@ export class Checker {
 
   // ── the protocol ─────────────────────────────────────────────────────────
 
-  onEvent(node: CheckedNode, group: number, event: CoreEvent): void {
+  onEvent(node: SimNode, group: number, event: CoreEvent): void {
     if (event.type === "configuration-changed") this.#onConfigChanged(node, group);
     if (event.type !== "became" || event.role !== "leader") return;
-    this.#deps.coverage.hit("leader-elected");
+    this.#world.coverage.hit("leader-elected");
     const facts = this.facts(group);
     const { term } = event;
     const other = facts.leaders.get(term) ?? node.id;
@@ -169,7 +136,7 @@ export class Checker {
    * While somebody's lease lasts, nobody else has one, nor leads a term after that: who learns late of
    * having won an earlier one does no harm.
    */
-  #expectNoLease(node: CheckedNode, group: number, term: number): void {
+  #expectNoLease(node: SimNode, group: number, term: number): void {
     for (const { id, handle } of this.#othersWithLease(node, group)) {
       if (handle.term > term) continue;
       const message = `group ${group}: node ${node.id} leads term ${term} in node ${id}'s lease`;
@@ -177,14 +144,14 @@ export class Checker {
     }
   }
 
-  *#othersWithLease({ id: self }: CheckedNode, group: number) {
-    for (const node of this.#deps.nodes()) {
+  *#othersWithLease({ id: self }: SimNode, group: number) {
+    for (const node of this.#world.nodes.values()) {
       const handle = node.handle(group);
       if (node.id !== self && handle?.hasLease === true) yield { id: node.id, handle };
     }
   }
 
-  #onConfigChanged(node: CheckedNode, group: number): void {
+  #onConfigChanged(node: SimNode, group: number): void {
     const handle = node.handle(group);
     const progress = this.#progress.get(keyOf(node, group));
     if (handle === undefined || progress === undefined) return;
@@ -197,12 +164,12 @@ export class Checker {
   }
 
   /** A process has started: what it knew is known no more, but for what is on its disk. */
-  onStart(node: CheckedNode, group: number): void {
+  onStart(node: SimNode, group: number): void {
     this.#progress.delete(keyOf(node, group));
   }
 
   /** Something has happened at the node: looks how far it has come. */
-  look(node: CheckedNode, handle: RaftGroup): void {
+  checkProgress(node: SimNode, handle: RaftGroup): void {
     const progress = this.#progressOf(node, handle);
     const { term, commitIndex: commit } = handle;
     if (term === 0) return;
@@ -220,8 +187,8 @@ export class Checker {
     if (progress.voters.length > 1) progress.voters = progress.voters.slice(-1);
   }
 
-  #onLease(node: CheckedNode, handle: RaftGroup, hasLease: boolean): void {
-    this.#deps.coverage.hit(hasLease ? "lease-held" : "lease-lost");
+  #onLease(node: SimNode, handle: RaftGroup, hasLease: boolean): void {
+    this.#world.coverage.hit(hasLease ? "lease-held" : "lease-lost");
     if (!hasLease) return;
     for (const { id } of this.#othersWithLease(node, handle.id)) {
       const message = `group ${handle.id}: nodes ${node.id} and ${id} have leases`;
@@ -255,7 +222,7 @@ export class Checker {
     either: readonly Voters[],
   ): void {
     const holders = new Set<number>();
-    for (const { id, model } of this.#deps.nodes()) {
+    for (const { id, model } of this.#world.nodes.values()) {
       if (model.durable(group).has(entry.index, entry.term)) holders.add(id);
     }
     const isQuorum = (voters: readonly number[]): boolean => {
@@ -270,7 +237,7 @@ export class Checker {
     this.report("commit-durable", message);
   }
 
-  #progressOf(node: CheckedNode, handle: RaftGroup): Progress {
+  #progressOf(node: SimNode, handle: RaftGroup): Progress {
     const key = keyOf(node, handle.id);
     let progress = this.#progress.get(key);
     if (progress === undefined) {
@@ -281,7 +248,7 @@ export class Checker {
   }
 }
 
-function keyOf(node: CheckedNode, group: number): string {
+function keyOf(node: SimNode, group: number): string {
   return `${node.id}/${group}`;
 }
 

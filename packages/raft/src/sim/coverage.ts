@@ -55,27 +55,20 @@ export type Site = (typeof SITES)[number];
 export type Coverage = Readonly<Record<Site, number>>;
 
 export class CoverageCounter {
-  readonly #counts = new Map<Site, number>();
+  readonly counts = countEach(() => 0);
 
   hit(site: Site): void {
-    this.#counts.set(site, (this.#counts.get(site) ?? 0) + 1);
+    this.counts[site] += 1;
   }
+}
 
-  get(): Coverage {
-    return Object.fromEntries(SITES.map((site) => [site, this.#counts.get(site) ?? 0])) as Record<
-      Site,
-      number
-    >;
-  }
+function countEach(countOf: (site: Site) => number): Record<Site, number> {
+  return Object.fromEntries(SITES.map((site) => [site, countOf(site)])) as Record<Site, number>;
 }
 
 /** Adds the counts of many runs. */
 export function addCoverage(total: Coverage | undefined, more: Coverage): Coverage {
-  if (total === undefined) return more;
-  return Object.fromEntries(SITES.map((site) => [site, total[site] + more[site]])) as Record<
-    Site,
-    number
-  >;
+  return total === undefined ? more : countEach((site) => total[site] + more[site]);
 }
 
 /** Sites that were never hit. */

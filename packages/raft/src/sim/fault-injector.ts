@@ -4,29 +4,24 @@ import { isRaftError } from "../core/errors.js";
 import { isRaftHostError } from "../host/errors.js";
 import type { RaftGroup } from "../host/raft-group.js";
 import { isRaftWalError } from "../wal/errors.js";
-import type { Administrator } from "./administrator.js";
 import type { Fault, FaultSchedule } from "./fault-schedule.js";
-import type { SimContext } from "./sim-context.js";
 import { FAIR } from "./sim-network.js";
 import type { SimNode } from "./sim-node.js";
-
-const US_PER_MS = 1000;
+import type { SimWorld } from "./sim-world.js";
 
 export class FaultInjector {
-  readonly #context: SimContext;
-  readonly #administrator: Administrator;
+  readonly #world: SimWorld;
 
-  constructor(context: SimContext, administrator: Administrator) {
-    this.#context = context;
-    this.#administrator = administrator;
+  constructor(world: SimWorld) {
+    this.#world = world;
   }
 
   begin(schedule: FaultSchedule): void {
-    const { loop, trace } = this.#context;
+    const { loop, trace } = this.#world;
     for (const { atMs, fault } of schedule) {
-      loop.after(atMs * US_PER_MS, () => {
+      loop.afterMs(atMs, () => {
         trace.text(fault.kind);
-        trace.tell(() => `fault: ${JSON.stringify(fault)}`);
+        trace.log(() => `fault: ${JSON.stringify(fault)}`);
         this.#inject(fault);
       });
     }
@@ -34,7 +29,7 @@ export class FaultInjector {
 
   /** All faults are over; what has stopped is started again. */
   end(): void {
-    const { network, nodes } = this.#context;
+    const { network, nodes } = this.#world;
     network.heal();
     for (const node of nodes.values()) {
       node.disk.heal();
@@ -44,24 +39,29 @@ export class FaultInjector {
   }
 
   #inject(fault: Fault): void {
-    const { network, coverage } = this.#context;
+    if ("on" in fault) {
+      const node = this.#find(fault.on);
+      if (node !== undefined && !node.isDead) this.#injectAt(node, fault);
+      return;
+    }
+    const { network, coverage } = this.#world;
     switch (fault.kind) {
       case "crash-all":
         coverage.hit("all-crashed");
-        for (const node of this.#context.nodes.values()) this.#crash(node, fault);
+        for (const node of this.#world.nodes.values()) this.#crash(node, fault);
         return;
       case "split":
         this.#split(fault.side, fault.forMs);
         return;
       case "weather":
         network.weather = fault;
-        this.#later(fault.forMs, () => {
+        this.#world.loop.afterMs(fault.forMs, () => {
           if (network.weather === fault) network.weather = FAIR;
         });
         return;
       case "break-streams":
         network.breaksStreams = true;
-        this.#later(fault.forMs, () => {
+        this.#world.loop.afterMs(fault.forMs, () => {
           network.breaksStreams = false;
         });
         return;
@@ -69,33 +69,16 @@ export class FaultInjector {
         this.#transfer(fault.group, fault.to);
         return;
       case "change-members":
-        this.#administrator.changeMembers(fault.group, fault.dice);
+        this.#world.administrator.changeMembers(fault.group, fault.dice);
         return;
       case "remove-group":
-        this.#administrator.removeGroup(fault);
+        this.#world.administrator.removeGroup(fault);
         return;
-      case "crash":
-      case "pause":
-      case "suspend":
-      case "isolate":
-      case "cut":
-      case "slow-disk":
-      case "hang-disk":
-      case "disk-error":
-      case "full-disk":
-      case "jump-clock":
-      case "campaign":
-      case "reopen-group":
-      case "rot":
-      case "wipe": {
-        const node = this.#find(fault.on);
-        if (node !== undefined && !node.isDead) this.#injectAt(node, fault);
-      }
     }
   }
 
   #injectAt(node: SimNode, fault: Extract<Fault, { readonly on: number }>): void {
-    const { coverage } = this.#context;
+    const { coverage } = this.#world;
     switch (fault.kind) {
       case "crash":
         this.#crash(node, fault);
@@ -103,16 +86,18 @@ export class FaultInjector {
       case "pause":
       case "suspend":
         node.process.pause(fault.kind === "suspend");
-        this.#later(fault.forMs, () => node.process.resume());
+        this.#world.loop.afterMs(fault.forMs, () => node.process.resume());
         return;
       case "isolate":
-        for (const other of this.#context.nodes.keys()) this.#cut(node.id, other, fault.forMs);
+        for (const other of this.#world.nodes.keys()) this.#cut(node.id, other, fault.forMs);
         return;
       case "cut":
         if (fault.to === node.id) return;
         coverage.hit("one-way-cut");
-        this.#context.network.cut(node.id, fault.to, true);
-        this.#later(fault.forMs, () => this.#context.network.mend(node.id, fault.to, true));
+        this.#world.network.cut(node.id, fault.to, true);
+        this.#world.loop.afterMs(fault.forMs, () =>
+          this.#world.network.mend(node.id, fault.to, true),
+        );
         return;
       case "slow-disk":
         node.disk.slowDown(fault.syncMs, fault.forMs);
@@ -125,7 +110,7 @@ export class FaultInjector {
         return;
       case "full-disk":
         node.disk.fill(fault.room);
-        this.#later(fault.forMs, () => node.disk.makeRoom());
+        this.#world.loop.afterMs(fault.forMs, () => node.disk.makeRoom());
         return;
       case "jump-clock":
         coverage.hit("clock-jumped");
@@ -138,10 +123,10 @@ export class FaultInjector {
         node.process.after(0, () => node.reopenGroup(fault.group, fault.forMs));
         return;
       case "rot":
-        this.#administrator.rot(node, fault);
+        this.#world.administrator.rot(node, fault);
         return;
       case "wipe":
-        this.#administrator.wipe(node);
+        this.#world.administrator.wipe(node);
         return;
     }
   }
@@ -149,11 +134,11 @@ export class FaultInjector {
   #crash(node: SimNode, fault: { readonly power: boolean; readonly forMs: number }): void {
     if (!node.isRunning) return;
     node.crash(fault.power);
-    this.#later(fault.forMs, () => node.start());
+    this.#world.loop.afterMs(fault.forMs, () => node.start());
   }
 
   #split(side: number, forMs: number): void {
-    const ids = [...this.#context.nodes.keys()];
+    const ids = [...this.#world.nodes.keys()];
     const isIn = (id: number): boolean => (side & (1 << (id - 1))) !== 0;
     for (const a of ids) {
       for (const b of ids) if (isIn(a) && !isIn(b)) this.#cut(a, b, forMs);
@@ -162,10 +147,10 @@ export class FaultInjector {
 
   #cut(a: number, b: number, forMs: number): void {
     if (a === b) return;
-    const { network } = this.#context;
+    const { network } = this.#world;
     network.cut(a, b);
     network.cut(b, a);
-    this.#later(forMs, () => {
+    this.#world.loop.afterMs(forMs, () => {
       network.mend(a, b);
       network.mend(b, a);
     });
@@ -174,7 +159,7 @@ export class FaultInjector {
   #transfer(group: number, to: number): void {
     const leader = this.#find(-group);
     if (leader === undefined || leader.id === to) return;
-    this.#context.onTransfer(group, to);
+    this.#world.transfers.set(group, to);
     this.#callAt(leader, group, (handle) => handle.transferLeadership(to));
   }
 
@@ -194,15 +179,11 @@ export class FaultInjector {
 
   /** Whom a fault strikes. */
   #find(target: number): SimNode | undefined {
-    const { nodes } = this.#context;
+    const { nodes } = this.#world;
     if (target > 0) return nodes.get(target);
     for (const node of nodes.values()) {
       if (node.host?.group(-target)?.role === "leader") return node;
     }
     return undefined;
-  }
-
-  #later(forMs: number, run: () => void): void {
-    this.#context.loop.after(forMs * US_PER_MS, run);
   }
 }

@@ -107,204 +107,79 @@ export function drawSchedule(random: SeededRandom, settings: SimSettings): Fault
   return schedule;
 }
 
-type Draw = (random: SeededRandom, settings: SimSettings) => Fault;
-
-const DRAWS: readonly (readonly [weight: number, draw: Draw])[] = [
-  [
-    8,
-    (random, settings) => ({
-      kind: "crash",
-      on: target(random, settings),
-      power: random.isChance(60),
-      forMs: random.between(1, 500),
-    }),
-  ],
-  [
-    1,
-    (random) => ({ kind: "crash-all", power: random.isChance(70), forMs: random.between(1, 200) }),
-  ],
-  [
-    4,
-    (random, settings) => ({
-      kind: "pause",
-      on: target(random, settings),
-      forMs: random.pick([50, 200, 600]),
-    }),
-  ],
-  [
-    1,
-    (random, settings) => ({
-      kind: "suspend",
-      on: target(random, settings),
-      forMs: random.between(100, 500),
-    }),
-  ],
-  [
-    4,
-    (random, settings) => ({
-      kind: "isolate",
-      on: target(random, settings),
-      forMs: random.between(50, 700),
-    }),
-  ],
-  [
-    3,
-    (random, settings) => ({
-      kind: "split",
-      side: random.nextInt(2 ** (settings.founders + settings.spares)),
-      forMs: random.between(50, 700),
-    }),
-  ],
-  [
-    4,
-    (random, settings) => ({
-      kind: "cut",
-      on: target(random, settings),
-      to: anyNode(random, settings),
-      forMs: random.between(50, 700),
-    }),
-  ],
-  [
-    4,
-    (random) => ({
-      kind: "weather",
-      loss: random.pick([0, 5, 30]),
-      repeat: random.pick([0, 10, 40]),
-      overtake: random.pick([0, 20, 60]),
-      forMs: random.between(100, 1000),
-    }),
-  ],
-  [3, (random) => ({ kind: "break-streams", forMs: random.pick([50, 300, 800]) })],
-  [
-    2,
-    (random, settings) => ({
-      kind: "slow-disk",
-      on: target(random, settings),
-      syncMs: random.pick([10, 50, 200]),
-      forMs: random.between(100, 600),
-    }),
-  ],
-  [
-    2,
-    (random, settings) => ({
-      kind: "hang-disk",
-      on: target(random, settings),
-      forMs: random.between(50, 600),
-    }),
-  ],
-  [4, drawDiskError],
-  [
-    2,
-    (random, settings) => ({
-      kind: "full-disk",
-      on: target(random, settings),
-      room: random.nextInt(8192),
-      forMs: random.between(100, 600),
-    }),
-  ],
-  [
-    1,
-    (random, settings) => ({
-      kind: "jump-clock",
-      on: target(random, settings),
-      byMs: random.between(-(10 ** 9), 10 ** 9),
-    }),
-  ],
-  [
-    4,
-    (random, settings) => ({
-      kind: "transfer",
-      group: anyGroup(random, settings),
-      to: anyNode(random, settings),
-    }),
-  ],
-  [
-    1,
-    (random, settings) => ({
-      kind: "campaign",
-      group: anyGroup(random, settings),
-      on: anyNode(random, settings),
-    }),
-  ],
-  [
-    3,
-    (random, settings) => ({
-      kind: "reopen-group",
-      group: anyGroup(random, settings),
-      on: target(random, settings),
-      forMs: random.between(1, 300),
-    }),
-  ],
-];
-
-const CHANGES: readonly (readonly [weight: number, draw: Draw])[] = [
-  [
-    10,
-    (random, settings) => ({
-      kind: "change-members",
-      group: anyGroup(random, settings),
-      dice: random.nextInt(2 ** 20),
-    }),
-  ],
-  [
-    4,
-    (random, settings) => ({
-      kind: "remove-group",
-      group: anyGroup(random, settings),
-      dice: random.nextInt(2 ** 20),
-      forMs: random.between(1, 100),
-    }),
-  ],
-];
-
-const WIPES: readonly (readonly [weight: number, draw: Draw])[] = [
-  [3, (random, settings) => ({ kind: "wipe", on: target(random, settings) })],
-  [
-    8,
-    (random, settings) => ({
-      kind: "rot",
-      on: target(random, settings),
-      dice: random.nextInt(2 ** 30),
-      forMs: random.between(1, 100),
-    }),
-  ],
-];
+/** Ways to draw a fault, each with its weight. The order of all draws decides what a seed means. */
+type Draws = readonly (readonly [weight: number, draw: () => Fault])[];
 
 function drawFault(random: SeededRandom, settings: SimSettings): Fault {
-  const draws = [...DRAWS, ...(settings.changesMembers ? CHANGES : WIPES)];
-  const total = draws.reduce((sum, [weight]) => sum + weight, 0);
-  let left = random.nextInt(total);
+  const draws = [...commonFaults(random, settings), ...memberFaults(random, settings)];
+  let left = random.nextInt(draws.reduce((sum, [weight]) => sum + weight, 0));
   for (const [weight, draw] of draws) {
-    if (left < weight) return draw(random, settings);
+    if (left < weight) return draw();
     left -= weight;
   }
   throw new Error("assertion: weights do not add up");
 }
 
-function drawDiskError(random: SeededRandom, settings: SimSettings): Fault {
-  const operation = random.pick([
-    "write",
-    "sync",
-    "sync",
-    "sync-directory",
-    "create",
-    "rename",
-    "read",
-  ] as const);
+function commonFaults(random: SeededRandom, settings: SimSettings): Draws {
+  const { on, node, group, ms } = diceOf(random, settings);
+  const nodes = settings.founders + settings.spares;
+  const weather = (): Fault => ({
+    kind: "weather",
+    loss: random.pick([0, 5, 30]),
+    repeat: random.pick([0, 10, 40]),
+    overtake: random.pick([0, 20, 60]),
+    forMs: ms(100, 1000),
+  });
+  const syncMs = (): number => random.pick([10, 50, 200]);
+  return [
+    [8, () => ({ kind: "crash", on: on(), power: random.isChance(60), forMs: ms(1, 500) })],
+    [1, () => ({ kind: "crash-all", power: random.isChance(70), forMs: ms(1, 200) })],
+    [4, () => ({ kind: "pause", on: on(), forMs: random.pick([50, 200, 600]) })],
+    [1, () => ({ kind: "suspend", on: on(), forMs: ms(100, 500) })],
+    [4, () => ({ kind: "isolate", on: on(), forMs: ms(50, 700) })],
+    [3, () => ({ kind: "split", side: random.nextInt(2 ** nodes), forMs: ms(50, 700) })],
+    [4, () => ({ kind: "cut", on: on(), to: node(), forMs: ms(50, 700) })],
+    [4, weather],
+    [3, () => ({ kind: "break-streams", forMs: random.pick([50, 300, 800]) })],
+    [2, () => ({ kind: "slow-disk", on: on(), syncMs: syncMs(), forMs: ms(100, 600) })],
+    [2, () => ({ kind: "hang-disk", on: on(), forMs: ms(50, 600) })],
+    [4, () => drawDiskError(random, on)],
+    [2, () => ({ kind: "full-disk", on: on(), room: random.nextInt(8192), forMs: ms(100, 600) })],
+    [1, () => ({ kind: "jump-clock", on: on(), byMs: ms(-(10 ** 9), 10 ** 9) })],
+    [4, () => ({ kind: "transfer", group: group(), to: node() })],
+    [1, () => ({ kind: "campaign", group: group(), on: node() })],
+    [3, () => ({ kind: "reopen-group", group: group(), on: on(), forMs: ms(1, 300) })],
+  ];
+}
+
+/** A run either changes members at random, or loses disks and replaces their nodes. */
+function memberFaults(random: SeededRandom, settings: SimSettings): Draws {
+  const { on, group, ms } = diceOf(random, settings);
+  const dice = (bits: number): number => random.nextInt(2 ** bits);
+  if (settings.changesMembers) {
+    return [
+      [10, () => ({ kind: "change-members", group: group(), dice: dice(20) })],
+      [4, () => ({ kind: "remove-group", group: group(), dice: dice(20), forMs: ms(1, 100) })],
+    ];
+  }
+  return [
+    [3, () => ({ kind: "wipe", on: on() })],
+    [8, () => ({ kind: "rot", on: on(), dice: dice(30), forMs: ms(1, 100) })],
+  ];
+}
+
+function diceOf(random: SeededRandom, { founders, spares, groups }: SimSettings) {
+  const node = (): number => random.between(1, founders + spares);
+  const group = (): number => random.between(1, groups);
+  // Leaders are hit more often than other nodes.
+  const on = (): FaultTarget => (random.isChance(40) ? -group() : node());
+  return { node, group, on, ms: (least: number, most: number) => random.between(least, most) };
+}
+
+function drawDiskError(random: SeededRandom, on: () => FaultTarget): Fault {
+  const all = ["write", "sync", "sync", "sync-directory", "create", "rename", "read"] as const;
+  const operation = random.pick(all);
   const isShortage = operation === "write" || operation === "create";
   const code = isShortage ? random.pick(["EIO", "ENOSPC", "EMFILE"] as const) : "EIO";
-  return { kind: "disk-error", on: target(random, settings), operation, code };
-}
-
-/** Leaders suffer more than others. */
-function target(random: SeededRandom, settings: SimSettings): FaultTarget {
-  return random.isChance(40) ? -anyGroup(random, settings) : anyNode(random, settings);
-}
-
-function anyNode(random: SeededRandom, { founders, spares }: SimSettings): number {
-  return random.between(1, founders + spares);
-}
-
-function anyGroup(random: SeededRandom, { groups }: SimSettings): number {
-  return random.between(1, groups);
+  return { kind: "disk-error", on: on(), operation, code };
 }

@@ -29,14 +29,13 @@ export interface Voters {
 /** The state of all members after a command. */
 export interface KnownState {
   readonly chain: number;
-  fingerprint: string | number | undefined;
-  result: string | undefined;
+  fingerprint?: string | number;
+  result?: string;
 }
 
 const TYPE_FACTORS = { normal: 1, "config-change": 2, "single-config-change": 3 } as const;
 
 export class GroupFacts {
-  readonly group: number;
   readonly leaders = new Map<number, number>();
   /** By index and term. */
   readonly #entries = new Map<string, KnownEntry>();
@@ -44,7 +43,7 @@ export class GroupFacts {
   readonly committed = new Map<number, CommittedEntry>();
   lastCommitted = 0;
   /** By index of the command. */
-  readonly states = new Map<number, KnownState>();
+  readonly states = new Map<number, KnownState>([[0, { chain: 0 }]]);
   /** Where each operation was applied. */
   readonly operations = new Map<number, number>();
   /** Operations that were refused for good. */
@@ -53,11 +52,6 @@ export class GroupFacts {
   newestConfig: { readonly changedAt: number; readonly voters: Voters } | undefined;
   /** What a read that begins now must see. */
   floor = 0;
-
-  constructor(group: number) {
-    this.group = group;
-    this.states.set(0, { chain: 0, fingerprint: undefined, result: undefined });
-  }
 
   /** @returns what contradicts an entry of the same index and term elsewhere */
   noteEntry(entry: Entry, termBefore: number | undefined): string | undefined {
@@ -102,7 +96,7 @@ export class GroupFacts {
   noteState(index: number, chain: number): string | undefined {
     const known = this.states.get(index);
     if (known === undefined) {
-      this.states.set(index, { chain, fingerprint: undefined, result: undefined });
+      this.states.set(index, { chain });
       return undefined;
     }
     return known.chain === chain ? undefined : `members differ after the command at ${index}`;

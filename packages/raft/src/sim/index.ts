@@ -8,11 +8,9 @@ export { addCoverage, missedSites, SITES } from "./coverage.js";
 export type { Fault, FaultSchedule, FaultTarget, TimedFault } from "./fault-schedule.js";
 export { drawSchedule } from "./fault-schedule.js";
 // Runs.
-export type { SimOptions, SimResult } from "./run-seed.js";
-export { runSeed } from "./run-seed.js";
+export type { ShrunkRun, SimOptions, SimResult } from "./run-seed.js";
+export { runSeed, shrinkRun } from "./run-seed.js";
 export type { SimSettings } from "./settings.js";
 export { drawSettings } from "./settings.js";
-export type { ShrunkRun } from "./shrink.js";
-export { shrinkRun } from "./shrink.js";
 // For state machines of one's own.
 export type { MachinePlace, SimulatedMachine } from "./simulated-machine.js";

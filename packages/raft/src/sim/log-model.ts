@@ -4,8 +4,13 @@
  * were acknowledged as durable among them, and none of them by halves.
  */
 
+import { toLogIndex } from "../core/ids.js";
 import type { LogStorage } from "../core/storage.js";
+import type { GroupLogs } from "../host/ports.js";
+import { isRaftWalError } from "../wal/errors.js";
 import type { GroupUpdate } from "../wal/group-update.js";
+import type { Checker } from "./checker.js";
+import type { SimNode } from "./sim-node.js";
 
 /** Terms of a group's log, and its vote. */
 export class GroupModel {
@@ -32,10 +37,7 @@ export class GroupModel {
   }
 
   clone(): GroupModel {
-    const twin = new GroupModel();
-    Object.assign(twin, this);
-    twin.terms = [...this.terms];
-    return twin;
+    return Object.assign(new GroupModel(), this, { terms: [...this.terms] });
   }
 
   apply(update: GroupUpdate): void {
@@ -50,12 +52,10 @@ export class GroupModel {
     }
     if (installSnapshot !== undefined) {
       const { index, term } = installSnapshot.meta;
-      Object.assign(this, {
-        snapshotIndex: index,
-        compacted: index,
-        compactedTerm: term,
-        terms: [],
-      });
+      this.snapshotIndex = index;
+      this.compacted = index;
+      this.compactedTerm = term;
+      this.terms = [];
     }
     for (const { index, term } of entries ?? []) {
       if (index <= this.compacted) continue;
@@ -74,18 +74,18 @@ export class GroupModel {
   differenceTo(storage: LogStorage): string | undefined {
     const { hardState } = storage.initialState();
     const found = {
-      term: hardState.term as number,
-      vote: hardState.vote as number | undefined,
-      snapshotIndex: (storage.snapshot()?.meta.index ?? 0) as number,
-      first: storage.firstIndex() as number,
-      last: storage.lastIndex() as number,
+      term: hardState.term,
+      vote: hardState.vote,
+      snapshotIndex: storage.snapshot()?.meta.index ?? 0,
+      first: storage.firstIndex(),
+      last: storage.lastIndex(),
     };
     const { term, vote, snapshotIndex } = this;
     const expected = { term, vote, snapshotIndex, first: this.compacted + 1, last: this.lastIndex };
     const [a, b] = [JSON.stringify(expected), JSON.stringify(found)];
     if (a !== b) return `expected ${a}, found ${b}`;
     for (let index = this.compacted; index <= this.lastIndex; index += 1) {
-      const there = storage.term(index as Parameters<LogStorage["term"]>[0]);
+      const there = storage.term(toLogIndex(index));
       if (index > 0 && there !== this.termOf(index)) {
         return `entry ${index} has term ${there}, expected ${this.termOf(index)}`;
       }
@@ -176,4 +176,25 @@ function applyTo(groups: Map<number, GroupModel>, batch: Batch): void {
 
 function cloneAll(groups: Map<number, GroupModel>): Map<number, GroupModel> {
   return new Map([...groups].map(([id, model]) => [id, model.clone()]));
+}
+
+/** Wraps a node's log, so that the model and the checker learn of every write. */
+export function watchLog(inner: GroupLogs, node: SimNode, checker: Checker): GroupLogs {
+  const { model } = node;
+  return {
+    maxBatchBytes: inner.maxBatchBytes,
+    groupIds: () => inner.groupIds(),
+    storage: (group) => inner.storage(group),
+    async append(updates, options) {
+      model.submit(updates, (update) => checker.onSubmit(node, update));
+      try {
+        const receipt = await inner.append(updates, options);
+        if (options.sync) model.confirm(updates);
+        return receipt;
+      } catch (error) {
+        if (isRaftWalError(error) && error.outcome === "not-applied") model.refuse(updates);
+        throw error;
+      }
+    },
+  };
 }

@@ -4,47 +4,29 @@ import type {
   Command,
   InMemoryStateMachine,
   OnDiskStateMachine,
-  StateMachine,
   TakenSnapshot,
 } from "../host/state-machine.js";
-import type { SeededRandom } from "../testing/seeded-random.js";
+import type { SimSettings } from "./settings.js";
 import type { MachinePlace, SimulatedMachine } from "./simulated-machine.js";
 
 const REGISTERS = 8;
 const FACTOR = 0x9e37_79b1;
 const STATE_BYTES = 8 + REGISTERS * 8;
 
-export interface RegisterOptions {
-  readonly kind: "in-memory" | "on-disk";
-  /** A snapshot is padded to this. */
-  readonly stateBytes: number;
-}
-
-export class RegisterMachines implements SimulatedMachine {
-  readonly #options: RegisterOptions;
-
-  constructor(options: RegisterOptions) {
-    this.#options = options;
-  }
-
-  create(place: MachinePlace): StateMachine {
-    const { kind, stateBytes } = this.#options;
-    const registers = new Registers(stateBytes);
-    return kind === "in-memory"
-      ? new MemoryRegisters(registers)
-      : new StoredRegisters(registers, place);
-  }
-
-  command(random: SeededRandom): Uint8Array {
-    const command = Buffer.alloc(5 + random.nextInt(40));
-    command[0] = random.nextInt(REGISTERS);
-    command.writeUInt32LE(random.nextInt(2 ** 32), 1);
-    return command;
-  }
-
-  fingerprint(machine: StateMachine): number {
-    return (machine as MemoryRegisters | StoredRegisters).registers.digest;
-  }
+export function registerMachines({ machineKind, stateBytes }: SimSettings): SimulatedMachine {
+  return {
+    create(place) {
+      if (machineKind === "in-memory") return new MemoryRegisters(stateBytes);
+      return new StoredRegisters(stateBytes, place);
+    },
+    command(random) {
+      const command = Buffer.alloc(5 + random.nextInt(40));
+      command[0] = random.nextInt(REGISTERS);
+      command.writeUInt32LE(random.nextInt(2 ** 32), 1);
+      return command;
+    },
+    fingerprint: (machine) => (machine as MemoryRegisters | StoredRegisters).digest,
+  };
 }
 
 class Registers {
@@ -57,8 +39,12 @@ class Registers {
     this.#stateBytes = Math.max(STATE_BYTES, stateBytes);
   }
 
+  apply(commands: readonly Command[]): Uint8Array[] {
+    return commands.map((command) => this.#write(command));
+  }
+
   /** @returns how often the register has been written */
-  write({ index, data }: Command): Uint8Array {
+  #write({ index, data }: Command): Uint8Array {
     const register = (data[0] ?? 0) % REGISTERS;
     const writes = Math.floor((this.#values[register] ?? 0) / 2 ** 32) + 1;
     const value = Buffer.from(data.buffer, data.byteOffset).readUInt32LE(1);
@@ -83,36 +69,26 @@ class Registers {
   }
 }
 
-class MemoryRegisters implements InMemoryStateMachine {
+class MemoryRegisters extends Registers implements InMemoryStateMachine {
   readonly kind = "in-memory";
-  readonly registers: Registers;
-
-  constructor(registers: Registers) {
-    this.registers = registers;
-  }
-
-  apply(commands: readonly Command[]): Uint8Array[] {
-    return commands.map((command) => this.registers.write(command));
-  }
 
   snapshot(): Iterable<Uint8Array> {
-    return [this.registers.encode()];
+    return [this.encode()];
   }
 
   async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    this.registers.decode(await gather(chunks));
+    this.decode(await gather(chunks));
   }
 }
 
 /** Keeps its state in memory and, when it is asked to, in a file that takes the last one's place. */
-class StoredRegisters implements OnDiskStateMachine {
+class StoredRegisters extends Registers implements OnDiskStateMachine {
   readonly kind = "on-disk";
-  readonly registers: Registers;
   readonly #place: MachinePlace;
   readonly #path: string;
 
-  constructor(registers: Registers, place: MachinePlace) {
-    this.registers = registers;
+  constructor(stateBytes: number, place: MachinePlace) {
+    super(stateBytes);
     this.#place = place;
     this.#path = place.fileSystem.join(place.directory, "state");
   }
@@ -127,21 +103,17 @@ class StoredRegisters implements OnDiskStateMachine {
     const bytes = Buffer.alloc(found.size);
     await handle.read(bytes, 0);
     await handle.close();
-    this.registers.decode(bytes);
-    return this.registers.index;
-  }
-
-  apply(commands: readonly Command[]): Uint8Array[] {
-    return commands.map((command) => this.registers.write(command));
+    this.decode(bytes);
+    return this.index;
   }
 
   async sync(): Promise<number> {
     const { fileSystem, directory } = this.#place;
-    const { index } = this.registers;
+    const { index } = this;
     const draft = `${this.#path}.new`;
     if ((await fileSystem.stat(draft)) !== undefined) await fileSystem.unlink(draft);
     const handle = await fileSystem.open(draft, "create-exclusive");
-    await handle.write(this.registers.encode(), 0);
+    await handle.write(this.encode(), 0);
     await handle.sync();
     await handle.close();
     await fileSystem.rename(draft, this.#path);
@@ -150,15 +122,12 @@ class StoredRegisters implements OnDiskStateMachine {
   }
 
   snapshot(): TakenSnapshot {
-    return { index: this.registers.index, chunks: [this.registers.encode()] };
+    return { index: this.index, chunks: [this.encode()] };
   }
 
-  async restore(snapshot: {
-    readonly index: number;
-    readonly chunks: AsyncIterable<Uint8Array>;
-  }): Promise<void> {
-    this.registers.decode(await gather(snapshot.chunks));
-    this.registers.index = snapshot.index;
+  async restore(snapshot: Parameters<OnDiskStateMachine["restore"]>[0]): Promise<void> {
+    this.decode(await gather(snapshot.chunks));
+    this.index = snapshot.index;
     await this.sync();
   }
 }

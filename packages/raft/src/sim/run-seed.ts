@@ -39,18 +39,53 @@ export interface SimResult {
 export async function runSeed(seed: number, options: SimOptions = {}): Promise<SimResult> {
   const settings = { ...drawSettings(new SeededRandom(seed, 2)), ...options.settings };
   const schedule = options.schedule ?? drawSchedule(new SeededRandom(seed, 4), settings);
-  const { machine, tell } = options;
-  const world = new SimWorld({ seed, settings, schedule, machine, tell });
-  await world.run();
+  const world = new SimWorld(seed, settings, options);
+  await world.run(schedule);
   const { violation } = world.checker;
   return {
     seed,
     traceHash: world.trace.hash,
     ...(violation === undefined ? {} : { violation }),
-    coverage: world.coverage.get(),
+    coverage: { ...world.coverage.counts },
     schedule,
     settings,
     steps: world.loop.steps,
     virtualMs: world.loop.nowMs,
   };
+}
+
+export interface ShrunkRun {
+  readonly schedule: FaultSchedule;
+  readonly violation: Violation;
+  /** Runs that it took. */
+  readonly runs: number;
+}
+
+const MAX_RUNS = 400;
+
+/**
+ * Looks for a small schedule with which the seed still breaks the same invariant. It leaves out halves,
+ * then quarters, down to single faults. Each part of a run has its own source of randomness, so leaving
+ * a fault out changes little else.
+ * @param failed a run that broke one
+ * @throws RangeError when it did not
+ */
+export async function shrinkRun(failed: SimResult, options: SimOptions = {}): Promise<ShrunkRun> {
+  let { schedule, violation } = failed;
+  if (violation === undefined) throw new RangeError(`seed ${failed.seed} breaks nothing`);
+  const { invariant } = violation;
+  let runs = 0;
+  for (let size = Math.ceil(schedule.length / 2); size >= 1; size = Math.ceil(size / 2)) {
+    const lengthBefore = schedule.length;
+    for (let at = 0; at < schedule.length && runs < MAX_RUNS; runs += 1) {
+      const without = schedule.toSpliced(at, size);
+      const result = await runSeed(failed.seed, { ...options, schedule: without });
+      if (result.violation?.invariant === invariant) {
+        schedule = without;
+        violation = result.violation;
+      } else at += size;
+    }
+    if (runs >= MAX_RUNS || (size === 1 && schedule.length === lengthBefore)) break;
+  }
+  return { schedule, violation, runs };
 }

@@ -5,11 +5,10 @@
 
 import type { RaftGroup } from "../host/raft-group.js";
 import { SeededRandom } from "../testing/seeded-random.js";
-import type { SimContext } from "./sim-context.js";
+import { US_PER_MS } from "./sim-loop.js";
 import type { SimNode } from "./sim-node.js";
-import { withOperation } from "./watched-machine.js";
+import type { SimWorld } from "./sim-world.js";
 
-const US_PER_MS = 1000;
 const CALL_TIMEOUT_MS = 250;
 /** After this a client counts a call as lost: the process that it called is gone, or stands still. */
 const PATIENCE_MS = 400;
@@ -26,39 +25,36 @@ interface Request {
   attempts: number;
 }
 
+type Call = (group: RaftGroup) => Promise<unknown>;
+
 type Outcome =
   | { readonly kind: "answered"; readonly value: unknown }
   | { readonly kind: "failed"; readonly code: string; readonly outcome: string }
   | { readonly kind: "lost" };
 
 export class SimClient {
-  readonly #context: SimContext;
+  readonly #world: SimWorld;
   readonly #group: number;
   readonly #random: SeededRandom;
-  readonly #nextOperation: () => number;
   #session: number | undefined;
   #requests = 0;
   #request: Request | undefined;
   #leader: number | undefined;
   #isStopped = false;
 
-  constructor(context: SimContext, group: number, number: number, nextOperation: () => number) {
-    this.#context = context;
+  constructor(world: SimWorld, group: number, number: number) {
+    this.#world = world;
     this.#group = group;
-    this.#nextOperation = nextOperation;
-    this.#random = new SeededRandom(context.seed, 3000 + group * 16 + number);
-  }
-
-  start(): void {
-    this.#later();
+    this.#random = new SeededRandom(world.seed, 3000 + group * 16 + number);
   }
 
   stop(): void {
     this.#isStopped = true;
   }
 
-  #later(): void {
-    const { loop, settings } = this.#context;
+  /** Makes the next call after some time to think. */
+  callLater(): void {
+    const { loop, settings } = this.#world;
     if (this.#isStopped) return;
     loop.after(this.#random.between(1, settings.thinkMs * US_PER_MS), () => this.#next());
   }
@@ -82,8 +78,8 @@ export class SimClient {
     if (!this.#isStopped) this.#read(node, () => undefined);
   }
 
-  #read(node: SimNode | undefined, next = () => this.#later()): void {
-    const { checker, coverage, loop, settings } = this.#context;
+  #read(node: SimNode | undefined, next = () => this.callLater()): void {
+    const { checker, coverage, loop, settings } = this.#world;
     const facts = checker.facts(this.#group);
     const floor = facts.floor;
     const since = loop.nowMs;
@@ -112,7 +108,7 @@ export class SimClient {
 
   /** After a write, whoever else believes to lead is asked for it: there lies what is stale. */
   #readAtRival(): void {
-    const leaders = [...this.#context.nodes.values()].filter((node) => {
+    const leaders = [...this.#world.nodes.values()].filter((node) => {
       return node.handle(this.#group)?.role === "leader";
     });
     if (leaders.length > 1) for (const node of leaders) this.readAt(node);
@@ -121,15 +117,12 @@ export class SimClient {
   // ── commands without a session ───────────────────────────────────────────
 
   #propose(): void {
-    const operation = this.#nextOperation();
-    const { floor } = this.#context.checker.facts(this.#group);
-    const data = withOperation(operation, this.#context.simulated.command(this.#random));
-    const call = (group: RaftGroup): Promise<unknown> => {
-      return group.propose(data, { timeoutMs: CALL_TIMEOUT_MS });
-    };
+    const { operation, data } = this.#world.nextCommand(this.#random);
+    const { floor } = this.#world.checker.facts(this.#group);
+    const call: Call = (group) => group.propose(data, { timeoutMs: CALL_TIMEOUT_MS });
     this.#call(this.#likelyLeader(), call, (outcome) => {
       this.#settle(operation, floor, outcome, true);
-      this.#later();
+      this.callLater();
     });
   }
 
@@ -141,38 +134,34 @@ export class SimClient {
       return;
     }
     this.#requests += 1;
-    const operation = this.#nextOperation();
-    const data = withOperation(operation, this.#context.simulated.command(this.#random));
-    const { floor } = this.#context.checker.facts(this.#group);
+    const { operation, data } = this.#world.nextCommand(this.#random);
+    const { floor } = this.#world.checker.facts(this.#group);
     this.#request = { operation, command: data, number: this.#requests, floor, attempts: 0 };
     this.#tryRequest(this.#request);
   }
 
   #openSession(): void {
-    const call = (group: RaftGroup): Promise<unknown> => {
-      return group.openSession({ timeoutMs: CALL_TIMEOUT_MS });
-    };
+    const call: Call = (group) => group.openSession({ timeoutMs: CALL_TIMEOUT_MS });
     this.#call(this.#likelyLeader(), call, (outcome) => {
       if (outcome.kind === "answered") {
-        this.#context.coverage.hit("session-opened");
+        this.#world.coverage.hit("session-opened");
         this.#session = outcome.value as number;
         this.#requests = 0;
       }
-      this.#later();
+      this.callLater();
     });
   }
 
   #tryRequest(request: Request): void {
     const client = this.#session;
     if (client === undefined) return;
-    const { coverage } = this.#context;
+    const { coverage } = this.#world;
     request.attempts += 1;
     if (request.attempts > 1) coverage.hit("session-retried");
     const answeredThrough = Math.max(0, request.number - 1 - this.#random.nextInt(3));
     const session = { client, request: request.number, answeredThrough };
-    const call = (group: RaftGroup): Promise<unknown> => {
-      return group.propose(request.command, { session, timeoutMs: CALL_TIMEOUT_MS });
-    };
+    const call: Call = (group) =>
+      group.propose(request.command, { session, timeoutMs: CALL_TIMEOUT_MS });
     this.#call(this.#likelyLeader(), call, (outcome) => {
       this.#settle(request.operation, request.floor, outcome, false);
       const isOver = outcome.kind === "answered" || request.attempts >= MAX_ATTEMPTS;
@@ -181,14 +170,14 @@ export class SimClient {
       // A request that was given up is never tried again, and so its session is of no use any more.
       if (isEnded || (isOver && outcome.kind !== "answered")) this.#session = undefined;
       if (isOver || isEnded || isLost) this.#request = undefined;
-      this.#later();
+      this.callLater();
     });
   }
 
   // ── outcomes ─────────────────────────────────────────────────────────────
 
   #settle(operation: number, floor: number, outcome: Outcome, isOnly: boolean): void {
-    const { checker, coverage } = this.#context;
+    const { checker, coverage } = this.#world;
     const facts = checker.facts(this.#group);
     const appliedAt = facts.operations.get(operation);
     if (outcome.kind === "answered") {
@@ -227,28 +216,27 @@ export class SimClient {
   }
 
   /** Calls at `node`, and hears one outcome, whatever becomes of it. */
-  #call(
-    node: SimNode | undefined,
-    call: (group: RaftGroup) => Promise<unknown>,
-    settle: (outcome: Outcome) => void,
-  ): void {
-    const { loop } = this.#context;
+  #call(node: SimNode | undefined, call: Call, settle: (outcome: Outcome) => void): void {
+    const { loop } = this.#world;
     let isSettled = false;
     const once = (outcome: Outcome): void => {
       if (isSettled) return;
       isSettled = true;
-      if (outcome.kind === "failed") this.#learnLeader(outcome.code);
       settle(outcome);
     };
+    const missed = (code: string): void => {
+      if (!isSettled) this.#leader = undefined;
+      once({ kind: "failed", code, outcome: "not-applied" });
+    };
     if (node?.isRunning !== true) {
-      once({ kind: "failed", code: "NO_PROCESS", outcome: "not-applied" });
+      missed("NO_PROCESS");
       return;
     }
-    loop.after(PATIENCE_MS * US_PER_MS, () => once({ kind: "lost" }));
+    loop.afterMs(PATIENCE_MS, () => once({ kind: "lost" }));
     node.process.after(0, () => {
       const group = node.host?.group(this.#group);
       if (group === undefined) {
-        once({ kind: "failed", code: "NO_GROUP", outcome: "not-applied" });
+        missed("NO_GROUP");
         return;
       }
       call(group).then(
@@ -261,12 +249,8 @@ export class SimClient {
     });
   }
 
-  #learnLeader(code: string): void {
-    if (code === "NO_PROCESS" || code === "NO_GROUP") this.#leader = undefined;
-  }
-
   #likelyLeader(): SimNode | undefined {
-    const known = this.#leader === undefined ? undefined : this.#context.nodes.get(this.#leader);
+    const known = this.#leader === undefined ? undefined : this.#world.nodes.get(this.#leader);
     if (known === undefined || this.#random.isChance(10)) {
       const any = this.#anyNode();
       this.#leader = any?.id;
@@ -276,7 +260,7 @@ export class SimClient {
   }
 
   #anyNode(): SimNode | undefined {
-    const running = [...this.#context.nodes.values()].filter(({ isRunning }) => isRunning);
+    const running = [...this.#world.nodes.values()].filter(({ isRunning }) => isRunning);
     return running.length === 0 ? undefined : this.#random.pick(running);
   }
 }

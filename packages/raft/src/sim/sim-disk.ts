@@ -7,28 +7,18 @@ import {
   type DiskOperation,
   MemoryFileSystem,
 } from "../testing/memory-file-system.js";
-import type { SeededRandom } from "../testing/seeded-random.js";
+import { SeededRandom } from "../testing/seeded-random.js";
+import type { Clock } from "../wal/ports.js";
 import { SEGMENT_HEADER_BYTES } from "../wal/segment-header.js";
-import type { CoverageCounter } from "./coverage.js";
-import type { SimLoop } from "./sim-loop.js";
-import type { SimProcess } from "./sim-process.js";
+import { US_PER_MS } from "./sim-loop.js";
+import type { SimWorld } from "./sim-world.js";
 
-const US_PER_MS = 1000;
 const MAX_JITTER_US = 80;
 /** Of a batch, among which one is not zero. */
 const FIRST_BYTES = 16;
 /** Where a node keeps its log. */
 export const LOG_DIRECTORY = "/data/wal";
 const FIRST_SEGMENT = "0000000001";
-
-export interface SimDiskDeps {
-  readonly loop: SimLoop;
-  readonly random: SeededRandom;
-  readonly coverage: CoverageCounter;
-  readonly process: SimProcess;
-  readonly maxSyncUs: number;
-  readonly isJittery: boolean;
-}
 
 /** A failure that is to come. */
 interface PlantedError {
@@ -37,48 +27,44 @@ interface PlantedError {
 }
 
 export class SimDisk {
-  readonly #deps: SimDiskDeps;
+  /** The disk as the current process sees it. */
+  fileSystem: MemoryFileSystem;
+  /** Whether anything has failed since the process started. */
+  hasFailed = false;
+  readonly #world: SimWorld;
+  readonly #clock: Clock;
+  readonly #random: SeededRandom;
   readonly #disk = new MemoryDisk();
-  #fileSystem: MemoryFileSystem;
   #planted: PlantedError[] = [];
   /** Writes and syncs do not come back before. */
   #hangsUntilUs = 0;
   #slowUntilUs = 0;
   #slowSyncUs = 0;
-  /** Whether anything has failed since the process started. */
-  #hasFailed = false;
 
-  constructor(deps: SimDiskDeps) {
-    this.#deps = deps;
-    this.#fileSystem = this.#mount();
-  }
-
-  get fileSystem(): MemoryFileSystem {
-    return this.#fileSystem;
-  }
-
-  get hasFailed(): boolean {
-    return this.#hasFailed;
+  constructor(world: SimWorld, node: number, clock: Clock) {
+    this.#world = world;
+    this.#clock = clock;
+    this.#random = new SeededRandom(world.seed, 2000 + node);
+    this.fileSystem = this.#mount();
   }
 
   /** A new process: what an earlier one had open is closed, what was planted for it is gone. */
   restart(): void {
     this.#planted = [];
-    const { capacityBytes } = this.#fileSystem;
-    this.#hasFailed = capacityBytes < Number.POSITIVE_INFINITY;
-    this.#fileSystem = this.#mount();
-    this.#fileSystem.capacityBytes = capacityBytes;
+    const { capacityBytes } = this.fileSystem;
+    this.hasFailed = capacityBytes < Number.POSITIVE_INFINITY;
+    this.fileSystem = this.#mount();
+    this.fileSystem.capacityBytes = capacityBytes;
   }
 
   cutPower(): void {
-    const { random, coverage } = this.#deps;
     // Sometimes all is lost, sometimes all is kept, mostly something between.
-    const style = random.nextInt(4);
+    const style = this.#random.nextInt(4);
     const couldLose = this.#disk.cutPower((count) => {
       if (style === 0) return 0;
-      return style === 1 ? count - 1 : random.nextInt(count);
+      return style === 1 ? count - 1 : this.#random.nextInt(count);
     });
-    if (couldLose && style !== 1) coverage.hit("power-cut-lost-something");
+    if (couldLose && style !== 1) this.#world.coverage.hit("power-cut-lost-something");
   }
 
   /**
@@ -98,7 +84,7 @@ export class SimDisk {
   }
 
   #segment(name: string): MemoryFile {
-    return this.#disk.file(this.#fileSystem.join(LOG_DIRECTORY, name));
+    return this.#disk.file(this.fileSystem.join(LOG_DIRECTORY, name));
   }
 
   /** Whether a segment of the log has no batch yet. */
@@ -114,18 +100,18 @@ export class SimDisk {
   }
 
   hang(forMs: number): void {
-    this.#hangsUntilUs = this.#deps.loop.nowUs + forMs * US_PER_MS;
+    this.#hangsUntilUs = this.#world.loop.nowUs + forMs * US_PER_MS;
   }
 
   slowDown(syncMs: number, forMs: number): void {
     this.#slowSyncUs = syncMs * US_PER_MS;
-    this.#slowUntilUs = this.#deps.loop.nowUs + forMs * US_PER_MS;
+    this.#slowUntilUs = this.#world.loop.nowUs + forMs * US_PER_MS;
   }
 
   /** Leaves room for so many bytes more. */
   fill(room: number): void {
-    this.#fileSystem.capacityBytes = this.#disk.usedBytes + room;
-    this.#hasFailed = true;
+    this.fileSystem.capacityBytes = this.#disk.usedBytes + room;
+    this.hasFailed = true;
   }
 
   /** All is well again, but for what has failed. */
@@ -137,15 +123,15 @@ export class SimDisk {
   }
 
   makeRoom(): void {
-    this.#fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
+    this.fileSystem.capacityBytes = Number.POSITIVE_INFINITY;
   }
 
   #mount(): MemoryFileSystem {
     return new MemoryFileSystem({
       disk: this.#disk,
-      clock: this.#deps.process.clock,
+      clock: this.#clock,
       fate: (operation) => this.#fateOf(operation),
-      choose: (count) => this.#deps.random.nextInt(count),
+      choose: (count) => this.#random.nextInt(count),
     });
   }
 
@@ -155,22 +141,23 @@ export class SimDisk {
     const at = this.#planted.findIndex(({ operation }) => operation === kind);
     const [error] = at < 0 ? [] : this.#planted.splice(at, 1);
     if (error === undefined) return delayMs === 0 ? undefined : { delayMs };
-    this.#hasFailed = true;
+    this.hasFailed = true;
     return { delayMs, error: error.code };
   }
 
   #noteSegments(kind: DiskOperation["kind"], path: string): void {
-    const { coverage } = this.#deps;
+    const { coverage } = this.#world;
     if (kind === "unlink" && path.endsWith(".wal")) coverage.hit("wal-segment-collected");
     const isNext = kind === "rename" && path.endsWith(".wal.new") && !path.includes(FIRST_SEGMENT);
     if (isNext) coverage.hit("wal-segment-made");
   }
 
   #delayUsOf(kind: DiskOperation["kind"]): number {
-    const { loop, random, maxSyncUs, isJittery } = this.#deps;
+    const { loop, settings } = this.#world;
     const isSync = kind === "sync" || kind === "sync-directory";
-    const usualUs = isSync ? random.between(30, maxSyncUs) : 0;
-    const jitterUs = isJittery && kind !== "close" ? random.nextInt(MAX_JITTER_US) : 0;
+    const usualUs = isSync ? this.#random.between(30, settings.maxSyncUs) : 0;
+    const jitterUs =
+      settings.isDiskJittery && kind !== "close" ? this.#random.nextInt(MAX_JITTER_US) : 0;
     if (!isSync && kind !== "write") return jitterUs;
     const slowUs = isSync && loop.nowUs < this.#slowUntilUs ? this.#slowSyncUs : 0;
     const hangUs = Math.max(0, this.#hangsUntilUs - loop.nowUs);

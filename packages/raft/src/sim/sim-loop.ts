@@ -4,40 +4,36 @@
  * disk or network.
  */
 
+import { crc32 } from "node:zlib";
 import { EventQueue, type QueuedEvent } from "../testing/event-queue.js";
-import type { Trace } from "./trace.js";
 
 // Taken at once, in case somebody replaces it to find strays.
 const { setImmediate } = globalThis;
 
-const US_PER_MS = 1000;
+export const US_PER_MS = 1000;
 
 export class SimLoop {
+  nowUs = 0;
+  /** Events run so far. */
+  steps = 0;
   readonly #queue = new EventQueue();
   readonly #trace: Trace;
-  #nowUs = 0;
-  #steps = 0;
 
   constructor(trace: Trace) {
     this.#trace = trace;
   }
 
-  get nowUs(): number {
-    return this.#nowUs;
-  }
-
   get nowMs(): number {
-    return this.#nowUs / US_PER_MS;
+    return this.nowUs / US_PER_MS;
   }
 
-  /** Events so far. */
-  get steps(): number {
-    return this.#steps;
+  afterMs(delayMs: number, run: () => void): void {
+    this.after(delayMs * US_PER_MS, run);
   }
 
   /** Calls `run` `delayUs` from now. */
   after(delayUs: number, run: () => void): QueuedEvent {
-    return this.#queue.add(this.#nowUs + delayUs, run);
+    return this.#queue.add(this.nowUs + delayUs, run);
   }
 
   /**
@@ -51,20 +47,51 @@ export class SimLoop {
       if (nextAt === undefined || nextAt > endUs) break;
       const event = this.#queue.take();
       if (event === undefined) break;
-      this.#nowUs = event.at;
-      this.#steps += 1;
+      this.nowUs = event.at;
+      this.steps += 1;
       this.#trace.number(event.at);
       event.run();
-      await settlePromises();
+      await new Promise((resolve) => setImmediate(resolve));
       afterStep();
     }
-    if (!isOver()) this.#nowUs = Math.max(this.#nowUs, endUs);
+    if (!isOver()) this.nowUs = Math.max(this.nowUs, endUs);
   }
 }
 
-/** Resolves when no promise has anything left to do. */
-function settlePromises(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
+const FACTOR = 0x9e37_79b1;
+
+/** A hash over all that happens in a run: two runs with the same hash were the same. */
+export class Trace {
+  #numbers = 0x2545_f491;
+  #bytes = 0;
+  readonly #sink: ((line: string) => void) | undefined;
+
+  /** @param sink gets what happens in words, for people who replay a run */
+  constructor(sink?: (line: string) => void) {
+    this.#sink = sink;
+  }
+
+  number(value: number): void {
+    const mixed = Math.imul(this.#numbers ^ (value % 2 ** 32), FACTOR);
+    this.#numbers = (mixed ^ (mixed >>> 15)) + Math.floor(value / 2 ** 32);
+  }
+
+  bytes(bytes: Uint8Array): void {
+    this.#bytes = crc32(bytes, this.#bytes);
+  }
+
+  text(text: string): void {
+    for (let at = 0; at < text.length; at += 1) this.number(text.charCodeAt(at));
+  }
+
+  /** Something worth telling; `words` are only made when somebody listens. */
+  log(words: () => string): void {
+    this.#sink?.(words());
+  }
+
+  /** Sixteen hexadecimal digits. */
+  get hash(): string {
+    const hex = (word: number): string => (word >>> 0).toString(16).padStart(8, "0");
+    return hex(this.#numbers) + hex(this.#bytes);
+  }
 }

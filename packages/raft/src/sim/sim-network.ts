@@ -4,12 +4,10 @@
  * hear of, a while later and not at the same time.
  */
 
-import type { SeededRandom } from "../testing/seeded-random.js";
-import type { CoverageCounter } from "./coverage.js";
-import type { SimLoop } from "./sim-loop.js";
-import type { SimStream } from "./sim-stream.js";
-import type { SimTransport } from "./sim-transport.js";
-import type { Trace } from "./trace.js";
+import type { NodeId } from "../core/ids.js";
+import { SeededRandom } from "../testing/seeded-random.js";
+import type { SimStream, SimTransport } from "./sim-transport.js";
+import type { SimWorld } from "./sim-world.js";
 
 export interface Weather {
   /** Percents of frames. */
@@ -26,65 +24,45 @@ const MAX_RETURN_US = 60_000;
 /** How much later than the others a frame may come that is overtaken. */
 const MAX_OVERTAKEN_US = 60_000;
 
-export interface SimNetworkDeps {
-  readonly loop: SimLoop;
-  readonly random: SeededRandom;
-  readonly trace: Trace;
-  readonly coverage: CoverageCounter;
-  readonly latencyUs: readonly [least: number, most: number];
-}
-
 const STREAM_BREAK_PERCENT = 30;
 
 export class SimNetwork {
   weather = FAIR;
   /** Streams break off at one of their next pieces. */
   breaksStreams = false;
-  readonly #deps: SimNetworkDeps;
-  readonly #ends = new Map<number, SimTransport>();
+  /** Counts the transports made so far, to tell a node's connections from those of its last process. */
+  generations = 0;
+  readonly world: SimWorld;
+  readonly ends = new Map<number, SimTransport>();
+  readonly streams = new Set<SimStream>();
+  readonly #random: SeededRandom;
   /** Ways that are cut, and how often. */
   readonly #cuts = new Map<number, number>();
   /** Cuts of one direction that nobody is told of. */
   readonly #silentCuts = new Map<number, number>();
   /** When the last frame of a way arrives. */
   readonly #lastArrivals = new Map<number, number>();
-  readonly #streams = new Set<SimStream>();
 
-  #generations = 0;
-
-  constructor(deps: SimNetworkDeps) {
-    this.#deps = deps;
-  }
-
-  nextGeneration(): number {
-    this.#generations += 1;
-    return this.#generations;
-  }
-
-  get deps(): SimNetworkDeps {
-    return this.#deps;
+  constructor(world: SimWorld) {
+    this.world = world;
+    this.#random = new SeededRandom(world.seed, 1);
   }
 
   /** Microseconds that something takes on its way. */
   latencyUs(): number {
-    const [least, most] = this.#deps.latencyUs;
-    return this.#deps.random.between(least, most);
-  }
-
-  end(id: number): SimTransport | undefined {
-    return this.#ends.get(id);
+    return this.#random.between(...this.world.settings.latencyUs);
   }
 
   attach(transport: SimTransport): void {
-    this.#ends.set(transport.id, transport);
-    for (const other of this.#ends.keys()) this.#review(transport.id, other);
+    this.ends.set(transport.id, transport);
+    for (const other of this.ends.keys()) this.#notifyLater(transport.id, other);
   }
 
   /** A process is gone. */
   detach(transport: SimTransport): void {
-    if (this.#ends.get(transport.id) !== transport) return;
-    this.#ends.delete(transport.id);
-    for (const other of this.#ends.keys()) this.#review(transport.id, other);
+    if (this.ends.get(transport.id) !== transport) return;
+    this.ends.delete(transport.id);
+    for (const other of this.ends.keys()) this.#notifyLater(transport.id, other);
     this.#breakStreams((stream) => stream.ends.includes(transport.id));
   }
 
@@ -92,22 +70,20 @@ export class SimNetwork {
     const cuts = isSilent ? this.#silentCuts : this.#cuts;
     const way = wayOf(from, to);
     cuts.set(way, (cuts.get(way) ?? 0) + 1);
-    this.#breakStreams(({ ends: [sender, receiver] }) => {
-      return (sender === from && receiver === to) || (sender === to && receiver === from);
-    });
-    if (!isSilent) this.#review(from, to);
+    this.#breakStreams(({ ends }) => ends.includes(from) && ends.includes(to));
+    if (!isSilent) this.#notifyLater(from, to);
   }
 
   mend(from: number, to: number, isSilent = false): void {
     const cuts = isSilent ? this.#silentCuts : this.#cuts;
     const way = wayOf(from, to);
     cuts.set(way, Math.max(0, (cuts.get(way) ?? 0) - 1));
-    this.#review(from, to);
+    this.#notifyLater(from, to);
   }
 
   /** Whether a stream breaks off here. Not all do at once, so that what goes on breaks off as well. */
   isStreamBreaking(): boolean {
-    return this.breaksStreams && this.#deps.random.isChance(STREAM_BREAK_PERCENT);
+    return this.breaksStreams && this.#random.isChance(STREAM_BREAK_PERCENT);
   }
 
   /** All is well again. */
@@ -116,8 +92,8 @@ export class SimNetwork {
     this.breaksStreams = false;
     this.#cuts.clear();
     this.#silentCuts.clear();
-    for (const one of this.#ends.keys()) {
-      for (const other of this.#ends.keys()) if (one < other) this.#review(one, other);
+    for (const one of this.ends.keys()) {
+      for (const other of this.ends.keys()) if (one < other) this.#notifyLater(one, other);
     }
   }
 
@@ -127,80 +103,66 @@ export class SimNetwork {
   }
 
   carry(from: number, to: number, frame: Uint8Array): void {
-    const { random, coverage } = this.#deps;
+    const { coverage } = this.world;
     const { loss, repeat } = this.weather;
     if (this.isCut(from, to)) return;
-    if (random.isChance(loss)) {
+    if (this.#random.isChance(loss)) {
       coverage.hit("frame-lost");
       return;
     }
     const copy = frame.slice();
     this.#deliver(from, to, copy);
-    if (!random.isChance(repeat)) return;
+    if (!this.#random.isChance(repeat)) return;
     coverage.hit("frame-repeated");
     this.#deliver(from, to, copy);
   }
 
-  addStream(stream: SimStream): void {
-    this.#streams.add(stream);
-  }
-
-  removeStream(stream: SimStream): void {
-    this.#streams.delete(stream);
-  }
-
   #deliver(from: number, to: number, frame: Uint8Array): void {
-    const { loop, random, coverage, trace } = this.#deps;
+    const { loop, coverage, trace } = this.world;
     const way = wayOf(from, to);
-    const isOvertaken = random.isChance(this.weather.overtake);
+    const isOvertaken = this.#random.isChance(this.weather.overtake);
     const last = this.#lastArrivals.get(way) ?? 0;
     let delayUs = this.latencyUs();
     if (isOvertaken) {
       coverage.hit("frame-overtaken");
-      delayUs += random.nextInt(MAX_OVERTAKEN_US);
+      delayUs += this.#random.nextInt(MAX_OVERTAKEN_US);
     } else {
       delayUs = Math.max(delayUs, last - loop.nowUs);
       this.#lastArrivals.set(way, loop.nowUs + delayUs);
     }
-    const receiver = this.#ends.get(to);
+    const receiver = this.ends.get(to);
     receiver?.process.after(delayUs, () => {
       if (this.isCut(from, to)) return;
       trace.number(way);
       trace.bytes(frame);
-      receiver.receive(from, frame);
+      receiver.handler?.onFrame(from as NodeId, frame);
     });
   }
 
   /** Sees to it that both ends hear how things stand between them. */
-  #review(a: number, b: number): void {
+  #notifyLater(a: number, b: number): void {
     if (a === b) return;
-    const { loop, random } = this.#deps;
-    const isConnected = this.#isConnected(a, b);
-    for (const [at, peer] of [
-      [a, b],
-      [b, a],
-    ] as const) {
-      const delayUs = random.nextInt(isConnected ? MAX_RETURN_US : MAX_LOSS_US);
-      loop.after(delayUs, () => this.#tell(at, peer));
-    }
+    const maxDelayUs = this.#isConnected(a, b) ? MAX_RETURN_US : MAX_LOSS_US;
+    this.world.loop.after(this.#random.nextInt(maxDelayUs), () => this.#notify(a, b));
+    this.world.loop.after(this.#random.nextInt(maxDelayUs), () => this.#notify(b, a));
   }
 
-  #tell(at: number, peer: number): void {
-    const end = this.#ends.get(at);
-    const there = this.#ends.get(peer);
+  #notify(at: number, peer: number): void {
+    const end = this.ends.get(at);
+    const there = this.ends.get(peer);
     if (end === undefined) return;
     const generation = this.#isConnected(at, peer) ? there?.generation : undefined;
     end.process.after(0, () => end.hearOf(peer, generation));
   }
 
   #isConnected(a: number, b: number): boolean {
-    if (!this.#ends.has(a) || !this.#ends.has(b)) return false;
+    if (!this.ends.has(a) || !this.ends.has(b)) return false;
     const isOpen = (way: number): boolean => (this.#cuts.get(way) ?? 0) === 0;
     return isOpen(wayOf(a, b)) && isOpen(wayOf(b, a));
   }
 
   #breakStreams(isBroken: (stream: SimStream) => boolean): void {
-    for (const stream of this.#streams) if (isBroken(stream)) stream.breakOff();
+    for (const stream of this.streams) if (isBroken(stream)) stream.abort();
   }
 }
 

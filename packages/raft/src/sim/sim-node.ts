@@ -1,5 +1,6 @@
 /** A machine of the simulated cluster: a disk, and a process on it that is started again when it ends. */
 
+import { shiftIndex } from "../core/ids.js";
 import type { HostObserver } from "../host/observer.js";
 import type { RaftGroup } from "../host/raft-group.js";
 import { RaftHost } from "../host/raft-host.js";
@@ -7,16 +8,14 @@ import { SeededRandom } from "../testing/seeded-random.js";
 import { isRaftWalError } from "../wal/errors.js";
 import type { ProcessIdentity } from "../wal/ports.js";
 import { RaftWal } from "../wal/raft-wal.js";
-import type { CheckedNode } from "./checker.js";
-import { LogModel } from "./log-model.js";
-import type { SimContext } from "./sim-context.js";
+import { LogModel, watchLog } from "./log-model.js";
 import { LOG_DIRECTORY, SimDisk } from "./sim-disk.js";
+import { US_PER_MS } from "./sim-loop.js";
 import { SimProcess } from "./sim-process.js";
 import { SimTransport } from "./sim-transport.js";
-import { WatchedLogs } from "./watched-logs.js";
+import type { SimWorld } from "./sim-world.js";
 import { MachineWatch } from "./watched-machine.js";
 
-const US_PER_MS = 1000;
 /** Until a process that has failed is started again, at most. */
 const MAX_RESTART_MS = 150;
 /** A process that cannot start tries again so much later. */
@@ -25,23 +24,25 @@ const MAX_LAG_US = 200;
 /** By how much a clock runs too fast or too slow: well within what leases allow for. */
 const MAX_DRIFT_PERMILLE = 20;
 
-export class SimNode implements CheckedNode {
+export class SimNode {
   readonly id: number;
   readonly model = new LogModel();
   readonly process: SimProcess;
   readonly disk: SimDisk;
   /** State machines by group. */
   readonly machines = new Map<number, MachineWatch>();
-  readonly #context: SimContext;
+  /** Whether there is a process, even one that is still starting. */
+  isRunning = false;
+  /** The disk is lost, so the node never comes back. */
+  isDead = false;
+  /** A bit of the disk has flipped since the process last came up. */
+  isRotten = false;
+  readonly #world: SimWorld;
   readonly #random: SeededRandom;
   #host: RaftHost | undefined;
   /** Whether all groups have been opened. */
   #isUp = false;
   #transport: SimTransport | undefined;
-  #isRunning = false;
-  #isDead = false;
-  /** A bit of its disk has flipped since its process last came up. */
-  #isRotten = false;
   /** How often each group was removed here: a state machine on disk begins anew in a place of its own. */
   readonly #removals = new Map<number, number>();
   /** Groups whose removal has begun, and has not been seen to end. */
@@ -49,22 +50,14 @@ export class SimNode implements CheckedNode {
   /** Founders know who else is one; others wait to be added. */
   readonly #isFounder: boolean;
 
-  constructor(context: SimContext, id: number, isFounder: boolean) {
-    this.#context = context;
+  constructor(world: SimWorld, id: number, isFounder: boolean) {
+    this.#world = world;
     this.id = id;
     this.#isFounder = isFounder;
-    const { loop, coverage, settings, seed } = context;
-    this.#random = new SeededRandom(seed, 1000 + id);
+    this.#random = new SeededRandom(world.seed, 1000 + id);
     const clockRate = 1 + this.#random.between(-MAX_DRIFT_PERMILLE, MAX_DRIFT_PERMILLE) / 1000;
-    this.process = new SimProcess(loop, clockRate, () => context.onRun(this));
-    this.disk = new SimDisk({
-      loop,
-      random: new SeededRandom(seed, 2000 + id),
-      coverage,
-      process: this.process,
-      maxSyncUs: settings.maxSyncUs,
-      isJittery: settings.isDiskJittery,
-    });
+    this.process = new SimProcess(world.loop, clockRate, () => world.touched.add(this));
+    this.disk = new SimDisk(world, id, this.process.clock);
   }
 
   /** The host, once it has come up with all of its groups. */
@@ -76,36 +69,21 @@ export class SimNode implements CheckedNode {
     return this.#host?.group(group);
   }
 
-  /** Whether there is a process, be it still starting. */
-  get isRunning(): boolean {
-    return this.#isRunning;
-  }
-
-  /** Its disk is lost: it never comes back. */
-  get isDead(): boolean {
-    return this.#isDead;
-  }
-
-  get isRotten(): boolean {
-    return this.#isRotten;
-  }
-
-  /** A bit of the log flips while the process is down. @returns whether there is such a bit */
-  rot(dice: number, downMs: number): boolean {
-    if (this.host === undefined || !this.disk.rot(dice)) return false;
+  /** Flips a bit of the log, if there is an old enough segment, and restarts the process. */
+  rot(dice: number, downMs: number): void {
+    if (this.host === undefined || !this.disk.rot(dice)) return;
     this.crash(false);
-    this.#isRotten = true;
-    this.#context.coverage.hit("bit-flipped");
-    this.#context.loop.after(downMs * US_PER_MS, () => this.start());
-    return true;
+    this.isRotten = true;
+    this.#world.coverage.hit("bit-flipped");
+    this.#world.loop.afterMs(downMs, () => this.start());
   }
 
   /** Starts a process. */
   start(): void {
-    if (this.#isRunning || this.#isDead) return;
-    this.#isRunning = true;
+    if (this.isRunning || this.isDead) return;
+    this.isRunning = true;
     this.disk.restart();
-    this.#context.trace.tell(() => `node ${this.id} starts`);
+    this.#world.trace.log(() => `node ${this.id} starts`);
     this.process.after(0, () => {
       const { epoch } = this.process;
       this.#boot(epoch).catch((error: unknown) => {
@@ -116,14 +94,14 @@ export class SimNode implements CheckedNode {
 
   /** Ends the process at once. */
   crash(power: boolean): void {
-    if (!this.#isRunning) return;
-    this.#context.trace.tell(() => `node ${this.id} ${power ? "loses power" : "is killed"}`);
-    this.#isRunning = false;
+    if (!this.isRunning) return;
+    this.#world.trace.log(() => `node ${this.id} ${power ? "loses power" : "is killed"}`);
+    this.isRunning = false;
     this.#host = undefined;
     this.#isUp = false;
     this.process.end();
     this.machines.clear();
-    if (this.#transport !== undefined) this.#context.network.detach(this.#transport);
+    if (this.#transport !== undefined) this.#world.network.detach(this.#transport);
     this.#transport = undefined;
     if (power) this.disk.cutPower();
   }
@@ -131,14 +109,14 @@ export class SimNode implements CheckedNode {
   /** The disk is lost, too. */
   wipe(): void {
     this.crash(true);
-    this.#isDead = true;
+    this.isDead = true;
   }
 
   /** The supervisor of the process starts it again, a while after it has failed. */
   restart(): void {
     this.crash(false);
     const delayMs = this.#random.between(1, MAX_RESTART_MS);
-    this.#context.loop.after(delayMs * US_PER_MS, () => this.start());
+    this.#world.loop.afterMs(delayMs, () => this.start());
   }
 
   /** Whether the group was removed here before: this node has forgotten what it had of it. */
@@ -180,7 +158,7 @@ export class SimNode implements CheckedNode {
       });
       if (epoch !== this.process.epoch) return;
       await this.#openGroup(host, group);
-      this.#context.coverage.hit("group-reopened");
+      this.#world.coverage.hit("group-reopened");
     } catch (error) {
       // It has ended meanwhile, or is about to, and opens all groups when it starts again.
       if (epoch === this.process.epoch && host === this.host) {
@@ -193,7 +171,7 @@ export class SimNode implements CheckedNode {
   #noteRemoved(group: number): void {
     this.#beingRemoved.delete(group);
     this.#removals.set(group, (this.#removals.get(group) ?? 0) + 1);
-    this.#context.coverage.hit("group-removed");
+    this.#world.coverage.hit("group-removed");
   }
 
   /** The process died while it removed groups: the log says of which it has. */
@@ -205,12 +183,12 @@ export class SimNode implements CheckedNode {
   }
 
   async #openGroup(host: RaftHost, group: number): Promise<void> {
-    this.#context.checker.onStart(this, group);
+    this.#world.checker.onStart(this, group);
     await host.openGroup(this.#groupInit(group));
   }
 
   async #boot(epoch: number): Promise<void> {
-    const { settings, network, checker } = this.#context;
+    const { settings, network, checker } = this.#world;
     const { fileSystem } = this.disk;
     const { clock } = this.process;
     const random = new SeededRandom(this.#random.nextInt(2 ** 32), epoch);
@@ -220,7 +198,7 @@ export class SimNode implements CheckedNode {
         return holder.pid === identityOf(epoch).pid ? "alive" : "dead";
       },
     };
-    const observer = { onPoisoned: () => this.#context.coverage.hit("log-poisoned") };
+    const observer = { onPoisoned: () => this.#world.coverage.hit("log-poisoned") };
     const ports = { fileSystem, clock, random, processes };
     const wal = await RaftWal.open(LOG_DIRECTORY, ports, { ...settings.wal, observer });
     this.#judgeRecovery(wal);
@@ -230,7 +208,7 @@ export class SimNode implements CheckedNode {
     const host = await RaftHost.start(
       {
         nodeId: this.id,
-        log: new WatchedLogs(wal, this, checker),
+        log: watchLog(wal, this, checker),
         transport,
         ports: { clock, random, defer: (run) => this.#defer(run) },
         freeBytes: () => Promise.resolve(this.disk.fileSystem.freeBytes),
@@ -241,12 +219,12 @@ export class SimNode implements CheckedNode {
     this.#host = host;
     for (let group = 1; group <= settings.groups; group += 1) await this.#openGroup(host, group);
     this.#isUp = true;
-    this.#isRotten = false;
-    this.#context.trace.tell(() => `node ${this.id} is up`);
+    this.isRotten = false;
+    this.#world.trace.log(() => `node ${this.id} is up`);
   }
 
   #groupInit(group: number) {
-    const { settings, checker, coverage, simulated } = this.#context;
+    const { settings } = this.#world;
     const removals = this.#removals.get(group) ?? 0;
     const place = {
       node: this.id,
@@ -254,9 +232,8 @@ export class SimNode implements CheckedNode {
       fileSystem: this.disk.fileSystem,
       directory: `/data/state-${group}${removals === 0 ? "" : `-${removals}`}`,
     };
-    const delay = settings.isApplySlow ? () => this.#pauseAwhile() : undefined;
-    const deps = { checker, coverage, simulated, group, node: this.id, delay };
-    const watch = new MachineWatch(deps, simulated.create(place));
+    const delay = settings.isApplySlow ? () => this.#delayApply() : undefined;
+    const watch = new MachineWatch(this.#world, place, delay);
     this.machines.set(group, watch);
     const voters = Array.from({ length: settings.founders }, (_, at) => at + 1);
     return {
@@ -269,7 +246,7 @@ export class SimNode implements CheckedNode {
 
   /** After a crash the log must be what it was after some batches, none that it has promised missing. */
   #judgeRecovery(wal: RaftWal): void {
-    const { checker, coverage, settings } = this.#context;
+    const { checker, coverage, settings } = this.#world;
     if (wal.recovery.tornBytes > 0) coverage.hit("torn-tail-cut");
     const difference = this.model.reopen(wal.groupIds(), (group) => wal.storage(group));
     if (difference !== undefined) {
@@ -280,24 +257,23 @@ export class SimNode implements CheckedNode {
       const storage = wal.storage(group);
       const [first, last] = [storage.firstIndex(), storage.lastIndex()];
       if (first > last) continue;
-      const end = (last + 1) as typeof last;
-      const entries = storage.entries(first, end, Number.POSITIVE_INFINITY);
-      const before = (first - 1) as typeof first;
-      checker.onReopen(this, group, entries, first === 1 ? undefined : storage.term(before));
+      const entries = storage.entries(first, shiftIndex(last, 1), Number.POSITIVE_INFINITY);
+      const termBefore = first === 1 ? undefined : storage.term(shiftIndex(first, -1));
+      checker.noteEntries(this, group, entries, termBefore);
     }
   }
 
   #observer(): HostObserver {
-    const { checker, coverage, trace } = this.#context;
+    const { checker, coverage, trace } = this.#world;
     return {
       onGroupEvent: (group, event) => {
         checker.onEvent(this, group, event);
         trace.text(event.type);
         if (event.type === "snapshot-restored") coverage.hit("snapshot-installed");
         if (event.type === "became") {
-          trace.tell(() => `node ${this.id}, group ${group}: ${event.role} of term ${event.term}`);
+          trace.log(() => `node ${this.id}, group ${group}: ${event.role} of term ${event.term}`);
         }
-        this.#context.onGroupEvent(this, group, event);
+        this.#world.onGroupEvent(this, group, event);
       },
       onCompacted: () => coverage.hit("snapshot-taken"),
       onSpace: (isShort) => isShort && coverage.hit("log-short-of-space"),
@@ -310,41 +286,33 @@ export class SimNode implements CheckedNode {
 
   /** Only a disk that failed is an excuse; then the process ends, and a new one is started. */
   #onFailed(what: string, error: unknown): void {
-    const { checker, trace } = this.#context;
-    const words = wordsOf(error);
-    trace.tell(() => `node ${this.id}: ${what} has failed: ${words}`);
-    if (!this.disk.hasFailed) {
-      checker.report("no-failure", `node ${this.id}: ${what} has failed: ${words}`);
-    }
-    const { epoch } = this.process;
-    this.process.after(0, () => {
-      if (epoch === this.process.epoch) this.restart();
-    });
+    const message = `node ${this.id}: ${what} has failed: ${describe(error)}`;
+    this.#world.trace.log(() => message);
+    if (!this.disk.hasFailed) this.#world.checker.report("no-failure", message);
+    this.process.after(0, () => this.restart());
   }
 
   #onBootFailed(error: unknown): void {
-    const { checker, coverage, trace, loop } = this.#context;
-    const words = wordsOf(error);
-    trace.tell(() => `node ${this.id} cannot start: ${words}`);
+    const { checker, coverage, trace, loop } = this.#world;
+    const message = `node ${this.id} cannot start: ${describe(error)}`;
+    trace.log(() => message);
     const isDamage = isRaftWalError(error) && error.code === "RAFT_WAL_DAMAGED";
-    if (isDamage && this.#isRotten) {
-      this.#isRotten = false;
+    if (isDamage && this.isRotten) {
+      this.isRotten = false;
       coverage.hit("bit-flip-found");
-      this.#context.onDamaged(this);
+      this.#world.administrator.wipe(this);
       return;
     }
-    if (!this.disk.hasFailed || isDamage) {
-      checker.report("no-failure", `node ${this.id} cannot start: ${words}`);
-    }
+    if (!this.disk.hasFailed || isDamage) checker.report("no-failure", message);
     this.crash(false);
-    loop.after(RETRY_MS * US_PER_MS, () => this.start());
+    loop.afterMs(RETRY_MS, () => this.start());
   }
 
   #defer(run: () => void): void {
     this.process.after(this.#random.nextInt(MAX_LAG_US), run);
   }
 
-  #pauseAwhile(): Promise<void> {
+  #delayApply(): Promise<void> {
     return new Promise((resolve) => {
       this.process.after(this.#random.nextInt(5 * US_PER_MS), resolve);
     });
@@ -355,9 +323,9 @@ function identityOf(pid: number): ProcessIdentity {
   return { pid: pid + 1, host: "simulated", startToken: String(pid) };
 }
 
-function wordsOf(error: unknown): string {
+function describe(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
   const { code } = error as { code?: unknown };
-  const cause = error.cause === undefined ? "" : ` (${wordsOf(error.cause)})`;
+  const cause = error.cause === undefined ? "" : ` (${describe(error.cause)})`;
   return `${typeof code === "string" ? `${code}: ` : ""}${error.message}${cause}`;
 }

@@ -5,9 +5,8 @@
 
 import type { QueuedEvent } from "../testing/event-queue.js";
 import type { Clock } from "../wal/ports.js";
-import type { SimLoop } from "./sim-loop.js";
+import { type SimLoop, US_PER_MS } from "./sim-loop.js";
 
-const US_PER_MS = 1000;
 /** An arbitrary day, so that wall time looks like one. */
 const START_WALL_MS = Date.UTC(2026, 0, 1);
 
@@ -15,10 +14,11 @@ export class SimProcess {
   readonly clock: Clock;
   /** What the wall clock shows beyond the time that has passed. */
   wallOffsetMs = START_WALL_MS;
+  /** Counts the times that the process has ended, to tell its incarnations apart. */
+  epoch = 0;
+  isPaused = false;
   readonly #loop: SimLoop;
   readonly #onRun: () => void;
-  #epoch = 0;
-  #isPaused = false;
   #heldBack: (() => void)[] = [];
   /** For how long the monotonic clock has stood still, and since when it does. */
   #stoppedUs = 0;
@@ -44,21 +44,12 @@ export class SimProcess {
     };
   }
 
-  /** Tells incarnations apart. */
-  get epoch(): number {
-    return this.#epoch;
-  }
-
-  get isPaused(): boolean {
-    return this.#isPaused;
-  }
-
   /** Runs `run` in this incarnation, `delayUs` from now at the earliest. */
   after(delayUs: number, run: () => void): QueuedEvent {
-    const epoch = this.#epoch;
+    const epoch = this.epoch;
     const guarded = (): void => {
-      if (epoch !== this.#epoch || event.isCancelled) return;
-      if (this.#isPaused) {
+      if (epoch !== this.epoch || event.isCancelled) return;
+      if (this.isPaused) {
         this.#heldBack.push(guarded);
         return;
       }
@@ -71,22 +62,22 @@ export class SimProcess {
 
   /** Ends this incarnation. */
   end(): void {
-    this.#epoch += 1;
-    this.#isPaused = false;
+    this.epoch += 1;
+    this.isPaused = false;
     this.#heldBack = [];
     this.#wakeClock();
   }
 
   /** @param isSuspended the machine stands still, and its monotonic clock with it */
   pause(isSuspended = false): void {
-    this.#isPaused = true;
+    this.isPaused = true;
     if (isSuspended) this.#suspendedAtUs ??= this.#loop.nowUs;
   }
 
   /** Goes on; what waited comes at once, in its order. */
   resume(): void {
-    if (!this.#isPaused) return;
-    this.#isPaused = false;
+    if (!this.isPaused) return;
+    this.isPaused = false;
     this.#wakeClock();
     const waiting = this.#heldBack;
     this.#heldBack = [];

@@ -1,12 +1,13 @@
 /** One node's end of the network, for one incarnation of its process. */
 
+import { reasonOf } from "@titan/platform";
 import type { NodeId } from "../core/ids.js";
 import { decodeHeader } from "../host/snapshot/snapshot-format.js";
-import { RaftTransportError } from "../transport/errors.js";
+import { ByteChannel } from "../transport/byte-channel.js";
+import { type RaftTransportError, transportError } from "../transport/errors.js";
 import type { OutgoingStream, Transport, TransportHandler } from "../transport/transport.js";
 import type { SimNetwork } from "./sim-network.js";
 import type { SimProcess } from "./sim-process.js";
-import { SimStream } from "./sim-stream.js";
 
 export class SimTransport implements Transport {
   readonly maxFrameBytes = Number.MAX_SAFE_INTEGER;
@@ -14,30 +15,26 @@ export class SimTransport implements Transport {
   readonly process: SimProcess;
   /** Tells this incarnation's connections from those of others. */
   readonly generation: number;
+  handler: TransportHandler | undefined;
   readonly #network: SimNetwork;
   /** Peers that there is a connection to, with the generation of their end. */
   readonly #peers = new Map<number, number>();
-  #handler: TransportHandler | undefined;
 
   constructor(network: SimNetwork, id: number, process: SimProcess) {
     this.#network = network;
     this.id = id;
     this.process = process;
-    this.generation = network.nextGeneration();
-  }
-
-  get handler(): TransportHandler | undefined {
-    return this.#handler;
+    this.generation = ++network.generations;
   }
 
   start(handler: TransportHandler): Promise<void> {
-    this.#handler = handler;
+    this.handler = handler;
     this.#network.attach(this);
     return Promise.resolve();
   }
 
   send(to: NodeId, frame: Uint8Array): boolean {
-    if (this.#handler === undefined || !this.#peers.has(to)) return false;
+    if (this.handler === undefined || !this.#peers.has(to)) return false;
     this.#network.carry(this.id, to, frame);
     return true;
   }
@@ -46,23 +43,17 @@ export class SimTransport implements Transport {
     const copy = header.slice();
     return new Promise((resolve, reject) => {
       this.process.after(this.#network.latencyUs(), () => {
-        const receiver = this.#network.end(to);
+        const receiver = this.#network.ends.get(to);
         const isReachable = receiver !== undefined && !this.#network.isCut(this.id, to);
         if (!isReachable || receiver.handler === undefined || receiver.process.isPaused) {
-          const message = `node ${to} does not answer`;
-          reject(new RaftTransportError({ code: "RAFT_TRANSPORT_UNREACHABLE", message }));
+          reject(transportError("RAFT_TRANSPORT_UNREACHABLE", `node ${to} does not answer`));
           return;
         }
-        this.#noteStream(to, copy);
-        resolve(new SimStream(this.#network, { from: this, to: receiver }, copy));
+        const { offset } = decodeHeader(copy, { from: this.id as NodeId, to });
+        if (offset > 0) this.#network.world.coverage.hit("snapshot-resumed");
+        resolve(new SimStream(this.#network, this, receiver, copy));
       });
     });
-  }
-
-  /** Only looks: the receiver judges for itself. */
-  #noteStream(to: NodeId, header: Uint8Array): void {
-    const { offset } = decodeHeader(header, { from: this.id as NodeId, to });
-    if (offset > 0) this.#network.deps.coverage.hit("snapshot-resumed");
   }
 
   setPeer(): void {
@@ -78,13 +69,9 @@ export class SimTransport implements Transport {
   }
 
   close(): Promise<void> {
-    this.#handler = undefined;
+    this.handler = undefined;
     this.#network.detach(this);
     return Promise.resolve();
-  }
-
-  receive(from: number, frame: Uint8Array): void {
-    this.#handler?.onFrame(from as NodeId, frame);
   }
 
   /** @param generation of the peer's end; undefined when there is no connection */
@@ -93,10 +80,90 @@ export class SimTransport implements Transport {
     if (known === generation) return;
     if (known !== undefined) {
       this.#peers.delete(peer);
-      this.#handler?.onPeerState(peer as NodeId, "down", "the connection is lost");
+      this.handler?.onPeerState(peer as NodeId, "down", "the connection is lost");
     }
     if (generation === undefined) return;
     this.#peers.set(peer, generation);
-    this.#handler?.onPeerState(peer as NodeId, "up");
+    this.handler?.onPeerState(peer as NodeId, "up");
+  }
+}
+
+const MAX_PIECE_BYTES = 700;
+
+/** A stream from node to node, cut into pieces on its way, that breaks where the way is cut. */
+export class SimStream implements OutgoingStream {
+  readonly ends: readonly [sender: number, receiver: number];
+  readonly #network: SimNetwork;
+  readonly #from: SimTransport;
+  readonly #to: SimTransport;
+  readonly #channel = new ByteChannel();
+  #failure: RaftTransportError | undefined;
+  #isAnswered = false;
+  #wake: () => void = () => undefined;
+
+  constructor(network: SimNetwork, from: SimTransport, to: SimTransport, header: Uint8Array) {
+    this.#network = network;
+    this.#from = from;
+    this.#to = to;
+    this.ends = [from.id, to.id];
+    network.streams.add(this);
+    to.process.after(0, () => {
+      const work = to.handler?.onStream(from.id as NodeId, header, this.#channel);
+      work?.then(
+        () => this.#answer(undefined),
+        (error: unknown) => this.#answer(reasonOf(error)),
+      );
+    });
+  }
+
+  async write(chunk: Uint8Array): Promise<void> {
+    for (let at = 0; at < chunk.length; at += MAX_PIECE_BYTES) {
+      await this.#travel();
+      const piece = chunk.slice(at, at + MAX_PIECE_BYTES);
+      this.#to.process.after(0, () => void this.#channel.push(piece));
+    }
+  }
+
+  async end(): Promise<void> {
+    await this.#travel();
+    this.#to.process.after(0, () => this.#channel.end());
+    await new Promise<void>((resolve) => {
+      this.#wake = resolve;
+      if (this.#isAnswered || this.#failure !== undefined) resolve();
+    });
+    this.#assertWhole();
+  }
+
+  /** The way is lost: both ends hear of it, a while later. */
+  abort(): void {
+    if (this.#failure !== undefined || this.#isAnswered) return;
+    const cut = transportError("RAFT_TRANSPORT_STREAM_CUT", "the stream has broken off");
+    this.#failure = cut;
+    this.#network.streams.delete(this);
+    this.#network.world.coverage.hit("snapshot-stream-cut");
+    this.#to.process.after(this.#network.latencyUs(), () => this.#channel.fail(cut));
+    this.#from.process.after(this.#network.latencyUs(), () => this.#wake());
+  }
+
+  /** Resolves when the next piece has come to the other end. */
+  async #travel(): Promise<void> {
+    this.#assertWhole();
+    await new Promise<void>((resolve) => {
+      this.#from.process.after(this.#network.latencyUs(), resolve);
+    });
+    if (this.#network.isStreamBreaking()) this.abort();
+    this.#assertWhole();
+  }
+
+  #assertWhole(): void {
+    if (this.#failure !== undefined) throw this.#failure;
+  }
+
+  #answer(refusal: string | undefined): void {
+    if (this.#failure !== undefined || this.#isAnswered) return;
+    this.#network.streams.delete(this);
+    if (refusal === undefined) this.#isAnswered = true;
+    else this.#failure = transportError("RAFT_TRANSPORT_STREAM_REFUSED", refusal);
+    this.#from.process.after(this.#network.latencyUs(), () => this.#wake());
   }
 }

@@ -8,25 +8,16 @@ import type {
   SnapshotChunks,
   StateMachine,
 } from "../host/state-machine.js";
-import type { Checker } from "./checker.js";
-import type { CoverageCounter } from "./coverage.js";
-import type { SimulatedMachine } from "./simulated-machine.js";
+import type { Invariant } from "./checker.js";
+import type { GroupFacts } from "./group-facts.js";
+import type { SimWorld } from "./sim-world.js";
+import type { MachinePlace } from "./simulated-machine.js";
 
 /** The number that the simulator puts before each command. */
 const OPERATION_BYTES = 4;
 /** Index and chain, before each snapshot. */
 const HEADER_BYTES = 12;
 const FACTOR = 0x85eb_ca6b;
-
-export interface WatchDeps {
-  readonly checker: Checker;
-  readonly coverage: CoverageCounter;
-  readonly simulated: SimulatedMachine;
-  readonly group: number;
-  readonly node: number;
-  /** Delays answers; undefined: they come at once. */
-  readonly delay: (() => Promise<void>) | undefined;
-}
 
 export function withOperation(operation: number, command: Uint8Array): Uint8Array {
   const bytes = Buffer.alloc(OPERATION_BYTES + command.length);
@@ -40,12 +31,25 @@ export class MachineWatch {
   /** Of the last command in it. */
   index = 0;
   chain = 0;
-  readonly #deps: WatchDeps;
+  readonly #world: SimWorld;
+  readonly #place: MachinePlace;
+  readonly #delay: (() => Promise<void>) | undefined;
   readonly #inner: StateMachine;
 
-  constructor(deps: WatchDeps, inner: StateMachine) {
-    this.#deps = deps;
-    this.#inner = inner;
+  /** @param delay awaited before each batch is applied */
+  constructor(world: SimWorld, place: MachinePlace, delay: (() => Promise<void>) | undefined) {
+    this.#world = world;
+    this.#place = place;
+    this.#delay = delay;
+    this.#inner = world.simulated.create(place);
+  }
+
+  get #facts(): GroupFacts {
+    return this.#world.checker.facts(this.#place.group);
+  }
+
+  #report(problem: string, invariant: Invariant = "state-machine-safety"): void {
+    this.#world.checker.report(invariant, `group ${this.#place.group}: ${problem}`);
   }
 
   /** The state machine for the host. */
@@ -95,9 +99,8 @@ export class MachineWatch {
     const stripped = commands.map(({ index, term, data }) => {
       return { index, term, data: data.subarray(OPERATION_BYTES) };
     });
-    const { delay } = this.#deps;
     const answer = (): ApplyResults | Promise<ApplyResults> => this.#inner.apply(stripped);
-    const answered = delay === undefined ? answer() : delay().then(answer);
+    const answered = this.#delay === undefined ? answer() : this.#delay().then(answer);
     const compare = (results: ApplyResults): ApplyResults => {
       for (const [at, command] of commands.entries()) this.#applied(command, results[at]);
       this.#compareFingerprint();
@@ -108,65 +111,52 @@ export class MachineWatch {
   }
 
   #applied({ index, data }: Command, result: Uint8Array | undefined): void {
-    const { checker, group, node } = this.#deps;
-    const facts = checker.facts(group);
-    if (index <= this.index) {
-      const message = `group ${group}: node ${node} applies ${index} after ${this.index}`;
-      checker.report("state-machine-safety", message);
-    }
+    const { node } = this.#place;
+    if (index <= this.index) this.#report(`node ${node} applies ${index} after ${this.index}`);
     const operation = Buffer.from(data.buffer, data.byteOffset).readUInt32LE(0);
     this.chain = Math.imul(this.chain ^ operation ^ Math.imul(index, FACTOR), FACTOR);
     this.index = index;
-    const problem = facts.noteState(index, this.chain);
-    if (problem !== undefined) {
-      checker.report("state-machine-safety", `group ${group}: ${problem} (node ${node})`);
-    }
-    const again = facts.noteOperation(operation, index);
-    if (again !== undefined) checker.report("exactly-once", `group ${group}: ${again}`);
-    const state = facts.states.get(index);
+    const problem = this.#facts.noteState(index, this.chain);
+    if (problem !== undefined) this.#report(`${problem} (node ${node})`);
+    const again = this.#facts.noteOperation(operation, index);
+    if (again !== undefined) this.#report(again, "exactly-once");
+    const state = this.#facts.states.get(index);
     const text = Buffer.from(result ?? []).toString("hex");
     if (state === undefined) return;
     state.result ??= text;
-    if (state.result === text) return;
-    const message = `group ${group}: members answer differently to the command at ${index}`;
-    checker.report("state-machine-safety", message);
+    if (state.result !== text)
+      this.#report(`members answer differently to the command at ${index}`);
   }
 
   #compareFingerprint(): void {
-    const { checker, simulated, group, node } = this.#deps;
-    const state = checker.facts(group).states.get(this.index);
-    const fingerprint = simulated.fingerprint?.(this.#inner);
+    const state = this.#facts.states.get(this.index);
+    const fingerprint = this.#world.simulated.fingerprint?.(this.#inner);
     if (fingerprint === undefined || state === undefined) return;
     state.fingerprint ??= fingerprint;
     if (state.fingerprint === fingerprint) return;
-    const message = `group ${group}: node ${node} has another state after ${this.index} than others`;
-    checker.report("state-machine-safety", message);
+    this.#report(`node ${this.#place.node} has another state after ${this.index} than others`);
   }
 
-  /** @param held may be the place of a snapshot, and so of an entry that is no command */
+  /** @param held may be the index of a snapshot, and so of an entry that is not a command */
   #opened(held: number): void {
-    const { checker, coverage, group, node } = this.#deps;
-    const facts = checker.facts(group);
+    const facts = this.#facts;
     if (held > facts.lastCommitted) {
-      const message = `group ${group}: the state of node ${node} ends at ${held}, never committed`;
-      checker.report("state-machine-safety", message);
+      this.#report(`the state of node ${this.#place.node} ends at ${held}, never committed`);
     }
     this.index = facts.lastCommandUpTo(held);
-    if (this.index < facts.lastCommandUpTo(facts.lastCommitted)) coverage.hit("state-behind-log");
+    const isBehind = this.index < facts.lastCommandUpTo(facts.lastCommitted);
+    if (isBehind) this.#world.coverage.hit("state-behind-log");
     this.chain = facts.states.get(this.index)?.chain ?? 0;
     this.#compareFingerprint();
   }
 
   #restored({ index, chain }: { readonly index: number; readonly chain: number }): void {
-    const { checker, group, node } = this.#deps;
-    if (index < this.index) {
-      const message = `group ${group}: node ${node} goes back from ${this.index} to ${index}`;
-      checker.report("state-machine-safety", message);
-    }
+    const { node } = this.#place;
+    if (index < this.index) this.#report(`node ${node} goes back from ${this.index} to ${index}`);
     this.index = index;
     this.chain = chain;
-    const problem = checker.facts(group).noteState(index, chain);
-    if (problem !== undefined) checker.report("state-machine-safety", `group ${group}: ${problem}`);
+    const problem = this.#facts.noteState(index, chain);
+    if (problem !== undefined) this.#report(problem);
     this.#compareFingerprint();
   }
 
