@@ -121,10 +121,10 @@ describe("snapshots", () => {
     world.network.isolate(late, [1, 2, 3]);
     for (let at = 0; at < 50; at += 1) await world.settled(leader.propose(bytes(`w${at}`)));
     world.network.heal();
-    world.network.breaksStreams = true;
+    world.network.chunksPerStream = 0;
     await world.until(() => failures.length >= 2);
     expect(machines[late - 1]!.lines).toEqual([]);
-    world.network.breaksStreams = false;
+    world.network.chunksPerStream = Number.POSITIVE_INFINITY;
     await world.until(() => machines[late - 1]!.lines.length === 50);
     await world.run(100);
     const left = await world.machine(late).fileSystem.list("/data/snapshots");

@@ -6,8 +6,8 @@ import type { RaftHostOptions } from "../../src/host/options.js";
 import { RaftHost } from "../../src/host/raft-host.js";
 import { decodeFrame, encodeFrame } from "../../src/host/wire/frame-codec.js";
 import { RaftWalError } from "../../src/wal/errors.js";
+import { FaultyNetwork } from "./support/faulty-network.js";
 import { bytes, JournalMachine } from "./support/journal-machine.js";
-import { MemoryNetwork } from "./support/memory-network.js";
 import { StubLog } from "./support/stub-log.js";
 
 const VOTERS = [1, 2, 3];
@@ -15,7 +15,7 @@ const VOTERS = [1, 2, 3];
 /** Three hosts with many groups each, over logs in the test's hands. */
 class Rig {
   readonly clock = new ManualClock();
-  readonly network = new MemoryNetwork(this.clock);
+  readonly network = new FaultyNetwork(this.clock);
   readonly logs = new Map(VOTERS.map((id) => [id, new StubLog()]));
   readonly hosts = new Map<number, RaftHost>();
   readonly machines = new Map<string, JournalMachine>();

@@ -9,7 +9,7 @@ import type { StateMachine } from "../../../src/host/state-machine.js";
 import type { RaftWalOptions } from "../../../src/wal/options.js";
 import type { Clock } from "../../../src/wal/ports.js";
 import { RaftWal } from "../../../src/wal/raft-wal.js";
-import { MemoryNetwork } from "./memory-network.js";
+import { FaultyNetwork } from "./faulty-network.js";
 
 export interface Machine {
   readonly id: number;
@@ -34,7 +34,7 @@ const WAL: RaftWalOptions = { segmentBytes: 1024 * 1024 };
 
 export class HostWorld {
   readonly clock = new ManualClock();
-  readonly network = new MemoryNetwork(this.clock);
+  readonly network = new FaultyNetwork(this.clock);
   readonly machines = new Map<number, Machine>();
   readonly random: SeededRandom;
   readonly #options: HostWorldOptions;
