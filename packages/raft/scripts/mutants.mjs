@@ -6,9 +6,9 @@
  *     node scripts/mutants.mjs --only snapshot    bugs whose name holds that word
  *     node scripts/mutants.mjs --new              only bugs without a recorded seed
  *     node scripts/mutants.mjs --seeds 1000       looks further than the gate does
+ *     node scripts/mutants.mjs --table            prints the recorded seeds, and runs nothing
  *
- * Writes test/mutants/findings.json and docs/raft-mutants.md when every bug was found within the gate's
- * limit. Ends with 1 when one was not.
+ * Writes test/mutants/findings.json if every bug was found within the gate's limit, else exits with 1.
  */
 
 import { rm, writeFile } from "node:fs/promises";
@@ -23,6 +23,7 @@ const { values } = parseArgs({
     only: { type: "string", default: "" },
     new: { type: "boolean", default: false },
     seeds: { type: "string" },
+    table: { type: "boolean", default: false },
     jobs: { type: "string", default: String(Math.min(2, availableParallelism())) },
   },
 });
@@ -50,6 +51,10 @@ async function importGate() {
 const gate = await importGate();
 const maxSeeds = values.seeds === undefined ? gate.MAX_SEEDS : Number(values.seeds);
 const recorded = gate.readFindings();
+if (values.table) {
+  await new Promise((done) => process.stdout.write(gate.renderTable(gate.MUTANTS, recorded), done));
+  process.exit(0);
+}
 const wanted = gate.MUTANTS.filter(({ id }) => {
   return id.includes(values.only) && !(values.new && id in recorded);
 });
@@ -87,5 +92,4 @@ if (missed.length > 0) {
   const findings = {};
   for (const { id } of gate.MUTANTS) findings[id] = found.get(id) ?? recorded[id];
   await writeFile(gate.FINDINGS_FILE, `${JSON.stringify(findings, undefined, 2)}\n`);
-  await writeFile(gate.TABLE_FILE, gate.renderTable(gate.MUTANTS, findings));
 }

@@ -12,9 +12,6 @@ export { runClean } from "./hunt.js";
 export const MAX_SEEDS = 300;
 
 export const FINDINGS_FILE = fileURLToPath(new URL("./findings.json", import.meta.url));
-export const TABLE_FILE = fileURLToPath(
-  new URL("../../../../docs/raft-mutants.md", import.meta.url),
-);
 
 /** By bug: the first seed that showed it when it was last recorded, what was seen, and by whom. */
 export type Findings = Readonly<Record<string, Finding>>;
@@ -46,13 +43,13 @@ const RIG_NAMES: Readonly<Record<Rig, string>> = {
   standstill: "hosts, all standing still",
 };
 
-/** The page that shows all bugs and the seeds that find them. */
+/** All bugs and the seeds that find them, as Markdown. */
 export function renderTable(mutants: readonly Mutant[], findings: Findings): string {
   const sections = Object.entries(PITFALLS).flatMap(([number, pitfall]) => {
     const rows = mutants.filter((mutant) => mutant.pitfall === Number(number));
     return rows.length === 0 ? [] : [section(number, pitfall, rows, findings)];
   });
-  return `${INTRODUCTION(mutants.length)}\n${sections.join("\n")}`;
+  return sections.join("\n");
 }
 
 function section(
@@ -79,22 +76,3 @@ function cell(text: string): string {
   const line = text.replaceAll(/\s+/g, " ").replaceAll("|", "\\|");
   return line.length > MAX_CELL ? `${line.slice(0, MAX_CELL)}…` : line;
 }
-
-const INTRODUCTION = (count: number): string => `# Deliberate bugs, and the seeds that find them
-
-This page is written by \`packages/raft/scripts/mutants.mjs\`; do not edit it.
-
-A test that cannot fail proves nothing. So ${count} bugs are kept as data in \`packages/raft/test/mutants\`,
-at least two for each of the eighteen mistakes that Raft libraries are known for. Each is a small change
-of the source, made while the source is bundled for a run: what is published has no switch for it. A
-change that no longer fits its place fails the gate.
-
-For each bug a simulator runs seeds, from 1 on, until it sees that something is wrong; it must within
-${MAX_SEEDS}. *Seen by* tells whether the simulator saw it from outside, or an assertion of the library itself
-spoke first. A run that crashes or never ends proves nothing, and fails the gate. *Hosts*: whole hosts with their logs and state machines, on simulated disks and networks
-(\`@titan/raft/sim\`). *Cores*: groups of bare cores with slow disks and slow state machines, thousands of
-steps in milliseconds, for what hosts meet too rarely; *read at*: by clients of leaders that do not know that they
-are none, while voters change; *some lost*: where fewer than half of the voters never come back, and the others have
-to go on. *A follower*: a single core that hears late and twice of a history of leaders. The same seeds show nothing in the source as it
-is. \`pnpm --filter @titan/raft test:thorough\` runs them all.
-`;

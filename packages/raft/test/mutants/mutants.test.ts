@@ -6,7 +6,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { describe, expect, test } from "vitest";
 import { sourceFile } from "./bundle-rig.js";
-import { find, MUTANTS, readFindings, renderTable, runClean, TABLE_FILE } from "./gate.js";
+import { find, MUTANTS, readFindings, renderTable, runClean } from "./gate.js";
 import { type Mutant, PITFALLS, plant, RIGS } from "./mutant.js";
 
 const A_FEW: ReadonlySet<string> = new Set([
@@ -65,10 +65,12 @@ describe("the catalogue", () => {
     expect(finding?.violation).toContain(what);
   });
 
-  test("every bug has a recorded seed, and the page shows it", () => {
+  test("every bug has a recorded seed, and the table shows it", () => {
     expect(Object.keys(findings).sort()).toEqual(MUTANTS.map(({ id }) => id).sort());
-    const page = readFileSync(TABLE_FILE, "utf8");
-    expect(page, "run scripts/mutants.mjs").toBe(renderTable(MUTANTS, findings));
+    const rows = renderTable(MUTANTS, findings).split("\n");
+    for (const [id, { seed }] of Object.entries(findings)) {
+      expect(rows.find((row) => row.startsWith(`| \`${id}\` |`))).toContain(`| ${seed} |`);
+    }
   });
 });
 
