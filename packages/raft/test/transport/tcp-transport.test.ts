@@ -257,3 +257,18 @@ describe("TLS", () => {
     expect(a.states).toEqual([]);
   });
 });
+
+test("a dial whose TLS settings throw is tried again, and leaves no timer that throws", async () => {
+  const server = await RawServer.listen();
+  closers.push(() => server.close());
+  let dials = 0;
+  const dialOptions = (): undefined => {
+    dials += 1;
+    if (dials === 1) throw new Error("no certificate yet");
+  };
+  const security = { dialOptions, explain: () => undefined, accept: () => undefined };
+  const node = await startNode({ security, peers: { 2: server.address } });
+  await until(() => dials === 1);
+  node.clock.advance(5000);
+  await until(() => server.peers.length === 1);
+});
