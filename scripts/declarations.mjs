@@ -12,8 +12,11 @@ import { ROOT, TSC } from "./toolchain.mjs";
 
 // Not below node_modules: what is there, tsup takes for somebody else's and does not join.
 const PER_FILE = ".declarations";
-/** The entry point of the private package that is bundled into the published ones. */
-const PLATFORM = "packages/platform/src/index";
+/** The entry points of the private package that is bundled into the published ones. */
+const PLATFORM = Object.entries({
+  "@titan/platform": "packages/platform/src/index",
+  "@titan/platform/testing": "packages/platform/src/testing/index",
+});
 
 /** "level/index" for each subpath whose types are in dist/level/index.d.ts. */
 function entryNames() {
@@ -34,7 +37,9 @@ function declareFiles(names) {
       rootDir: ROOT,
       outDir: ".",
       // The compiler declares nothing that it finds through node_modules.
-      paths: { "@titan/platform": [join(ROOT, `${PLATFORM}.ts`)] },
+      paths: Object.fromEntries(
+        PLATFORM.map(([name, entry]) => [name, [join(ROOT, `${entry}.ts`)]]),
+      ),
     },
     files: names.map((name) => `../src/${name}.ts`),
     include: [],
@@ -52,9 +57,12 @@ function makePortable() {
   for (const file of readdirSync(PER_FILE, { recursive: true })) {
     if (!file.endsWith(".d.ts")) continue;
     const path = join(PER_FILE, file);
-    const target = relative(dirname(file), `${PLATFORM}.js`).replaceAll("\\", "/");
-    const text = readFileSync(path, "utf8").replaceAll("Array<ArrayBufferLike>", "Array");
-    writeFileSync(path, text.replaceAll('"@titan/platform"', `"${target}"`));
+    let text = readFileSync(path, "utf8").replaceAll("Array<ArrayBufferLike>", "Array");
+    for (const [name, entry] of PLATFORM) {
+      const target = relative(dirname(file), `${entry}.js`).replaceAll("\\", "/");
+      text = text.replaceAll(`"${name}"`, `"./${target}"`);
+    }
+    writeFileSync(path, text);
   }
 }
 

@@ -1,26 +1,45 @@
 export { isBytes, isError, isRangeError, posixCode, reasonOf } from "./any-realm.js";
-export { bootId } from "./boot-id.js";
 export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
-export { DirectoryInUse, DirectoryLock } from "./directory-lock.js";
-export { availableBytes, isUnableToSync, syncNames } from "./disk-limits.js";
-export { type DirectoryHold, HeldDirectory, holdOnDisk } from "./held-directory.js";
+export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
+export { HeldDirectory } from "./directory/held-directory.js";
 export {
   checkOptions,
   misnamedOptionCheck,
   type OptionNames,
   unknownOption,
 } from "./option-names.js";
-export { MachineProcesses } from "./process-table.js";
+export type {
+  BasicClock,
+  BasicFileHandle,
+  BasicFileStat,
+  BasicFileSystem,
+  Clock,
+  DirectoryGuard,
+  DirectoryHold,
+  FileHandle,
+  FileStat,
+  FileSystem,
+  OpenMode,
+  ProcessIdentity,
+  ProcessTable,
+  Random,
+  Uptime,
+} from "./ports.js";
 export { isAbortSignal, onAbort } from "./shared-abort.js";
+export type { StandardSchema } from "./standard-schema.js";
+export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";
+export { NodeFileSystem } from "./system/node-file-system.js";
+export { bootId } from "./system/process-identity.js";
+export { NodeProcessTable } from "./system/process-table.js";
 export {
   createSyncedFile,
   readSmallFile,
   replaceFile,
   unlinkIfPresent,
-} from "./small-file.js";
-export type { StandardSchema } from "./standard-schema.js";
-export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./timers.js";
-export { utf8ToBytes } from "./utf-8.js";
+} from "./system/small-file.js";
+export { SystemClock } from "./system/system-clock.js";
+export { SystemRandom } from "./system/system-random.js";
+export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./system/timers.js";
 export {
   bytesValues,
   type Change,
@@ -33,6 +52,7 @@ export {
   type Remove,
   resolveValues,
   stringValues,
+  utf8ToBytes,
   type ValueCodec,
   type ValueOf,
   type ValuesOption,

@@ -2,7 +2,6 @@
 import { isDeepStrictEqual, TextDecoder, types } from "node:util";
 import { isBytes, reasonOf } from "./any-realm.js";
 import { conform, isStandardSchema, type StandardSchema } from "./standard-schema.js";
-import { utf8ToBytes } from "./utf-8.js";
 
 /**
  * Turns values into bytes and back: `decode(encode(value))` equals `value`.
@@ -165,4 +164,20 @@ function kindOf(value: unknown): string {
   if (value === null) return "null";
   if (typeof value === "object") return value.constructor?.name ?? "an object";
   return typeof value === "string" ? JSON.stringify(value.slice(0, 40)) : typeof value;
+}
+
+/** As `String.prototype.isWellFormed`, which Node 20 has and the ES2023 types do not. */
+interface MaybeWellFormed {
+  isWellFormed(): boolean;
+}
+
+/**
+ * UTF-8 bytes of `text`.
+ * @throws RangeError for a lone surrogate, which an encoder would silently replace by U+FFFD
+ */
+export function utf8ToBytes(text: string): Uint8Array {
+  if (!(text as unknown as MaybeWellFormed).isWellFormed()) {
+    throw new RangeError("the string has a lone surrogate and so no form in UTF-8");
+  }
+  return Buffer.from(text, "utf8");
 }

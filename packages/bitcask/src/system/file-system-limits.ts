@@ -5,6 +5,8 @@
 import { posixCode } from "@titan/platform";
 import type { FileSystem } from "../ports.js";
 
+export { isHeldOpen } from "@titan/platform";
+
 const COPY_CHUNK_BYTES = 1024 * 1024;
 
 const CANNOT_LINK = new Set([
@@ -21,12 +23,6 @@ const CANNOT_LINK = new Set([
 /** Whether a file system makes no hard links, or none from here to there. */
 export function isUnableToLink(error: unknown): boolean {
   return CANNOT_LINK.has(posixCode(error) ?? "");
-}
-
-/** Whether a file could not be removed or replaced because somebody has it open. */
-export function isHeldOpen(error: unknown): boolean {
-  const code = posixCode(error);
-  return code === "EBUSY" || code === "EPERM" || code === "EACCES";
 }
 
 /** Gives a file that will not change any more a second name; a copy, synced, where there are no links. */

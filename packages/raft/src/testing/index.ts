@@ -1,5 +1,7 @@
 /** Conformance suites and stand-ins, for implementations of this package's ports and for tests. */
 
+// Time that passes when a test says so.
+export { VirtualClock } from "@titan/platform/testing";
 export type { RegisterTest } from "./conformance-case.js";
 export type { FileSystemSubject } from "./file-system-conformance.js";
 export { fileSystemConformance } from "./file-system-conformance.js";
@@ -15,5 +17,3 @@ export { stateMachineConformance } from "./state-machine-conformance.js";
 export type { StateMachineSubject } from "./state-machine-subject.js";
 export type { TransportSubject } from "./transport-conformance.js";
 export { transportConformance } from "./transport-conformance.js";
-// Time that passes when a test says so.
-export { VirtualClock } from "./virtual-clock.js";

@@ -14,8 +14,7 @@ export type { GroupUpdate } from "./group-update.js";
 export type { DumpedRecord, VerifyReport } from "./inspect-log.js";
 export { dumpWal, verifyWal } from "./inspect-log.js";
 export type { GroupBytes } from "./live-bytes.js";
-export { NodeFileSystem } from "./node-file-system.js";
-export { nodePorts } from "./node-ports.js";
+export { NodeFileSystem, nodePorts } from "./node-ports.js";
 // Settings.
 export type { AppendMeasure, RaftWalOptions, WalObserver, WriteStall } from "./options.js";
 // For bring-your-own I/O.

@@ -1,9 +1,20 @@
 /** The ports of a real machine. */
 
-import { randomInt } from "node:crypto";
-import { MachineProcesses, monotonicMs, schedule } from "@titan/platform";
-import { NodeFileSystem } from "./node-file-system.js";
-import type { Clock, ProcessIdentity, Random, WalPorts } from "./ports.js";
+import {
+  type DirectoryHold,
+  NodeProcessTable,
+  NodeFileSystem as SharedNodeFileSystem,
+  SystemClock,
+  SystemRandom,
+} from "@titan/platform";
+import type { FileSystem, ProcessIdentity, WalPorts } from "./ports.js";
+
+/** This machine's disk. The type shows only the log's port, so a subclass need not offer more. */
+export interface NodeFileSystem extends FileSystem {
+  resolve(path: string): string;
+  holdDirectory(directory: string): DirectoryHold | undefined;
+}
+export const NodeFileSystem: new () => NodeFileSystem = SharedNodeFileSystem;
 
 /** Disk, clock, dice and processes of this machine. */
 export function nodePorts(): WalPorts {
@@ -15,31 +26,11 @@ export function nodePorts(): WalPorts {
   };
 }
 
-class SystemClock implements Clock {
-  monotonicMs(): number {
-    return monotonicMs();
-  }
-
-  wallMs(): number {
-    return Date.now();
-  }
-
-  schedule(delayMs: number, callback: () => void): () => void {
-    return schedule(delayMs, callback, false);
-  }
-}
-
-class SystemRandom implements Random {
-  nextInt(bound: number): number {
-    return randomInt(bound);
-  }
-}
-
 /**
  * Names processes by boot id and start time, without the namespace: a release that knows locks by their record
  * only compares this form, and takes any other for a dead process.
  */
-class LogProcesses extends MachineProcesses {
+class LogProcesses extends NodeProcessTable {
   override self(): ProcessIdentity {
     const self = super.self();
     const [boot, , ticks] = self.startToken.split("/");

@@ -4,11 +4,22 @@
  * number alone.
  */
 import { readFileSync, readlinkSync } from "node:fs";
-import { bootId } from "./boot-id.js";
-import type { ProcessIdentity } from "./ports.js";
+import type { ProcessIdentity } from "../ports.js";
 
 /** The namespace that every other is inside of (`PROC_PID_INIT_INO` in Linux). */
 export const INITIAL_NAMESPACE = "pid:[4026531836]";
+
+let knownBootId: string | undefined;
+
+/** Identifies this boot of the machine. Only Linux has such an id (random(4)); else it is empty. */
+export function bootId(): string {
+  try {
+    knownBootId ??= readFileSync("/proc/sys/kernel/random/boot_id", "latin1").trim();
+  } catch {
+    knownBootId = "";
+  }
+  return knownBootId;
+}
 
 /** Whether the process runs; its number has to be of our own namespace. */
 export function isRunning(holder: ProcessIdentity): boolean {

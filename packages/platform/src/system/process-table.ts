@@ -6,9 +6,9 @@
  * whether somebody answers: a socket is closed with its process, however that ends.
  */
 import { hostname } from "node:os";
-import { guardDirectory } from "./directory-guard.js";
-import { connects, listen } from "./local-socket.js";
-import type { DirectoryGuard, Liveness, ProcessIdentity, ProcessTable } from "./ports.js";
+import { guardDirectory } from "../directory/directory-guard.js";
+import { connects, listen } from "../directory/local-socket.js";
+import type { DirectoryGuard, Liveness, ProcessIdentity, ProcessTable } from "../ports.js";
 import {
   bootAndNamespace,
   exists,
@@ -18,7 +18,7 @@ import {
   startTokenOf,
 } from "./process-identity.js";
 
-export class MachineProcesses implements ProcessTable {
+export class NodeProcessTable implements ProcessTable {
   self(): ProcessIdentity {
     return { pid: process.pid, host: hostname(), startToken: startTokenOf(process.pid) };
   }

@@ -1,28 +1,12 @@
 /** Whole small files: read at once, made whole or not at all. */
-import { posixCode } from "./any-realm.js";
-import { type SyncingFileSystem, syncNames } from "./disk-limits.js";
 
-/** What is needed here of an open file. */
-export interface SmallFileHandle {
-  read(into: Uint8Array, position: number): Promise<number>;
-  write(chunk: Uint8Array, position: number): Promise<void>;
-  sync(): Promise<void>;
-  size(): Promise<number>;
-  close(): Promise<void>;
-}
-
-/** What is needed here of a file system. */
-export interface SmallFileSystem {
-  join(...segments: readonly string[]): string;
-  open(path: string, mode: "read" | "create-exclusive"): Promise<SmallFileHandle>;
-  stat(path: string): Promise<{ readonly size: number } | undefined>;
-  rename(from: string, to: string): Promise<void>;
-  unlink(path: string): Promise<void>;
-}
+import { posixCode } from "../any-realm.js";
+import type { BasicFileSystem } from "../ports.js";
+import { syncNames } from "./disk-limits.js";
 
 /** The bytes of the file, or `undefined` when it is not there. */
 export async function readSmallFile(
-  fileSystem: SmallFileSystem,
+  fileSystem: BasicFileSystem,
   path: string,
 ): Promise<Buffer | undefined> {
   if ((await fileSystem.stat(path)) === undefined) return undefined;
@@ -43,7 +27,7 @@ export async function readSmallFile(
 
 /** Creates `path` with `bytes`, synced; its name is durable after a sync of the directory. */
 export async function createSyncedFile(
-  fileSystem: SmallFileSystem,
+  fileSystem: BasicFileSystem,
   path: string,
   bytes: Uint8Array,
 ): Promise<void> {
@@ -65,7 +49,7 @@ export async function createSyncedFile(
  * or the new one, and the new one once the promise has resolved.
  */
 export async function replaceFile(
-  fileSystem: SmallFileSystem & SyncingFileSystem,
+  fileSystem: BasicFileSystem,
   directory: string,
   name: string,
   bytes: Uint8Array,
@@ -79,7 +63,7 @@ export async function replaceFile(
 
 /** Removes the name if it is there. */
 export async function unlinkIfPresent(
-  fileSystem: Pick<SmallFileSystem, "unlink">,
+  fileSystem: Pick<BasicFileSystem, "unlink">,
   path: string,
 ): Promise<void> {
   try {

@@ -4,7 +4,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, test } from "vitest";
-import { NodeProcessTable } from "./node-process-table.js";
+import { NodeProcessTable } from "./process-table.js";
 
 const table = new NodeProcessTable();
 const self = table.self();

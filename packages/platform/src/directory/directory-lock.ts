@@ -16,10 +16,10 @@
  * Records appear by linking a complete, synced file, so no reader sees half a name.
  */
 
-import { posixCode } from "./any-realm.js";
+import { posixCode } from "../any-realm.js";
+import type { BasicFileSystem, DirectoryGuard, Liveness, ProcessTable, Random } from "../ports.js";
+import { createSyncedFile, readSmallFile, unlinkIfPresent } from "../system/small-file.js";
 import { decodeRecord, encodeRecord, type LockRecord } from "./lock-record.js";
-import type { DirectoryGuard, Liveness, LockFileSystem, ProcessTable, Random } from "./ports.js";
-import { createSyncedFile, readSmallFile, unlinkIfPresent } from "./small-file.js";
 
 const LOCK_NAME = "lock";
 const OWN_NAME = /^lock\.(takeover-)?[0-9a-f]{16}(\.tmp|\.new|\.socket)?$/;
@@ -35,7 +35,7 @@ const HAS_NO_LINKS = new Set(["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EINVA
 const givenUp = new Set<string>();
 
 export interface LockDependencies {
-  readonly fileSystem: LockFileSystem;
+  readonly fileSystem: BasicFileSystem;
   readonly processes: ProcessTable;
   readonly random: Random;
 }
@@ -71,7 +71,7 @@ interface Acquired {
 }
 
 export class DirectoryLock {
-  readonly #fileSystem: LockFileSystem;
+  readonly #fileSystem: BasicFileSystem;
   readonly #directory: string;
   readonly #acquired: Acquired;
   readonly #guard: DirectoryGuard | undefined;
@@ -139,7 +139,7 @@ export class DirectoryLock {
 }
 
 class LockAttempt {
-  readonly fileSystem: LockFileSystem;
+  readonly fileSystem: BasicFileSystem;
   readonly subject: LockSubject;
   readonly guard: DirectoryGuard | undefined;
   readonly #processes: ProcessTable;

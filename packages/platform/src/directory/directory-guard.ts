@@ -14,11 +14,16 @@
  */
 import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
-import { posixCode } from "./any-realm.js";
-import { isOnlyHere } from "./disk-reach.js";
+import { posixCode } from "../any-realm.js";
+import type { DirectoryGuard, DirectoryHolder, Liveness, ProcessTable } from "../ports.js";
+import { isOnlyHere } from "../system/disk-limits.js";
+import {
+  bootAndNamespace,
+  INITIAL_NAMESPACE,
+  isRunning,
+  namespaceOf,
+} from "../system/process-identity.js";
 import { connects, listen } from "./local-socket.js";
-import type { DirectoryGuard, DirectoryHolder, Liveness, ProcessTable } from "./ports.js";
-import { bootAndNamespace, INITIAL_NAMESPACE, isRunning, namespaceOf } from "./process-identity.js";
 
 /**
  * An abstract name is as long as a socket's name can be, less the leading zero: releases of Node differ in

@@ -2,23 +2,11 @@
  * A store is its directory, not its path. What is done to files of a held directory is done to that very
  * directory, also after it was moved, after `process.chdir`, and when another one has its old path.
  */
+
 import * as fs from "node:fs";
 import { sep } from "node:path";
-import { posixCode } from "./any-realm.js";
-
-/** A directory that is held open. */
-export interface DirectoryHold {
-  /** Leads to the directory as long as it is held, whatever it is called. */
-  readonly systemPath: string;
-  /** Whether it was deleted. */
-  isGone(): boolean;
-  release(): void;
-}
-
-/** What a file system offers when its directories can be held. */
-export interface HoldingFileSystem {
-  holdDirectory?(directory: string): DirectoryHold | undefined;
-}
+import { posixCode } from "../any-realm.js";
+import type { BasicFileHandle, BasicFileSystem, DirectoryHold } from "../ports.js";
 
 /**
  * Looking whether the directory is still there costs a twentieth of a fast disk's sync. So syncs
@@ -34,7 +22,7 @@ const PURE = new Set<PropertyKey>(["join", "resolve"]);
  * A file system as seen by who holds one of its directories: paths that lead there lead to the held
  * directory. They stay as they are in errors.
  */
-export class HeldDirectory<Files extends HoldingFileSystem> {
+export class HeldDirectory<Files extends BasicFileSystem> {
   readonly path: string;
   /** The path by which the operating system finds the directory, whatever it is called. */
   readonly systemPath: string;
@@ -78,7 +66,7 @@ export class HeldDirectory<Files extends HoldingFileSystem> {
   #call(run: () => unknown, [path, mode]: readonly unknown[]): unknown {
     const isWritten = mode === "read-write" || mode === "create-exclusive";
     const complete = (result: unknown) =>
-      isWritten ? this.#watched(result as Synced, path) : result;
+      isWritten ? this.#watched(result as BasicFileHandle, path) : result;
     this.#callCount += 1;
     let result: unknown;
     try {
@@ -117,7 +105,7 @@ export class HeldDirectory<Files extends HoldingFileSystem> {
   };
 
   /** What is written to a file without a name is lost when it is closed: no sync may call it durable. */
-  #watched(file: Synced, path: unknown): Synced {
+  #watched(file: BasicFileHandle, path: unknown): BasicFileHandle {
     if (this.#toSystem(path) === path) return file;
     const { sync, syncSync, writeDurably } = file;
     if (writeDurably !== undefined) {
@@ -165,12 +153,6 @@ export class HeldDirectory<Files extends HoldingFileSystem> {
     if (named !== message) (error as Error).message = named;
     return error;
   }
-}
-
-interface Synced {
-  sync: () => Promise<void>;
-  syncSync: () => void;
-  writeDurably?: (chunk: Uint8Array, position: number) => Promise<void>;
 }
 
 /** By its shape: where tests run in a realm of their own, those of the file system are of another. */

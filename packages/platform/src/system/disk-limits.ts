@@ -1,5 +1,7 @@
 /** What some file systems cannot do, and what they count otherwise. */
-import { posixCode } from "./any-realm.js";
+import { realpathSync, statfsSync, statSync } from "node:fs";
+import { posixCode } from "../any-realm.js";
+import type { BasicFileSystem } from "../ports.js";
 
 /** From opening or syncing a directory: nothing failed, there is no such thing here. */
 const CANNOT_SYNC = new Set([
@@ -18,21 +20,17 @@ export function isUnableToSync(error: unknown): boolean {
   return CANNOT_SYNC.has(posixCode(error) ?? "");
 }
 
-/** A file system whose names are made durable by a call, where it has one. */
-export interface SyncingFileSystem {
-  syncDirectory(directory: string): Promise<void>;
-  /** Whether a sync that succeeded did nothing, since `directory` cannot be synced. */
-  cannotSync?(directory: string): boolean;
+/** Whether a file could not be removed or replaced because somebody has it open. */
+export function isHeldOpen(error: unknown): boolean {
+  const code = posixCode(error);
+  return code === "EBUSY" || code === "EPERM" || code === "EACCES";
 }
 
 /**
  * Makes the names in `directory` durable where that can be asked for.
  * @returns false where it cannot: they are as durable as the file system makes them by itself
  */
-export async function syncNames(
-  fileSystem: SyncingFileSystem,
-  directory: string,
-): Promise<boolean> {
+export async function syncNames(fileSystem: BasicFileSystem, directory: string): Promise<boolean> {
   try {
     await fileSystem.syncDirectory(directory);
   } catch (error) {
@@ -62,4 +60,37 @@ const LEAST_FUSE_BLOCK_BYTES = 4096;
 export function availableBytes({ type, bavail, bsize, frsize }: FileSystemFigures): number {
   const least = type === FUSE ? Math.min(bsize, LEAST_FUSE_BLOCK_BYTES) : bsize;
   return bavail * (frsize || least);
+}
+
+/** Magic numbers of statfs(2). */
+const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
+  0xef53, // ext2, ext3, ext4
+  0x58465342, // XFS
+  0x9123683e, // Btrfs
+  0x794c7630, // overlay: a container's own files
+  0x01021994, // tmpfs
+  0x858458f6, // ramfs
+  0xf2f52010, // F2FS
+  0x2fc12fc1, // ZFS
+  0xca451a4e, // bcachefs
+  0x4d44, // FAT
+  0x2011bab0, // exFAT
+  0x7366746e, // NTFS
+  0x3153464a, // JFS
+  0x52654973, // ReiserFS
+  0x3434, // NILFS
+]);
+/** The driver of real disks in macOS; shares have numbers of their own. */
+const MACOS_DISK_DRIVER = 1;
+
+export function isOnlyHere(directory: string): boolean {
+  const { platform } = process;
+  try {
+    if (platform === "linux") return LOCAL_FILE_SYSTEMS.has(statfsSync(directory).type >>> 0);
+    if (platform === "darwin") return statSync(directory).dev >>> 24 === MACOS_DISK_DRIVER;
+    // The native form names the server behind a drive's letter.
+    return platform === "win32" && !realpathSync.native(directory).startsWith("\\\\");
+  } catch {
+    return false;
+  }
 }

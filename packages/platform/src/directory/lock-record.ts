@@ -3,7 +3,7 @@
  * are not known are left alone, so releases can read each other's locks.
  */
 import { crc32 } from "node:zlib";
-import type { DirectoryHolder } from "./ports.js";
+import type { DirectoryHolder } from "../ports.js";
 
 export interface LockRecord extends DirectoryHolder {
   /** Tells this lock from every other. */

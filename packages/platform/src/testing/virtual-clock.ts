@@ -1,6 +1,6 @@
 /** The {@link Clock} port without a clock: time passes when a test says so. */
 
-import type { Clock } from "../wal/ports.js";
+import type { Clock } from "../ports.js";
 import { EventQueue } from "./event-queue.js";
 
 /** An arbitrary day, so that wall time looks like one. */

@@ -6,8 +6,8 @@
  */
 import { existsSync } from "node:fs";
 import { connect, createServer } from "node:net";
-import type { Liveness } from "./ports.js";
-import { turnOfEventLoop } from "./timers.js";
+import type { Liveness } from "../ports.js";
+import { turnOfEventLoop } from "../system/timers.js";
 
 /** Longer paths cannot name a socket (unix(7)); Node cuts them off. */
 const MAX_PATH_BYTES = 108;

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, test } from "vitest";
 import { NodeFileSystem } from "../system/node-file-system.js";
-import { NodeProcessTable } from "../system/node-process-table.js";
+import { NodeProcessTable } from "../system/process-table.js";
 import { SystemClock } from "../system/system-clock.js";
 import { SystemRandom } from "../system/system-random.js";
 import { FakeMachine } from "./fake-process-table.js";

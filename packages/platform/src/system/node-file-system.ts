@@ -1,0 +1,321 @@
+/**
+ * The machine's disk behind the {@link FileSystem} port. Short reads and writes are continued;
+ * errors pass through unchanged, with their POSIX code.
+ */
+import * as fs from "node:fs";
+// By name: looking it up in the module takes a reader as long as looking up its key.
+import { readSync } from "node:fs";
+import { dirname, join, resolve } from "node:path";
+import { promisify } from "node:util";
+import { posixCode } from "../any-realm.js";
+import { holdOnDisk } from "../directory/held-directory.js";
+import type { DirectoryHold, FileHandle, FileStat, FileSystem, OpenMode } from "../ports.js";
+import { availableBytes, isHeldOpen, isUnableToSync } from "./disk-limits.js";
+import { pause } from "./timers.js";
+
+const OPEN_FLAGS: Readonly<Record<OpenMode, string>> = {
+  read: "r",
+  "read-write": "r+",
+  "create-exclusive": "wx+",
+};
+
+/** Data is its owner's only. */
+const FILE_MODE = 0o600;
+const DIRECTORY_MODE = 0o700;
+
+/** Of the pauses between attempts to replace a file that is in use. */
+const LONGEST_WAIT_MS = 1000;
+
+const openAsync = promisify<string, string, number, number>(fs.open);
+const readAsync = promisify(fs.read);
+const writeAsync = promisify(fs.write);
+const fsyncAsync = promisify(fs.fsync);
+const fdatasyncAsync = promisify(fs.fdatasync);
+const ftruncateAsync = promisify(fs.ftruncate);
+const fstatAsync = promisify(fs.fstat);
+const closeAsync = promisify(fs.close);
+
+/** @returns the error when it is for want of a parent; nothing when the directory is there now */
+async function makeOneDirectory(path: string): Promise<Error | undefined> {
+  try {
+    await fs.promises.mkdir(path, DIRECTORY_MODE);
+    return undefined;
+  } catch (error) {
+    const code = posixCode(error);
+    if (code === "ENOENT") return error as Error;
+    if (code === "EEXIST" && (await fs.promises.stat(path)).isDirectory()) return undefined;
+    throw error;
+  }
+}
+
+/** What root makes in another user's store is that user's, who could not open the store otherwise. */
+function leaveToOwner(descriptor: number, path: string): void {
+  if (process.geteuid?.() !== 0) return;
+  try {
+    const { uid, gid } = fs.statSync(dirname(path));
+    if (uid !== 0) fs.fchownSync(descriptor, uid, gid);
+  } catch {
+    // Shares and FAT disks decide themselves whose a file is.
+  }
+}
+
+export class NodeFileSystem implements FileSystem {
+  private readonly unsynced = new Set<string>();
+
+  join(...segments: readonly string[]): string {
+    return join(...segments);
+  }
+
+  resolve(path: string): string {
+    return resolve(path);
+  }
+
+  holdDirectory(directory: string): DirectoryHold | undefined {
+    return holdOnDisk(directory);
+  }
+
+  async open(path: string, mode: OpenMode): Promise<FileHandle> {
+    const descriptor = await openAsync(path, OPEN_FLAGS[mode], FILE_MODE);
+    if (mode === "create-exclusive") leaveToOwner(descriptor, path);
+    return new NodeFileHandle(descriptor, mode);
+  }
+
+  openSync(path: string, mode: OpenMode): FileHandle {
+    const descriptor = fs.openSync(path, OPEN_FLAGS[mode], FILE_MODE);
+    if (mode === "create-exclusive") leaveToOwner(descriptor, path);
+    return new NodeFileHandle(descriptor, mode);
+  }
+
+  list(directory: string): Promise<readonly string[]> {
+    return fs.promises.readdir(directory);
+  }
+
+  async stat(path: string): Promise<FileStat | undefined> {
+    try {
+      const found = await fs.promises.stat(path);
+      const kind = found.isFile() ? "file" : found.isDirectory() ? "directory" : "other";
+      return { kind, size: found.size, inode: found.ino };
+    } catch (error) {
+      if (posixCode(error) === "ENOENT") return undefined;
+      throw error;
+    }
+  }
+
+  /** Not with Node's `recursive`: where the parent is there and ENOENT stays (procfs), it never ends. */
+  async makeDirectory(path: string): Promise<void> {
+    if ((await makeOneDirectory(path)) === undefined) return;
+    const parent = dirname(path);
+    if (parent !== path) await this.makeDirectory(parent);
+    const problem = await makeOneDirectory(path);
+    if (problem !== undefined) throw problem;
+  }
+
+  /** Windows and network shares replace no file that somebody has open: virus scanners do, for a moment. */
+  async rename(from: string, to: string): Promise<void> {
+    for (let waitMs = 10; ; waitMs *= 2) {
+      try {
+        return await fs.promises.rename(from, to);
+      } catch (error) {
+        const isWindows = process.platform === "win32";
+        const mayPass = isWindows ? isHeldOpen(error) : posixCode(error) === "EBUSY";
+        if (!mayPass || waitMs > LONGEST_WAIT_MS) throw error;
+      }
+      await pause(waitMs);
+    }
+  }
+
+  link(existing: string, created: string): Promise<void> {
+    return fs.promises.link(existing, created);
+  }
+
+  unlink(path: string): Promise<void> {
+    return fs.promises.unlink(path);
+  }
+
+  unlinkSync(path: string): void {
+    fs.unlinkSync(path);
+  }
+
+  removeDirectory(path: string): Promise<void> {
+    return fs.promises.rmdir(path);
+  }
+
+  async syncDirectory(directory: string): Promise<void> {
+    // Windows has no handle for a directory to sync; its names are journalled by NTFS.
+    if (process.platform === "win32") return;
+    try {
+      const descriptor = await openAsync(directory, "r", 0);
+      try {
+        await fsyncAsync(descriptor);
+      } finally {
+        await closeAsync(descriptor);
+      }
+    } catch (error) {
+      if (!isUnableToSync(error)) throw error;
+      this.unsynced.add(directory);
+    }
+  }
+
+  cannotSync(directory: string): boolean {
+    return this.unsynced.has(directory);
+  }
+
+  async freeBytes(path: string): Promise<number> {
+    return availableBytes(await fs.promises.statfs(path));
+  }
+}
+
+class NodeFileHandle implements FileHandle {
+  readonly #descriptor: number;
+  #isOpen = true;
+  /** `"written-through"`: every write since the last sync was durable by itself. */
+  #state: "dirty" | "synced" | "written-through" = "dirty";
+  /** The same file, opened with `O_DSYNC`. */
+  #durableDescriptor: number | undefined;
+  /** Under way in the thread pool. That descriptor stays open for them. */
+  #durableWrites = 0;
+  #canWriteThrough: boolean;
+
+  constructor(descriptor: number, mode: OpenMode) {
+    // On macOS, `O_DSYNC` does not flush the drive's cache as Node's fdatasync does.
+    this.#canWriteThrough = process.platform === "linux" && mode !== "read";
+    this.#descriptor = descriptor;
+  }
+
+  async read(into: Uint8Array, position: number): Promise<number> {
+    this.#assertOpen();
+    let done = 0;
+    while (done < into.length) {
+      const left = into.length - done;
+      const { bytesRead } = await readAsync(this.#descriptor, into, done, left, position + done);
+      if (bytesRead === 0) break;
+      done += bytesRead;
+    }
+    return done;
+  }
+
+  readSync(into: Uint8Array, position: number, from = 0, to = into.length): number {
+    this.#assertOpen();
+    let at = from;
+    while (at < to) {
+      const count = readSync(this.#descriptor, into, at, to - at, position + at - from);
+      if (count === 0) break;
+      at += count;
+    }
+    return at - from;
+  }
+
+  write(chunk: Uint8Array, position: number): Promise<void> {
+    return this.#writeTo(this.#descriptor, chunk, position);
+  }
+
+  async writeDurably(chunk: Uint8Array, position: number): Promise<void> {
+    this.#assertOpen();
+    const durable = this.#openDurable();
+    this.#durableWrites += 1;
+    try {
+      await this.#writeTo(durable ?? this.#descriptor, chunk, position);
+    } finally {
+      this.#durableWrites -= 1;
+      if (!this.#isOpen) this.#closeDurable();
+    }
+    if (durable === undefined) await this.sync();
+  }
+
+  async #writeTo(descriptor: number, chunk: Uint8Array, position: number): Promise<void> {
+    this.#assertOpen();
+    let done = 0;
+    while (done < chunk.length) {
+      const left = chunk.length - done;
+      const { bytesWritten } = await writeAsync(descriptor, chunk, done, left, position + done);
+      this.#state = "dirty";
+      assertProgress(bytesWritten);
+      done += bytesWritten;
+    }
+  }
+
+  writeSync(chunk: Uint8Array, position: number, isSyncNext = false): void {
+    this.#assertOpen();
+    const durable = isSyncNext && this.#state === "synced" ? this.#openDurable() : undefined;
+    this.#state = "dirty";
+    let done = 0;
+    while (done < chunk.length) {
+      const left = chunk.length - done;
+      const count = fs.writeSync(durable ?? this.#descriptor, chunk, done, left, position + done);
+      assertProgress(count);
+      done += count;
+    }
+    if (durable !== undefined) this.#state = "written-through";
+  }
+
+  async sync(): Promise<void> {
+    this.#assertOpen();
+    await fdatasyncAsync(this.#descriptor);
+  }
+
+  syncSync(): void {
+    this.#assertOpen();
+    if (this.#state !== "written-through") fs.fdatasyncSync(this.#descriptor);
+    this.#state = "synced";
+  }
+
+  async truncate(size: number): Promise<void> {
+    this.#assertOpen();
+    // Files are cut when they are sealed, and need no second descriptor after that.
+    this.#closeDurable();
+    await ftruncateAsync(this.#descriptor, size);
+    this.#state = "dirty";
+  }
+
+  async size(): Promise<number> {
+    this.#assertOpen();
+    return (await fstatAsync(this.#descriptor)).size;
+  }
+
+  async close(): Promise<void> {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    this.#closeDurable();
+    await closeAsync(this.#descriptor);
+  }
+
+  closeSync(): void {
+    if (!this.#isOpen) return;
+    this.#isOpen = false;
+    this.#closeDurable();
+    fs.closeSync(this.#descriptor);
+  }
+
+  #openDurable(): number | undefined {
+    if (!this.#canWriteThrough) return undefined;
+    try {
+      const flags = fs.constants.O_WRONLY | fs.constants.O_DSYNC;
+      this.#durableDescriptor ??= fs.openSync(`/proc/self/fd/${this.#descriptor}`, flags);
+    } catch {
+      // Without /proc or a free descriptor, a write and a sync do the same.
+      this.#canWriteThrough = false;
+    }
+    return this.#durableDescriptor;
+  }
+
+  #closeDurable(): void {
+    if (this.#durableWrites > 0) return;
+    const descriptor = this.#durableDescriptor;
+    this.#durableDescriptor = undefined;
+    try {
+      if (descriptor !== undefined) fs.closeSync(descriptor);
+    } catch {
+      // Each write through it has reported its own result, and the descriptor is released anyway.
+    }
+  }
+
+  /** A closed number may already name another file: using it could damage a stranger. */
+  #assertOpen(): void {
+    if (!this.#isOpen) throw Object.assign(new Error("file is closed"), { code: "EBADF" });
+  }
+}
+
+/** write(2) may store less than asked, but a regular file never stores nothing without an error. */
+function assertProgress(count: number): void {
+  if (count <= 0) throw Object.assign(new Error("write made no progress"), { code: "EIO" });
+}
