@@ -588,6 +588,9 @@ importers:
         specifier: 'catalog:'
         version: 0.2.2
     devDependencies:
+      '@titan/platform':
+        specifier: workspace:^
+        version: link:../platform
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43

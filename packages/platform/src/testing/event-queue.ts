@@ -1,73 +1,57 @@
-/**
- * What is to happen, in the order of its time; what is due at the same time, in the order of its
- * coming. A binary heap. Times are whole numbers of any unit.
- */
-
-/** Something to happen. */
 export interface QueuedEvent {
+  /** When it is due, in any unit. */
   readonly at: number;
-  /** Tells the order of coming. */
+  /** Counts the events in the order in which they were added. */
   readonly order: number;
   readonly run: () => void;
   isCancelled: boolean;
 }
 
+/** A binary heap of events by time. Events with the same time keep the order of their adding. */
 export class EventQueue {
   readonly #heap: QueuedEvent[] = [];
   #count = 0;
 
-  /** When the next event is due that was not cancelled. */
+  /** When the next event that was not cancelled is due. */
   get nextAt(): number | undefined {
-    while (this.#heap[0]?.isCancelled === true) this.#takeAny();
+    while (this.#heap[0]?.isCancelled === true) this.#pop();
     return this.#heap[0]?.at;
   }
 
   add(at: number, run: () => void): QueuedEvent {
-    this.#count += 1;
-    const event = { at, order: this.#count, run, isCancelled: false };
     const heap = this.#heap;
+    const event = { at, order: ++this.#count, run, isCancelled: false };
     let place = heap.length;
-    heap.push(event);
     while (place > 0) {
-      const parent = (place - 1) >> 1;
-      const above = heap[parent];
-      if (above === undefined || isBefore(above, event)) break;
-      heap[place] = above;
-      place = parent;
+      const parent = heap[(place - 1) >> 1] as QueuedEvent;
+      if (parent.at <= at) break;
+      heap[place] = parent;
+      place = (place - 1) >> 1;
     }
     heap[place] = event;
     return event;
   }
 
-  /** Takes the next event out; one that was cancelled is passed over. */
+  /** Removes and returns the next event that was not cancelled. */
   take(): QueuedEvent | undefined {
-    for (;;) {
-      const next = this.#takeAny();
-      if (next === undefined || !next.isCancelled) return next;
-    }
+    return this.nextAt === undefined ? undefined : this.#pop();
   }
 
-  #takeAny(): QueuedEvent | undefined {
+  #pop(): QueuedEvent | undefined {
     const heap = this.#heap;
     const first = heap[0];
     const last = heap.pop();
-    if (first === undefined || last === undefined || heap.length === 0) return first;
+    if (last === undefined || last === first) return first;
     let place = 0;
-    for (;;) {
-      const child = this.#earlierChild(place);
-      const below = heap[child];
-      if (below === undefined || isBefore(last, below)) break;
-      heap[place] = below;
+    for (let child = 1; child < heap.length; child = 2 * place + 1) {
+      const right = heap[child + 1];
+      if (right !== undefined && isBefore(right, heap[child] as QueuedEvent)) child += 1;
+      if (isBefore(last, heap[child] as QueuedEvent)) break;
+      heap[place] = heap[child] as QueuedEvent;
       place = child;
     }
     heap[place] = last;
     return first;
-  }
-
-  #earlierChild(place: number): number {
-    const left = 2 * place + 1;
-    const [a, b] = [this.#heap[left], this.#heap[left + 1]];
-    return a !== undefined && b !== undefined && isBefore(b, a) ? left + 1 : left;
   }
 }
 

@@ -1,6 +1,74 @@
 /** Faults that a test plants: which operation goes wrong, how, and how often. */
 import type { FailedSyncPages } from "./memory-file.js";
-import type { Operation, OperationKind } from "./operation.js";
+
+/** Calls that change what is on the disk; before each of them lies a crash point. */
+const CHANGES = [
+  "create",
+  "write",
+  "sync",
+  "truncate",
+  "make-directory",
+  "remove-directory",
+  "rename",
+  "link",
+  "unlink",
+  "sync-directory",
+] as const;
+
+/** Calls that change nothing. Closing a handle is not an operation: it cannot fail here. */
+type Query = "open" | "read" | "size" | "list" | "stat" | "free-bytes";
+
+export type OperationKind = (typeof CHANGES)[number] | Query;
+
+/** One call. */
+export interface Operation {
+  /** Position among all operations of this file system; the first is 1. */
+  readonly number: number;
+  readonly kind: OperationKind;
+  /** Absolute path that the call names; for a handle the path under which it was opened. */
+  readonly path: string;
+  /** Second path of `rename` and `link`. */
+  readonly to?: string;
+  /** Offset in bytes of `read` and `write`; the new size for `truncate`. */
+  readonly position?: number;
+  /** Bytes of `read` and `write`. */
+  readonly length?: number;
+}
+
+/** What a call is, before it has got its number. */
+export type OperationRequest = Omit<Operation, "number">;
+
+/** Whether the operation changes the disk, or makes a change durable. */
+export function isChange(operation: Pick<Operation, "kind">): boolean {
+  return (CHANGES as readonly string[]).includes(operation.kind);
+}
+
+/** A refusal in the manner of a kernel: `code` is the POSIX name, such as `"ENOENT"`. */
+export class FileSystemError extends Error {
+  override readonly name: string = "FileSystemError";
+  readonly code: string;
+  readonly path: string;
+
+  constructor(code: string, path: string, detail = "") {
+    super(`${code}: ${detail === "" ? "" : `${detail}, `}'${path}'`);
+    this.code = code;
+    this.path = path;
+  }
+}
+
+/**
+ * The machine lost power: nothing that still runs can reach the disk. Every call on the file system
+ * and on its handles fails so from the cut on; survivors are reached through the new file system that
+ * `crash` returns.
+ */
+export class PowerCutError extends Error {
+  override readonly name: string = "PowerCutError";
+  readonly code = "POWER_CUT";
+
+  constructor() {
+    super("the simulated machine has lost power");
+  }
+}
 
 /** How an operation goes wrong. */
 export type Fault =

@@ -1,30 +1,12 @@
-/** The {@link Clock} port under a test's thumb: time stands still until it is moved. */
-import type { Clock, Uptime } from "../ports.js";
+/** Clocks whose time stands still until a test moves it. */
+import type { BasicClock, Clock, Uptime } from "../ports.js";
+import { EventQueue } from "./event-queue.js";
 
-interface Timer {
-  readonly dueMs: number;
-  readonly order: number;
-  readonly callback: () => void;
-}
-
-export class ManualClock implements Clock {
+/** A clock that moves only by `advance`. Its wall time starts on 1 January 2026. */
+export class VirtualClock implements BasicClock {
+  private readonly queue = new EventQueue();
   private elapsedMs = 0;
-  private wallOffsetMs: number;
-  private sleptMs = 0;
-  private starts = 1;
-  private startedAtMs = 0;
-  private scheduled = 0;
-  private readonly timers = new Set<Timer>();
-
-  /** @param wallMs milliseconds since the Unix epoch at the start; @default 1 January 2025 */
-  constructor(wallMs: number = Date.UTC(2025, 0, 1)) {
-    this.wallOffsetMs = wallMs;
-  }
-
-  /** Callbacks that wait. */
-  get timerCount(): number {
-    return this.timers.size;
-  }
+  private wallOffsetMs = Date.UTC(2026, 0, 1);
 
   monotonicMs(): number {
     return this.elapsedMs;
@@ -34,67 +16,82 @@ export class ManualClock implements Clock {
     return this.wallOffsetMs + this.elapsedMs;
   }
 
-  uptime(): Uptime | undefined {
-    const ms = this.elapsedMs + this.sleptMs - this.startedAtMs;
-    return { start: `start-${this.starts}`, ms };
-  }
-
   schedule(delayMs: number, callback: () => void): () => void {
-    this.scheduled += 1;
-    const dueMs = this.elapsedMs + Math.max(0, delayMs);
-    const timer: Timer = { dueMs, order: this.scheduled, callback };
-    this.timers.add(timer);
+    const event = this.queue.add(this.elapsedMs + Math.max(0, delayMs), callback);
     return () => {
-      this.timers.delete(timer);
+      event.isCancelled = true;
     };
   }
 
-  /**
-   * Moves time forward. Callbacks run at their own time, in the order of it and of their scheduling,
-   * including those that callbacks schedule within the span.
-   * @param milliseconds finite, not negative
-   */
+  /** Moves time forward. Each callback that falls due runs at its time, newly scheduled ones too. */
   advance(milliseconds: number): void {
-    if (!(milliseconds >= 0 && milliseconds < Number.POSITIVE_INFINITY)) {
-      throw new RangeError(`time moves by a finite span forward, not by ${milliseconds}`);
-    }
     const endMs = this.elapsedMs + milliseconds;
-    for (let timer = this.nextTimer(); timer !== undefined; timer = this.nextTimer()) {
-      if (timer.dueMs > endMs) break;
-      this.timers.delete(timer);
-      this.elapsedMs = Math.max(this.elapsedMs, timer.dueMs);
-      timer.callback();
+    for (let at = this.queue.nextAt; at !== undefined && at <= endMs; at = this.queue.nextAt) {
+      this.elapsedMs = Math.max(this.elapsedMs, at);
+      this.queue.take()?.run();
     }
     this.elapsedMs = Math.max(this.elapsedMs, endMs);
   }
 
-  /** Sets the wall clock forward or back, as an administrator or NTP does; durations do not notice. */
+  /** Sets the wall clock forward or back, as NTP does. Monotonic time is not affected. */
   jumpWall(milliseconds: number): void {
     this.wallOffsetMs += milliseconds;
   }
+}
 
-  /** Lets the machine sleep: everything stands still but the wall clock, and the count of its uptime. */
+/** A clock that moves only by `advance`, on a machine that can also sleep and restart. */
+export class ManualClock extends VirtualClock implements Clock {
+  private sleptMs = 0;
+  private starts = 1;
+  private startedAtMs = 0;
+  /** Kept outside the queue, so that a cancelled callback can be garbage-collected at once. */
+  private readonly callbacks = new Map<object, () => void>();
+
+  /** @param wallMs milliseconds since the Unix epoch at the start; @default 1 January 2025 */
+  constructor(wallMs: number = Date.UTC(2025, 0, 1)) {
+    super();
+    super.jumpWall(wallMs - super.wallMs());
+  }
+
+  /** The number of callbacks that are still to be called. */
+  get timerCount(): number {
+    return this.callbacks.size;
+  }
+
+  uptime(): Uptime | undefined {
+    const ms = super.monotonicMs() + this.sleptMs - this.startedAtMs;
+    return { start: `start-${this.starts}`, ms };
+  }
+
+  override schedule(delayMs: number, callback: () => void): () => void {
+    const timer = {};
+    this.callbacks.set(timer, callback);
+    super.schedule(delayMs, () => {
+      const due = this.callbacks.get(timer);
+      this.callbacks.delete(timer);
+      due?.();
+    });
+    return () => void this.callbacks.delete(timer);
+  }
+
+  /** Moves time forward by a finite span. Each callback that falls due runs at its time. */
+  override advance(milliseconds: number): void {
+    if (!(milliseconds >= 0 && milliseconds < Number.POSITIVE_INFINITY)) {
+      throw new RangeError(`time moves by a finite span forward, not by ${milliseconds}`);
+    }
+    super.advance(milliseconds);
+  }
+
+  /** Lets the machine sleep: only the wall clock and the uptime move. */
   sleep(milliseconds: number): void {
     this.sleptMs += milliseconds;
-    this.wallOffsetMs += milliseconds;
+    this.jumpWall(milliseconds);
   }
 
-  /** Turns the machine off for that long. What ran on it is the test's to end. */
+  /** Turns the machine off for `offMs`. The test itself has to end what ran on it. */
   restart(offMs: number): void {
     this.starts += 1;
-    this.startedAtMs = this.elapsedMs + this.sleptMs;
-    this.wallOffsetMs += offMs;
-  }
-
-  private nextTimer(): Timer | undefined {
-    let next: Timer | undefined;
-    for (const timer of this.timers) {
-      const isEarlier =
-        next === undefined ||
-        timer.dueMs < next.dueMs ||
-        (timer.dueMs === next.dueMs && timer.order < next.order);
-      if (isEarlier) next = timer;
-    }
-    return next;
+    this.startedAtMs = super.monotonicMs() + this.sleptMs;
+    this.jumpWall(offMs);
   }
 }

@@ -1,9 +1,12 @@
 /** An open file of {@link MemoryFileSystem}. */
 import type { FileHandle } from "../ports.js";
-import type { Fault } from "./fault-plan.js";
-import { FileSystemError } from "./file-system-error.js";
+import {
+  type Fault,
+  FileSystemError,
+  type OperationKind,
+  type OperationRequest,
+} from "./fault-plan.js";
 import type { MemoryFile } from "./memory-file.js";
-import type { OperationKind, OperationRequest } from "./operation.js";
 
 /** What a handle needs of the file system that opened it. */
 export interface HandleOwner {
@@ -17,11 +20,11 @@ export interface HandleOwner {
   readonly fullCode: string;
   /** Bytes that one file may have. */
   readonly maxFileBytes: number;
-  closed(file: MemoryFile): void;
+  closed(): void;
 }
 
 /** A call's work. An effect that gets a fault applies what the fault leaves of it, and throws. */
-export type Effect<T> = (fault: Fault | undefined, path: string) => T;
+export type Effect<T> = (fault: Fault | undefined) => T;
 
 export class MemoryFileHandle implements FileHandle {
   #isOpen = true;
@@ -94,7 +97,7 @@ export class MemoryFileHandle implements FileHandle {
     if (!this.#isOpen) return;
     this.#isOpen = false;
     this.#file.openHandles -= 1;
-    this.#owner.closed(this.#file);
+    this.#owner.closed();
   }
 
   #readEffect(into: Uint8Array, position: number, fault: Fault | undefined): number {

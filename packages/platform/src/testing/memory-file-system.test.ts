@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
 import type { FileHandle } from "../ports.js";
+import { isChange, type Operation } from "./fault-plan.js";
 import { ManualClock } from "./manual-clock.js";
 import { MemoryFileSystem } from "./memory-file-system.js";
-import { isChange, type Operation } from "./operation.js";
 
 const BYTES = new TextEncoder().encode("0123456789");
 

@@ -8,16 +8,18 @@
 import { posix } from "node:path";
 import type { Clock, FileHandle, FileStat, FileSystem, OpenMode } from "../ports.js";
 import type { CrashChoice, CrashDecision } from "./crash-choice.js";
-import { type Fault, FaultPlan } from "./fault-plan.js";
-import { FileSystemError, PowerCutError } from "./file-system-error.js";
-import { MemoryDisk } from "./memory-disk.js";
-import { type Effect, type HandleOwner, MemoryFileHandle } from "./memory-file-handle.js";
 import {
+  type Fault,
+  FaultPlan,
+  FileSystemError,
   isChange,
   type Operation,
   type OperationKind,
   type OperationRequest,
-} from "./operation.js";
+  PowerCutError,
+} from "./fault-plan.js";
+import { MemoryDisk } from "./memory-disk.js";
+import { type Effect, type HandleOwner, MemoryFileHandle } from "./memory-file-handle.js";
 
 /** A clock that blocking calls can move; {@link ManualClock} is one. */
 export interface MovableClock extends Clock {
@@ -51,6 +53,10 @@ export interface MemoryFileSystemOptions {
   readonly defer?: ((operation: Operation) => Promise<void>) | undefined;
 }
 
+/** A handle applies planted errors itself, because they may leave part of the effect behind. */
+const HANDLE_CALLS = new Set<OperationKind>(["read", "write", "sync", "truncate", "size"]);
+
+/** A file system in memory that fails on demand. */
 export class MemoryFileSystem implements FileSystem {
   /** Faults to come. */
   readonly faults = new FaultPlan();
@@ -151,80 +157,59 @@ export class MemoryFileSystem implements FileSystem {
   }
 
   async open(path: string, mode: OpenMode): Promise<FileHandle> {
-    return this.run(this.openRequest(path, mode), (fault) => this.openEffect(path, mode, fault));
+    return this.run(openRequest(path, mode), () => this.openNow(path, mode));
   }
 
   openSync(path: string, mode: OpenMode): FileHandle {
-    return this.runSync(this.openRequest(path, mode), (fault) =>
-      this.openEffect(path, mode, fault),
-    );
+    return this.runSync(openRequest(path, mode), () => this.openNow(path, mode));
   }
 
   async list(directory: string): Promise<readonly string[]> {
-    return this.run(
-      { kind: "list", path: directory },
-      this.plain(() => this.disk.list(directory)),
-    );
+    return this.run({ kind: "list", path: directory }, () => this.disk.list(directory));
   }
 
   async stat(path: string): Promise<FileStat | undefined> {
-    return this.run(
-      { kind: "stat", path },
-      this.plain(() => this.disk.stat(path)),
-    );
+    return this.run({ kind: "stat", path }, () => this.disk.stat(path));
   }
 
   async makeDirectory(path: string): Promise<void> {
-    const effect = this.plain(() => this.disk.makeDirectory(path));
-    const exists = this.disk.stat(path)?.kind === "directory";
-    return this.run({ kind: exists ? "stat" : "make-directory", path }, effect);
+    const kind = this.disk.stat(path)?.kind === "directory" ? "stat" : "make-directory";
+    return this.run({ kind, path }, () => this.disk.makeDirectory(path));
   }
 
   async rename(from: string, to: string): Promise<void> {
-    const effect = this.plain(() => {
+    return this.run({ kind: "rename", path: from, to }, () => {
       this.assertMovable(from);
       this.assertMovable(to);
       this.disk.rename(from, to);
     });
-    return this.run({ kind: "rename", path: from, to }, effect);
   }
 
   async link(existing: string, created: string): Promise<void> {
-    const effect = this.plain(() => this.disk.link(existing, created));
-    return this.run({ kind: "link", path: existing, to: created }, effect);
+    const request = { kind: "link", path: existing, to: created } as const;
+    return this.run(request, () => this.disk.link(existing, created));
   }
 
   async unlink(path: string): Promise<void> {
-    return this.run(
-      { kind: "unlink", path },
-      this.plain(() => this.unlinkNow(path)),
-    );
+    return this.run({ kind: "unlink", path }, () => this.unlinkNow(path));
   }
 
   unlinkSync(path: string): void {
-    this.runSync(
-      { kind: "unlink", path },
-      this.plain(() => this.unlinkNow(path)),
-    );
+    this.runSync({ kind: "unlink", path }, () => this.unlinkNow(path));
   }
 
   async removeDirectory(path: string): Promise<void> {
-    const effect = this.plain(() => this.disk.removeDirectory(path));
-    return this.run({ kind: "remove-directory", path }, effect);
+    return this.run({ kind: "remove-directory", path }, () => this.disk.removeDirectory(path));
   }
 
   async syncDirectory(directory: string): Promise<void> {
-    return this.run({ kind: "sync-directory", path: directory }, (fault, path) => {
-      const sync = this.plain(() => this.disk.syncDirectory(directory));
-      if (fault?.type !== "lying-sync") sync(fault, path);
+    return this.run({ kind: "sync-directory", path: directory }, (fault) => {
+      if (fault?.type !== "lying-sync") this.disk.syncDirectory(directory);
     });
   }
 
   async freeBytes(path: string): Promise<number> {
-    return this.run(
-      { kind: "free-bytes", path },
-      this.plain(() => this.room()),
-    );
+    return this.run({ kind: "free-bytes", path }, () => this.room());
   }
 
   private unlinkNow(path: string): void {
@@ -240,25 +225,12 @@ export class MemoryFileSystem implements FileSystem {
     }
   }
 
-  private openRequest(path: string, mode: OpenMode): OperationRequest {
-    return { kind: mode === "create-exclusive" ? "create" : "open", path };
-  }
-
-  private openEffect(path: string, mode: OpenMode, fault: Fault | undefined): FileHandle {
-    if (fault?.type === "error") throw new FileSystemError(fault.code, path, "planted");
+  private openNow(path: string, mode: OpenMode): FileHandle {
     if (this.openHandles >= this.maxOpenHandles) throw new FileSystemError("EMFILE", path);
     if (this.isReadOnly && mode !== "read") throw new FileSystemError("EROFS", path);
     const file = mode === "create-exclusive" ? this.disk.create(path) : this.disk.file(path);
     this.openHandles += 1;
     return new MemoryFileHandle(this.owner, file, path, mode !== "read");
-  }
-
-  /** An effect on which a planted error leaves no trace. */
-  private plain<T>(effect: () => T): Effect<T> {
-    return (fault, path) => {
-      if (fault?.type === "error") throw new FileSystemError(fault.code, path, "planted");
-      return effect();
-    };
   }
 
   private room(): number {
@@ -286,26 +258,28 @@ export class MemoryFileSystem implements FileSystem {
       });
     }
     if (this.options.defer !== undefined) await this.options.defer(operation);
-    this.assertPower();
-    return this.take(operation, () => effect(fault, operation.path));
+    return this.finish(operation, fault, effect);
   }
 
   private runSync<T>(request: OperationRequest, effect: Effect<T>): T {
     const operation = this.begin(request);
     const fault = this.faults.take(operation);
     if (fault?.type === "delay") this.clock.advance(fault.milliseconds);
-    this.assertPower();
-    return this.take(operation, () => effect(fault, operation.path));
+    return this.finish(operation, fault, effect);
   }
 
-  private take<T>(operation: Operation, effect: () => T): T {
+  private finish<T>(operation: Operation, fault: Fault | undefined, effect: Effect<T>): T {
+    this.assertPower();
     const isSync = operation.kind === "sync" || operation.kind === "sync-directory";
     if (this.isReadOnly && isChange(operation) && !isSync) {
       throw new FileSystemError("EROFS", operation.path, "read-only file system");
     }
     const refusal = this.options.refuses?.[operation.kind];
     if (refusal !== undefined) throw new FileSystemError(refusal, operation.path, "never here");
-    return effect();
+    if (fault?.type === "error" && !HANDLE_CALLS.has(operation.kind)) {
+      throw new FileSystemError(fault.code, operation.path, "planted");
+    }
+    return effect(fault);
   }
 
   private get clock(): MovableClock {
@@ -317,4 +291,8 @@ export class MemoryFileSystem implements FileSystem {
   private assertPower(): void {
     if (!this.hasPower) throw new PowerCutError();
   }
+}
+
+function openRequest(path: string, mode: OpenMode): OperationRequest {
+  return { kind: mode === "create-exclusive" ? "create" : "open", path };
 }

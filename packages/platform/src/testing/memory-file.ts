@@ -1,9 +1,13 @@
 /**
- * One file as a disk under a page cache sees it: what running programs read (`cached`), what is on the
- * platter (`durable`), and between the two an ordered history of unsynced changes.
+ * A file in memory, under a page cache: what running programs read (`cached`), what is on stable
+ * storage (`durable`), and the unsynced changes between the two.
  *
- * Invariant: `cached` is `durable` with every pending change applied, except for what a failed sync
- * marked clean (see {@link MemoryFile.failSync}).
+ * The assumptions about disks are deliberately weaker than what Linux file systems give:
+ * - A sector of 512 bytes is written whole or not at all. After a power cut each dirty sector holds
+ *   its durable content or any that it has had since, independently of all others.
+ * - The size is the durable one, any that the file has had since, or, while it grows, any sector
+ *   boundary on the way. What was never written reads as zeros.
+ * - What a successful sync has covered stays. Bits rot only where a test flips them.
  */
 import { SECTOR_BYTES, type Sector, SectorBytes } from "./sector-bytes.js";
 
@@ -29,6 +33,9 @@ export interface FileSurvival {
   readonly sectors: readonly number[];
 }
 
+/** Returns one of `0` to `count - 1`. It answers a question that only chance decides. */
+export type Choose = (count: number) => number;
+
 export class MemoryFile {
   readonly inode: number;
   /** Handles that keep the file alive when its last name is gone. */
@@ -38,6 +45,8 @@ export class MemoryFile {
   #lastOrdinal = 0;
   readonly #dirty = new Map<number, Version<Sector>[]>();
   #sizes: Version<number>[] = [];
+  /** By dirty sector: the ordinal up to which a failed sync has given up on its contents. */
+  readonly #abandoned = new Map<number, number>();
 
   constructor(inode: number, content: SectorBytes = new SectorBytes()) {
     this.inode = inode;
@@ -52,6 +61,11 @@ export class MemoryFile {
   /** Marks the history so far, for a sync that takes effect later than it was called. */
   get ordinal(): number {
     return this.#lastOrdinal;
+  }
+
+  /** Whether a power cut now could take something back. */
+  get isDirty(): boolean {
+    return this.#dirty.size > 0 || this.#sizes.length > 0;
   }
 
   read(into: Uint8Array, position: number): number {
@@ -78,14 +92,13 @@ export class MemoryFile {
 
   /** Makes durable what had been changed when `upTo` was taken from {@link MemoryFile.ordinal}. */
   sync(upTo: number = this.#lastOrdinal): void {
-    const size = this.#sizes.filter((version) => version.ordinal <= upTo).at(-1);
+    const size = this.#sizes.findLast((version) => version.ordinal <= upTo);
     if (size !== undefined) this.#durable.resize(size.content);
     for (const [index, versions] of this.#dirty) {
-      const kept = versions.filter((version) => version.ordinal <= upTo).at(-1);
-      if (kept !== undefined) this.#durable.replaceSector(index, kept.content);
-      const later = versions.filter((version) => version.ordinal > upTo);
-      if (later.length === 0) this.#dirty.delete(index);
-      else this.#dirty.set(index, later);
+      const kept = versions.findLast((version) => version.ordinal <= upTo);
+      if (kept === undefined || kept.ordinal <= (this.#abandoned.get(index) ?? 0)) continue;
+      this.#durable.replaceSector(index, kept.content);
+      this.#forgetVersions(index, upTo);
     }
     this.#sizes = this.#sizes.filter((version) => version.ordinal > upTo);
   }
@@ -96,6 +109,21 @@ export class MemoryFile {
     this.#dirty.clear();
     this.#sizes = [];
     if (pages === "dropped") this.#cached = this.#durable.clone();
+  }
+
+  /**
+   * A failed sync that has written the sectors for which `choose(2)` gives 1. The others are marked
+   * clean: programs still read them, later syncs skip them, and a power cut may take them back.
+   */
+  failSyncBySector(upTo: number, choose: Choose): void {
+    for (const [index, versions] of this.#dirty) {
+      const kept = versions.findLast((version) => version.ordinal <= upTo);
+      if (choose(2) === 0) this.#abandoned.set(index, upTo);
+      else if (kept !== undefined) {
+        this.#durable.setSector(index, kept.content);
+        this.#forgetVersions(index, upTo);
+      }
+    }
   }
 
   /** Turns over one bit on the platter and in the page cache alike. */
@@ -156,6 +184,24 @@ export class MemoryFile {
     return new MemoryFile(this.inode, content);
   }
 
+  /** As {@link MemoryFile.survive}, with `choose` asked for each sector and then for the size. */
+  surviveByChance(choose: Choose): MemoryFile {
+    const content = this.#durable.clone();
+    content.resize(this.size);
+    for (const [index, versions] of this.#dirty) {
+      const version = versions[choose(versions.length + 1) - 1];
+      if (version !== undefined) content.replaceSector(index, version.content);
+    }
+    const sizes = [this.#durable.size, ...this.#sizes.map((version) => version.content)];
+    const at = choose(sizes.length);
+    const size = sizes[at] ?? 0;
+    const lastBoundary = Math.floor(size / SECTOR_BYTES);
+    const passed = lastBoundary - Math.floor((sizes[at - 1] ?? size) / SECTOR_BYTES);
+    const back = choose(Math.max(0, passed) + 1);
+    content.resize(back === 0 ? size : (lastBoundary + 1 - back) * SECTOR_BYTES);
+    return new MemoryFile(this.inode, content);
+  }
+
   /** A twin with the same images and history, and no handles. */
   clone(): MemoryFile {
     const twin = new MemoryFile(this.inode);
@@ -163,8 +209,18 @@ export class MemoryFile {
     twin.#durable = this.#durable.clone();
     twin.#lastOrdinal = this.#lastOrdinal;
     for (const [index, versions] of this.#dirty) twin.#dirty.set(index, [...versions]);
+    for (const [index, upTo] of this.#abandoned) twin.#abandoned.set(index, upTo);
     twin.#sizes = [...this.#sizes];
     return twin;
+  }
+
+  #forgetVersions(index: number, upTo: number): void {
+    const later = this.#dirty.get(index)?.filter((version) => version.ordinal > upTo) ?? [];
+    if (later.length > 0) this.#dirty.set(index, later);
+    else {
+      this.#dirty.delete(index);
+      this.#abandoned.delete(index);
+    }
   }
 
   #recordSectors(from: number, to: number): void {

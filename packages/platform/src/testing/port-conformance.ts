@@ -1,21 +1,19 @@
 /** What every implementation of the {@link Clock}, {@link Random} and {@link ProcessTable} ports has to do. */
 import assert from "node:assert/strict";
-import type { Clock, ProcessTable, Random } from "../ports.js";
-import type { RegisterTest } from "./conformance-case.js";
+import type { BasicClock, Clock, ProcessTable, Random } from "../ports.js";
+import type { Suite } from "./conformance-case.js";
 
 /** A clock to examine. */
-export interface ClockSubject {
-  readonly clock: Clock;
+export interface ClockSubject<Examined = Clock> {
+  readonly clock: Examined;
   /** Lets `milliseconds` or more go by on it: by waiting, or by moving a virtual one. */
   readonly pass: (milliseconds: number) => Promise<void>;
 }
 
+export type BasicClockSubject = ClockSubject<BasicClock>;
+
 /** Registers the suite for {@link Clock}. */
-export function clockConformance(suite: {
-  readonly test: RegisterTest;
-  readonly open: () => ClockSubject;
-}): void {
-  const { test, open } = suite;
+export function clockConformance({ test, open }: Suite<BasicClockSubject>): void {
   test("monotonic time grows with the time that passes and never goes back", async () => {
     const { clock, pass } = open();
     const before = clock.monotonicMs();
@@ -64,11 +62,7 @@ export function clockConformance(suite: {
 }
 
 /** Registers the suite for {@link Random}. */
-export function randomConformance(suite: {
-  readonly test: RegisterTest;
-  readonly open: () => Random;
-}): void {
-  const { test, open } = suite;
+export function basicRandomConformance({ test, open }: Suite<Random>): void {
   test("nextInt gives integers from 0 up to, not including, the bound", async () => {
     const random = open();
     for (const bound of [1, 2, 3, 10, 1000, 2 ** 31, 2 ** 32]) {
@@ -94,6 +88,11 @@ export function randomConformance(suite: {
     const draws = Array.from({ length: 100 }, () => random.nextInt(2 ** 32));
     assert.ok(draws.some((drawn) => drawn >= 2 ** 31) && draws.some((drawn) => drawn < 2 ** 31));
   });
+}
+
+/** Registers the suite for the store's {@link Random}, which also has to check its argument. */
+export function randomConformance({ test, open }: Suite<Random>): void {
+  basicRandomConformance({ test, open });
   test("a bound outside 1 to 2^32 is refused", async () => {
     const random = open();
     for (const bound of [0, -1, 1.5, 2 ** 32 + 1, Number.NaN]) {
@@ -110,11 +109,7 @@ export interface ProcessTableSubject {
 }
 
 /** Registers the suite for {@link ProcessTable}. */
-export function processTableConformance(suite: {
-  readonly test: RegisterTest;
-  readonly open: () => Promise<ProcessTableSubject>;
-}): void {
-  const { test, open } = suite;
+export function processTableConformance({ test, open }: Suite<Promise<ProcessTableSubject>>): void {
   test("a process sees itself alive, and says the same of itself each time", async () => {
     const { processes } = await open();
     const self = processes.self();

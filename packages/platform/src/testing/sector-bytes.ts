@@ -12,7 +12,7 @@ export type Sector = Uint8Array | undefined;
 
 const EMPTY = new Uint8Array(SECTOR_BYTES);
 
-/** A growable run of bytes. Invariant: bytes past `size` in the last sector are zero. */
+/** A growable run of bytes. Bytes past `size` are zero unless `setSector` has put them there. */
 export class SectorBytes {
   #sectors: Sector[] = [];
   #length = 0;
@@ -67,22 +67,28 @@ export class SectorBytes {
 
   /** Replaces a whole sector; bytes past the end of the file are cleared. */
   replaceSector(index: number, sector: Sector): void {
-    if (index >= this.#sectors.length) return;
+    if (index * SECTOR_BYTES >= this.#length) return;
     this.#sectors[index] = sector;
-    if (index === this.#sectors.length - 1) this.#clearAfterEnd();
+    if ((index + 1) * SECTOR_BYTES > this.#length) this.#clearAfterEnd();
+  }
+
+  /** Sets a sector that may lie past the end. Its bytes there show once the size has grown. */
+  setSector(index: number, sector: Sector): void {
+    this.#sectors[index] = sector;
   }
 
   /** Cuts, or extends with zeros. */
   resize(size: number): void {
     const isCut = size < this.#length;
     this.#length = size;
+    if (!isCut) return;
     this.#sectors.length = Math.ceil(size / SECTOR_BYTES);
-    if (isCut) this.#clearAfterEnd();
+    this.#clearAfterEnd();
   }
 
   #clearAfterEnd(): void {
     const used = this.#length % SECTOR_BYTES;
-    const last = this.#sectors.length - 1;
+    const last = Math.floor(this.#length / SECTOR_BYTES);
     const sector = this.#sectors[last];
     if (used === 0 || sector === undefined) return;
     const cleared = new Uint8Array(SECTOR_BYTES);

@@ -1,21 +1,14 @@
 /**
- * A disk with POSIX names, in memory: files, the names that programs see, and those that a power cut
- * leaves. No promises, no faults, no clock: `memory-file-system.ts` adds those.
- *
- * A name that appears, moves or vanishes is durable after a sync of its directory; before, a power cut
- * keeps any of the changes, each whole, those of one name in their order. A file's own sync does not save
- * its name. Directories are never moved nor removed.
+ * The disk behind this package's `MemoryFileSystem`: the shared disk model, with each open question
+ * of a power cut or a failed sync put to a `choose` function.
  */
-
-import { posix } from "node:path";
+import {
+  type Choose,
+  DirectoryTree,
+  SECTOR_BYTES,
+  MemoryFile as SharedFile,
+} from "@titan/platform/testing";
 import type { FileStat } from "../wal/ports.js";
-import { type Choose, MemoryFile } from "./memory-file.js";
-
-/** What a name stands for. */
-type Inode = MemoryFile | "directory";
-
-/** One call that changed names: all of it survives, or none. */
-type NameChange = readonly { readonly path: string; readonly inode: Inode | undefined }[];
 
 /** A failure with a POSIX code, as operating systems report it. */
 export class DiskError extends Error {
@@ -28,162 +21,114 @@ export class DiskError extends Error {
   }
 }
 
+/** Calls fail with a {@link DiskError}. Directories are never moved or removed. */
 export class MemoryDisk {
-  #names = new Map<string, Inode>([["/", "directory"]]);
-  #durable = new Map<string, Inode>([["/", "directory"]]);
-  #unsynced: NameChange[] = [];
+  readonly #tree = new DirectoryTree({
+    createFile: (inode) => new MemoryFile(inode),
+    createError: (code, path) => new DiskError(code, path),
+  });
 
-  /** Bytes of all files that have a name. */
+  /** The bytes in all files that have a name. */
   get usedBytes(): number {
-    let bytes = 0;
-    for (const file of new Set(this.#names.values())) bytes += file === "directory" ? 0 : file.size;
-    return bytes;
+    return [...new Set(this.#tree.paths().values())].reduce((sum, file) => sum + file.size, 0);
   }
 
-  /** @throws DiskError `ENOENT`, `ENOTDIR`, `EISDIR` */
   file(path: string): MemoryFile {
-    this.#parentOf(path);
-    const inode = this.#names.get(path);
-    if (inode === undefined) throw new DiskError("ENOENT", path);
-    if (inode === "directory") throw new DiskError("EISDIR", path);
-    return inode;
+    return this.#tree.file(path);
   }
 
-  /** @throws DiskError `EEXIST`, `ENOENT`, `ENOTDIR` */
   create(path: string): MemoryFile {
-    this.#parentOf(path);
-    if (this.#names.has(path)) throw new DiskError("EEXIST", path);
-    const file = new MemoryFile();
-    this.#change([{ path, inode: file }]);
-    return file;
+    return this.#tree.create(path);
   }
 
   stat(path: string): FileStat | undefined {
-    const inode = this.#names.get(path);
-    if (inode === undefined) return undefined;
-    if (inode === "directory") return { kind: "directory", size: 0 };
-    return { kind: "file", size: inode.size };
+    const found = this.#tree.stat(path);
+    return found && { kind: found.kind, size: found.size };
   }
 
-  /** @throws DiskError `ENOENT`, `ENOTDIR` */
   list(directory: string): string[] {
-    this.#directory(directory);
-    const names: string[] = [];
-    for (const path of this.#names.keys()) {
-      if (path !== directory && posix.dirname(path) === directory) names.push(posix.basename(path));
-    }
-    return names;
+    return this.#tree.list(directory);
   }
 
-  /** @throws DiskError `EEXIST`, `ENOTDIR` when a file is in the way */
   makeDirectory(path: string): void {
-    const inode = this.#names.get(path);
-    if (inode === "directory") return;
-    if (inode !== undefined) throw new DiskError("EEXIST", path);
-    this.makeDirectory(posix.dirname(path));
-    this.#change([{ path, inode: "directory" }]);
+    this.#tree.makeDirectory(path);
   }
 
-  /** @throws DiskError as `file`, and `EISDIR` for a directory in the way */
   rename(from: string, to: string): void {
-    const inode = this.file(from);
-    this.#parentOf(to);
-    if (this.#names.get(to) === "directory") throw new DiskError("EISDIR", to);
-    if (this.#names.get(to) === inode) return;
-    this.#change([
-      { path: from, inode: undefined },
-      { path: to, inode },
-    ]);
+    this.file(from);
+    this.#tree.rename(from, to);
   }
 
-  /** @throws DiskError as `file`, and `EEXIST` */
   link(existing: string, created: string): void {
-    const inode = this.file(existing);
-    this.#parentOf(created);
-    if (this.#names.has(created)) throw new DiskError("EEXIST", created);
-    this.#change([{ path: created, inode }]);
+    this.#tree.link(existing, created);
   }
 
-  /** @throws DiskError as `file` */
   unlink(path: string): void {
-    this.file(path);
-    this.#change([{ path, inode: undefined }]);
+    this.#tree.unlink(path);
   }
 
-  /**
-   * Makes the names in `directory` durable, together with earlier changes of the same names.
-   * @throws DiskError `ENOENT`, `ENOTDIR`
-   */
   syncDirectory(directory: string): void {
-    this.#directory(directory);
-    const touched = new Set<string>();
-    const left: NameChange[] = [];
-    const done: NameChange[] = [];
-    for (const change of [...this.#unsynced].reverse()) {
-      const isDone = change.some(({ path }) => {
-        return posix.dirname(path) === directory || touched.has(path);
-      });
-      (isDone ? done : left).unshift(change);
-      if (isDone) for (const { path } of change) touched.add(path);
-    }
-    for (const change of done) apply(this.#durable, change);
-    this.#unsynced = left;
+    this.#tree.syncDirectory(directory);
+    this.#tree.dropUnreferenced();
   }
 
-  /** A power cut: leaves what `choose` says. @returns whether anything could be lost */
+  /** Cuts the power, and keeps what `choose` says. @returns whether anything could be lost */
   cutPower(choose: Choose): boolean {
-    const files = new Set<MemoryFile>();
-    for (const inode of this.#reachable()) if (inode !== "directory") files.add(inode);
-    const isDirty = this.#unsynced.length > 0 || [...files].some((file) => file.isDirty);
+    const files = [...this.#tree.referenced().values()];
+    const isDirty = this.#tree.unsynced.length > 0 || files.some((file) => file.isDirty);
     for (const file of files) file.cutPower(choose);
-    for (const change of this.#unsynced) if (choose(2) === 1) apply(this.#durable, change);
-    this.#unsynced = [];
-    this.#names = new Map([["/", "directory"]]);
-    // What was in a directory whose name is lost is lost with it.
-    const byDepth = [...this.#durable].sort(([a], [b]) => depth(a) - depth(b));
-    for (const [path, inode] of byDepth) {
-      if (path === "/" || this.#names.get(posix.dirname(path)) === "directory") {
-        this.#names.set(path, inode);
-      }
-    }
-    this.#durable = new Map(this.#names);
+    this.#tree.cutPower(() => choose(2) === 1);
     return isDirty;
   }
-
-  *#reachable(): Generator<Inode> {
-    yield* this.#names.values();
-    yield* this.#durable.values();
-    for (const change of this.#unsynced) {
-      for (const { inode } of change) if (inode !== undefined) yield inode;
-    }
-  }
-
-  #change(change: NameChange): void {
-    apply(this.#names, change);
-    this.#unsynced.push(change);
-  }
-
-  #parentOf(path: string): void {
-    this.#directory(posix.dirname(path));
-  }
-
-  #directory(path: string): void {
-    const inode = this.#names.get(path);
-    if (inode === "directory") return;
-    if (inode !== undefined) throw new DiskError("ENOTDIR", path);
-    const parent = posix.dirname(path);
-    if (parent !== path) this.#directory(parent);
-    throw new DiskError("ENOENT", path);
-  }
 }
 
-function apply(names: Map<string, Inode>, change: NameChange): void {
-  for (const { path, inode } of change) {
-    if (inode === undefined) names.delete(path);
-    else names.set(path, inode);
-  }
-}
+export class MemoryFile {
+  #file: SharedFile;
 
-function depth(path: string): number {
-  return path === "/" ? 0 : path.split("/").length;
+  constructor(inode: number) {
+    this.#file = new SharedFile(inode);
+  }
+
+  get size(): number {
+    return this.#file.size;
+  }
+
+  /** Whether a power cut now could take something back. */
+  get isDirty(): boolean {
+    return this.#file.isDirty;
+  }
+
+  read(into: Uint8Array, position: number): number {
+    return this.#file.read(into, position);
+  }
+
+  write(chunk: Uint8Array, position: number): void {
+    this.#file.write(chunk, position);
+  }
+
+  /** @returns the number of the last write that a sync which begins now covers */
+  beginSync(): number {
+    return this.#file.ordinal;
+  }
+
+  endSync(through: number): void {
+    this.#file.sync(through);
+  }
+
+  /** Ends a sync with a failure; `choose` says which sectors it has written. */
+  failSync(through: number, choose: Choose): void {
+    this.#file.failSyncBySector(through, choose);
+  }
+
+  /** Flips a bit, unless it is past the end or in a dirty sector. @returns whether it did */
+  rot(position: number, bit: number): boolean {
+    const isClean = this.#file.versionCount(Math.floor(position / SECTOR_BYTES)) === 0;
+    if (!isClean || position >= this.size) return false;
+    this.#file.flipBit(position, bit);
+    return true;
+  }
+
+  cutPower(choose: Choose): void {
+    this.#file = this.#file.surviveByChance(choose);
+  }
 }

@@ -8,9 +8,9 @@
  */
 
 import { posix } from "node:path";
+import { type Choose, SECTOR_BYTES } from "@titan/platform/testing";
 import type { Clock, FileHandle, FileStat, FileSystem, OpenMode } from "../wal/ports.js";
-import { DiskError, MemoryDisk } from "./memory-disk.js";
-import { type Choose, type MemoryFile, SECTOR_BYTES } from "./memory-file.js";
+import { DiskError, MemoryDisk, type MemoryFile } from "./memory-disk.js";
 
 /** A call of the file system. */
 export interface DiskOperation {
@@ -115,24 +115,26 @@ export class MemoryFileSystem implements FileSystem {
    * @internal A call that answers by promise.
    * @param ends done when the answer comes: `end` when it is good, `fail` when it is not
    */
-  run<Result>(
+  async run<Result>(
     operation: DiskOperation,
     effect: () => Result,
     ends: { readonly end?: () => void; readonly fail?: () => void } = {},
   ): Promise<Result> {
     const { clock, fate } = this.#options;
     const { delayMs = 0, error } = fate?.(operation) ?? {};
-    const answer = (): Result => {
-      if (error !== undefined) {
-        ends.fail?.();
-        throw new DiskError(error, operation.path);
-      }
-      const result = effect();
-      ends.end?.();
-      return result;
-    };
-    if (delayMs === 0) return settled(answer);
-    return this.#late(delayMs, clock, ends, { operation, error, effect });
+    // What a call changes is there at once; only the answer is late.
+    const result = error === undefined ? effect() : undefined;
+    if (delayMs !== 0) {
+      await new Promise<void>((resolve) => {
+        if (delayMs < Number.POSITIVE_INFINITY) clock?.schedule(delayMs, resolve);
+      });
+    }
+    if (error !== undefined) {
+      ends.fail?.();
+      throw new DiskError(error, operation.path);
+    }
+    ends.end?.();
+    return result as Result;
   }
 
   /** @internal A call that blocks. */
@@ -148,33 +150,10 @@ export class MemoryFileSystem implements FileSystem {
     return this.#options.choose?.(count) ?? 0;
   }
 
-  async #late<Result>(
-    delayMs: number,
-    clock: Pick<Clock, "schedule"> | undefined,
-    ends: { readonly end?: () => void; readonly fail?: () => void },
-    call: {
-      readonly operation: DiskOperation;
-      readonly error: string | undefined;
-      readonly effect: () => Result;
-    },
-  ): Promise<Result> {
-    // What a call changes is there at once; only the answer is late.
-    const result = call.error === undefined ? call.effect() : undefined;
-    await new Promise<void>((resolve) => {
-      if (delayMs < Number.POSITIVE_INFINITY) clock?.schedule(delayMs, resolve);
-    });
-    if (call.error !== undefined) {
-      ends.fail?.();
-      throw new DiskError(call.error, call.operation.path);
-    }
-    ends.end?.();
-    return result as Result;
-  }
-
   #open(path: string, mode: OpenMode): FileHandle {
     const isNew = mode === "create-exclusive";
     const file = isNew ? this.disk.create(path) : this.disk.file(path);
-    return new MemoryFileHandle(this, file, { path, isWritable: mode !== "read" });
+    return new MemoryFileHandle(this, file, path, mode);
   }
 }
 
@@ -185,15 +164,11 @@ class MemoryFileHandle implements FileHandle {
   readonly #isWritable: boolean;
   #isOpen = true;
 
-  constructor(
-    fileSystem: MemoryFileSystem,
-    file: MemoryFile,
-    how: { readonly path: string; readonly isWritable: boolean },
-  ) {
+  constructor(fileSystem: MemoryFileSystem, file: MemoryFile, path: string, mode: OpenMode) {
     this.#fileSystem = fileSystem;
     this.#file = file;
-    this.#path = how.path;
-    this.#isWritable = how.isWritable;
+    this.#path = path;
+    this.#isWritable = mode !== "read";
   }
 
   read(into: Uint8Array, position: number): Promise<number> {
@@ -282,8 +257,4 @@ class MemoryFileHandle implements FileHandle {
 
 function openOperation(path: string, mode: OpenMode): DiskOperation {
   return { kind: mode === "create-exclusive" ? "create" : "open", path };
-}
-
-async function settled<Result>(answer: () => Result): Promise<Result> {
-  return answer();
 }

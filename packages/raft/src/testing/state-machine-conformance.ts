@@ -5,139 +5,289 @@
  */
 
 import assert from "node:assert/strict";
-import type { StateMachine } from "../host/state-machine.js";
-import type { RegisterTest } from "./conformance-case.js";
-import { onDiskCases } from "./on-disk-conformance.js";
-import {
-  applyAll,
-  brokenOff,
-  type Cases,
-  COMMANDS,
-  commandsOf,
-  gather,
-  inPieces,
-  lookAt,
-  restore,
-  type StateMachineSubject,
-  started,
-  takeSnapshot,
-} from "./state-machine-subject.js";
+import type { RegisterTest } from "@titan/platform/testing";
+import { toLogIndex, toTerm } from "../core/ids.js";
+import type {
+  Command,
+  OnDiskStateMachine,
+  SnapshotChunks,
+  StateMachine,
+} from "../host/state-machine.js";
 
-function applyCases<Machine extends StateMachine>(): Cases<Machine> {
-  return [
-    [
-      "the same commands give the same state and answers, however they are cut into batches",
-      async (subject) => {
-        const [one, other] = [await started(subject), await started(subject)];
-        const commands = commandsOf(subject, 0, COMMANDS);
-        const answers = await applyAll(one, commands);
-        assert.deepEqual(await applyAll(other, commands, [1]), answers);
-        assert.deepEqual(await lookAt(subject, other), await lookAt(subject, one));
-      },
-    ],
-    [
-      "commands are left as they are",
-      async (subject) => {
-        const machine = await started(subject);
-        const commands = commandsOf(subject, 0, COMMANDS);
-        await applyAll(machine, commands);
-        assert.deepEqual(commands, commandsOf(subject, 0, COMMANDS));
-      },
-    ],
-  ];
+/** A kind of state machine to examine. */
+export interface StateMachineSubject<Machine extends StateMachine> {
+  /** One with nothing in it. */
+  create(): Machine | Promise<Machine>;
+  /** A command, by its number from 0: of every sort there is, and always the same by that number. */
+  command(number: number): Uint8Array;
+  /** All of the state, in words that are the same if the states are. */
+  look(machine: Machine): unknown;
+  /**
+   * State machines on disk only: another one on what `machine` left there, as if the process had been
+   * killed, or better, the power cut. Not opened.
+   */
+  reopen?(machine: Machine): Machine | Promise<Machine>;
 }
 
-function snapshotCases<Machine extends StateMachine>(): Cases<Machine> {
-  return [
-    [
-      "a snapshot brings another one to the same state, in pieces of any size",
-      async (subject) => {
-        const commands = commandsOf(subject, 0, COMMANDS);
-        const more = commandsOf(subject, COMMANDS, 2 * COMMANDS);
-        const machine = await started(subject);
-        await applyAll(machine, commands);
-        const bytes = await gather(await takeSnapshot(machine));
-        const state = await lookAt(subject, machine);
-        const answers = await applyAll(machine, more);
-        for (const pieceBytes of [1, 7, bytes.length + 1]) {
-          const copy = await started(subject);
-          await restore(copy, commands.at(-1)?.index ?? 0, inPieces(bytes, pieceBytes));
-          assert.deepEqual(await lookAt(subject, copy), state);
-          assert.deepEqual(await applyAll(copy, more), answers, "and goes on alike");
-        }
-      },
-    ],
-    [
-      "a snapshot of nothing is one, too",
-      async (subject) => {
-        const [empty, copy] = [await started(subject), await started(subject)];
-        const bytes = await gather(await takeSnapshot(empty));
-        await restore(copy, 1, inPieces(bytes, 16));
-        assert.deepEqual(await lookAt(subject, copy), await lookAt(subject, empty));
-      },
-    ],
-    [
-      "a snapshot stays as it was taken while commands are applied",
-      async (subject) => {
-        const machine = await started(subject);
-        const commands = commandsOf(subject, 0, COMMANDS);
-        await applyAll(machine, commands);
-        const state = await lookAt(subject, machine);
-        const chunks = await takeSnapshot(machine);
-        await applyAll(machine, commandsOf(subject, COMMANDS, 2 * COMMANDS));
-        const copy = await started(subject);
-        await restore(copy, commands.at(-1)?.index ?? 0, inPieces(await gather(chunks), 64));
-        assert.deepEqual(await lookAt(subject, copy), state);
-      },
-    ],
-  ];
-}
+/** Commands are given out in batches of changing size. */
+const COMMANDS = 40;
+const BATCHES = [1, 7, 2, 13];
+const FIRST_INDEX = 2;
+/** Entries that are no commands take indexes, too. */
+const GAP_EVERY = 5;
 
-function restoreCases<Machine extends StateMachine>(): Cases<Machine> {
-  return [
-    [
-      "restoring leaves nothing of what was there before",
-      async (subject) => {
-        const [source, machine] = [await started(subject), await started(subject)];
-        const commands = commandsOf(subject, 0, COMMANDS);
-        await applyAll(source, commands.slice(0, 3));
-        await applyAll(machine, commands);
-        const bytes = await gather(await takeSnapshot(source));
-        await restore(machine, (commands.at(-1)?.index ?? 0) + 1, inPieces(bytes, 64));
-        assert.deepEqual(await lookAt(subject, machine), await lookAt(subject, source));
-      },
-    ],
-    [
-      "restoring from a snapshot that turns out to be damaged rejects",
-      async (subject) => {
-        const [source, machine] = [await started(subject), await started(subject)];
-        await applyAll(source, commandsOf(subject, 0, COMMANDS));
-        const bytes = await gather(await takeSnapshot(source));
-        await assert.rejects(restore(machine, 100, brokenOff(bytes)));
-      },
-    ],
-  ];
-}
+type OnDiskSubject = StateMachineSubject<OnDiskStateMachine>;
+
+/** Test bodies by title. */
+type Cases<Machine extends StateMachine> = Record<
+  string,
+  (subject: StateMachineSubject<Machine>) => Promise<void>
+>;
+
+const cases: Cases<StateMachine> = {
+  "the same commands give the same state and answers, however they are cut into batches": async (
+    subject,
+  ) => {
+    const [one, other] = [await started(subject), await started(subject)];
+    const commands = commandsOf(subject, 0, COMMANDS);
+    const answers = await applyAll(one, commands);
+    assert.deepEqual(await applyAll(other, commands, [1]), answers);
+    assert.deepEqual(await lookAt(subject, other), await lookAt(subject, one));
+  },
+  "commands are left as they are": async (subject) => {
+    const machine = await started(subject);
+    const commands = commandsOf(subject, 0, COMMANDS);
+    await applyAll(machine, commands);
+    assert.deepEqual(commands, commandsOf(subject, 0, COMMANDS));
+  },
+  "a snapshot brings another one to the same state, in pieces of any size": async (subject) => {
+    const commands = commandsOf(subject, 0, COMMANDS);
+    const more = commandsOf(subject, COMMANDS, 2 * COMMANDS);
+    const machine = await started(subject);
+    await applyAll(machine, commands);
+    const bytes = await gather(await takeSnapshot(machine));
+    const state = await lookAt(subject, machine);
+    const answers = await applyAll(machine, more);
+    for (const pieceBytes of [1, 7, bytes.length + 1]) {
+      const copy = await started(subject);
+      await restore(copy, commands.at(-1)?.index ?? 0, inPieces(bytes, pieceBytes));
+      assert.deepEqual(await lookAt(subject, copy), state);
+      assert.deepEqual(await applyAll(copy, more), answers, "and goes on alike");
+    }
+  },
+  "a snapshot of nothing is one, too": async (subject) => {
+    const [empty, copy] = [await started(subject), await started(subject)];
+    const bytes = await gather(await takeSnapshot(empty));
+    await restore(copy, 1, inPieces(bytes, 16));
+    assert.deepEqual(await lookAt(subject, copy), await lookAt(subject, empty));
+  },
+  "a snapshot stays as it was taken while commands are applied": async (subject) => {
+    const machine = await started(subject);
+    const commands = commandsOf(subject, 0, COMMANDS);
+    await applyAll(machine, commands);
+    const state = await lookAt(subject, machine);
+    const chunks = await takeSnapshot(machine);
+    await applyAll(machine, commandsOf(subject, COMMANDS, 2 * COMMANDS));
+    const copy = await started(subject);
+    await restore(copy, commands.at(-1)?.index ?? 0, inPieces(await gather(chunks), 64));
+    assert.deepEqual(await lookAt(subject, copy), state);
+  },
+  "restoring leaves nothing of what was there before": async (subject) => {
+    const [source, machine] = [await started(subject), await started(subject)];
+    const commands = commandsOf(subject, 0, COMMANDS);
+    await applyAll(source, commands.slice(0, 3));
+    await applyAll(machine, commands);
+    const bytes = await gather(await takeSnapshot(source));
+    await restore(machine, (commands.at(-1)?.index ?? 0) + 1, inPieces(bytes, 64));
+    assert.deepEqual(await lookAt(subject, machine), await lookAt(subject, source));
+  },
+  "restoring from a snapshot that turns out to be damaged rejects": async (subject) => {
+    const [source, machine] = [await started(subject), await started(subject)];
+    await applyAll(source, commandsOf(subject, 0, COMMANDS));
+    const bytes = await gather(await takeSnapshot(source));
+    await assert.rejects(restore(machine, 100, brokenOff(bytes)));
+  },
+};
+
+const onDiskCases: Cases<OnDiskStateMachine> = {
+  "sync names the last command, and after it a crash takes nothing back": async (subject) => {
+    const machine = await applied(subject, COMMANDS);
+    const last = commandsOf(subject, 0, COMMANDS).at(-1)?.index;
+    const state = await lookAt(subject, machine);
+    assert.equal(await machine.sync(), last);
+    const { machine: again, index } = await reopened(subject, machine);
+    assert.equal(index, last);
+    assert.deepEqual(await lookAt(subject, again), state);
+  },
+  "a crash may take back what was not synced, but only the last commands, and it says how many":
+    async (subject) => {
+      const machine = await applied(subject, COMMANDS);
+      const synced = await machine.sync();
+      await applyAll(machine, commandsOf(subject, COMMANDS, 2 * COMMANDS));
+      const state = await lookAt(subject, machine);
+      const { machine: again, index } = await reopened(subject, machine);
+      assert.ok(index >= synced, `opened at ${index}, though ${synced} was synced`);
+      const had = commandsOf(subject, 0, 2 * COMMANDS).filter((one) => one.index <= index).length;
+      const twin = await applied(subject, had);
+      assert.deepEqual(await lookAt(subject, again), await lookAt(subject, twin), `as of ${index}`);
+      await catchUp(again, subject, index, 2 * COMMANDS);
+      assert.deepEqual(await lookAt(subject, again), state, "and caught up");
+    },
+  "a snapshot names the last command that is in it": async (subject) => {
+    const machine = await applied(subject, COMMANDS);
+    const { index } = await machine.snapshot();
+    assert.equal(index, commandsOf(subject, 0, COMMANDS).at(-1)?.index);
+  },
+  "what was restored survives a crash right after, at the snapshot's index": async (subject) => {
+    const source = await applied(subject, COMMANDS);
+    const bytes = await gather((await source.snapshot()).chunks);
+    const machine = await applied(subject, 3);
+    // The host's snapshot may be of a later index than the last command.
+    const at = 2 * COMMANDS;
+    await machine.restore({ index: at, chunks: inPieces(bytes, 64) });
+    const { machine: again, index } = await reopened(subject, machine);
+    assert.equal(index, at);
+    assert.deepEqual(await lookAt(subject, again), await lookAt(subject, source));
+  },
+  "after a crash amid a restore it opens below the snapshot, and can be restored again": async (
+    subject,
+  ) => {
+    const source = await applied(subject, COMMANDS);
+    const bytes = await gather((await source.snapshot()).chunks);
+    const machine = await applied(subject, 3);
+    const at = 2 * COMMANDS;
+    await assert.rejects(machine.restore({ index: at, chunks: brokenOff(bytes) }));
+    const { machine: again, index } = await reopened(subject, machine);
+    assert.ok(index < at, `opened at ${index}, amid a restore to ${at}`);
+    await again.restore({ index: at, chunks: inPieces(bytes, 64) });
+    assert.deepEqual(await lookAt(subject, again), await lookAt(subject, source));
+  },
+};
 
 /** Registers the suite for {@link StateMachine}. `open` is called for each test. */
 export function stateMachineConformance<Machine extends StateMachine>(suite: {
   readonly test: RegisterTest;
   readonly open: () => StateMachineSubject<Machine> | Promise<StateMachineSubject<Machine>>;
 }): void {
-  const cases = [...applyCases<Machine>(), ...snapshotCases<Machine>(), ...restoreCases<Machine>()];
-  for (const [title, body] of cases) {
+  for (const [title, body] of Object.entries(cases)) {
     suite.test(title, async () => body(await suite.open()));
   }
-  for (const [title, body] of onDiskCases) {
+  for (const [title, body] of Object.entries(onDiskCases)) {
     suite.test(title, async () => {
       const subject = await suite.open();
       const machine = await subject.create();
       if (machine.kind === "on-disk") {
-        await body(subject as unknown as Parameters<typeof body>[0]);
+        await body(subject as unknown as OnDiskSubject);
         return;
       }
       // What one in memory has to do instead: not to pretend.
       assert.ok(!("reopen" in subject), "one in memory has nothing to be opened again from");
     });
   }
+}
+
+/** The commands of numbers `[from, to)`, as a log would hold them. */
+function commandsOf(
+  subject: Pick<StateMachineSubject<StateMachine>, "command">,
+  from: number,
+  to: number,
+): Command[] {
+  const commands: Command[] = [];
+  for (let number = from; number < to; number += 1) {
+    const index = FIRST_INDEX + number + Math.floor(number / GAP_EVERY);
+    const data = Uint8Array.from(subject.command(number));
+    commands.push({ index: toLogIndex(index), term: toTerm(1 + Math.floor(number / 10)), data });
+  }
+  return commands;
+}
+
+/** The state as it is now: what a subject hands out may change with its machine. */
+async function lookAt<Machine extends StateMachine>(
+  subject: StateMachineSubject<Machine>,
+  machine: Machine,
+): Promise<unknown> {
+  return structuredClone(await subject.look(machine));
+}
+
+/** Opened, whatever its kind. */
+async function started<Machine extends StateMachine>(
+  subject: StateMachineSubject<Machine>,
+): Promise<Machine> {
+  const machine = await subject.create();
+  if (machine.kind === "on-disk") assert.equal(await machine.open(), 0, "an empty one opens at 0");
+  return machine;
+}
+
+/** Applies commands in batches of the given sizes, over and over. @returns all answers, as text */
+async function applyAll(
+  machine: StateMachine,
+  commands: readonly Command[],
+  batches: readonly number[] = BATCHES,
+): Promise<string[]> {
+  const answers: string[] = [];
+  for (let at = 0, turn = 0; at < commands.length; turn += 1) {
+    const batch = commands.slice(at, at + (batches[turn % batches.length] ?? 1));
+    const results = await machine.apply(batch);
+    assert.equal(results.length, batch.length, "one answer to each command");
+    answers.push(...results.map((result) => Buffer.from(result ?? []).toString("hex")));
+    at += batch.length;
+  }
+  return answers;
+}
+
+async function takeSnapshot(machine: StateMachine): Promise<SnapshotChunks> {
+  const taken = await machine.snapshot();
+  return "chunks" in taken ? taken.chunks : taken;
+}
+
+async function gather(chunks: SnapshotChunks): Promise<Buffer> {
+  const parts: Uint8Array[] = [];
+  for await (const chunk of chunks) parts.push(Uint8Array.from(chunk));
+  return Buffer.concat(parts);
+}
+
+/** Bytes in pieces of `pieceBytes`, as a file or a network may cut them. */
+async function* inPieces(bytes: Uint8Array, pieceBytes: number): AsyncGenerator<Uint8Array> {
+  for (let at = 0; at < bytes.length; at += pieceBytes) yield bytes.subarray(at, at + pieceBytes);
+}
+
+/** Bytes that break off with an error. */
+async function* brokenOff(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
+  yield bytes.subarray(0, Math.floor(bytes.length / 2));
+  throw new Error("the snapshot is damaged from here on");
+}
+
+function restore(
+  machine: StateMachine,
+  index: number,
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<void> {
+  return machine.kind === "on-disk" ? machine.restore({ index, chunks }) : machine.restore(chunks);
+}
+
+async function reopened(
+  subject: OnDiskSubject,
+  machine: OnDiskStateMachine,
+): Promise<{ readonly machine: OnDiskStateMachine; readonly index: number }> {
+  assert.ok(subject.reopen !== undefined, "a subject on disk says how to reopen");
+  const again = await subject.reopen(machine);
+  return { machine: again, index: await again.open() };
+}
+
+/** One that has applied the first `count` commands. */
+async function applied(subject: OnDiskSubject, count: number): Promise<OnDiskStateMachine> {
+  const machine = await started(subject);
+  await applyAll(machine, commandsOf(subject, 0, count));
+  return machine;
+}
+
+/** Applies what is missing after `index` of the first `count` commands. */
+async function catchUp(
+  machine: OnDiskStateMachine,
+  subject: OnDiskSubject,
+  index: number,
+  count: number,
+) {
+  const missing = commandsOf(subject, 0, count).filter((command) => command.index > index);
+  await applyAll(machine, missing);
 }

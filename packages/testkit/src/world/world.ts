@@ -6,7 +6,7 @@
  * share a promise: they reach each other through the network, or by `Process.post`.
  */
 import { inspect } from "node:util";
-import { Agenda } from "./agenda.js";
+import { EventQueue } from "@titan/platform/testing";
 import { Dice } from "./dice.js";
 import type { Process } from "./machine.js";
 import { Network } from "./network.js";
@@ -54,7 +54,7 @@ export class World {
   process: Process | undefined;
   /** The first one ends the run. */
   violation: Violation | undefined;
-  readonly #agenda = new Agenda();
+  readonly #queue = new EventQueue();
   #trace = 0;
   #isOver = false;
   #checkedMs = 0;
@@ -77,7 +77,7 @@ export class World {
   }
 
   after(delayMs: number, run: () => void): void {
-    this.#agenda.add(this.nowMs + delayMs, run);
+    this.#queue.add(this.nowMs + delayMs, run);
   }
 
   /** For the script. Code in a process uses `Process.sleep`. */
@@ -116,10 +116,10 @@ export class World {
 
   readonly #step = (): void => {
     if (this.#isOver) return;
-    const due = this.#agenda.take();
+    const due = this.#queue.take();
     if (due === undefined) return this.fail("progress", "the script waits, but nothing is due");
-    this.nowMs = due.atMs;
-    this.#trace = Math.imul(this.#trace ^ (due.atMs * 1_000), FNV_PRIME);
+    this.nowMs = due.at;
+    this.#trace = Math.imul(this.#trace ^ (due.at * 1_000), FNV_PRIME);
     if (++this.events % MAX_EVENTS_PER_SECOND === 0) {
       if (this.nowMs - this.#checkedMs < 1_000) this.fail("progress", "something spins");
       this.#checkedMs = this.nowMs;
