@@ -107,22 +107,24 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   /** What is written to a file without a name is lost when it is closed: no sync may call it durable. */
   #watched(file: BasicFileHandle, path: unknown): BasicFileHandle {
     if (this.#toSystem(path) === path) return file;
-    const { sync, syncSync, writeDurably } = file;
+    const sync = file.sync.bind(file);
+    const syncSync = file.syncSync.bind(file);
+    const writeDurably = file.writeDurably?.bind(file);
     if (writeDurably !== undefined) {
       file.writeDurably = async (chunk, position) => {
         const beganAtMs = performance.now();
-        await writeDurably.call(file, chunk, position);
+        await writeDurably(chunk, position);
         this.#assertThere(beganAtMs);
       };
     }
     file.sync = async () => {
       const beganAtMs = performance.now();
-      await sync.call(file);
+      await sync();
       this.#assertThere(beganAtMs);
     };
     file.syncSync = () => {
       const beganAtMs = performance.now();
-      syncSync.call(file);
+      syncSync();
       this.#assertThere(beganAtMs);
     };
     return file;

@@ -1,12 +1,14 @@
 /** What every file handle has to do. These cases are part of the file system's suite. */
 import assert from "node:assert/strict";
-import type { BasicFileHandle, BasicFileSystem, FileHandle, FileSystem } from "../ports.js";
+import type { BasicFileSystem, FileSystem } from "../ports.js";
 import { assertCode } from "./conformance-case.js";
 
+export type HandleOf<Files extends BasicFileSystem> = ReturnType<Files["openSync"]>;
+
 /** Test bodies by title. Each gets the handle of a new, empty file. */
-type Cases<Handle, Files> = Record<
+export type HandleCases<Files extends BasicFileSystem> = Record<
   string,
-  (handle: Handle, fileSystem: Files, path: string) => Promise<void>
+  (handle: HandleOf<Files>, fileSystem: Files, path: string) => Promise<void>
 >;
 
 async function assertRejected(call: () => Promise<unknown>): Promise<void> {
@@ -17,7 +19,7 @@ function pattern(length: number): Uint8Array {
   return Uint8Array.from({ length }, (_, index) => (index * 31 + 7) % 251);
 }
 
-export const basicHandleCases: Cases<BasicFileHandle, BasicFileSystem> = {
+export const basicHandleCases: HandleCases<BasicFileSystem> = {
   "what is written is read back, in both forms mixed": async (handle) => {
     const bytes = pattern(2000);
     await handle.write(bytes.subarray(0, 700), 0);
@@ -132,7 +134,7 @@ export const basicHandleCases: Cases<BasicFileHandle, BasicFileSystem> = {
   },
 };
 
-export const storeHandleCases: Cases<FileHandle, FileSystem> = {
+export const storeHandleCases: HandleCases<FileSystem> = {
   "a blocking read fills the part of the buffer that it is given": async (handle) => {
     await handle.write(pattern(10), 0);
     const into = new Uint8Array(8).fill(255);

@@ -2,7 +2,12 @@
 import assert from "node:assert/strict";
 import type { BasicFileHandle, BasicFileSystem, FileSystem } from "../ports.js";
 import { assertCode, type Suite } from "./conformance-case.js";
-import { basicHandleCases, storeHandleCases } from "./file-handle-conformance.js";
+import {
+  basicHandleCases,
+  type HandleCases,
+  type HandleOf,
+  storeHandleCases,
+} from "./file-handle-conformance.js";
 
 /** A file system to examine, with an empty directory of its own. */
 export interface FileSystemSubject<Files = FileSystem> {
@@ -225,14 +230,12 @@ function register<Files>(
   }
 }
 
-function onNewFile<Handle extends BasicFileHandle, Files extends BasicFileSystem>(
-  handleCases: Record<string, (handle: Handle, fs: Files, path: string) => Promise<void>>,
-): Cases<Files> {
+function onNewFile<Files extends BasicFileSystem>(handleCases: HandleCases<Files>): Cases<Files> {
   const cases: Cases<Files> = {};
   for (const [title, body] of Object.entries(handleCases)) {
     cases[title] = async (fs, root) => {
       const path = fs.join(root, "file");
-      const handle = (await fs.open(path, "create-exclusive")) as Handle;
+      const handle = (await fs.open(path, "create-exclusive")) as HandleOf<Files>;
       try {
         await body(handle, fs, path);
       } finally {
@@ -251,7 +254,9 @@ async function writeText(fs: BasicFileSystem, path: string, text: string): Promi
 
 async function readText(fs: BasicFileSystem, path: string): Promise<string> {
   const handle = await fs.open(path, "read");
-  return textOf(handle).finally(() => handle.close());
+  const text = await textOf(handle);
+  await handle.close();
+  return text;
 }
 
 async function textOf(handle: BasicFileHandle): Promise<string> {
