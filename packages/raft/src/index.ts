@@ -11,8 +11,8 @@ export type { ConfigState } from "./core/membership.js";
 export type { CoreEvent, Role } from "./core/options.js";
 export type { MemberStatus, NodeStatus } from "./core/status.js";
 export type { SessionRequest } from "./host/envelope.js";
+// Errors.
 export type { ProposalOutcome, RaftHostErrorCode } from "./host/errors.js";
-// What may go wrong, everywhere in this package.
 export { isRaftHostError, RaftHostError } from "./host/errors.js";
 export type { GroupInit } from "./host/group/open-group.js";
 export type { Applied, AppliedConfig } from "./host/group/proposals.js";
@@ -23,7 +23,7 @@ export { MemoryGroupLogs } from "./host/memory-group-logs.js";
 export type { DropReason, HostMeter, HostObserver, LogWrite } from "./host/observer.js";
 export type { OpenHost, OpenHostInit, OpenHostOptions } from "./host/open-host.js";
 export { openHost } from "./host/open-host.js";
-// Settings, and what is told while it runs.
+// Settings.
 export type { CompactionOptions, GroupOptions, RaftHostOptions } from "./host/options.js";
 export type { GroupLogs, HostPorts } from "./host/ports.js";
 export { nodeFreeBytes, nodeHostPorts } from "./host/ports.js";

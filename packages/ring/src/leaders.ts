@@ -42,8 +42,8 @@ export function assignLeaders(
 }
 
 /**
- * Hands shards over until no single hand-over makes the nodes more even. Each one lowers the greater of two
- * burdens, and raises none to where that was: so it ends.
+ * Moves leaderships until no single move makes the nodes more even. Each move lowers the greater of
+ * two loads and keeps the other below it, so the loop ends.
  */
 function level(
   placement: readonly (readonly string[])[],
@@ -60,7 +60,7 @@ function level(
       const leader = leaders[shard];
       if (leader === undefined) continue;
       const next = replicas.reduce((a, b) => (burden(b, 1) < burden(a, 1) ? b : a));
-      // Strictly better for the one who has more, else two would hand a shard to and fro.
+      // The move must be strictly better, or two nodes would pass a shard back and forth.
       if (next === leader || burden(next, 1) >= burden(leader, 0)) continue;
       count(leader, -1);
       count(next, 1);

@@ -1,4 +1,4 @@
-/** A placement in the making: who has which shard, and how full each node is. */
+/** A placement while it is computed: which node has which shard, and how full each node is. */
 
 import { compareIds, type ResolvedNode } from "./ring-node.js";
 
@@ -13,7 +13,7 @@ export class Loads {
   readonly shards: number;
   readonly #wanted: number;
   readonly #loads: ReadonlyMap<string, Load>;
-  /** By shard. Invariant: different nodes, at most `wanted`, and zones used evenly. */
+  /** Replicas by shard. Invariant: different nodes, at most `wanted`, and zones used evenly. */
   readonly #replicas: ResolvedNode[][];
 
   constructor(
@@ -54,7 +54,7 @@ export class Loads {
     return shards.size < least;
   }
 
-  /** The shard is not there yet, and zones stay evenly used, also if it leaves `without` for it. */
+  /** Whether `node` may take `shard`, in place of `without` if given, with zones still even. */
   isAllowed(shard: number, node: ResolvedNode, without?: ResolvedNode): boolean {
     if (this.has(shard, node)) return false;
     const zone = zoneOf(node);
@@ -67,7 +67,7 @@ export class Loads {
       if (other === zone) inZone += 1;
     }
     if (inZone === 0) return true;
-    // A zone may have another one when no zone that has a node to give has fewer.
+    // A zone may get another replica only if no zone with a free node has fewer.
     for (const { node: candidate } of this.#loads.values()) {
       const used = perZone.get(zoneOf(candidate)) ?? 0;
       const isFree = candidate === without || !this.has(shard, candidate);
@@ -99,14 +99,14 @@ export class Loads {
     return false;
   }
 
-  /** The one that has least for its weight. @param nodes at least one */
+  /** The node with the fewest shards for its weight. @param nodes at least one */
   leastLoaded(nodes: readonly ResolvedNode[]): ResolvedNode {
     return nodes.reduce((least, node) =>
       this.#fullness(node) < this.#fullness(least) ? node : least,
     );
   }
 
-  /** Moves shards from nodes that have more than they may, first to those that have less than they should. */
+  /** Moves shards off nodes above their maximum, first to nodes below their minimum. */
   lowerHigh(): void {
     for (const most of ["least", "most"] as const) {
       for (const high of this.#loads.values()) {
@@ -122,7 +122,7 @@ export class Loads {
     }
   }
 
-  /** Moves shards to nodes that have less than they should, from those that have most for their weight. */
+  /** Moves shards to nodes below their minimum, from those with the most for their weight. */
   raiseLow(): void {
     for (const low of this.#loads.values()) {
       while (low.shards.size < low.least) {
@@ -173,14 +173,12 @@ export class Loads {
 /** Shares are quotients: 3 times a third must not round up to 2. */
 const ROUNDING = 1e-9;
 
-/** What a node shares with others of its zone; a node without a zone fails alone. */
+/** A node's failure domain: its zone, or the node itself if it has none. */
 function zoneOf({ id, zone }: ResolvedNode): string {
   return zone === undefined ? `node\0${id}` : `zone\0${zone}`;
 }
 
-/**
- * What each node is to have, by weight, but at most every shard once: what is above that goes to the others.
- */
+/** Each node's share by weight. A share is capped at `most`, and the excess goes to the others. */
 function sharesOf(nodes: readonly ResolvedNode[], total: number, most: number): number[] {
   const shares = nodes.map(() => 0);
   let open = nodes.map((node, at) => ({ weight: node.weight, at }));

@@ -1,4 +1,4 @@
-/** What has to move from one ring or placement to another: nothing that could stay. */
+/** Plans the fewest moves that lead from one ring or placement to another. */
 
 import type { Placement } from "./placement.js";
 import type { Ring } from "./ring.js";
@@ -30,7 +30,7 @@ export function planReplicaMoves(from: Placement, to: Placement): ReplicaMove[] 
   });
 }
 
-/** A range of tokens that changes hands: from `start` to before `end`, where 2^64 is the end of all. */
+/** The tokens in `[start, end)`, which change their owner. `end` is at most 2^64. */
 export interface RangeMove {
   readonly start: Token;
   readonly end: bigint;
@@ -40,10 +40,10 @@ export interface RangeMove {
   readonly to: string | undefined;
 }
 
-/** The ranges of tokens whose owner on `from` is another than on `to`, ascending, as few as there can be. */
+/** The ranges of tokens whose owner differs between two rings, ascending and merged. */
 export function planRangeMoves(from: Ring, to: Ring): RangeMove[] {
   const bounds = new Set<bigint>([0n]);
-  // A node owns its point itself, so the next owner begins one behind it.
+  // A node owns its point itself, so the next owner begins one token after it.
   for (const ring of [from, to]) {
     for (const { token } of ring.points()) if (token + 1n < TOKEN_SPACE) bounds.add(token + 1n);
   }

@@ -6,9 +6,9 @@
  * 3. no node has more than `loadFactor` times its share, rounded up, nor less than its share by
  *    `loadFactor`, rounded down, where 1 and 2 leave a choice;
  * 4. what was placed before stays where it is, where 1 to 3 leave a choice;
- * 5. else a shard goes where the ring puts it (Mirrokni et al., "Consistent hashing with bounded loads",
- *    2016: clockwise, past nodes that are full);
- * 6. each node comes first in its share of its shards: there they are best led.
+ * 5. else a shard goes where the ring puts it (Mirrokni et al., "Consistent hashing with bounded
+ *    loads", 2016: clockwise, past nodes that are full);
+ * 6. each node comes first, as the preferred leader, in its share of the shards.
  *
  * The same input gives the same placement on every machine.
  */
@@ -26,8 +26,10 @@ export interface PlacementOptions {
   readonly shards: number;
   /** Replicas of each shard, if there are as many nodes. From 1 to 100. */
   readonly replicas: number;
-  /** How far from its share a node's load may be, from 1 to 10. The closer to 1, the more moves when
-   *  nodes come and go. @default 1.1 */
+  /**
+   * How far from its share a node's load may be, from 1 to 10. The closer to 1, the more moves when
+   * nodes come and go. @default 1.1
+   */
   readonly loadFactor?: number | undefined;
   /** Where replicas are now. Nodes that the ring does not have are ignored. @default nowhere */
   readonly previous?: Placement | undefined;
@@ -36,7 +38,8 @@ export interface PlacementOptions {
 const DEFAULT_LOAD_FACTOR = 1.1;
 
 /**
- * @throws RangeError for a number out of range, an empty ring, or a `previous` of another number of shards
+ * @throws RangeError for a number out of range, an empty ring, or a `previous` of another number of
+ *   shards
  */
 export function placeShards(ring: Ring, options: PlacementOptions): Placement {
   const { shards, replicas, previous } = options;
@@ -59,11 +62,11 @@ export function placeShards(ring: Ring, options: PlacementOptions): Placement {
   return assignLeaders(loads.placement(), ring.nodes, previous);
 }
 
-/** Takes over what may stay. */
+/** Keeps the previous replicas that are still allowed. */
 function keep(previous: Placement, ring: Ring, loads: Loads): void {
   for (const [shard, ids] of previous.entries()) {
     const nodes = ids.flatMap((id) => ring.node(id) ?? []);
-    // One that its zone does not allow yet may be allowed once other zones have theirs.
+    // A node whose zone has a replica may become allowed once other zones have theirs.
     while (loads.needsMore(shard)) {
       const next = nodes.find((node) => loads.isAllowed(shard, node));
       if (next === undefined) break;

@@ -1,7 +1,7 @@
 /**
- * The points of a ring, sorted by token. Each virtual node has a name, `<node id>#<number>`, and four points:
- * the XXH64 of that name under the seeds 0 to 3. With one point each, one ring of ten equal nodes in a
- * hundred would give a node more than 1.25 times its share; with four, none of many thousands did.
+ * The points of a ring, sorted by token. Each virtual node has a name, `<node id>#<number>`, and
+ * four points: the XXH64 of that name under the seeds 0 to 3. Four spread the load more evenly than
+ * one (decision 10).
  */
 
 import { hashName } from "./token.js";
@@ -55,8 +55,8 @@ function sorted({ count, hi, lo, owner }: Points): Points {
 }
 
 /**
- * The first point at or behind a token, clockwise.
- * @returns its index; 0 behind the last point, as the ring is round
+ * Finds the first point at or after a token, clockwise.
+ * @returns its index; 0 after the last point, where the ring wraps around
  */
 export function pointAt({ count, hi, lo }: Points, token: U64): number {
   const high = token.hi >>> 0;

@@ -3,7 +3,7 @@
 import type { ResolvedNode } from "./ring-node.js";
 
 /**
- * The first `count` of `nodes`, but for those whose zone has more of them than it must.
+ * The first `count` of `nodes`, skipping those that would use their zone more than necessary.
  * @param nodes each once, in order of preference; read no further than needed
  * @param total how many there are
  */
@@ -32,7 +32,7 @@ export function choosePreferred(
     consider(node, 1);
     if (chosen.length === wanted) return chosen;
   }
-  // Every zone has its one: only now may zones have another.
+  // Only when every zone has one node may zones get another.
   for (let allowed = 2; ; allowed += 1) {
     const candidates = passed;
     passed = [];

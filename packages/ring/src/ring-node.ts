@@ -1,13 +1,13 @@
-/** What is placed on a ring. */
+/** The nodes of a ring, and their defaults. */
 
-/** One who takes a share of the keys. */
+/** A node that takes a share of the keys. */
 export interface RingNode {
   /** Unique on the ring, not empty. Points are made from it: a renamed node is another node. */
   readonly id: string;
   /** Its share compared with others': a node of weight 2 gets twice as much. From 0.01 to 1,000.
    *  @default 1 */
   readonly weight?: number | undefined;
-  /** What it fails together with, such as a rack or a data centre. @default a zone of its own */
+  /** Its failure domain, such as a rack or a data centre. @default a zone of its own */
   readonly zone?: string | undefined;
 }
 
@@ -36,7 +36,7 @@ export function resolveNode({ id, weight = 1, zone }: RingNode): ResolvedNode {
 }
 
 export function compareIds(a: string, b: string): number {
-  // By UTF-16 unit: the same everywhere, unlike a locale's order.
+  // UTF-16 order is the same everywhere, unlike a locale's.
   if (a === b) return 0;
   return a < b ? -1 : 1;
 }

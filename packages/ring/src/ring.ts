@@ -1,9 +1,9 @@
 /**
- * A hash ring (Karger et al., "Consistent hashing and random trees", 1997) with weights and zones. It never
- * changes: `withNode` and `withoutNode` make another. Which nodes a ring has is all that counts, not how it
- * came to be.
+ * A hash ring (Karger et al., "Consistent hashing and random trees", 1997) with weights and zones.
+ * It never changes: `withNode` and `withoutNode` make another. Which nodes a ring has is all that
+ * counts, not how it came to be.
  *
- * A node owns the tokens from behind the point before one of its own up to and including that point.
+ * Each point owns the tokens after the previous point, up to and including itself.
  */
 
 import { createPoints, type Points, pointAt } from "./points.js";
@@ -13,8 +13,10 @@ import { hashKey, split, type Token } from "./token.js";
 import { U64 } from "./u64.js";
 
 export interface RingOptions {
-  /** Virtual nodes per unit of weight, from 1 to 10,000. More spread the load more evenly and cost memory
-   *  (48 bytes each). All who are to agree need the same. @default 150 */
+  /**
+   * Virtual nodes per unit of weight, from 1 to 10,000. More spread the load more evenly and cost
+   * memory (48 bytes each). Rings only agree if this is the same. @default 150
+   */
   readonly virtualNodes?: number | undefined;
 }
 
@@ -24,13 +26,15 @@ const MAX_VIRTUAL_NODES = 10_000;
 const MAX_VIRTUAL_NODES_IN_ALL = 4_000_000;
 
 export class Ring {
-  /** By id. */
+  /** The nodes, sorted by id. */
   readonly nodes: readonly ResolvedNode[];
   readonly virtualNodes: number;
   readonly #places: ReadonlyMap<string, number>;
   readonly #points: Points;
 
-  /** @throws TypeError, RangeError for an option or a node that makes no sense, or an id given twice */
+  /**
+   * @throws TypeError, RangeError for an option or a node that makes no sense, or an id given twice
+   */
   constructor(nodes: Iterable<RingNode> = [], options: RingOptions = {}) {
     const { virtualNodes = DEFAULT_VIRTUAL_NODES } = options;
     if (
@@ -52,7 +56,7 @@ export class Ring {
     this.#points = createPoints(ids, counts);
   }
 
-  /** A ring with `node`, which takes the place of one of the same id: so it is given another weight. */
+  /** A ring with `node`, which replaces one of the same id, for example to change its weight. */
   withNode(node: RingNode): Ring {
     const others = this.nodes.filter(({ id }) => id !== node.id);
     return new Ring([...others, node], { virtualNodes: this.virtualNodes });
@@ -81,8 +85,9 @@ export class Ring {
   }
 
   /**
-   * Up to `count` different nodes for a key, the owner first, then in the order of their points behind it.
-   * As long as there is a zone without one, no zone gets a second; then none gets a third; and so on.
+   * Up to `count` different nodes for a key, the owner first, then in the order of their points
+   * behind it. As long as there is a zone without one, no zone gets a second; then none gets a
+   * third; and so on.
    * @returns ids; fewer than `count` only when the ring has fewer nodes
    * @throws RangeError when `count` is not a whole number from 0
    */
@@ -135,5 +140,5 @@ export class Ring {
   }
 }
 
-// Calls never overlap: nothing here yields while it is in use.
+// One scratch value serves all calls, since nothing yields while it is in use.
 const hash = new U64();

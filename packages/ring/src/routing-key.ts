@@ -1,8 +1,9 @@
 /**
- * The routing key: the part of a key that decides where the key lives. It is the key itself or, when the key
- * has a `{` and a later `}` with something between them, that something: the first `{` and the next `}`
- * count (the hash tags of the Redis Cluster specification). So `{user:7}:name` and `{user:7}:mail` live
- * together. Both braces are single bytes in UTF-8, so the rule is the same for strings and for bytes.
+ * The routing key: the part of a key that decides where the key lives. It is the key itself or,
+ * when the key has a `{` and a later `}` with something between them, that something: the first `{`
+ * and the next `}` count (the hash tags of the Redis Cluster specification). So `{user:7}:name` and
+ * `{user:7}:mail` live together. Both braces are single bytes in UTF-8, so the rule is the same for
+ * strings and for bytes.
  */
 
 const OPEN = 0x7b;

@@ -1,6 +1,6 @@
 /**
- * The token space cut into ranges, one after the other without a hole: which range a key falls into. Ranges
- * are stored where they were made and never computed anew, so that one can be split.
+ * Cuts the token space into adjacent ranges, and finds the range of a key. Users store the ranges
+ * and do not compute them again, so that one can be split.
  */
 
 import { hashKey, split, TOKEN_SPACE, type Token } from "./token.js";
@@ -34,7 +34,10 @@ export class TokenRanges {
     this.starts = [...starts];
   }
 
-  /** `count` ranges of the same size, give or take one token. @throws RangeError for no ranges or too many */
+  /**
+   * `count` ranges of the same size, give or take one token. @throws RangeError for no ranges or
+   * too many
+   */
   static even(count: number): TokenRanges {
     if (!Number.isSafeInteger(count) || count < 1 || count > MAX_RANGES) {
       throw new RangeError(`count must be from 1 to ${MAX_RANGES}: ${count}`);
@@ -64,7 +67,8 @@ export class TokenRanges {
     const low = token.lo >>> 0;
     let from = 1;
     let to = this.starts.length;
-    // Invariant: range `from - 1` begins at or before the token, range `to` behind it or not at all.
+    // Invariant: range `from - 1` begins at or before the token, range `to` behind it or not at
+    // all.
     while (from < to) {
       const middle = (from + to) >>> 1;
       const upper = this.#hi[middle] as number;
@@ -76,5 +80,5 @@ export class TokenRanges {
   }
 }
 
-// Calls never overlap: nothing here yields while it is in use.
+// One scratch value serves all calls, since nothing yields while it is in use.
 const hash = new U64();

@@ -1,7 +1,7 @@
 /**
- * Tokens: points of the 64-bit space on which everything is placed. The token of a key is the XXH64 (seed 0)
- * of its routing key, strings as UTF-8. It never changes, whatever the machine and the version of this
- * package: clusters store ranges of it.
+ * Tokens: points of the 64-bit space on which everything is placed. The token of a key is the XXH64
+ * (seed 0) of its routing key, strings as UTF-8. It never changes, whatever the machine and the
+ * version of this package: clusters store ranges of it.
  */
 
 import { TextEncoder } from "node:util";
@@ -30,7 +30,7 @@ export function tokenOf(key: string | Uint8Array): Token {
   return join(scratch);
 }
 
-/** The same, as two halves. */
+/** The token of a key as two halves, without a bigint. */
 export function hashKey(key: string | Uint8Array, into: U64): U64 {
   const bytes = typeof key === "string" ? encode(key) : key;
   const length = typeof key === "string" ? encodedBytes : key.length;
@@ -60,7 +60,7 @@ const keyHasher = new KeyHasher();
 const scratch = new U64();
 const buffer = new Uint8Array(SCRATCH_BYTES);
 const encoder = new TextEncoder();
-/** How many bytes of what `encode` returned count. */
+/** How many bytes of the last result of `encode` are valid. */
 let encodedBytes = 0;
 
 function encode(text: string): Uint8Array {

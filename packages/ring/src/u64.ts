@@ -1,6 +1,7 @@
 /**
- * A 64-bit unsigned number that is changed in place, so that hashing allocates nothing. All arithmetic is
- * modulo 2^64. Both halves are kept as signed 32-bit integers, which the engine stores without a box.
+ * A 64-bit unsigned number that is changed in place, so that hashing allocates nothing. All
+ * arithmetic is modulo 2^64. Both halves are kept as signed 32-bit integers, which the engine
+ * stores without a box.
  */
 
 export class U64 {

@@ -1,7 +1,7 @@
 /**
- * XXH64, as its specification describes it (xxHash fast digest algorithm, "XXH64 algorithm description").
- * Synchronous, without allocation, and the same on machines of either byte order: input is read byte by
- * byte, low byte first.
+ * XXH64, as its specification describes it (xxHash fast digest algorithm, "XXH64 algorithm
+ * description"). Synchronous, without allocation, and the same on machines of either byte order:
+ * input is read byte by byte, low byte first.
  */
 
 import { U64 } from "./u64.js";

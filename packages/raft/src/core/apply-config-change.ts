@@ -1,4 +1,4 @@
-/** Switching a running node to another configuration. */
+/** Switches a running node to another configuration. */
 
 import { type ConfigChange, entersJoint, leavesJoint } from "./config-change.js";
 import type { LogIndex } from "./ids.js";
@@ -9,8 +9,8 @@ import type { NodeState } from "./node-state.js";
 import { broadcastAppend, broadcastMissing, maybeCommit } from "./replication.js";
 
 /**
- * Applies a committed change. One that lies behind a snapshot which has been restored meanwhile is in
- * its configuration already: making it again would bring members back (etcd issue 11510).
+ * Applies a committed change. One that a restored snapshot covers is skipped, since applying it
+ * again would bring removed members back (etcd issue 11510).
  * @returns the configuration to store with the next snapshot
  * @throws RaftError `RAFT_CONFIG_CHANGE_REFUSED` when it cannot follow the present configuration
  */
@@ -34,7 +34,7 @@ function restoredThrough(node: NodeState): number {
 }
 
 /**
- * What `change` makes of the present membership, which stays as it is.
+ * The membership that `change` would lead to. The node is not changed.
  * @throws RaftError `RAFT_CONFIG_CHANGE_REFUSED`
  */
 export function nextMembership(node: NodeState, change: ConfigChange): Membership {
@@ -54,11 +54,11 @@ function switchTo(node: NodeState, membership: Membership): ConfigState {
   if (node.role !== "leader") return state;
 
   if (node.progressOf(node.id) === undefined || node.isLearner) {
-    // A leader that is no voter would go on for ever, keeping the voters from electing one.
+    // A leader that is not a voter would lead for ever, and keep the voters from electing one.
     if (node.options.stepDownOnRemoval) node.becomeFollower(node.term, undefined);
     return state;
   }
-  // A smaller quorum may have more; otherwise newcomers need not wait for the next proposal.
+  // A smaller quorum may commit more. Otherwise new members get the log at once.
   if (maybeCommit(node)) {
     releaseReadsBeforeCommit(node);
     broadcastAppend(node);

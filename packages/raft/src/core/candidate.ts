@@ -1,4 +1,4 @@
-/** A node that campaigns, for real or before that for a pre-vote. */
+/** The candidate and pre-candidate roles. */
 
 import { campaign } from "./election.js";
 import type { RaftErrorCode } from "./errors.js";
@@ -7,7 +7,7 @@ import type { RoleMessage, VoteResponse } from "./message.js";
 import type { NodeState } from "./node-state.js";
 import { broadcastAppend } from "./replication.js";
 
-/** A message of the candidate's own term. */
+/** Handles a message of the candidate's own term. */
 export function stepCandidate(node: NodeState, message: RoleMessage): RaftErrorCode | undefined {
   switch (message.type) {
     case "propose-request":
@@ -35,7 +35,7 @@ export function stepCandidate(node: NodeState, message: RoleMessage): RaftErrorC
     case "timeout-now":
     case "transfer-request":
     default:
-      // Meant for the leader or follower that this node no longer is.
+      // These are meant for a leader or follower.
       return undefined;
   }
 }

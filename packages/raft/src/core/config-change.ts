@@ -38,7 +38,7 @@ export type ConfigTransition = "auto" | "implicit" | "explicit";
 
 export interface ConfigChange {
   readonly transition: ConfigTransition;
-  /** None, with transition `auto`: leave the joint configuration. */
+  /** No changes, with transition `auto`, leave the joint configuration. */
   readonly changes: readonly MemberChange[];
   /** The application's own bytes, carried along. */
   readonly context?: Uint8Array;
@@ -76,7 +76,7 @@ export function encodeConfigChange(change: ConfigChange): ProposedEntry {
   return { type: "config-change", data: withContext(bytes, change.context) };
 }
 
-/** The entry to propose for one change in the older form: never joint, at most one voter. */
+/** The entry to propose for one change in the single form, which is never joint. */
 export function encodeSingleConfigChange(one: MemberChange, context?: Uint8Array): ProposedEntry {
   const bytes: number[] = [];
   pushMemberChange(bytes, one);

@@ -1,4 +1,4 @@
-/** Campaigns and votes (Raft paper §5.2, §5.4.1; thesis §9.6 for the vote before the vote). */
+/** Campaigns and votes (Raft paper §5.2, §5.4.1; thesis §9.6 for pre-vote). */
 
 import { isConfigEntry } from "./entry.js";
 import { type LogPosition, toTerm } from "./ids.js";
@@ -13,7 +13,7 @@ export function startElection(node: NodeState, kind: CampaignKind): void {
   if (node.role === "leader" || !node.isPromotable) return;
   if (kind === "transfer" && !node.isEligible) return;
   if (kind !== "transfer" && node.lease?.isGranted() === true) return;
-  // Under the configuration that is about to apply, others may decide.
+  // A committed change that is not applied yet may alter who the voters are.
   if (node.log.applied < node.log.committed && node.log.someUnapplied(isConfigEntry)) return;
   campaign(node, kind);
 }
@@ -46,8 +46,8 @@ export function campaign(node: NodeState, kind: CampaignKind): void {
 }
 
 /**
- * Whether this node has reason to think that its leader lives, or has promised to wait, and so
- * ignores campaigns. A leadership transfer is no campaign against the leader.
+ * Whether this node ignores a campaign, because it has recently heard its leader or has promised to
+ * wait. A campaign for a leadership transfer is never ignored.
  */
 export function isUnderLease(node: NodeState, request: VoteRequest): boolean {
   if (request.isTransfer) return false;
@@ -56,7 +56,9 @@ export function isUnderLease(node: NodeState, request: VoteRequest): boolean {
   return (checkQuorum && heardLately) || node.lease?.isGranted() === true;
 }
 
-/** Answers a campaign. Learners vote as well: they may have been promoted without knowing it yet. */
+/**
+ * Answers a campaign. Learners vote as well: they may have been promoted without knowing it yet.
+ */
 export function answerVote(node: NodeState, request: VoteRequest): void {
   const isPreVote = request.type === "pre-vote-request";
   const isFree = node.vote === undefined && node.leader === undefined;
@@ -64,8 +66,8 @@ export function answerVote(node: NodeState, request: VoteRequest): void {
   const isFit = !node.hasForgottenGroup && node.log.isUpToDate(request.last);
   const granted = canVote && isFit && !isOutranked(node, request);
   const type = isPreVote ? "pre-vote-response" : "vote-response";
-  // A grant names the term asked about, as an asker that has fallen behind in terms would take an
-  // older one for stale; a refusal names our own, from which the asker may learn.
+  // A grant names the term asked about, since the candidate would take an older one for stale. A
+  // refusal names this node's term, so that the candidate can catch up.
   const term = granted ? request.term : node.term;
   const commit = granted ? {} : knownCommit(node);
   node.sendAfterAppend({ type, from: node.id, to: request.from, term, granted, ...commit });
@@ -76,7 +78,7 @@ export function answerVote(node: NodeState, request: VoteRequest): void {
   }
 }
 
-/** What to tell others in an election. */
+/** The commit position to share in an election, if any. */
 export function knownCommit(node: NodeState): { readonly committed?: LogPosition } {
   const index = node.log.committed;
   const term = node.log.term(index);
@@ -85,9 +87,9 @@ export function knownCommit(node: NodeState): { readonly committed?: LogPosition
 }
 
 /**
- * Somebody knows that `committed` is. If this log has it, so are all entries up to it (log matching,
- * Raft paper §5.3), in whatever term one hears of it. A campaign ends where that brings in a
- * configuration change, as it was started under another configuration.
+ * Commits up to a position that another member knows to be committed. If this log has that entry,
+ * it has all earlier ones (log matching, Raft paper §5.3), whatever the term. A campaign ends if
+ * this commits a configuration change, as it was started under another configuration.
  */
 export function learnCommit(node: NodeState, committed: LogPosition | undefined): void {
   if (committed === undefined || node.role === "leader") return;
@@ -99,9 +101,9 @@ export function learnCommit(node: NodeState, committed: LogPosition | undefined)
 }
 
 /**
- * With equally good logs, a node does not elect one of lower priority, provided that it could
- * lead itself. A longer log wins whatever its priority, so that a group is never without leader
- * for reasons of taste.
+ * With equally good logs, a node does not elect one of lower priority, provided that it could lead
+ * itself. A longer log wins whatever its priority, so that a group is never left without a leader
+ * by priorities.
  */
 function isOutranked(node: NodeState, request: VoteRequest): boolean {
   if (request.isTransfer || !node.isPromotable || !node.isEligible) return false;

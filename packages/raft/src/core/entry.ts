@@ -6,7 +6,7 @@ import type { LogIndex, Term } from "./ids.js";
  * What the data of an entry is.
  * - `normal`: bytes of the application; empty for the entry a new leader begins its term with.
  * - `config-change`: an encoded configuration change; empty means "leave the joint configuration".
- * - `single-config-change`: the older form, exactly one change and never joint.
+ * - `single-config-change`: the single form, exactly one change and never joint.
  */
 export type EntryType = "normal" | "config-change" | "single-config-change";
 

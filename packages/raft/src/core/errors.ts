@@ -1,7 +1,4 @@
-/**
- * The one error class of the package. Callers test `code`, which is API; messages are prose and
- * may change.
- */
+/** The error class of the core. Callers test `code`, which is API; messages may change. */
 
 /** Why something was refused or stopped. */
 export type RaftErrorCode =
@@ -46,11 +43,11 @@ export type ConfigChangeReason =
   | "learner-behind"
   /** The configuration is not the one the caller expected. */
   | "config-moved"
-  /** Joint already: leave it first. */
+  /** The configuration is joint already, and must be left first. */
   | "already-joint"
   /** A simple change cannot be made while joint. */
   | "joint-active"
-  /** Nothing to leave. */
+  /** There is no joint configuration to leave. */
   | "not-joint"
   /** A group without voters cannot enter a joint configuration. */
   | "no-voters"
@@ -74,7 +71,7 @@ interface RaftErrorInit {
   readonly leader?: number;
 }
 
-/** Everything this package refuses. A refused call changed nothing: outcome "not-applied". */
+/** A refusal by the core. A refused call has changed nothing, so its outcome is "not-applied". */
 export class RaftError extends Error {
   override readonly name: string = "RaftError";
   readonly code: RaftErrorCode;

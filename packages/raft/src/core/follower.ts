@@ -6,7 +6,7 @@ import { handleAppend, handleHeartbeat, handleSnapshot } from "./handle-leader-m
 import type { ProposeRequest, RoleMessage } from "./message.js";
 import type { NodeState } from "./node-state.js";
 
-/** A message of the follower's own term. */
+/** Handles a message of the follower's own term. */
 export function stepFollower(node: NodeState, message: RoleMessage): RaftErrorCode | undefined {
   switch (message.type) {
     case "append-request":
@@ -35,7 +35,7 @@ export function stepFollower(node: NodeState, message: RoleMessage): RaftErrorCo
       node.send({ ...message, from: node.id, to: node.leader, term: node.term });
       return undefined;
     case "timeout-now":
-      // The leader asked for it, so there is no need to find out whether anyone minds.
+      // The leader has asked for this campaign, so it needs no pre-vote.
       startElection(node, "transfer");
       return undefined;
     case "append-response":
@@ -43,7 +43,7 @@ export function stepFollower(node: NodeState, message: RoleMessage): RaftErrorCo
     case "vote-response":
     case "pre-vote-response":
     default:
-      // Answers to what this node asked as leader or candidate.
+      // These answer what this node asked as leader or candidate.
       return undefined;
   }
 }

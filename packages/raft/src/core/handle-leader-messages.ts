@@ -40,8 +40,8 @@ function acknowledge(node: NodeState, to: NodeId, index: LogIndex): void {
 }
 
 export function handleHeartbeat(node: NodeState, request: HeartbeatRequest): void {
-  // To a host that has removed the group and waits to be added again, what was sent to the member that it
-  // was may still come: that has nothing to do with its empty log.
+  // A host that has removed the group may still get heartbeats meant for the member that it was.
+  // Their commit index does not apply to its empty log.
   if (node.log.lastIndex() > 0) node.log.commitTo(request.commit);
   node.send({
     type: "heartbeat-response",
@@ -57,7 +57,7 @@ export function handleSnapshot(node: NodeState, request: SnapshotRequest): void 
   acknowledge(node, request.from, restored ? node.log.lastIndex() : node.log.committed);
 }
 
-/** Starts over behind `snapshot`. False when it was not needed or not meant for this node. */
+/** Replaces the log by `snapshot`. @returns false if it is not needed or not for this node */
 function restoreSnapshot(node: NodeState, snapshot: Snapshot): boolean {
   const { meta } = snapshot;
   if (meta.index <= node.log.committed) return false;

@@ -23,7 +23,10 @@ export interface LogPosition {
   readonly index: LogIndex;
 }
 
-/** Whether a log that ends at `end` is at least as up to date as one that ends at `other` (paper §5.4.1). */
+/**
+ * Whether a log that ends at `end` is at least as up to date as one that ends at `other` (paper
+ * §5.4.1).
+ */
 export function isAsUpToDate(end: LogPosition, other: LogPosition): boolean {
   return end.term === other.term ? end.index >= other.index : end.term > other.term;
 }

@@ -1,4 +1,4 @@
-// For hosts: the node, its work, and what may go wrong.
+// The protocol as a pure state machine, for those who write their own host.
 
 export type {
   ConfigChange,

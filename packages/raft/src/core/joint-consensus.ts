@@ -1,6 +1,6 @@
 /**
- * Works out the configuration that follows another one (Raft thesis §4.3), without touching
- * either: callers switch to the result or drop it.
+ * Works out the configuration that follows another one (Raft thesis §4.3), without touching either:
+ * callers switch to the result or drop it.
  *
  * Simple changes alter at most one voter, so that old and new majorities overlap. Anything more
  * goes through a joint configuration, in which both halves must agree:
@@ -23,7 +23,7 @@ import {
 } from "./membership.js";
 import { Progress } from "./progress.js";
 
-/** What new members are tracked with. */
+/** What the `Progress` of a new member starts from. */
 export interface NewProgress {
   /** Last index of the log: where probing of new members begins. */
   readonly lastIndex: LogIndex;
@@ -91,7 +91,7 @@ export function restoreMembership(state: ConfigState, tracking: NewProgress): Me
     ...add("add-learner", state.learners),
     ...add("add-learner", state.learnersNext),
   ];
-  // One at a time: each is a simple change of its own, and the set in between is no real one.
+  // Members are added one by one, since a simple change alters only one voter.
   const oneByOne = (start: Membership, changes: readonly MemberChange[]): Membership =>
     changes.reduce((membership, one) => changeSimply(membership, [one], tracking), start);
   if (state.votersOutgoing.length === 0) return oneByOne(EMPTY_MEMBERSHIP, incoming);
@@ -103,7 +103,7 @@ export function restoreMembership(state: ConfigState, tracking: NewProgress): Me
   });
 }
 
-/** Whether {@link restoreMembership} makes of `state` just what it says. */
+/** Whether {@link restoreMembership} reproduces `state` exactly. */
 export function isRestorable(state: ConfigState): boolean {
   const tracking = { lastIndex: INDEX_ZERO, maxInflightMessages: 1, maxInflightBytes: 1 };
   try {
@@ -212,7 +212,7 @@ class Draft {
   #track(id: NodeId, isLearner: boolean): void {
     const next = laterIndex(this.#tracking.lastIndex, shiftIndex(INDEX_ZERO, 1));
     const { maxInflightMessages, maxInflightBytes } = this.#tracking;
-    // Active from the start: a check of the quorum must not come before its first chance to speak.
+    // A new member counts as active, since it has had no chance to answer before a quorum check.
     const recentActive = true;
     this.#progress.set(
       id,

@@ -7,11 +7,11 @@ import type { NodeState } from "./node-state.js";
 import { type JointVoters, jointAcked } from "./quorum.js";
 import { broadcastHeartbeat } from "./replication.js";
 
-/** Takes in a read of this node's own or of a follower. */
+/** Accepts a read from this node or from a follower. */
 export function acceptRead(node: NodeState, request: ReadRequest): RaftErrorCode | undefined {
   const waiting = node.reads.size + node.readsBeforeCommit.length;
   if (waiting >= node.options.maxPendingReads) return "RAFT_READ_BACKLOG_FULL";
-  // What a leader inherits may be committed without its knowing, until it commits itself.
+  // Until a leader commits in its own term, its commit index may lag behind earlier leaders'.
   if (!hasCommittedInTerm(node)) node.readsBeforeCommit.push(request);
   else confirmRead(node, request);
   return undefined;
@@ -22,7 +22,7 @@ export function hasCommittedInTerm(node: NodeState): boolean {
   return node.log.term(node.log.committed) === node.term;
 }
 
-/** To call whenever the commit index has moved. */
+/** Call it whenever the commit index has moved. */
 export function releaseReadsBeforeCommit(node: NodeState): void {
   if (node.readsBeforeCommit.length === 0 || !hasCommittedInTerm(node)) return;
   const requests = node.readsBeforeCommit;
@@ -49,8 +49,8 @@ function confirmRead(node: NodeState, request: ReadRequest): void {
 }
 
 /**
- * Whether nobody else can lead by now. Not once a successor has been invited: voters look past their
- * promises for it, whenever in the term its campaign reaches them.
+ * Whether nobody else can be leader. That ends once a successor has been invited, because voters
+ * ignore their promises for its campaign, however late that reaches them.
  */
 export function holdsLease(node: NodeState): boolean {
   if (node.role !== "leader" || node.hasInvitedSuccessor) return false;
@@ -109,7 +109,7 @@ export class ReadQueue {
   /** `voter` still followed this leader when it got the heartbeat that carried `position`. */
   acknowledge(voter: NodeId, position: number): void {
     const newest = this.#confirmed + this.#waiting.length;
-    // A position that was never sent is none.
+    // A position that was never sent does not count.
     if (position <= 0 || position > newest) return;
     this.#acked.set(voter, Math.max(position, this.#acked.get(voter) ?? 0));
   }

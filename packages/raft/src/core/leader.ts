@@ -1,4 +1,4 @@
-/** A leader: what it does with messages of its own term, and with time. */
+/** The leader role. */
 
 import { invariant, type RaftErrorCode } from "./errors.js";
 import { INDEX_ZERO, type NodeId } from "./ids.js";
@@ -9,7 +9,7 @@ import type { Progress } from "./progress.js";
 import { acceptProposal } from "./proposals.js";
 import { broadcastAppend, maybeCommit, maybeSendAppend } from "./replication.js";
 
-/** A message of the leader's own term. */
+/** Handles a message of the leader's own term. */
 export function stepLeader(node: NodeState, message: RoleMessage): RaftErrorCode | undefined {
   switch (message.type) {
     case "propose-request":
@@ -42,7 +42,7 @@ export function stepLeader(node: NodeState, message: RoleMessage): RaftErrorCode
     case "read-response":
     case "timeout-now":
     default:
-      // Late answers and orders to the candidate or follower that this node was.
+      // These are late messages to the candidate or follower that this node was.
       return undefined;
   }
 }
@@ -82,7 +82,7 @@ function handleAcknowledged(node: NodeState, progress: Progress, response: Appen
   if (progress.state === "probe") {
     progress.becomeReplicate();
   } else if (progress.state === "snapshot" && progress.match + 1 >= node.log.firstIndex()) {
-    // Whatever snapshot it was that the member got: the log can take over from there.
+    // Whichever snapshot the member got, the log has the entries that follow it.
     progress.becomeProbe();
     progress.becomeReplicate();
   } else if (progress.state === "snapshot" && progress.match >= progress.pendingSnapshot) {
@@ -114,7 +114,7 @@ function handleHeartbeatResponse(
 ): void {
   progress.recentActive = true;
   progress.isFlowPaused = false;
-  // One that lags may have lost messages; one that is probed may have the answer to it lost.
+  // A lagging member may have lost appends, and the answer to a probe may have been lost.
   if (progress.match < node.log.lastIndex() || progress.state === "probe") {
     maybeSendAppend(node, response.from, progress, true);
   }
@@ -144,22 +144,24 @@ export function handleUnreachable(node: NodeState, id: NodeId): void {
 export function handleSnapshotStatus(node: NodeState, id: NodeId, delivered: boolean): void {
   const progress = node.progressOf(id);
   if (progress?.state !== "snapshot") return;
-  // A snapshot that failed is no place to probe from.
+  // After a failed snapshot, probing must not start from its index.
   if (!delivered) progress.pendingSnapshot = INDEX_ZERO;
   progress.becomeProbe();
-  // Delivered: its answer will unpause. Failed: try again no sooner than the next heartbeat.
+  // The member's answer ends the pause; after a failure, the next heartbeat's does.
   progress.isFlowPaused = true;
 }
 
-/** Hands leadership over (Raft thesis §3.10): bring `transferee` up to date, then let it campaign. */
+/**
+ * Hands leadership over (Raft thesis §3.10): bring `transferee` up to date, then let it campaign.
+ */
 export function transferLeadership(node: NodeState, transferee: NodeId): void {
   const progress = node.progressOf(transferee);
   if (progress === undefined || progress.isLearner) return;
   if (node.transferee === transferee) return;
   node.transferee = undefined;
   if (transferee === node.id) return;
-  // It has one election timeout to succeed, counted apart from the checks of the quorum: else a leader that
-  // tries again and again, as one with a sick disk does, would never find out that its quorum is gone.
+  // The transfer's timeout is counted apart from the quorum checks. Otherwise a leader that keeps
+  // trying, as one with a slow disk does, would never find out that its quorum is gone.
   node.transferElapsed = 0;
   node.transferee = transferee;
   if (progress.match === node.log.lastIndex()) sendTimeoutNow(node, transferee);

@@ -17,12 +17,12 @@ import type { Progress } from "./progress.js";
 import { isVoter, type JointVoters, voterIds } from "./quorum.js";
 import type { Snapshot } from "./storage.js";
 
-/** A configuration at work. Treated as immutable. */
+/** A configuration in the form that decides quorums. It is never changed. */
 export interface Configuration {
   readonly voters: JointVoters;
   readonly learners: ReadonlySet<NodeId>;
   readonly learnersNext: ReadonlySet<NodeId>;
-  /** Joint: leave as soon as entering it has been applied. */
+  /** Whether a joint configuration is left as soon as entering it has been applied. */
   readonly autoLeave: boolean;
 }
 
@@ -80,9 +80,9 @@ export function isJoint(config: Configuration): boolean {
   return config.voters.outgoing.size > 0;
 }
 
-/** A node that is a member, in whatever part. */
+/** Whether the node is a voter of either half or a learner. */
 export function isMember(config: ConfigState, id: NodeId): boolean {
-  // Staged learners need no look: they are outgoing voters.
+  // Staged learners are outgoing voters, so they are covered.
   return (
     config.voters.includes(id) || config.learners.includes(id) || config.votersOutgoing.includes(id)
   );
@@ -99,7 +99,7 @@ export function toConfigState(config: Configuration, changedAt: LogIndex): Confi
   };
 }
 
-/** Same members in the same parts, whenever they came about and in whatever order listed. */
+/** Whether both have the same members in the same roles, whatever their order and `changedAt`. */
 export function isSameMembership(a: ConfigState, b: ConfigState): boolean {
   return (
     a.autoLeave === b.autoLeave &&
@@ -148,8 +148,9 @@ function inconsistent(what: string): RaftError {
 }
 
 /**
- * The snapshot that every founder stores before its first start. Members that join later start empty
- * and are sent a snapshot: it stands at index 1, so that nobody gets the log without the founders.
+ * The snapshot that every founder stores before its first start. Members that join later start
+ * empty and are sent a snapshot: it stands at index 1, so that nobody gets the log without the
+ * founders.
  * @param data state that the group starts from; empty by default
  */
 export function foundingSnapshot(

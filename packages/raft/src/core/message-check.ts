@@ -9,7 +9,7 @@ import { isRestorable } from "./joint-consensus.js";
 import type { AppendRequest, PeerMessage } from "./message.js";
 import type { SnapshotMeta } from "./storage.js";
 
-/** Largest term, index and position that is believed: at a million a second, 142 years. */
+/** The largest term, index and position that is accepted: at a million a second, 142 years. */
 const LARGEST_COUNT = 2 ** 52;
 
 const ENTRY_TYPES: ReadonlySet<string> = new Set<EntryType>([
@@ -59,7 +59,9 @@ export function whatIsWrong(message: PeerMessage, self: NodeId): string | undefi
   }
 }
 
-/** Entries follow `previous` without a hole, in terms that never go back nor beyond the leader's. */
+/**
+ * Entries follow `previous` without a hole, in terms that never go back nor beyond the leader's.
+ */
 function wrongAppend(message: AppendRequest): string | undefined {
   if (!isCount(message.commit)) return "impossible commit index";
   const wrong = wrongPosition(message.previous);
@@ -78,7 +80,9 @@ function wrongAppend(message: AppendRequest): string | undefined {
   return undefined;
 }
 
-/** Checked before anything is given up for it: a node could not start again from what does not restore. */
+/**
+ * A node could not restart from a configuration that does not restore, so that is checked first.
+ */
 function wrongSnapshot(meta: SnapshotMeta): string | undefined {
   const { config } = meta;
   if (meta.index === 0) return "an empty snapshot";
@@ -95,7 +99,7 @@ function wrongPosition(position: LogPosition): string | undefined {
   return isCount(position.index) && isCount(position.term) ? undefined : "impossible log position";
 }
 
-/** Room is left to count on: a number at the very edge could never be followed by another. */
+/** The limit leaves room to count on, so that every number has a successor. */
 function isCount(value: number): boolean {
   return Number.isSafeInteger(value) && value >= 0 && value <= LARGEST_COUNT;
 }

@@ -51,7 +51,7 @@ export interface AppendRequest extends InTerm {
   readonly commit: LogIndex;
 }
 
-/** Durable: the log equals the leader's up to `index`; or the refusal of an append. */
+/** Acknowledges that the log durably equals the leader's up to `index`, or refuses an append. */
 export interface AppendResponse extends InTerm {
   readonly type: "append-response";
   /** Last matching index; when refused, the index of the previous position that is missing. */
@@ -63,7 +63,7 @@ export interface AppendResponse extends InTerm {
 /** Asserts leadership, and asks for confirmation of reads up to `readPosition`; 0 for none. */
 export interface HeartbeatRequest extends InTerm {
   readonly type: "heartbeat-request";
-  /** Never beyond what the addressee is known to have. */
+  /** The commit index, but no more than the addressee is known to have. */
   readonly commit: LogIndex;
   readonly readPosition: number;
 }
@@ -142,7 +142,7 @@ export interface ApplyDone {
   readonly entries: readonly Entry[];
 }
 
-/** What the roles handle each in their way; campaigns are answered alike by all. */
+/** The messages that each role handles in its own way. All roles answer vote requests alike. */
 export type RoleMessage = Exclude<PeerMessage, VoteRequest>;
 
 /** Comes from the node's own storage, never from the network. */

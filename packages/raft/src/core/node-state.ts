@@ -64,11 +64,11 @@ export class NodeState {
   /** Drawn from [electionTicks, 2 × electionTicks) at each change of role or term. */
   electionTimeout = 0;
   /**
-   * Ticks beyond its election timeout for which this node leaves campaigns to others, as its host is not fit to
-   * lead; 0 when it is. Infinity: it never campaigns.
+   * Ticks beyond its election timeout for which this node leaves campaigns to others, as its host
+   * is not fit to lead; 0 when it is. Infinity: it never campaigns.
    */
   reluctanceTicks = 0;
-  /** Where the log ended that this node had as a member before. See {@link NodeState.hasForgottenGroup}. */
+  /** The end of the log that this node removed; see {@link NodeState.hasForgottenGroup}. */
   readonly forgotten: LogPosition | undefined;
 
   /** Votes heard in this campaign. The first of each node counts. */
@@ -86,9 +86,9 @@ export class NodeState {
   /** Leader: reads that wait for the first commit of the term. */
   readsBeforeCommit: ReadRequest[] = [];
 
-  /** May be sent at once. */
+  /** Messages that may be sent at once. */
   messages: PeerMessage[] = [];
-  /** May be sent, or heard by this node, once all that precedes them is durable. */
+  /** Messages to others or to this node that must wait until all before them is durable. */
   afterAppend: PeerMessage[] = [];
   readStates: ReadState[] = [];
 
@@ -127,28 +127,27 @@ export class NodeState {
   }
 
   /**
-   * This node was a member, and may lack what it acknowledged then: its log says nothing about how good
-   * another one is. Its log is that of a leader up to its end, and the leader had all that was committed
-   * before its term; so it lacks nothing once it is as good, in the sense of elections (Raft paper §5.4.1),
-   * as the one that was forgotten.
+   * Whether this node has removed its log, and may still lack what it acknowledged before. Its new
+   * log is a prefix of a leader's, who had all that was committed before its term. So it lacks
+   * nothing once that log is as up to date (Raft paper §5.4.1) as the removed one.
    */
   get hasForgottenGroup(): boolean {
     return this.forgotten !== undefined && !isAsUpToDate(this.log.lastPosition(), this.forgotten);
   }
 
-  /** May become leader: a voter that lacks nothing, and is not in the middle of restoring a snapshot. */
+  /** Whether this node may lead: a voter that has forgotten nothing and restores no snapshot. */
   get isPromotable(): boolean {
     const own = this.progressOf(this.id);
     if (own === undefined || own.isLearner || this.hasForgottenGroup) return false;
     return this.log.unstable.snapshot === undefined;
   }
 
-  /** May take leadership over, and need not wait for others to campaign. */
+  /** Whether this node accepts transfers, and need not wait for others to campaign. */
   get isEligible(): boolean {
     return this.reluctanceTicks === 0;
   }
 
-  /** What members have acknowledged, decided by the quorum. */
+  /** The highest index that a quorum has acknowledged. */
   quorumMatch(): number {
     return jointAcked(
       this.membership.config.voters,
@@ -160,7 +159,7 @@ export class NodeState {
     return jointVote(this.membership.config.voters, (voter) => this.votes.get(voter));
   }
 
-  /** Voters heard from since the last check are a quorum. */
+  /** Whether the voters heard from since the last check are a quorum. */
   isQuorumActive(): boolean {
     const { config, progress } = this.membership;
     const vote = jointVote(config.voters, (voter) => {
@@ -182,7 +181,7 @@ export class NodeState {
     this.#become("follower");
   }
 
-  /** Neither term nor vote change: asking commits to nothing. */
+  /** A pre-vote changes neither term nor vote. */
   becomePreCandidate(): void {
     invariant(this.role !== "leader", () => "a leader cannot become a pre-candidate");
     this.votes.clear();
@@ -197,7 +196,9 @@ export class NodeState {
     this.#become("candidate");
   }
 
-  /** Begins the term with an empty entry: older ones commit only below one of this term (§5.4.2). */
+  /**
+   * Begins the term with an empty entry: older ones commit only below one of this term (§5.4.2).
+   */
   becomeLeader(): void {
     invariant(this.role !== "follower", () => "a follower cannot become leader");
     this.#reset(this.term);
@@ -264,13 +265,13 @@ export class NodeState {
 
   // ── output ───────────────────────────────────────────────────────────────
 
-  /** Queues a message that speaks for nothing stored. */
+  /** Queues a message that does not depend on stored state. */
   send(message: PeerMessage): void {
     invariant(message.to !== this.id, () => `${message.type} addressed to its sender`);
     this.messages.push(message);
   }
 
-  /** Queues a vote or an acknowledgement: heard by nobody before it is durable. */
+  /** Queues a vote or an acknowledgement, which is delivered only when it is durable. */
   sendAfterAppend(message: PeerMessage): void {
     this.afterAppend.push(message);
   }

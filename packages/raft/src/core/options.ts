@@ -8,7 +8,6 @@ export interface Random {
   nextInt(bound: number): number;
 }
 
-/** What a node cannot do without. */
 export interface RaftCoreDeps {
   readonly id: number;
   readonly storage: LogStorage;
@@ -20,21 +19,22 @@ export interface RaftCoreDeps {
 }
 
 /**
- * A promise with a time limit, that members give to their leader and the host measures on real clocks,
- * as this node knows only ticks. All members of a group keep such promises, or none does.
+ * A promise with a time limit, that members give to their leader and the host measures on real
+ * clocks, as this node knows only ticks. All members of a group keep such promises, or none does.
  */
 export interface LeaderLease {
-  /** As leader of `term`: a majority has promised, and its promises last. */
+  /** Whether this node, as leader of `term`, has unexpired promises from a majority. */
   isHeld(term: Term): boolean;
   /**
-   * As any other: this node has promised, or may have before it was restarted, and its promise lasts.
-   * Until then it helps nobody to take over, itself included, unless the leader has asked for it.
+   * Whether this node has an unexpired promise, or may have given one before a restart. Meanwhile
+   * it neither votes nor campaigns, unless the leader has asked for a transfer.
    */
   isGranted(): boolean;
 }
 
 /**
- * - `read-index`: a majority confirms the leader before each batch of reads. Safe whatever clocks do.
+ * - `read-index`: a majority confirms the leader before each batch of reads. Safe whatever clocks
+ *   do.
  * - `lease`: the leader trusts that it would have heard of its end. Needs `checkQuorum`, and that
  *   ticks run at about the same speed everywhere.
  */
@@ -42,9 +42,10 @@ export type ReadMode = "read-index" | "lease";
 
 /**
  * How a leader treats a configuration change that cannot follow the present configuration.
- * - `strict`: refuses it with an error. So it does before it has committed an entry of its own term,
- *   and with promotions of learners that have not caught up.
- * - `lenient`: appends an empty entry in its place, as etcd/raft does, and asks for no commit first.
+ * - `strict`: refuses it with an error. So it does before it has committed an entry of its own
+ *   term, and with promotions of learners that have not caught up.
+ * - `lenient`: appends an empty entry in its place, as etcd/raft does, and asks for no commit
+ *   first.
  * - `off`: appends it. Only for callers that serialize and check changes themselves: a change that
  *   is invalid when it is applied stops the group.
  */
@@ -62,7 +63,7 @@ export interface RaftCoreOptions {
   /** Bytes of entries handed out to be applied and not yet reported done; one entry always fits.
    *  @default 16_777_216 (16 MiB) */
   readonly maxApplyingBytes?: number;
-  /** Payload bytes a leader may have uncommitted before it refuses more. @default 67_108_864 (64 MiB) */
+  /** Payload bytes that a leader may have uncommitted. @default 67_108_864 (64 MiB) */
   readonly maxUncommittedBytes?: number;
   /** Payload bytes of one proposal. @default 16_777_216 (16 MiB) */
   readonly maxEntryBytes?: number;
@@ -72,9 +73,13 @@ export interface RaftCoreOptions {
   readonly maxInflightBytes?: number;
   /** Reads waiting for confirmation, over all askers. @default 65_536 */
   readonly maxPendingReads?: number;
-  /** A leader that does not hear from a majority for an election timeout steps down. @default true */
+  /**
+   * A leader that does not hear from a majority for an election timeout steps down. @default true
+   */
   readonly checkQuorum?: boolean;
-  /** Ask whether an election could be won before raising the term (Raft thesis §9.6). @default true */
+  /**
+   * Ask whether an election could be won before raising the term (Raft thesis §9.6). @default true
+   */
   readonly preVote?: boolean;
   /** @default "read-index" */
   readonly readMode?: ReadMode;

@@ -51,7 +51,7 @@ export class Progress {
   }
 
   becomeProbe(): void {
-    // A snapshot that was sent is where probing goes on; otherwise nothing beyond `match` is sure.
+    // Probing goes on after a snapshot that was sent; otherwise only `match` is certain.
     const afterSnapshot = this.state === "snapshot" ? this.pendingSnapshot : INDEX_ZERO;
     this.#resetTo("probe");
     this.next = shiftIndex(laterIndex(this.match, afterSnapshot), 1);
@@ -88,7 +88,7 @@ export class Progress {
     this.sentCommit = commit;
   }
 
-  /** Telling the member this commit index could let it commit more than it was told. */
+  /** Whether sending this commit index could let the member commit more. */
   canBumpCommit(commit: LogIndex): boolean {
     return commit > this.sentCommit && this.sentCommit < this.next - 1;
   }

@@ -57,8 +57,8 @@ export function acceptProposal(
 export function maybeLeaveJoint(node: NodeState): void {
   if (node.role !== "leader" || !node.membership.config.autoLeave) return;
   if (node.log.applied < node.pendingConfigIndex) return;
-  // Refused while leadership is being handed over. Then the new leader does it, or this one when it
-  // gives up on that, be it that nothing else is ever applied.
+  // During a transfer this is refused. The new leader then proposes it, or this one when the
+  // transfer times out.
   acceptProposal(node, [encodeConfigChange(LEAVE_JOINT)]);
 }
 
@@ -117,8 +117,8 @@ function strictRefusal(node: NodeState, change: ConfigChange): ConfigChangeReaso
 }
 
 /**
- * Why `change` could not be applied. Nothing can come between, as no other change is pending; once in
- * the log, it would stop every member that applies it.
+ * Why `change` could not be applied; in the log it would stop every member. No other change is
+ * pending, so the answer still holds when it is applied.
  */
 function impossibility(node: NodeState, change: ConfigChange): ConfigChangeReason | undefined {
   try {
@@ -132,9 +132,9 @@ function impossibility(node: NodeState, change: ConfigChange): ConfigChangeReaso
 }
 
 /**
- * A learner that has so much to receive yet that it would be a burden as a voter (thesis §4.2.1), or whose
- * log does not yet hold what made it a learner and something of this leader's term: with both its log is
- * better than any that it can have forgotten, and before it votes for nobody.
+ * Whether a learner lags too much to be promoted (thesis §4.2.1). It must also have the entry that
+ * made it a learner and one of this term: only then is its log newer than any that it has removed,
+ * so that it may vote.
  */
 function lagsAsLearner(node: NodeState, id: NodeId): boolean {
   const progress = node.progressOf(id);
@@ -145,7 +145,7 @@ function lagsAsLearner(node: NodeState, id: NodeId): boolean {
   return state === "snapshot" || !isHeard || lag > node.options.maxPromotionLag;
 }
 
-/** An empty backlog takes anything, and nothing is refused that adds nothing. */
+/** An empty backlog accepts any size, and empty entries are always accepted. */
 function isOverLimit(node: NodeState, entries: readonly ProposedEntry[]): boolean {
   const bytes = payloadBytes(entries);
   const { uncommittedBytes, options } = node;

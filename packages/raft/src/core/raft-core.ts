@@ -52,7 +52,7 @@ import { tick } from "./ticking.js";
 
 /** Where a proposal was put. It is committed if, once applied, that index has that term. */
 export interface Proposed {
-  /** False: passed on to the leader, and nothing is known about its fate. */
+  /** False if the proposal was forwarded to the leader, so that its fate is unknown. */
   readonly isLocal: boolean;
   /** Index of the last proposed entry; 0 when passed on. */
   readonly index: LogIndex;
@@ -87,7 +87,7 @@ export class RaftCore {
 
   // ── input ────────────────────────────────────────────────────────────────
 
-  /** Time passes. */
+  /** Advances the node's clock by one tick. */
   tick(): void {
     tick(this.#node);
   }
@@ -133,7 +133,7 @@ export class RaftCore {
     return this.#propose([encodeConfigChange(change)]);
   }
 
-  /** Proposes one change in the older form, which never goes through a joint configuration. */
+  /** Proposes one change in the single form, which never goes through a joint configuration. */
   proposeSingleConfigChange(change: MemberChange, options: ConfigChangeOptions = {}): Proposed {
     this.#requireConfigAt(options.ifChangedAt);
     return this.#propose([encodeSingleConfigChange(change)]);
@@ -194,26 +194,26 @@ export class RaftCore {
     if (this.#node.role === "leader") handleSnapshotStatus(this.#node, toNodeId(id), delivered);
   }
 
-  /** Whether this node may campaign. A leader stays one: transfer first. */
+  /** Sets whether this node may campaign. A leader keeps leading, so transfer first. */
   setEligible(isEligible: boolean): void {
     this.setReluctance(isEligible ? 0 : Number.POSITIVE_INFINITY);
   }
 
   /**
-   * Has this node leave leadership to others: it takes none over, and campaigns only when it has heard of no leader for
-   * `ticks` beyond its election timeout. A host whose disk is sick or full says so. When all of them do, the group
-   * still has a leader.
+   * Makes this node leave leadership to others, for a host whose disk is slow or full. It accepts
+   * no transfer, and campaigns only after `ticks` beyond its election timeout. So a group still
+   * gets a leader when all members are reluctant.
    */
   setReluctance(ticks: number): void {
     this.#node.reluctanceTicks = ticks;
   }
 
   /**
-   * Applies a committed configuration entry. To be called for each that an apply task holds, in
-   * order, before its response is stepped; unless the host vetoes the change. One behind a snapshot that
-   * has been restored since changes nothing.
-   * @returns the configuration to store with the next snapshot. In that last case it may be one that
-   *   was made later, by `changedAt`: until that index is applied, no snapshot may be made
+   * Applies a committed configuration entry. Unless the host vetoes the change, call it for each
+   * one of an apply task, in order, before the task's response is stepped. An entry that a restored
+   * snapshot covers changes nothing.
+   * @returns the configuration to store with the next snapshot. For a covered entry its `changedAt`
+   *   may be later, and no snapshot may be made until that index is applied
    * @throws RaftError `RAFT_CONFIG_CHANGE_MALFORMED`, `RAFT_CONFIG_CHANGE_REFUSED`
    */
   applyConfigChange(entry: Entry): ConfigState {
@@ -232,7 +232,7 @@ export class RaftCore {
     return this.#ready.take();
   }
 
-  /** Everything there is to see. Allocates; hosts of many groups use the getters. */
+  /** The whole status. It allocates, so hosts of many groups use the getters. */
   status(): NodeStatus {
     return statusOf(this.#node);
   }
@@ -271,7 +271,9 @@ export class RaftCore {
     return this.#node.log.lastIndex();
   }
 
-  /** Term of the entry at `index` of this node's log, durable or not; undefined outside of the log. */
+  /**
+   * Term of the entry at `index` of this node's log, durable or not; undefined outside of the log.
+   */
   termAt(index: LogIndex): Term | undefined {
     return this.#node.log.term(index);
   }
@@ -281,7 +283,7 @@ export class RaftCore {
     return this.#node.electionTimeout;
   }
 
-  /** Until the next change of role or term. For tests that need a campaign at a known tick. */
+  /** Sets the timeout until role or term change, for tests that need a campaign at a known tick. */
   setElectionTimeout(ticks: number): void {
     this.#node.electionTimeout = ticks;
   }
@@ -345,7 +347,7 @@ export function handleAppendDone(node: NodeState, report: AppendDone): void {
   if (report.last !== undefined && report.term === node.term) {
     node.log.unstable.stableTo(report.last);
   }
-  // A snapshot is committed state: true in any term.
+  // A snapshot is committed state, so it is valid in any term.
   if (report.snapshot !== undefined) {
     const { index } = report.snapshot.meta;
     node.log.unstable.stableSnapshotTo(index);

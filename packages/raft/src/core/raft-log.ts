@@ -153,8 +153,8 @@ export class RaftLog {
   }
 
   /**
-   * Best guess where this log ends matching another one of which only one position is known: the
-   * highest index at or before it with a term no later, or whose term is unknown here.
+   * Guesses where this log stops matching another, of which one position is known: the highest
+   * index up to it whose term is no later, or is unknown here.
    */
   guessMatch(at: LogPosition): { readonly index: LogIndex; readonly term: Term | undefined } {
     for (let index = at.index; index > 0; index = shiftIndex(index, -1)) {
@@ -195,7 +195,7 @@ export class RaftLog {
     this.#committed = index;
   }
 
-  /** Starts over behind a snapshot. */
+  /** Replaces the log by a snapshot. */
   restore(snapshot: Snapshot): void {
     this.#committed = snapshot.meta.index;
     this.unstable.restore(snapshot);

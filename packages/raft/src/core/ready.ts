@@ -15,7 +15,7 @@ import type { NodeState } from "./node-state.js";
 import type { Role } from "./options.js";
 import type { HardState, Snapshot } from "./storage.js";
 
-/** What is worth knowing and need not be stored. */
+/** State that the host may want to know, and need not store. */
 export interface SoftState {
   readonly leader: NodeId | undefined;
   readonly role: Role;
@@ -28,15 +28,15 @@ export interface ReadState {
 }
 
 export interface AppendTask {
-  /** Replaces the stored one; absent when unchanged. */
+  /** The new hard state; absent if it has not changed. */
   readonly hardState?: HardState;
   /** Replaces log and state machine. Entries of the same task follow behind it. */
   readonly snapshot?: Snapshot;
-  /** Overwrite the log from the first one's index on, after the snapshot is in its place. */
+  /** These overwrite the log from the first one's index on, after the snapshot is stored. */
   readonly entries: readonly Entry[];
   /**
-   * To deliver, in order, once this task and all before it are durable. Each goes to its `to`:
-   * to other members, or back into this node by `step`.
+   * Deliver these in order, once this task and all before it are durable. Each goes to its `to`: to
+   * other members, or back into this node by `step`.
    */
   readonly responses: readonly Message[];
   /**
@@ -47,9 +47,9 @@ export interface AppendTask {
 }
 
 export interface ApplyTask {
-  /** Committed, contiguous, each exactly once. */
+  /** Committed entries, contiguous, each handed out exactly once. */
   readonly entries: readonly Entry[];
-  /** To `step` once they are applied. */
+  /** Pass this to `step` once the entries are applied. */
   readonly response: ApplyDone;
 }
 
@@ -57,7 +57,7 @@ export interface Ready {
   /** Present when changed. */
   readonly softState?: SoftState;
   readonly readStates: readonly ReadState[];
-  /** To send at once: none of these waits for the disk. */
+  /** Messages to send at once, since none of them waits for the disk. */
   readonly messages: readonly PeerMessage[];
   readonly append?: AppendTask;
   readonly apply?: ApplyTask;

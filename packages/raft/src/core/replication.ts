@@ -39,8 +39,8 @@ export function maybeSendAppend(
   const previous = shiftIndex(progress.next, -1);
   const previousTerm = node.log.term(previous);
   if (previousTerm === undefined) return maybeSendSnapshot(node, to, progress);
-  // With a full window an empty append still goes out now and then. Had every message in the
-  // window been lost, its refusal is what tells, and replication would otherwise stand for ever.
+  // With a full window an empty append still goes out now and then. If all messages in the window
+  // were lost, only its refusal gets replication going again.
   const isThrottled = progress.state === "replicate" && progress.inflights.isFull;
   const entries = isThrottled
     ? []
@@ -65,10 +65,10 @@ export function maybeSendAppend(
 }
 
 function maybeSendSnapshot(node: NodeState, to: NodeId, progress: Progress): boolean {
-  // A snapshot is dear; a member that says nothing may be gone.
+  // A snapshot is expensive, and a silent member may be gone.
   if (!progress.recentActive) return false;
   const snapshot = node.log.snapshot();
-  // One from before the member joined would be ignored by it, as it is not in there.
+  // A member ignores a snapshot from before it joined, whose configuration lacks it.
   if (snapshot === undefined || !isMember(snapshot.meta.config, to)) {
     node.observe({ type: "snapshot-needed", to, from: node.configChangedAt });
     return false;
@@ -85,7 +85,7 @@ export function broadcastHeartbeat(node: NodeState): void {
   const readPosition = node.reads.position;
   for (const [to, progress] of node.membership.progress) {
     if (to === node.id) continue;
-    // Never beyond what the member has: its log may differ from ours after that.
+    // Beyond `match` the member's log may differ from this one, so it must not commit there.
     const commit = earlierIndex(progress.match, node.log.committed);
     node.send({
       type: "heartbeat-request",

@@ -1,4 +1,4 @@
-/** A look at a node from outside. */
+/** The status of a node, as callers see it. */
 
 import type { LogIndex, NodeId, Term } from "./ids.js";
 import { type ConfigState, toConfigState } from "./membership.js";
@@ -36,7 +36,7 @@ export interface NodeStatus {
   readonly transferee: NodeId | undefined;
   readonly uncommittedBytes: number;
   readonly pendingReads: number;
-  /** In ascending order of id; empty unless this node leads. */
+  /** What the leader knows of each member, by ascending id; empty on other nodes. */
   readonly members: readonly MemberStatus[];
 }
 

@@ -14,11 +14,11 @@ export interface HardState {
   readonly term: Term;
   /** Whom this node voted for in `term`. Never cleared within a term. */
   readonly vote: NodeId | undefined;
-  /** May lag behind what was last known: it is only a hint at restart. */
+  /** The commit index. It may lag, as it is only a hint at restart. */
   readonly commit: LogIndex;
   /**
-   * Where the log ended that this node had as a member before, and was removed with it. Until its log is as
-   * good again it neither leads nor votes. Never cleared. Absent: it has forgotten nothing.
+   * The end of a log that this node has removed, if any. Until its log is as up to date again, it
+   * neither leads nor votes. It is never cleared.
    */
   readonly forgotten?: LogPosition | undefined;
 }

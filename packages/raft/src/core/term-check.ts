@@ -1,6 +1,6 @@
 /**
- * What a message's term does before its content counts (Raft paper §5.1): later terms end ours,
- * earlier ones are over.
+ * Compares a message's term with the node's before it is handled (Raft paper §5.1). A later term
+ * makes the node a follower, and a message of an earlier one is ignored.
  */
 
 import { isUnderLease, knownCommit } from "./election.js";
@@ -24,7 +24,7 @@ function checkLaterTerm(node: NodeState, message: InTerm): boolean {
         node.observe({ type: "message-ignored", message: message.type, reason: "under-lease" });
         return false;
       }
-      // A question about a later term does not begin it.
+      // A pre-vote for a later term does not begin that term.
       if (message.type === "vote-request") node.becomeFollower(message.term, undefined);
       return true;
     case "pre-vote-response":

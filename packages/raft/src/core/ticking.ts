@@ -1,4 +1,4 @@
-/** What time does to a node. One tick is whatever the host says it is. */
+/** Election timeouts, heartbeats and quorum checks. The host decides how long a tick is. */
 
 import { startElection } from "./election.js";
 import { checkQuorum } from "./leader.js";
@@ -38,7 +38,7 @@ function isLeader(node: NodeState): boolean {
 
 function tickOthers(node: NodeState): void {
   node.electionElapsed += 1;
-  // Whoever is alone waits for nobody, unless it never campaigns.
+  // The only voter has nobody to leave the election to, but still respects Infinity.
   const isAlone = node.isOnlyVoter && node.reluctanceTicks < Number.POSITIVE_INFINITY;
   const timeout = node.electionTimeout + (isAlone ? 0 : node.reluctanceTicks);
   if (node.isPromotable && node.electionElapsed >= timeout) {

@@ -115,7 +115,7 @@ export class UnstableLog {
     this.#isSnapshotInProgress = false;
   }
 
-  /** Starts over behind a snapshot received from the leader. */
+  /** Replaces all entries by a snapshot received from the leader. */
   restore(snapshot: Snapshot): void {
     this.#entries = [];
     this.#offset = shiftIndex(snapshot.meta.index, 1);

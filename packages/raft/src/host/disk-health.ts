@@ -1,7 +1,7 @@
 /**
- * Decides whether this host is fit to lead, from how fast its log's disk writes and how much space is
- * left on it and in the log's index. An unfit host hands its groups over, and leads only those that
- * no fit host can.
+ * Decides whether this host is fit to lead, from how fast its log's disk writes and how much space
+ * is left on it and in the log's index. An unfit host hands its groups over, and leads only those
+ * that no fit host can.
  */
 
 import type { HostEngine } from "./host-engine.js";
@@ -10,12 +10,12 @@ import type { HostEngine } from "./host-engine.js";
 const STALL_MEMORY_MS = 30_000;
 const SPACE_CHECK_MS = 1000;
 /**
- * With less free space than this, or than this share of `minFreeBytes`, even commands that free space
- * are refused: a state machine on disk has to write them too, and reads would wait for it.
+ * With less free space than this, or than this share of `minFreeBytes`, even commands that free
+ * space are refused: a state machine on disk has to write them too, and reads would wait for it.
  */
 const LEAST_FREE_BYTES = 4 * 1024 * 1024;
 const LEAST_FREE_SHARE = 1 / 64;
-/** A candidate writes its own vote, and each voter its; both may have to wait for another write. */
+/** A candidate and then each voter write a vote, and both may have to wait for another write. */
 const WRITES_PER_VOTE = 4;
 /** Bounds on the election timeouts for which an unfit host waits for others to campaign. */
 const LEAST_TIMEOUTS = 2;
@@ -162,8 +162,9 @@ export class DiskHealth {
   }
 
   /**
-   * The longer of the last two stalled writes if both are recent, else 0. A single stall is forgiven.
-   * A disk that keeps stalling counts as slow in between too, or leaderships would go back and forth.
+   * The longer of the last two stalled writes if both are recent, else 0. A single stall is
+   * forgiven. A disk that keeps stalling counts as slow in between too, or leaderships would go
+   * back and forth.
    */
   #slowMs(): number {
     const [last, previous] = [this.#lastStall, this.#previousStall];

@@ -1,5 +1,5 @@
 /**
- * What the data of a normal entry is. The first byte tells, so that later releases can add kinds:
+ * The data of a normal entry. Its first byte gives the kind, so that later releases can add kinds:
  *
  *     no bytes at all                                      a new leader begins its term
  *     1, command                                           a command for the state machine
@@ -7,7 +7,7 @@
  *     3, client, request, answered through, command        a command of a session; numbers are varints
  *     4, client                                            ends a session
  *
- * A kind that is not known here must not be skipped: members would come to differ. It stops the group.
+ * An unknown kind stops the group, because skipping it would make members differ.
  */
 
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
@@ -21,13 +21,13 @@ const CLOSE_SESSION = 4;
 /** Bytes that an envelope adds to a command, at most. */
 export const ENVELOPE_BYTES = 25;
 
-/** Which request of which session a command is. */
+/** Identifies a command within a session. */
 export interface SessionRequest {
-  /** As `RaftGroup.openSession` answered. */
+  /** The number that `RaftGroup.openSession` returned. */
   readonly client: number;
-  /** The client's own number of the command, from 1, each used for one command only. */
+  /** The client's own number for the command, from 1. Each stands for one command only. */
   readonly request: number;
-  /** The client has the answers to all requests up to this one: they are forgotten. */
+  /** The client has the answers to all requests up to this one, so the group may forget them. */
   readonly answeredThrough: number;
 }
 
@@ -92,7 +92,7 @@ export function wrapCloseSession(client: number): Uint8Array {
  */
 export function unwrap(data: Uint8Array): Envelope {
   if (data.length === 0) return NONE;
-  // By far the most frequent.
+  // Plain commands are by far the most frequent kind.
   if (data[0] === COMMAND) return { kind: "command", command: data.subarray(1) };
   try {
     return unwrapSession(data);

@@ -14,41 +14,43 @@ export type RaftHostErrorCode =
   | "RAFT_HOST_GROUP_FAILED"
   /** The shared log failed: all groups have stopped. Open it anew, in a new process. */
   | "RAFT_HOST_LOG_FAILED"
-  /** Proposals or reads that wait already fill their limit, or entries the log's index; slow down. */
+  /** Too many proposals or reads are waiting, or the log's index is full; slow down. */
   | "RAFT_HOST_OVERLOADED"
-  /** The log cannot take more for want of space; reads go on. */
+  /** The log's disk is short of space. Reads still work. */
   | "RAFT_HOST_NO_SPACE"
   /** The time given for the call has run out. */
   | "RAFT_HOST_TIMEOUT"
   /** Another leader's entry was committed in the place of the proposed one. */
   | "RAFT_HOST_SUPERSEDED"
-  /** This host lost sight of the proposal: a snapshot took the place of the log around it. */
+  /** A snapshot replaced the log around the proposal, so its outcome is unknown here. */
   | "RAFT_HOST_LOST_SIGHT"
-  /** No such session any more: another attempt at the request may have been applied before. */
+  /** The session has ended. An earlier attempt at the request may have been applied. */
   | "RAFT_HOST_SESSION_EXPIRED"
-  /** Too many requests of the session wait for the client to say that it has their answers. */
+  /** The session holds too many answers that the client has not confirmed. */
   | "RAFT_HOST_SESSION_FULL"
   /** The client has said that it has the answer to this request, so it was forgotten. */
   | "RAFT_HOST_ALREADY_ANSWERED"
   /** The request was applied by an earlier proposal, whose answer is not known any more. */
   | "RAFT_HOST_ANSWER_LOST"
-  /** State machine and log do not fit: files of one were lost, or belong to another member. Remove
-   *  this member from the group and add a new one, with a node id never used before. */
+  /**
+   * State machine and log do not match: the files of one were lost, or belong to another member.
+   * Remove this member from the group and add a new one, with a node id never used before.
+   */
   | "RAFT_HOST_STATE_MISMATCH"
   /** This member has less than it acknowledged: its disk was lost, or set back. Remove it from the
    *  group and add a new one, with a node id never used before. */
   | "RAFT_HOST_STATE_LOST"
-  /** Two settings contradict each other; the message names both, with what they are. */
+  /** Two settings contradict each other; the message names both and their values. */
   | "RAFT_HOST_SETTINGS_CONFLICT"
   /** The snapshot that the log names is missing or damaged. */
   | "RAFT_HOST_SNAPSHOT_DAMAGED"
   /** The files of snapshots could not be listed, read or written; `cause` says why. */
   | "RAFT_HOST_FILES_FAILED"
-  /** A committed entry that this release cannot read, or the state machine failed. */
+  /** The state machine failed, or this release cannot read a committed entry. */
   | "RAFT_HOST_APPLY_FAILED";
 
 /**
- * What became of a proposal. `"applied"`: it has been. `"unknown"`: it may have been, or may still be, applied, so only an
+ * What became of a proposal. With `"unknown"` it may have been applied, or may still be, so only an
  * idempotent one may be tried again.
  */
 export type ProposalOutcome = "applied" | "not-applied" | "unknown";
@@ -76,14 +78,14 @@ export function isRaftHostError(value: unknown): value is RaftHostError {
   return isError(value) && value.name === "RaftHostError" && "code" in value;
 }
 
-/** What a log wants for now, and may have later. */
+/** Failures of the log that may pass, and their codes at the host. */
 const SHORTAGES: ReadonlyMap<RaftWalErrorCode, RaftHostErrorCode> = new Map([
   ["RAFT_WAL_DISK_FULL", "RAFT_HOST_NO_SPACE"],
   ["RAFT_WAL_INDEX_FULL", "RAFT_HOST_OVERLOADED"],
   ["RAFT_WAL_BACKLOG_FULL", "RAFT_HOST_OVERLOADED"],
 ] as const);
 
-/** Waits for `work` on the log. @throws RaftHostError in the place of what the log throws */
+/** Waits for `work` on the log, and turns its failure into a `RaftHostError`. */
 export function onLog<Result>(work: Promise<Result>): Promise<Result> {
   return work.catch((error: unknown) => {
     if (isTyped(error)) throw error;
@@ -95,7 +97,7 @@ export function onLog<Result>(work: Promise<Result>): Promise<Result> {
   });
 }
 
-/** Waits for `work` on the files of snapshots. @throws RaftHostError in the place of what it throws */
+/** Waits for `work` on snapshot files, and turns its failure into a `RaftHostError`. */
 export function onFiles<Result>(work: Promise<Result>): Promise<Result> {
   return work.catch((error: unknown) => {
     if (isTyped(error)) throw error;
@@ -104,7 +106,7 @@ export function onFiles<Result>(work: Promise<Result>): Promise<Result> {
   });
 }
 
-/** Waits for `work` of a state machine. @throws RaftHostError in the place of what it throws */
+/** Waits for `work` of a state machine, and turns its failure into a `RaftHostError`. */
 export async function onMachine<Result>(work: () => Promise<Result>): Promise<Result> {
   try {
     return await work();

@@ -1,6 +1,6 @@
 /**
- * The turns of a host. In one turn it takes in all that has come, lets every group with work do it, sends
- * one frame to each peer, and then hands to the disk what all groups have to write, in one batch.
+ * A host works in turns. In each it handles all received frames, lets every group with work do it,
+ * sends one frame to each peer, and then writes what all groups have for the disk in one batch.
  *
  *     frames, ticks, calls, answers of disk and state machines
  *        → step → work of dirty groups → outbox (one frame per peer) → log writer (one write, one sync)
@@ -136,7 +136,9 @@ export class HostEngine {
     this.wake();
   }
 
-  /** The way to a peer opened, or was lost: then leaders stop filling its window, and sleepers wake. */
+  /**
+   * When a connection is lost, leaders stop sending ahead to that peer, and sleeping groups wake.
+   */
   onPeerState(peer: NodeId, state: PeerState): void {
     if (state === "up") {
       this.upPeers.add(peer);
@@ -152,7 +154,7 @@ export class HostEngine {
     this.wake();
   }
 
-  /** No more turns. Resolves when the disk has answered. */
+  /** Ends the turns, and resolves when the last write has ended. */
   async stop(): Promise<void> {
     this.#isRunning = false;
     this.noticeTimer.flush();
@@ -174,7 +176,7 @@ export class HostEngine {
     if (!this.#isInTurn) this.wake();
   }
 
-  /** Sees to it that a turn comes soon. */
+  /** Schedules a turn, unless one is scheduled. */
   wake(): void {
     if (this.#isScheduled || !this.#isRunning) return;
     this.#isScheduled = true;
@@ -192,7 +194,7 @@ export class HostEngine {
     this.inboxBytes = 0;
     for (const { from, frame } of received) this.#receive(from, frame);
     const nowMs = this.ports.clock.monotonicMs();
-    // Groups that get more work while at it come again, at the end.
+    // A group that gets more work during this loop is visited again at its end.
     for (const group of this.#dirty) {
       this.#dirty.delete(group);
       group.work(nowMs);

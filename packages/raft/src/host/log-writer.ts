@@ -1,13 +1,12 @@
 /**
- * Puts what all groups have to write into batches: one write and one sync at a time, for whatever has
- * gathered since the last. Order is kept, of all jobs.
+ * Batches the writes of all groups, in order. One write and sync is under way at a time, and the
+ * next takes whatever has gathered meanwhile.
  *
- * A shortage of space leaves jobs where they are, to be tried again: the log says that nothing was
- * written. A full index holds back jobs with entries only, until logs have been cut.
- * A job that contradicts the log is refused alone. Any other failure is final.
+ * Jobs that find no space stay queued and are tried again. A full index holds back only the jobs
+ * with entries, until logs have been compacted. A job that contradicts the log is refused alone.
+ * Any other failure is final.
  *
- * Bound: what waits is what the cores handed out and have no acknowledgement for, which their limits on
- * uncommitted and unacknowledged bytes bound.
+ * Bound: the cores' limits on uncommitted and unacknowledged bytes.
  */
 
 import { type Entry, entryBytes } from "../core/entry.js";
@@ -21,59 +20,59 @@ import type { GroupLogs } from "./ports.js";
 export interface WriteJob {
   readonly update: GroupUpdate;
   readonly mustSync: boolean;
-  /** The update is written, durably if it had to be, and so is all before it. */
+  /** Called when the update and all earlier ones are written, and synced if `mustSync`. */
   readonly onWritten: () => void;
-  /** The update contradicts the group's log, and was not written. */
+  /** Called if the update contradicts the group's log, and was not written. */
   readonly onRefused: (error: unknown) => void;
 }
 
 export interface LogWriterDeps {
   readonly log: GroupLogs;
-  /** Milliseconds for which this process has lived: a disk is not to blame for the time that it stood still. */
+  /** A clock that stands still while the process does, so that the disk is not blamed for that. */
   readonly livedMs: () => number;
   readonly maxWriteBytes: number;
-  /** The log has answered to a write, well or not. */
+  /** Called when a write has ended, even in failure. */
   readonly onAnswer: (ms: number) => void;
-  /** Jobs have been done: there may be work for a turn. */
+  /** Called when jobs are done, which may give groups more work. */
   readonly onProgress: () => void;
-  /** The log works no more. */
+  /** Called when the log has failed for good. */
   readonly onFailed: (error: unknown) => void;
   readonly onSpace: (isShort: boolean) => void;
-  /** The index takes no more entries: logs have to be cut. Told again with each attempt. */
+  /** Called at each write that the log's index has no room for. */
   readonly onIndexFull: () => void;
-  /** It takes entries again. */
+  /** Called when the index takes entries again. */
   readonly onIndexRoom: () => void;
   readonly meter: HostMeter;
 }
 
-/** Bytes that an update counts for without its entries, and an entry beside its own encoding. */
+/** Estimates of the bytes that an update and an entry take in the log beside their data. */
 const UPDATE_BYTES = 512;
 const ENTRY_OVERHEAD_BYTES = 16;
 
-/** The log wants for something that may come back. */
+/** Failures that may pass, so that the write is tried again. */
 const SHORTAGES: ReadonlySet<RaftWalErrorCode> = new Set([
   "RAFT_WAL_DISK_FULL",
   "RAFT_WAL_BACKLOG_FULL",
 ] as const);
 
-/** The log finds fault with an update. */
+/** Failures that one update of the batch is to blame for. */
 const REFUSALS: ReadonlySet<RaftWalErrorCode> = new Set([
   "RAFT_WAL_INVALID_UPDATE",
   "RAFT_WAL_BATCH_TOO_LARGE",
 ] as const);
 
-/** `waiting`: refused, until {@link LogWriter.retry}. `trying`: the next write will tell. */
+/** A shortage is `waiting` until {@link LogWriter.retry}, then `trying` until that write ends. */
 type Shortage = "none" | "waiting" | "trying";
 
 export class LogWriter {
   readonly #deps: LogWriterDeps;
   #jobs: WriteJob[] = [];
-  /** Of `#jobs`, from the front: handed to the log, which has not answered yet. */
+  /** How many of the leading `#jobs` the log is writing. */
   #underWay = 0;
   #writing: Promise<void> | undefined;
-  /** Settles when the log has answered to what is under way. */
+  /** Resolves when the current write has ended. */
   #answer: Promise<void> = Promise.resolve();
-  /** Of what is under way: not to be tried again. */
+  /** Groups that were dropped during the current write, and whose jobs must not be retried. */
   readonly #dropped = new Set<number>();
   #writingSince = 0;
   #shortage: Shortage = "none";
@@ -90,7 +89,7 @@ export class LogWriter {
     return this.#underWay === 0 ? 0 : this.#deps.livedMs() - this.#writingSince;
   }
 
-  /** The log refuses writes for want of space. */
+  /** Whether the log refuses writes for lack of space. */
   get isShort(): boolean {
     return this.#shortage !== "none";
   }
@@ -128,7 +127,7 @@ export class LogWriter {
     this.flush();
   }
 
-  /** Forgets what a group wants written, but for what is under way, which is not tried again. */
+  /** Drops a group's jobs. Those being written are finished, but not retried. */
   drop(group: number): void {
     if (this.#underWay > 0) this.#dropped.add(group);
     this.#held.drop(group);
@@ -137,7 +136,7 @@ export class LogWriter {
     );
   }
 
-  /** Resolves when the log has answered to what is under way now, whatever waits behind it. */
+  /** Resolves when the current write has ended, whatever is queued behind it. */
   settleUnderWay(): Promise<void> {
     return this.#answer;
   }
@@ -186,7 +185,7 @@ export class LogWriter {
     return true;
   }
 
-  /** What the index held back goes before what has come since: it is older. */
+  /** Held jobs are older than the queued ones, so they go first. */
   #release(): void {
     this.#jobs.splice(this.#underWay, 0, ...this.#held.release());
   }
@@ -208,7 +207,7 @@ export class LogWriter {
 
   async #afterFailure(error: unknown, jobs: readonly WriteJob[]): Promise<boolean> {
     if (isRaftWalError(error) && error.outcome === "not-applied") {
-      // Who dropped them may come back with another state: nothing of these may follow it.
+      // A dropped group may be opened again with another state, which its old jobs must not follow.
       const isKept = ({ update }: WriteJob): boolean => !this.#dropped.has(update.group);
       const left = this.#dropped.size === 0 ? jobs : jobs.filter(isKept);
       this.#dropped.clear();
@@ -226,7 +225,7 @@ export class LogWriter {
         return false;
       }
       if (REFUSALS.has(error.code)) {
-        // One of them is to blame: let each stand for itself.
+        // Writes the jobs one by one, to find the one that is refused.
         if (left.length > 1 || left.length < jobs.length) return this.#write(1);
         this.#jobs.shift();
         left[0]?.onRefused(error);
@@ -241,7 +240,7 @@ export class LogWriter {
   }
 }
 
-/** Jobs from the front that fit one write; one at least. */
+/** How many of the leading jobs fit one write; at least one. */
 function countToWrite(jobs: readonly WriteJob[], maxBytes: number): number {
   let bytes = 0;
   let count = 0;
@@ -262,10 +261,9 @@ function updateBytes(update: GroupUpdate): number {
 }
 
 /**
- * Cuts a job whose entries are too many for one write; the last part tells of the end. Each part has the
- * state with what is committed of the entries so far: whoever has an entry behind a change of the
- * configuration must know, even after a crash, that the change is committed, or it could campaign under
- * a configuration that others have left behind.
+ * Splits a job whose entries do not fit one write. Each part carries the commit index as far as its
+ * entries reach. A member that has an entry after a configuration change must know, even after a
+ * crash, that the change is committed, or it could campaign under an outdated configuration.
  */
 function split(job: WriteJob, maxBytes: number): readonly WriteJob[] {
   const { update } = job;
@@ -278,7 +276,7 @@ function split(job: WriteJob, maxBytes: number): readonly WriteJob[] {
   while (from < entries.length) {
     const count = countEntries(entries, from, maxBytes - UPDATE_BYTES);
     const part = entries.slice(from, from + count);
-    // It takes the place of the log, which the entries then go on with.
+    // A snapshot replaces the log, so it goes with the first part.
     const base = from === 0 && installSnapshot !== undefined ? { installSnapshot } : {};
     from += count;
     const isLast = from === entries.length;
@@ -314,23 +312,22 @@ export function ignore(): void {
 }
 
 /**
- * Jobs that a full index holds back: those with entries, and whatever else their groups want written after
- * them. Everything of other groups goes on, and so does what cuts a log, as only that makes room.
+ * The jobs that a full index holds back: those with entries, and later ones of the same groups.
+ * Other groups go on, and so do compactions, since only they make room.
  *
- * Invariant: the jobs of one group stay in their order, but for those that only cut its log. What these keep
- * and forget is applied, so no job that they overtake is about it.
+ * Invariant: the jobs of a group stay in order, except for compactions. These concern only applied
+ * entries, which no job that they overtake touches.
  */
 export class HeldJobs {
   #jobs: WriteJob[] = [];
   readonly #groups = new Set<number>();
   #isHolding = false;
 
-  /** Whether jobs with entries are held back for now. */
   get isHolding(): boolean {
     return this.#isHolding;
   }
 
-  /** The index is full. Takes from `jobs` what has to wait. @returns the others, in their order */
+  /** Starts holding jobs back. @returns those of `jobs` that need not wait, in order */
   hold(jobs: readonly WriteJob[]): WriteJob[] {
     this.#isHolding = true;
     return jobs.filter((job) => !this.takes(job));
@@ -346,7 +343,7 @@ export class HeldJobs {
     return true;
   }
 
-  /** There may be room again. @returns all jobs, to be written before any that come later */
+  /** Stops holding jobs back. @returns all held jobs, which must be written before later ones */
   release(): readonly WriteJob[] {
     const jobs = this.#jobs;
     this.#jobs = [];
@@ -355,7 +352,6 @@ export class HeldJobs {
     return jobs;
   }
 
-  /** Forgets what a group wants written. */
   drop(group: number): void {
     if (!this.#groups.delete(group)) return;
     this.#jobs = this.#jobs.filter(({ update }) => update.group !== group);
@@ -366,7 +362,7 @@ export function hasEntries(update: GroupUpdate): boolean {
   return "entries" in update && (update.entries?.length ?? 0) > 0;
 }
 
-/** It is about nothing but entries that are no longer needed. */
+/** Whether the update does nothing but drop entries that are not needed any more. */
 function onlyCuts(update: GroupUpdate): boolean {
   if ("remove" in update) return false;
   const { hardState, installSnapshot, config } = update;
@@ -374,7 +370,7 @@ function onlyCuts(update: GroupUpdate): boolean {
   return !isAboutState && !hasEntries(update);
 }
 
-/** Whether a log is shorter for it. */
+/** Whether the update makes a log shorter. */
 export function cuts(update: GroupUpdate): boolean {
   if ("remove" in update) return true;
   return update.compactTo !== undefined || update.installSnapshot !== undefined;

@@ -7,10 +7,11 @@ import { unwrap } from "./envelope.js";
 import type { Command, OnDiskStateMachine } from "./state-machine.js";
 
 /**
- * Commands up to `through`, the newest first, as far back as the log goes: for a state machine on disk that holds them, and has
- * lost what it had derived from them. Ends at a command of a `RaftGroup` session, which may be the repetition of an earlier one.
- * @param through all entries up to here are committed
- * @returns in the end, whether these were all commands that the group ever had
+ * Yields the commands up to `through`, newest first, as far back as the log goes. A state machine
+ * on disk can use it to rebuild what it derives from them. It ends at a command of a `RaftGroup`
+ * session, which may be a repetition.
+ * @param through all entries up to this index are committed
+ * @returns at the end, whether these were all commands that the group ever had
  */
 export function* latestCommands(
   log: LogStorage,

@@ -1,4 +1,7 @@
-/** Logs that live in memory and are gone with the process: for tests, and for groups that may forget. */
+/**
+ * Logs that live in memory and are gone with the process: for tests, and for groups that may
+ * forget.
+ */
 
 import { MemoryStorage } from "../core/memory-storage.js";
 import type { LogStorage } from "../core/storage.js";

@@ -1,63 +1,61 @@
-/** What a host tells while it runs, for logs, metrics and tests. */
+/** What a host reports while it runs, for logs, metrics and tests. */
 
 import type { NodeId } from "../core/ids.js";
 import type { CoreEvent } from "../core/options.js";
 
 /** Why something that came from another host was dropped. */
 export type DropReason =
-  /** Bytes that are no frame of a version known here. */
+  /** The bytes are not a frame of a known version. */
   | "malformed"
   /** The group is not open on this host. */
   | "unknown-group"
-  /** It asks for what only a member of the group may ask for. */
+  /** The message is one that only a member of the group may send. */
   | "no-member"
   /** The group has stopped on this host. */
   | "group-failed"
   /** The inbox is full. */
   | "inbox-full"
-  /** The core refused it; the code is in `detail`. */
+  /** The core refused the message; the code is in `detail`. */
   | "refused";
 
-/** One write to the log, of what all groups had to write. */
+/** One write to the log, with the updates of all groups. */
 export interface LogWrite {
-  /** Updates of groups in it; several of one group count each. */
+  /** How many updates it held; a group may have several. */
   readonly updates: number;
-  /** Of entries and what comes with them, about. */
+  /** Its approximate size. */
   readonly bytes: number;
-  /** Made durable, and not just written. */
+  /** Whether it was made durable, and not just written. */
   readonly isSynced: boolean;
-  /** Milliseconds that it took. */
   readonly ms: number;
 }
 
 /**
- * Told how much is done, and how long it took: counts, bytes and milliseconds, once for a batch and never
- * for a single proposal, so that it may feed any metrics. What is not given costs nothing.
+ * Receives counts, bytes and milliseconds for metrics: once per batch, never per proposal. A method
+ * that is left out costs nothing.
  */
 export interface HostMeter {
-  /** The log has written something: the time is that of write and fdatasync. */
+  /** The log has finished a write. Its time includes the fdatasync. */
   onWrite?(write: LogWrite): void;
-  /** Proposals of one turn have been applied here: the time from then, replication and all. */
+  /** The proposals of one turn have been applied here, `ms` after that turn. */
   onApplied?(group: number, proposals: number, ms: number): void;
-  /** The state machine has taken in commands. */
+  /** The state machine has applied a batch of commands in `ms`. */
   onCommands?(group: number, commands: number, ms: number): void;
-  /** Reads of one round may be served: the time from when the leader was asked. */
+  /** The reads of one round may be served, `ms` after the leader was asked. */
   onReads?(group: number, reads: number, ms: number): void;
   /** A frame has been handed to the transport, or was refused by it. */
   onFrameSent?(to: NodeId, bytes: number, isTaken: boolean): void;
-  /** A frame has been taken in. */
   onFrameReceived?(from: NodeId, bytes: number): void;
 }
 
-/** Told what happens. Must not throw, nor call back into the host. */
+/** Receives the host's events. Its methods must not throw, nor call back into the host. */
 export interface HostObserver extends HostMeter {
-  /** Something in the protocol of one group: elections, configurations, snapshots. */
+  /** Reports an election, a configuration change or a snapshot in one group. */
   onGroupEvent?(group: number, event: CoreEvent): void;
   /** A group has stopped on this host. */
   onGroupFailed?(group: number, error: unknown): void;
   /** The log failed: all groups have stopped. Whoever runs the host should end the process. */
   onLogFailed?(error: unknown): void;
-  /** Space has become short where the log is, or is so no more. */
+  /** Space on the log's disk has become short, or sufficient again. */
   onSpace?(isShort: boolean): void;
   /** The index of the log is full, and logs are being cut; or it has room again. */
   onIndexFull?(isFull: boolean): void;
@@ -65,7 +63,7 @@ export interface HostObserver extends HostMeter {
   onDropped?(from: NodeId, reason: DropReason, detail: string): void;
   /** The timer came late by this much: the event loop, or the process, stood still. */
   onStall?(lateMs: number): void;
-  /** A write to the log has been under way for longer than `diskStallMs`, or no longer is. */
+  /** A write to the log has taken longer than `diskStallMs`, or such a write has ended. */
   onDiskStall?(isStalled: boolean): void;
   /** A snapshot of a group has been made, and the log cut behind it. */
   onCompacted?(group: number, index: number): void;

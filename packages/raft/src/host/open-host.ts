@@ -1,4 +1,4 @@
-/** A host on this machine's disk, clock and network: the parts that most programs take, put together. */
+/** Puts a host together from this machine's disk, clock and network. */
 
 import { join } from "node:path";
 import type { TcpTransportOptions } from "../transport/tcp-options.js";
@@ -13,15 +13,15 @@ import { nodeFreeBytes, nodeHostPorts } from "./ports.js";
 import { RaftHost } from "./raft-host.js";
 
 export interface OpenHostInit {
-  /** Of this host, in all of its groups: unique for the life of the cluster, never reused. */
+  /** This host's id in all of its groups: unique for the life of the cluster, never reused. */
   readonly nodeId: number;
-  /** The same on all hosts, and in no other cluster: those of another are not talked to. */
+  /** The cluster's name, the same on all its hosts. Hosts with another name are refused. */
   readonly cluster: string;
   /** Holds the log and the snapshots; made if it is not there. No other host may use it. */
   readonly directory: string;
   /** Where the hosts are reached, by node id, this one too: `"host:port"`. */
   readonly peers: Readonly<Record<number, PeerAddress>>;
-  /** Where to listen, if that is not the same. @default this host's entry in `peers` */
+  /** Where to listen. @default this host's entry in `peers` */
   readonly listen?: PeerAddress;
 }
 
@@ -31,7 +31,7 @@ export interface OpenHostOptions {
   readonly transport?: Omit<TcpTransportOptions, "peers">;
 }
 
-/** A host, and what it stands on. */
+/** A running host with its log and transport. */
 export interface OpenHost {
   readonly host: RaftHost;
   readonly log: RaftWal;

@@ -16,55 +16,61 @@ export interface RaftHostOptions {
   /** Ticks between heartbeats. @default 1 */
   readonly heartbeatTicks?: number;
   /**
-   * Ticks without anything to do after which a group goes to sleep: it then costs nothing until somebody
-   * calls, or a peer is lost. @default 100, ten election timeouts
+   * Idle ticks after which a group goes to sleep. It then costs nothing until a call comes or a
+   * peer is lost. @default 100, ten election timeouts
    */
   readonly quiesceTicks?: number;
-  /** Bytes of received frames that wait for their turn; more are dropped. @default 67_108_864 (64 MiB) */
+  /** Bytes of received frames that may wait; more are dropped. @default 67_108_864 (64 MiB) */
   readonly maxInboxBytes?: number;
   /** Bytes of a frame, unless a single message is larger. @default 1_048_576 (1 MiB) */
   readonly maxFrameBytes?: number;
-  /** Bytes of proposals, over all groups, that wait for their turn. @default 67_108_864 (64 MiB) */
+  /** Bytes of proposals that may wait for a turn, in all. @default 67_108_864 (64 MiB) */
   readonly maxQueuedProposalBytes?: number;
   /** Proposals of one group under way, whatever their size. @default 65_536 */
   readonly maxPendingProposals?: number;
   /** Reads of one group under way. @default 65_536 */
   readonly maxPendingReads?: number;
-  /** Bytes that one write to the log gathers, unless a single entry is larger. No more than the log's
-   *  `maxBatchBytes`, whatever is said here. @default 4_194_304 (4 MiB) */
+  /**
+   * Bytes that one write to the log gathers, unless a single entry is larger. No more than the
+   * log's `maxBatchBytes`, whatever is said here. @default 4_194_304 (4 MiB)
+   */
   readonly maxWriteBytes?: number;
   /**
-   * How long a write to the log may take before this host counts as unfit to lead: it then gives its
-   * leaderships up to hosts that are fit. @default the least election timeout, `electionTicks * tickMs`
+   * How long a write to the log may take before this host counts as unfit to lead: it then gives
+   * its leaderships up to hosts that are fit. @default the least election timeout, `electionTicks *
+   * tickMs`
    */
   readonly diskStallMs?: number;
   /**
-   * Bytes that must be free where the log is. With fewer the host gives its leaderships up to hosts that have more, and
-   * refuses proposals, but for those that say that they free space; so there is room left to mend things. Looked
-   * at once a second, if the host is given `freeBytes`. @default 268_435_456 (256 MiB)
+   * Bytes that must be free on the log's disk. With fewer, the host hands its groups over to hosts
+   * that have more, and refuses proposals unless they free space. Checked once a second if the host
+   * is given `freeBytes`. @default 268_435_456 (256 MiB)
    */
   readonly minFreeBytes?: number;
   /** Bytes of snapshots that this host sends in a second, all together, so that other work goes on.
    *  @default 134_217_728 (128 MiB) */
   readonly maxSnapshotBytesPerSecond?: number;
   /**
-   * Leaders serve reads without asking a majority each time, by promises of an election timeout that
-   * members give and keep. Rests on `maxClockDrift`, the only thing here that rests on clocks. The same
-   * on all hosts, at last: a host that is to do without, after it did with, must have been down for an
-   * election timeout. @default false
+   * Lets leaders serve reads without asking a majority each time: members promise not to elect
+   * another for an election timeout. This alone depends on clocks; see `maxClockDrift`. Set it
+   * alike on all hosts. To turn it off, keep a host down for an election timeout first.
+   * @default false
    */
   readonly leaderLease?: boolean;
-  /** Share by which the monotonic clocks of two hosts may run at different rates; leases end twice that
-   *  much earlier, as a suspension may hide as much. Above 0, and below 0.5. @default 0.1, thousands of times what quartz needs */
+  /**
+   * Share by which the monotonic clocks of two hosts may run at different rates; leases end twice
+   * that much earlier, as a suspension may hide as much. Above 0, and below 0.5. @default 0.1,
+   * thousands of times what quartz needs
+   */
   readonly maxClockDrift?: number;
   readonly observer?: HostObserver;
 }
 
 /** When a group's log is cut, and how much of it stays for members that lag. */
 export interface CompactionOptions {
-  /** Bytes of commands applied since the last snapshot that call for the next. @default 67_108_864 */
+  /** Bytes of commands applied between two snapshots. @default 67_108_864 */
   readonly everyBytes?: number;
-  /** Entries applied since the last snapshot that call for the next. @default 100_000 */
+  /** Entries applied between two snapshots. @default 100_000 */
   readonly everyEntries?: number;
   /** Entries before the snapshot that stay in the log. @default 5_000 */
   readonly keepEntries?: number;
@@ -76,7 +82,6 @@ export interface CompactionOptions {
   readonly checkpointEntries?: number;
 }
 
-/** Settings of one group. */
 export interface GroupOptions
   extends Pick<
     RaftCoreOptions,
@@ -91,9 +96,9 @@ export interface GroupOptions
   > {
   readonly compaction?: CompactionOptions;
   /**
-   * Milliseconds for which the news of a commit may wait for the group's next message to a follower.
-   * This saves up to half of all messages, and followers apply that much later. `readIndex` is not
-   * slowed; see also `RaftGroup.expectCommits`. @default 0
+   * Milliseconds for which the news of a commit may wait for the group's next message to a
+   * follower. This saves up to half of all messages, and followers apply that much later.
+   * `readIndex` is not slowed; see also `RaftGroup.expectCommits`. @default 0
    */
   readonly commitNoticeDelayMs?: number;
   /**
@@ -110,9 +115,8 @@ export type GroupLimits = ReturnType<typeof resolveGroupOptions>["limits"];
 const ENTRY_ROOM_BYTES = 2 * KIB;
 
 /**
- * The settings of a group, with defaults for what is not set.
- * @param maxBatchBytes of the log, into which the largest entry must fit
- * @throws RangeError when it does not
+ * Fills in the defaults of a group's settings.
+ * @throws RangeError if the largest entry does not fit the log's `maxBatchBytes`
  */
 export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number) {
   const room = maxBatchBytes - ENTRY_ROOM_BYTES;
@@ -130,7 +134,7 @@ export function resolveGroupOptions(options: GroupOptions, maxBatchBytes: number
   };
 }
 
-/** What a group takes when it is told nothing; less than the core's own, as a host has many. */
+/** These are lower than the core's defaults, since a host has many groups. */
 const GROUP_DEFAULTS = {
   maxAppendBytes: 512 * KIB,
   maxApplyingBytes: 8 * MIB,
@@ -168,7 +172,7 @@ const DEFAULTS: Omit<ResolvedHostOptions, "diskStallMs"> = {
 };
 
 const NOT_COUNTS: ReadonlySet<string> = new Set(["observer", "leaderLease", "maxClockDrift"]);
-/** With more, a lease would be over before it is known to be there. */
+/** With more drift, no time would be left of a lease. */
 const MAX_CLOCK_DRIFT = 0.5;
 
 /** @throws RangeError naming the option that is out of range */
@@ -203,7 +207,7 @@ function resolveCompaction(options: CompactionOptions = {}): Required<Compaction
   return merged;
 }
 
-/** What is set: an option that is undefined counts as left out. */
+/** Leaves out the options that are undefined, so that they get their defaults. */
 function given<Options extends object>(options: Options): Options {
   return Object.fromEntries(
     Object.entries(options).filter(([, value]) => value !== undefined),

@@ -1,4 +1,4 @@
-/** What leaves this host: one frame per peer and turn, with the messages of all groups. */
+/** Gathers the messages of all groups into one frame per peer and turn. */
 
 import type { NodeId } from "../core/ids.js";
 import type { Transport } from "../transport/transport.js";
@@ -10,7 +10,7 @@ import type { WireMessage } from "./wire/host-message.js";
 
 interface OpenFrame {
   builder: FrameBuilder;
-  /** Whose messages are in it. */
+  /** The groups whose messages are in the frame. */
   readonly groups: Set<HostedGroup>;
 }
 
@@ -34,7 +34,7 @@ export class Outbox {
     const before = builder.length;
     builder.add({ group: group.id, message });
     if (builder.length > this.#transport.maxFrameBytes && groups.size > 0) {
-      // The transport would refuse all of it.
+      // The transport would refuse the whole frame, so this message starts a new one.
       builder.cutTo(before);
       this.#close(to, frame);
       this.add(group, message);
@@ -44,7 +44,6 @@ export class Outbox {
     if (builder.length >= this.#maxFrameBytes) this.#close(to, frame);
   }
 
-  /** Sends all frames. */
   flush(): void {
     if (this.#frames.size === 0) return;
     const frames = [...this.#frames];

@@ -1,4 +1,4 @@
-/** What a host asks of the outside world. The ports of the shared log serve it as they are. */
+/** What a host needs from the outside world. Clock and randomness are those of the shared log. */
 
 import { statfs } from "node:fs/promises";
 import { availableBytes } from "@titan/platform";
@@ -7,13 +7,13 @@ import type { GroupUpdate } from "../wal/group-update.js";
 import { nodePorts } from "../wal/node-ports.js";
 import type { Clock, Random } from "../wal/ports.js";
 
-/** Time, chance, and a place in the queue of the event loop. */
+/** A clock, randomness, and a way to defer work. */
 export interface HostPorts {
   readonly clock: Clock;
   readonly random: Random;
   /**
-   * Calls `run` once, soon, after the caller and what is ready to run have finished. All that comes in
-   * until then shares a turn.
+   * Calls `run` once, soon, after the caller and what is ready to run have finished. All that comes
+   * in until then shares a turn.
    */
   defer(run: () => void): void;
 }
@@ -24,22 +24,22 @@ export function nodeHostPorts(): HostPorts {
   return { clock, random, defer: (run) => setImmediate(run) };
 }
 
-/** What `RaftHostDeps.freeBytes` is on a real machine. @param directory that of the log */
+/** Measures the free bytes in the log's `directory`, for `RaftHostDeps.freeBytes`. */
 export function nodeFreeBytes(directory: string): () => Promise<number> {
   return async () => availableBytes(await statfs(directory));
 }
 
 /**
- * Where all groups of a host keep their logs. `RaftWal` is one on disk, `MemoryGroupLogs` one that
- * forgets.
+ * Where all groups of a host keep their logs. `RaftWal` keeps them on disk, `MemoryGroupLogs` in
+ * memory.
  *
- * A batch that fails with outcome `"not-applied"` (see `RaftWalErrorCode`) has left no trace, and the
- * log still works; after any other failure it must be opened anew.
+ * A batch that fails with outcome `"not-applied"` (see `RaftWalErrorCode`) has left no trace, and
+ * the log still works; after any other failure it must be opened anew.
  */
 export interface GroupLogs {
   /** Bytes of the largest batch. */
   readonly maxBatchBytes: number;
-  /** Groups that the log holds anything of, be it that they were removed from the host; ascending. */
+  /** The groups that the log holds anything of, removed ones included, in ascending order. */
   groupIds(): readonly number[];
   /** The group's log, as of the last batch that was written. */
   storage(group: number): LogStorage;

@@ -1,4 +1,4 @@
-/** One group, for those who use it. */
+/** The public handle of one group on a host. */
 
 import { type ConfigChange, encodeConfigChange } from "../core/config-change.js";
 import { type LogIndex, type NodeId, toLogIndex, toNodeId } from "../core/ids.js";
@@ -18,9 +18,9 @@ import type { Applied, AppliedConfig } from "./group/proposals.js";
 import type { HostEngine } from "./host-engine.js";
 
 export interface ProposeOptions extends CallOptions {
-  /** Makes the command one of a session: proposed again, it is not applied again. */
+  /** Puts the command into a session, so that it is applied once however often it is proposed. */
   readonly session?: SessionRequest;
-  /** The command frees space: it is taken as long as there is any. @default false */
+  /** Accepts the command even below `minFreeBytes`, because it frees space. @default false */
   readonly freesSpace?: boolean;
 }
 
@@ -31,7 +31,7 @@ export interface CallOptions {
 
 export interface ChangeConfigOptions extends CallOptions, ConfigChangeOptions {}
 
-/** What there is to see of a group on this host. */
+/** The state of a group on this host. */
 export interface GroupStatus extends NodeStatus {
   readonly group: number;
   readonly state: "running" | "failed" | "closed";
@@ -45,9 +45,9 @@ export interface GroupStatus extends NodeStatus {
 const DEFAULT_TIMEOUT_MS = 10_000;
 
 /**
- * A group on this host. Calls fail with an error that has a `code` and an `outcome`: a `RaftError` when
- * the protocol refuses, a `RaftHostError` otherwise. Outcome `"not-applied"`: it never will be. Outcome
- * `"unknown"`: it may have been, or may still be.
+ * A group on this host. Calls fail with an error that has a `code` and an `outcome`: a `RaftError`
+ * when the protocol refuses, a `RaftHostError` otherwise. With outcome `"not-applied"` the command
+ * never takes effect; with `"unknown"` it may have, or may still.
  */
 export class RaftGroup {
   readonly #hosted: HostedGroup;
@@ -73,12 +73,12 @@ export class RaftGroup {
     return this.#isRunning ? this.#hosted.core.leader : undefined;
   }
 
-  /** 0 before the first election, and for a group that does not run on this host. */
+  /** The current term; 0 before the first election, and while the group does not run here. */
   get term(): number {
     return this.#isRunning ? this.#hosted.core.term : 0;
   }
 
-  /** Everything up to here is committed, as far as this host knows; 0 where the group does not run. */
+  /** The highest index known here to be committed; 0 while the group does not run here. */
   get commitIndex(): number {
     return this.#isRunning ? this.#hosted.core.commitIndex : 0;
   }
@@ -88,7 +88,7 @@ export class RaftGroup {
     return this.#isRunning && this.#hosted.core.hasLease;
   }
 
-  /** Term of the entry at `index` of this host's log; undefined for one that it has not. */
+  /** Term of the entry at `index`; undefined if this host's log does not have it. */
   termAt(index: number): number | undefined {
     return this.#isRunning ? this.#hosted.core.termAt(toLogIndex(index)) : undefined;
   }
@@ -99,10 +99,10 @@ export class RaftGroup {
    * @returns the state machine's answer on this host; the command is then committed
    * @throws RaftError `RAFT_NOT_LEADER` with `leader`, `RAFT_NO_LEADER`, `RAFT_BACKLOG_FULL`,
    *   `RAFT_ENTRY_TOO_LARGE`, `RAFT_TRANSFER_IN_PROGRESS`, `RAFT_REMOVED`; RaftHostError
-   *   `RAFT_HOST_OVERLOADED`, `RAFT_HOST_NO_SPACE`, `RAFT_HOST_SUPERSEDED`, and with outcome "unknown"
-   *   `RAFT_HOST_TIMEOUT`, `RAFT_HOST_LOST_SIGHT`, `RAFT_HOST_GROUP_FAILED`, `RAFT_HOST_LOG_FAILED`,
-   *   `RAFT_HOST_CLOSED`; in a session also `RAFT_HOST_SESSION_EXPIRED`, `RAFT_HOST_SESSION_FULL`,
-   *   `RAFT_HOST_ALREADY_ANSWERED`, `RAFT_HOST_ANSWER_LOST`
+   *   `RAFT_HOST_OVERLOADED`, `RAFT_HOST_NO_SPACE`, `RAFT_HOST_SUPERSEDED`, and with outcome
+   *   "unknown" `RAFT_HOST_TIMEOUT`, `RAFT_HOST_LOST_SIGHT`, `RAFT_HOST_GROUP_FAILED`,
+   *   `RAFT_HOST_LOG_FAILED`, `RAFT_HOST_CLOSED`; in a session also `RAFT_HOST_SESSION_EXPIRED`,
+   *   `RAFT_HOST_SESSION_FULL`, `RAFT_HOST_ALREADY_ANSWERED`, `RAFT_HOST_ANSWER_LOST`
    */
   propose(command: Uint8Array, options: ProposeOptions = {}): Promise<Applied> {
     const { session } = options;
@@ -114,8 +114,8 @@ export class RaftGroup {
   }
 
   /**
-   * Opens a session, in which a command that is proposed again is not applied again. Sessions are part of
-   * the replicated state; of 4,096 the one that was not used for longest makes room for another.
+   * Opens a session, in which a command that is proposed again is not applied again. Sessions are
+   * part of the replicated state; beyond 4,096 the least recently used one ends.
    * @returns the client's number, for `SessionRequest`
    * @throws as `propose`
    */
@@ -131,8 +131,8 @@ export class RaftGroup {
   }
 
   /**
-   * Resolves when a read of this host's state machine sees all that was acknowledged anywhere before the
-   * call. May be called at any member.
+   * Resolves when a read of this host's state machine sees all that was acknowledged anywhere
+   * before the call. May be called at any member.
    * @returns the index that the read is sure to see
    * @throws RaftError `RAFT_NO_LEADER`, `RAFT_READ_BACKLOG_FULL`; RaftHostError
    *   `RAFT_HOST_OVERLOADED`, `RAFT_HOST_TIMEOUT`, `RAFT_HOST_GROUP_FAILED`, `RAFT_HOST_CLOSED`
@@ -146,8 +146,9 @@ export class RaftGroup {
   }
 
   /**
-   * Says that somebody looks at this member's state machine during the next `forMs` milliseconds, so
-   * that the leader announces commits to it at once, whatever `commitNoticeDelayMs` is. Cheap to repeat.
+   * Says that somebody looks at this member's state machine during the next `forMs` milliseconds,
+   * so that the leader announces commits to it at once, whatever `commitNoticeDelayMs` is. Cheap to
+   * repeat.
    * @throws RangeError when `forMs` is negative or not a number
    */
   expectCommits(forMs: number): void {
@@ -156,11 +157,11 @@ export class RaftGroup {
   }
 
   /**
-   * Changes who is in the group. Resolves when the change is applied on this host; one of several members
-   * then goes through a joint configuration that ends by itself. To be called at the leader; one that
-   * removes itself hands over first.
-   * @throws RaftError as `propose`, and `RAFT_CONFIG_CHANGE_REFUSED` with a `reason`; RaftHostError as
-   *   `propose`
+   * Changes the group's members, and resolves when the change is applied on this host. A change of
+   * several members goes through a joint configuration that ends by itself. Call it at the leader,
+   * which hands over first if it removes itself.
+   * @throws RaftError as `propose`, and `RAFT_CONFIG_CHANGE_REFUSED` with a `reason`; RaftHostError
+   *   as `propose`
    */
   async changeConfig(
     change: ConfigChange,
@@ -168,15 +169,15 @@ export class RaftGroup {
   ): Promise<AppliedConfig> {
     const refusal = this.#refusal(true);
     if (refusal !== undefined) throw refusal;
-    // A change that cannot be encoded is the caller's mistake, and none of the group's business.
+    // A change that cannot be encoded must throw here, where it does not stop the group.
     encodeConfigChange(change);
     const { timeoutMs: _, ...coreOptions } = options;
     return this.#hosted.changeConfig(change, coreOptions, this.#deadline(options));
   }
 
   /**
-   * Hands leadership to `member`, or asks the leader to. Takes effect, if at all, within an election
-   * timeout; proposals are refused meanwhile.
+   * Hands leadership to `member`, or asks the leader to. Takes effect, if at all, within an
+   * election timeout; proposals are refused meanwhile.
    * @throws RaftError `RAFT_NO_LEADER`; RaftHostError `RAFT_HOST_GROUP_FAILED`, also when the group
    *   stops because of this call, `RAFT_HOST_CLOSED`; RangeError when `member` is no node id
    */

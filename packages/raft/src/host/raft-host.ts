@@ -1,5 +1,5 @@
 /**
- * Many Raft groups in one process: they share a log, a transport, a clock, and the turns of the host.
+ * Many Raft groups in one process, which share a log, a transport, a clock and the host's turns.
  */
 
 import type { NodeId } from "../core/ids.js";
@@ -16,20 +16,22 @@ import { RaftGroup } from "./raft-group.js";
 import { SnapshotFiles } from "./snapshot/snapshot-files.js";
 
 export interface RaftHostDeps {
-  /** Of this host, in all of its groups: unique for the life of the cluster, never reused. */
+  /** This host's id in all of its groups: unique for the life of the cluster, never reused. */
   readonly nodeId: number;
-  /** The log of all groups. Stays the caller's, who closes it after the host. */
+  /** The log of all groups. The caller closes it after the host. */
   readonly log: GroupLogs;
-  /** The host starts it, and closes it in the end. */
+  /** The host starts and closes the transport. */
   readonly transport: Transport;
   readonly ports: HostPorts;
-  /** Bytes that are free where the log is; `nodeFreeBytes` on a real machine. @default not watched */
+  /**
+   * Bytes that are free where the log is; `nodeFreeBytes` on a real machine. @default not watched
+   */
   readonly freeBytes?: () => Promise<number>;
   /** Where snapshots are kept, in files of their own. No other host may use the directory. */
   readonly snapshots: { readonly fileSystem: FileSystem; readonly directory: string };
 }
 
-/** What there is to see of a host, for metrics. */
+/** The state of a host, for metrics. */
 export interface HostStatus {
   readonly nodeId: NodeId;
   readonly groups: number;
@@ -38,11 +40,13 @@ export interface HostStatus {
   readonly failedGroups: number;
   /** Groups that have nothing to do and cost nothing. */
   readonly sleepingGroups: number;
-  /** Of frames that wait for their turn. */
+  /** Bytes of received frames that wait for a turn. */
   readonly inboxBytes: number;
   /** How long the write to the log under way has taken so far; 0 when there is none. */
   readonly pendingWriteMs: number;
-  /** Whether this host may lead: disk and space are well, and it has not resigned. */
+  /**
+   * Whether this host wants to lead: its disk is fast enough, has space, and it has not resigned.
+   */
   readonly isFit: boolean;
   readonly isShortOfSpace: boolean;
   /** The index of the log takes no more entries: groups are cutting their logs. */
@@ -56,7 +60,7 @@ export class RaftHost {
   readonly nodeId: NodeId;
   readonly #engine: HostEngine;
   readonly #handles = new Map<number, RaftGroup>();
-  /** Groups that are being opened or removed. */
+  /** Groups that are being opened, closed or removed. */
   readonly #changing = new Set<number>();
   #closing: Promise<void> | undefined;
 
@@ -67,8 +71,8 @@ export class RaftHost {
 
   /**
    * Starts a host without groups.
-   * @throws RangeError for an option out of range; RaftHostError `RAFT_HOST_SETTINGS_CONFLICT` for a
-   *   `maxFrameBytes` above the transport's, `RAFT_HOST_FILES_FAILED`; RaftTransportError
+   * @throws RangeError for an option out of range; RaftHostError `RAFT_HOST_SETTINGS_CONFLICT` for
+   *   a `maxFrameBytes` above the transport's, `RAFT_HOST_FILES_FAILED`; RaftTransportError
    */
   static async start(deps: RaftHostDeps, options: RaftHostOptions = {}): Promise<RaftHost> {
     const resolved = resolveHostOptions(options);
@@ -93,11 +97,11 @@ export class RaftHost {
   /**
    * Opens a group: one that the log knows, one to be founded, or one that this host is to join.
    * @throws RaftHostError `RAFT_HOST_GROUP_OPEN`, `RAFT_HOST_STATE_MISMATCH`,
-   *   `RAFT_HOST_SNAPSHOT_DAMAGED`, `RAFT_HOST_LOG_FAILED`, `RAFT_HOST_CLOSED`,
-   *   `RAFT_HOST_SETTINGS_CONFLICT` when its largest message does not fit a frame of the transport; RaftError
-   *   `RAFT_INVARIANT` when what is stored contradicts itself; RangeError; with what log, files and state
-   *   machine throw as `cause`, RaftHostError `RAFT_HOST_NO_SPACE`, `RAFT_HOST_OVERLOADED`,
-   *   `RAFT_HOST_LOG_FAILED`, `RAFT_HOST_FILES_FAILED`, `RAFT_HOST_APPLY_FAILED`
+   *   `RAFT_HOST_SNAPSHOT_DAMAGED`, `RAFT_HOST_CLOSED`, `RAFT_HOST_SETTINGS_CONFLICT` if its
+   *   largest message does not fit a frame of the transport; with a `cause` from log, files or
+   *   state machine, `RAFT_HOST_NO_SPACE`, `RAFT_HOST_OVERLOADED`, `RAFT_HOST_LOG_FAILED`,
+   *   `RAFT_HOST_FILES_FAILED`, `RAFT_HOST_APPLY_FAILED`; RaftError `RAFT_INVARIANT` if the stored
+   *   state contradicts itself; RangeError
    */
   async openGroup(init: GroupInit): Promise<RaftGroup> {
     this.#assertUsable();
@@ -131,15 +135,15 @@ export class RaftHost {
 
   /**
    * Closes a group on this host, whose log and state stay. Waits for what it is writing.
-   * @throws RaftHostError `RAFT_HOST_UNKNOWN_GROUP`; `RAFT_HOST_APPLY_FAILED` when the state machine does
-   *   not close: the group is closed all the same
+   * @throws RaftHostError `RAFT_HOST_UNKNOWN_GROUP`; `RAFT_HOST_APPLY_FAILED` when the state
+   *   machine does not close: the group is closed all the same
    */
   async closeGroup(id: number): Promise<void> {
     await this.#detach(id, async (hosted) => {
       const checkpoint = await hosted.close(true);
       await this.#engine.writer.settleUnderWay();
       if (checkpoint === undefined) return;
-      // Without it the next start only takes longer.
+      // Without the checkpoint, the next start only takes longer.
       await this.#engine.log.append([checkpoint], { sync: true }).catch((error: unknown) => {
         this.#engine.observer.onSnapshotFailed?.(id, error);
       });
@@ -147,15 +151,15 @@ export class RaftHost {
   }
 
   /**
-   * Closes a group and forgets its log, and its snapshots with it. Only for a member that has been
-   * removed from the group: as a member it would have forgotten what it acknowledged. Data of a state
-   * machine on disk are the caller's to remove, before this resolves or after, but not by halves.
+   * Closes a group and deletes its log and snapshots. Use it only after this host has been removed
+   * from the group: a member must not forget what it acknowledged. The caller deletes the data of a
+   * state machine on disk, before or after, but completely.
    *
-   * Term and vote stay, for good: opened again, with founders or without, the group waits to be added by
-   * its members and is never founded anew. It votes for nobody until its log is as good again as the one
-   * that it has forgotten: so add it as a learner first.
-   * @throws RaftHostError `RAFT_HOST_UNKNOWN_GROUP`; as `openGroup` when log, files or state machine fail:
-   *   the group is closed then, and not forgotten
+   * Term and vote stay for good, so the group is never founded here again. If it is opened again,
+   * it waits to be added, and does not vote until its log is as up to date as the deleted one. So
+   * add it as a learner first.
+   * @throws RaftHostError `RAFT_HOST_UNKNOWN_GROUP`; as `openGroup` when log, files or state
+   *   machine fail: the group is closed then, and not forgotten
    */
   async removeGroup(id: number): Promise<void> {
     await this.#detach(id, async (hosted) => {
@@ -168,7 +172,7 @@ export class RaftHost {
   }
 
   /**
-   * Gives up leadership of all groups, and takes none any more: for an orderly end.
+   * Gives up the leadership of all groups for good, for a clean shutdown.
    * @param timeoutMs how long to wait for successors @default 5_000
    * @returns whether all groups have been handed over
    */
@@ -208,9 +212,10 @@ export class RaftHost {
   }
 
   /**
-   * Ends all groups, waits for the disk, and closes the transport; the log stays open. What waits is
-   * rejected. Idempotent. Call `resign` first to spare the others an election timeout.
-   * @throws RaftHostError `RAFT_HOST_APPLY_FAILED` when a state machine does not close, after all else is
+   * Ends all groups, waits for the disk, and closes the transport; the log stays open. What waits
+   * is rejected. Idempotent. Call `resign` first to spare the others an election timeout.
+   * @throws RaftHostError `RAFT_HOST_APPLY_FAILED` when a state machine does not close, after all
+   *   else is closed
    */
   close(): Promise<void> {
     this.#closing ??= this.#close();
@@ -222,7 +227,7 @@ export class RaftHost {
     const ends = await Promise.allSettled(
       [...this.#engine.groups.values()].map((hosted) => hosted.close()),
     );
-    // First the transport: its end breaks off the streams that transfers wait for.
+    // Closing the transport first aborts the streams that transfers wait for.
     await this.#engine.transport.close();
     await this.#engine.sender.close();
     await this.#engine.receiver.close();

@@ -1,7 +1,7 @@
 /**
- * What is replicated: your code. Both kinds are told the committed commands of their group in order,
- * the same on every member, and must come to the same state from them: no clock, no chance, no
- * iteration in an order that may differ.
+ * The interfaces for your replicated code. Both kinds are given the committed commands of their
+ * group in order, the same on every member, and must come to the same state from them: no clock, no
+ * randomness, no iteration in an order that may differ.
  *
  * The host never calls into a state machine while an earlier call is under way. One that throws, or
  * whose promise rejects, stops its group on this host: what it holds is then uncertain.
@@ -22,10 +22,10 @@ export type ApplyResults = readonly (Uint8Array | undefined)[];
 /** Bytes of a snapshot in pieces of any size. */
 export type SnapshotChunks = AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
 
-/** Lives in memory: the host keeps its snapshots on disk and restores it from them at start. */
+/** A state machine in memory. The host keeps its snapshots on disk, and restores it at start. */
 export interface InMemoryStateMachine {
   readonly kind: "in-memory";
-  /** Applies commands, one at least. A state machine that answers at once saves a turn. */
+  /** Applies one or more commands. Answering synchronously saves a turn. */
   apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults>;
   /**
    * The state as it is now. Commands are applied while the chunks are read, and must not show in
@@ -38,7 +38,7 @@ export interface InMemoryStateMachine {
   close?(): Promise<void>;
 }
 
-/** A snapshot made while it is asked for. */
+/** A snapshot of a state machine on disk. */
 export interface TakenSnapshot {
   /** Every command up to here is in it, and none after. */
   readonly index: number;
@@ -46,8 +46,8 @@ export interface TakenSnapshot {
 }
 
 /**
- * Keeps itself on disk, with the index of the last command that it holds, changed in the same atomic
- * step as its data. It may lose recent commands in a crash, as long as it loses the last ones: the
+ * A state machine that keeps itself on disk, and stores the index of its last command atomically
+ * with its data. It may lose recent commands in a crash, as long as it loses the last ones: the
  * host applies them again.
  */
 export interface OnDiskStateMachine {
@@ -58,18 +58,18 @@ export interface OnDiskStateMachine {
    * @returns the index of the last command in it; 0 when it is empty
    */
   open(fail?: (error: unknown) => void): Promise<number>;
-  /** Applies commands, one at least, and stores the last one's index with their effects. */
+  /** Applies one or more commands, and stores the last one's index with their effects. */
   apply(commands: readonly Command[]): ApplyResults | Promise<ApplyResults>;
   /**
-   * Makes all that was applied durable. The log is cut behind what this says, never before.
-   * @returns an index that no crash can take the state back behind
+   * Makes all applied commands durable. The log is compacted only up to the index that it returns.
+   * @returns an index that the state reaches even after a crash
    */
   sync(): Promise<number>;
   /** The state as it is now; must stay so while the chunks are read. */
   snapshot(): TakenSnapshot | Promise<TakenSnapshot>;
   /**
-   * Replaces the state by a snapshot, durably, and then stands at `snapshot.index`. After a crash in
-   * the middle, `open` says an index below that, and the host restores again.
+   * Replaces the state by a snapshot, durably, so that it stands at `snapshot.index`. After a crash
+   * in the middle, `open` must return a lower index, and the host restores again.
    */
   restore(snapshot: {
     readonly index: number;

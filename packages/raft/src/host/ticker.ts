@@ -1,7 +1,7 @@
 /**
- * Time in ticks. A timer that comes late gives one tick, never a burst: to a process that stood still,
- * time that it could not use has not passed. So a stalled follower does not campaign before it has had
- * the chance to hear its leader, and a stalled leader is replaced by those who did not stand still.
+ * Turns time into ticks. A late timer gives one tick, never a burst. So a follower that has stalled
+ * does not campaign before it could hear its leader, and a stalled leader is replaced by the
+ * others.
  */
 
 import type { Clock } from "../wal/ports.js";
@@ -10,14 +10,14 @@ export interface TickerOptions {
   readonly clock: Clock;
   readonly tickMs: number;
   readonly onTick: (nowMs: number) => void;
-  /** The timer came this much too late, a tick or more. */
+  /** Called when the timer is late by a tick or more. */
   readonly onStall: (lateMs: number) => void;
 }
 
 export class Ticker {
   readonly #options: TickerOptions;
   #dueMs = 0;
-  /** Time that this process could not use. */
+  /** The time for which this process has stalled. */
   #lostMs = 0;
   #cancel: (() => void) | undefined;
 
@@ -25,7 +25,7 @@ export class Ticker {
     this.#options = options;
   }
 
-  /** Milliseconds that this process has lived, from an arbitrary origin: while it stands still, none pass. */
+  /** Milliseconds from an arbitrary origin, without the time for which the process has stalled. */
   get livedMs(): number {
     const { clock, tickMs } = this.#options;
     const nowMs = clock.monotonicMs();
@@ -48,7 +48,7 @@ export class Ticker {
   #schedule(): void {
     const { clock, tickMs } = this.#options;
     const nowMs = clock.monotonicMs();
-    // From the time it was due, so that small delays do not add up.
+    // Counting from the due time keeps small delays from adding up.
     this.#dueMs = Math.max(this.#dueMs + tickMs, nowMs);
     this.#cancel = clock.schedule(this.#dueMs - nowMs, () => this.#run());
   }

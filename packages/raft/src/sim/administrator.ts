@@ -1,6 +1,6 @@
 /**
- * Changes who is in the groups: at random, or by the documented procedure when a node has lost its disk,
- * which is to remove it and to add another, with an id that was never used.
+ * Changes the groups' members at random, and replaces a node that has lost its disk by the
+ * documented procedure: remove it, and add one with a new id.
  */
 
 import type { MemberChange } from "../core/config-change.js";
@@ -12,12 +12,11 @@ import type { Leader, SimWorld } from "./sim-world.js";
 
 const PERIOD_MS = 60;
 const CALL_TIMEOUT_MS = 300;
-/** Within so much a group is removed, or stays. */
+/** The time within which a group is removed from a host, if it is removed at all. */
 const LEAVE_MS = 1000;
-/** A group of so many goes on when one of them is lost. */
+/** The smallest group that survives the loss of a node. */
 const LEAST_TO_LOSE_ONE = 3;
 
-/** A dead node, and who takes its place. */
 interface Replacement {
   readonly dead: NodeId;
   readonly fresh: NodeId;
@@ -28,7 +27,7 @@ export class Administrator {
   #replacement: Replacement | undefined;
   /** Groups in which a change is under way. */
   readonly #busy = new Map<number, symbol>();
-  /** Whom nobody may add to a group, as the group is being removed there; `group/node`. */
+  /** The `group/node` pairs that must not be added, because the group is being removed there. */
   readonly #leaving = new Set<string>();
 
   constructor(world: SimWorld) {
@@ -46,7 +45,7 @@ export class Administrator {
     });
   }
 
-  /** A change of members, by chance. */
+  /** Proposes a random change of members. */
   changeMembers(group: number, dice: number): void {
     const leader = this.#world.leaderOf(group);
     if (leader === undefined) return;
@@ -66,8 +65,8 @@ export class Administrator {
   }
 
   /**
-   * Takes a member out, and its group off its host, which then waits to be added again. Nobody may add it
-   * before the group is gone: as a member it would forget what it acknowledged.
+   * Removes a member, and then the group from its host. It must not be added again before that is
+   * done, or it would forget what it acknowledged as a member.
    */
   removeGroup({ group, dice, forMs }: Extract<Fault, { kind: "remove-group" }>): void {
     const { settings, trace, nodes, loop } = this.#world;
@@ -95,12 +94,12 @@ export class Administrator {
     loop.afterMs(LEAVE_MS, isOver);
   }
 
-  /** A bit of the node's log flips, if the groups can bear to lose its disk when that is found. */
+  /** Flips a bit of the node's log, if the groups can survive the loss of its disk. */
   rot(node: SimNode, { dice, forMs }: Extract<Fault, { kind: "rot" }>): void {
     if (this.#canLose(node)) node.rot(dice, forMs);
   }
 
-  /** The node loses its disk, if the groups can bear it. */
+  /** Destroys the node's disk, if the groups can survive that. */
   wipe(node: SimNode): void {
     if (!this.#canLose(node)) return;
     this.#world.trace.log(() => `node ${node.id} loses its disk`);
@@ -116,7 +115,7 @@ export class Administrator {
     return isWhole && settings.founders >= LEAST_TO_LOSE_ONE;
   }
 
-  /** One step of the procedure, in each group. */
+  /** Takes the next step of the replacement in each group. */
   #continueReplacement(): void {
     const replacement = this.#replacement;
     if (replacement === undefined) return;
@@ -132,7 +131,7 @@ export class Administrator {
     this.#replacement = undefined;
   }
 
-  /** Whether every member that there is knows of the replacement. */
+  /** Whether every living member has applied the replacement. */
   #isReplaced(group: number, { dead, fresh }: Replacement): boolean {
     const members = [...this.#world.nodes.values()].filter(({ isDead }) => !isDead);
     return members.every((node) => {
@@ -178,7 +177,7 @@ export class Administrator {
         changes.push({ operation: draw(2) === 0 ? "remove" : "add-learner", node });
       } else if (!this.#leaving.has(`${group}/${node}`)) {
         const isHasty = draw(4) === 0;
-        // As `removeGroup` asks: one that has forgotten the group votes for nobody until a leader has told it more.
+        // A node that has removed the group must be a learner first, as `removeGroup` requires.
         const isReady =
           learners.includes(node) || (isHasty && !nodes.get(node)?.hasForgotten(group));
         changes.push({ operation: isReady ? "add-voter" : "add-learner", node });
@@ -200,10 +199,10 @@ export class Administrator {
     const free = (): void => {
       if (isOurs()) this.#busy.delete(handle.id);
     };
-    // Also when the process dies, and nobody answers.
+    // This frees the group even if the process dies and the call never ends.
     loop.afterMs(2 * CALL_TIMEOUT_MS, free);
     node.process.after(0, () => {
-      // It stood still for too long: others may have been asked meanwhile.
+      // The process stalled for so long that another change may have been proposed meanwhile.
       if (!isOurs()) return;
       const change = { transition: "auto", changes } as const;
       const call = handle.changeConfig(change, { timeoutMs: CALL_TIMEOUT_MS });

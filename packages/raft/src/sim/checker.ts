@@ -1,6 +1,6 @@
 /**
- * The invariants. Each is checked when something happens that could break it, by what was seen from
- * outside: what is handed to the log, what the protocol tells, what is applied, what is answered.
+ * Checks the invariants whenever something happens that could break one. It only looks from
+ * outside: at writes to the log, events of the protocol, applied commands and answers.
  */
 
 import type { Entry } from "../core/entry.js";
@@ -30,18 +30,18 @@ export type Invariant =
 export interface Violation {
   readonly invariant: Invariant;
   readonly message: string;
-  /** Of the run, from 1. */
+  /** The step of the run, counted from 1. */
   readonly step: number;
 }
 
-/** How far a member has come, in this incarnation. */
+/** What has been seen of a member since its process started. */
 interface Progress {
   commit: number;
   term: number;
   /** Committed entries up to here have been looked at. */
   noted: number;
   hasLease: boolean;
-  /** Who votes; first who did when the last step ended, then after each change since. */
+  /** The voters at the end of the last step, and after each change since. */
   voters: readonly Voters[];
 }
 
@@ -67,7 +67,7 @@ export class Checker {
 
   // ── the log ──────────────────────────────────────────────────────────────
 
-  /** To be called before the model is told. */
+  /** Checks an update. Call it before the model has taken the update in. */
   onSubmit(node: SimNode, update: GroupUpdate): void {
     if ("remove" in update) return;
     const model = node.model.submitted(update.group);
@@ -121,7 +121,7 @@ export class Checker {
     const last = facts.lastCommittedBefore(term);
     const committed = facts.committed.get(last);
     if (committed === undefined) return;
-    // In memory is enough: it may be elected by others who have it on their disks.
+    // Having the entry in memory is enough, since its voters may have it on their disks.
     const handle = node.handle(group);
     const isHeld =
       node.model.durable(group).has(last, committed.term) ||
@@ -132,10 +132,7 @@ export class Checker {
     this.report("leader-completeness", message);
   }
 
-  /**
-   * While somebody's lease lasts, nobody else has one, nor leads a term after that: who learns late of
-   * having won an earlier one does no harm.
-   */
+  /** Nobody may win a later term during a lease. Learning late of an earlier win is harmless. */
   #expectNoLease(node: SimNode, group: number, term: number): void {
     for (const { id, handle } of this.#othersWithLease(node, group)) {
       if (handle.term > term) continue;
@@ -163,12 +160,12 @@ export class Checker {
       facts.newestConfig = { changedAt, voters };
   }
 
-  /** A process has started: what it knew is known no more, but for what is on its disk. */
+  /** Forgets a member's progress, since after a restart it only has what is on its disk. */
   onStart(node: SimNode, group: number): void {
     this.#progress.delete(keyOf(node, group));
   }
 
-  /** Something has happened at the node: looks how far it has come. */
+  /** Checks how far a member has come, after a step in which its process ran. */
   checkProgress(node: SimNode, handle: RaftGroup): void {
     const progress = this.#progressOf(node, handle);
     const { term, commitIndex: commit } = handle;
@@ -207,7 +204,7 @@ export class Checker {
       if (problem !== undefined) {
         this.report("state-machine-safety", `group ${handle.id}: ${problem}`);
       }
-      // A leader may have ended before anybody looked at it; who hears of the commit may lag behind in configurations.
+      // The leader may be gone before it was checked, and this member's configuration may lag.
       const { newestConfig } = facts;
       const either = newestConfig ? [...progress.voters, newestConfig.voters] : progress.voters;
       if (isNew) this.#expectDurable(handle.id, { index, term }, either);
@@ -215,7 +212,7 @@ export class Checker {
     progress.noted = commit;
   }
 
-  /** A committed entry is on the disks of a quorum: of the members then or right before, or of the newest ones. */
+  /** A committed entry must be on the disks of a quorum of one of the `either` configurations. */
   #expectDurable(
     group: number,
     entry: { readonly index: number; readonly term: number },

@@ -1,6 +1,6 @@
 /**
- * Rare things that a batch of runs must have seen: a simulator whose runs never install a snapshot proves
- * nothing about snapshots.
+ * Rare events that a batch of runs must have seen. Runs that never install a snapshot prove nothing
+ * about snapshots.
  */
 
 export const SITES = [

@@ -27,7 +27,7 @@ export class FaultInjector {
     }
   }
 
-  /** All faults are over; what has stopped is started again. */
+  /** Ends all faults, and starts the processes that are down. */
   end(): void {
     const { network, nodes } = this.#world;
     network.heal();
@@ -163,7 +163,9 @@ export class FaultInjector {
     this.#callAt(leader, group, (handle) => handle.transferLeadership(to));
   }
 
-  /** Calls at a node, which may refuse: its group or its log may have failed, or it knows no leader. */
+  /**
+   * Calls at a node, which may refuse: its group or its log may have failed, or it knows no leader.
+   */
   #callAt(node: SimNode, group: number, call: (handle: RaftGroup) => void): void {
     node.process.after(0, () => {
       const handle = node.host?.group(group);
@@ -177,7 +179,7 @@ export class FaultInjector {
     });
   }
 
-  /** Whom a fault strikes. */
+  /** The node that a `FaultTarget` stands for. */
   #find(target: number): SimNode | undefined {
     const { nodes } = this.#world;
     if (target > 0) return nodes.get(target);

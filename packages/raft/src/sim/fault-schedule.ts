@@ -1,16 +1,15 @@
 /**
- * What goes wrong in a run, and when: plain data, so that a failing run can be made smaller by leaving
- * some of it out.
+ * The faults of a run and their times. They are plain data, so that a failing run can be shrunk.
  */
 
 import type { SeededRandom } from "../testing/seeded-random.js";
 import type { SimSettings } from "./settings.js";
 
-/** A node by its id; below 0: whoever leads the group of that number, without the sign. */
+/** A node's id, or the negative number of a group for its current leader. */
 export type FaultTarget = number;
 
 export type Fault =
-  /** The process dies; with `power`, the machine too, and what was not synced is at the disk's mercy. */
+  /** The process dies. With `power` the machine does too, and unsynced data may be lost. */
   | {
       readonly kind: "crash";
       readonly on: FaultTarget;
@@ -26,9 +25,9 @@ export type Fault =
   | { readonly kind: "isolate"; readonly on: FaultTarget; readonly forMs: number }
   /** Nodes whose bit is set in `side` do not reach the others. */
   | { readonly kind: "split"; readonly side: number; readonly forMs: number }
-  /** One direction only; nobody is told. */
+  /** Frames are lost in one direction, and neither end is told. */
   | { readonly kind: "cut"; readonly on: FaultTarget; readonly to: number; readonly forMs: number }
-  /** Percents of all frames. */
+  /** These percentages of all frames are lost, repeated and overtaken. */
   | {
       readonly kind: "weather";
       readonly loss: number;
@@ -36,7 +35,7 @@ export type Fault =
       readonly overtake: number;
       readonly forMs: number;
     }
-  /** Streams break off. */
+  /** Streams are interrupted. */
   | { readonly kind: "break-streams"; readonly forMs: number }
   | {
       readonly kind: "slow-disk";
@@ -71,7 +70,7 @@ export type Fault =
       readonly on: FaultTarget;
       readonly forMs: number;
     }
-  /** A member is removed, its group removed where it was, and opened again: it may be added back. */
+  /** A member is removed, and its host removes the group and opens it again, to be added back. */
   | {
       readonly kind: "remove-group";
       readonly group: number;
@@ -85,7 +84,7 @@ export type Fault =
       readonly dice: number;
       readonly forMs: number;
     }
-  /** The disk is gone for good, and with it the node: another takes its place. */
+  /** The disk is lost for good, and a new node replaces this one. */
   | { readonly kind: "wipe"; readonly on: FaultTarget };
 
 export interface TimedFault {
@@ -95,7 +94,7 @@ export interface TimedFault {
 
 export type FaultSchedule = readonly TimedFault[];
 
-/** Draws what goes wrong. */
+/** Draws the faults of a run. */
 export function drawSchedule(random: SeededRandom, settings: SimSettings): FaultSchedule {
   const schedule: TimedFault[] = [];
   const meanMs = random.pick([40, 100, 200]);

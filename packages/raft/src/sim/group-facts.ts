@@ -1,6 +1,6 @@
 /**
- * What is known of one group, from all of its members: who led which term, what was committed, what was
- * applied. Each fact, once known, holds for ever; whatever contradicts one is a violation.
+ * What is known of one group, from all of its members: who led which term, what was committed, what
+ * was applied. Each fact, once known, holds for ever; whatever contradicts one is a violation.
  */
 
 import { crc32 } from "node:zlib";
@@ -13,10 +13,9 @@ interface KnownEntry {
   readonly termBefore: number | undefined;
 }
 
-/** An entry that is committed. */
 export interface CommittedEntry {
   readonly term: number;
-  /** A term in which that was known; the one in which it came about, or a later one. */
+  /** A term in which the commit was known: that of the commit, or a later one. */
   readonly knownInTerm: number;
 }
 
@@ -37,20 +36,20 @@ const TYPE_FACTORS = { normal: 1, "config-change": 2, "single-config-change": 3 
 
 export class GroupFacts {
   readonly leaders = new Map<number, number>();
-  /** By index and term. */
+  /** All entries seen, by index and term. */
   readonly #entries = new Map<string, KnownEntry>();
-  /** By index; without gaps from the first one known. */
+  /** Committed entries by index, without gaps from the first one known. */
   readonly committed = new Map<number, CommittedEntry>();
   lastCommitted = 0;
-  /** By index of the command. */
+  /** States by the index of their last command. */
   readonly states = new Map<number, KnownState>([[0, { chain: 0 }]]);
-  /** Where each operation was applied. */
+  /** The index at which each operation was applied. */
   readonly operations = new Map<number, number>();
   /** Operations that were refused for good. */
   readonly refused = new Set<number>();
   /** The latest configuration that any member has applied. */
   newestConfig: { readonly changedAt: number; readonly voters: Voters } | undefined;
-  /** What a read that begins now must see. */
+  /** The lowest index that a read which begins now may see. */
   floor = 0;
 
   /** @returns what contradicts an entry of the same index and term elsewhere */
@@ -71,7 +70,7 @@ export class GroupFacts {
     return undefined;
   }
 
-  /** @returns what contradicts it */
+  /** @returns a description, if another entry was committed at `index` */
   noteCommitted(index: number, term: number, knownInTerm: number): string | undefined {
     const known = this.committed.get(index);
     if (known === undefined) {
@@ -92,7 +91,7 @@ export class GroupFacts {
     return 0;
   }
 
-  /** @returns what contradicts it */
+  /** @returns a description, if another member had another state at `index` */
   noteState(index: number, chain: number): string | undefined {
     const known = this.states.get(index);
     if (known === undefined) {
@@ -109,7 +108,7 @@ export class GroupFacts {
     return last;
   }
 
-  /** @returns what contradicts it */
+  /** @returns a description, if the operation was refused or applied at another index */
   noteOperation(operation: number, index: number): string | undefined {
     if (this.refused.has(operation))
       return `operation ${operation} was refused, and is at ${index}`;

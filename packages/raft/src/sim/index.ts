@@ -7,7 +7,7 @@ export { addCoverage, missedSites, SITES } from "./coverage.js";
 // What goes wrong, and when.
 export type { Fault, FaultSchedule, FaultTarget, TimedFault } from "./fault-schedule.js";
 export { drawSchedule } from "./fault-schedule.js";
-// Runs.
+// Running a seed, and shrinking a failed run.
 export type { ShrunkRun, SimOptions, SimResult } from "./run-seed.js";
 export { runSeed, shrinkRun } from "./run-seed.js";
 export type { SimSettings } from "./settings.js";

@@ -1,7 +1,6 @@
 /**
- * What a node's log must hold, by what was asked of it and what it has answered: a slow and obvious twin
- * of the log, without files. After a crash the log must be as it was after some of the batches, all that
- * were acknowledged as durable among them, and none of them by halves.
+ * A slow and obvious model of a node's log, without files. After a crash the real log must equal
+ * the model after some whole batch, no earlier than the last one acknowledged as durable.
  */
 
 import { toLogIndex } from "../core/ids.js";
@@ -20,7 +19,7 @@ export class GroupModel {
   /** The position before the first entry. */
   compacted = 0;
   compactedTerm = 0;
-  /** Of entries from `compacted + 1` on. */
+  /** The terms of the entries from `compacted + 1` on. */
   terms: number[] = [];
 
   get lastIndex(): number {
@@ -70,7 +69,7 @@ export class GroupModel {
     }
   }
 
-  /** What `storage` has else than this; undefined when nothing. */
+  /** Describes how `storage` differs from this model; undefined if it does not. */
   differenceTo(storage: LogStorage): string | undefined {
     const { hardState } = storage.initialState();
     const found = {
@@ -98,11 +97,11 @@ type Batch = readonly GroupUpdate[];
 
 /** The log of a node. */
 export class LogModel {
-  /** As of the last batch that is known to be durable. */
+  /** The groups after the last batch that is known to be durable. */
   #durable = new Map<number, GroupModel>();
-  /** As of the last batch that was handed over. */
+  /** The groups after the last batch that was submitted. */
   #submitted = new Map<number, GroupModel>();
-  /** Between the two. */
+  /** Batches that were submitted and are not known to be durable. */
   #pending: Batch[] = [];
 
   durable(group: number): GroupModel {
@@ -122,7 +121,7 @@ export class LogModel {
     }
   }
 
-  /** All up to `batch` is durable. */
+  /** Marks all batches up to `batch` as durable. */
   confirm(batch: Batch): void {
     const count = this.#pending.indexOf(batch) + 1;
     for (const done of this.#pending.splice(0, count)) applyTo(this.#durable, done);
@@ -136,8 +135,8 @@ export class LogModel {
   }
 
   /**
-   * The log has been opened again: it must be as after some of the batches.
-   * @returns how it differs from the nearest; undefined when it is as it may be
+   * Checks that a reopened log equals the model after some batch.
+   * @returns how it differs from the last one; undefined if it matches one
    */
   reopen(groups: Iterable<number>, storageOf: (group: number) => LogStorage): string | undefined {
     const ids = [...new Set([...groups, ...this.#submitted.keys(), ...this.#durable.keys()])];

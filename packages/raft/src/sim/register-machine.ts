@@ -81,7 +81,7 @@ class MemoryRegisters extends Registers implements InMemoryStateMachine {
   }
 }
 
-/** Keeps its state in memory and, when it is asked to, in a file that takes the last one's place. */
+/** Keeps its state in memory, and at each sync replaces a file with it. */
 class StoredRegisters extends Registers implements OnDiskStateMachine {
   readonly kind = "on-disk";
   readonly #place: MachinePlace;

@@ -1,4 +1,4 @@
-/** One run, replayed by one integer. */
+/** Runs the simulator from a seed, and shrinks a run that fails. */
 
 import { SeededRandom } from "../testing/seeded-random.js";
 import type { Violation } from "./checker.js";
@@ -9,21 +9,21 @@ import { SimWorld } from "./sim-world.js";
 import type { SimulatedMachine } from "./simulated-machine.js";
 
 export interface SimOptions {
-  /** Takes the place of what the seed would draw. */
+  /** Overrides settings that the seed would draw. */
   readonly settings?: Partial<SimSettings>;
-  /** Takes the place of the faults that the seed would draw. */
+  /** Replaces the faults that the seed would draw. */
   readonly schedule?: FaultSchedule;
   /** What is replicated. @default registers of the simulator's own */
   readonly machine?: SimulatedMachine;
-  /** Told what happens, in words. */
+  /** Receives a line of text for each notable event. */
   readonly tell?: (line: string) => void;
 }
 
 export interface SimResult {
   readonly seed: number;
-  /** Of all that happened: the same seed has the same, on every machine. */
+  /** A hash of all that happened. A seed gives the same hash on every machine. */
   readonly traceHash: string;
-  /** The first one; the run ends with it. */
+  /** The first violation, with which the run ends. */
   readonly violation?: Violation;
   readonly coverage: Coverage;
   readonly schedule: FaultSchedule;
@@ -57,16 +57,16 @@ export async function runSeed(seed: number, options: SimOptions = {}): Promise<S
 export interface ShrunkRun {
   readonly schedule: FaultSchedule;
   readonly violation: Violation;
-  /** Runs that it took. */
+  /** How many runs the shrinking took. */
   readonly runs: number;
 }
 
 const MAX_RUNS = 400;
 
 /**
- * Looks for a small schedule with which the seed still breaks the same invariant. It leaves out halves,
- * then quarters, down to single faults. Each part of a run has its own source of randomness, so leaving
- * a fault out changes little else.
+ * Looks for a small schedule with which the seed still breaks the same invariant. It leaves out
+ * halves, then quarters, down to single faults. Each part of a run has its own source of
+ * randomness, so leaving a fault out changes little else.
  * @param failed a run that broke one
  * @throws RangeError when it did not
  */

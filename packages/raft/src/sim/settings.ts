@@ -1,4 +1,4 @@
-/** What differs from seed to seed: sizes, limits, speeds. Small limits, so that each is met often. */
+/** The sizes, limits and speeds that a seed draws. Limits are small, so that each is met often. */
 
 import type { CompactionOptions, GroupOptions, RaftHostOptions } from "../host/options.js";
 import type { SeededRandom } from "../testing/seeded-random.js";
@@ -22,19 +22,21 @@ export interface SimSettings {
   readonly thinkMs: number;
   /** Whether members are changed at random; else a wiped node may be replaced by the procedure. */
   readonly changesMembers: boolean;
-  /** So many voters are left in a group, whatever changes. One alone commits and answers by itself. */
+  /** The fewest voters that changes leave in a group. A single voter commits by itself. */
   readonly leastVoters: 1 | 2;
   /** Every call of the file system takes time, not only syncs. */
   readonly isDiskJittery: boolean;
   /** Microseconds that a sync takes, at most. */
   readonly maxSyncUs: number;
-  /** Microseconds on the way from node to node. */
+  /** The network's delay from node to node, in microseconds. */
   readonly latencyUs: readonly [least: number, most: number];
   /** How long faults go on, in milliseconds. */
   readonly chaosMs: number;
   /** Within how many milliseconds after the last fault every group must work again. */
   readonly healMs: number;
-  /** How long nobody calls after that, so that groups fall asleep, before they must work once more. */
+  /**
+   * How long nobody calls after that, so that groups fall asleep, before they must work once more.
+   */
   readonly restMs: number;
   readonly host: Required<
     Pick<
@@ -60,7 +62,7 @@ const KIB = 1024;
 export function drawSettings(random: SeededRandom): SimSettings {
   const isLarge = random.isChance(20);
   const founders = isLarge ? 5 : drawSmallGroup(random);
-  // Who is alone at first is mostly joined by others.
+  // Groups of one or two mostly get further members.
   const changesMembers = random.isChance(founders < 3 ? 80 : 50);
   const heartbeatTicks = random.between(1, 2);
   const segmentBytes = random.pick([5 * KIB, 8 * KIB, 24 * KIB]);
@@ -117,7 +119,7 @@ export function drawSettings(random: SeededRandom): SimSettings {
   };
 }
 
-/** Three mostly; one or two now and then. */
+/** Mostly three founders, sometimes one or two. */
 function drawSmallGroup(random: SeededRandom): number {
   return random.isChance(80) ? 3 : random.between(1, 2);
 }

@@ -1,6 +1,6 @@
 /**
- * A client of one group: one call after another, each of which may fail in every way. Commands without a
- * session are never tried again; those of a session are, until their outcome is known.
+ * A client of one group: one call after another, each of which may fail in every way. Commands
+ * without a session are never tried again; those of a session are, until their outcome is known.
  */
 
 import type { RaftGroup } from "../host/raft-group.js";
@@ -10,10 +10,12 @@ import type { SimNode } from "./sim-node.js";
 import type { SimWorld } from "./sim-world.js";
 
 const CALL_TIMEOUT_MS = 250;
-/** After this a client counts a call as lost: the process that it called is gone, or stands still. */
+/**
+ * After this a client counts a call as lost: the process that it called is gone, or stands still.
+ */
 const PATIENCE_MS = 400;
 const MAX_ATTEMPTS = 8;
-/** Codes that leave nothing to try again for. */
+/** After these errors the session cannot be used any more. */
 const ENDS_SESSION = new Set(["RAFT_HOST_SESSION_EXPIRED", "RAFT_HOST_SESSION_FULL"]);
 
 /** A request of a session that is tried until its outcome is known. */
@@ -85,7 +87,7 @@ export class SimClient {
     const since = loop.nowMs;
     const retryMs = settings.host.electionTicks * settings.host.tickMs;
     const call = async (group: RaftGroup): Promise<unknown> => {
-      // The one that was read from, also when the group has been closed since.
+      // The state machine is taken first, since the group may be closed before the read ends.
       const machine = node?.machines.get(this.#group);
       await group.readIndex({ timeoutMs: CALL_TIMEOUT_MS });
       return machine?.index;
@@ -106,7 +108,7 @@ export class SimClient {
     });
   }
 
-  /** After a write, whoever else believes to lead is asked for it: there lies what is stale. */
+  /** After a write, reads at all members that believe they lead, since one of them is stale. */
   #readAtRival(): void {
     const leaders = [...this.#world.nodes.values()].filter((node) => {
       return node.handle(this.#group)?.role === "leader";
@@ -215,7 +217,7 @@ export class SimClient {
     checker.report("refused-not-applied", message);
   }
 
-  /** Calls at `node`, and hears one outcome, whatever becomes of it. */
+  /** Makes a call at `node`, and reports exactly one outcome, even if the process dies. */
   #call(node: SimNode | undefined, call: Call, settle: (outcome: Outcome) => void): void {
     const { loop } = this.#world;
     let isSettled = false;

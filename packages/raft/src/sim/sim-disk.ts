@@ -14,13 +14,13 @@ import { US_PER_MS } from "./sim-loop.js";
 import type { SimWorld } from "./sim-world.js";
 
 const MAX_JITTER_US = 80;
-/** Of a batch, among which one is not zero. */
+/** At least one of the first so many bytes of a batch is not zero. */
 const FIRST_BYTES = 16;
 /** Where a node keeps its log. */
 export const LOG_DIRECTORY = "/data/wal";
 const FIRST_SEGMENT = "0000000001";
 
-/** A failure that is to come. */
+/** An error that the next operation of its kind fails with. */
 interface PlantedError {
   readonly operation: DiskOperation["kind"];
   readonly code: string;
@@ -36,7 +36,7 @@ export class SimDisk {
   readonly #random: SeededRandom;
   readonly #disk = new MemoryDisk();
   #planted: PlantedError[] = [];
-  /** Writes and syncs do not come back before. */
+  /** Writes and syncs do not return before this time. */
   #hangsUntilUs = 0;
   #slowUntilUs = 0;
   #slowSyncUs = 0;
@@ -48,7 +48,7 @@ export class SimDisk {
     this.fileSystem = this.#mount();
   }
 
-  /** A new process: what an earlier one had open is closed, what was planted for it is gone. */
+  /** Mounts the disk for a new process, without the old one's open files and planted errors. */
   restart(): void {
     this.#planted = [];
     const { capacityBytes } = this.fileSystem;
@@ -68,8 +68,8 @@ export class SimDisk {
   }
 
   /**
-   * Flips a bit in what was written long ago: any segment of the log before the one with the last batch,
-   * which nobody can tell from one that a power cut has torn.
+   * Flips a bit in a segment before the one with the last batch. Damage in that one could not be
+   * told from a write torn by a power cut.
    * @returns whether there was such a segment
    */
   rot(dice: number): boolean {
@@ -114,7 +114,7 @@ export class SimDisk {
     this.hasFailed = true;
   }
 
-  /** All is well again, but for what has failed. */
+  /** Ends all faults of the disk. What has failed stays failed. */
   heal(): void {
     this.#planted = [];
     this.#hangsUntilUs = 0;

@@ -1,13 +1,12 @@
 /**
- * Virtual time. One event is one callback; after it, all promises that it has settled run to their end,
- * before the next event. So a run is the same whenever its events are: nothing waits for a real clock,
- * disk or network.
+ * An event loop in virtual time. After each event all promises run to their end, and nothing waits
+ * for a real clock, disk or network. So the same events always give the same run.
  */
 
 import { crc32 } from "node:zlib";
 import { EventQueue, type QueuedEvent } from "../testing/event-queue.js";
 
-// Taken at once, in case somebody replaces it to find strays.
+// Kept at load time, because tests replace the global to catch code that uses it.
 const { setImmediate } = globalThis;
 
 export const US_PER_MS = 1000;
@@ -84,7 +83,7 @@ export class Trace {
     for (let at = 0; at < text.length; at += 1) this.number(text.charCodeAt(at));
   }
 
-  /** Something worth telling; `words` are only made when somebody listens. */
+  /** Logs a line. `words` is only called if there is a sink. */
   log(words: () => string): void {
     this.#sink?.(words());
   }

@@ -1,7 +1,7 @@
 /**
- * The network between nodes. Frames are lost, repeated, delayed and overtaken; ways are cut in one
- * direction or both. Each pair of nodes has a connection, as over TCP, whose loss and return both ends
- * hear of, a while later and not at the same time.
+ * The network between nodes. Frames are lost, repeated, delayed and overtaken; links are cut in one
+ * direction or both. Each pair of nodes has a connection, as over TCP, whose loss and return both
+ * ends hear of, a while later and not at the same time.
  */
 
 import type { NodeId } from "../core/ids.js";
@@ -10,7 +10,7 @@ import type { SimStream, SimTransport } from "./sim-transport.js";
 import type { SimWorld } from "./sim-world.js";
 
 export interface Weather {
-  /** Percents of frames. */
+  /** Percentages of all frames. */
   readonly loss: number;
   readonly repeat: number;
   readonly overtake: number;
@@ -28,19 +28,21 @@ const STREAM_BREAK_PERCENT = 30;
 
 export class SimNetwork {
   weather = FAIR;
-  /** Streams break off at one of their next pieces. */
+  /** While set, each piece of a stream may interrupt it. */
   breaksStreams = false;
-  /** Counts the transports made so far, to tell a node's connections from those of its last process. */
+  /**
+   * Counts the transports made so far, to tell a node's connections from those of its last process.
+   */
   generations = 0;
   readonly world: SimWorld;
   readonly ends = new Map<number, SimTransport>();
   readonly streams = new Set<SimStream>();
   readonly #random: SeededRandom;
-  /** Ways that are cut, and how often. */
+  /** How many faults currently cut each link. */
   readonly #cuts = new Map<number, number>();
   /** Cuts of one direction that nobody is told of. */
   readonly #silentCuts = new Map<number, number>();
-  /** When the last frame of a way arrives. */
+  /** When the latest frame of each link arrives, so that later ones stay behind it. */
   readonly #lastArrivals = new Map<number, number>();
 
   constructor(world: SimWorld) {
@@ -48,7 +50,7 @@ export class SimNetwork {
     this.#random = new SeededRandom(world.seed, 1);
   }
 
-  /** Microseconds that something takes on its way. */
+  /** Draws a delay from node to node. */
   latencyUs(): number {
     return this.#random.between(...this.world.settings.latencyUs);
   }
@@ -58,7 +60,7 @@ export class SimNetwork {
     for (const other of this.ends.keys()) this.#notifyLater(transport.id, other);
   }
 
-  /** A process is gone. */
+  /** Removes the transport of a process that has ended. */
   detach(transport: SimTransport): void {
     if (this.ends.get(transport.id) !== transport) return;
     this.ends.delete(transport.id);
@@ -81,12 +83,12 @@ export class SimNetwork {
     this.#notifyLater(from, to);
   }
 
-  /** Whether a stream breaks off here. Not all do at once, so that what goes on breaks off as well. */
+  /** Whether to interrupt a stream now. Some get further, so that resumed ones break too. */
   isStreamBreaking(): boolean {
     return this.breaksStreams && this.#random.isChance(STREAM_BREAK_PERCENT);
   }
 
-  /** All is well again. */
+  /** Ends all faults of the network. */
   heal(): void {
     this.weather = FAIR;
     this.breaksStreams = false;
@@ -139,7 +141,7 @@ export class SimNetwork {
     });
   }
 
-  /** Sees to it that both ends hear how things stand between them. */
+  /** Tells both ends, each after its own delay, whether they are connected. */
   #notifyLater(a: number, b: number): void {
     if (a === b) return;
     const maxDelayUs = this.#isConnected(a, b) ? MAX_RETURN_US : MAX_LOSS_US;

@@ -1,4 +1,7 @@
-/** A machine of the simulated cluster: a disk, and a process on it that is started again when it ends. */
+/**
+ * A machine of the simulated cluster: a disk, and a process on it that is started again when it
+ * ends.
+ */
 
 import { shiftIndex } from "../core/ids.js";
 import type { HostObserver } from "../host/observer.js";
@@ -16,7 +19,7 @@ import { SimTransport } from "./sim-transport.js";
 import type { SimWorld } from "./sim-world.js";
 import { MachineWatch } from "./watched-machine.js";
 
-/** Until a process that has failed is started again, at most. */
+/** The longest delay before a failed process is started again. */
 const MAX_RESTART_MS = 150;
 /** A process that cannot start tries again so much later. */
 const RETRY_MS = 40;
@@ -43,7 +46,7 @@ export class SimNode {
   /** Whether all groups have been opened. */
   #isUp = false;
   #transport: SimTransport | undefined;
-  /** How often each group was removed here: a state machine on disk begins anew in a place of its own. */
+  /** How often each group was removed here. Each time its state machine gets a new directory. */
   readonly #removals = new Map<number, number>();
   /** Groups whose removal has begun, and has not been seen to end. */
   readonly #beingRemoved = new Set<number>();
@@ -78,7 +81,6 @@ export class SimNode {
     this.#world.loop.afterMs(downMs, () => this.start());
   }
 
-  /** Starts a process. */
   start(): void {
     if (this.isRunning || this.isDead) return;
     this.isRunning = true;
@@ -106,7 +108,7 @@ export class SimNode {
     if (power) this.disk.cutPower();
   }
 
-  /** The disk is lost, too. */
+  /** Ends the process and loses the disk, for good. */
   wipe(): void {
     this.crash(true);
     this.isDead = true;
@@ -160,7 +162,7 @@ export class SimNode {
       await this.#openGroup(host, group);
       this.#world.coverage.hit("group-reopened");
     } catch (error) {
-      // It has ended meanwhile, or is about to, and opens all groups when it starts again.
+      // If the process has ended meanwhile, its next start opens all groups.
       if (epoch === this.process.epoch && host === this.host) {
         this.#onFailed(`opening group ${group} again`, error);
       }
@@ -174,7 +176,7 @@ export class SimNode {
     this.#world.coverage.hit("group-removed");
   }
 
-  /** The process died while it removed groups: the log says of which it has. */
+  /** Finds out from the log which removals were done when the process died. */
   #finishRemovals(wal: RaftWal): void {
     for (const group of this.#beingRemoved) {
       if (wal.storage(group).lastIndex() === 0) this.#noteRemoved(group);
@@ -244,7 +246,7 @@ export class SimNode {
     };
   }
 
-  /** After a crash the log must be what it was after some batches, none that it has promised missing. */
+  /** Checks a log that was opened against its model, and against the other members. */
   #judgeRecovery(wal: RaftWal): void {
     const { checker, coverage, settings } = this.#world;
     if (wal.recovery.tornBytes > 0) coverage.hit("torn-tail-cut");
@@ -284,7 +286,7 @@ export class SimNode {
     };
   }
 
-  /** Only a disk that failed is an excuse; then the process ends, and a new one is started. */
+  /** Restarts the process. A failure is a violation unless the disk has failed. */
   #onFailed(what: string, error: unknown): void {
     const message = `node ${this.id}: ${what} has failed: ${describe(error)}`;
     this.#world.trace.log(() => message);

@@ -1,6 +1,6 @@
 /**
- * A process that can die, stand still and start again, as the event loop of one incarnation: what was
- * under way when it died never happens, and what falls due while it stands still waits until it goes on.
+ * The event loop of a process that can die, stall and start again. Callbacks of a process that has
+ * died never run, and those due during a stall wait until it ends.
  */
 
 import type { QueuedEvent } from "../testing/event-queue.js";
@@ -74,7 +74,7 @@ export class SimProcess {
     if (isSuspended) this.#suspendedAtUs ??= this.#loop.nowUs;
   }
 
-  /** Goes on; what waited comes at once, in its order. */
+  /** Ends a stall, and runs the callbacks that waited, in order. */
   resume(): void {
     if (!this.isPaused) return;
     this.isPaused = false;

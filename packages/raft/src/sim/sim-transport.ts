@@ -57,11 +57,11 @@ export class SimTransport implements Transport {
   }
 
   setPeer(): void {
-    // Everybody is known.
+    // All nodes know each other from the start.
   }
 
   removePeer(): void {
-    // And stays so.
+    // Nodes are never forgotten.
   }
 
   queuedBytes(): number {
@@ -90,7 +90,7 @@ export class SimTransport implements Transport {
 
 const MAX_PIECE_BYTES = 700;
 
-/** A stream from node to node, cut into pieces on its way, that breaks where the way is cut. */
+/** A stream from node to node. It arrives in small pieces, and breaks when its link is cut. */
 export class SimStream implements OutgoingStream {
   readonly ends: readonly [sender: number, receiver: number];
   readonly #network: SimNetwork;
@@ -134,7 +134,7 @@ export class SimStream implements OutgoingStream {
     this.#assertWhole();
   }
 
-  /** The way is lost: both ends hear of it, a while later. */
+  /** Interrupts the stream. Both ends hear of it after a delay. */
   abort(): void {
     if (this.#failure !== undefined || this.#isAnswered) return;
     const cut = transportError("RAFT_TRANSPORT_STREAM_CUT", "the stream has broken off");

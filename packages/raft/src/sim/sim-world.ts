@@ -1,6 +1,6 @@
 /**
- * A cluster under a virtual clock, on a network and disks that fail as a schedule says: real hosts, real
- * logs, real frames. First come the faults, then peace, in which every group has to work again.
+ * A cluster of real hosts and logs under a virtual clock, on a network and disks that fail by a
+ * schedule. After the faults comes a time of peace, in which every group has to work again.
  */
 
 import type { CoreEvent, Role } from "../core/options.js";
@@ -120,7 +120,7 @@ export class SimWorld {
     this.touched.clear();
   }
 
-  /** In peace, a command goes through in every group and reaches every member; after a rest again. */
+  /** Every group must commit a command on all members, and once more after a rest. */
   async #expectProgress(): Promise<void> {
     const { restMs } = this.settings;
     await this.#expectCommands();
@@ -150,7 +150,7 @@ export class SimWorld {
     this.checker.report("liveness", message);
   }
 
-  /** Proposes a last command, again until it is acknowledged, also when nobody answers. */
+  /** Proposes a last command, and repeats that until it is acknowledged. */
   #proposeLast(group: number, lasts: Map<number, number>): void {
     if (lasts.has(group)) return;
     const again = (): void => this.#proposeLast(group, lasts);
@@ -168,7 +168,7 @@ export class SimWorld {
     });
   }
 
-  /** Who leads in the latest term. */
+  /** The leader of the latest term among the processes that are not stalled. */
   leaderOf(group: number): Leader | undefined {
     let found: Leader | undefined;
     for (const node of this.nodes.values()) {
@@ -201,7 +201,7 @@ export class SimWorld {
     this.#roles.set(key, event.role);
     if (was === "candidate" && event.role === "follower") this.coverage.hit("candidate-deposed");
     if (event.role !== "leader") return;
-    // It may not know yet what is committed.
+    // A new leader may not know yet what is committed, so it is read at once.
     this.#clients.get(group)?.[0]?.readAt(node);
     if (this.transfers.get(group) === node.id) this.coverage.hit("transfer-completed");
     this.transfers.delete(group);

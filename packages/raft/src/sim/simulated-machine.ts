@@ -1,7 +1,7 @@
 /**
- * What is replicated in a run: the simulator's own registers, or a user's state machine. The simulator
- * puts a number before each command, by which it knows the command again wherever it is applied, and
- * compares members after each.
+ * What is replicated in a run: the simulator's own registers, or a user's state machine. The
+ * simulator puts a number before each command, by which it knows the command again wherever it is
+ * applied, and compares members after each.
  */
 
 import type { StateMachine } from "../host/state-machine.js";
@@ -17,15 +17,18 @@ export interface MachinePlace {
   readonly directory: string;
 }
 
-/** A state machine to be simulated. It may use nothing but what it is given: no clock, no chance. */
+/**
+ * A state machine to be simulated. It may use nothing but what it is given: no clock, no
+ * randomness.
+ */
 export interface SimulatedMachine {
   /** Makes the state machine of a member; again after each start of its process. */
   create(place: MachinePlace): StateMachine;
   /** The next command of a client. */
   command(random: SeededRandom): Uint8Array;
   /**
-   * All that matters of the state. Members that have applied the same commands must have the same.
-   * Asked after each batch, so it should be cheap.
+   * A digest of the state, which must be equal on members that have applied the same commands. It
+   * is asked for after each batch, so it should be cheap.
    */
   fingerprint?(machine: StateMachine): string | number;
 }

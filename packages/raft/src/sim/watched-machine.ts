@@ -13,9 +13,9 @@ import type { GroupFacts } from "./group-facts.js";
 import type { SimWorld } from "./sim-world.js";
 import type { MachinePlace } from "./simulated-machine.js";
 
-/** The number that the simulator puts before each command. */
+/** The bytes of the operation's number, which the simulator puts before each command. */
 const OPERATION_BYTES = 4;
-/** Index and chain, before each snapshot. */
+/** The bytes of `index` and `chain`, which are put before each snapshot. */
 const HEADER_BYTES = 12;
 const FACTOR = 0x85eb_ca6b;
 
@@ -28,7 +28,7 @@ export function withOperation(operation: number, command: Uint8Array): Uint8Arra
 
 /** How far a member's state machine has come, and a digest of all commands up to there. */
 export class MachineWatch {
-  /** Of the last command in it. */
+  /** The index of the last applied command. */
   index = 0;
   chain = 0;
   readonly #world: SimWorld;
@@ -52,7 +52,7 @@ export class MachineWatch {
     this.#world.checker.report(invariant, `group ${this.#place.group}: ${problem}`);
   }
 
-  /** The state machine for the host. */
+  /** The wrapped state machine, for the host. */
   machine(): StateMachine {
     const inner = this.#inner;
     const apply = (commands: readonly Command[]) => this.#apply(commands);

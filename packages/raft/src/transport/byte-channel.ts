@@ -1,6 +1,6 @@
 /**
- * The receiving end of a stream: chunks go in one by one, each taken before the next is let in, and come
- * out of an async iteration. Holds what was pushed but not taken; who pushes awaits and so bounds it.
+ * Turns the chunks of a stream into an async iteration. It holds those that were pushed and not yet
+ * taken; a producer bounds that by awaiting each push.
  */
 
 export class ByteChannel implements AsyncIterable<Uint8Array> {
@@ -20,20 +20,20 @@ export class ByteChannel implements AsyncIterable<Uint8Array> {
     });
   }
 
-  /** No more chunks; those that wait are still handed out. */
+  /** Ends the iteration after the chunks that still wait. */
   end(): void {
     if (this.#end === "open") this.#end = "ended";
     this.#wake();
   }
 
-  /** The rest is lost; chunks that wait are thrown away. */
+  /** Discards the waiting chunks, and makes the iteration throw. */
   fail(failure: Error): void {
     if (this.#end === "open") this.#end = { failure };
     this.#releaseWaiters();
     this.#wake();
   }
 
-  /** Nobody takes any more: pushes resolve at once. */
+  /** Discards the waiting chunks and all later ones, because the consumer is gone. */
   abandon(): void {
     this.#isAbandoned = true;
     this.#releaseWaiters();

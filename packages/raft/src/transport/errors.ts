@@ -18,7 +18,7 @@ export type RaftTransportErrorCode =
   | "RAFT_TRANSPORT_STREAM_LIMIT"
   /** The stream was lost, or one end gave up; how much arrived is unknown. */
   | "RAFT_TRANSPORT_STREAM_CUT"
-  /** The receiver's handler failed; the message holds its words. */
+  /** The receiver's handler failed; the message is that of its error. */
   | "RAFT_TRANSPORT_STREAM_REFUSED";
 
 interface RaftTransportErrorInit {

@@ -1,4 +1,4 @@
-/** How hosts reach one another: the port, one over TCP, and one within a process. */
+/** The interface through which hosts reach one another, over TCP or within a process. */
 
 export type { RaftTransportErrorCode } from "./errors.js";
 export { isRaftTransportError, RaftTransportError } from "./errors.js";

@@ -1,6 +1,6 @@
 /**
- * A transport made worse: loses, repeats, delays and overtakes frames, and cuts ways in one direction,
- * all by a seeded source of chance and a clock, so that a run repeats.
+ * Wraps a transport to lose, repeat, delay and reorder frames, and to cut links in one direction.
+ * With seeded randomness and a virtual clock, a run can be repeated.
  */
 
 import type { NodeId } from "../core/ids.js";
@@ -8,7 +8,7 @@ import type { Clock, Random } from "../wal/ports.js";
 import { type RaftTransportError, transportError } from "./errors.js";
 import type { OutgoingStream, Transport, TransportHandler } from "./transport.js";
 
-/** What befalls the frames that a node sends. Shares are numbers from 0 (never) to 1 (always). */
+/** Faults of the frames that a node sends. Shares are numbers from 0 (never) to 1 (always). */
 export interface NetworkFaults {
   /** Share of frames that are lost, though `send` says true. @default 0 */
   readonly loss?: number;
@@ -24,7 +24,7 @@ export interface LossyTransportDeps {
   readonly random: Random;
 }
 
-/** Fineness of shares. */
+/** Shares are drawn in millionths. */
 const SHARES = 1_000_000;
 
 export class LossyTransport implements Transport {
@@ -49,7 +49,7 @@ export class LossyTransport implements Transport {
     this.#faults = checkFaults(faults);
   }
 
-  /** Loses all that this node sends to `to` from now on, without a word; the other direction stays. */
+  /** Silently drops all that this node sends to `to`. The other direction still works. */
   cut(to: NodeId): void {
     this.#cuts.add(to);
     for (const [stream, peer] of this.#streams) if (peer === to) stream.abort();

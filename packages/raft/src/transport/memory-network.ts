@@ -1,7 +1,7 @@
 /**
- * Transports of hosts that live in one process. Frames between two nodes arrive in order, none is lost
- * but by a full queue or a close; {@link LossyTransport} makes it worse. With a virtual clock every run
- * is the same.
+ * Transports for hosts in one process. Frames between two nodes arrive in order, and only a full
+ * queue or a close loses any; {@link LossyTransport} adds faults. With a virtual clock every run is
+ * the same.
  */
 
 import { reasonOf } from "@titan/platform";
@@ -18,11 +18,13 @@ import {
 } from "./transport.js";
 
 export interface MemoryNetworkOptions {
-  /** Counts `latencyMs`; virtual in deterministic tests. @default none: the event loop's next turn */
+  /**
+   * Counts `latencyMs`; virtual in deterministic tests. @default none: the event loop's next turn
+   */
   readonly clock?: Pick<Clock, "schedule">;
-  /** From sending to arrival; needs `clock`. @default 0 */
+  /** The time from sending to arrival; needs `clock`. @default 0 */
   readonly latencyMs?: number;
-  /** Bytes on their way from one node to another; more are refused. @default 67_108_864 (64 MiB) */
+  /** Bytes under way between two nodes; more are refused. @default 67_108_864 (64 MiB) */
   readonly maxQueuedBytes?: number;
   /** Largest frame. @default 33_554_432 (32 MiB) */
   readonly maxFrameBytes?: number;
@@ -40,7 +42,7 @@ export class MemoryNetwork {
     this.maxFrameBytes = options.maxFrameBytes ?? 32 * 1024 * 1024;
   }
 
-  /** A transport of node `id`. Two of one node do not run at once; after a close a new one may. */
+  /** Makes a transport for node `id`. Only one per node can run at a time. */
   transport(id: number): MemoryTransport {
     return new MemoryTransport(toNodeId(id), this);
   }
@@ -57,7 +59,7 @@ export class MemoryNetwork {
     return this.#running.get(id);
   }
 
-  /** @internal A node appears; everyone who knows it learns of it. @returns false when it runs already */
+  /** @internal Adds a node, and tells its peers. @returns false if it runs already */
   join(id: NodeId, transport: MemoryTransport): boolean {
     if (this.#running.has(id)) return false;
     this.#running.set(id, transport);
@@ -72,9 +74,8 @@ export class MemoryNetwork {
   }
 }
 
-/** What is known of a peer. */
 interface Peer {
-  /** As last told to the handler. */
+  /** The state last reported to the handler. */
   reported: PeerState;
   queuedBytes: number;
   /** Frames of this turn, which arrive together. */
@@ -118,7 +119,7 @@ export class MemoryTransport implements Transport {
     if (frame.length === 0 || frame.length > maxFrameBytes) return false;
     if (peer.queuedBytes + frame.length > maxQueuedBytes) return false;
     peer.queuedBytes += frame.length;
-    // A copy: over a wire, too, neither end sees what the other does to its bytes later.
+    // This copies a plain Uint8Array, as a socket would. Of a Buffer it makes only a view.
     peer.batch.push(frame.slice());
     if (peer.batch.length === 1) this.#network.later(() => this.#deliver(to, peer));
     return true;
@@ -214,10 +215,10 @@ export class MemoryTransport implements Transport {
   }
 }
 
-/** A stream within the process: one chunk on its way at a time. */
+/** A stream within the process, with one chunk under way at a time. */
 export class MemoryStream implements OutgoingStream {
   readonly chunks = new ByteChannel();
-  /** Sender and receiver. */
+  /** The ids of sender and receiver. */
   readonly ends: readonly NodeId[];
   readonly #network: MemoryNetwork;
   readonly #onSettled: () => void;

@@ -1,6 +1,6 @@
 /**
- * Listens, and shakes hands with whoever dials. Until that is done a connection is one of at most
- * `maxHandshakes`, and has `handshakeTimeoutMs` in all, however busily it sends.
+ * Listens, and answers the handshakes of incoming connections. At most `maxHandshakes` may be
+ * unfinished, each for `handshakeTimeoutMs` in all, however much it sends.
  */
 
 import { createServer, type Server, type Socket } from "node:net";
@@ -27,12 +27,12 @@ export interface TcpAcceptorEvents {
   onAgreed(purpose: Purpose, agreed: AgreedSocket): void;
 }
 
-/** A connection on its way to agreement. */
+/** A connection whose handshake is not finished. */
 interface Handshake {
-  /** As it came in: below TLS, if there is any. */
+  /** The TCP socket, below TLS if there is any. */
   readonly raw: Socket;
   readonly cancelTimeout: () => void;
-  /** It has its answer, and is let go as soon as it has read it. */
+  /** The refusal has been sent, and the other end only has to hang up. */
   isRefused: boolean;
 }
 
@@ -43,7 +43,7 @@ export class TcpAcceptor {
   readonly #context: TcpContext;
   readonly #events: TcpAcceptorEvents;
   readonly #server: Server;
-  /** By address, the oldest first. */
+  /** Handshakes by remote address and port, oldest first. */
   readonly #handshakes = new Map<string, Handshake>();
 
   constructor(context: TcpContext, events: TcpAcceptorEvents) {
@@ -65,7 +65,7 @@ export class TcpAcceptor {
         this.#note("unauthorized", socket, reasonOf(error));
       });
     }
-    // Before TLS begins: a connection counts from its first packet.
+    // This runs before TLS begins, so that a connection counts from its first packet.
     this.#server.prependListener("connection", (socket: Socket) => this.#admit(socket));
   }
 
@@ -87,14 +87,14 @@ export class TcpAcceptor {
       this.#server.once("error", onError);
       this.#server.listen({ host, port }, () => {
         this.#server.off("error", onError);
-        // Such as too many open files: this connection is lost, the server goes on.
+        // An error such as EMFILE loses one connection, and the server goes on.
         this.#server.on("error", () => undefined);
         resolve();
       });
     });
   }
 
-  /** Listens no more. Resolves when all connections that came in, agreed on or not, have ended. */
+  /** Stops listening, and resolves when all incoming connections have ended. */
   async close(): Promise<void> {
     const closed = new Promise<void>((resolve) => {
       this.#server.close(() => resolve());
@@ -152,7 +152,7 @@ export class TcpAcceptor {
       if ("fault" in decoded) {
         const isTls = received[0] === TLS_HANDSHAKE_RECORD;
         this.#note(decoded.fault, socket, isTls ? UNEXPECTED_TLS : "the handshake failed");
-        // Who speaks another version is told of this one; who speaks something else, nothing.
+        // A peer of another version is told this one's. Another protocol gets no answer.
         if (decoded.fault === "wrong-version") this.#refuse(socket, handshake, decoded.fault, 0);
         else socket.destroy();
         return;
@@ -184,7 +184,7 @@ export class TcpAcceptor {
       : "unauthorized";
   }
 
-  /** Says why, and waits for the other end to hang up: closing first could destroy what was said. */
+  /** Sends the verdict, and lets the other end hang up, since closing first could discard it. */
   #refuse(socket: Socket, handshake: Handshake, verdict: Verdict, from: number): void {
     handshake.isRefused = true;
     socket.end(this.#welcome(verdict, from));
@@ -202,7 +202,7 @@ export class TcpAcceptor {
   }
 }
 
-/** Where a connection comes from: no two that are open come from the same place. */
+/** The remote address and port, which identify an open connection. */
 function keyOf({ remoteAddress, remotePort }: Socket): string | undefined {
   return remoteAddress === undefined ? undefined : `${remoteAddress} ${remotePort}`;
 }

@@ -9,8 +9,8 @@ const MAX_PORT = 65_535;
 const SHAPE = /^(?:\[([0-9a-fA-F:.%\w]+)\]|([^:[\]\s]+)):(\d{1,5})$/;
 
 /**
- * @param leastPort 0 where any free port will do, to listen at
- * @throws RangeError for anything else than an address
+ * @param leastPort 0 for an address to listen at, where it means any free port
+ * @throws RangeError if it is not an address
  */
 export function toHostPort(address: string, leastPort: 0 | 1 = 1): HostPort {
   const [, v6, name, digits] = SHAPE.exec(address) ?? [];

@@ -1,8 +1,8 @@
 /**
- * A connection after its handshake: records in both directions, signs of life, and one end.
+ * A connection after its handshake, with records and keep-alives in both directions.
  *
- * What is sent within a callback of the event loop leaves in one piece when it is over; while the kernel
- * is busy with an earlier piece, more gathers. Who sends bounds what waits: see `queuedBytes`.
+ * All records sent in one callback of the event loop leave in one write, and more gather while the
+ * kernel is busy with an earlier one. The sender bounds them by `queuedBytes`.
  */
 
 import type { Socket } from "node:net";
@@ -18,12 +18,12 @@ import {
   RecordReader,
 } from "./tcp-record.js";
 
-/** What a handshake leaves behind. */
+/** A socket whose handshake has succeeded. */
 export interface AgreedSocket {
   readonly peer: NodeId;
-  /** Paused, so that nothing is lost before somebody listens. */
+  /** The socket is paused, so that no data is lost before a listener is attached. */
   readonly socket: Socket;
-  /** What has come after the handshake already. */
+  /** Bytes that came together with the end of the handshake. */
   readonly rest: Buffer;
 }
 
@@ -35,7 +35,7 @@ export interface TcpConnectionEvents {
   onClosed(reason: string): void;
 }
 
-/** What a record that waits takes of memory beside its body, about: small ones must be bounded too. */
+/** About the memory of a queued record beside its body, so that tiny ones are bounded too. */
 const WAITING_RECORD_BYTES = 64;
 
 export class TcpConnection {
@@ -50,7 +50,7 @@ export class TcpConnection {
   #waitingBytes = 0;
   #isFlushDue = false;
   #isWriting = false;
-  /** Something else than a beat, since the last beat. */
+  /** Whether anything but a beat has been sent since the last call of `beat`. */
   #hasSent = false;
   #silentBeats = 0;
   #isPaused = false;
@@ -98,7 +98,7 @@ export class TcpConnection {
     await new Promise<void>((resolve) => this.#flushed.push(resolve));
   }
 
-  /** Reads no more until {@link TcpConnection.resume}, which holds the sender back. */
+  /** Stops reading until {@link TcpConnection.resume}, so that TCP holds the sender back. */
   pause(): void {
     this.#isPaused = true;
     this.#socket.pause();
@@ -110,7 +110,7 @@ export class TcpConnection {
     this.#socket.resume();
   }
 
-  /** Gives a sign of life, and looks for one of the other end. To be called every `keepAliveMs`. */
+  /** Sends a keep-alive if needed, and ends a silent connection. Call it every `keepAliveMs`. */
   beat(): void {
     if (this.isOver) return;
     if (!this.#isPaused) {
@@ -145,7 +145,7 @@ export class TcpConnection {
       this.#reason ??= error.message;
     });
     socket.once("close", () => this.#onClose());
-    // Later, so that nothing is handed on before the constructor is through.
+    // Reading starts in the next tick, so that no event comes before the constructor returns.
     process.nextTick(() => {
       if (rest.length > 0) this.#onData(rest);
       socket.on("data", (chunk: Buffer) => this.#onData(chunk));

@@ -123,7 +123,7 @@ function connect(context: TcpContext, { peer, address, purpose }: DialTarget, fa
   return socket.setNoDelay(true);
 }
 
-/** A name with several addresses that all fail gives one error without words of its own. */
+/** When all addresses of a name fail, Node's error has a code and no message. */
 function describe(error: NodeJS.ErrnoException): string {
   return error.message === "" ? (error.code ?? error.name) : error.message;
 }

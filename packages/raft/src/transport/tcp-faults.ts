@@ -1,4 +1,4 @@
-/** What goes wrong on the wire: named, counted and told, never thrown. */
+/** Faults on the wire are counted and reported, never thrown. */
 
 import type { NodeId } from "../core/ids.js";
 
@@ -11,27 +11,29 @@ const NO_FAULTS = {
   "wrong-version": 0,
   /** The other end belongs to another cluster. */
   "wrong-cluster": 0,
-  /** Somebody else was meant: an address leads to another node than the map says. */
+  /** An address leads to another node than the one that was meant. */
   "wrong-node": 0,
-  /** The address of the node that dials is not known, and there are `maxGuests` such nodes already. */
+  /**
+   * The address of the node that dials is not known, and there are `maxGuests` such nodes already.
+   */
   "unknown-peer": 0,
   /** TLS failed, or `authorize` refused the certificate. */
   unauthorized: 0,
   /** The other end did not finish the handshake in time. */
   "handshake-timeout": 0,
-  /** Too many handshakes at once: the oldest made room. */
+  /** Too many handshakes were under way, so the oldest was dropped. */
   "handshake-flood": 0,
   /** A record above its limit, or of impossible length. */
   "too-large": 0,
   /** Bytes were changed on the way. */
   "bad-checksum": 0,
-  /** A record that is unknown, or has no place where it stands. */
+  /** A record is of an unknown kind, or is not allowed at this point. */
   "unexpected-record": 0,
   /** The connection ended within a record. */
   "cut-short": 0,
   /** Nothing was heard for too long. */
   "peer-silent": 0,
-  /** The same node came again; the older connection is taken for dead. */
+  /** The same node dialled again, so its older connection was closed. */
   displaced: 0,
   /** A frame was refused because the queue was full. */
   "queue-full": 0,
@@ -42,17 +44,16 @@ const NO_FAULTS = {
 /** Why a connection ended or was refused, or why a frame was dropped. */
 export type TcpFault = keyof typeof NO_FAULTS;
 
-/** What is known of a fault. */
 export interface TcpFaultDetail {
   /** The peer, as far as it is known; not proven before the handshake is over. */
   readonly peer?: NodeId;
   /** The other end's address. */
   readonly address?: string;
-  /** For people. */
+  /** A description for people. */
   readonly message?: string;
 }
 
-/** Told what happens. Must not throw, nor call back into the transport. */
+/** Receives the transport's faults. It must not throw, nor call back into the transport. */
 export interface TcpTransportObserver {
   onFault?(fault: TcpFault, detail: TcpFaultDetail): void;
 }

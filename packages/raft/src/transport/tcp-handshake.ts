@@ -1,6 +1,6 @@
 /**
- * How two ends of a connection come to know each other: the one that dials says hello, the other answers.
- * The first six bytes of both, magic and version, are the same in all versions.
+ * The handshake: the end that dials says hello, the other answers. The first six bytes of both,
+ * magic and version, are the same in all versions.
  *
  *     hello    "TRFT", version u16, purpose u8, cluster length u8, from u64, to u64, cluster, CRC-32
  *     welcome  "TRFT", version u16, verdict u8, 0 u8,              from u64, to u64,          CRC-32
@@ -10,7 +10,7 @@ import { crc32 } from "node:zlib";
 import type { TcpFault } from "./tcp-faults.js";
 
 export const PROTOCOL_VERSION = 1;
-/** Bytes that name a cluster, at most. */
+/** The most bytes of a cluster's name. */
 export const MAX_CLUSTER_BYTES = 255;
 
 const MAGIC = Buffer.from("TRFT", "latin1");
@@ -22,7 +22,7 @@ const WELCOME_BYTES = FIXED_BYTES + CHECKSUM_BYTES;
 export type Purpose = "frames" | "stream";
 const PURPOSES: readonly (Purpose | undefined)[] = [undefined, "frames", "stream"];
 
-/** What the end that was dialled says. All but `"welcome"` end the connection. */
+/** The answer of the end that was dialled. All but `"welcome"` end the connection. */
 export type Verdict = "welcome" | Extract<TcpFault, (typeof REFUSALS)[number]>;
 const REFUSALS = [
   "wrong-version",
@@ -38,22 +38,22 @@ export interface Hello {
   readonly version: number;
   readonly purpose: Purpose;
   readonly cluster: Uint8Array;
-  /** Who dials. */
+  /** The node that dials. */
   readonly from: number;
-  /** Who is meant. */
+  /** The node that it wants to reach. */
   readonly to: number;
 }
 
 export interface Welcome {
   readonly version: number;
   readonly verdict: Verdict;
-  /** Who answers. */
+  /** The node that answers. */
   readonly from: number;
-  /** Who dialled; 0 when that could not be read. */
+  /** The node that dialled; 0 if that could not be read. */
   readonly to: number;
 }
 
-/** What was made of the first bytes of a connection; undefined when it takes more of them. */
+/** The result of decoding a connection's first bytes; undefined if more are needed. */
 export type Decoded<Message> =
   | { readonly message: Message; readonly length: number }
   | { readonly fault: TcpFault; readonly version?: number }
@@ -98,7 +98,7 @@ export function decodeWelcome(bytes: Buffer): Decoded<Welcome> {
   return { message: { version: PROTOCOL_VERSION, verdict, ...ends }, length: WELCOME_BYTES };
 }
 
-/** What is wrong already, so that nobody waits for the rest of another protocol. */
+/** Checks magic and version early, so that a client of another protocol is not waited for. */
 function prefixProblem(bytes: Buffer) {
   const seen = Math.min(bytes.length, MAGIC.length);
   if (MAGIC.compare(bytes, 0, seen, 0, seen) !== 0) return { fault: "bad-magic" } as const;

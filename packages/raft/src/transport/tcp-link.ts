@@ -1,6 +1,6 @@
 /**
- * The way for frames to one peer: one connection, dialled by this end, and dialled again whenever it is
- * lost, ever more patiently as long as that does not help.
+ * The connection for frames to one peer. This end dials it, and dials again with exponential
+ * back-off whenever it is lost.
  */
 
 import type { NodeId } from "../core/ids.js";
@@ -23,7 +23,7 @@ export class TcpLink {
   readonly #closed = new AbortController();
   #connection: TcpConnection | undefined;
   #cancelRedial: (() => void) | undefined;
-  /** In a row, without a connection that held. */
+  /** Failures since the last connection that lasted. */
   #failures = 0;
   #upSinceMs = 0;
 
@@ -52,7 +52,7 @@ export class TcpLink {
     return true;
   }
 
-  /** The peer has been seen alive: do not wait for long before it is dialled. */
+  /** Resets the back-off, because the peer has been seen alive. */
   hurry(): void {
     if (this.#cancelRedial === undefined || this.#failures <= 1) return;
     this.#failures = 0;
@@ -63,7 +63,7 @@ export class TcpLink {
     this.#connection?.beat();
   }
 
-  /** Ends it for good. No event follows. */
+  /** Closes the link for good, without an event. */
   close(): void {
     this.#closed.abort();
     this.#cancelRedial?.();
@@ -81,7 +81,7 @@ export class TcpLink {
       if (signal.aborted) agreed.socket.destroy();
       else this.#onConnected(agreed);
     } catch {
-      // Counted, if it is a fault; a peer that does not run is none.
+      // `dial` has counted the failure if it is a fault. A peer that is down is not one.
       if (!signal.aborted) this.#onLost();
     }
   }
@@ -89,14 +89,14 @@ export class TcpLink {
   #onConnected(agreed: AgreedSocket): void {
     this.#upSinceMs = this.#context.clock.monotonicMs();
     this.#connection = new TcpConnection(this.#context, agreed, {
-      // Frames go one way: each end dials for its own.
+      // Frames go one way only, since each end dials for its own.
       maxBytes: () => -1,
       onRecord: () => undefined,
       onClosed: (reason) => {
         if (this.#closed.signal.aborted) return;
         const { clock, limits } = this.#context;
         const heldMs = clock.monotonicMs() - this.#upSinceMs;
-        // One that breaks at once, each time, is no better than none.
+        // A connection that breaks at once does not reset the back-off.
         if (heldMs >= limits.maxRedialMs) this.#failures = 0;
         this.#connection = undefined;
         this.#onState("down", reason);

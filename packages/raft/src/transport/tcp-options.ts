@@ -27,9 +27,9 @@ export interface TcpTlsOptions
    */
   readonly servername?: string;
   /**
-   * Whether this certificate belongs to that node: asked at both ends, once it is found valid. Without
-   * it, whoever has a valid certificate may be any node. One that throws refuses; without `ca` the end
-   * that accepts is not shown a certificate, and passes `{}`.
+   * Says whether a valid certificate belongs to that node; asked at both ends. Without it, whoever
+   * has a valid certificate may be any node. Throwing refuses. Without `ca` the end that accepts is
+   * not shown a certificate, and passes `{}`.
    */
   readonly authorize?: (peer: NodeId, certificate: PeerCertificate) => boolean;
 }
@@ -50,7 +50,7 @@ export interface TcpSecurity {
 export interface TcpTransportDeps {
   /** This node, as its peers know it. */
   readonly nodeId: number;
-  /** The same on all nodes, and in no other cluster: 1 to 255 bytes of UTF-8. */
+  /** The cluster's name, the same on all its nodes: 1 to 255 bytes of UTF-8. */
   readonly cluster: string;
   /** Where to listen: `"host:port"`; port 0 takes a free one. Others must be able to reach it. */
   readonly listen: PeerAddress;
@@ -59,7 +59,7 @@ export interface TcpTransportDeps {
 }
 
 export interface TcpTransportOptions {
-  /** Peers from the start, by node id; this node's own entry is passed over. See `setPeer`. */
+  /** The first peers, by node id; this node's own entry is ignored. See `setPeer`. */
   readonly peers?: Readonly<Record<number, PeerAddress>>;
   /** Encrypts all connections; with `ca`, both ends must show a certificate. Without it nothing is
    *  secret and any process that reaches the port may claim to be any node. @default no TLS */
@@ -75,18 +75,20 @@ export interface TcpTransportOptions {
   /** Nodes that are listened to though their address is not known (yet), such as one that joins.
    *  @default 64 */
   readonly maxGuests?: number;
-  /** Connections that are shaking hands at once; another one takes the place of the oldest. @default 64 */
+  /** Unfinished handshakes at once; one more drops the oldest. @default 64 */
   readonly maxHandshakes?: number;
-  /** From the first packet to agreement, at both ends. @default 5_000 */
+  /** The time allowed for a handshake, from the first packet, at both ends. @default 5_000 */
   readonly handshakeTimeoutMs?: number;
-  /** Between signs of life on a connection that is idle. @default 1_000 */
+  /** The time between keep-alives on an idle connection. @default 1_000 */
   readonly keepAliveMs?: number;
   /** So many `keepAliveMs` without a sign of life end a connection. @default 4 */
   readonly maxSilentKeepAlives?: number;
-  /** Before a peer is dialled again the first time; doubles with each failure, and is then cut by up to a
-   *  half by chance, so that nodes do not dial in step. @default 50 */
+  /**
+   * The first delay before a peer is dialled again. It doubles with each failure, and is cut by up
+   * to half at random, so that nodes do not dial in step. @default 50
+   */
   readonly minRedialMs?: number;
-  /** @default 2_000 */
+  /** The longest delay before a peer is dialled again. @default 2_000 */
   readonly maxRedialMs?: number;
   readonly observer?: TcpTransportObserver;
 }
@@ -162,7 +164,10 @@ export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOption
   };
 }
 
-/** Asks the user's `authorize`, if any. If it throws, that is a refusal and not the end of the process. */
+/**
+ * Asks the user's `authorize`, if any. If it throws, that is a refusal and not the end of the
+ * process.
+ */
 export function isAuthorized(
   tls: TcpTlsOptions | undefined,
   peer: NodeId,

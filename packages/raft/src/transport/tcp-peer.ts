@@ -1,6 +1,7 @@
 /**
- * All connections with one node: the link for frames to it, the one for frames from it, and streams. A
- * node whose address is not known is a guest: it is listened to, and forgotten when it has gone.
+ * All connections with one node: the link for frames to it, the one for frames from it, and
+ * streams. A node whose address is not known is a guest: it is listened to, and forgotten when it
+ * has gone.
  */
 
 import type { NodeId } from "../core/ids.js";
@@ -50,7 +51,7 @@ export class TcpPeer {
     return frames + outgoing + this.#incomingStreams.size;
   }
 
-  /** Dials the peer there from now on, and nowhere else. */
+  /** Dials the peer at `address` from now on. */
   moveTo(address: PeerAddress): void {
     if (this.#link?.address === address) return;
     this.#link?.close();
@@ -67,7 +68,7 @@ export class TcpPeer {
     return this.#link?.send(frame) ?? false;
   }
 
-  /** Gives a sign of life on all connections. */
+  /** Sends keep-alives on all connections. */
   beat(): void {
     this.#link?.beat();
     this.#incoming?.beat();
@@ -97,7 +98,7 @@ export class TcpPeer {
         this.#outgoingStreams.delete(stream);
       });
       this.#outgoingStreams.add(stream);
-      // Between the end of the handshake and here.
+      // The peer may have been closed since the handshake ended.
       if (signal.aborted) stream.abort();
       return stream;
     } finally {
@@ -120,7 +121,7 @@ export class TcpPeer {
     else this.#acceptStream(agreed);
   }
 
-  /** Ends all connections. The handler hears no more than that the peer is down, if it was up. */
+  /** Ends all connections. The handler only hears that the peer is down, if it was up. */
   close(reason: string): void {
     this.#closed.abort();
     this.#link?.close();
@@ -130,7 +131,7 @@ export class TcpPeer {
     for (const stream of this.#incomingStreams) stream.connection.destroy(reason);
   }
 
-  /** Who asks for another stream has our answer to an earlier one, or does not care for it. */
+  /** Makes room for a new stream: its sender has the answers to earlier ones, or does not care. */
   #dropAnswered(): void {
     for (const stream of this.#incomingStreams) {
       if (!stream.isAnswered) continue;
@@ -152,7 +153,7 @@ export class TcpPeer {
   }
 
   #acceptFrames(agreed: AgreedSocket): void {
-    // A peer has one such connection: when it dials again, it knows the other one to be lost.
+    // A peer has only one such connection, so when it dials again the old one is dead.
     this.#incoming?.fail("displaced", "the peer has dialled again");
     const { traffic, limits } = this.#context;
     const connection: TcpConnection = new TcpConnection(this.#context, agreed, {

@@ -1,44 +1,43 @@
 /**
- * What goes over a connection once both ends have shaken hands: records.
+ * After the handshake, a connection carries records:
  *
  *     u32   kind in the upper 4 bits, length of the body in the lower 28
- *     u32   CRC-32 of the body, begun with the first field: that of an empty body is that field itself
+ *     u32   CRC-32 of the body, seeded with the first field
  *     body
  *
- * A record that does not fit is the end of its connection: where the next one begins is then unknown.
- * The format is described in docs/formats/raft-transport.md.
+ * A bad record ends its connection, since the start of the next one is then unknown. The format is
+ * described in docs/formats/raft-transport.md.
  */
 
 import { crc32 } from "node:zlib";
 import type { TcpFault } from "./tcp-faults.js";
 
 export const RECORD_HEADER_BYTES = 8;
-/** Largest body that a header can tell of. */
+/** The largest body whose length fits the header. */
 export const MAX_RECORD_BYTES = 2 ** 28 - 1;
-/** Bodies up to here are copied together, so that many leave in one piece. */
+/** Bodies up to this size are copied together, so that many leave in one write. */
 const MAX_COPIED_BYTES = 16 * 1024;
 
-/** Codes on the wire, from 1, never used for something else. */
+/** The codes on the wire. A code is never reused. */
 export const RECORD_KIND = {
-  /** Nothing but a sign of life. No body. */
+  /** A keep-alive, without a body. */
   beat: 1,
   frame: 2,
   streamHeader: 3,
   streamChunk: 4,
-  /** No body. */
+  /** The end of a stream, without a body. */
   streamEnd: 5,
   streamAnswer: 6,
 } as const;
 
 export type RecordKind = (typeof RECORD_KIND)[keyof typeof RECORD_KIND];
 
-/** A record to be sent. */
 export interface OutgoingRecord {
   readonly kind: RecordKind;
   readonly body: Uint8Array;
 }
 
-/** Bytes of many records, in as few pieces as copying is worth. Large bodies are not copied. */
+/** Encodes records into few buffers. Large bodies are not copied, and are buffers of their own. */
 export function encodeRecords(records: readonly OutgoingRecord[]): Uint8Array[] {
   let copied = 0;
   for (const { body } of records) {
@@ -72,15 +71,15 @@ export interface RecordReaderDeps {
   readonly onRecord: (kind: RecordKind, body: Uint8Array) => void;
 }
 
-/** Room that is made for a body before any of it has come; more follows as it comes. */
+/** The first allocation for a body at most. It grows as the bytes arrive. */
 const INITIAL_BODY_BYTES = 1024 * 1024;
 const NOTHING = Buffer.alloc(0);
 
-/** Finds records in bytes that come in pieces. Makes room for what comes, not for what is said to come. */
+/** Splits incoming bytes into records. It allocates for what arrives, not for what is announced. */
 export class RecordReader {
   readonly #deps: RecordReaderDeps;
   readonly #header = Buffer.alloc(RECORD_HEADER_BYTES);
-  /** Of the header, so far; all of it while a body is being read. */
+  /** Header bytes read so far; the whole header while a body is being read. */
   #headerBytes = 0;
   #head = 0;
   #bodyLength = 0;
@@ -98,7 +97,7 @@ export class RecordReader {
     return this.#headerBytes > 0;
   }
 
-  /** Takes no notice of what else is in the bytes at hand, nor of any others. */
+  /** Ignores the rest of the current chunk, and all later ones. */
   stop(): void {
     this.#isStopped = true;
   }

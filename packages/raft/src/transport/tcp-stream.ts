@@ -56,7 +56,7 @@ export class TcpOutgoingStream implements OutgoingStream {
   async write(chunk: Uint8Array): Promise<void> {
     for (let from = 0; from < chunk.length; from += STREAM_CHUNK_BYTES) {
       this.#assertUsable();
-      // The receiver is content already: the rest is not wanted.
+      // The receiver has answered already, and does not want the rest.
       if (this.#isAnswered) return;
       const piece = chunk.subarray(from, from + STREAM_CHUNK_BYTES);
       this.connection.send(RECORD_KIND.streamChunk, piece);
@@ -100,7 +100,7 @@ export class TcpOutgoingStream implements OutgoingStream {
   }
 }
 
-/** The receiving end of a stream: reads on when the handler has taken what there is. */
+/** The receiving end of a stream. It reads on only when the handler has taken what has come. */
 export class TcpIncomingStream {
   readonly connection: TcpConnection;
   /** The handler has finished, and the sender only has to hang up. */
@@ -170,7 +170,7 @@ export class TcpIncomingStream {
       const reason = Buffer.from(reasonOf(error), "utf8").subarray(0, MAX_ANSWER_BYTES - 1);
       answer = Uint8Array.of(REFUSED, ...reason);
     }
-    // What the handler did not want must not hold back the answer: it is read, and forgotten.
+    // Chunks that the handler did not take are discarded, so that the sender gets to the answer.
     this.#chunks.abandon();
     this.isAnswered = true;
     this.connection.send(RECORD_KIND.streamAnswer, answer);

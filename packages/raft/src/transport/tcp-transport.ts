@@ -1,14 +1,14 @@
 /**
  * Hosts that reach one another over TCP, with or without TLS.
  *
- * Each node dials each peer: frames go over the connection that their sender dialled, and each stream
- * has one of its own. A connection counts once both ends have said who they are and whom they mean, to
- * which cluster they belong and which version they speak. What is amiss is dropped and counted, see
- * `TcpFault`. The bytes are described in docs/formats/raft-transport.md.
+ * Each node dials each peer: frames go over the connection that their sender dialled, and each
+ * stream has one of its own. A connection counts once both ends have said who they are and whom
+ * they mean, to which cluster they belong and which version they speak. Anything wrong is dropped
+ * and counted; see `TcpFault`. The bytes are described in docs/formats/raft-transport.md.
  *
- * Bounds: `maxQueuedBytes` of frames per peer; one connection for frames and `maxStreamsPerPeer` streams
- * per peer and direction; `maxGuests` nodes whose address is not known; `maxHandshakes` connections of
- * unknown origin.
+ * Bounds: `maxQueuedBytes` of frames per peer; one connection for frames and `maxStreamsPerPeer`
+ * streams per peer and direction; `maxGuests` nodes whose address is not known; `maxHandshakes`
+ * connections of unknown origin.
  */
 
 import { type NodeId, toNodeId } from "../core/ids.js";
@@ -33,9 +33,9 @@ import {
   type TransportHandler,
 } from "./transport.js";
 
-/** What there is to see of a transport, for metrics. Counts begin with it. */
+/** A transport's counters since it was made, for metrics. */
 export interface TcpTransportStats extends Readonly<TcpTraffic> {
-  /** Open and agreed on, in both directions. */
+  /** Open connections that have finished their handshake, in both directions. */
   readonly connections: number;
   readonly faults: Readonly<Record<TcpFault, number>>;
 }
@@ -150,7 +150,7 @@ export class TcpTransport implements Transport {
     return this.#state === "closed";
   }
 
-  /** What is known of a node, even if that is little. */
+  /** Finds or creates the peer with that id. */
   #peer(id: NodeId): TcpPeer {
     const known = this.#peers.get(id);
     if (known !== undefined) return known;
@@ -175,7 +175,7 @@ export class TcpTransport implements Transport {
 
   #beatLater(): void {
     const { clock, limits } = this.#context;
-    // One after the other: a process that stood still has not heard less of its peers for it.
+    // Each beat schedules the next, so a stalled process does not count many silent periods.
     this.#cancelBeat = clock.schedule(limits.keepAliveMs, () => {
       for (const peer of this.#peers.values()) peer.beat();
       this.#beatLater();

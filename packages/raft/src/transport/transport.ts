@@ -1,6 +1,7 @@
 /**
- * What carries bytes between the hosts of a cluster. Two lanes: frames, small and best effort, and
- * streams, long and in order, each apart from all else so that a snapshot does not hold up a heartbeat.
+ * Carries bytes between the hosts of a cluster, as frames, which are small and best effort, and as
+ * streams, which are long and ordered. Each stream is separate, so that a snapshot does not hold up
+ * a heartbeat.
  *
  * A frame may be lost, repeated or overtaken; it is never changed, and never handed to another node
  * than the one it was sent to. Raft asks no more.
@@ -11,10 +12,12 @@ import type { NodeId } from "../core/ids.js";
 /** Where a peer listens, as the implementation reads it: `"host:port"` over TCP. */
 export type PeerAddress = string;
 
-/** Whether frames to a peer have a way to go. A peer begins as `"down"`. */
+/** Whether frames can be sent to a peer. A peer begins as `"down"`. */
 export type PeerState = "up" | "down";
 
-/** What a transport calls. No method may throw, and none is called within a call of the transport. */
+/**
+ * What a transport calls. No method may throw, and none is called within a call of the transport.
+ */
 export interface TransportHandler {
   /**
    * A frame has come in.
@@ -23,33 +26,37 @@ export interface TransportHandler {
    *   holds other frames too (over TCP, one of at most 64 KiB or of this frame alone)
    */
   onFrame(from: NodeId, frame: Uint8Array): void;
-  /** The way to `peer` opened or was lost; comes once per change. `reason` is for people. */
+  /** The connection to `peer` has opened or is lost. Called once per change. */
   onPeerState(peer: NodeId, state: PeerState, reason?: string): void;
   /**
-   * A peer has opened a stream. The sender is held back when `chunks` are not taken. The promise's end
-   * is the sender's answer: fulfilled, its `end` is; rejected, its `end` fails with
-   * `RAFT_TRANSPORT_STREAM_REFUSED` and the words of the error.
+   * A peer has opened a stream. The sender is held back when `chunks` are not taken. If the promise
+   * resolves, so does the sender's `end`; if it rejects, `end` fails with
+   * `RAFT_TRANSPORT_STREAM_REFUSED` and the error's message.
    * @param header as given to {@link Transport.openStream}; the handler's to keep
-   * @param chunks what was written, perhaps cut elsewhere than between writes; the handler's to keep.
-   *   Ends where the sender ended it; throws `RAFT_TRANSPORT_STREAM_CUT` when the rest is lost
+   * @param chunks what was written, perhaps cut elsewhere than between writes; the handler's to
+   *   keep. Ends where the sender ended it; throws `RAFT_TRANSPORT_STREAM_CUT` when the rest is
+   *   lost
    */
   onStream(from: NodeId, header: Uint8Array, chunks: AsyncIterable<Uint8Array>): Promise<void>;
 }
 
 /**
- * The sending end of a stream. All failures are `RaftTransportError`s: `RAFT_TRANSPORT_STREAM_CUT` when
- * the way was lost, `RAFT_TRANSPORT_STREAM_REFUSED` when the receiver gave up. A failed stream stays so.
+ * The sending end of a stream. All failures are `RaftTransportError`s: `RAFT_TRANSPORT_STREAM_CUT`
+ * when the connection was lost, `RAFT_TRANSPORT_STREAM_REFUSED` when the receiver gave up. A failed
+ * stream stays so.
  */
 export interface OutgoingStream {
   /**
-   * Sends all of `chunk`, after the ones before. Resolves when there is room for more: await it before
-   * the next call, which is how memory stays bounded.
+   * Sends all of `chunk`, after the ones before. Resolves when there is room for more: await it
+   * before the next call, which is how memory stays bounded.
    * @param chunk of any size; leave it alone until the promise has settled
    */
   write(chunk: Uint8Array): Promise<void>;
-  /** Ends the stream. Resolves once the receiver's `onStream` has: it has taken in everything. */
+  /** Ends the stream, and resolves once the receiver's `onStream` has resolved. */
   end(): Promise<void>;
-  /** Gives up: the receiver's `chunks` throw. Idempotent; nothing happens after `end` has resolved. */
+  /**
+   * Gives up: the receiver's `chunks` throw. Idempotent; nothing happens after `end` has resolved.
+   */
   abort(): void;
 }
 
@@ -57,7 +64,7 @@ export interface Transport {
   /** Bytes of the largest frame that {@link Transport.send} takes. */
   readonly maxFrameBytes: number;
   /**
-   * Begins to listen and to look for the peers. Before it only `setPeer` and `removePeer` are of use.
+   * Starts listening and dialling. Before it, only `setPeer` and `removePeer` have an effect.
    * @throws RaftTransportError `RAFT_TRANSPORT_STARTED`, `RAFT_TRANSPORT_CLOSED`,
    *   `RAFT_TRANSPORT_LISTEN_FAILED`
    */
@@ -65,8 +72,8 @@ export interface Transport {
   /**
    * Sends a frame, best effort. Never throws, never waits.
    * @param frame not empty; the transport's from now on, so do not change it
-   * @returns false when it was dropped at once: no such peer, no way to it now, a full queue (the frames
-   *   before it stay, this one is refused), or a size of nothing or above the transport's limit
+   * @returns false when it was dropped at once: the peer is unknown or down, its queue is full
+   *   (earlier frames stay), or the frame is empty or above the transport's limit
    */
   send(to: NodeId, frame: Uint8Array): boolean;
   /**

@@ -19,9 +19,9 @@ export const LEASES: readonly Mutant[] = [
     pitfall: 7,
     rig: "host-lease",
     file: FILE,
-    before: "    this.#askings.push({ atMs, wallOffsetMs: clock.wallMs() - atMs });\n",
+    before: "    this.#rounds.push({ atMs, wallOffsetMs: clock.wallMs() - atMs });\n",
     after:
-      "    this.#askings.push({ atMs, wallOffsetMs: clock.wallMs() - atMs });\n    this.#held = this.#askings.at(-1);\n",
+      "    this.#rounds.push({ atMs, wallOffsetMs: clock.wallMs() - atMs });\n    this.#held = this.#rounds.at(-1);\n",
     bug: "A leader holds a lease as soon as it has asked for it.",
   },
 ];

@@ -1,7 +1,7 @@
 /**
- * What a group wants written, and what is to be heard once it is. A task's promises are heard only when
- * it and all tasks before it are durable (Raft thesis §3.8), in that order; a task that carries a snapshot
- * is done when the state machine has it, too.
+ * Writes the core's append tasks, and delivers their votes and acknowledgements in order, each only
+ * when its task and all earlier ones are durable (Raft thesis §3.8). A task with a snapshot also
+ * waits until the state machine has restored it.
  */
 
 import type { Message } from "../../core/message.js";
@@ -18,22 +18,21 @@ interface Waiting {
 export interface AppendTasksDeps {
   readonly group: number;
   readonly write: (job: WriteJob) => void;
-  /** A response may be heard. */
   readonly deliver: (message: Message) => void;
-  /** A snapshot is in the log: put it into the state machine, then call `done`. */
+  /** Restores the state machine from a snapshot that is in the log, and then calls `done`. */
   readonly restore: (snapshot: Snapshot, done: () => void) => void;
-  /** A task is done: there may be something to release. */
+  /** A task is done, so `release` may have responses to deliver. */
   readonly onDone: () => void;
   readonly onRefused: (error: unknown) => void;
 }
 
 export class AppendTasks {
   readonly #deps: AppendTasksDeps;
-  /** Oldest first. */
+  /** Tasks whose responses have not been delivered, oldest first. */
   readonly #waiting: Waiting[] = [];
-  /** The newest state that is not written: only the commit index is new in it. */
+  /** The newest hard state, if only its commit index has changed and it has not been written. */
   #unwritten: HardState | undefined;
-  /** Those who wait for it. */
+  /** Callers of `settleCommit` that are still waiting. */
   readonly #settling = new Set<() => void>();
 
   constructor(deps: AppendTasksDeps) {
@@ -62,13 +61,13 @@ export class AppendTasks {
     write({
       update: snapshot === undefined ? update : { ...update, installSnapshot: snapshot },
       mustSync: true,
-      // A crash in between repeats the restoring.
+      // After a crash between the write and the restore, the next start restores again.
       onWritten: snapshot === undefined ? done : () => restore(snapshot, done),
       onRefused,
     });
   }
 
-  /** Delivers what may be heard by now. */
+  /** Delivers the responses of the leading tasks that are done. */
   release(): void {
     while (this.#waiting[0]?.isDone === true) {
       const task = this.#waiting.shift();
@@ -77,9 +76,9 @@ export class AppendTasks {
   }
 
   /**
-   * Resolves when the commit index that was handed out last is durable, or the group has ended. For a
-   * change of members: a crash could take back that it was committed, and leave this member asking for
-   * votes of those who are gone.
+   * Resolves when the latest commit index is durable, or the group has ended. A configuration
+   * change needs this: after a crash the member could otherwise ask for the votes of members that
+   * are gone.
    */
   settleCommit(): Promise<void> {
     const { group, write, onRefused } = this.#deps;
@@ -93,12 +92,12 @@ export class AppendTasks {
     });
   }
 
-  /** The group ends: nothing more will be written. */
+  /** Lets all waiters go, since nothing more is written for a group that has ended. */
   end(): void {
     for (const giveUp of this.#settling) giveUp();
   }
 
-  /** The commit index, when it has not been written: for an orderly end. */
+  /** The commit index that has not been written yet, if any, for a clean shutdown. */
   takeUnwritten(): GroupUpdate | undefined {
     const state = this.#takeState();
     return "hardState" in state ? { group: this.#deps.group, ...state } : undefined;

@@ -1,9 +1,8 @@
 /**
- * Everything that touches a state machine, one thing after another: batches of committed entries,
- * restores, snapshots. Runs beside the protocol; what is done at once needs no turn of the event loop.
+ * Runs all work on a state machine in sequence: batches of committed entries, restores and
+ * snapshots. Work that is synchronous needs no turn of the event loop.
  *
- * Bound: the core hands out at most `maxApplyingBytes` of entries that are not reported done; beside
- * those there is one snapshot and one restore at a time.
+ * Bound: `maxApplyingBytes` of entries, and one snapshot and one restore at a time.
  */
 
 import { type Entry, isConfigEntry } from "../../core/entry.js";
@@ -14,12 +13,11 @@ import { ApplyBatch, NO_RESULT } from "../session/apply-batch.js";
 import type { ApplyResults } from "../state-machine.js";
 import type { HostedGroup } from "./hosted-group.js";
 
-/** Work with the state machine; answers at once, or when the promise resolves. */
 export type PipelineJob = () => void | Promise<void>;
 
 interface QueuedJob {
   readonly run: PipelineJob;
-  /** The pipeline has stopped: the job will not be run. */
+  /** Called instead of `run` if the pipeline stops first. */
   readonly onDropped: (() => void) | undefined;
 }
 
@@ -44,8 +42,8 @@ export class ApplyPipeline {
   }
 
   /**
-   * Runs `run` after all that was given before it. A job that throws fails the group.
-   * @param onDropped called in its place when the pipeline stops before
+   * Runs `run` after all earlier jobs. A job that throws fails the group.
+   * @param onDropped called instead if the pipeline stops first
    */
   run(run: PipelineJob, onDropped?: () => void): void {
     if (this.#isStopped) {
@@ -56,13 +54,13 @@ export class ApplyPipeline {
     this.#pump();
   }
 
-  /** Nothing more is begun. Resolves when what is under way has ended. */
+  /** Drops the waiting jobs, and resolves when the current one has ended. */
   async stop(): Promise<void> {
     this.#drop();
     await this.#busy;
   }
 
-  /** The state machine stands at `index` now, restored from a snapshot. */
+  /** Notes that the state machine has been restored from a snapshot at `index`. */
   restoredTo(index: LogIndex): void {
     this.#skipThrough = Math.max(this.#skipThrough, index);
     this.lastCommand = index;
@@ -116,12 +114,12 @@ export class ApplyPipeline {
       return undefined;
     }
     return done.then(() => {
-      // Stopped meanwhile: whoever stopped it has told all that wait.
+      // Whoever stopped the pipeline meanwhile has rejected all waiting calls.
       if (!this.#isStopped) this.#group.onTaskApplied(task);
     });
   }
 
-  /** Commands and changes of the configuration, in their order. */
+  /** Applies a task that has configuration changes among its commands, in order. */
   async #applyMixed(task: ApplyTask): Promise<void> {
     const { entries } = task;
     let from = 0;

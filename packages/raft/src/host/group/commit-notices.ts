@@ -18,7 +18,7 @@ import type { HostedGroup } from "./hosted-group.js";
 export class CommitNotices {
   readonly #group: HostedGroup;
   readonly #delayMs: number;
-  /** Slots are emptied and not deleted, which would rebuild the table again and again. */
+  /** Slots are emptied and not deleted, since deleting would make the map rehash all the time. */
   readonly #held = new Map<NodeId, PeerMessage | undefined>();
   /** The tick until which each follower wants notices at once. */
   readonly #requests = new Map<NodeId, number>();
@@ -47,25 +47,24 @@ export class CommitNotices {
     this.#group.send(message);
   }
 
-  /** Sends all that is held. */
   flush(): void {
     for (const held of this.#held.values()) if (held !== undefined) this.#group.send(held);
     this.#held.clear();
   }
 
-  /** Holds nothing for a while. */
+  /** Stops holding messages back for an election timeout. */
   suspend(): void {
     this.#suspendedUntil = this.#ticks + this.#group.host.options.electionTicks;
     this.flush();
   }
 
-  /** Somebody waits for commits on this member during the next `ticks`. */
+  /** Asks the leader for immediate notices during the next `ticks`. */
   want(ticks: number): void {
     if (this.#wantedUntil <= this.#ticks) this.#request();
     this.#wantedUntil = Math.max(this.#wantedUntil, this.#ticks + ticks + 1);
   }
 
-  /** Somebody waits for commits on `member`. */
+  /** Sends notices to `member` at once, for an election timeout. */
   hearRequest(member: NodeId): void {
     if (!this.#requests.has(member)) this.flush();
     this.#requests.set(member, this.#ticks + this.#group.host.options.electionTicks);

@@ -1,7 +1,6 @@
 /**
- * Cuts a group's log: behind a snapshot of a state machine in memory, or behind what one on disk has
- * made durable. One at a time, in the background; the state machine only stands still while it says what
- * its state is.
+ * Compacts a group's log, up to a snapshot of a state machine in memory, or up to what one on disk
+ * has made durable. It runs in the background; applying pauses only while the state is captured.
  *
  * A checkpoint is an early snapshot of a state machine on disk, which keeps the next start short.
  * It cuts the log only if no member seems to need it.
@@ -18,7 +17,7 @@ import { fileData, heldData, snapshotFile } from "../snapshot/snapshot-pointer.j
 import type { OnDiskStateMachine } from "../state-machine.js";
 import type { HostedGroup } from "./hosted-group.js";
 
-/** The log of so many times `everyBytes` and `everyEntries` stays for a member that gets a snapshot. */
+/** Up to this many times `everyBytes` and `everyEntries` stay for a member that gets a snapshot. */
 const MAX_HELD = 8;
 
 export class Compaction {
@@ -27,7 +26,7 @@ export class Compaction {
   readonly #options: Required<CompactionOptions>;
   #bytes = 0;
   #entries = 0;
-  /** Of commands, about, in what stays in the log for members that get a snapshot. */
+  /** About how many bytes of commands stay in the log for members that get a snapshot. */
   #heldBytes = 0;
   #isBusy = false;
   #isWanted = false;
@@ -38,11 +37,11 @@ export class Compaction {
   #isCheckpoint = false;
   /** The applied index at the last attempt. */
   #triedAt = 0;
-  /** The file that is being written, to its end; never rejects. */
+  /** Resolves when the snapshot file that is being written is complete. Never rejects. */
   #storing: Promise<void> | undefined;
   /** The newest snapshot that is in the log, or on its way there. */
   #snapshot: { readonly index: LogIndex; readonly file: string | undefined };
-  /** Files that the log names no more once the snapshot at this index is written. */
+  /** Files to remove once the snapshot at the given index is in the log. */
   readonly #superseded = new Map<LogIndex, string>();
 
   constructor(group: HostedGroup, storage: LogStorage, options: Required<CompactionOptions>) {
@@ -62,13 +61,13 @@ export class Compaction {
     return this.#group.applied.index - this.#storage.firstIndex() + 1;
   }
 
-  /** An entry has been applied. */
+  /** Counts an applied entry towards the next compaction. */
   count(entry: Entry): void {
     this.#bytes += entry.data.length;
     this.#entries += 1;
   }
 
-  /** A snapshot from elsewhere is on its way into the log. */
+  /** Notes that a snapshot from the leader is about to be written to the log. */
   installed(snapshot: Snapshot): void {
     this.#replace(snapshot.meta.index, snapshotFile(snapshot));
   }
@@ -78,23 +77,23 @@ export class Compaction {
     return this.#snapshot.file === file;
   }
 
-  /** A snapshot from elsewhere is in the log, and in the state machine. */
+  /** Notes that a snapshot from the leader is in the log and in the state machine. */
   restored(snapshot: Snapshot): void {
     this.#removeSuperseded(snapshot.meta.index);
-    // One on disk now keeps the state twice: with the next command, the file can go.
+    // A state machine on disk holds the state itself, so the next compaction can drop the file.
     if (this.#group.machine.kind === "on-disk") this.#isWanted = true;
   }
 
-  /** A member needs a newer snapshot than there is. */
+  /** Compacts as soon as possible, for a member that needs a newer snapshot. */
   request(): void {
     this.#isWanted = true;
     this.consider();
   }
 
   /**
-   * The index of all logs is full: cuts all that can go, be it that less is left than usual.
-   * @param sparesMembers whether what members with a snapshot under way follow on from stays
-   * @returns whether something is done about it
+   * Compacts without regard to `keepEntries`, because the log's index is full.
+   * @param sparesMembers keep the entries that members need after a snapshot under way
+   * @returns whether a compaction has started
    */
   shorten(sparesMembers: boolean): boolean {
     if (this.#isBusy || this.#isStopped) return false;
@@ -105,8 +104,8 @@ export class Compaction {
   }
 
   /**
-   * Nothing more goes into the log from here. Resolves when no file is being written: whoever opens the
-   * group next removes the files that the log does not name.
+   * Writes nothing more to the log. Resolves when no file is being written, because whoever opens
+   * the group next removes the files that the log does not name.
    */
   async stop(): Promise<void> {
     this.#isStopped = true;
@@ -142,10 +141,10 @@ export class Compaction {
     }
   }
 
-  /** Begins when it is time to. */
+  /** Starts a compaction if one is due. */
   consider(): void {
     const group = this.#group;
-    // Nothing has happened since the last.
+    // Nothing has been applied since the last snapshot.
     if (group.applied.index <= this.#snapshot.index) return;
     if (!knowsItsConfig(group)) return;
     const sinceLast = group.applied.index - Math.max(this.#triedAt, this.#snapshot.index);
@@ -168,7 +167,7 @@ export class Compaction {
         this.#isBusy = false;
         return undefined;
       }
-      // Taken now, written while commands are applied.
+      // The state is captured here, and written while further commands are applied.
       const state = joinState(encodeSessions(sessions), machine.snapshot());
       this.#storing = this.#storeFile(state, fileData);
       return undefined;
@@ -206,7 +205,7 @@ export class Compaction {
     if (this.#isStopped) return;
     const group = this.#group;
     const { lastCommand } = group.pipeline;
-    // The sessions are as of now, so less than all is of no use.
+    // The sessions are those of the last applied entry, so the state must be durable up to it.
     if (durable < lastCommand || group.applied.index <= this.#snapshot.index) {
       this.#isBusy = false;
       return;
@@ -260,10 +259,10 @@ export class Compaction {
     return kept >= this.#storage.firstIndex() ? { ...update, compactTo: kept } : update;
   }
 
-  /** Cuts behind the snapshot that there is, as nothing has been applied since. */
+  /** Cuts the log up to the existing snapshot, as nothing has been applied since. */
   #cutAgain(): void {
     const { index } = this.#snapshot;
-    // One that is on its way into the log cuts it by itself.
+    // A snapshot that is still being written cuts the log by itself.
     if (this.#storage.snapshot()?.meta.index !== index) return;
     const kept = this.#cutAt(index);
     if (kept < this.#storage.firstIndex()) return;
@@ -286,7 +285,7 @@ export class Compaction {
     host.wake();
   }
 
-  /** The last index that goes. */
+  /** The last index to remove from the log, given a snapshot at `index`. */
   #cutAt(index: LogIndex): LogIndex {
     const options = this.#options;
     const retention = this.#retention;
@@ -310,7 +309,7 @@ export class Compaction {
     if (old !== undefined) this.#superseded.set(index, old);
   }
 
-  /** The log is written in order: what came before `index` is written, too. */
+  /** The log is written in order, so all snapshots before `index` are written too. */
   #removeSuperseded(index: LogIndex): void {
     for (const [by, file] of this.#superseded) {
       if (by > index) continue;
@@ -325,8 +324,8 @@ export class Compaction {
 }
 
 /**
- * Whether the configuration that the group has is the one of what it has applied. It is a later one, while a
- * snapshot is on its way to the state machine and entries before that one's last change are still applied.
+ * Whether the group's configuration is that of its applied index. It is a later one while a
+ * received snapshot waits to be restored and older entries are still being applied.
  */
 function knowsItsConfig(group: HostedGroup): boolean {
   return group.config.changedAt <= group.applied.index;
@@ -345,10 +344,10 @@ function unneededThrough({ id, core, host }: HostedGroup): LogIndex | undefined 
   const sent = host.sender.oldestOf(id);
   const needed = sent === undefined ? [] : [sent];
   for (const { state, next, recentActive } of members) {
-    // One that probes has just had its snapshot; one that says nothing may never come back.
+    // A member that is probed has just had its snapshot. A silent one may never come back.
     const isFollowing = state === "snapshot" || (state === "probe" && recentActive);
     if (isFollowing) needed.push(shiftIndex(next, -1));
   }
-  // What the log has left behind already is of no use.
+  // A member whose next entries are gone already gains nothing from keeping others.
   return needed.filter((index) => index + 1 >= firstIndex).sort((a, b) => a - b)[0];
 }

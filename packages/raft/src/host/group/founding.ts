@@ -1,4 +1,4 @@
-/** Founds a group in the log of a host that knows nothing of it, and lets the log forget one. */
+/** The writes to the log that found a group on this host, and that remove it. */
 
 import { INDEX_ZERO, isAsUpToDate, type LogPosition, toTerm } from "../../core/ids.js";
 import { foundingSnapshot } from "../../core/membership.js";
@@ -41,13 +41,13 @@ export async function foundIfNew(
 }
 
 /**
- * What removes a group: all but its term and vote. They say that there was one, so that founders named by
- * the program do not found a second one of the same number; and a member that is added back has not
- * forgotten its vote. Nor where its log ended: it must not vote before it has as good a one again.
+ * The updates that remove all of a group but its term, its vote and the end of its log. They keep
+ * it from being founded a second time, and a member that is added back from voting twice in a term,
+ * or before its log is as up to date as the removed one.
  */
 export function removalOf(group: number, storage: LogStorage): readonly GroupUpdate[] {
   const { term, vote, forgotten } = storage.initialState().hardState;
-  // A founder that has never voted is in term 0, and would look like one that knows nothing.
+  // A founder that has never voted is in term 0, which would look like an unknown group.
   const kept = {
     term: toTerm(Math.max(term, 1)),
     vote,
@@ -60,7 +60,7 @@ export function removalOf(group: number, storage: LogStorage): readonly GroupUpd
   ];
 }
 
-/** The better one of where the log ends and where another one ended that was forgotten before. */
+/** The end of the log, or that of a log removed earlier if that is more up to date. */
 function laterEnd(storage: LogStorage, earlier: LogPosition | undefined): LogPosition | undefined {
   const index = storage.lastIndex();
   const term = storage.term(index);

@@ -74,7 +74,8 @@ export async function restoreState(
 /**
  * Snapshots a state machine on disk between two batches, for a member that needs it.
  * @throws RaftHostError `RAFT_HOST_CLOSED` if the group ends first, `RAFT_HOST_LOST_SIGHT` while a
- *   received snapshot is replacing the state; what the state machine throws, which the group survives
+ *   received snapshot is replacing the state; what the state machine throws, which the group
+ *   survives
  */
 export function takeSnapshot(
   group: HostedGroup,

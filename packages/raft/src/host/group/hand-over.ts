@@ -1,5 +1,7 @@
-/** A leader that is about to lose its vote hands over first, so that its group need not wait for a
- * timeout (Raft thesis §4.2.2 and §3.10). */
+/**
+ * Hands leadership over before a leader loses its vote, or when its host is unfit, so that the
+ * group need not wait for an election timeout (Raft thesis §4.2.2 and §3.10).
+ */
 
 import { decodeConfigChange, entersJoint, leavesJoint } from "../../core/config-change.js";
 import type { Entry } from "../../core/entry.js";
@@ -11,14 +13,16 @@ import type { NodeStatus } from "../../core/status.js";
 function losesVote(entry: Entry, { id, config }: NodeStatus): boolean {
   const change = decodeConfigChange(entry);
   if (leavesJoint(change)) return !config.voters.includes(id);
-  // While joint, those who leave still have their vote in the old half.
+  // In a joint configuration, members that leave still vote in the outgoing half.
   if (entersJoint(change)) return false;
   return change.changes.some(
     ({ operation, node }) => node === id && (operation === "remove" || operation === "add-learner"),
   );
 }
 
-/** The voter that is best prepared to lead: heard of lately, then the furthest. */
+/**
+ * The voter that is best prepared to lead: a recently active one, then the one with the most log.
+ */
 function bestSuccessor(
   { id, config, members }: NodeStatus,
   except?: ReadonlySet<NodeId>,
@@ -38,24 +42,26 @@ function handOver(core: RaftCore): boolean {
   return successor !== undefined;
 }
 
-/** Also one that was asked before: it refuses while it has a committed change of the configuration yet to apply. */
+/**
+ * Restarts the transfer, since a successor refuses while it has a configuration change to apply.
+ */
 function ask(core: RaftCore, successor: NodeId): void {
   core.transferLeadership(core.id);
   core.transferLeadership(successor);
 }
 
-/** Election timeouts for which a leader whom nobody relieves leads on before it asks again. */
+/** Election timeouts after which a leader that found no successor asks again. */
 const REST_TIMEOUTS = 60;
 
 /**
- * A leader whose host is not fit to lead asks the other voters to take over, one after the other, for an election
- * timeout each. A host that is no better off declines. Where all do, this one leads on, as any leader serves reads
- * and what makes room, and none serves nothing; it asks again after a while.
+ * A leader on an unfit host asks the other voters in turn to take over, for an election timeout
+ * each. Unfit hosts decline. If all do, it keeps leading, since any leader still serves reads and
+ * commands that free space, and asks again later.
  */
 export class StepDown {
   readonly #core: RaftCore;
   readonly #electionTicks: number;
-  /** As of `RaftCore.setReluctance`. */
+  /** The value last passed to `RaftCore.setReluctance`. */
   #reluctanceTicks = 0;
   readonly #asked = new Set<NodeId>();
   #successor: NodeId | undefined;
@@ -66,7 +72,7 @@ export class StepDown {
     this.#electionTicks = electionTicks;
   }
 
-  /** The host is not fit to lead. */
+  /** Whether the host is unfit to lead. */
   get isOn(): boolean {
     return this.#reluctanceTicks > 0;
   }
@@ -78,7 +84,7 @@ export class StepDown {
     this.#reluctanceTicks = ticks;
     core.setReluctance(ticks);
     if (wasOn === this.isOn) return false;
-    // Who need not hand over need not refuse proposals until that times out.
+    // Cancels the transfer, so that proposals are not refused until it times out.
     if (wasOn && core.role === "leader") core.transferLeadership(core.id);
     this.#forget();
     this.tick();
@@ -106,7 +112,7 @@ export class StepDown {
     }
     this.#asked.clear();
     core.transferLeadership(core.id);
-    // One that is about to end does not lead on.
+    // A host that has resigned keeps asking without a pause.
     const isEnding = this.#reluctanceTicks === Number.POSITIVE_INFINITY;
     this.#ticksLeft = isEnding ? 0 : REST_TIMEOUTS * this.#electionTicks;
   }
@@ -118,7 +124,7 @@ export class StepDown {
   }
 }
 
-/** A leader that waits for its successor. */
+/** Holds back a configuration change that removes the leader's vote until a successor leads. */
 export class HandOver {
   readonly #core: RaftCore;
   readonly #maxTicks: number;

@@ -1,11 +1,11 @@
 /**
- * One member of one group at work: its core, its log, its state machine, and those who wait for it.
+ * This host's member of one group: its core, its state machine and the calls that wait for them.
  *
- * All of it is synchronous but for the state machine and the disk, whose answers come in as messages to
- * the core do. Nothing here sends or writes by itself: it fills the host's outbox and log writer, which
- * are emptied at the end of the turn, the outbox first. So a leader's appends leave before its own write.
+ * All of it is synchronous; state machine and disk report back as messages do. It only fills the
+ * host's outbox and log writer, which are flushed at the end of the turn, the outbox first. So a
+ * leader's appends leave before its own write.
  *
- * Whatever fails here stops this group, and no other.
+ * A failure here stops this group and no other.
  */
 
 import type { ConfigChange } from "../../core/config-change.js";
@@ -136,7 +136,7 @@ export class HostedGroup implements GroupState {
         return;
       }
       if (isSleepMessage(message)) {
-        // Who waits here needs time to pass, be it only to learn that it is up.
+        // A member with waiting calls stays awake, because their deadlines need ticks.
         if (message.type === "sleep-response") this.quiescence.hearResponse(message);
         else if (!this.#isBusy) this.quiescence.hearRequest(message);
         return;
@@ -154,7 +154,6 @@ export class HostedGroup implements GroupState {
     });
   }
 
-  /** Time passes; nothing happens while the group sleeps. */
   tick(nowMs: number): void {
     if (this.quiescence.isAsleep) return;
     this.#guard(() => {
@@ -172,7 +171,7 @@ export class HostedGroup implements GroupState {
     });
   }
 
-  /** Somebody calls, or the way to a member is lost: time counts again. */
+  /** Ends the group's sleep, for a call or because a connection is lost. */
   wake(): void {
     this.quiescence.wake();
   }
@@ -183,10 +182,7 @@ export class HostedGroup implements GroupState {
     this.#notices?.want(Math.ceil(forMs / this.host.options.tickMs));
   }
 
-  /**
-   * How fit this host is to lead, as `RaftCore.setReluctance` takes it. When it is not, the group is handed over to
-   * whoever is.
-   */
+  /** Passes on `RaftCore.setReluctance`. Above 0, a leader also hands the group over. */
   setReluctance(ticks: number): void {
     this.#guard(() => {
       if (this.#stepDown.setReluctance(ticks)) this.quiescence.wake();
@@ -213,7 +209,9 @@ export class HostedGroup implements GroupState {
     return { index, config: this.config };
   }
 
-  /** Calls into the core for a user: a refusal is the user's, a broken invariant the group's. */
+  /**
+   * Calls into the core for a user. A refusal is thrown; a broken invariant also stops the group.
+   */
   call<Result>(run: () => Result): Result {
     if (this.refusal !== undefined) throw this.refusal;
     this.quiescence.wake();
@@ -221,7 +219,7 @@ export class HostedGroup implements GroupState {
       return run();
     } catch (error) {
       if (isRaftError(error) && error.code !== "RAFT_INVARIANT") throw error;
-      // Nothing of the call has left the core, and now nothing will.
+      // The call's effects have not left the core, and a failed group sends nothing more.
       this.fail(error);
       throw this.refusal ?? error;
     } finally {
@@ -236,7 +234,7 @@ export class HostedGroup implements GroupState {
 
   // ── work ─────────────────────────────────────────────────────────────────
 
-  /** Does all that can be done now, and leaves in outbox and log writer what comes of it. */
+  /** Does all pending work, and puts its results into the outbox and the log writer. */
   work(nowMs: number): void {
     this.#guard(() => {
       const { core } = this;
@@ -264,7 +262,7 @@ export class HostedGroup implements GroupState {
     void Promise.all([this.compaction.stop(), this.pipeline.stop()]);
   }
 
-  /** Ends the group's work on this host; what waits is told so. @returns its last checkpoint */
+  /** Closes the group and rejects the waiting calls. @returns its last checkpoint, if asked for */
   async close(withCheckpoint = false): Promise<GroupUpdate | undefined> {
     let checkpoint: Promise<GroupUpdate | undefined> | undefined;
     if (this.state === "running") {
@@ -316,7 +314,7 @@ export class HostedGroup implements GroupState {
       this.pipeline.restoredTo(meta.index);
       this.config = meta.config;
       this.applied = { index: meta.index, term: meta.term };
-      this.proposals.loseSightThrough(meta.index);
+      this.proposals.abandonThrough(meta.index);
       this.compaction.restored(snapshot);
       done();
     });
@@ -354,7 +352,7 @@ export class HostedGroup implements GroupState {
 
   // ── inside ───────────────────────────────────────────────────────────────
 
-  /** Whether somebody waits for this member, or it for a successor. */
+  /** Whether calls are waiting, or this member is looking for a successor. */
   get #isBusy(): boolean {
     return this.proposals.count + this.reads.count > 0 || this.#stepDown.isOn;
   }

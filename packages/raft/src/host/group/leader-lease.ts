@@ -1,22 +1,23 @@
 /**
- * A leader's lease (Raft thesis §6.4.1), by time and promises: while it lasts, nobody else can lead, and
- * the leader's reads need no round to confirm that.
+ * A leader's lease (Raft thesis §6.4.1). While it lasts nobody else can lead, so the leader's reads
+ * need no round of confirmation.
  *
  *     leader   at its time s asks all members to help nobody else to lead for P milliseconds
  *     member   promises, and keeps that for P milliseconds by its own clock, from when it was asked
  *     leader   once a majority has promised: leads until s + P · (1 − 2 · drift) by its own clock
  *
- * The assumption: the monotonic clocks of any two hosts run at rates that differ by no more than the share
- * `maxClockDrift`. Nothing is assumed of what they show, nor of how long messages take. A machine that
- * is suspended may stop its monotonic clock, and then would trust its lease for too long: so the wall
- * clock has to agree about the time that has passed since s. It lets pass a suspension of less than
- * P · drift; that is the second share that the lease leaves unused.
+ * It assumes that the monotonic clocks of any two hosts run at rates that differ by no more than
+ * the share `maxClockDrift`. Nothing is assumed about what they show, or about how long messages
+ * take. A machine that is suspended may stop its monotonic clock, and then would trust its lease
+ * for too long: so the wall clock has to agree about the time that has passed since s. It lets pass
+ * a suspension of less than P · drift; that is the second share that the lease leaves unused.
  *
- * A member that restarts has forgotten its promise, so it keeps the longest that it may have given. What a
- * promise does to votes, and that an invited successor ends a lease, is in the core (`LeaderLease`).
+ * A member that restarts has forgotten its promise, so it keeps the longest that it may have given.
+ * What a promise does to votes, and that an invited successor ends a lease, is in the core
+ * (`LeaderLease`).
  *
- * Invariant: `#heldUntilMs` follows from answers of the present term and the present voters only. With
- * those of a configuration two changes back, an unpromised majority could exist.
+ * Invariant: `#held` follows only from answers of the present voters in the present term. A
+ * majority of the configuration two changes back need not overlap with a present one.
  */
 
 import type { NodeId, Term } from "../../core/ids.js";
@@ -29,11 +30,11 @@ import type { LeaseMessage } from "../wire/host-message.js";
 
 export interface TimedLeaseOptions {
   readonly clock: Clock;
-  /** What a leader asks for, and the most that a member promises. */
+  /** The milliseconds that a leader asks for, and the most that a member promises. */
   readonly promiseMs: number;
   /** Share by which clocks may run at different rates. */
   readonly maxClockDrift: number;
-  /** Ticks between two askings. */
+  /** Ticks between two rounds of requests. */
   readonly everyTicks: number;
   /** This member may have promised something before it was opened. */
   readonly mayHavePromised: boolean;
@@ -42,10 +43,10 @@ export interface TimedLeaseOptions {
 /** What a lease needs to know of its member. */
 export type LeasedCore = Pick<RaftCore, "id" | "role" | "term" | "leader">;
 
-/** When a leader asked. */
-interface Asking {
+/** The time at which a leader sent a round of requests. */
+interface Round {
   readonly atMs: number;
-  /** What the wall clock showed beyond the monotonic one. */
+  /** The wall clock minus the monotonic clock. */
   readonly wallOffsetMs: number;
 }
 
@@ -55,14 +56,14 @@ export class TimedLease implements LeaderLease {
   readonly #options: TimedLeaseOptions;
   #grantedUntilMs: number;
 
-  /** Of the leader, from here on. The term that all the rest is of. */
+  /** The term of leadership that the fields below belong to. */
   #term: Term | undefined;
-  /** Askings from number `#firstAsking` on; those whose promises have run out are dropped. */
-  #askings: Asking[] = [];
-  #firstAsking = 1;
-  /** The last asking that each member answered. */
+  /** Rounds from number `#firstRound` on. Those whose promises have run out are dropped. */
+  #rounds: Round[] = [];
+  #firstRound = 1;
+  /** The last round that each member answered. */
   readonly #answered = new Map<NodeId, number>();
-  #held: Asking | undefined;
+  #held: Round | undefined;
   #ticks = 0;
 
   constructor(options: TimedLeaseOptions) {
@@ -77,7 +78,7 @@ export class TimedLease implements LeaderLease {
     const { clock, promiseMs, maxClockDrift } = this.#options;
     const nowMs = clock.monotonicMs();
     const slackMs = promiseMs * maxClockDrift;
-    // Once for the rates of clocks, once for what the wall clock lets pass.
+    // One slack is for clock drift, the other for a suspension that the wall clock does not reveal.
     if (nowMs >= held.atMs + promiseMs - 2 * slackMs) return false;
     return Math.abs(clock.wallMs() - nowMs - held.wallOffsetMs) < slackMs;
   }
@@ -86,7 +87,7 @@ export class TimedLease implements LeaderLease {
     return this.#options.clock.monotonicMs() < this.#grantedUntilMs;
   }
 
-  /** Time passes. A leader asks now and then. */
+  /** As leader, asks the voters for promises every `everyTicks`. */
   tick(core: LeasedCore, config: ConfigState, send: (message: LeaseMessage) => void): void {
     if (core.role !== "leader") {
       this.#ticks = 0;
@@ -97,7 +98,7 @@ export class TimedLease implements LeaderLease {
     this.#ticks += 1;
   }
 
-  /** A leader asks, or a member answers. */
+  /** Handles a request or a response. @returns the response to send, if any */
   hear(core: LeasedCore, config: ConfigState, message: LeaseMessage): LeaseMessage | undefined {
     if (message.type === "lease-request") return this.#promise(core, message);
     const { from, term, round, promiseMs } = message;
@@ -108,12 +109,12 @@ export class TimedLease implements LeaderLease {
     return undefined;
   }
 
-  /** Other voters decide from now on. */
+  /** Counts the promises again, for a new set of voters. */
   reconfigure(core: LeasedCore, config: ConfigState): void {
     if (core.role === "leader" && core.term === this.#term) this.#count(core, config);
   }
 
-  /** The process stood still: what was promised before counts no more. */
+  /** Gives the lease up, because the process has stalled. */
   lose(): void {
     this.#term = undefined;
     this.#held = undefined;
@@ -132,21 +133,21 @@ export class TimedLease implements LeaderLease {
   #begin(core: LeasedCore): void {
     this.#term = core.term;
     this.#held = undefined;
-    // Numbers go on, so that no answer from before is one to a later asking.
-    this.#firstAsking += this.#askings.length;
-    this.#askings = [];
+    // Round numbers go on, so that an old answer cannot match a new round.
+    this.#firstRound += this.#rounds.length;
+    this.#rounds = [];
     this.#answered.clear();
   }
 
   #ask(core: LeasedCore, config: ConfigState, send: (message: LeaseMessage) => void): void {
     const { clock, promiseMs } = this.#options;
     const atMs = clock.monotonicMs();
-    while ((this.#askings[0]?.atMs ?? atMs) < atMs - promiseMs) {
-      this.#askings.shift();
-      this.#firstAsking += 1;
+    while ((this.#rounds[0]?.atMs ?? atMs) < atMs - promiseMs) {
+      this.#rounds.shift();
+      this.#firstRound += 1;
     }
-    const round = this.#firstAsking + this.#askings.length;
-    this.#askings.push({ atMs, wallOffsetMs: clock.wallMs() - atMs });
+    const round = this.#firstRound + this.#rounds.length;
+    this.#rounds.push({ atMs, wallOffsetMs: clock.wallMs() - atMs });
     const { id, term } = core;
     this.#answered.set(id, round);
     for (const to of new Set([...config.voters, ...config.votersOutgoing])) {
@@ -160,13 +161,13 @@ export class TimedLease implements LeaderLease {
       incoming: new Set(config.voters),
       outgoing: new Set(config.votersOutgoing),
     };
-    const newest = this.#firstAsking + this.#askings.length - 1;
+    const newest = this.#firstRound + this.#rounds.length - 1;
     this.#answered.set(id, newest);
     const round = jointAcked(voters, (voter) => {
       const answered = this.#answered.get(voter) ?? 0;
-      // An asking that was never made is none.
+      // An answer to a round that was never sent does not count.
       return answered > newest ? 0 : answered;
     });
-    this.#held = this.#askings[round - this.#firstAsking];
+    this.#held = this.#rounds[round - this.#firstRound];
   }
 }

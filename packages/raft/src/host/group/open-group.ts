@@ -1,4 +1,4 @@
-/** Brings a group up from its log and its state machine. */
+/** Opens a group from its log and its state machine. */
 
 import type { Entry } from "../../core/entry.js";
 import { INDEX_ZERO, type LogIndex, laterIndex, type Term, toLogIndex } from "../../core/ids.js";
@@ -21,25 +21,21 @@ const MAX_PRIORITY = 2 ** 51;
 
 /** A group to be opened on this host. */
 export interface GroupInit {
-  /** Its number, the same on all hosts: a safe integer of at least 1. */
+  /** The group's number, the same on all hosts: a safe integer of at least 1. */
   readonly group: number;
   readonly stateMachine: StateMachine;
   /**
-   * The members that the group is founded with, the same on each of them. Only looked at when the log
-   * knows nothing of the group, not even that it was removed. Without it, this host waits to be added by the members.
+   * The members that found the group, the same on each of them. Ignored if the log knows the group,
+   * even as a removed one. Without it, this host waits for the members to add it.
    *
-   * Never found a group again on a host that has lost its disk: it has forgotten its vote. Remove the
-   * member and add a new one with another node id.
+   * Never found a group again on a host that has lost its disk: it has forgotten its vote. Remove
+   * the member and add a new one with another node id.
    */
   readonly founders?: Founders;
   readonly options?: GroupOptions;
 }
 
-/**
- * @throws RaftHostError `RAFT_HOST_STATE_MISMATCH`, `RAFT_HOST_SNAPSHOT_DAMAGED`,
- *   `RAFT_HOST_SETTINGS_CONFLICT`, `RAFT_HOST_NO_SPACE`, `RAFT_HOST_OVERLOADED`, `RAFT_HOST_LOG_FAILED`,
- *   `RAFT_HOST_FILES_FAILED`, `RAFT_HOST_APPLY_FAILED`; RaftError `RAFT_INVARIANT`; RangeError
- */
+/** @throws as `RaftHost.openGroup` */
 export async function openGroup(host: HostEngine, init: GroupInit): Promise<HostedGroup> {
   const { log, files, nodeId } = host;
   const { group, stateMachine: machine } = init;
@@ -77,7 +73,7 @@ export async function openGroup(host: HostEngine, init: GroupInit): Promise<Host
       electionTicks,
       heartbeatTicks,
       applied: snapshot?.meta.index ?? 0,
-      // Who proposed where is how outcomes are known, so proposals do not travel.
+      // An outcome is known from the entry's index and term, which a forwarded proposal lacks.
       forwardProposals: false,
     },
   );
@@ -98,23 +94,22 @@ function leaseOf({ options, ports }: HostEngine, mayHavePromised: boolean) {
   });
 }
 
-/** Priorities travel doubled, to make room for a sign. */
+/** Priorities are zigzag-encoded, which doubles them. */
 function assertPriority(priority = 0): void {
   if (Math.abs(priority) <= MAX_PRIORITY) return;
   throw new RangeError(`priority must be within ${MAX_PRIORITY} of 0: ${priority}`);
 }
 
 /**
- * A group's log as its core is to find it. A group starts from its last snapshot: with the
- * configuration of that point, and with every later entry to be applied again. So a configuration can
- * never be newer than what is applied, and state kept beside the state machine's own is rebuilt.
- * Checkpoints (`compaction.ts`) keep that snapshot close to what a state machine on disk holds.
+ * Presents a group's log to its core as of the last snapshot: with the configuration of that point,
+ * and every later entry still to be applied. So the configuration is never ahead of what is
+ * applied, and sessions are rebuilt. Checkpoints (`compaction.ts`) keep that replay short.
  */
 export class GroupStorage implements LogStorage {
   readonly #log: LogStorage;
   readonly #knownCommit: LogIndex;
 
-  /** @param knownCommit committed for certain: what the state machine holds */
+  /** @param knownCommit the index that the state machine holds, which is certainly committed */
   constructor(log: LogStorage, knownCommit: LogIndex) {
     this.#log = log;
     this.#knownCommit = knownCommit;
@@ -123,7 +118,7 @@ export class GroupStorage implements LogStorage {
   initialState(): { readonly hardState: HardState; readonly config: ConfigState } {
     const { hardState } = this.#log.initialState();
     const { config = EMPTY_CONFIG_STATE, index = INDEX_ZERO } = this.#log.snapshot()?.meta ?? {};
-    // Writes of the commit index are lazy, and so it may be older than what they were followed by.
+    // The commit index is written lazily, so the stored one may be behind.
     const commit = laterIndex(laterIndex(hardState.commit, this.#knownCommit), index);
     return { hardState: { ...hardState, commit }, config };
   }

@@ -1,11 +1,11 @@
 /**
  * Proposals of one group: first they wait for a turn, then for their entry to be applied.
  *
- * An entry is known by index and term. When another entry is applied at that index, the proposed one
- * can never be: two committed logs agree on every index (Raft paper §5.4.3). Losing leadership alone
- * proves nothing, so a proposal waits on, until it is applied, superseded, or its time is up.
+ * An entry is known by index and term. When another entry is applied at that index, the proposed
+ * one can never be: two committed logs agree on every index (Raft paper §5.4.3). Losing leadership
+ * alone proves nothing, so a proposal waits on, until it is applied, superseded, or its time is up.
  *
- * Bounds: `maxPending` proposals; bytes of those that wait for a turn by a budget of the host.
+ * Bounds: `maxPendingProposals`, and `maxQueuedProposalBytes` over all groups.
  */
 
 import { type Entry, NO_BYTES } from "../../core/entry.js";
@@ -44,9 +44,9 @@ interface Queued extends Waiter {
 interface Pending extends Waiter {
   readonly index: LogIndex;
   readonly term: number;
-  /** When it was handed to the core. */
+  /** When the proposal was handed to the core. */
   readonly proposedMs: number;
-  /** Another one of the same index and an earlier term, of which nothing is known yet. */
+  /** An undecided proposal at the same index, from an earlier term. */
   readonly earlier: Pending | undefined;
 }
 
@@ -57,9 +57,9 @@ export class Proposals {
   #queue: Queued[] = [];
   readonly #pending = new Map<LogIndex, Pending>();
   #pendingCount = 0;
-  /** No deadline is earlier. */
+  /** A lower bound on all deadlines, so that most ticks need not look at any. */
   #nextDeadlineMs = Number.POSITIVE_INFINITY;
-  /** Proposals of the turn at `#appliedSinceMs` that are applied and not reported to the observer. */
+  /** Applied proposals of the turn at `#appliedSinceMs` that the observer has yet to hear of. */
   #applied = 0;
   #appliedSinceMs = 0;
 
@@ -95,7 +95,7 @@ export class Proposals {
     });
   }
 
-  /** Hands all that wait to the core, in batches that are taken or refused whole. */
+  /** Hands the queued proposals to the core, in batches that are accepted or refused whole. */
   submit(nowMs: number): void {
     const queue = this.#queue;
     if (queue.length === 0) return;
@@ -109,12 +109,12 @@ export class Proposals {
         for (const { data } of batch) this.#budget.give(data.length);
       }
     } finally {
-      // What is left when the core breaks down waits for the group's end: none is left without an answer.
+      // If the core throws, the rest stays queued, so that the group's failure rejects it.
       this.#queue = queue.slice(from);
     }
   }
 
-  /** Waits for an entry that the core took by another way. */
+  /** Waits for an entry that was proposed to the core directly. */
   track(proposed: Proposed, deadlineMs: number, nowMs: number): Promise<Applied> {
     return new Promise((resolve, reject) => {
       const { index, term } = proposed;
@@ -123,7 +123,7 @@ export class Proposals {
     });
   }
 
-  /** `entry` has been applied: whoever proposed it, or another in its place, learns of it. */
+  /** Resolves the proposal of an applied entry, and rejects others at its index. */
   settle(entry: Entry, outcome: EntryOutcome): void {
     let pending = this.#pending.get(entry.index);
     if (pending === undefined) return;
@@ -150,15 +150,15 @@ export class Proposals {
     this.#applied = 0;
   }
 
-  /** The log up to `index` has been replaced by a snapshot, which tells nothing of single entries. */
-  loseSightThrough(index: LogIndex): void {
+  /** Rejects the proposals up to `index`, whose outcome a snapshot has made unknown. */
+  abandonThrough(index: LogIndex): void {
     this.#rejectWhere(
       (pending) => pending.index <= index,
       () => lostSight(index),
     );
   }
 
-  /** Gives up on what has waited too long. */
+  /** Rejects the proposals whose deadline has passed. */
   expire(nowMs: number): void {
     if (nowMs < this.#nextDeadlineMs) return;
     const isExpired = (waiter: Waiter): boolean => waiter.deadlineMs <= nowMs;
@@ -171,7 +171,6 @@ export class Proposals {
     for (const { deadlineMs } of this.#chains()) this.#noteDeadline(deadlineMs);
   }
 
-  /** Rejects everything. @param toError makes the error, by what is known about the outcome */
   rejectAll(toError: (outcome: "not-applied" | "unknown") => Error): void {
     this.#rejectWhere(
       () => true,
@@ -259,7 +258,7 @@ function lostSight(index: LogIndex): RaftHostError {
   return new RaftHostError({ code: "RAFT_HOST_LOST_SIGHT", outcome: "unknown", message });
 }
 
-/** Bytes that many share, with a limit. */
+/** A limit on bytes that all groups of a host share. */
 export class ByteBudget {
   readonly #max: number;
   #used = 0;
@@ -268,7 +267,7 @@ export class ByteBudget {
     this.#max = max;
   }
 
-  /** Takes `bytes` when there is room for them. What finds nothing taken fits, whatever its size. */
+  /** Takes `bytes` if there is room. An empty budget takes any size. */
   tryTake(bytes: number): boolean {
     if (this.#used > 0 && this.#used + bytes > this.#max) return false;
     this.#used += bytes;

@@ -4,13 +4,11 @@
  *     awake ──idle──▶ asking ──all members agree──▶ asleep      the leader
  *     awake ──asked, and has all that the leader has──▶ asleep  the others
  *
- * Anything at all wakes a member: a message of its group, a call, the loss of the way to its leader. A
- * leader's heartbeat is a message, so one that is awake keeps its followers awake.
+ * Any message of the group, any call and the loss of the connection to the leader wake a member. So
+ * a leader that is awake keeps its followers awake with its heartbeats.
  *
- * Safety does not depend on it, as sleep only stops the clock: to the core it is a long tick. Liveness
- * does, so a member sleeps only while the transport says that there is a way to the leader, and wakes when
- * it says that there is none (TiKV issues 16429 and 18916 tell of members that slept through that). A
- * sleeping member that is asked for its vote wakes, and its leader's lease then runs out as usual.
+ * Safety does not depend on sleep, which is only a long tick to the core. Liveness does, so a
+ * member sleeps only while it is connected to the leader (see TiKV issues 16429 and 18916).
  */
 
 import type { LogPosition, NodeId } from "../../core/ids.js";
@@ -41,28 +39,26 @@ export class Quiescence {
     return this.#state.kind === "asleep";
   }
 
-  /** Time counts, and nobody has been asked to sleep. */
+  /** The group is neither asleep nor asking its members to sleep. */
   get isAwake(): boolean {
     return this.#state.kind === "awake";
   }
 
-  /** While a leader asks, it does not wake with heartbeats those that have agreed. */
+  /** While a leader asks, its heartbeats would wake the members that have agreed. */
   holdsBack(message: PeerMessage): boolean {
     return this.#state.kind === "asking" && message.type === "heartbeat-request";
   }
 
-  /** Something has happened that is more than a heartbeat. */
   wake(): void {
     this.#state = AWAKE;
     this.#idleTicks = 0;
   }
 
-  /** A message of the group's. A heartbeat, or an answer to one, ends sleep, but does not count as work. */
+  /** Any message ends sleep, but heartbeats and their answers do not count as activity. */
   hearPeer(message: PeerMessage): void {
     if (!isHeartbeat(message) || this.#state.kind === "asleep") this.wake();
   }
 
-  /** A tick of a group that is awake. */
   tick(isBusy: boolean): void {
     const { core, host } = this.#group;
     if (core.role !== "leader" || isBusy || !this.#isStill(core)) {
@@ -101,7 +97,7 @@ export class Quiescence {
     if (state.missing.size === 0) this.#state = { kind: "asleep" };
   }
 
-  /** Nothing is under way, and nothing was since the last tick. */
+  /** Whether all entries are applied, and none has been added since the last tick. */
   #isStill(core: RaftCore): boolean {
     const last = this.#lastSeen;
     this.#lastSeen = { term: core.term, index: core.lastIndex };
@@ -119,8 +115,8 @@ export class Quiescence {
         return match === lastIndex && recentActive && host.upPeers.has(id);
       });
     if (!isSettled) {
-      // Members count as silent just after each check of the quorum. Where `quiesceTicks` is a multiple
-      // of its period, every later look would fall on such a tick again.
+      // Members count as inactive just after each quorum check. If `quiesceTicks` is a multiple of
+      // its period, every later attempt would fall on such a tick too, so shift by one.
       this.#idleTicks = 1;
       return;
     }

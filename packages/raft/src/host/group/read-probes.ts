@@ -11,7 +11,7 @@ import type { NodeId } from "../../core/ids.js";
 import type { HeartbeatRequest, HeartbeatResponse } from "../../core/message.js";
 import type { HostedGroup } from "./hosted-group.js";
 
-/** Which peers were last among the first to answer. One for all groups, so that they share frames. */
+/** Ranks peers by how recently they answered first. Groups share it, so that they share frames. */
 export class PeerRanking {
   readonly #stamps = new Map<NodeId, number>();
   #latest = 0;
@@ -46,7 +46,7 @@ export class ReadProbes {
     this.#delayMs = delayMs;
   }
 
-  /** @returns whether it has taken the message, to send it later or never */
+  /** @returns whether the message is held back, to be sent later or never */
   holds(message: HeartbeatRequest): boolean {
     const { voters, votersOutgoing } = this.#group.config;
     const { ranking, probeTimer } = this.#group.host;
@@ -73,7 +73,7 @@ export class ReadProbes {
     this.#held.clear();
   }
 
-  /** Peers that make a majority together with the leader. */
+  /** How many peers make a majority together with the leader. */
   get #needed(): number {
     return Math.floor(this.#group.config.voters.length / 2);
   }

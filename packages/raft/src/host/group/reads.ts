@@ -1,12 +1,12 @@
 /**
- * Linearizable reads of one group (Raft thesis §6.4): a round asks the core for an index, and the reads
- * in it may be served once everything up to there has been applied here.
+ * Linearizable reads of one group (Raft thesis §6.4): a round asks the core for an index, and the
+ * reads in it may be served once everything up to there has been applied here.
  *
- * All reads that come between two turns share a round. A round is numbered anew each time that it is
- * asked, from a random start, so that no answer can be taken for one to another round, not even across
- * a restart (etcd issue 20418).
+ * All reads that come between two turns share a round. A round is numbered anew each time that it
+ * is asked, from a random start, so that no answer can be taken for one to another round, not even
+ * across a restart (etcd issue 20418).
  *
- * Bound: `maxPending` reads.
+ * Bound: `maxPendingReads` reads.
  */
 
 import { isRaftError } from "../../core/errors.js";
@@ -25,7 +25,7 @@ interface Round {
   readonly waiters: readonly Waiter[];
 }
 
-/** Confirmed: to be served when `index` is applied. */
+/** A round that may be served once `index` is applied. */
 interface Confirmed extends Round {
   readonly index: LogIndex;
 }
@@ -40,7 +40,7 @@ export class Reads {
 
   constructor(group: HostedGroup) {
     this.#group = group;
-    // 2^51 numbers to start from leave as many to count on.
+    // Starting below 2^51 leaves as many safe integers to count on.
     const { random } = group.host.ports;
     this.#nextContext = random.nextInt(2 ** 31) * 2 ** 20 + random.nextInt(2 ** 20);
   }
@@ -64,7 +64,7 @@ export class Reads {
     });
   }
 
-  /** Asks the core for what has gathered. */
+  /** Starts a round for the reads that have come since the last turn. */
   submit(nowMs: number): void {
     if (this.#gathering.length === 0) return;
     const waiters = this.#gathering;
@@ -72,17 +72,17 @@ export class Reads {
     this.#ask(waiters, nowMs);
   }
 
-  /** The core answers a round. */
+  /** Takes the core's answer to a round. */
   confirm(context: number, index: LogIndex, applied: LogIndex): void {
     const round = this.#rounds.get(context);
-    // Of an earlier asking, or answered already.
+    // The round has been asked again under another number, or answered already.
     if (round === undefined) return;
     this.#rounds.delete(context);
     this.#confirmed.push({ index, askedMs: round.askedMs, waiters: round.waiters });
     this.release(applied);
   }
 
-  /** Everything up to `applied` has been applied. */
+  /** Resolves the confirmed reads whose index has been applied. */
   release(applied: LogIndex): void {
     if (this.#confirmed.length === 0) return;
     const ready = this.#confirmed.filter(({ index }) => index <= applied);
@@ -96,7 +96,7 @@ export class Reads {
     }
   }
 
-  /** Gives up on reads whose time is up, and asks again what was lost. */
+  /** Rejects reads whose time is up, and asks again after an election timeout without an answer. */
   tick(nowMs: number): void {
     if (this.#count === 0) return;
     this.#gathering = this.#withoutExpired(this.#gathering, nowMs);

@@ -1,6 +1,6 @@
 /**
- * Committed entries on their way to the state machine: which of them are commands for it, and what became
- * of the others. However the log is cut into batches, the outcome is the same.
+ * Picks the commands for the state machine out of committed entries, and works out the outcome of
+ * each entry. However the log is split into batches, the outcomes are the same.
  */
 
 import type { Entry } from "../../core/entry.js";
@@ -14,7 +14,7 @@ export type EntryOutcome =
   | { readonly isApplied: true; readonly result: Uint8Array | undefined }
   | { readonly isApplied: false; readonly error: RaftHostError };
 
-/** An entry whose outcome is known, comes from the state machine, or from an earlier request. */
+/** Where an entry's outcome comes from: it is known, the state machine's, or an earlier one's. */
 type Slot =
   | { readonly kind: "known"; readonly outcome: EntryOutcome }
   | { readonly kind: "command"; readonly at: number; readonly keep: KeptAnswer | undefined }
@@ -65,7 +65,7 @@ export class ApplyBatch {
     }
   }
 
-  /** @param results to {@link commands} @returns an outcome for each entry, in their order */
+  /** Takes the results of {@link commands}, and returns an outcome for each entry, in order. */
   finish(results: ApplyResults): EntryOutcome[] {
     for (const slot of this.#slots) {
       if (slot.kind !== "command" || slot.keep === undefined) continue;
@@ -82,7 +82,7 @@ export class ApplyBatch {
   #addCommand({ index, term }: Entry, data: Uint8Array, keep: KeptAnswer | undefined): void {
     this.lastCommand = index;
     if (index <= this.#skipThrough) {
-      // The state machine has it, and will not say again what it answered.
+      // The state machine has applied this command before a restart, and its answer is lost.
       this.#slots.push({ kind: "known", outcome: NO_RESULT });
       return;
     }
@@ -99,7 +99,7 @@ const REFUSALS = {
   },
   "no-session": {
     code: "RAFT_HOST_SESSION_EXPIRED",
-    // This proposal was not, but an earlier one of the same request may have been.
+    // This proposal was not applied, but an earlier one of the same request may have been.
     outcome: "unknown",
     message: "the session was ended, or not used for so long that others took its place",
   },

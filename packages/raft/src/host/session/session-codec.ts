@@ -1,9 +1,9 @@
 /**
- * A table of sessions as bytes, the beginning of every snapshot. Numbers are varints:
+ * Encodes the session table, with which every snapshot begins. Numbers are varints:
  *
- *     1 (version, one byte), sessions, then each, the one that was not used for longest first:
- *       client, answered through, answers, then each: request, 0 when it is not known, else its length + 1
- *       and its bytes
+ *     version 1 (one byte), session count, then each session, the least recently used first:
+ *       client, answered through, answer count, then each answer:
+ *         request, and 0 if the answer is lost, else its length + 1 and its bytes
  */
 
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
@@ -62,7 +62,7 @@ function readAnswers(reader: ByteReader): Map<number, KeptAnswer> {
   for (let taken = 0; taken < count; taken += 1) {
     const request = reader.varint();
     const length = reader.varint();
-    // A copy, as answers outlive the buffer that the snapshot was read in.
+    // Answers are copied, since they outlive the buffer that the snapshot was read into.
     const result = length > 1 ? Uint8Array.from(reader.bytes(length - 1)) : undefined;
     answers.set(request, { result, isKnown: length > 0 });
   }

@@ -1,27 +1,24 @@
 /**
- * Sessions of one group: which requests of which clients have been applied, and what the answers were, so
- * that one that is proposed twice is applied once (Raft thesis §6.3).
+ * Sessions of one group: which requests of which clients have been applied, and what the answers
+ * were, so that one that is proposed twice is applied once (Raft thesis §6.3).
  *
- * The table is part of the replicated state: every member makes the same changes in the same order, and
- * all limits are constants, or members would come to differ. Only answers may be missing on some: after
- * a restart a state machine on disk is not asked again for what it has applied.
+ * The table is part of the replicated state: every member makes the same changes in the same order,
+ * and all limits are constants, or members would come to differ. Only answers may be missing on
+ * some: after a restart a state machine on disk is not asked again for what it has applied.
  *
- * Bounds: `MAX_SESSIONS` sessions, the one that was not used for longest goes; `MAX_OPEN_REQUESTS`
- * answers in each that the client has not said that it has; `MAX_KEPT_BYTES` of answers in all, of which
- * the oldest go first. What was applied is known without its answer, too.
+ * The constants below bound it. That a request was applied stays known when its answer is dropped.
  */
 
 import type { SessionRequest } from "../envelope.js";
 
-/** Sessions of a group. One more ends the one that was not used for longest. */
+/** The most sessions of a group. One more ends the least recently used one. */
 export const MAX_SESSIONS = 4096;
-/** Answers that are kept for one client; another request is refused until it says that it has some. */
+/** The most unconfirmed answers of a client. Further requests are refused. */
 export const MAX_OPEN_REQUESTS = 256;
 
-/** Bytes of answers that a group keeps. */
+/** The most bytes of answers in a group. Beyond that the oldest are dropped. */
 export const MAX_KEPT_BYTES = 64 * 1024 * 1024;
 
-/** An answer that is kept. */
 export interface KeptAnswer {
   /** Undefined until the state machine has answered, and when its answer is not known any more. */
   result: Uint8Array | undefined;
@@ -30,27 +27,27 @@ export interface KeptAnswer {
 
 /** What is to be done with a request. */
 export type Verdict =
-  /** Apply it, and put the answer here. */
+  /** The request is new: apply it, and keep its result in `answer`. */
   | { readonly kind: "fresh"; readonly answer: KeptAnswer }
-  /** It has been applied. */
+  /** The request has been applied before. */
   | { readonly kind: "again"; readonly answer: KeptAnswer }
-  /** Its answer was forgotten, as the client said that it had it. */
+  /** The client has confirmed the answer, so it was forgotten. */
   | { readonly kind: "answered" }
   | { readonly kind: "no-session" }
   | { readonly kind: "too-many-open" };
 
 export interface Session {
   answeredThrough: number;
-  /** By request. */
+  /** The unconfirmed answers, by request number. */
   readonly answers: Map<number, KeptAnswer>;
 }
 
 export class SessionTable {
-  /** By client, the one that was not used for longest first. */
+  /** Sessions by client, the least recently used first. */
   readonly #sessions = new Map<number, Session>();
   /**
-   * Answers that take bytes, the oldest first, also that of a session which ended before it came.
-   * Invariant: no more than `MAX_KEPT_BYTES`.
+   * Non-empty answers, oldest first. One may belong to a session that ended before it came.
+   * Invariant: they take at most `MAX_KEPT_BYTES`.
    */
   readonly #kept = new Set<KeptAnswer>();
   #keptBytes = 0;
@@ -59,12 +56,12 @@ export class SessionTable {
     return this.#sessions.size;
   }
 
-  /** Sessions by client, the one that was not used for longest first. */
+  /** Sessions by client, the least recently used first. */
   entries(): IterableIterator<[number, Session]> {
     return this.#sessions.entries();
   }
 
-  /** Replaces everything. */
+  /** Replaces all sessions. */
   load(sessions: Iterable<readonly [number, Session]>): void {
     this.#sessions.clear();
     this.#kept.clear();
@@ -77,7 +74,7 @@ export class SessionTable {
     }
   }
 
-  /** The state machine has answered. */
+  /** Stores the state machine's answer, and drops the oldest ones if they take too many bytes. */
   keep(answer: KeptAnswer, result: Uint8Array | undefined): void {
     answer.result = result;
     answer.isKnown = true;
@@ -109,7 +106,7 @@ export class SessionTable {
   judge({ client, request, answeredThrough }: SessionRequest): Verdict {
     const session = this.#sessions.get(client);
     if (session === undefined) return { kind: "no-session" };
-    // The one used last goes to the end.
+    // Inserting the session again moves it to the end, as the most recently used.
     this.#sessions.delete(client);
     this.#sessions.set(client, session);
     this.#forget(session, answeredThrough);

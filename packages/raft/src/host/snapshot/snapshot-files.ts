@@ -4,7 +4,7 @@
  *     g<group>-<index>-<random>.snapshot   complete and durable, in the chunks of `snapshot-format.ts`
  *     g<group>-<index>-<random>.partial    being written; worthless after a restart
  *
- * A file gets its final name only when it is durable. Which file counts is said by the log.
+ * A file gets its final name only when it is durable. The log says which file is current.
  */
 
 import { syncNames } from "@titan/platform";
@@ -13,7 +13,6 @@ import type { FileHandle, FileSystem, Random } from "../../wal/ports.js";
 import { RaftHostError } from "../errors.js";
 import { ChunkDecoder } from "./snapshot-format.js";
 
-/** Bytes read at once. */
 const READ_BYTES = 256 * 1024;
 
 const NAME = /^g(\d{1,16})-\d{1,16}-[0-9a-f]{8}\.(snapshot|partial)$/;
@@ -91,7 +90,7 @@ export class SnapshotFiles {
     });
   }
 
-  /** The file as it is, chunks and all, from byte `from` on. Not removed while it is read. */
+  /** Yields the file's raw bytes from position `from` on. It is not removed meanwhile. */
   async *readEncoded(name: string, from = 0): AsyncGenerator<Uint8Array> {
     this.hold(name);
     try {
@@ -143,7 +142,7 @@ export class SnapshotFiles {
     this.#forget(name);
   }
 
-  /** Removes all files of a group but the one that its log names. Only while it is not open. */
+  /** Removes all files of a group except `keep`. The group must not be open. */
   async clean(group: number, keep: string | undefined): Promise<void> {
     for (const name of this.#names.get(group) ?? []) {
       if (name !== keep) await this.remove(name);
@@ -209,7 +208,7 @@ export class PartialFile {
   }
 
   /**
-   * Appends `piece`, of encoded chunks cut anywhere. After a failure only `discard` is of use.
+   * Appends encoded chunks, which may be cut anywhere. After a failure, call `discard`.
    * @throws RaftHostError `RAFT_HOST_SNAPSHOT_DAMAGED`; what the file system throws
    */
   async append(piece: Uint8Array): Promise<void> {
@@ -232,7 +231,7 @@ export class PartialFile {
       await this.#handle.close();
       await this.#ends.discard();
     } catch {
-      // It has no meaning any more, and no name that anybody knows.
+      // Nothing refers to the file, so it only wastes space until then.
     }
   }
 }

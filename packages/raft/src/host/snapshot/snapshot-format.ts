@@ -4,7 +4,7 @@
  *     chunk   bytes (u32, 1 or more), CRC-32 of them (u32, seeded with the chunk's number from 0), bytes
  *     end     0 (u32), CRC-32 of the next 12 bytes (u32), chunks (u32), bytes in all chunks (u64)
  *
- * Nothing follows the end. A chunk in another's place, a missing one or a missing end is noticed.
+ * Nothing follows the end. Swapped chunks, missing chunks and a missing end are detected.
  */
 
 import { crc32 } from "node:zlib";
@@ -15,9 +15,9 @@ import { RaftHostError } from "../errors.js";
 import type { SnapshotChunks } from "../state-machine.js";
 import { decodeFrame, encodeFrame } from "../wire/frame-codec.js";
 
-/** Bytes of a chunk, but for the last one. */
+/** The bytes of every chunk but the last. */
 export const CHUNK_BYTES = 256 * 1024;
-/** Largest chunk that is believed. */
+/** The largest chunk that is accepted. */
 const MAX_CHUNK_BYTES = 4 * CHUNK_BYTES;
 const CHUNK_HEADER_BYTES = 8;
 const END_BYTES = 20;
@@ -64,7 +64,7 @@ function encodeEnd(count: number, total: number): Buffer {
   return end;
 }
 
-/** Takes a stream of chunks apart, in pieces as they happen to come, and checks them. */
+/** Decodes and checks a stream of chunks, which may arrive in pieces of any size. */
 export class ChunkDecoder {
   #rest: Buffer = Buffer.alloc(0);
   #count = 0;
@@ -102,7 +102,7 @@ export class ChunkDecoder {
       at = end;
     }
     if (this.#isComplete && at < input.length) throw damaged("bytes behind the end");
-    // A copy: the rest must not keep a large buffer alive.
+    // The rest is copied, so that it does not keep a large buffer alive.
     this.#rest = Buffer.from(input.subarray(at));
     return found;
   }
@@ -185,8 +185,9 @@ function tooShort(bytes: number): RaftHostError {
 }
 
 /**
- * The header of a snapshot's stream: a frame with the snapshot-request that it answers, without data, and
- * a resume-response that says what the snapshot is called and at which byte the body begins.
+ * The header of a snapshot's stream: a frame with the snapshot-request that it answers, without
+ * data, and a resume-response that says what the snapshot is called and at which byte the body
+ * begins.
  */
 export interface StreamHeader {
   readonly group: number;
@@ -197,7 +198,7 @@ export interface StreamHeader {
 
 export function encodeHeader({ group, message, name, offset }: StreamHeader): Uint8Array {
   const { from, to } = message;
-  // The data are a pointer to a file, which means nothing elsewhere.
+  // The data name a local file, which means nothing to another host.
   const snapshot = { meta: message.snapshot.meta, data: NO_BYTES };
   return encodeFrame([
     { group, message: { ...message, snapshot } },

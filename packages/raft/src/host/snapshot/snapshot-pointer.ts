@@ -6,7 +6,7 @@
  *     "h" number            held by a state machine on disk, up to this command at least; no sessions
  *     "h" number ":" file   the same, and the sessions in a file
  *
- * Never taken from another host: a pointer means something only here.
+ * A pointer is never accepted from another host, since it only has a meaning here.
  */
 
 import type { Snapshot } from "../../core/storage.js";
@@ -15,7 +15,7 @@ export function fileData(file: string): Uint8Array {
   return new TextEncoder().encode(`f${file}`);
 }
 
-/** @param file that holds the sessions; undefined when there are none */
+/** @param file holds the sessions; undefined if there are none */
 export function heldData(lastCommand: number, file: string | undefined): Uint8Array {
   return new TextEncoder().encode(`h${lastCommand}${file === undefined ? "" : `:${file}`}`);
 }
@@ -33,7 +33,7 @@ export function stateFile(snapshot: Snapshot | undefined): string | undefined {
   return pointerText(snapshot).startsWith("f") ? snapshotFile(snapshot) : undefined;
 }
 
-/** The command that a state machine on disk had when the log was cut; 0 when there is none. */
+/** The last command that a state machine on disk held at the snapshot; 0 for other snapshots. */
 export function heldCommand(snapshot: Snapshot | undefined): number {
   const text = pointerText(snapshot);
   return text.startsWith("h") ? Number.parseInt(text.slice(1), 10) : 0;

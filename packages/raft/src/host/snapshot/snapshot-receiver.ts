@@ -1,9 +1,8 @@
 /**
- * Takes in snapshots from other hosts. All of it is stored, checked and durable before the core hears of
- * it. What breaks off is kept, so that the sender can go on from there.
+ * Receives snapshots from other hosts. A snapshot is checked and durable before the core hears of
+ * it. An interrupted transfer is kept, so that the sender can resume it.
  *
- * Bounds: one snapshot from each host for each group; `MAX_TRANSFERS` under way, and as many that broke
- * off.
+ * Bounds: one snapshot per sender and group; `MAX_TRANSFERS` under way, and as many interrupted.
  */
 
 import type { NodeId } from "../../core/ids.js";
@@ -18,7 +17,7 @@ import { fileData } from "./snapshot-pointer.js";
 
 const MAX_TRANSFERS = 8;
 
-/** A snapshot on its way here, or one that broke off. */
+/** A snapshot that is being received, or whose transfer was interrupted. */
 interface Transfer {
   readonly group: number;
   readonly name: string;
@@ -28,7 +27,7 @@ interface Transfer {
 
 export class SnapshotReceiver {
   readonly #host: HostEngine;
-  /** By group and sender, oldest first. */
+  /** Transfers by group and sender, oldest first. */
   readonly #transfers = new Map<string, Transfer>();
   readonly #underWay = new Set<Promise<void>>();
   #isClosed = false;
@@ -38,9 +37,10 @@ export class SnapshotReceiver {
   }
 
   /**
-   * Takes in a stream. Resolves when the snapshot is stored and the core has been told.
+   * Receives a stream. Resolves when the snapshot is stored and the core has been told.
    * @throws RaftHostError `RAFT_HOST_UNKNOWN_GROUP`, `RAFT_HOST_OVERLOADED`,
-   *   `RAFT_HOST_SNAPSHOT_DAMAGED`; what the stream and the file system throw. The sender hears of it
+   *   `RAFT_HOST_SNAPSHOT_DAMAGED`; what the stream and the file system throw. The sender hears of
+   *   it
    */
   async receive(
     from: NodeId,
@@ -68,7 +68,7 @@ export class SnapshotReceiver {
     }
   }
 
-  /** A sender asks how much is here of what broke off. */
+  /** Tells a sender how many bytes of an interrupted transfer are here. */
   onResumeRequest(id: number, { from, to, name }: ResumeMessage): void {
     const group = this.#host.groups.get(id);
     if (group === undefined) return;
@@ -78,14 +78,14 @@ export class SnapshotReceiver {
     group.send({ type: "resume-response", from: to, to: from, name, offset });
   }
 
-  /** The group ends on this host: what broke off is of no use any more. */
+  /** Discards the interrupted transfers of a group that ends on this host. */
   async forget(group: number): Promise<void> {
     for (const [key, transfer] of this.#transfers) {
       if (transfer.group === group && !transfer.isUnderWay) await this.#discard(key, transfer);
     }
   }
 
-  /** Resolves when no transfer is under way; the transport's end ends them. */
+  /** Resolves when no transfer is under way. Close the transport first, which aborts them. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled(this.#underWay);
@@ -106,7 +106,7 @@ export class SnapshotReceiver {
         await this.#orDiscard(key, transfer, transfer.file.append(piece));
       }
     } catch (error) {
-      // Cut off: what is here stays, for the next try.
+      // The received part stays, so that the sender can resume.
       transfer.isUnderWay = false;
       throw error;
     }
@@ -115,7 +115,7 @@ export class SnapshotReceiver {
     await this.#install(group, header.message, file);
   }
 
-  /** A new file, or the one that the stream goes on with. */
+  /** Begins a new file, or finds the one that the stream resumes. */
   async #fileFor(key: string, header: StreamHeader): Promise<Transfer> {
     const { group, name, offset, message } = header;
     const before = this.#transfers.get(key);
@@ -141,7 +141,7 @@ export class SnapshotReceiver {
     if (idle.length >= MAX_TRANSFERS && oldest !== undefined) await this.#discard(...oldest);
   }
 
-  /** Waits for `work` on the file; what fails there cannot be gone on with. */
+  /** Waits for `work` on the file, and discards the file if that fails. */
   async #orDiscard<Result>(
     key: string,
     transfer: Transfer,
@@ -163,7 +163,7 @@ export class SnapshotReceiver {
   async #install(group: HostedGroup, message: SnapshotRequest, file: string): Promise<void> {
     const { meta } = message.snapshot;
     group.step({ ...message, snapshot: { meta, data: fileData(file) } });
-    // At once, to see whether the core had any use for it.
+    // The group works at once, so that the file can be removed if the core ignores the snapshot.
     group.work(this.#host.ports.clock.monotonicMs());
     this.#host.markDirty(group);
     if (!group.compaction.names(file)) await this.#host.files.remove(file);

@@ -1,13 +1,12 @@
 /**
- * Takes snapshots from a leader to its members, each over a stream of its own, so that large chunks do not
- * hold up small frames. What breaks off goes on where it stopped.
+ * Sends a leader's snapshots to members, each over its own stream, so that they hold up no frames.
  *
- * What is sent is always a file: that of a state machine in memory is there, that of one on disk is made for
- * the purpose. A file whose transfer broke off is kept for the next try, as long as the log still follows
- * on from it.
+ * It always sends a file. A state machine in memory has one already; for one on disk it is written
+ * first. The file of an interrupted transfer is kept to resume it, as long as the log still has the
+ * entries that follow it.
  *
- * Bounds: one transfer at a time to a member of a group (the core sees to it), `MAX_TRANSFERS` in all, and
- * as many files kept; bytes per second by `Pace`.
+ * Bounds: one transfer per member and group (the core ensures it), `MAX_TRANSFERS` in all, as many
+ * files kept, and `maxSnapshotBytesPerSecond`.
  */
 
 import type { LogIndex, NodeId } from "../../core/ids.js";
@@ -23,12 +22,12 @@ import { snapshotFile } from "./snapshot-pointer.js";
 
 const MAX_TRANSFERS = 8;
 
-/** A file to send. Held, so that it stays while it is needed. */
+/** A file to send. It is held, so that compaction does not remove it meanwhile. */
 interface Source {
   readonly group: number;
   readonly file: string;
   readonly meta: SnapshotMeta;
-  /** Made to be sent: nobody else needs it. */
+  /** The file was written only to be sent. */
   readonly isTemporary: boolean;
 }
 
@@ -36,11 +35,11 @@ export class SnapshotSender {
   readonly #host: HostEngine;
   readonly #pace: Pace;
   readonly #underWay = new Set<Promise<void>>();
-  /** What is being sent, and what broke off. */
+  /** The files of running and of interrupted transfers. */
   readonly #sources = new Set<Source>();
-  /** What broke off, by group and member, oldest first. */
+  /** The files of interrupted transfers, by group and member, oldest first. */
   readonly #interrupted = new Map<string, Source>();
-  /** Who waits to hear how much is there, by group and member. */
+  /** Callbacks that wait for a resume-response, by group and member. */
   readonly #asking = new Map<string, (answer: ResumeMessage) => void>();
   #isClosed = false;
 
@@ -53,9 +52,9 @@ export class SnapshotSender {
   send(group: HostedGroup, message: SnapshotRequest): void {
     const isOnDisk = group.machine.kind === "on-disk";
     if (!isOnDisk && snapshotFile(message.snapshot) === undefined) {
-      // Founded and never cut since: who is in the group is all that there is to say.
+      // The founding snapshot holds only the members, so it fits a frame.
       group.send(message);
-      // Nobody will hear how it went: should it be lost, probing behind it finds out.
+      // Frames are not confirmed. If this one is lost, the next probe finds out.
       group.reportSnapshot(message.to, true);
       return;
     }
@@ -68,7 +67,7 @@ export class SnapshotSender {
     void transfer.finally(() => this.#underWay.delete(transfer));
   }
 
-  /** Index of the group's oldest snapshot that is being sent, or whose transfer broke off. */
+  /** Index of the group's oldest snapshot that is being sent, or whose transfer was interrupted. */
   oldestOf(group: number): LogIndex | undefined {
     let oldest: LogIndex | undefined;
     for (const { group: of, meta } of this.#sources) {
@@ -77,12 +76,11 @@ export class SnapshotSender {
     return oldest;
   }
 
-  /** A member says how much it has of what broke off. */
   onResumeResponse(group: number, answer: ResumeMessage): void {
     this.#asking.get(keyOf(group, answer.from))?.(answer);
   }
 
-  /** The group ends on this host: nothing is kept for it. */
+  /** Releases the interrupted transfers of a group that ends on this host. */
   async forget(group: number): Promise<void> {
     for (const [key, source] of this.#interrupted) {
       if (source.group !== group) continue;
@@ -91,7 +89,7 @@ export class SnapshotSender {
     }
   }
 
-  /** Resolves when no transfer is under way; the transport's end ends them. */
+  /** Resolves when no transfer is under way. Close the transport first, which aborts them. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await Promise.allSettled(this.#underWay);
@@ -156,7 +154,7 @@ export class SnapshotSender {
     return { group: group.id, file, meta: snapshot.meta, isTemporary: false };
   }
 
-  /** What broke off on the way there, if the log still follows on from it. */
+  /** The file of an interrupted transfer, if the log still has the entries that follow it. */
   async #takeInterrupted(key: string, group: HostedGroup): Promise<Source | undefined> {
     const kept = this.#interrupted.get(key);
     if (kept === undefined) return undefined;
@@ -187,11 +185,11 @@ export class SnapshotSender {
       if (isTemporary) await files.remove(file);
       await files.release(file);
     } catch {
-      // It has no meaning any more, and is removed when its group is opened next.
+      // A file that is left over is removed when its group is next opened.
     }
   }
 
-  /** How much the member has; 0 when it does not say. */
+  /** Asks how many bytes of the file the member has; 0 if it does not answer in time. */
   #ask(group: HostedGroup, to: NodeId, name: string): Promise<number> {
     const { ports, options, nodeId } = this.#host;
     const key = keyOf(group.id, to);
@@ -216,11 +214,11 @@ function keyOf(group: number, member: NodeId): string {
   return `${group}/${member}`;
 }
 
-/** Holds transfers back to so many bytes a second, all of them together. */
+/** Limits all transfers together to a number of bytes per second. */
 export class Pace {
   readonly #clock: Clock;
   readonly #bytesPerMs: number;
-  /** When all that was let through will have had its time. */
+  /** The time until which the bytes granted so far use up the rate. */
   #freeAtMs = 0;
 
   constructor(clock: Clock, bytesPerSecond: number) {
@@ -228,7 +226,7 @@ export class Pace {
     this.#bytesPerMs = bytesPerSecond / 1000;
   }
 
-  /** Resolves when `bytes` may go. Those who ask later go later. */
+  /** Resolves when `bytes` may be sent. Callers are served in order. */
   async take(bytes: number): Promise<void> {
     const nowMs = this.#clock.monotonicMs();
     const startMs = Math.max(nowMs, this.#freeAtMs);

@@ -15,13 +15,11 @@ import { MESSAGE_CODES, readMessageBody, writeMessageBody } from "./message-code
 
 export const FRAME_VERSION = 1;
 
-/** A message and the group that it belongs to. */
 export interface GroupMessage {
   readonly group: number;
   readonly message: WireMessage;
 }
 
-/** A frame under construction. */
 export class FrameBuilder {
   readonly #writer = new ByteWriter(512);
 
@@ -29,7 +27,6 @@ export class FrameBuilder {
     this.#writer.u8(FRAME_VERSION);
   }
 
-  /** Bytes so far. */
   get length(): number {
     return this.#writer.length;
   }
@@ -64,12 +61,12 @@ export function encodeFrame(messages: readonly GroupMessage[]): Uint8Array {
 export type DecodedFrame =
   | {
       readonly messages: readonly GroupMessage[];
-      /** Sections of a newer release, left out. */
+      /** How many sections were skipped because this release does not know their code. */
       readonly unknownSections: number;
     }
   | { readonly problem: string };
 
-/** Data of entries are views of `frame`, which must not change afterwards. Never throws. */
+/** The entries' data are views of `frame`, which must not change afterwards. Never throws. */
 export function decodeFrame(frame: Uint8Array, ends: Addressed): DecodedFrame {
   try {
     return readFrame(frame, ends);

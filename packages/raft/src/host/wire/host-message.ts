@@ -4,8 +4,8 @@ import type { LogIndex, Term } from "../../core/ids.js";
 import type { Addressed, PeerMessage } from "../../core/message.js";
 
 /**
- * `sleep-request`: the leader of `term` has nothing to do; its log ends at `index`, all of it committed.
- * May the member stop its clock for the group? `sleep-response`: it has, as all of that holds for it, too.
+ * With `sleep-request`, an idle leader whose log ends at `index`, all committed, asks a member to
+ * stop its clock for the group. With `sleep-response`, the member says that it has done so.
  */
 export interface SleepMessage extends Addressed {
   readonly type: "sleep-request" | "sleep-response";
@@ -14,19 +14,19 @@ export interface SleepMessage extends Addressed {
 }
 
 /**
- * `resume-request`: the transfer of the snapshot `name` broke off; how much of it is there?
- * `resume-response`: `offset` bytes. In the header of a stream: its body begins at that byte.
+ * `resume-request` asks how much of the interrupted snapshot `name` the receiver has, and
+ * `resume-response` answers with `offset`. In a stream's header, `offset` is where the body begins.
  */
 export interface ResumeMessage extends Addressed {
   readonly type: "resume-request" | "resume-response";
-  /** The sender's name of the snapshot. To the receiver it is bytes to compare, and nothing else. */
+  /** The sender's name for the snapshot. The receiver only compares it. */
   readonly name: string;
   readonly offset: number;
 }
 
 /**
- * `lease-request`: the leader of `term` asks, for the time numbered `round`, for a promise of `promiseMs`
- * not to help anybody else to lead. `lease-response`: promised.
+ * With `lease-request`, the leader of `term` asks for a promise not to elect another for
+ * `promiseMs`. `lease-response` gives that promise, and repeats the `round`.
  */
 export interface LeaseMessage extends Addressed {
   readonly type: "lease-request" | "lease-response";
@@ -40,7 +40,7 @@ interface NoticeRequest extends Addressed {
   readonly type: "notice-request";
 }
 
-/** What only hosts say about a group. */
+/** The messages that a hosted group handles itself, without its core. */
 export type HostMessage = SleepMessage | LeaseMessage | NoticeRequest;
 
 export type WireMessage = PeerMessage | HostMessage | ResumeMessage;

@@ -17,7 +17,7 @@ import type { Addressed, AppendRequest, VoteRequest, VoteResponse } from "../../
 import type { Snapshot } from "../../core/storage.js";
 import type { WireMessage } from "./host-message.js";
 
-/** Numbers on the wire, never reused. */
+/** The codes on the wire. A code is never reused. */
 export const MESSAGE_CODES = {
   "vote-request": 1,
   "pre-vote-request": 2,
@@ -174,7 +174,7 @@ export function readMessageBody(
   }
 }
 
-/** Of what only hosts say about a group. */
+/** Reads the messages that hosts add to the protocol. */
 function readHostBody(
   code: number,
   reader: ByteReader,
@@ -336,13 +336,13 @@ function writeSnapshot(writer: ByteWriter, { meta, data }: Snapshot): void {
 function readSnapshot(reader: ByteReader): Snapshot {
   const { term, index } = readPosition(reader);
   const config = readConfig(reader);
-  // A copy: snapshots outlive the frame that they came in.
+  // The data are copied, since a snapshot outlives its frame.
   return { meta: { term, index, config }, data: Uint8Array.from(reader.sizedBytes()) };
 }
 
 /**
- * A configuration as bytes: changedAt, autoLeave (0 or 1), then voters, votersOutgoing, learners and
- * learnersNext, each a count and its ids. All numbers are varints.
+ * A configuration as bytes: changedAt, autoLeave (0 or 1), then voters, votersOutgoing, learners
+ * and learnersNext, each a count and its ids. All numbers are varints.
  */
 export function writeConfig(writer: ByteWriter, config: ConfigState): void {
   writer.varint(config.changedAt);
