@@ -237,7 +237,7 @@ export class MemoryStream implements OutgoingStream {
 
   async write(chunk: Uint8Array): Promise<void> {
     this.#assertUsable();
-    const copy = chunk.slice();
+    const copy = new Uint8Array(chunk);
     await new Promise<void>((resolve) => this.#network.later(resolve));
     this.#assertUsable();
     await Promise.race([this.chunks.push(copy), this.#finished]);
