@@ -3,7 +3,7 @@ import { createHash, randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { AccessGrant } from "@titan/proto";
 import { CALL_OPTIONS, WRITE_OPTIONS } from "./call-options.js";
-import { type Caller, READ, REPEATABLE_WRITE, WRITE } from "./caller.js";
+import { type Caller, REPEATABLE_WRITE } from "./caller.js";
 import { boundToBytes, type Key } from "./keys.js";
 import { ttlOf } from "./messages.js";
 import type { CallOptions } from "./requests.js";
@@ -127,17 +127,17 @@ export class CallingAccessAdmin implements AccessAdmin {
   }
 
   async whoAmI(options?: CallOptions): Promise<CallerInfo> {
-    return (await this.#caller.call("whoAmI", {}, READ, plain(options))).answer as CallerInfo;
+    return (await this.#caller.call("whoAmI", {}, plain(options))).answer as CallerInfo;
   }
 
   async list(options?: CallOptions): Promise<AccessInfo> {
-    return (await this.#caller.call("getAccess", {}, READ, plain(options))).answer as AccessInfo;
+    return (await this.#caller.call("getAccess", {}, plain(options))).answer as AccessInfo;
   }
 
   async setMode(mode: AccessMode, options: AccessModeOptions = {}): Promise<void> {
     checkOptions(options, MODE_OPTIONS, "setMode()");
     const { adminToken = "", force = false } = options;
-    await this.#caller.call("setAccessMode", { mode, adminToken, force }, WRITE, options);
+    await this.#caller.call("setAccessMode", { mode, adminToken, force }, options);
   }
 
   createUser(name: string, options: UserOptions = {}): Promise<void> {
@@ -153,21 +153,21 @@ export class CallingAccessAdmin implements AccessAdmin {
   }
 
   async deleteUser(name: string, options?: CallOptions): Promise<void> {
-    await this.#caller.call("deleteUser", { name }, WRITE, plain(options));
+    await this.#caller.call("deleteUser", { name }, plain(options));
   }
 
   async grantRole(name: string, grants: readonly Grant[], options?: CallOptions): Promise<void> {
     const request = { name, grant: this.#toGrants(grants), revoke: [] };
-    await this.#caller.call("changeRole", request, REPEATABLE_WRITE, plain(options));
+    await this.#caller.call("changeRole", request, plain(options), REPEATABLE_WRITE);
   }
 
   async revokeRole(name: string, grants: readonly Grant[], options?: CallOptions): Promise<void> {
     const request = { name, grant: [], revoke: this.#toGrants(grants) };
-    await this.#caller.call("changeRole", request, WRITE, plain(options));
+    await this.#caller.call("changeRole", request, plain(options));
   }
 
   async deleteRole(name: string, options?: CallOptions): Promise<void> {
-    await this.#caller.call("deleteRole", { name }, WRITE, plain(options));
+    await this.#caller.call("deleteRole", { name }, plain(options));
   }
 
   async createToken(user: string, options: TokenOptions = {}): Promise<NewToken> {
@@ -176,12 +176,12 @@ export class CallingAccessAdmin implements AccessAdmin {
     const token = `titan_${randomBytes(TOKEN_BYTES).toString("base64url")}`;
     const tokenHash = createHash("sha256").update(token).digest();
     const request = { user, tokenHash, ttlMs: ttlOf(options.ttlMs) };
-    const { answer } = await this.#caller.call("addToken", request, REPEATABLE_WRITE, options);
+    const { answer } = await this.#caller.call("addToken", request, options, REPEATABLE_WRITE);
     return { token, id: answer.id, expiresAtMs: answer.expiresAtMs };
   }
 
   async revokeToken(id: string, options?: CallOptions): Promise<void> {
-    await this.#caller.call("revokeToken", { id }, WRITE, plain(options));
+    await this.#caller.call("revokeToken", { id }, plain(options));
   }
 
   async #changeUser(
@@ -201,7 +201,7 @@ export class CallingAccessAdmin implements AccessAdmin {
       addCertificateNames: removes ? [] : names,
       removeCertificateNames: removes ? names : [],
     };
-    await this.#caller.call("changeUser", request, WRITE, options);
+    await this.#caller.call("changeUser", request, options);
   }
 
   #toGrants(grants: readonly Grant[]): AccessGrant[] {

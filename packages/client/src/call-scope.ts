@@ -1,7 +1,8 @@
 /** The life of one call: its deadline, the caller's signal and the client's close, as one signal. */
 
 import { onAbort } from "@titan/platform";
-import type { Clock, Connection, UnaryCalls } from "./ports.js";
+import type { UnaryCalls } from "./gen/unary-calls.js";
+import type { Clock, Connection } from "./ports.js";
 
 /** Why a call was ended from this side. `"answered"`: by another try, which was made beside it. */
 export type ScopeEndKind = "timeout" | "aborted" | "closed" | "answered";

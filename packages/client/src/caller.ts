@@ -1,20 +1,21 @@
 /** Makes calls: bounded in number and time, retried where safe, each settled with a typed error. */
 
 import { isAbortSignal } from "@titan/platform";
+import { type BatchRequest, CALLS, Consistency, type GetRequest } from "@titan/proto";
+import { hashTagOfRange } from "@titan/ring";
 import { Attempts, type CallContext, closedError } from "./attempts.js";
-import { keyOf, leaderKeyOf } from "./call-key.js";
 import { CallLimiter } from "./call-limiter.js";
 import { CallScope, takesScopes } from "./call-scope.js";
 import { ClusterIdentity } from "./cluster-identity.js";
 import { EndpointPool } from "./endpoint-pool.js";
 import { ClientError, isClientError } from "./errors.js";
 import type { CallNature } from "./failure-mapping.js";
-import { hedge } from "./hedge.js";
+import type { UnaryCalls } from "./gen/unary-calls.js";
 import type { Holding } from "./holdings.js";
 import { type Answered, type InterceptedCall, intercept } from "./interceptors.js";
 import { LeaderRoutes } from "./leader-routes.js";
 import { checkTimeoutMs, type ResolvedOptions } from "./options.js";
-import type { ClientPorts, UnaryCalls } from "./ports.js";
+import type { ClientPorts, Clock } from "./ports.js";
 import type { CallOptions, ReadOptions } from "./requests.js";
 import { RetryBudget } from "./retry-budget.js";
 import { SessionPool, type WriteTicket } from "./session-pool.js";
@@ -23,11 +24,13 @@ import { withTraceparent } from "./traceparent.js";
 /** A call that changes nothing. */
 export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };
 /** A call that must not happen twice. */
-export const WRITE: CallNature = { writes: true, retryUnknown: false };
+const WRITE: CallNature = { writes: true, retryUnknown: false };
 /** A write that the caller allows to happen twice. */
 export const REPEATABLE_WRITE: CallNature = { writes: true, retryUnknown: true };
 /** A write that the cluster recognises when it comes again, or that does no harm then. */
 const RECOGNISED_WRITE: CallNature = { writes: true, retryUnknown: true, mayOverlap: true };
+
+const NATURES = { read: READ, write: WRITE, repeatable: REPEATABLE_WRITE } as const;
 
 /** The cluster forgets a session that was not used on a shard for so long. */
 const SESSION_IDLE_MS = 300_000;
@@ -41,8 +44,13 @@ const LAST_CALL: CallOptions = { timeoutMs: CLOSE_MS };
 /** Bounds of a call, which a read may have asked of a second node. */
 type HedgedOptions = CallOptions & Pick<ReadOptions, "hedgeAfterMs">;
 
+type Method = keyof UnaryCalls;
+type Result<M extends Method> = Answered<UnaryCalls[M][1]>;
+
 /** A call while it is being sent. */
-interface Sending {
+interface Sending<M extends Method> {
+  readonly method: M;
+  request: UnaryCalls[M][0];
   readonly scope: CallScope;
   readonly attempts: Attempts;
 }
@@ -90,16 +98,17 @@ export class Caller {
 
   /**
    * Makes one call, within the interceptors.
+   * @param nature given only where it differs from what the contract says about the method
    * @param target address of the only endpoint that will do
    * @returns the answer, and the address of the endpoint that gave it
    */
-  call<M extends keyof UnaryCalls>(
+  call<M extends Method>(
     method: M,
     request: UnaryCalls[M][0],
-    nature: CallNature,
     options: HedgedOptions | undefined,
+    nature: CallNature = NATURES[CALLS[method].kind],
     target?: string,
-  ): Promise<Answered<UnaryCalls[M][1]>> {
+  ): Promise<Result<M>> {
     const { interceptors, timeoutMs } = this.options;
     if (interceptors.length === 0) return this.#make(method, request, nature, options, target);
     const keyspace = keyspaceOf(request);
@@ -115,17 +124,17 @@ export class Caller {
     );
   }
 
-  async #make<M extends keyof UnaryCalls>(
+  async #make<M extends Method>(
     method: M,
     request: UnaryCalls[M][0],
     nature: CallNature,
     options: HedgedOptions | undefined,
     target?: string,
-  ): Promise<Answered<UnaryCalls[M][1]>> {
+  ): Promise<Result<M>> {
     const hedgeAfterMs = hedgeTimeOf(options);
     const scope = this.openScope(options);
-    const isOnce = this.#sessions !== undefined && "writeId" in request;
-    const destination = { target, key: leaderKeyOf(method, request) };
+    const isOnce = this.#sessions !== undefined && CALLS[method].hasWriteId;
+    const destination = { target, key: isForAnyNode(request) ? undefined : keyOf(method, request) };
     const safely = isOnce ? RECOGNISED_WRITE : nature;
     const attempts = new Attempts(this.context, scope, safely, destination);
     let hasSlot = false;
@@ -135,14 +144,12 @@ export class Caller {
       hasSlot = true;
       // The deadline's timer may be due and not have fired. What is sent now could only end as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
-      const sending = { scope, attempts };
-      if (hedgeAfterMs !== undefined) {
-        return await this.#sendHedged(method, request, sending, hedgeAfterMs);
-      }
-      if (!isOnce) return await this.#send(method, request, sending);
-      return await this.#sendOnce(method, request, sending);
+      const sending = { method, request, scope, attempts };
+      if (hedgeAfterMs !== undefined) return await this.#sendHedged(sending, hedgeAfterMs);
+      if (!isOnce) return await this.#send(sending);
+      return await this.#sendOnce(sending);
     } catch (error) {
-      if (scope.end?.kind === "answered") return scope.end.cause as Answered<UnaryCalls[M][1]>;
+      if (scope.end?.kind === "answered") return scope.end.cause as Result<M>;
       throw error;
     } finally {
       if (hasSlot) this.#limiter.release();
@@ -184,27 +191,21 @@ export class Caller {
   }
 
   /** As {@link Caller.send}, of a read, and of a second node as well when the first takes long. */
-  async #sendHedged<M extends keyof UnaryCalls>(
-    method: M,
-    request: UnaryCalls[M][0],
-    { scope, attempts }: Sending,
-    afterMs: number,
-  ): Promise<Answered<UnaryCalls[M][1]>> {
+  async #sendHedged<M extends Method>(sending: Sending<M>, afterMs: number): Promise<Result<M>> {
+    const { scope, attempts } = sending;
     const { clock, pool, budget } = this.context;
     let other: CallScope | undefined;
-    const second = (): Promise<Answered<UnaryCalls[M][1]>> | undefined => {
+    const second = (): Promise<Result<M>> | undefined => {
       const target = pool.besides(attempts.endpoint);
       // It is one call more, as a retry is.
       if (target === undefined || scope.remainingMs() < 1 || !budget.take()) return undefined;
       const leftMs = Math.max(1, Math.floor(scope.remainingMs()));
-      const otherScope = new CallScope(clock, leftMs, scope.signal, this.#scopes);
-      other = otherScope;
-      const others = new Attempts(this.context, otherScope, READ, { target });
-      return this.#send(method, request, { scope: otherScope, attempts: others });
+      other = new CallScope(clock, leftMs, scope.signal, this.#scopes);
+      const others = new Attempts(this.context, other, READ, { target });
+      return this.#send({ ...sending, scope: other, attempts: others });
     };
     try {
-      const first = this.#send(method, request, { scope, attempts });
-      return await hedge(first, { clock, afterMs, second });
+      return await hedge(this.#send(sending), second, afterMs, clock);
     } finally {
       // Whichever is still under way is asked for nothing; the other one ends with this one.
       scope.close();
@@ -213,13 +214,9 @@ export class Caller {
   }
 
   /** Sends until it is answered, or must not or cannot be sent again. */
-  async #send<M extends keyof UnaryCalls>(
-    method: M,
-    request: UnaryCalls[M][0],
-    sending: Sending,
-  ): Promise<Answered<UnaryCalls[M][1]>> {
-    const { scope, attempts } = sending;
-    if (attempts.mayOverlap) scope.onLook = () => void this.#askElsewhere(method, request, sending);
+  async #send<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
+    const { method, request, scope, attempts } = sending;
+    if (attempts.mayOverlap) scope.onLook = () => void this.#askElsewhere(sending);
     try {
       for (;;) {
         const routing = attempts.route();
@@ -237,22 +234,19 @@ export class Caller {
       }
     } catch (error) {
       // A try beside this one was answered.
-      if (scope.end?.kind === "answered") return scope.end.cause as Answered<UnaryCalls[M][1]>;
+      if (scope.end?.kind === "answered") return scope.end.cause as Result<M>;
       throw error;
     }
   }
 
   /** Makes a call once more, beside the try that is under way, when its server is silent. The first answer counts. */
-  async #askElsewhere<M extends keyof UnaryCalls>(
-    method: M,
-    request: UnaryCalls[M][0],
-    { scope, attempts }: Sending,
-  ): Promise<void> {
+  async #askElsewhere<M extends Method>(sending: Sending<M>): Promise<void> {
+    const { scope, attempts } = sending;
     if (scope.hasCompanion || !attempts.leaveSilent()) return;
     const companion = scope.openCompanion();
     try {
-      const sending = { scope: companion, attempts: attempts.beside(companion) };
-      scope.answer(await this.#send(method, request, sending));
+      const beside = attempts.beside(companion);
+      scope.answer(await this.#send({ ...sending, scope: companion, attempts: beside }));
     } catch {
       // What becomes of the call is for its own tries to say.
     } finally {
@@ -261,15 +255,12 @@ export class Caller {
   }
 
   /** As {@link Caller.send}, for a write with an id: one whose outcome is not known can be sent again. */
-  async #sendOnce<M extends keyof UnaryCalls>(
-    method: M,
-    request: UnaryCalls[M][0],
-    sending: Sending,
-  ): Promise<Answered<UnaryCalls[M][1]>> {
+  async #sendOnce<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
     for (let renewals = 0; ; renewals += 1) {
       const ticket = this.#sessions?.tryTake() ?? (await this.#takeTicket(sending));
       try {
-        return await this.#send(method, { ...request, writeId: ticket.writeId }, sending);
+        sending.request = { ...sending.request, writeId: ticket.writeId };
+        return await this.#send(sending);
       } catch (error) {
         if (!isClientError(error) || error.reason !== "SESSION_EXPIRED") throw error;
         // The cluster has forgotten it; what it did not do may be asked again under another name.
@@ -282,7 +273,7 @@ export class Caller {
     }
   }
 
-  async #takeTicket({ scope, attempts }: Sending): Promise<WriteTicket> {
+  async #takeTicket({ scope, attempts }: Sending<Method>): Promise<WriteTicket> {
     if (this.#sessions === undefined) throw new Error("assertion: there are sessions");
     try {
       return await this.#sessions.take(scope);
@@ -298,7 +289,8 @@ export class Caller {
     const attempts = new Attempts(this.context, scope, RECOGNISED_WRITE);
     const request = { idleTimeoutMs: SESSION_IDLE_MS };
     try {
-      return (await this.#send("openSession", request, { scope, attempts })).answer.sessionId;
+      const { answer } = await this.#send({ method: "openSession", request, scope, attempts });
+      return answer.sessionId;
     } catch (error) {
       write.ranOut ||= scope.ranOut;
       throw error;
@@ -312,7 +304,7 @@ export class Caller {
     const scope = new CallScope(this.context.clock, CLOSE_MS, undefined, this.#scopes);
     const attempts = new Attempts(this.context, scope, REPEATABLE_WRITE);
     try {
-      await this.#send("closeSession", { sessionId }, { scope, attempts });
+      await this.#send({ method: "closeSession", request: { sessionId }, scope, attempts });
     } catch {
       // See end().
     } finally {
@@ -343,6 +335,20 @@ function hedgeTimeOf(options: HedgedOptions | undefined): number | undefined {
   return afterMs === undefined ? undefined : checkTimeoutMs(afterMs, "hedgeAfterMs");
 }
 
+/** The key that a call is about, or the first of several. For a range it is the hash tag. */
+function keyOf<M extends Method>(method: M, request: UnaryCalls[M][0]): Uint8Array | undefined {
+  const call = CALLS[method];
+  if (call.keyOf !== undefined) return call.keyOf(request as never);
+  const range = call.rangeOf?.(request as never);
+  return range && hashTagOfRange(range);
+}
+
+/** A stale read is served by any replica, and a non-atomic batch by several leaders. */
+function isForAnyNode(request: object): boolean {
+  if ("read" in request) return (request as GetRequest).read?.consistency === Consistency.STALE;
+  return "allowNonAtomic" in request && (request as BatchRequest).allowNonAtomic;
+}
+
 function keyspaceOf(request: object): string | undefined {
   const keyspace = "keyspace" in request ? request.keyspace : undefined;
   return typeof keyspace === "string" && keyspace !== "" ? keyspace : undefined;
@@ -361,5 +367,35 @@ function withoutSession(cause: ClientError): ClientError {
     cause,
     outcome: "not-applied",
     message: `no session for the write: ${message}`,
+  });
+}
+
+/**
+ * Settles as `first` does, or with the answer of the second one when that comes before. A second one that fails decides
+ * nothing, but is waited for when the first has failed meanwhile.
+ */
+function hedge<Answer>(
+  first: Promise<Answer>,
+  startSecond: () => Promise<Answer> | undefined,
+  afterMs: number,
+  clock: Clock,
+): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    let second: Promise<Answer> | undefined;
+    const cancel = clock.schedule(afterMs, () => {
+      second = startSecond();
+      second?.then(resolve, () => {});
+    });
+    first.then(
+      (answer) => {
+        cancel();
+        resolve(answer);
+      },
+      (error: Error) => {
+        cancel();
+        if (second === undefined) reject(error);
+        else second.then(resolve, () => reject(error));
+      },
+    );
   });
 }

@@ -1,5 +1,5 @@
 /** Administration of a cluster: who takes part, who leads, and whether the balancer works. */
-import { type Caller, READ, REPEATABLE_WRITE, WRITE } from "./caller.js";
+import { type Caller, REPEATABLE_WRITE } from "./caller.js";
 import { ttlOf } from "./messages.js";
 import type { CallOptions, KeyspaceInfo } from "./requests.js";
 
@@ -46,25 +46,25 @@ export class CallingAdmin implements ClusterAdmin {
 
   async leave(nodeId: string, options?: CallOptions): Promise<{ readonly replicas: number }> {
     const request = { nodeId: checkNodeId(nodeId), cancel: false };
-    const { answer } = await this.#caller.call("leave", request, REPEATABLE_WRITE, options);
+    const { answer } = await this.#caller.call("leave", request, options, REPEATABLE_WRITE);
     return { replicas: answer.replicas };
   }
 
   async stay(nodeId: string, options?: CallOptions): Promise<void> {
     const request = { nodeId: checkNodeId(nodeId), cancel: true };
-    await this.#caller.call("leave", request, REPEATABLE_WRITE, options);
+    await this.#caller.call("leave", request, options, REPEATABLE_WRITE);
   }
 
   async pauseBalancer(options?: CallOptions): Promise<void> {
-    await this.#caller.call("setBalancer", { paused: true }, REPEATABLE_WRITE, options);
+    await this.#caller.call("setBalancer", { paused: true }, options, REPEATABLE_WRITE);
   }
 
   async resumeBalancer(options?: CallOptions): Promise<void> {
-    await this.#caller.call("setBalancer", { paused: false }, REPEATABLE_WRITE, options);
+    await this.#caller.call("setBalancer", { paused: false }, options, REPEATABLE_WRITE);
   }
 
   async listKeyspaces(options?: CallOptions): Promise<readonly KeyspaceInfo[]> {
-    const { answer } = await this.#caller.call("listKeyspaces", {}, READ, options);
+    const { answer } = await this.#caller.call("listKeyspaces", {}, options);
     return answer.keyspaces.map(({ name, defaultTtlMs }) => ({
       name,
       defaultTtlMs: defaultTtlMs === 0 ? undefined : defaultTtlMs,
@@ -73,11 +73,11 @@ export class CallingAdmin implements ClusterAdmin {
 
   async createKeyspace(name: string, options?: CreateKeyspaceOptions): Promise<void> {
     const keyspace = { name, defaultTtlMs: ttlOf(options?.defaultTtlMs) };
-    await this.#caller.call("createKeyspace", { keyspace }, WRITE, options);
+    await this.#caller.call("createKeyspace", { keyspace }, options);
   }
 
   async dropKeyspace(name: string, options?: CallOptions): Promise<void> {
-    await this.#caller.call("dropKeyspace", { name }, WRITE, options);
+    await this.#caller.call("dropKeyspace", { name }, options);
   }
 
   async transferLeader(shard: number, nodeId: string, options?: CallOptions): Promise<void> {
@@ -85,7 +85,7 @@ export class CallingAdmin implements ClusterAdmin {
       throw new RangeError(`a shard has a number of 0 or more, not ${shard}`);
     }
     const request = { shard, nodeId: checkNodeId(nodeId) };
-    await this.#caller.call("transferLeader", request, REPEATABLE_WRITE, options);
+    await this.#caller.call("transferLeader", request, options, REPEATABLE_WRITE);
   }
 }
 

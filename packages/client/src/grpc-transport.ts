@@ -10,6 +10,7 @@ import timers from "node:timers";
 import { onAbort } from "@titan/platform";
 import { connectionProblem, explainHandshake } from "@titan/platform/tls";
 import {
+  CALLS,
   type Methods,
   PipelineServiceDefinition,
   type ScanRequest,
@@ -30,19 +31,17 @@ import { type CallEnd, signalOf } from "./call-scope.js";
 import { ConnectionCredentials, isUnauthenticated } from "./connection-credentials.js";
 import type { ResolvedCredentials } from "./credential-options.js";
 import { Credentials } from "./credentials.js";
+import type { UnaryCalls } from "./gen/unary-calls.js";
 import { toRpcFailure } from "./grpc-failure.js";
 import {
   isSmall,
-  PIPELINED,
   Pipeline,
   type PipelineDeps,
   type PipelinedCall,
-  type PipelinedMethod,
   type PipelineStream,
   UseUnaryCall,
 } from "./pipeline.js";
-
-import type { Clock, Connection, Endpoint, OnLeader, Transport, UnaryCalls } from "./ports.js";
+import type { Clock, Connection, Endpoint, OnLeader, Transport } from "./ports.js";
 import { traceparentOf } from "./traceparent.js";
 
 /** Bounds of the real transport, in bytes and milliseconds. */
@@ -169,10 +168,6 @@ function toGrpcTimeout(timeLeftMs: number): string {
   return `${Math.min(MAX_TIMEOUT_MS, Math.max(1, Math.ceil(timeLeftMs)))}m`;
 }
 
-function isPipelined(method: keyof UnaryCalls): method is PipelinedMethod {
-  return method in PIPELINED;
-}
-
 type Rpc = Client<{ name: string; fullName: string; methods: Methods }>;
 
 class GrpcConnection implements Connection {
@@ -220,7 +215,7 @@ class GrpcConnection implements Connection {
     end: CallEnd,
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
-    const isAlone = !this.#options.pipelining || this.#isUnaryOnly || !isPipelined(method);
+    const isAlone = !this.#options.pipelining || this.#isUnaryOnly || !CALLS[method].isPipelined;
     if (isAlone) return this.#callAlone(method, request, signalOf(end), timeLeftMs);
     const call = { $case: method, value: request } as PipelinedCall;
     if (!isSmall(call)) return this.#callAlone(method, request, signalOf(end), timeLeftMs);

@@ -27,15 +27,10 @@ export type { ViewOptions } from "./api.js";
 export type { ClusterAdmin, CreateKeyspaceOptions } from "./cluster-admin.js";
 export type { ClusterNodeStatus, ClusterStatus, ShardStatus } from "./cluster-status.js";
 export { type CredentialOptions, optionsFromEnv, type TlsOptions } from "./credential-options.js";
-export type {
-  CampaignOptions,
-  Election,
-  Leader,
-  Leadership,
-  ObserveOptions,
-} from "./election.js";
+export type { CampaignOptions, Election, Leader, Leadership, ObserveOptions } from "./election.js";
 export type { ClientErrorCode, Outcome } from "./errors.js";
 export { CLIENT_ERROR_CODES, ClientError, isClientError } from "./errors.js";
+export type { UnaryCalls } from "./gen/unary-calls.js";
 export type { CallSummary, InterceptedCall, Interceptor } from "./interceptors.js";
 export type { RangeBounds } from "./key-range.js";
 export type { Key } from "./keys.js";
@@ -49,18 +44,11 @@ export type {
   NodeLogLevels,
   SetLogLevelOptions,
 } from "./log-admin.js";
-export type { Mirror, MirrorChange, MirrorOptions } from "./mirror.js";
+export type { Mirror, MirrorOptions } from "./mirror.js";
+export type { MirrorChange } from "./mirror-contents.js";
 export type { ClientOptions, RetryOptions, TitanClientConstructor } from "./options.js";
 // For bring-your-own time, randomness and network.
-export type {
-  ClientPorts,
-  Clock,
-  Connection,
-  Endpoint,
-  Random,
-  Transport,
-  UnaryCalls,
-} from "./ports.js";
+export type { ClientPorts, Clock, Connection, Endpoint, Random, Transport } from "./ports.js";
 export { RpcFailure } from "./ports.js";
 export type { QuotaAdmin, QuotaInfo, QuotaLimits } from "./quotas.js";
 export type {

@@ -14,7 +14,7 @@
  */
 import { type Change, ChangeKind, type WatchRequest } from "@titan/proto";
 import { TokenRanges, toToken } from "@titan/ring";
-import { type Caller, READ } from "./caller.js";
+import type { Caller } from "./caller.js";
 import type { HistoryPlaces } from "./history-places.js";
 import { InitialPart, PART_KEYS } from "./initial-part.js";
 import type { Scanner } from "./scanner.js";
@@ -86,7 +86,7 @@ async function scanPart(
 /** Events name their shard, which the entries of a scan do not. */
 async function shardRanges({ caller }: InitialDeps, { signal }: WatchBounds): Promise<TokenRanges> {
   const request = { knownEpoch: 0, waitMs: 0 };
-  const { answer } = await caller.call("getClusterMap", request, READ, { signal });
+  const { answer } = await caller.call("getClusterMap", request, { signal });
   return new TokenRanges(answer.shards.map(({ start }) => toToken(BigInt(`0x${start}`))));
 }
 

@@ -1,5 +1,5 @@
 /** Code of the user's around each call: to measure, to trace, to log, to hold back or to refuse. */
-import type { UnaryCalls } from "./ports.js";
+import type { UnaryCalls } from "./gen/unary-calls.js";
 
 /** A call, before it is sent. */
 export interface InterceptedCall {

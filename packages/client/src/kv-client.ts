@@ -26,7 +26,7 @@ import {
   WRITE_OPTIONS,
 } from "./call-options.js";
 import type { CallScope } from "./call-scope.js";
-import { type Caller, READ, REPEATABLE_WRITE, WRITE } from "./caller.js";
+import { type Caller, READ, REPEATABLE_WRITE } from "./caller.js";
 import { CallingAdmin, type ClusterAdmin } from "./cluster-admin.js";
 import { createElection, type Election } from "./election.js";
 import { parseEndpoint } from "./endpoint-address.js";
@@ -49,6 +49,7 @@ import { forMany, partlyDone } from "./many.js";
 import { freshness, MessageCodec, nodeStatus, ttlOf } from "./messages.js";
 import { type Mirror, type MirrorOptions, openMirror } from "./mirror.js";
 import { checkInteger, MAX_TIMER_MS, type ResolvedOptions } from "./options.js";
+import type { CallOnKeys } from "./ports.js";
 import { CallingQuotas, type QuotaAdmin } from "./quotas.js";
 import { RangeCalls } from "./range-calls.js";
 import type {
@@ -99,7 +100,13 @@ interface ViewSettings<V> {
   readonly closesConnections: boolean;
 }
 
-export class KvClient<V, K extends Key> implements TitanClient<V, K> {
+/** A call on keys that the contract gains does not compile until api.ts has a method for it. */
+type ContractCalls<V, K extends Key> = Pick<
+  TitanClient<V, K>,
+  Exclude<CallOnKeys, "compareAndSet">
+>;
+
+export class KvClient<V, K extends Key> implements TitanClient<V, K>, ContractCalls<V, K> {
   readonly logs: LogAdmin;
   readonly access: AccessAdmin;
   readonly admin: ClusterAdmin;
@@ -131,8 +138,8 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
       ttlMs: ttlOf(options?.ttlMs),
       writeId: undefined,
     };
-    const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : WRITE;
-    const { answer } = await this.shared.caller.call("put", request, nature, options);
+    const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
+    const { answer } = await this.shared.caller.call("put", request, options, nature);
     return { revision: answer.revision };
   }
 
@@ -176,8 +183,8 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
   async delete(key: Key, options?: DeleteOptions): Promise<boolean> {
     checkOptions(options, DELETE_OPTIONS, "delete()");
     const request = { key: keyToBytes(key), keyspace: this.keyspaceName, writeId: undefined };
-    const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : WRITE;
-    const { answer } = await this.shared.caller.call("delete", request, nature, options);
+    const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
+    const { answer } = await this.shared.caller.call("delete", request, options, nature);
     return answer.existed;
   }
 
@@ -191,28 +198,28 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
       this.shared.caller.openScope(options).finish();
       return { revisions: [] };
     }
-    const { answer } = await this.shared.caller.call("batch", request, WRITE, options);
+    const { answer } = await this.shared.caller.call("batch", request, options);
     return { revisions: answer.revisions };
   }
 
   async cas(key: Key, request: CasRequest<V>, options?: CallOptions): Promise<CasResult<V, K>> {
     checkOptions(options, CALL_OPTIONS, "cas()");
     const message = this.codec.compareAndSet(key, request);
-    const { answer } = await this.shared.caller.call("compareAndSet", message, WRITE, options);
+    const { answer } = await this.shared.caller.call("compareAndSet", message, options);
     return this.codec.casResult(answer);
   }
 
   async txn(request: TxnRequest<V>, options?: CallOptions): Promise<TxnResult<V, K>> {
     checkOptions(options, CALL_OPTIONS, "txn()");
     const message = this.codec.txn(request);
-    const { answer } = await this.shared.caller.call("txn", message, WRITE, options);
+    const { answer } = await this.shared.caller.call("txn", message, options);
     return this.codec.txnResult(answer, message);
   }
 
   async increment(key: Key, delta = 1, options?: IncrementOptions): Promise<IncrementResult> {
     checkOptions(options, INCREMENT_OPTIONS, "increment()");
     const request = this.codec.increment(key, delta, options ?? {});
-    const { answer } = await this.shared.caller.call("increment", request, WRITE, options);
+    const { answer } = await this.shared.caller.call("increment", request, options);
     return { value: answer.value, revision: answer.revision };
   }
 
@@ -333,7 +340,7 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
     checkOptions(options, CALL_OPTIONS, "status()");
     const target = endpoint === undefined ? undefined : this.knownAddress(endpoint);
     const { caller } = this.shared;
-    const found = await caller.call("getStatus", {}, READ, options, target);
+    const found = await caller.call("getStatus", {}, options, READ, target);
     return nodeStatus(found.endpoint, found.answer);
   }
 
@@ -402,7 +409,7 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
 
   private read(key: Uint8Array, options: ReadOptions | undefined) {
     const request = { key, keyspace: this.keyspaceName, read: freshness(options ?? {}) };
-    return this.shared.caller.call("get", request, READ, options);
+    return this.shared.caller.call("get", request, options);
   }
 
   private async setTtl(
@@ -416,7 +423,7 @@ export class KvClient<V, K extends Key> implements TitanClient<V, K> {
       keyspace: this.keyspaceName,
       writeId: undefined,
     };
-    return (await this.shared.caller.call("expire", request, WRITE, options)).answer.existed;
+    return (await this.shared.caller.call("expire", request, options)).answer.existed;
   }
 
   private watchDeps(): EventWatchDeps<V, K> {

@@ -38,12 +38,12 @@ export function createLogAdmin(caller: Caller): LogAdmin {
     levels: async (options) => {
       checkOptions(options, { ...CALL_OPTIONS, nodeId: true }, "levels");
       const request = { nodeId: options?.nodeId ?? "" };
-      return nodesOf((await caller.call("getLogLevels", request, READ, options)).answer);
+      return nodesOf((await caller.call("getLogLevels", request, options, READ)).answer);
     },
     setLevel: async (level, options) => {
       checkOptions(options, { ...CALL_OPTIONS, nodeId: true, component: true }, "setLevel");
       const request = { level, nodeId: options?.nodeId ?? "", component: options?.component ?? "" };
-      return nodesOf((await caller.call("setLogLevel", request, REPEATABLE_WRITE, options)).answer);
+      return nodesOf((await caller.call("setLogLevel", request, options, REPEATABLE_WRITE)).answer);
     },
   };
 }

@@ -1,7 +1,6 @@
 /** The contract's messages from what callers say, and back. */
 
-import type { ValueCodec } from "@titan/platform";
-import { checkOptions, isBytes, reasonOf } from "@titan/platform";
+import { checkOptions, isBytes, reasonOf, type ValueCodec } from "@titan/platform";
 import {
   type BatchRequest,
   type Compare,

@@ -1,7 +1,6 @@
 /** What a client can be told when it is made, and the defaults. */
 
-import type { InputOf, ValueOf, ValuesOption } from "@titan/platform";
-import { checkOptions } from "@titan/platform";
+import { checkOptions, type InputOf, type ValueOf, type ValuesOption } from "@titan/platform";
 import type { TitanClient } from "./api.js";
 import {
   type CredentialOptions,

@@ -1,6 +1,6 @@
 /** How much a call takes on the wire, about: never much less than it does. */
 import type { PipelineCall } from "@titan/proto";
-import type { UnaryCalls } from "./ports.js";
+import type { UnaryCalls } from "./gen/unary-calls.js";
 import { traceparentOf } from "./traceparent.js";
 
 type PipelinedCall = NonNullable<PipelineCall["call"]>;

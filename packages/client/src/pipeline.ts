@@ -21,17 +21,6 @@ import { bytesOnTheWire } from "./pipeline-bytes.js";
 import { type Clock, type OnLeader, RpcFailure } from "./ports.js";
 import { traceparentOf } from "./traceparent.js";
 
-export type PipelinedMethod = PipelinedCall["$case"];
-/** Calls that can be pipelined. The compiler asks for each one that the contract has. */
-export const PIPELINED: Readonly<Record<PipelinedMethod, true>> = {
-  put: true,
-  get: true,
-  delete: true,
-  batch: true,
-  compareAndSet: true,
-  increment: true,
-  txn: true,
-};
 /** One call, as it travels. */
 export type PipelinedCall = NonNullable<PipelineCall["call"]>;
 type Answer = NonNullable<PipelineAnswer["answer"]>;

@@ -2,7 +2,8 @@
  * What the client asks of the outside world. Everything that is not a pure function of its input enters
  * through these interfaces, so that a test can play the clock, the dice and the network.
  */
-import type { Methods, ScanRequest, ScanResponse, WatchRequest, WatchResponse } from "@titan/proto";
+import type { CALLS, ScanRequest, ScanResponse, WatchRequest, WatchResponse } from "@titan/proto";
+import type { UnaryCalls } from "./gen/unary-calls.js";
 
 /** Time source. Tests pass a virtual one. */
 export interface Clock {
@@ -33,53 +34,10 @@ export interface Endpoint {
   readonly address: string;
 }
 
-type Call<Name extends keyof Methods> = [
-  ReturnType<Methods[Name]["requestType"]["decode"]>,
-  ReturnType<Methods[Name]["responseType"]["decode"]>,
-];
-
-/** Request and answer of each call that has one of each. */
-export interface UnaryCalls {
-  put: Call<"put">;
-  get: Call<"get">;
-  delete: Call<"delete">;
-  batch: Call<"batch">;
-  compareAndSet: Call<"compareAndSet">;
-  increment: Call<"increment">;
-  txn: Call<"txn">;
-  expire: Call<"expire">;
-  take: Call<"take">;
-  deleteRange: Call<"deleteRange">;
-  openSession: Call<"openSession">;
-  closeSession: Call<"closeSession">;
-  pinShards: Call<"pinShards">;
-  readPin: Call<"readPin">;
-  renewPins: Call<"renewPins">;
-  restoreEntries: Call<"restoreEntries">;
-  getStatus: Call<"getStatus">;
-  getClusterMap: Call<"getClusterMap">;
-  getLogLevels: Call<"getLogLevels">;
-  setLogLevel: Call<"setLogLevel">;
-  leave: Call<"leave">;
-  setBalancer: Call<"setBalancer">;
-  transferLeader: Call<"transferLeader">;
-  listKeyspaces: Call<"listKeyspaces">;
-  setQuota: Call<"setQuota">;
-  listQuotas: Call<"listQuotas">;
-  createKeyspace: Call<"createKeyspace">;
-  dropKeyspace: Call<"dropKeyspace">;
-  whoAmI: Call<"whoAmI">;
-  getAccess: Call<"getAccess">;
-  setAccessMode: Call<"setAccessMode">;
-  changeUser: Call<"changeUser">;
-  deleteUser: Call<"deleteUser">;
-  changeRole: Call<"changeRole">;
-  deleteRole: Call<"deleteRole">;
-  addToken: Call<"addToken">;
-  revokeToken: Call<"revokeToken">;
-  exportAccess: Call<"exportAccess">;
-  importAccess: Call<"importAccess">;
-}
+/** The calls that read or write the keys of a keyspace, and have one answer. */
+export type CallOnKeys = {
+  [M in keyof UnaryCalls]: (typeof CALLS)[M]["isOnKeys"] extends true ? M : never;
+}[keyof UnaryCalls];
 
 /**
  * A connection that is up. Calls on it fail with {@link RpcFailure}, or with anything when `signal` has

@@ -1,6 +1,6 @@
 /** Quotas of keyspaces. */
 import { checkOptions } from "@titan/platform";
-import { type Caller, READ, REPEATABLE_WRITE } from "./caller.js";
+import type { Caller } from "./caller.js";
 import type { CallOptions } from "./requests.js";
 
 /** Limits to change. One that is left out stays as it is, and `null` removes it. */
@@ -59,7 +59,7 @@ export class CallingQuotas implements QuotaAdmin {
       maxKeys: toLimit(limits, "maxKeys"),
       maxRate: toLimit(limits, "maxRate"),
     };
-    await this.#caller.call("setQuota", request, REPEATABLE_WRITE, options);
+    await this.#caller.call("setQuota", request, options);
   }
 
   clear(keyspace: string, options?: CallOptions): Promise<void> {
@@ -67,7 +67,7 @@ export class CallingQuotas implements QuotaAdmin {
   }
 
   async list(options?: CallOptions): Promise<readonly QuotaInfo[]> {
-    const { answer } = await this.#caller.call("listQuotas", {}, READ, options);
+    const { answer } = await this.#caller.call("listQuotas", {}, options);
     return answer.quotas.map((quota) => ({
       ...quota,
       maxBytes: quota.maxBytes === 0 ? null : quota.maxBytes,

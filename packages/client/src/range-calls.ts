@@ -2,7 +2,6 @@
 import { checkOptions } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import { DELETE_RANGE_OPTIONS, RANGE_OPTIONS, TAKE_OPTIONS } from "./call-options.js";
-import { WRITE } from "./caller.js";
 import { ClientError, isClientError } from "./errors.js";
 import { EventWatch, type EventWatchDeps } from "./event-watch.js";
 import { toBoundedRange, toKeyRange } from "./key-range.js";
@@ -123,7 +122,7 @@ export class RangeCalls<V, K extends Key> {
       caller.openScope(options).finish();
       return [];
     }
-    const { entries } = (await caller.call("take", request, WRITE, options)).answer;
+    const { entries } = (await caller.call("take", request, options)).answer;
     try {
       return entries.map((entry) => codec.entry(entry));
     } catch (error) {
@@ -150,12 +149,7 @@ export class RangeCalls<V, K extends Key> {
     let cursor = NO_BYTES;
     try {
       do {
-        const { answer } = await caller.call(
-          "deleteRange",
-          { range, keyspace, cursor },
-          WRITE,
-          options,
-        );
+        const { answer } = await caller.call("deleteRange", { range, keyspace, cursor }, options);
         deleted += answer.deleted;
         cursor = answer.cursor;
       } while (cursor.length > 0);

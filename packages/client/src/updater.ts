@@ -12,7 +12,7 @@ import { REMOVE, type Remove } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import { closedError } from "./attempts.js";
 import type { CallScope } from "./call-scope.js";
-import { type Caller, READ, WRITE } from "./caller.js";
+import type { Caller } from "./caller.js";
 import { ClientError, isClientError } from "./errors.js";
 import type { CallOptions } from "./requests.js";
 
@@ -212,7 +212,7 @@ class KeyQueue {
   async #read(updates: readonly Update[]): Promise<Stored> {
     const { key, keyspace } = this.#place;
     const request = { key, keyspace, read: undefined };
-    const { answer } = await this.#caller.call("get", request, READ, this.#boundsFor(updates));
+    const { answer } = await this.#caller.call("get", request, this.#boundsFor(updates));
     return answer.found ? answer : undefined;
   }
 
@@ -238,7 +238,6 @@ class KeyQueue {
         keepTtl,
         writeId: undefined,
       },
-      WRITE,
       this.#boundsFor(updates),
     );
     return answer;

@@ -117,5 +117,5 @@ function local(file, typeName) {
   return typeName.slice(prefix.length);
 }
 
-const moduleOf = (file) => basename(file.name, ".proto");
-const lowerFirst = (name) => name.charAt(0).toLowerCase() + name.slice(1);
+export const moduleOf = (file) => basename(file.name, ".proto");
+export const lowerFirst = (name) => name.charAt(0).toLowerCase() + name.slice(1);

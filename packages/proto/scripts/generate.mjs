@@ -1,17 +1,18 @@
 /**
- * Writes src/gen and test/gen from the contract in proto/, but only what differs, so that an unchanged
- * contract touches no file. src/gen is committed: with CI=true (or --check) a difference there is a
- * failure. test/gen is not committed, and is written in either case.
+ * Writes the generated code from the contract in proto/. An unchanged contract touches no file.
+ * All but test/gen is committed, so with CI=true or --check a difference there is a failure.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { dirname, join, relative } from "node:path";
 import { generateCodec } from "./codec.mjs";
+import { generateContract, generateUnaryCalls } from "./contract.mjs";
 import { generateDescriptors } from "./descriptors.mjs";
 import { PACKAGE } from "./tools.mjs";
 import { generateReference, generateTypes } from "./ts-proto.mjs";
 
 const FOLDERS = {
-  "src/gen": [generateTypes(), generateCodec(), generateDescriptors()],
+  "src/gen": [generateTypes(), generateCodec(), generateContract(), generateDescriptors()],
+  "../client/src/gen": [generateUnaryCalls()],
   "test/gen": [generateReference()],
 };
 
@@ -27,8 +28,8 @@ const differing = [...wanted].filter(
 const leftOver = [...present].filter((path) => !wanted.has(path));
 
 const checkOnly = process.argv.includes("--check") || isTrue(process.env.CI);
-const stale = [...differing.map(([path]) => path), ...leftOver].filter((path) =>
-  path.startsWith("src/"),
+const stale = [...differing.map(([path]) => path), ...leftOver].filter(
+  (path) => !path.startsWith("test/"),
 );
 if (checkOnly && stale.length > 0) {
   for (const path of stale) console.error(`${path}: not what proto/ says`);

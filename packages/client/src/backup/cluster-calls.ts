@@ -1,9 +1,10 @@
 /** The calls of a backup or a restore, over the connections of the user's client. */
 import type { TitanClient } from "../api.js";
-import type { Caller } from "../caller.js";
+import { type Caller, READ, REPEATABLE_WRITE } from "../caller.js";
 import { isClientError } from "../errors.js";
+import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { KvClient } from "../kv-client.js";
-import type { Clock, UnaryCalls } from "../ports.js";
+import type { Clock } from "../ports.js";
 import type { CallOptions } from "../requests.js";
 import type { BackupClient, TransferOptions } from "./options.js";
 
@@ -35,8 +36,7 @@ export class ClusterCalls {
     request: UnaryCalls[M][0],
     options: CallOptions = this.options,
   ): Promise<UnaryCalls[M][1]> {
-    const nature = { writes: false, retryUnknown: false, mayOverlap: true };
-    return (await this.#caller.call(method, request, nature, options)).answer;
+    return (await this.#caller.call(method, request, options, READ)).answer;
   }
 
   /** Makes a write that may safely happen twice. */
@@ -44,8 +44,7 @@ export class ClusterCalls {
     method: M,
     request: UnaryCalls[M][0],
   ): Promise<UnaryCalls[M][1]> {
-    const nature = { writes: true, retryUnknown: true };
-    const call = () => this.#caller.call(method, request, nature, this.options);
+    const call = () => this.#caller.call(method, request, this.options, REPEATABLE_WRITE);
     return (await this.onNewKeyspace(call)).answer;
   }
 

@@ -1,6 +1,7 @@
 /** What is to go wrong: failures of the next calls, and how long answers take. */
-import type { ErrorReason } from "@titan/proto";
-import type { RpcFailure, UnaryCalls } from "../ports.js";
+import { CALLS, type ErrorReason } from "@titan/proto";
+import type { UnaryCalls } from "../gen/unary-calls.js";
+import type { RpcFailure } from "../ports.js";
 import { connectionLost, failureOf, Refusal } from "./refusal.js";
 
 /** A call as it goes over the wire. `cas` is `compareAndSet`, `lock` too; `getMany` are several `get`. */
@@ -25,13 +26,8 @@ export interface TestFailure {
   readonly times?: number | undefined;
 }
 
-/** Calls that change nothing. */
-const READS: ReadonlySet<TestMethod> = new Set<TestMethod>([
-  ...(["get", "scan", "watch", "getStatus", "listKeyspaces"] as const),
-]);
-
 export function isWrite(method: TestMethod): boolean {
-  return !READS.has(method);
+  return CALLS[method].kind !== "read";
 }
 
 /** A failure that a call has met. */

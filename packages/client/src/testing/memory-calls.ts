@@ -1,7 +1,8 @@
 /** What each call with one request and one answer does. All are synchronous, and throw a Refusal for what they do not do. */
 import { randomBytes } from "node:crypto";
 import { Consistency, type ReadOptions } from "@titan/proto";
-import type { UnaryCalls } from "../ports.js";
+import type { UnaryCalls } from "../gen/unary-calls.js";
+import type { CallOnKeys } from "../ports.js";
 import { toFound } from "./key-values.js";
 import type { MemoryCluster } from "./memory-cluster.js";
 import { deleteRange, take } from "./memory-ranges.js";
@@ -28,7 +29,10 @@ const DEFAULT_SESSION_IDLE_MS = 60_000;
 const LEAST_SESSION_IDLE_MS = 1_000;
 const LONGEST_SESSION_IDLE_MS = 24 * 3_600_000;
 
-export function createMemoryCalls(state: MemoryState, cluster: MemoryCluster): MemoryCalls {
+export function createMemoryCalls(
+  state: MemoryState,
+  cluster: MemoryCluster,
+): MemoryCalls & Required<Pick<MemoryCalls, CallOnKeys>> {
   const { store, keyspaces } = state;
   return {
     put: (request) => put(state, request),

@@ -7,7 +7,8 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "@titan/proto";
-import type { Clock, Connection, Transport, UnaryCalls } from "../ports.js";
+import type { UnaryCalls } from "../gen/unary-calls.js";
+import type { Clock, Connection, Transport } from "../ports.js";
 import { type FaultPlan, isWrite, type TestMethod } from "./fault-plan.js";
 import type { MemoryCalls } from "./memory-calls.js";
 import { scanPage } from "./memory-scan.js";

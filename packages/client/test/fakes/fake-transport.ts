@@ -5,6 +5,7 @@ import type {
   WatchRequest,
   WatchResponse,
 } from "@titan/proto";
+import type { UnaryCalls } from "../../src/gen/unary-calls.js";
 import {
   type Connection,
   type Endpoint,
@@ -12,7 +13,6 @@ import {
   type Random,
   RpcFailure,
   type Transport,
-  type UnaryCalls,
 } from "../../src/ports.js";
 
 /** What an endpoint does with an attempt to connect. */
