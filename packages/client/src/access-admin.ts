@@ -2,11 +2,10 @@
 import { createHash, randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { AccessGrant } from "@titan/proto";
-import { CALL_OPTIONS, WRITE_OPTIONS } from "./call-options.js";
+import type { CallOptions } from "./api.js";
 import { type Caller, REPEATABLE_WRITE } from "./caller.js";
 import { boundToBytes, type Key } from "./keys.js";
-import { ttlOf } from "./messages.js";
-import type { CallOptions } from "./requests.js";
+import { CALL_OPTIONS, checkOptional, WRITE_OPTIONS } from "./options.js";
 
 /** `"permissive"` allows every call, and logs those that `"on"` would deny. */
 export type AccessMode = "off" | "permissive" | "on";
@@ -175,7 +174,7 @@ export class CallingAccessAdmin implements AccessAdmin {
     // Not from the port for randomness, which may be seeded.
     const token = `titan_${randomBytes(TOKEN_BYTES).toString("base64url")}`;
     const tokenHash = createHash("sha256").update(token).digest();
-    const request = { user, tokenHash, ttlMs: ttlOf(options.ttlMs) };
+    const request = { user, tokenHash, ttlMs: checkOptional(options.ttlMs, "ttlMs") };
     const { answer } = await this.#caller.call("addToken", request, options, REPEATABLE_WRITE);
     return { token, id: answer.id, expiresAtMs: answer.expiresAtMs };
   }

@@ -10,15 +10,19 @@
  * when the caller said so; once any try of a write had an unknown outcome, the error of the call says "unknown".
  */
 import { reasonOf } from "@titan/platform";
-import { equalJitterMs, fullJitterMs } from "./backoff.js";
+import { equalJitterMs, fullJitterMs, type RetryBudget } from "./backoff.js";
 import type { CallScope } from "./call-scope.js";
 import { ConnectFailure, type EndpointPool, type Route } from "./endpoint-pool.js";
-import { ClientError, type ClientErrorInit, type Outcome } from "./errors.js";
+import {
+  abortedError,
+  ClientError,
+  type ClientErrorInit,
+  closedError,
+  type Outcome,
+} from "./errors.js";
 import { type CallNature, judge, toClientError } from "./failure-mapping.js";
 import type { LeaderRoutes } from "./leader-routes.js";
-import type { Logger } from "./log.js";
-import { type Clock, type Random, RpcFailure } from "./ports.js";
-import type { RetryBudget } from "./retry-budget.js";
+import { type Clock, type Logger, type Random, RpcFailure } from "./ports.js";
 
 /** A server is silent when it says nothing for so many milliseconds, or this share of the call's time if that is less. */
 const SILENT_MS = 500;
@@ -113,7 +117,7 @@ export class Attempts {
     this.#underWay = undefined;
     if (scope.end !== undefined) {
       if (scope.end.kind === "timeout" && this.#metSilence(route)) {
-        this.#left(route, "silent until the deadline of a call");
+        this.#dropConnection(route, "silent until the deadline of a call");
       }
       throw this.ended("sent", endpoint);
     }
@@ -135,7 +139,8 @@ export class Attempts {
     const delayMs = Math.max(error.retryAfterMs ?? 0, jitterMs);
     if (!scope.hasTimeFor(delayMs)) throw this.#last;
     await this.#takeToken(this.#last);
-    this.#logRetry(this.#last, delayMs);
+    const { code, message, attempts } = this.#last;
+    context.logger({ level: "debug", event: "retry", message, endpoint, code, attempts, delayMs });
     if (delayMs > 0) await this.#wait(delayMs);
   }
 
@@ -144,25 +149,24 @@ export class Attempts {
    * @returns whether the call is to be made elsewhere, beside the try, which may be answered yet
    */
   leaveSilent(): boolean {
-    const context = this.#context;
+    const { clock, budget, pool } = this.#context;
     const route = this.#underWay;
-    const sentAtMs = this.#sentAtMs;
-    if (route === undefined || route.link.heardAtMs > sentAtMs) return false;
-    const silentMs = context.clock.monotonicMs() - sentAtMs;
+    if (route === undefined || route.link.heardAtMs > this.#sentAtMs) return false;
+    const silentMs = clock.monotonicMs() - this.#sentAtMs;
     if (silentMs < Math.min(SILENT_MS, SILENT_SHARE * this.#scope.timeoutMs)) return false;
     if (route.connection.isAnswering?.() === true) return false;
-    if (this.#count >= this.#maxAttempts || !context.budget.take()) return false;
+    if (this.#count >= this.#maxAttempts || !budget.take()) return false;
     // The try may be applied yet, whatever comes of the next one.
     this.#uncertain ||= this.#nature.writes;
     // Where another one is at hand it is enough to go there; this one is asked again now and then.
-    if (context.pool.besides(route.link.endpoint.address) === undefined) {
-      this.#left(route, `silent for ${Math.round(silentMs)} ms`);
+    if (pool.besides(route.link.endpoint.address) === undefined) {
+      this.#dropConnection(route, `silent for ${Math.round(silentMs)} ms`);
     }
     return true;
   }
 
   /** Finds out anew whether there is a server at the end of `route`: it may be gone without a word. */
-  #left(route: Route, problem: string): void {
+  #dropConnection(route: Route, problem: string): void {
     route.link.broke(route.connection, problem);
     this.#context.routes.failed(route);
   }
@@ -175,11 +179,6 @@ export class Attempts {
       if (!budget.isRenewed || !this.#scope.hasTimeFor(pauseMs)) throw error;
       await this.#wait(pauseMs);
     }
-  }
-
-  #logRetry({ code, message, endpoint, attempts }: ClientError, delayMs: number): void {
-    const level = "debug";
-    this.#context.logger({ level, event: "retry", message, endpoint, code, attempts, delayMs });
   }
 
   /** Whether two tries may be under way at once, wherever they are made. */
@@ -210,16 +209,12 @@ export class Attempts {
     phase: "queued" | "connecting" | "opening" | "pausing" | "sent",
     endpoint?: string,
   ): ClientError {
-    const scope = this.#scope;
-    const count = this.#count;
-    const last = this.#last;
+    const { end } = this.#scope;
     const sent = phase === "sent" && this.#nature.writes;
     const outcome = this.#outcomeWith(sent ? "unknown" : "not-applied");
-    const init = { outcome, endpoint, attempts: count, cause: scope.end?.cause ?? last };
-    const kind = scope.end?.kind;
-    if (kind === "closed") return closedError(init);
-    if (kind !== "aborted") return this.#timedOut(phase, init);
-    return new ClientError({ ...init, code: "CLIENT_ABORTED", message: "the call was aborted" });
+    const init = { outcome, endpoint, attempts: this.#count, cause: end?.cause ?? this.#last };
+    if (end?.kind === "closed") return closedError(init);
+    return end?.kind === "aborted" ? abortedError(init) : this.#timedOut(phase, init);
   }
 
   #timedOut(phase: string, init: Omit<ClientErrorInit, "code" | "message">): ClientError {
@@ -231,8 +226,7 @@ export class Attempts {
       const why = { reason, ...(metadata && { metadata }) };
       return new ClientError({ ...init, ...why, code: "CLIENT_TIMEOUT", message });
     }
-    const problem = this.#context.pool.problem();
-    const why = problem === undefined ? "" : `: ${problem}`;
+    const why = this.#context.pool.problemSuffix();
     if (phase === "queued") {
       const message = `no turn ${within}: too many calls at once${why}`;
       return new ClientError({ ...init, code: "CLIENT_TIMEOUT", message });
@@ -260,10 +254,12 @@ export class Attempts {
   }
 
   async #connect(): Promise<Route> {
+    const { pool } = this.#context;
     const { target } = this.#destination;
     for (;;) {
       try {
-        const route = await this.#scope.race(this.#dial());
+        const toTarget = target === undefined ? undefined : pool.routeTo(target);
+        const route = await this.#scope.race(toTarget ?? pool.connect());
         this.#begin(route);
         return route;
       } catch (error) {
@@ -272,7 +268,6 @@ export class Attempts {
         this.#last = this.#unconnected(error);
         // The pool spaces its attempts, and all calls share them: no wait and no token here.
         const mayRetry = target === undefined && this.#count < this.#maxAttempts;
-        const { pool } = this.#context;
         if (!mayRetry || pool.isClosed || pool.isElsewhere) throw this.#last;
       }
     }
@@ -284,14 +279,7 @@ export class Attempts {
     if (cause instanceof ConnectFailure && cause.wrongCluster !== undefined) {
       return cause.wrongCluster.toClientError(init);
     }
-    const message = reasonOf(cause);
-    return new ClientError({ ...init, code: "CLIENT_UNAVAILABLE", message });
-  }
-
-  #dial(): Promise<Route> {
-    const { pool } = this.#context;
-    const { target } = this.#destination;
-    return (target === undefined ? undefined : pool.routeTo(target)) ?? pool.connect();
+    return new ClientError({ ...init, code: "CLIENT_UNAVAILABLE", message: reasonOf(cause) });
   }
 
   async #wait(delayMs: number): Promise<void> {
@@ -318,10 +306,4 @@ export class Attempts {
       cause,
     });
   }
-}
-
-/** The error of calls on a client that is closed, or was closed under them. */
-export function closedError(init?: Partial<ClientErrorInit>): ClientError {
-  const message = "the client is closed";
-  return new ClientError({ outcome: "not-applied", ...init, code: "CLIENT_CLOSED", message });
 }

@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { seeded } from "../test/fakes/fake-transport.js";
-import { equalJitterMs, fullJitterMs } from "./backoff.js";
-import { RetryBudget } from "./retry-budget.js";
+import { equalJitterMs, fullJitterMs, RetryBudget } from "./backoff.js";
 
 const BOUNDS = { baseMs: 10, maxMs: 100 };
 const lowest = { nextInt: () => 0 };

@@ -1,17 +1,12 @@
 /** Bounds how many calls are on the wire and how many wait for that, first come first served. */
 
-/** A place in line. */
-interface Waiter {
-  grant(): void;
-}
-
 /** Invariants: `running <= maxRunning`, `line.size <= maxWaiting`, nobody waits while a slot is free. */
 export class CallLimiter {
   readonly #maxRunning: number;
   readonly #maxWaiting: number;
   #running = 0;
   // A Set keeps the order of insertion and removes from anywhere in constant time.
-  readonly #line = new Set<Waiter>();
+  readonly #line = new Set<() => void>();
 
   constructor(maxRunning: number, maxWaiting: number) {
     this.#maxRunning = maxRunning;
@@ -36,22 +31,17 @@ export class CallLimiter {
    */
   wait(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
       const leave = (): void => {
-        this.#line.delete(waiter);
+        this.#line.delete(grant);
         reject(signal.reason as Error);
       };
-      const waiter: Waiter = {
-        grant: () => {
-          signal.removeEventListener("abort", leave);
-          resolve();
-        },
+      const grant = (): void => {
+        signal.removeEventListener("abort", leave);
+        resolve();
       };
-      if (signal.aborted) {
-        reject(signal.reason as Error);
-        return;
-      }
       signal.addEventListener("abort", leave, { once: true });
-      this.#line.add(waiter);
+      this.#line.add(grant);
     });
   }
 
@@ -63,7 +53,7 @@ export class CallLimiter {
       return;
     }
     this.#line.delete(first.value);
-    first.value.grant();
+    first.value();
   }
 
   /** Calls that hold a slot, and calls in line. */

@@ -8,13 +8,13 @@ import type { Clock, Connection } from "./ports.js";
 export type ScopeEndKind = "timeout" | "aborted" | "closed" | "answered";
 
 /** Milliseconds until a call is looked after for the first time; each later look takes twice as long to come. */
-const FIRST_LOOK_MS = 1_000;
+const FIRST_CHECK_MS = 1_000;
 /** A call with a short deadline is looked after sooner, but no server counts as silent after less. */
-const SOONEST_LOOK_MS = 200;
+const SOONEST_CHECK_MS = 200;
 /** A timer that is later than so many milliseconds shows that this process stood still. */
-const STANDSTILL_MS = 200;
+const STALL_MS = 200;
 /** No timer of any clock is too short for it. */
-const LONGEST_LOOK_MS = 86_400_000;
+const LONGEST_CHECK_MS = 86_400_000;
 /** A server answers a little before the deadline that it was told: for so long at least a try has to last. */
 const LEAST_TRY_MS = 100;
 const LEAST_TRY_SHARE = 0.1;
@@ -45,16 +45,16 @@ export class CallScope {
   /** Told when the call is to end. It serves the one try under way in place of the signal. */
   onEnd: ((reason: ScopeEnd) => void) | undefined;
   #deadlineMs = 0;
-  #lookMs = 0;
+  #checkMs = 0;
   /** When the next look is due. */
-  #lookAtMs = 0;
+  #checkAtMs = 0;
   #companion: CallScope | undefined;
   /** There was no time left for something that was to be tried. */
   ranOut = false;
   #cancelTimer: (() => void) | undefined;
   readonly #cancelUser: (() => void) | undefined;
   /** Told now and then while the call takes long: its server may stand still. */
-  onLook: (() => void) | undefined;
+  onSlow: (() => void) | undefined;
 
   constructor(
     clock: Clock,
@@ -95,12 +95,12 @@ export class CallScope {
     return hasTime;
   }
 
-  /** Begins the deadline anew: `timeoutMs` from now. @param firstLookMs from now to the first look */
-  arm(firstLookMs: number = firstLookOf(this.timeoutMs)): void {
+  /** Begins the deadline anew: `timeoutMs` from now. @param firstCheckMs from now to the first look */
+  arm(firstCheckMs: number = firstCheckOf(this.timeoutMs)): void {
     this.#cancelTimer?.();
     const nowMs = this.#clock.monotonicMs();
     this.#deadlineMs = nowMs + this.timeoutMs;
-    this.#lookMs = firstLookMs;
+    this.#checkMs = firstCheckMs;
     this.#wake(this.timeoutMs, nowMs);
   }
 
@@ -153,14 +153,13 @@ export class CallScope {
 
   /** A scope that ends with this one at the latest. */
   inner(): CallScope {
-    const leftMs = Math.max(1, Math.ceil(this.remainingMs()));
-    return new CallScope(this.#clock, leftMs, this.signal, this.#open);
+    return new CallScope(this.#clock, wholeMs(this.remainingMs()), this.signal, this.#open);
   }
 
   /** The scope of a try beside the call. */
   openCompanion(): CallScope {
     this.#companion = this.inner();
-    this.#companion.arm(this.#lookMs);
+    this.#companion.arm(this.#checkMs);
     return this.#companion;
   }
 
@@ -181,8 +180,8 @@ export class CallScope {
 
   /** One timer does for the looks and the deadline. */
   #wake(leftMs: number, nowMs = this.#clock.monotonicMs()): void {
-    this.#lookAtMs = nowMs + this.#lookMs;
-    this.#cancelTimer = this.#clock.schedule(Math.min(leftMs, this.#lookMs), this.#onTimer);
+    this.#checkAtMs = nowMs + this.#checkMs;
+    this.#cancelTimer = this.#clock.schedule(Math.min(leftMs, this.#checkMs), this.#onTimer);
   }
 
   readonly #onTimer = (): void => {
@@ -192,10 +191,10 @@ export class CallScope {
       return;
     }
     // Who stood still has neither sent nor read anything meanwhile, so only the next look can tell who is silent.
-    const stoodStill = this.#clock.monotonicMs() - this.#lookAtMs > STANDSTILL_MS;
-    if (!stoodStill) this.#lookMs = Math.min(LONGEST_LOOK_MS, 2 * this.#lookMs);
+    const hasStalled = this.#clock.monotonicMs() - this.#checkAtMs > STALL_MS;
+    if (!hasStalled) this.#checkMs = Math.min(LONGEST_CHECK_MS, 2 * this.#checkMs);
     this.#wake(leftMs);
-    if (!stoodStill) this.onLook?.();
+    if (!hasStalled) this.onSlow?.();
   };
 
   readonly #onUserAbort = (): void => {
@@ -208,6 +207,11 @@ export class CallScope {
 
 /** What ends a try. */
 export type CallEnd = AbortSignal | CallScope;
+
+/** Rounds the time that is left up to a valid timeout, which is a whole number of at least 1. */
+export function wholeMs(leftMs: number): number {
+  return Math.max(1, Math.ceil(leftMs));
+}
 
 export function signalOf(end: CallEnd): AbortSignal {
   return end instanceof CallScope ? end.signal : end;
@@ -229,6 +233,9 @@ export function takesScopes(connection: Connection): connection is ScopedConnect
 }
 
 /** Two thirds of the time are left for a try elsewhere. */
-function firstLookOf(timeoutMs: number): number {
-  return Math.min(FIRST_LOOK_MS, Math.max(SOONEST_LOOK_MS, Math.ceil(timeoutMs / 3)));
+function firstCheckOf(timeoutMs: number): number {
+  return Math.min(FIRST_CHECK_MS, Math.max(SOONEST_CHECK_MS, Math.ceil(timeoutMs / 3)));
 }
+
+/** Stands in for a callback that is not set, and swallows an error that nobody can act on. */
+export function nothing(): void {}

@@ -3,23 +3,21 @@
 import { isAbortSignal } from "@titan/platform";
 import { type BatchRequest, CALLS, Consistency, type GetRequest } from "@titan/proto";
 import { hashTagOfRange } from "@titan/ring";
-import { Attempts, type CallContext, closedError } from "./attempts.js";
+import type { CallOptions, ReadOptions } from "./api.js";
+import { Attempts, type CallContext } from "./attempts.js";
+import { RetryBudget } from "./backoff.js";
 import { CallLimiter } from "./call-limiter.js";
 import { CallScope, takesScopes } from "./call-scope.js";
 import { ClusterIdentity } from "./cluster-identity.js";
 import { EndpointPool } from "./endpoint-pool.js";
-import { ClientError, isClientError } from "./errors.js";
+import { closedError, isClientError, notApplied, withOutcome } from "./errors.js";
 import type { CallNature } from "./failure-mapping.js";
 import type { UnaryCalls } from "./gen/unary-calls.js";
-import type { Holding } from "./holdings.js";
-import { type Answered, type InterceptedCall, intercept } from "./interceptors.js";
+import { type Answered, type InterceptedCall, intercept, withTraceparent } from "./interceptors.js";
 import { LeaderRoutes } from "./leader-routes.js";
-import { checkTimeoutMs, type ResolvedOptions } from "./options.js";
+import { checkInteger, type ResolvedOptions } from "./options.js";
 import type { ClientPorts, Clock } from "./ports.js";
-import type { CallOptions, ReadOptions } from "./requests.js";
-import { RetryBudget } from "./retry-budget.js";
 import { SessionPool, type WriteTicket } from "./session-pool.js";
-import { withTraceparent } from "./traceparent.js";
 
 /** A call that changes nothing. */
 export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };
@@ -43,6 +41,14 @@ const LAST_CALL: CallOptions = { timeoutMs: CLOSE_MS };
 
 /** Bounds of a call, which a read may have asked of a second node. */
 type HedgedOptions = CallOptions & Pick<ReadOptions, "hedgeAfterMs">;
+
+export interface Holding {
+  /**
+   * The client closes: fires the signal at once, and removes from the cluster what can be removed within `options`. The
+   * rest goes with its time to live. Never rejects.
+   */
+  giveBack(options: CallOptions): Promise<void>;
+}
 
 type Method = keyof UnaryCalls;
 type Result<M extends Method> = Answered<UnaryCalls[M][1]>;
@@ -69,7 +75,8 @@ export class Caller {
     readonly options: ResolvedOptions,
     ports: ClientPorts,
   ) {
-    const { retry } = options;
+    const { retry, logger } = options;
+    const { clock, random } = ports;
     this.#limiter = new CallLimiter(options.maxConcurrentCalls, options.maxQueuedCalls);
     this.#sessions = options.exactlyOnce
       ? new SessionPool((scope) => this.#openSession(scope))
@@ -79,19 +86,16 @@ export class Caller {
       check: (address, connection, signal) => identity.check(address, connection, signal),
       connectTimeoutMs: options.connectTimeoutMs,
       onLeader: (shard, node) => routes.heardOfLeader(shard, node),
-      logger: options.logger,
+      logger,
     });
-    const routes = new LeaderRoutes(pool, identity, ports.clock, options);
+    const routes = new LeaderRoutes(pool, identity, clock, options);
     this.context = {
-      clock: ports.clock,
-      random: ports.random,
+      clock,
+      random,
       pool,
       routes,
-      logger: options.logger,
-      budget: new RetryBudget(retry.budget, {
-        perSecond: retry.renewedPerSecond,
-        clock: ports.clock,
-      }),
+      logger,
+      budget: new RetryBudget(retry.budget, { perSecond: retry.renewedPerSecond, clock }),
       retry: { maxAttempts: retry.maxAttempts, baseMs: retry.baseDelayMs, maxMs: retry.maxDelayMs },
     };
   }
@@ -111,12 +115,10 @@ export class Caller {
   ): Promise<Result<M>> {
     const { interceptors, timeoutMs } = this.options;
     if (interceptors.length === 0) return this.#make(method, request, nature, options, target);
-    const keyspace = keyspaceOf(request);
-    const key = keyOf(method, request);
     const about: InterceptedCall = {
       method,
-      keyspace,
-      key,
+      keyspace: keyspaceOf(request),
+      key: keyOf(method, request),
       timeoutMs: options?.timeoutMs ?? timeoutMs,
     };
     return intercept(interceptors, about, () =>
@@ -131,7 +133,8 @@ export class Caller {
     options: HedgedOptions | undefined,
     target?: string,
   ): Promise<Result<M>> {
-    const hedgeAfterMs = hedgeTimeOf(options);
+    const hedgeAfterMs = options?.hedgeAfterMs;
+    if (hedgeAfterMs !== undefined) checkInteger(hedgeAfterMs, "hedgeAfterMs", 1);
     const scope = this.openScope(options);
     const isOnce = this.#sessions !== undefined && CALLS[method].hasWriteId;
     const destination = { target, key: isForAnyNode(request) ? undefined : keyOf(method, request) };
@@ -163,12 +166,17 @@ export class Caller {
    */
   openScope(options: CallOptions | undefined): CallScope {
     if (this.#closing !== undefined && options !== LAST_CALL) throw closedError();
-    const timeoutMs = checkTimeoutMs(options?.timeoutMs ?? this.options.timeoutMs, "timeoutMs");
+    const timeoutMs = checkInteger(options?.timeoutMs ?? this.options.timeoutMs, "timeoutMs", 1);
     const signal = options?.signal;
     if (signal !== undefined && !isAbortSignal(signal)) {
       throw new TypeError("signal must be an AbortSignal");
     }
     return new CallScope(this.context.clock, timeoutMs, signal, this.#scopes);
+  }
+
+  /** Refuses wrong options and a closed client, for a call that turns out to have nothing to send. */
+  checkCallable(options: CallOptions | undefined): void {
+    this.openScope(options).finish();
   }
 
   /** Ends everything under way, and what is held and the sessions where that is quickly done. Idempotent; never rejects. */
@@ -216,7 +224,7 @@ export class Caller {
   /** Sends until it is answered, or must not or cannot be sent again. */
   async #send<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
     const { method, request, scope, attempts } = sending;
-    if (attempts.mayOverlap) scope.onLook = () => void this.#askElsewhere(sending);
+    if (attempts.mayOverlap) scope.onSlow = () => void this.#askElsewhere(sending);
     try {
       for (;;) {
         const routing = attempts.route();
@@ -278,8 +286,8 @@ export class Caller {
     try {
       return await this.#sessions.take(scope);
     } catch (error) {
-      if (isClientError(error)) throw withoutSession(error);
-      throw scope.end === undefined ? error : attempts.ended("opening");
+      if (!isClientError(error)) throw scope.end === undefined ? error : attempts.ended("opening");
+      throw withOutcome(error, "not-applied", `no session for the write: ${error.message}`);
     }
   }
 
@@ -314,12 +322,8 @@ export class Caller {
 
   async #queue(scope: CallScope, attempts: Attempts): Promise<void> {
     if (!this.#limiter.hasRoom()) {
-      const { maxQueuedCalls } = this.options;
-      throw new ClientError({
-        code: "CLIENT_OVERLOADED",
-        outcome: "not-applied",
-        message: `${maxQueuedCalls} calls wait in line already (maxQueuedCalls)`,
-      });
+      const message = `${this.options.maxQueuedCalls} calls wait in line already (maxQueuedCalls)`;
+      throw notApplied("CLIENT_OVERLOADED", message);
     }
     try {
       await this.#limiter.wait(scope.signal);
@@ -327,12 +331,6 @@ export class Caller {
       throw attempts.ended("queued");
     }
   }
-}
-
-/** @throws TypeError, RangeError */
-function hedgeTimeOf(options: HedgedOptions | undefined): number | undefined {
-  const afterMs = options?.hedgeAfterMs;
-  return afterMs === undefined ? undefined : checkTimeoutMs(afterMs, "hedgeAfterMs");
 }
 
 /** The key that a call is about, or the first of several. For a range it is the hash tag. */
@@ -352,22 +350,6 @@ function isForAnyNode(request: object): boolean {
 function keyspaceOf(request: object): string | undefined {
   const keyspace = "keyspace" in request ? request.keyspace : undefined;
   return typeof keyspace === "string" && keyspace !== "" ? keyspace : undefined;
-}
-
-/** The write was not sent for want of a session. */
-function withoutSession(cause: ClientError): ClientError {
-  const { code, message, reason, metadata, retryAfterMs, endpoint, attempts } = cause;
-  return new ClientError({
-    code,
-    reason,
-    metadata,
-    retryAfterMs,
-    endpoint,
-    attempts,
-    cause,
-    outcome: "not-applied",
-    message: `no session for the write: ${message}`,
-  });
 }
 
 /**

@@ -1,7 +1,8 @@
 /** Administration of a cluster: who takes part, who leads, and whether the balancer works. */
+
+import type { CallOptions } from "./api.js";
 import { type Caller, REPEATABLE_WRITE } from "./caller.js";
-import { ttlOf } from "./messages.js";
-import type { CallOptions, KeyspaceInfo } from "./requests.js";
+import { checkOptional } from "./options.js";
 
 /**
  * Orders to a cluster. Any node takes them. Each may be given again: what is so already stays so.
@@ -37,56 +38,49 @@ export interface CreateKeyspaceOptions extends CallOptions {
   readonly defaultTtlMs?: number | undefined;
 }
 
-export class CallingAdmin implements ClusterAdmin {
-  readonly #caller: Caller;
+/** A set of keys by itself. */
+export interface KeyspaceInfo {
+  readonly name: string;
+  /** Milliseconds that values without a time to live of their own live; `undefined`: they do not expire. */
+  readonly defaultTtlMs: number | undefined;
+}
 
-  constructor(caller: Caller) {
-    this.#caller = caller;
-  }
-
-  async leave(nodeId: string, options?: CallOptions): Promise<{ readonly replicas: number }> {
-    const request = { nodeId: checkNodeId(nodeId), cancel: false };
-    const { answer } = await this.#caller.call("leave", request, options, REPEATABLE_WRITE);
+export function createClusterAdmin(caller: Caller): ClusterAdmin {
+  const leave = async (nodeId: string, cancel: boolean, options: CallOptions | undefined) => {
+    const request = { nodeId: checkNodeId(nodeId), cancel };
+    const { answer } = await caller.call("leave", request, options, REPEATABLE_WRITE);
     return { replicas: answer.replicas };
-  }
-
-  async stay(nodeId: string, options?: CallOptions): Promise<void> {
-    const request = { nodeId: checkNodeId(nodeId), cancel: true };
-    await this.#caller.call("leave", request, options, REPEATABLE_WRITE);
-  }
-
-  async pauseBalancer(options?: CallOptions): Promise<void> {
-    await this.#caller.call("setBalancer", { paused: true }, options, REPEATABLE_WRITE);
-  }
-
-  async resumeBalancer(options?: CallOptions): Promise<void> {
-    await this.#caller.call("setBalancer", { paused: false }, options, REPEATABLE_WRITE);
-  }
-
-  async listKeyspaces(options?: CallOptions): Promise<readonly KeyspaceInfo[]> {
-    const { answer } = await this.#caller.call("listKeyspaces", {}, options);
-    return answer.keyspaces.map(({ name, defaultTtlMs }) => ({
-      name,
-      defaultTtlMs: defaultTtlMs === 0 ? undefined : defaultTtlMs,
-    }));
-  }
-
-  async createKeyspace(name: string, options?: CreateKeyspaceOptions): Promise<void> {
-    const keyspace = { name, defaultTtlMs: ttlOf(options?.defaultTtlMs) };
-    await this.#caller.call("createKeyspace", { keyspace }, options);
-  }
-
-  async dropKeyspace(name: string, options?: CallOptions): Promise<void> {
-    await this.#caller.call("dropKeyspace", { name }, options);
-  }
-
-  async transferLeader(shard: number, nodeId: string, options?: CallOptions): Promise<void> {
-    if (!Number.isInteger(shard) || shard < 0 || shard > 0xffff_ffff) {
-      throw new RangeError(`a shard has a number of 0 or more, not ${shard}`);
-    }
-    const request = { shard, nodeId: checkNodeId(nodeId) };
-    await this.#caller.call("transferLeader", request, options, REPEATABLE_WRITE);
-  }
+  };
+  const setBalancer = async (paused: boolean, options: CallOptions | undefined) => {
+    await caller.call("setBalancer", { paused }, options, REPEATABLE_WRITE);
+  };
+  return {
+    leave: (nodeId, options) => leave(nodeId, false, options),
+    stay: async (nodeId, options) => void (await leave(nodeId, true, options)),
+    pauseBalancer: (options) => setBalancer(true, options),
+    resumeBalancer: (options) => setBalancer(false, options),
+    async listKeyspaces(options) {
+      const { answer } = await caller.call("listKeyspaces", {}, options);
+      return answer.keyspaces.map(({ name, defaultTtlMs }) => ({
+        name,
+        defaultTtlMs: defaultTtlMs === 0 ? undefined : defaultTtlMs,
+      }));
+    },
+    async createKeyspace(name, options) {
+      const keyspace = { name, defaultTtlMs: checkOptional(options?.defaultTtlMs, "ttlMs") };
+      await caller.call("createKeyspace", { keyspace }, options);
+    },
+    async dropKeyspace(name, options) {
+      await caller.call("dropKeyspace", { name }, options);
+    },
+    async transferLeader(shard, nodeId, options) {
+      if (!Number.isInteger(shard) || shard < 0 || shard > 0xffff_ffff) {
+        throw new RangeError(`a shard has a number of 0 or more, not ${shard}`);
+      }
+      const request = { shard, nodeId: checkNodeId(nodeId) };
+      await caller.call("transferLeader", request, options, REPEATABLE_WRITE);
+    },
+  };
 }
 
 /** An empty id would mean the node that happens to be asked. */

@@ -3,8 +3,10 @@
  * connection is asked for it before it takes a call; only the first one of a client with a single endpoint need not be.
  */
 import type { GetClusterMapResponse } from "@titan/proto";
+import { nothing } from "./call-scope.js";
 import { ClientError, type ClientErrorInit } from "./errors.js";
-import { type Clock, type Connection, type Endpoint, RpcFailure, type Transport } from "./ports.js";
+import { STATUS } from "./failure-mapping.js";
+import { type ClientPorts, type Connection, type Endpoint, RpcFailure } from "./ports.js";
 
 /** A node belongs to another cluster than the client, or than another endpoint. */
 export class WrongCluster extends Error {
@@ -30,23 +32,21 @@ export class WrongCluster extends Error {
 }
 
 /** Milliseconds that an answer may take. */
-const ASK_MS = 2_000;
+export const MAP_TIMEOUT_MS = 2_000;
 /** Milliseconds for asking endpoints which the first one does not know, when a client begins. */
-const MEET_MS = 500;
+const COMPARE_TIMEOUT_MS = 500;
 /** PERMISSION_DENIED, UNIMPLEMENTED, UNAUTHENTICATED: who answers so, perhaps a gateway, tells nobody. */
-const UNTOLD: ReadonlySet<number> = new Set([7, 12, 16]);
-const WITHOUT_WAITING = { knownEpoch: 0, waitMs: 0 };
+const WITHHELD = new Set([STATUS.PERMISSION_DENIED, STATUS.UNIMPLEMENTED, STATUS.UNAUTHENTICATED]);
+/** Asks for the cluster map as it is, without waiting for a newer one. */
+export const WITHOUT_WAITING = { knownEpoch: 0, waitMs: 0 };
 
 export class ClusterIdentity {
   readonly #endpoints: readonly Endpoint[];
-  readonly #ports: { readonly clock: Clock; readonly transport: Transport };
+  readonly #ports: ClientPorts;
   #id = "";
 
   /** @param endpoints those that were given */
-  constructor(
-    endpoints: readonly Endpoint[],
-    ports: { readonly clock: Clock; readonly transport: Transport },
-  ) {
+  constructor(endpoints: readonly Endpoint[], ports: ClientPorts) {
     this.#endpoints = endpoints;
     this.#ports = ports;
   }
@@ -87,7 +87,7 @@ export class ClusterIdentity {
     const others = this.#endpoints.filter((endpoint) => !known.has(endpoint.address));
     if (others.length === 0) return;
     const stop = new AbortController();
-    const cancel = this.#ports.clock.schedule(MEET_MS, () => stop.abort());
+    const cancel = this.#ports.clock.schedule(COMPARE_TIMEOUT_MS, () => stop.abort());
     const found = await Promise.all(
       others.map((other) => this.#clusterAt(other, AbortSignal.any([signal, stop.signal]))),
     );
@@ -125,11 +125,9 @@ async function askForMap(
   signal: AbortSignal,
 ): Promise<GetClusterMapResponse | undefined> {
   try {
-    return await connection.call("getClusterMap", WITHOUT_WAITING, signal, ASK_MS);
+    return await connection.call("getClusterMap", WITHOUT_WAITING, signal, MAP_TIMEOUT_MS);
   } catch (error) {
-    if (error instanceof RpcFailure && UNTOLD.has(error.status)) return undefined;
+    if (error instanceof RpcFailure && WITHHELD.has(error.status)) return undefined;
     throw error;
   }
 }
-
-function nothing(): void {}

@@ -1,10 +1,56 @@
-/** A cluster as one of its nodes sees it: what `status()` gives, from the contract's message. */
+/** What `status()` returns, and how it is made from the contract's message. */
 import {
+  type GetStatusResponse,
   type NodeStatus as NodeMessage,
   NodeState,
   type ShardStatus as ShardMessage,
   type ClusterStatus as StatusMessage,
 } from "@titan/proto";
+
+/** How a node is, and its cluster. Sizes in bytes. */
+export interface NodeStatus {
+  /** `host:port` of the endpoint that answered. */
+  readonly endpoint: string;
+  readonly nodeId: string;
+  readonly version: string;
+  readonly uptimeMs: number;
+  readonly requestsInFlight: number;
+  /** How the node is protected; absent for releases without access control. */
+  readonly access?: {
+    /** `"off"`, `"permissive"` or `"on"`. */
+    readonly mode: string;
+    /** Whether it listens beyond loopback. */
+    readonly exposed: boolean;
+    /** Whether it requires TLS, and so a certificate of every other node. */
+    readonly verifiesPeers: boolean;
+  };
+  /** Bounds that the node puts on requests; `undefined` when it does not say. */
+  readonly limits:
+    | {
+        readonly keyBytes: number;
+        readonly valueBytes: number;
+        readonly batchBytes: number;
+        readonly batchOperations: number;
+        readonly concurrentRequests: number;
+      }
+    | undefined;
+  /** The node's store; `undefined` when it does not say. */
+  readonly store:
+    | {
+        readonly keys: number;
+        readonly liveBytes: number;
+        readonly deadBytes: number;
+        readonly dataFiles: number;
+        readonly diskFreeBytes: number;
+        /** Memory that the keys take, about; 0 from a node that does not say. */
+        readonly keyMemoryBytes?: number;
+        /** Memory that they may take; 0 from a node that does not say. */
+        readonly maxKeyMemoryBytes?: number;
+      }
+    | undefined;
+  /** The cluster as the node sees it; `undefined` until it belongs to one. */
+  readonly cluster: ClusterStatus | undefined;
+}
 
 /** A cluster, as one of its nodes sees it. Nodes go by their ids, as people know them. */
 export interface ClusterStatus {
@@ -82,25 +128,36 @@ export interface ShardStatus {
   readonly move: { readonly from: string | undefined; readonly to: string | undefined } | undefined;
 }
 
-/** Names a node of which only the number is known. */
-function nameless(number: number): string {
-  return `#${number}`;
+export function nodeStatus(endpoint: string, answer: GetStatusResponse): NodeStatus {
+  const { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster } = answer;
+  const { accessMode: mode, exposed = false, verifiesPeers = false } = answer;
+  return {
+    endpoint,
+    nodeId,
+    version,
+    uptimeMs,
+    requestsInFlight,
+    ...(mode !== undefined && { access: { mode, exposed, verifiesPeers } }),
+    limits: limits === undefined ? undefined : { ...limits },
+    store: store === undefined ? undefined : { ...store },
+    cluster: cluster === undefined ? undefined : clusterStatus(cluster),
+  };
 }
 
-export function clusterStatus(message: StatusMessage): ClusterStatus {
+function clusterStatus(message: StatusMessage): ClusterStatus {
   const names = new Map(message.nodes.map(({ node }) => [node?.number, node?.nodeId]));
-  const nameOf = (number: number): string => names.get(number) ?? nameless(number);
-  const someOf = (number: number): string | undefined =>
+  const nameOf = (number: number): string => names.get(number) ?? `#${number}`;
+  const optionalNameOf = (number: number): string | undefined =>
     number === 0 ? undefined : nameOf(number);
   return {
     clusterId: message.clusterId,
     epoch: message.epoch,
     replicationFactor: message.replicationFactor,
-    metaLeader: someOf(message.metaLeader),
+    metaLeader: optionalNameOf(message.metaLeader),
     balancer: { paused: message.balancerPaused, activity: message.balancer },
     clockCorrectionMs: message.clockCorrectionMs,
     nodes: message.nodes.map(nodeOf),
-    shards: message.shards.map((shard) => shardOf(shard, nameOf, someOf)),
+    shards: message.shards.map((shard) => shardOf(shard, nameOf, optionalNameOf)),
     divergent: message.divergent.map(({ shard, nodeNumber }) => ({
       shard,
       nodeId: nameOf(nodeNumber),
@@ -124,13 +181,13 @@ function nodeOf({ node, troubles, ...seen }: NodeMessage): ClusterNodeStatus {
 function shardOf(
   { replicas, leader, movingTo, movingFrom, ...counts }: ShardMessage,
   nameOf: (number: number) => string,
-  someOf: (number: number) => string | undefined,
+  optionalNameOf: (number: number) => string | undefined,
 ): ShardStatus {
   const isMoving = movingTo !== 0 || movingFrom !== 0;
   return {
     ...counts,
-    leader: someOf(leader),
+    leader: optionalNameOf(leader),
     replicas: replicas.map(({ nodeNumber, ...seen }) => ({ nodeId: nameOf(nodeNumber), ...seen })),
-    move: isMoving ? { from: someOf(movingFrom), to: someOf(movingTo) } : undefined,
+    move: isMoving ? { from: optionalNameOf(movingFrom), to: optionalNameOf(movingTo) } : undefined,
   };
 }

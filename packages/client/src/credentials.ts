@@ -1,4 +1,5 @@
 /** A client's current token and certificates, which may be replaced while it runs. */
+
 import { readFileSync } from "node:fs";
 import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
 import { onAbort, reasonOf } from "@titan/platform";
@@ -12,6 +13,8 @@ import {
 } from "@titan/platform/tls";
 import { ChannelCredentials, type ChannelOptions } from "nice-grpc";
 import type { ResolvedCredentials, TlsOptions } from "./credential-options.js";
+import { STATUS } from "./failure-mapping.js";
+import { RpcFailure } from "./ports.js";
 
 export class Credentials {
   readonly #options: ResolvedCredentials;
@@ -120,6 +123,51 @@ export class Credentials {
       key: key?.text,
     });
     this.#loaded = loaded;
+  }
+}
+
+export function isUnauthenticated(error: unknown): error is RpcFailure {
+  return error instanceof RpcFailure && error.status === STATUS.UNAUTHENTICATED;
+}
+
+/** The credentials of one connection, and what follows when a server refuses them. */
+export class ConnectionCredentials {
+  readonly #credentials: Credentials | undefined;
+  /** What the handshake was made with. */
+  readonly #context: SecureContext | undefined;
+  /** Whether the connection was refused, and only a new handshake can change that. */
+  isOutdated = false;
+
+  constructor(credentials: Credentials | undefined) {
+    this.#credentials = credentials;
+    this.#context = credentials?.context;
+  }
+
+  get authorization(): string | undefined {
+    return this.#credentials?.authorization;
+  }
+
+  /**
+   * Throws the failure of a call. If its credentials were refused and there are newer ones, the
+   * failure becomes a transient one, which calls, scans and watches retry as any other.
+   * @param sent the authorization that the call had
+   */
+  async fail(error: unknown, sent: string | undefined, signal: AbortSignal): Promise<never> {
+    if (!isUnauthenticated(error)) throw error;
+    const hasNewCertificates = (): boolean => this.#credentials?.context !== this.#context;
+    let { message } = error;
+    try {
+      if (this.authorization === sent) await this.#credentials?.renew(signal);
+    } catch (problem) {
+      message += `; ${reasonOf(problem)}`;
+    }
+    const isByTls = error.info?.metadata["layer"] === "tls";
+    this.isOutdated ||= hasNewCertificates();
+    const isRenewed = hasNewCertificates() || (!isByTls && this.authorization !== sent);
+    const status = isRenewed ? STATUS.UNAVAILABLE : error.status;
+    // A server starts no call of a connection that it refuses, however many a pipeline has sent.
+    const init = { status, message, info: error.info, retryAfterMs: undefined, neverSent: isByTls };
+    throw new RpcFailure(init, { cause: error });
   }
 }
 

@@ -4,12 +4,13 @@
  * What it does not do is what a lock does not do: a leader that was paused for longer than its lease does not know that
  * another leads by now. What must not happen then has to be fenced by the leadership's token.
  */
-import type { TitanClient } from "./api.js";
-import type { CallScope } from "./call-scope.js";
+import type { ReadOptions, TitanClient } from "./api.js";
+import type { Caller } from "./caller.js";
 import { isClientError } from "./errors.js";
+import { leaseTtlOf } from "./hold-timer.js";
 import type { Key } from "./keys.js";
-import { acquire, type LockDeps, OWNER_DIGITS, type OwnedLock } from "./lock.js";
-import type { ReadOptions } from "./requests.js";
+import { acquire, type HeldLock, type LockDeps, OWNER_DIGITS } from "./lock.js";
+import { MAX_TIMER_MS } from "./options.js";
 
 export interface CampaignOptions {
   /** Milliseconds until another candidate leads when the leader is gone; 1_000 to a day. @default 10_000 */
@@ -62,58 +63,39 @@ export interface Election {
 /** Milliseconds for reading who leads when watching begins: as long as a watch stands when no node says a word. */
 const READ_MS = 60_000;
 
-type ElectionCalls = LockDeps["calls"] & Pick<TitanClient<string, Key>, "getEntry" | "watch">;
-
-export interface ElectionDeps extends LockDeps {
-  readonly calls: ElectionCalls;
-  /** Begins the scope of a campaign, with checked options. */
-  openScope(options: CampaignOptions): CallScope;
-  /** @throws TypeError, RangeError */
-  ttlMs(options: CampaignOptions): number;
-}
-
-export function createElection(key: Key, deps: ElectionDeps): Election {
-  return {
-    campaign: (name, options = {}) => campaign(key, name, options, deps),
-    leader: async (options) => leaderIn((await deps.calls.getEntry(key, options))?.value),
-    observe: (options = {}) => ({
-      [Symbol.asyncIterator]: () => observe(key, deps.calls, options),
-    }),
-  };
-}
-
-async function campaign(
+export function createElection(
   key: Key,
-  name: string,
-  options: CampaignOptions,
-  deps: ElectionDeps,
-): Promise<Leadership> {
-  if (typeof name !== "string") throw new TypeError("a candidate's name is a string");
-  const ttlMs = deps.ttlMs(options);
-  const scope = deps.openScope(options);
-  try {
-    const lock = await acquire({ key, ttlMs, label: name }, scope, deps);
-    return leadershipOf(lock, name);
-  } finally {
-    scope.finish();
-  }
+  caller: Caller,
+  deps: LockDeps & { readonly calls: TitanClient },
+): Election {
+  const { calls } = deps;
+  return {
+    async campaign(name, options = {}) {
+      if (typeof name !== "string") throw new TypeError("a candidate's name is a string");
+      const ttlMs = leaseTtlOf(options);
+      const { timeoutMs = MAX_TIMER_MS, signal } = options;
+      const scope = caller.openScope({ timeoutMs, signal });
+      try {
+        return leadershipOf(await acquire({ key, ttlMs, label: name }, scope, deps), name);
+      } finally {
+        scope.finish();
+      }
+    },
+    leader: async (options) => leaderIn((await calls.getEntry(key, options))?.value),
+    observe: (options = {}) => ({ [Symbol.asyncIterator]: () => observe(key, calls, options) }),
+  };
 }
 
-function leadershipOf(lock: OwnedLock, name: string): Leadership {
+function leadershipOf(lock: HeldLock, name: string): Leadership {
   const { owner, token, signal } = lock;
-  return {
-    name,
-    token,
-    signal,
-    id: owner.slice(0, OWNER_DIGITS),
-    resign: () => lock.release(),
-    [Symbol.asyncDispose]: () => lock.release(),
-  };
+  const id = owner.slice(0, OWNER_DIGITS);
+  const resign = () => lock.release();
+  return { name, token, signal, id, resign, [Symbol.asyncDispose]: resign };
 }
 
 async function* observe(
   key: Key,
-  calls: ElectionCalls,
+  calls: TitanClient,
   { signal }: ObserveOptions,
 ): AsyncGenerator<Leader | undefined, void> {
   // Not a leader and not nobody: nothing has been told yet.

@@ -2,8 +2,7 @@
 import { reasonOf } from "@titan/platform";
 import { type BackoffBounds, equalJitterMs } from "./backoff.js";
 import { WrongCluster } from "./cluster-identity.js";
-import type { LogEntry, Logger } from "./log.js";
-import type { ClientPorts, Connection, Endpoint, OnLeader } from "./ports.js";
+import type { ClientPorts, Connection, Endpoint, LogEntry, Logger, OnLeader } from "./ports.js";
 
 /** Waits between two attempts to connect to the same endpoint. */
 const RECONNECT: BackoffBounds = { baseMs: 50, maxMs: 1_000 };
@@ -69,8 +68,7 @@ export class EndpointLink {
   /** Connects, or joins an attempt under way. Rejects when it cannot be had in time. */
   connect(): Promise<Connection> {
     const connection = this.up();
-    if (connection !== undefined) return Promise.resolve(connection);
-    return this.#begin();
+    return connection === undefined ? this.#begin() : Promise.resolve(connection);
   }
 
   #begin(): Promise<Connection> {
@@ -125,7 +123,7 @@ export class EndpointLink {
       connection.close();
       return;
     }
-    this.#delay(problem);
+    this.#backOff(problem);
     this.#drop();
     this.#log("warn", "connection-lost", `the connection is lost: ${problem}`);
   }
@@ -135,11 +133,11 @@ export class EndpointLink {
   }
 
   /** Leaves the endpoint alone for a while. */
-  #delay(problem: string): void {
+  #backOff(problem: string): void {
     this.lastProblem = problem;
     this.#failures += 1;
-    const isStrange = this.#options.isLearned === true && !this.#hasConnected;
-    const bounds = isStrange ? FIRST_CONNECT : RECONNECT;
+    const isUnproven = this.#options.isLearned === true && !this.#hasConnected;
+    const bounds = isUnproven ? FIRST_CONNECT : RECONNECT;
     this.retryAtMs =
       this.#ports.clock.monotonicMs() + equalJitterMs(this.#ports.random, this.#failures, bounds);
   }
@@ -188,10 +186,9 @@ export class EndpointLink {
       return connection;
     } catch (error) {
       this.wrongCluster = error instanceof WrongCluster ? error : undefined;
-      const connection = this.#connection;
-      this.#delay(reasonOf(error));
+      this.#backOff(reasonOf(error));
       // One that is worn goes on until it takes no more.
-      if (connection?.isUp() !== true) this.#drop();
+      if (this.#connection?.isUp() !== true) this.#drop();
       if (!this.#closing.signal.aborted) {
         this.#log("warn", "connect-failed", `cannot connect: ${this.lastProblem}`);
       }

@@ -27,13 +27,8 @@ export interface Route {
 /** No endpoint that was due could be reached. */
 export class ConnectFailure extends Error {
   override readonly name: string = "ConnectFailure";
-  /** A node of another cluster answered. */
-  readonly wrongCluster: WrongCluster | undefined;
-
-  constructor(message: string, options?: ErrorOptions & { readonly wrongCluster?: WrongCluster }) {
-    super(message, options);
-    this.wrongCluster = options?.wrongCluster;
-  }
+  /** Set if a node of another cluster answered. */
+  wrongCluster: WrongCluster | undefined;
 }
 
 export class EndpointPool {
@@ -56,18 +51,14 @@ export class EndpointPool {
     this.#preferred = ports.random.nextInt(endpoints.length);
   }
 
-  get size(): number {
-    return this.#links.length;
-  }
-
   get isClosed(): boolean {
     return this.#closing.signal.aborted;
   }
 
   /** Why there is no connection, as far as is known; undefined when there is one. */
-  problem(): string | undefined {
+  problemSuffix(): string {
     const isUp = this.#links.some((link) => link.up() !== undefined);
-    return isUp ? undefined : this.#describe(this.#links).message;
+    return isUp ? "" : `: ${this.#describe(this.#links).message}`;
   }
 
   /** Where a call can be sent at this moment, if anywhere. One that is silent, as those `besides` are, only when all are. */
@@ -144,7 +135,8 @@ export class EndpointPool {
 
   /** Prefers another endpoint from now on, without holding anything against this one. */
   turnFrom(link: EndpointLink): void {
-    if (this.#links[this.#preferred] === link) this.#preferred = (this.#preferred + 1) % this.size;
+    if (this.#links[this.#preferred] !== link) return;
+    this.#preferred = (this.#preferred + 1) % this.#links.length;
   }
 
   close(): void {
@@ -224,11 +216,10 @@ export class EndpointPool {
     if (links.length > named.length) named.push(`${links.length - named.length} more`);
     // From here an address that was learned may be that of another cluster, which says nothing.
     const given = this.#links.slice(0, this.#given).filter((link) => links.includes(link));
-    const wrongCluster = given.find((link) => link.wrongCluster !== undefined)?.wrongCluster;
-    return new ConnectFailure(`cannot connect to ${named.join(", ")}`, {
-      ...(cause !== undefined && { cause }),
-      ...(wrongCluster && { wrongCluster }),
-    });
+    const message = `cannot connect to ${named.join(", ")}`;
+    const failure = new ConnectFailure(message, cause === undefined ? undefined : { cause });
+    failure.wrongCluster = given.find((link) => link.wrongCluster !== undefined)?.wrongCluster;
+    return failure;
   }
 
   #sleep(delayMs: number): Promise<void> {

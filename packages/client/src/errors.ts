@@ -95,3 +95,29 @@ export function isClientError(error: unknown): error is ClientError {
     typeof error === "object" && error !== null && (error as { [MARK]?: unknown })[MARK] === true
   );
 }
+
+/** Makes the error of a call that certainly changed nothing. */
+export function notApplied(
+  code: ClientErrorCode,
+  message: string,
+  details?: Partial<ClientErrorInit>,
+): ClientError {
+  return new ClientError({ ...details, code, outcome: "not-applied", message });
+}
+
+/** Wraps the error of one step as the error of a larger operation, which has its own outcome. */
+export function withOutcome(cause: ClientError, outcome: Outcome, message: string): ClientError {
+  const { code, reason, metadata, retryAfterMs, endpoint, attempts } = cause;
+  const details = { reason, metadata, retryAfterMs, endpoint, attempts };
+  return new ClientError({ ...details, code, outcome, message, cause });
+}
+
+/** The error of calls on a client that is closed, or was closed under them. */
+export function closedError(init?: Partial<ClientErrorInit>): ClientError {
+  const message = "the client is closed";
+  return new ClientError({ outcome: "not-applied", ...init, code: "CLIENT_CLOSED", message });
+}
+
+export function abortedError(init: Omit<ClientErrorInit, "code" | "message">): ClientError {
+  return new ClientError({ ...init, code: "CLIENT_ABORTED", message: "the call was aborted" });
+}

@@ -6,63 +6,49 @@
  * request on and dislikes the answer. So a write counts as not applied in two cases only: the server says so in its
  * ErrorInfo, or the transport knows that no server has begun with it ({@link RpcFailure.neverSent}).
  */
+
 import type { ErrorReason } from "@titan/proto";
+import { Status } from "nice-grpc-common";
 import { ClientError, type ClientErrorCode, type Outcome } from "./errors.js";
-import type { RpcFailure } from "./ports.js";
+import { RpcFailure } from "./ports.js";
 
-/** gRPC status codes that matter here (gRPC core, statuscodes.md). */
-const STATUS = {
-  CANCELLED: 1,
-  INVALID_ARGUMENT: 3,
-  DEADLINE_EXCEEDED: 4,
-  NOT_FOUND: 5,
-  ALREADY_EXISTS: 6,
-  PERMISSION_DENIED: 7,
-  RESOURCE_EXHAUSTED: 8,
-  FAILED_PRECONDITION: 9,
-  ABORTED: 10,
-  OUT_OF_RANGE: 11,
-  UNIMPLEMENTED: 12,
-  INTERNAL: 13,
-  UNAVAILABLE: 14,
-  DATA_LOSS: 15,
-  UNAUTHENTICATED: 16,
-} as const;
+/** gRPC's status codes as plain numbers, which is how {@link RpcFailure} has them. */
+export const STATUS: Readonly<Record<keyof typeof Status, number>> = Status;
 
-const CODE_OF_REASON: Readonly<Record<ErrorReason | "RATE_LIMITED", ClientErrorCode>> = {
-  KEY_EMPTY: "CLIENT_INVALID_ARGUMENT",
-  KEY_TOO_LARGE: "CLIENT_INVALID_ARGUMENT",
-  VALUE_TOO_LARGE: "CLIENT_INVALID_ARGUMENT",
-  BATCH_TOO_LARGE: "CLIENT_INVALID_ARGUMENT",
-  FIELD_INVALID: "CLIENT_INVALID_ARGUMENT",
-  KEYSPACE_UNKNOWN: "CLIENT_NOT_FOUND",
-  CROSS_SHARD: "CLIENT_FAILED_PRECONDITION",
-  NOT_A_COUNTER: "CLIENT_FAILED_PRECONDITION",
-  OVERLOADED: "CLIENT_OVERLOADED",
-  RATE_LIMITED: "CLIENT_OVERLOADED",
-  DISK_FULL: "CLIENT_RESOURCE_EXHAUSTED",
-  STORE_FAILED: "CLIENT_UNAVAILABLE",
-  CORRUPT: "CLIENT_DATA_LOSS",
-  NOT_SERVING: "CLIENT_UNAVAILABLE",
-  NOT_IMPLEMENTED: "CLIENT_UNIMPLEMENTED",
-  SESSION_EXPIRED: "CLIENT_FAILED_PRECONDITION",
-  NO_LEADER: "CLIENT_UNAVAILABLE",
-  NOT_LEADER: "CLIENT_UNAVAILABLE",
-  TOO_STALE: "CLIENT_FAILED_PRECONDITION",
-  INTERNAL: "CLIENT_INTERNAL",
-  RESPONSE_TOO_LARGE: "CLIENT_RESOURCE_EXHAUSTED",
-  REQUEST_TOO_LARGE: "CLIENT_INVALID_ARGUMENT",
-  INDEX_FULL: "CLIENT_RESOURCE_EXHAUSTED",
-  READ_FAILED: "CLIENT_UNAVAILABLE",
-  TIMED_OUT: "CLIENT_TIMEOUT",
-  PEER_UNREACHABLE: "CLIENT_UNAVAILABLE",
-  WATCH_LAGGED: "CLIENT_RESOURCE_EXHAUSTED",
-  ALREADY_ANSWERED: "CLIENT_FAILED_PRECONDITION",
-  KEYSPACE_EXISTS: "CLIENT_FAILED_PRECONDITION",
-  NODE_ID_IN_USE: "CLIENT_FAILED_PRECONDITION",
-  NODE_UNKNOWN: "CLIENT_NOT_FOUND",
-  WRONG_CLUSTER: "CLIENT_FAILED_PRECONDITION",
-  CLUSTER_STATE: "CLIENT_FAILED_PRECONDITION",
+/** The status with which a server sends each reason (error.proto). */
+export const STATUS_OF_REASON: Readonly<Record<ErrorReason, number>> = {
+  KEY_EMPTY: STATUS.INVALID_ARGUMENT,
+  KEY_TOO_LARGE: STATUS.INVALID_ARGUMENT,
+  VALUE_TOO_LARGE: STATUS.INVALID_ARGUMENT,
+  BATCH_TOO_LARGE: STATUS.INVALID_ARGUMENT,
+  REQUEST_TOO_LARGE: STATUS.INVALID_ARGUMENT,
+  FIELD_INVALID: STATUS.INVALID_ARGUMENT,
+  KEYSPACE_UNKNOWN: STATUS.NOT_FOUND,
+  NODE_UNKNOWN: STATUS.NOT_FOUND,
+  KEYSPACE_EXISTS: STATUS.ALREADY_EXISTS,
+  NODE_ID_IN_USE: STATUS.ALREADY_EXISTS,
+  OVERLOADED: STATUS.RESOURCE_EXHAUSTED,
+  DISK_FULL: STATUS.RESOURCE_EXHAUSTED,
+  INDEX_FULL: STATUS.RESOURCE_EXHAUSTED,
+  RESPONSE_TOO_LARGE: STATUS.RESOURCE_EXHAUSTED,
+  WATCH_LAGGED: STATUS.RESOURCE_EXHAUSTED,
+  CROSS_SHARD: STATUS.FAILED_PRECONDITION,
+  NOT_A_COUNTER: STATUS.FAILED_PRECONDITION,
+  SESSION_EXPIRED: STATUS.FAILED_PRECONDITION,
+  ALREADY_ANSWERED: STATUS.FAILED_PRECONDITION,
+  TOO_STALE: STATUS.FAILED_PRECONDITION,
+  WRONG_CLUSTER: STATUS.FAILED_PRECONDITION,
+  CLUSTER_STATE: STATUS.FAILED_PRECONDITION,
+  NOT_IMPLEMENTED: STATUS.UNIMPLEMENTED,
+  INTERNAL: STATUS.INTERNAL,
+  STORE_FAILED: STATUS.UNAVAILABLE,
+  NOT_SERVING: STATUS.UNAVAILABLE,
+  NO_LEADER: STATUS.UNAVAILABLE,
+  NOT_LEADER: STATUS.UNAVAILABLE,
+  PEER_UNREACHABLE: STATUS.UNAVAILABLE,
+  READ_FAILED: STATUS.UNAVAILABLE,
+  CORRUPT: STATUS.DATA_LOSS,
+  TIMED_OUT: STATUS.DEADLINE_EXCEEDED,
 };
 
 const CODE_OF_STATUS: Readonly<Record<number, ClientErrorCode>> = {
@@ -110,18 +96,17 @@ export function judge(failure: RpcFailure, nature: CallNature): Verdict {
   const code = codeOf(failure);
   const outcome = nature.writes ? outcomeOf(failure) : "not-applied";
   const safe = outcome === "not-applied" || nature.retryUnknown;
-  return { code, outcome, retry: safe && isPassing(failure), endpoint: endpointOf(failure) };
+  return { code, outcome, retry: safe && isTemporary(failure), endpoint: endpointOf(failure) };
 }
 
 function codeOf(failure: RpcFailure): ClientErrorCode {
   const { info, status } = failure;
-  // A newer server may know reasons that this version does not: then the status decides.
-  const known = CODE_OF_REASON as Readonly<Record<string, ClientErrorCode | undefined>>;
-  const byReason = info === undefined ? undefined : known[info.reason];
-  if (byReason !== undefined) return byReason;
+  if (info?.reason === "OVERLOADED" || info?.reason === "RATE_LIMITED") return "CLIENT_OVERLOADED";
   if (isStreamReset(failure)) return "CLIENT_UNAVAILABLE";
   if (isRequestTooLarge(failure) || isCutByProxy(failure)) return "CLIENT_INVALID_ARGUMENT";
-  return CODE_OF_STATUS[status] ?? "CLIENT_INTERNAL";
+  // A newer server may send a reason that this version does not know. Then its status decides.
+  const known = info && (STATUS_OF_REASON[info.reason as ErrorReason] as number | undefined);
+  return CODE_OF_STATUS[known ?? status] ?? "CLIENT_INTERNAL";
 }
 
 function outcomeOf({ info, neverSent }: RpcFailure): Outcome {
@@ -130,7 +115,7 @@ function outcomeOf({ info, neverSent }: RpcFailure): Outcome {
 }
 
 /** Whether the same call may well succeed a moment later, here or elsewhere. */
-function isPassing(failure: RpcFailure): boolean {
+function isTemporary(failure: RpcFailure): boolean {
   const { info, status } = failure;
   // The server's own bound on the time of a call may be shorter than the caller's.
   if (status === STATUS.DEADLINE_EXCEEDED) return true;
@@ -157,7 +142,7 @@ function endpointOf(failure: RpcFailure): Verdict["endpoint"] {
 }
 
 /** grpc-js reports a stream that the other side's HTTP/2 reset as INTERNAL with these words. */
-function isStreamReset({ info, status, message }: Pick<RpcFailure, "info" | "status" | "message">) {
+function isStreamReset({ info, status, message }: RpcFailure): boolean {
   return info === undefined && status === STATUS.INTERNAL && message.includes("RST_STREAM");
 }
 
@@ -206,4 +191,10 @@ export function toClientError(
     attempts: where.attempts,
     cause: failure,
   });
+}
+
+/** Makes the failure of a call whose connection or stream broke. */
+export function connectionLost(message: string, neverSent = false, cause?: unknown): RpcFailure {
+  const init = { status: STATUS.UNAVAILABLE, message, info: undefined, retryAfterMs: undefined };
+  return new RpcFailure({ ...init, neverSent }, cause === undefined ? undefined : { cause });
 }

@@ -1,4 +1,5 @@
 /** gRPC's errors as the port's. */
+import { ERROR_DOMAIN } from "@titan/proto";
 import {
   type CallOptions,
   ClientError as GrpcError,
@@ -11,9 +12,6 @@ import {
   RichClientError,
 } from "nice-grpc-error-details";
 import { RpcFailure } from "./ports.js";
-
-/** The `domain` of the ErrorInfos that count. */
-const DOMAIN = "titan.v1";
 
 /**
  * What grpc-js says, with which status, of a call that no server has begun with: it could not be sent, or HTTP/2 certainly
@@ -41,7 +39,7 @@ export async function toRpcFailure(
   let retryAfterMs: number | undefined;
   for (const detail of details) {
     if (!("$type" in detail)) continue;
-    if (detail.$type === "google.rpc.ErrorInfo" && detail.domain === DOMAIN) {
+    if (detail.$type === "google.rpc.ErrorInfo" && detail.domain === ERROR_DOMAIN) {
       info = { reason: detail.reason, metadata: { ...detail.metadata } };
     } else if (detail.$type === "google.rpc.RetryInfo" && detail.retryDelay !== undefined) {
       const { seconds, nanos } = detail.retryDelay;

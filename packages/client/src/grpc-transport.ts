@@ -12,7 +12,6 @@ import { connectionProblem, explainHandshake } from "@titan/platform/tls";
 import {
   CALLS,
   type Methods,
-  PipelineServiceDefinition,
   type ScanRequest,
   type ScanResponse,
   SERVICES,
@@ -27,22 +26,20 @@ import {
   createClient,
 } from "nice-grpc";
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
-import { type CallEnd, signalOf } from "./call-scope.js";
-import { ConnectionCredentials, isUnauthenticated } from "./connection-credentials.js";
+import { type CallEnd, signalOf, wholeMs } from "./call-scope.js";
 import type { ResolvedCredentials } from "./credential-options.js";
-import { Credentials } from "./credentials.js";
+import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
 import type { UnaryCalls } from "./gen/unary-calls.js";
 import { toRpcFailure } from "./grpc-failure.js";
+import { traceparentOf } from "./interceptors.js";
 import {
   isSmall,
   Pipeline,
   type PipelineDeps,
   type PipelinedCall,
-  type PipelineStream,
   UseUnaryCall,
 } from "./pipeline.js";
-import type { Clock, Connection, Endpoint, OnLeader, Transport } from "./ports.js";
-import { traceparentOf } from "./traceparent.js";
+import type { Clock, Connection, Endpoint, Transport } from "./ports.js";
 
 /** Bounds of the real transport, in bytes and milliseconds. */
 export interface GrpcTransportOptions {
@@ -52,6 +49,8 @@ export interface GrpcTransportOptions {
   readonly pipelining: boolean;
   readonly credentials?: ResolvedCredentials | undefined;
 }
+
+type ConnectionOptions = GrpcTransportOptions & PipelineDeps;
 
 /** Connectivity states of a channel (gRPC core, connectivity-semantics-and-api.md). */
 const READY = 2;
@@ -70,9 +69,9 @@ const KEEPALIVE_TIMEOUT_MS = 5_000;
  * What one connection carries: from `worn` on another one is made ready to take its place, from `most` on it takes nothing more.
  *
  * `calls`: proxies end a connection that has had many, with some still on their way, which are in doubt then (nginx: 1,000).
- * `cuts`: servers break one on which very many are cut off, as it looks like an attack (CVE-2023-44487; Node: 1,000 at once).
+ * `resets`: servers break one on which very many are cut off, as it looks like an attack (CVE-2023-44487; Node: 1,000 at once).
  */
-const WEAR = { calls: { worn: 700, most: 950 }, cuts: { worn: 400, most: 600 } } as const;
+const WEAR = { calls: { worn: 700, most: 950 }, resets: { worn: 400, most: 600 } } as const;
 
 /** @param clock of the client */
 export function createGrpcTransport(options: GrpcTransportOptions, clock: Clock): Transport {
@@ -89,7 +88,7 @@ export function createGrpcTransport(options: GrpcTransportOptions, clock: Clock)
 
 async function openConnection(
   endpoint: Endpoint,
-  options: GrpcTransportOptions & { readonly clock: Clock; readonly onLeader: OnLeader },
+  options: ConnectionOptions,
   signal: AbortSignal,
   credentials: Credentials | undefined,
 ): Promise<Connection> {
@@ -129,7 +128,7 @@ async function openConnection(
 function untilUp(channel: Channel, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     const stop = (): void => reject(signal.reason as Error);
-    const look = (): void => {
+    const check = (): void => {
       if (signal.aborted) return;
       const state = channel.getConnectivityState(true);
       const number: number = state;
@@ -139,14 +138,11 @@ function untilUp(channel: Channel, signal: AbortSignal): Promise<void> {
         else reject(new Error("refused"));
         return;
       }
-      channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, look);
+      channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, check);
     };
-    if (signal.aborted) {
-      stop();
-      return;
-    }
+    signal.throwIfAborted();
     signal.addEventListener("abort", stop, { once: true });
-    look();
+    check();
   });
 }
 
@@ -165,19 +161,18 @@ const MAX_TIMEOUT_MS = 99_999_999;
  * end by their signal here, and the server is only told.
  */
 function toGrpcTimeout(timeLeftMs: number): string {
-  return `${Math.min(MAX_TIMEOUT_MS, Math.max(1, Math.ceil(timeLeftMs)))}m`;
+  return `${Math.min(MAX_TIMEOUT_MS, wholeMs(timeLeftMs))}m`;
 }
 
 type Rpc = Client<{ name: string; fullName: string; methods: Methods }>;
 
 class GrpcConnection implements Connection {
   readonly #channel: Channel;
-  readonly #options: Pick<GrpcTransportOptions, "pipelining"> & PipelineDeps;
+  readonly #options: ConnectionOptions;
   readonly #credentials: ConnectionCredentials;
   readonly takesScopes = true;
   readonly #rpc: Rpc;
   #closed = false;
-  readonly #stream: PipelineStream;
   #pipeline: Pipeline | undefined;
   /** The token with which the pipeline was opened. */
   #pipelineAuthorization: string | undefined;
@@ -186,27 +181,18 @@ class GrpcConnection implements Connection {
   #isServerStopping = false;
   /** Calls and streams so far, and those that were cut off from this side. */
   #calls = 0;
-  #cuts = 0;
+  #resets = 0;
   /** Calls and streams under way. */
   #underWay = 0;
   /** Calls whose answers have begun to arrive. */
   #answering = 0;
 
-  constructor(
-    channel: Channel,
-    options: Pick<GrpcTransportOptions, "pipelining"> & PipelineDeps,
-    credentials: ConnectionCredentials,
-  ) {
+  constructor(channel: Channel, options: ConnectionOptions, credentials: ConnectionCredentials) {
     this.#channel = channel;
     this.#options = options;
     this.#credentials = credentials;
     const clients = Object.values(SERVICES).map((service) => createClient(service, channel));
     this.#rpc = Object.assign({}, ...clients) as Rpc;
-    const pipelines = createClient(PipelineServiceDefinition, channel);
-    this.#stream = {
-      open: (requests, signal) =>
-        this.#frames(requests, (call) => pipelines.pipeline(requests, call), signal),
-    };
   }
 
   call<M extends keyof UnaryCalls>(
@@ -215,10 +201,10 @@ class GrpcConnection implements Connection {
     end: CallEnd,
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
-    const isAlone = !this.#options.pipelining || this.#isUnaryOnly || !CALLS[method].isPipelined;
-    if (isAlone) return this.#callAlone(method, request, signalOf(end), timeLeftMs);
+    const isUnary = !this.#options.pipelining || this.#isUnaryOnly || !CALLS[method].isPipelined;
+    if (isUnary) return this.#callUnary(method, request, signalOf(end), timeLeftMs);
     const call = { $case: method, value: request } as PipelinedCall;
-    if (!isSmall(call)) return this.#callAlone(method, request, signalOf(end), timeLeftMs);
+    if (!isSmall(call)) return this.#callUnary(method, request, signalOf(end), timeLeftMs);
     const { authorization } = this.#credentials;
     return this.#currentPipeline(authorization)
       .call(call, end, timeLeftMs)
@@ -227,7 +213,7 @@ class GrpcConnection implements Connection {
           return this.#credentials.fail(error, authorization, signalOf(end));
         if (!(error instanceof UseUnaryCall)) throw error;
         if (error.why === "not-supported") this.#isUnaryOnly = true;
-        return this.#callAlone(method, request, signalOf(end), timeLeftMs);
+        return this.#callUnary(method, request, signalOf(end), timeLeftMs);
       }) as Promise<UnaryCalls[M][1]>;
   }
 
@@ -235,47 +221,38 @@ class GrpcConnection implements Connection {
     if (authorization !== this.#pipelineAuthorization) this.#pipeline?.close();
     this.#pipelineAuthorization = authorization;
     if (this.#pipeline === undefined || this.#pipeline.isOver) {
-      this.#pipeline = new Pipeline(this.#stream, this.#options);
+      this.#pipeline = new Pipeline(
+        (requests, signal) =>
+          this.#frames(requests, (call) => this.#rpc.pipeline(requests, call), signal),
+        this.#options,
+      );
     }
     return this.#pipeline;
   }
 
-  async #callAlone<M extends keyof UnaryCalls>(
+  async #callUnary<M extends keyof UnaryCalls>(
     method: M,
     request: UnaryCalls[M][0],
     signal: AbortSignal,
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
-    let trailer: Metadata | undefined;
+    const { options, fail } = this.#prepare(request, signal);
+    options.metadata.set("grpc-timeout", toGrpcTimeout(timeLeftMs));
     let isAnswering = false;
-    const options = {
-      signal,
-      onHeader: (): void => {
-        if (!isAnswering) this.#answering += 1;
-        isAnswering = true;
-      },
-      metadata: Metadata({ "grpc-timeout": toGrpcTimeout(timeLeftMs) }),
-      onTrailer(received: Metadata): void {
-        trailer = received;
-      },
+    options.onHeader = (): void => {
+      if (!isAnswering) this.#answering += 1;
+      isAnswering = true;
     };
-    const traceparent = traceparentOf(request);
-    if (traceparent !== undefined) options.metadata.set("traceparent", traceparent);
-    const authorization = this.#credentials.addTo(options.metadata);
-    const send = this.#sender(method);
+    const send = this.#rpc[method] as (request: object, options: CallOptions) => Promise<never>;
     this.#begun();
     try {
       return await send(request, options);
     } catch (error) {
-      if (signal.aborted) this.#cuts += 1;
-      return await this.#credentials.fail(
-        await toRpcFailure(error, trailer),
-        authorization,
-        signal,
-      );
+      if (signal.aborted) this.#resets += 1;
+      return await fail(error);
     } finally {
       if (isAnswering) this.#answering -= 1;
-      this.#left();
+      this.#ended();
     }
   }
 
@@ -290,24 +267,14 @@ class GrpcConnection implements Connection {
     signal: AbortSignal,
     isEndless = false,
   ): AsyncGenerator<Frame, void> {
-    if (isEndless) this.#cuts += 1;
-    let trailer: Metadata | undefined;
-    const options = {
-      signal,
-      metadata: Metadata(),
-      onTrailer(received: Metadata): void {
-        trailer = received;
-      },
-    };
-    const traceparent = traceparentOf(request);
-    if (traceparent !== undefined) options.metadata.set("traceparent", traceparent);
-    const authorization = this.#credentials.addTo(options.metadata);
+    if (isEndless) this.#resets += 1;
+    const { options, fail } = this.#prepare(request, signal);
     let isOver = false;
-    const end = (isCut: boolean): void => {
+    const end = (isReset: boolean): void => {
       if (isOver) return;
       isOver = true;
-      if (isCut && !isEndless) this.#cuts += 1;
-      this.#left();
+      if (isReset && !isEndless) this.#resets += 1;
+      this.#ended();
     };
     // Whoever takes the frames may never come back for the next one.
     const cancel = onAbort(signal, () => end(true));
@@ -317,11 +284,28 @@ class GrpcConnection implements Connection {
       end(false);
     } catch (error) {
       end(false);
-      await this.#credentials.fail(await toRpcFailure(error, trailer), authorization, signal);
+      await fail(error);
     } finally {
       end(true);
       cancel();
     }
+  }
+
+  /** Makes the options of a gRPC call, and the function that turns its error into the port's. */
+  #prepare(request: object, signal: AbortSignal) {
+    const metadata = Metadata();
+    const traceparent = traceparentOf(request);
+    if (traceparent !== undefined) metadata.set("traceparent", traceparent);
+    const { authorization } = this.#credentials;
+    if (authorization !== undefined) metadata.set("authorization", authorization);
+    let trailer: Metadata | undefined;
+    const onTrailer = (received: Metadata): void => {
+      trailer = received;
+    };
+    const options: CallOptions & { metadata: Metadata } = { signal, metadata, onTrailer };
+    const fail = async (error: unknown): Promise<never> =>
+      this.#credentials.fail(await toRpcFailure(error, trailer), authorization, signal);
+    return { options, fail };
   }
 
   #begun(): void {
@@ -330,7 +314,7 @@ class GrpcConnection implements Connection {
   }
 
   /** A call or stream has ended. */
-  #left(): void {
+  #ended(): void {
     this.#underWay -= 1;
     if (this.#closed && this.#underWay === 0) this.#channel.close();
   }
@@ -347,7 +331,7 @@ class GrpcConnection implements Connection {
     // It would refuse them.
     this.#isServerStopping ||= this.#pipeline?.isServerStopping === true;
     if (this.#closed || this.#isServerStopping || this.#credentials.isOutdated) return false;
-    if (this.#calls >= WEAR.calls.most || this.#cuts >= WEAR.cuts.most) return false;
+    if (this.#calls >= WEAR.calls.most || this.#resets >= WEAR.resets.most) return false;
     return (this.#channel.getConnectivityState(false) as number) === READY;
   }
 
@@ -356,7 +340,7 @@ class GrpcConnection implements Connection {
   }
 
   isWorn(): boolean {
-    return this.#calls >= WEAR.calls.worn || this.#cuts >= WEAR.cuts.worn;
+    return this.#calls >= WEAR.calls.worn || this.#resets >= WEAR.resets.worn;
   }
 
   close(): void {
@@ -373,14 +357,8 @@ class GrpcConnection implements Connection {
       await this.#rpc.getStatus({}, { signal });
       return new Error("the connection failed");
     } catch (error) {
-      if (!(error instanceof GrpcError))
-        return new Error("the connection failed", { cause: error });
-      return new Error(reasonIn(error.details), { cause: error });
+      const why = error instanceof GrpcError ? reasonIn(error.details) : "the connection failed";
+      return new Error(why, { cause: error });
     }
-  }
-
-  #sender<M extends keyof UnaryCalls>(method: M) {
-    type Send = (request: UnaryCalls[M][0], options: CallOptions) => Promise<UnaryCalls[M][1]>;
-    return this.#rpc[method] as unknown as Send;
   }
 }

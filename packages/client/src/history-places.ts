@@ -6,7 +6,7 @@
  * those. Servers know whole revisions only: they are asked for the unfinished one again, and {@link Repeats} takes out what is known.
  */
 import type { Change, ShardRevision } from "@titan/proto";
-import type { WatchPosition } from "./watch-requests.js";
+import type { WatchPosition } from "./event-watch.js";
 
 interface Place {
   /** Every change up to this revision has been told. */

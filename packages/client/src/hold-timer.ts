@@ -5,7 +5,10 @@
  * that the lease goes on. It may just have been set, too: then only the cluster can tell, and is asked at once. Unless it
  * confirms the lease shortly, it counts as over.
  */
-import { MAX_TIMER_MS } from "./options.js";
+
+import { nothing } from "./call-scope.js";
+import type { LeaseOptions } from "./lease.js";
+import { checkInteger, MAX_TIMER_MS } from "./options.js";
 import type { Clock } from "./ports.js";
 
 /** When the cluster was asked for a lease: the lease counts from then, as its own begins later. */
@@ -21,9 +24,21 @@ export interface HoldTimerEvents {
 }
 
 /** Between two looks at the wall clock. */
-const LOOK_MS = 500;
+const CHECK_MS = 500;
 /** For an answer that dispels a doubt. */
 const CONFIRM_MS = 1_000;
+
+/** A lock or lease is renewed this many times within its time to live. */
+export const RENEWALS = 3;
+/** The pause before a failed call is tried again. */
+export const RETRY_MS = 100;
+/** A holder trusts only this share of its lease, as its clock may run slower than the cluster's. */
+export const TRUSTED_SHARE = 0.95;
+
+/** Checks the time to live of a lock, leadership or lease: a second to a day, 10 s by default. */
+export function leaseTtlOf({ ttlMs = 10_000 }: LeaseOptions): number {
+  return checkInteger(ttlMs, "ttlMs", 1_000, 86_400_000);
+}
 
 export function momentOf(clock: Clock): Moment {
   return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs?.() };
@@ -55,7 +70,7 @@ export class HoldTimer {
     // Of many leases the oldest counts: while they are confirmed one by one, the doubt goes on.
     if (!this.#hasPassed()) this.#doubtEndsMs = Number.POSITIVE_INFINITY;
     else if (this.#isDoubted) this.#doubtEndsMs = this.#clock.monotonicMs() + CONFIRM_MS;
-    this.#look();
+    this.#check();
   }
 
   /** Milliseconds until it ends unless it is renewed. */
@@ -76,7 +91,7 @@ export class HoldTimer {
     return hasPassedByWall(this.#clock, this.#asked, this.#leaseMs);
   }
 
-  #look(): void {
+  #check(): void {
     this.#cancel();
     const { wallMs } = this.#asked;
     if (this.#hasPassed() && !this.#isDoubted && this.leftMs() > 0) {
@@ -84,12 +99,10 @@ export class HoldTimer {
       this.#events.onDoubt();
     }
     const leftMs = this.leftMs();
-    const nextMs = Math.min(leftMs, wallMs === undefined ? MAX_TIMER_MS : LOOK_MS);
+    const nextMs = Math.min(leftMs, wallMs === undefined ? MAX_TIMER_MS : CHECK_MS);
     this.#cancel = this.#clock.schedule(nextMs, () => {
-      if (this.leftMs() > 0) this.#look();
+      if (this.leftMs() > 0) this.#check();
       else this.#events.onEnd();
     });
   }
 }
-
-function nothing(): void {}

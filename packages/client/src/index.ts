@@ -1,5 +1,4 @@
-// For applications.
-
+/** The SDK of Titan. */
 export type {
   Change,
   JsonInput,
@@ -23,20 +22,30 @@ export type {
   UserInfo,
   UserOptions,
 } from "./access-admin.js";
-export type { ViewOptions } from "./api.js";
-export type { ClusterAdmin, CreateKeyspaceOptions } from "./cluster-admin.js";
-export type { ClusterNodeStatus, ClusterStatus, ShardStatus } from "./cluster-status.js";
+export type * from "./api.js";
+export type { ClusterAdmin, CreateKeyspaceOptions, KeyspaceInfo } from "./cluster-admin.js";
+export type {
+  ClusterNodeStatus,
+  ClusterStatus,
+  NodeStatus,
+  ShardStatus,
+} from "./cluster-status.js";
 export { type CredentialOptions, optionsFromEnv, type TlsOptions } from "./credential-options.js";
 export type { CampaignOptions, Election, Leader, Leadership, ObserveOptions } from "./election.js";
 export type { ClientErrorCode, Outcome } from "./errors.js";
 export { CLIENT_ERROR_CODES, ClientError, isClientError } from "./errors.js";
+export type {
+  KeyWatchEvent,
+  Watch,
+  WatchEvent,
+  WatchOptions,
+  WatchPosition,
+} from "./event-watch.js";
 export type { UnaryCalls } from "./gen/unary-calls.js";
 export type { CallSummary, InterceptedCall, Interceptor } from "./interceptors.js";
-export type { RangeBounds } from "./key-range.js";
-export type { Key } from "./keys.js";
+export type { Key, RangeBounds } from "./keys.js";
 export type { Lease, LeaseOptions } from "./lease.js";
 export type { Lock, LockOptions } from "./lock.js";
-export type { LogEntry, Logger } from "./log.js";
 export type {
   LogAdmin,
   LogLevelsOptions,
@@ -46,48 +55,19 @@ export type {
 } from "./log-admin.js";
 export type { Mirror, MirrorOptions } from "./mirror.js";
 export type { MirrorChange } from "./mirror-contents.js";
-export type { ClientOptions, RetryOptions, TitanClientConstructor } from "./options.js";
-// For bring-your-own time, randomness and network.
-export type { ClientPorts, Clock, Connection, Endpoint, Random, Transport } from "./ports.js";
+export type { ClientOptions, RetryOptions } from "./options.js";
+export type {
+  ClientPorts,
+  Clock,
+  Connection,
+  Endpoint,
+  LogEntry,
+  Logger,
+  Random,
+  Transport,
+} from "./ports.js";
 export { RpcFailure } from "./ports.js";
 export type { QuotaAdmin, QuotaInfo, QuotaLimits } from "./quotas.js";
-export type {
-  BatchOperation,
-  BatchOptions,
-  BatchResult,
-  CallOptions,
-  CasRequest,
-  CasResult,
-  Comparison,
-  DeleteOptions,
-  DeleteRangeOptions,
-  Entry,
-  Expected,
-  IncrementOptions,
-  IncrementResult,
-  KeyEntry,
-  KeyspaceInfo,
-  NodeStatus,
-  PutEntry,
-  PutOptions,
-  RangeOptions,
-  ReadOptions,
-  ScanOptions,
-  TakeOptions,
-  TxnAnswer,
-  TxnCompare,
-  TxnOperation,
-  TxnRequest,
-  TxnResult,
-  UpdateOptions,
-  WriteOptions,
-  WriteResult,
-} from "./requests.js";
+export type { DeleteRangeOptions, RangeOptions, ScanOptions, TakeOptions } from "./range-calls.js";
+export type { TitanClientConstructor } from "./titan-client.js";
 export { TitanClient } from "./titan-client.js";
-export type {
-  KeyWatchEvent,
-  Watch,
-  WatchEvent,
-  WatchOptions,
-  WatchPosition,
-} from "./watch-requests.js";

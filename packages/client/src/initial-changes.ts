@@ -12,39 +12,35 @@
  * Invariant: after each part, what has been yielded adds up to the keys before the next part as
  * they are at `places`. One part is in memory at a time.
  */
-import { type Change, ChangeKind, type WatchRequest } from "@titan/proto";
-import { TokenRanges, toToken } from "@titan/ring";
-import type { Caller } from "./caller.js";
+import { type Change, ChangeKind, type KeyValue } from "@titan/proto";
+import type { TokenRanges } from "@titan/ring";
+import { WITHOUT_WAITING } from "./cluster-identity.js";
 import type { HistoryPlaces } from "./history-places.js";
-import { InitialPart, PART_KEYS } from "./initial-part.js";
-import type { Scanner } from "./scanner.js";
-import { isTransient, type WatchBounds, type Watcher } from "./watcher.js";
-
-export interface InitialDeps {
-  readonly watcher: Watcher;
-  readonly scanner: Scanner;
-  readonly caller: Caller;
-}
+import { NO_BYTES, toLatin1 } from "./keys.js";
+import type { Shared } from "./kv-client.js";
+import { shardRangesOf } from "./leader-routes.js";
+import { isTransient, type WatchBounds, type WatchSpec } from "./watcher.js";
 
 /** The shortest progress interval that servers grant, for streams that wait for a position. */
 export const CATCH_UP_PROGRESS_MS = 100;
-const NO_BYTES = new Uint8Array(0);
+const PART_KEYS = 10_000;
+const PART_BYTES = 4 * 1024 * 1024;
 
 /** @param places empty at the call; in the end the position from which the watch continues */
 export async function* initialChanges(
-  deps: InitialDeps,
-  watched: Omit<WatchRequest, "from">,
+  shared: Shared,
+  watched: WatchSpec,
   places: HistoryPlaces,
   bounds: WatchBounds,
 ): AsyncGenerator<readonly Change[], void> {
-  const { watcher } = deps;
+  const { watcher } = shared;
   const request = { ...watched, progressIntervalMs: CATCH_UP_PROGRESS_MS };
   places.reach(await watcher.now(request, places, bounds));
-  const shards = await retrying(deps, bounds, () => shardRanges(deps, bounds));
+  const shards = await retrying(shared, bounds, () => shardRanges(shared, bounds));
   let next: Uint8Array | undefined = request.range?.start ?? NO_BYTES;
   while (next !== undefined) {
     const start: Uint8Array = next;
-    const part = await retrying(deps, bounds, () => scanPart(deps, request, start, bounds));
+    const part = await retrying(shared, bounds, () => scanPart(shared, request, start, bounds));
     const afterScan = await watcher.now(request, places, bounds);
     if (!places.includes(afterScan)) {
       for await (const { changes } of watcher.groups(request, places, bounds)) {
@@ -60,8 +56,8 @@ export async function* initialChanges(
 }
 
 async function scanPart(
-  { scanner }: InitialDeps,
-  { range, keyspace, keysOnly }: Omit<WatchRequest, "from">,
+  { scanner }: Shared,
+  { range, keyspace, keysOnly }: WatchSpec,
   start: Uint8Array,
   { signal }: WatchBounds,
 ): Promise<InitialPart> {
@@ -84,15 +80,13 @@ async function scanPart(
 }
 
 /** Events name their shard, which the entries of a scan do not. */
-async function shardRanges({ caller }: InitialDeps, { signal }: WatchBounds): Promise<TokenRanges> {
-  const request = { knownEpoch: 0, waitMs: 0 };
-  const { answer } = await caller.call("getClusterMap", request, { signal });
-  return new TokenRanges(answer.shards.map(({ start }) => toToken(BigInt(`0x${start}`))));
+async function shardRanges({ caller }: Shared, { signal }: WatchBounds): Promise<TokenRanges> {
+  return shardRangesOf((await caller.call("getClusterMap", WITHOUT_WAITING, { signal })).answer);
 }
 
 /** Repeats a read for as long as the watch would try to reconnect. */
 async function retrying<Result>(
-  { caller, watcher }: InitialDeps,
+  { caller, watcher }: Shared,
   { giveUpAfterMs, signal }: WatchBounds,
   read: () => Promise<Result>,
 ): Promise<Result> {
@@ -106,4 +100,67 @@ async function retrying<Result>(
     }
     await watcher.backOff(failures, signal);
   }
+}
+
+/** The entries in `[start, end)`. */
+export class InitialPart {
+  readonly #start: Uint8Array;
+  /** The first key of the next part; `undefined` when this one reaches to the end of the range. */
+  end: Uint8Array | undefined;
+  readonly #entries = new Map<string, KeyValue>();
+  #bytes = 0;
+
+  constructor(start: Uint8Array) {
+    this.#start = start;
+  }
+
+  /** Adds entries that come in key order. @returns false when the part ends among them */
+  fill(entries: readonly KeyValue[]): boolean {
+    for (const entry of entries) {
+      if (this.#entries.size >= PART_KEYS || this.#bytes >= PART_BYTES) {
+        this.end = entry.key;
+        return false;
+      }
+      this.#set(entry.key, entry);
+    }
+    return true;
+  }
+
+  /** Applies the changes of its own keys. @returns the changes of keys before it */
+  merge(changes: readonly Change[]): Change[] {
+    const earlier: Change[] = [];
+    for (const change of changes) {
+      const { kind, entry } = change;
+      if (entry === undefined || Buffer.compare(entry.key, this.#start) < 0) {
+        earlier.push(change);
+      } else if (this.end === undefined || Buffer.compare(entry.key, this.end) < 0) {
+        this.#set(entry.key, kind === ChangeKind.PUT ? entry : undefined);
+      }
+    }
+    if (this.#entries.size > 2 * PART_KEYS || this.#bytes > 2 * PART_BYTES) this.#shorten();
+    return earlier;
+  }
+
+  sorted(): KeyValue[] {
+    return [...this.#entries.values()].sort((a, b) => Buffer.compare(a.key, b.key));
+  }
+
+  /** Leaves the entries beyond the limits to the next part. */
+  #shorten(): void {
+    const entries = this.sorted();
+    this.#entries.clear();
+    this.#bytes = 0;
+    this.fill(entries);
+  }
+
+  #set(key: Uint8Array, entry: KeyValue | undefined): void {
+    const name = toLatin1(key);
+    this.#bytes += sizeOf(entry) - sizeOf(this.#entries.get(name));
+    if (entry === undefined) this.#entries.delete(name);
+    else this.#entries.set(name, entry);
+  }
+}
+
+function sizeOf(entry: KeyValue | undefined): number {
+  return entry === undefined ? 0 : entry.key.length + entry.value.length;
 }

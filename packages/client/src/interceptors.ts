@@ -63,3 +63,49 @@ export async function intercept<Answer>(
   // Also what an interceptor has hidden, or not waited for.
   return made;
 }
+
+export interface StreamCall {
+  readonly method: "scan" | "watch";
+  readonly keyspace: string | undefined;
+}
+
+/** Scans and watches bypass interceptors, but the one for OpenTelemetry traces them by this. */
+export interface StreamTracer {
+  /** Yields what `open` yields, within one span. */
+  traceStream<Item, End>(
+    call: StreamCall,
+    open: (traceparent: string | undefined) => AsyncGenerator<Item, End>,
+  ): AsyncGenerator<Item, End>;
+}
+
+/** Opens a scan or watch, within a span if one of the interceptors makes them. */
+export function tracedStream<Request extends { readonly keyspace: string }, Item, End>(
+  interceptors: readonly Interceptor[],
+  method: StreamCall["method"],
+  request: Request,
+  open: (request: Request) => AsyncGenerator<Item, End>,
+): AsyncGenerator<Item, End> {
+  const tracer = interceptors.find(isStreamTracer);
+  if (tracer === undefined) return open(request);
+  const call = { method, keyspace: request.keyspace || undefined };
+  return tracer.traceStream(call, (traceparent) => open(withTraceparent(request, traceparent)));
+}
+
+function isStreamTracer(interceptor: Interceptor): interceptor is Interceptor & StreamTracer {
+  return "traceStream" in interceptor;
+}
+
+/** A request carries its trace context to the transport under a symbol, which no codec sees. */
+const TRACEPARENT = Symbol("traceparent");
+const TRACEPARENT_FORM = /^00-[\da-f]{32}-[\da-f]{16}-[\da-f]{2}$/;
+
+/** A malformed context is left out: tracing must never fail a call. */
+export function withTraceparent<Request>(request: Request, text: string | undefined): Request {
+  return text !== undefined && TRACEPARENT_FORM.test(text)
+    ? { ...request, [TRACEPARENT]: text }
+    : request;
+}
+
+export function traceparentOf(request: object): string | undefined {
+  return (request as { readonly [TRACEPARENT]?: string })[TRACEPARENT];
+}

@@ -1,7 +1,9 @@
-/** Keys on their way in and out. */
+/** Converts keys and ranges of keys between what callers say and what the contract carries. */
+
 import { TextDecoder } from "node:util";
 import { isBytes, utf8ToBytes } from "@titan/platform";
-import { ClientError } from "./errors.js";
+import type { KeyRange } from "@titan/proto";
+import { notApplied } from "./errors.js";
 
 /** A key as calls take it: text (stored as UTF-8) or bytes. 1 to 65,535 bytes. */
 export type Key = string | Uint8Array;
@@ -19,6 +21,8 @@ export type KeyOf<O extends KeysOption> = O extends "bytes" ? Uint8Array : strin
 
 /** Most bytes in a key: the contract's limit (kv.proto). */
 export const MAX_KEY_BYTES = 65_535;
+
+export const NO_BYTES: Uint8Array = new Uint8Array(0);
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
@@ -55,11 +59,85 @@ export function keyFromBytes(bytes: Uint8Array, option: KeysOption): Key {
     return decoder.decode(bytes);
   } catch (cause) {
     const hex = Buffer.from(bytes.subarray(0, 32)).toString("hex");
-    throw new ClientError({
-      code: "CLIENT_DECODE_FAILED",
-      outcome: "not-applied",
-      message: `the key 0x${hex}${bytes.length > 32 ? "…" : ""} is not UTF-8; use { keys: "bytes" }`,
-      cause,
-    });
+    const shown = `0x${hex}${bytes.length > 32 ? "…" : ""}`;
+    const message = `the key ${shown} is not UTF-8; use { keys: "bytes" }`;
+    throw notApplied("CLIENT_DECODE_FAILED", message, { cause });
   }
+}
+
+/** Which keys are meant, in byte order. Bounds may be combined; all must hold. */
+export interface RangeBounds {
+  /** Only keys that begin with this. Within one `{hash tag}`, only one shard is asked. */
+  readonly prefix?: Key | undefined;
+  /** Only keys after this one. */
+  readonly gt?: Key | undefined;
+  /** Only this key and those after it. */
+  readonly gte?: Key | undefined;
+  /** Only keys before this one. */
+  readonly lt?: Key | undefined;
+  /** Only this key and those before it. */
+  readonly lte?: Key | undefined;
+}
+
+export const BOUNDS = { prefix: true, gt: true, gte: true, lt: true, lte: true } as const;
+
+/** The contract's own words, which `scan` and `watch` take too. An empty `end` is no bound. */
+interface HalfOpenBounds {
+  readonly start?: Key | undefined;
+  readonly end?: Key | undefined;
+}
+
+/**
+ * @returns undefined when the bounds leave no key
+ * @throws TypeError, RangeError for a bound that is no key
+ */
+export function toKeyRange(bounds: RangeBounds & HalfOpenBounds): KeyRange | undefined {
+  const [prefix = NO_BYTES, gt, gte, lt, lte, start, end] = (
+    ["prefix", "gt", "gte", "lt", "lte", "start", "end"] as const
+  ).map((name) => (bounds[name] === undefined ? undefined : boundToBytes(bounds[name], name)));
+  if ((gt ?? gte ?? lt ?? lte) === undefined) {
+    return { prefix, start: start ?? NO_BYTES, end: end ?? NO_BYTES };
+  }
+  const afterGt = gt === undefined ? NO_BYTES : successor(gt);
+  if (afterGt === undefined) return undefined;
+  const first = sorted([afterGt, gte, start]).at(-1) ?? NO_BYTES;
+  const [behind] = sorted([lt, lte && successor(lte), end?.length === 0 ? undefined : end]);
+  if (behind !== undefined && Buffer.compare(first, behind) >= 0) return undefined;
+  return { prefix, start: first, end: behind ?? NO_BYTES };
+}
+
+/** As {@link toKeyRange} for calls that delete: a variable left undefined must not mean "all". */
+export function toBoundedRange(
+  bounds: RangeBounds | undefined,
+  call: string,
+): KeyRange | undefined {
+  const { prefix, gt, gte, lt, lte } = bounds ?? {};
+  if ((prefix ?? gt ?? gte ?? lt ?? lte) === undefined) {
+    throw new TypeError(`${call} needs a prefix or a bound; { prefix: "" } stands for all keys`);
+  }
+  return toKeyRange({ prefix, gt, gte, lt, lte });
+}
+
+/** The smallest byte string after `key`. It may be too long for a key. */
+export function keyAfter(key: Uint8Array): Uint8Array {
+  const next = new Uint8Array(key.length + 1);
+  next.set(key);
+  return next;
+}
+
+/** One character per byte, so these strings are equal and ordered as their keys are. */
+export function toLatin1(key: Uint8Array): string {
+  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
+}
+
+/** The next key in byte order; undefined after the last key that there can be. */
+function successor(key: Uint8Array): Uint8Array | undefined {
+  if (key.length < MAX_KEY_BYTES) return keyAfter(key);
+  const last = key.findLastIndex((byte) => byte < 0xff);
+  if (last < 0) return undefined;
+  return key.subarray(0, last + 1).map((byte, at) => (at === last ? byte + 1 : byte));
+}
+
+function sorted(bounds: readonly (Uint8Array | undefined)[]): Uint8Array[] {
+  return bounds.filter((bound) => bound !== undefined).toSorted((a, b) => Buffer.compare(a, b));
 }

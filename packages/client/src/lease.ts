@@ -8,13 +8,21 @@
  * `ttlMs`: for thousands of keys give each owner one key, and let the others name it.
  */
 import { setMaxListeners } from "node:events";
-import type { TitanClient } from "./api.js";
-import { ClientError, isClientError } from "./errors.js";
-import { HoldTimer, hasPassedByWall, type Moment, momentOf } from "./hold-timer.js";
-import type { Holding, Holdings } from "./holdings.js";
-import { type Key, keyToBytes } from "./keys.js";
+import type { CallOptions, TitanClient, WriteResult } from "./api.js";
+import { nothing, wholeMs } from "./call-scope.js";
+import type { Holding } from "./caller.js";
+import { isClientError, notApplied } from "./errors.js";
+import {
+  HoldTimer,
+  hasPassedByWall,
+  type Moment,
+  momentOf,
+  RENEWALS,
+  RETRY_MS,
+  TRUSTED_SHARE,
+} from "./hold-timer.js";
+import { type Key, keyToBytes, toLatin1 } from "./keys.js";
 import type { Clock } from "./ports.js";
-import type { CallOptions, WriteResult } from "./requests.js";
 
 export interface LeaseOptions {
   /** Milliseconds until the keys are gone when their owner is; 1_000 to a day. @default 10_000 */
@@ -46,10 +54,6 @@ export const MOST_LEASE_KEYS = 1_024;
 export const MOST_LEASE_PUTS = 1_024;
 /** Values of a key that are kept to recognise it by; what an older unanswered put left goes with its time to live. */
 const MOST_UNSURE = 16;
-const RENEWALS = 3;
-const RETRY_MS = 100;
-/** Of a time to live, how much the owner trusts: its clock may run slower than the cluster's. */
-const TRUSTED_SHARE = 0.95;
 const NOT_RENEWED = "a key could not be renewed in time";
 
 /** What a lease is made with: the calls of a client whose values are bytes. */
@@ -59,7 +63,7 @@ export interface LeaseDeps<V> {
   readonly calls: LeaseCalls;
   readonly clock: Clock;
   /** Leases of the same client. */
-  readonly holdings: Holdings;
+  readonly holdings: Set<Holding>;
   encode(value: V): Uint8Array;
 }
 
@@ -71,6 +75,8 @@ interface Stored {
 
 interface LeasedKey {
   readonly key: Key;
+  /** The key as the map of held keys has it. */
+  readonly name: string;
   /** What was last known to be written; undefined before that. */
   stored: Stored | undefined;
   /** What may have been written since. Empty: `stored` is what is there, unless somebody else wrote. */
@@ -102,7 +108,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     setMaxListeners(0, this.#over.signal);
     this.#hold = new HoldTimer(deps.clock, {
       onDoubt: () => {
-        for (const [name, leased] of this.#held) this.#renewIn(name, leased, 0);
+        for (const leased of this.#held.values()) this.#renewIn(leased, 0);
       },
       onEnd: () => this.#end(NOT_RENEWED),
     });
@@ -119,27 +125,27 @@ export class RenewedLease<V> implements Lease<V>, Holding {
 
   async put(key: Key, value: V, options?: CallOptions): Promise<WriteResult> {
     const bytes = this.#deps.encode(value);
-    const name = nameOf(key);
+    const name = toLatin1(keyToBytes(key));
     this.#checkLive();
-    const leased = this.#held.get(name) ?? this.#admit(name, newKey(key));
+    const leased = this.#held.get(name) ?? this.#admit(newKey(key, name));
     if (leased.puts >= MOST_LEASE_PUTS) {
-      throw overloaded(`${MOST_LEASE_PUTS} puts of this key wait already`);
+      throw notApplied("CLIENT_OVERLOADED", `${MOST_LEASE_PUTS} puts of this key wait already`);
     }
     leased.puts += 1;
     try {
-      return await this.#putInTurn(name, leased, (now) => this.#write(name, now, bytes, options));
+      return await this.#putInTurn(leased, (now) => this.#write(now, bytes, options));
     } finally {
       leased.puts -= 1;
     }
   }
 
   async delete(key: Key, options?: CallOptions): Promise<boolean> {
-    const name = nameOf(key);
+    const name = toLatin1(keyToBytes(key));
     this.#checkLive();
     const leased = this.#held.get(name);
     if (leased === undefined) return false;
     return this.#inTurn(leased, async () => {
-      this.#drop(name, leased);
+      this.#drop(leased);
       return this.#remove(leased, options);
     });
   }
@@ -160,21 +166,19 @@ export class RenewedLease<V> implements Lease<V>, Holding {
 
   /** What came before it in its turn may have taken the key out of the lease: then it comes in anew. */
   #putInTurn<Result>(
-    name: string,
     leased: LeasedKey,
     write: (leased: LeasedKey) => Promise<Result>,
   ): Promise<Result> {
     return this.#inTurn(leased, async () => {
       this.#checkLive();
-      const now = this.#held.get(name);
-      if (now !== undefined && now !== leased) return this.#putInTurn(name, now, write);
-      if (now === undefined) this.#admit(name, Object.assign(leased, NEVER_WRITTEN));
+      const now = this.#held.get(leased.name);
+      if (now !== undefined && now !== leased) return this.#putInTurn(now, write);
+      if (now === undefined) this.#admit(Object.assign(leased, NEVER_WRITTEN));
       return write(leased);
     });
   }
 
   async #write(
-    name: string,
     leased: LeasedKey,
     value: Uint8Array,
     options: CallOptions | undefined,
@@ -185,16 +189,16 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     leased.unsure = [...unsure, value].slice(-MOST_UNSURE);
     try {
       const { revision } = await calls.put(leased.key, value, { ...options, ttlMs: this.ttlMs });
-      this.#renewed(name, leased, { value, revision }, asked);
+      this.#renewed(leased, { value, revision }, asked);
       return { revision };
     } catch (error) {
       if (isClientError(error) && error.outcome === "unknown") {
         leased.unanswered = [...leased.unanswered, value].slice(-MOST_UNSURE);
         // The next renewal finds out.
-        this.#renewIn(name, leased, this.ttlMs / RENEWALS);
+        this.#renewIn(leased, this.ttlMs / RENEWALS);
       } else {
         leased.unsure = unsure;
-        if (leased.stored === undefined && unsure.length === 0) this.#drop(name, leased);
+        if (leased.stored === undefined && unsure.length === 0) this.#drop(leased);
       }
       throw error;
     }
@@ -222,12 +226,12 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     for (const result of results) if (result.status === "rejected") throw result.reason;
   }
 
-  #renewed(name: string, leased: LeasedKey, stored: Stored, asked: Moment): void {
+  #renewed(leased: LeasedKey, stored: Stored, asked: Moment): void {
     leased.stored = stored;
     leased.unsure = [];
     leased.asked = asked;
     this.#armEnd();
-    this.#renewIn(name, leased, this.ttlMs / RENEWALS);
+    this.#renewIn(leased, this.ttlMs / RENEWALS);
   }
 
   /** Ends it when the first of its keys runs out. */
@@ -242,45 +246,38 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     if (first !== undefined) this.#hold.trust(first, this.ttlMs * TRUSTED_SHARE);
   }
 
-  #renewIn(name: string, leased: LeasedKey, delayMs: number): void {
+  #renewIn(leased: LeasedKey, delayMs: number): void {
     leased.cancelRenewal();
-    if (this.#over.signal.aborted || this.#held.get(name) !== leased) return;
+    if (this.#over.signal.aborted || this.#held.get(leased.name) !== leased) return;
     leased.cancelRenewal = this.#deps.clock.schedule(delayMs, () => {
-      this.#inTurn(leased, () => this.#renew(name, leased)).catch((error: unknown) => {
+      this.#inTurn(leased, () => this.#renew(leased)).catch((error: unknown) => {
         const isClosed = isClientError(error) && error.code === "CLIENT_CLOSED";
         if (isClosed) this.#end("the client is closed");
-        else this.#renewIn(name, leased, RETRY_MS);
+        else this.#renewIn(leased, RETRY_MS);
       });
     });
   }
 
-  async #renew(name: string, leased: LeasedKey): Promise<void> {
-    if (this.#over.signal.aborted || this.#held.get(name) !== leased) return;
+  async #renew(leased: LeasedKey): Promise<void> {
+    if (this.#over.signal.aborted || this.#held.get(leased.name) !== leased) return;
     const { calls, clock } = this.#deps;
     const { key } = leased;
     const asked = momentOf(clock);
-    const options = {
-      timeoutMs: Math.max(1, Math.ceil(this.ttlMs / RENEWALS)),
-      signal: this.signal,
-    };
+    const options = { timeoutMs: wholeMs(this.ttlMs / RENEWALS), signal: this.signal };
     const stored = await this.#ownState(leased, options);
-    if (stored === undefined) {
-      this.#lose(name, leased);
-      return;
-    }
+    if (stored === undefined) return this.#lose(leased);
     leased.stored = stored;
     const { value, revision } = stored;
     // A write that got no answer may still arrive, even after the lookup.
     const { unsure } = leased;
-    leased.unsure = [...unsure.filter((other) => !areEqual(other, value)), value].slice(
-      -MOST_UNSURE,
-    );
+    const others = unsure.filter((other) => !areEqual(other, value));
+    leased.unsure = [...others, value].slice(-MOST_UNSURE);
     const request = { expected: { revision }, value, ttlMs: this.ttlMs };
     try {
       const result = await calls.cas(key, request, options);
-      if (result.applied) this.#renewed(name, leased, { value, revision: result.revision }, asked);
-      else if (unsure.length + leased.unanswered.length > 0) this.#renewIn(name, leased, 0);
-      else this.#lose(name, leased);
+      if (result.applied) this.#renewed(leased, { value, revision: result.revision }, asked);
+      else if (unsure.length + leased.unanswered.length > 0) this.#renewIn(leased, 0);
+      else this.#lose(leased);
     } catch (error) {
       if (isClientError(error) && error.outcome === "not-applied") leased.unsure = unsure;
       throw error;
@@ -305,34 +302,34 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     return done;
   }
 
-  #admit(name: string, leased: LeasedKey): LeasedKey {
+  #admit(leased: LeasedKey): LeasedKey {
     if (this.#held.size >= MOST_LEASE_KEYS) {
-      throw overloaded(`a lease keeps at most ${MOST_LEASE_KEYS} keys`);
+      throw notApplied("CLIENT_OVERLOADED", `a lease keeps at most ${MOST_LEASE_KEYS} keys`);
     }
-    this.#held.set(name, leased);
+    this.#held.set(leased.name, leased);
     return leased;
   }
 
-  #drop(name: string, leased: LeasedKey): void {
+  #drop(leased: LeasedKey): void {
     leased.cancelRenewal();
-    if (this.#held.get(name) === leased) this.#held.delete(name);
+    if (this.#held.get(leased.name) === leased) this.#held.delete(leased.name);
     this.#armEnd();
   }
 
   /** The key is not the lease's any more: somebody else wrote it, or it ran out while the machine slept. */
-  #lose(name: string, leased: LeasedKey): void {
+  #lose(leased: LeasedKey): void {
     const { asked } = leased;
     const trustedMs = this.ttlMs * TRUSTED_SHARE;
     if (asked !== undefined && hasPassedByWall(this.#deps.clock, asked, trustedMs)) {
       this.#end(NOT_RENEWED);
     }
-    this.#drop(name, leased);
+    this.#drop(leased);
   }
 
   #checkLive(): void {
     if (!this.#over.signal.aborted) return;
     const { message } = this.#over.signal.reason as Error;
-    throw new ClientError({ code: "CLIENT_CLOSED", outcome: "not-applied", message });
+    throw notApplied("CLIENT_CLOSED", message);
   }
 
   #end(why: string): void {
@@ -345,15 +342,12 @@ export class RenewedLease<V> implements Lease<V>, Holding {
 }
 
 /** A key before its first write, until which it cannot run out. */
-const NEVER_WRITTEN = {
-  stored: undefined,
-  unsure: [],
-  asked: undefined,
-} as const;
+const NEVER_WRITTEN = { stored: undefined, unsure: [], asked: undefined } as const;
 
-function newKey(key: Key): LeasedKey {
+function newKey(key: Key, name: string): LeasedKey {
   return {
     key,
+    name,
     ...NEVER_WRITTEN,
     unanswered: [],
     turn: Promise.resolve(),
@@ -366,16 +360,6 @@ function ownValues({ unsure, unanswered }: LeasedKey): Uint8Array[] {
   return [...new Set([...unsure, ...unanswered])];
 }
 
-function overloaded(message: string): ClientError {
-  return new ClientError({ code: "CLIENT_OVERLOADED", outcome: "not-applied", message });
-}
-
-function nameOf(key: Key): string {
-  return Buffer.from(keyToBytes(key)).toString("latin1");
-}
-
 function areEqual(left: Uint8Array, right: Uint8Array): boolean {
   return Buffer.from(left).equals(right);
 }
-
-function nothing(): void {}

@@ -1,20 +1,26 @@
 /**
- * Locks with a lease: a key that its holder has put there, which expires unless the holder renews it.
+ * Locks with a lease: a key that its holder has put there, which expires unless the holder rechange it.
  *
  * What a lock does not do: stop a holder that was paused for longer than its lease from going on as if it still held it. No
  * lock over a network can. So each comes with a fencing token, which grows with each holder: a resource that refuses a
  * token lower than one it has seen refuses late holders (M. Kleppmann, "How to do distributed locking", 2016).
  */
-import type { TitanClient } from "./api.js";
-import type { CallScope } from "./call-scope.js";
-import { ClientError, isClientError } from "./errors.js";
-import { HoldTimer, type Moment, momentOf } from "./hold-timer.js";
-import type { Holding, Holdings } from "./holdings.js";
+import type { CallOptions, TitanClient } from "./api.js";
+import { type CallScope, nothing, wholeMs } from "./call-scope.js";
+import type { Holding } from "./caller.js";
+import { ClientError, closedError, isClientError } from "./errors.js";
+import type { KeyWatchEvent, Watch } from "./event-watch.js";
+import {
+  HoldTimer,
+  type Moment,
+  momentOf,
+  RENEWALS,
+  RETRY_MS,
+  TRUSTED_SHARE,
+} from "./hold-timer.js";
 import type { Key } from "./keys.js";
 import { MAX_TIMER_MS } from "./options.js";
 import type { Clock, Random } from "./ports.js";
-import type { CallOptions } from "./requests.js";
-import type { KeyWatchEvent, Watch } from "./watch-requests.js";
 
 export interface LockOptions extends CallOptions {
   /** Milliseconds until the lock is free again when its holder is gone; 1_000 to a day. @default 10_000 */
@@ -34,12 +40,6 @@ export interface Lock extends AsyncDisposable {
   release(): Promise<void>;
 }
 
-/** What elections are made of. */
-export interface OwnedLock extends Lock {
-  /** What the key holds: what was drawn for this holder, and its label. */
-  readonly owner: string;
-}
-
 /** What a lock is made with: the calls of a client whose values are text. */
 export type LockCalls = Pick<TitanClient<string, Key>, "cas" | "watch">;
 
@@ -48,7 +48,7 @@ export interface LockDeps {
   readonly clock: Clock;
   readonly random: Random;
   /** Locks of the same client. */
-  readonly holdings: Holdings;
+  readonly holdings: Set<Holding>;
 }
 
 /** What is asked for. */
@@ -62,17 +62,8 @@ export interface LockRequest {
 /** Digits of what is drawn for a holder, in front of its label. */
 export const OWNER_DIGITS = 32;
 
-export const DEFAULT_LOCK_TTL_MS = 10_000;
-export const LEAST_LOCK_TTL_MS = 1_000;
-export const LONGEST_LOCK_TTL_MS = 86_400_000;
 /** How calls end with the wait that they belong to. */
 const ENDINGS: ReadonlySet<string> = new Set(["CLIENT_TIMEOUT", "CLIENT_ABORTED"]);
-/** Renewed so many times within a lease. */
-const RENEWALS = 3;
-/** Between two tries of something that failed. */
-const RETRY_MS = 100;
-/** Of the lease, how long a holder trusts it: its clock may run slower than the cluster's. */
-const TRUSTED_SHARE = 0.95;
 /** At most, between a lease that runs out and a try to take its place. */
 const JITTER_MS = 50;
 
@@ -84,16 +75,14 @@ export async function acquire(
   request: LockRequest,
   scope: CallScope,
   deps: LockDeps,
-): Promise<OwnedLock> {
-  const { key, ttlMs } = request;
-  const owner = newOwner(request, deps);
-  const changes = new Changes(key, scope, deps);
+): Promise<HeldLock> {
+  const claim = newClaim(request, deps.random);
+  const changes = new Changes(request.key, scope, deps);
   try {
     for (;;) {
-      const attempt = await tryTake(key, { owner, ttlMs }, scope, deps);
-      if (attempt.type === "taken") return new HeldLock(key, { owner, ttlMs }, attempt, deps);
-      const jitterMs = deps.random.nextInt(JITTER_MS + 1);
-      await changes.next(attempt.waitMs + jitterMs);
+      const attempt = await tryTake(claim, scope, deps);
+      if ("token" in attempt) return new HeldLock(claim, attempt, deps);
+      await changes.next(attempt.waitMs + deps.random.nextInt(JITTER_MS + 1));
     }
   } finally {
     changes.end();
@@ -106,58 +95,47 @@ export async function tryAcquire(
   scope: CallScope,
   deps: LockDeps,
 ): Promise<Lock | undefined> {
-  const { key, ttlMs } = request;
-  const owner = newOwner(request, deps);
-  const attempt = await tryTake(key, { owner, ttlMs }, scope, deps);
-  return attempt.type === "taken" ? new HeldLock(key, { owner, ttlMs }, attempt, deps) : undefined;
+  const claim = newClaim(request, deps.random);
+  const attempt = await tryTake(claim, scope, deps);
+  return "token" in attempt ? new HeldLock(claim, attempt, deps) : undefined;
 }
 
-interface Claim {
-  /** Drawn for this attempt to hold it. */
+interface Claim extends LockRequest {
+  /** The value of the key while this claim holds it: random digits, then the label. */
   readonly owner: string;
-  readonly ttlMs: number;
 }
 
-type Attempt =
-  | {
-      readonly type: "taken";
-      readonly token: number;
-      readonly asked: Moment;
-      readonly leaseMs: number;
-    }
-  /** It is held for so long yet, unless it is renewed; `Infinity` when it does not expire. */
-  | { readonly type: "held"; readonly waitMs: number };
+interface Taken {
+  readonly token: number;
+  readonly asked: Moment;
+  readonly leaseMs: number;
+}
 
+/** If another owner has the lock, says how long its lease lasts, which may be `Infinity`. */
 async function tryTake(
-  key: Key,
-  { owner, ttlMs }: Claim,
+  { key, owner, ttlMs }: Claim,
   scope: CallScope,
   { calls, clock }: LockDeps,
-): Promise<Attempt> {
+): Promise<Taken | { readonly waitMs: number }> {
   for (;;) {
-    if (scope.end !== undefined) throw waitedInVain(scope);
-    const options = {
-      timeoutMs: Math.max(1, Math.ceil(scope.remainingMs())),
-      signal: scope.signal,
-    };
+    if (scope.end !== undefined) throw waitError(scope);
+    const options = { timeoutMs: wholeMs(scope.remainingMs()), signal: scope.signal };
     const asked = momentOf(clock);
-    const taken = (token: number, leaseMs: number): Attempt => {
-      return { type: "taken", token, asked, leaseMs: leaseMs * TRUSTED_SHARE };
-    };
     try {
       const result = await calls.cas(key, { expected: "absent", value: owner, ttlMs }, options);
-      if (result.applied) return taken(result.revision, ttlMs);
+      if (result.applied) return { token: result.revision, asked, leaseMs: ttlMs };
       const { current } = result;
       // An earlier try took it, whose answer was lost; its lease has been running since.
-      if (current?.value === owner) return taken(current.revision, current.ttlMs ?? 0);
-      return { type: "held", waitMs: current?.ttlMs ?? Number.POSITIVE_INFINITY };
+      if (current?.value === owner)
+        return { token: current.revision, asked, leaseMs: current.ttlMs ?? 0 };
+      return { waitMs: current?.ttlMs ?? Number.POSITIVE_INFINITY };
     } catch (error) {
-      if (scope.end !== undefined) throw waitedInVain(scope, error);
+      if (scope.end !== undefined) throw waitError(scope, error);
       if (!isClientError(error) || error.outcome !== "unknown") throw error;
     }
     // It may be ours: the next try shows it.
     await scope.sleep(RETRY_MS).catch((error: unknown) => {
-      throw waitedInVain(scope, error);
+      throw waitError(scope, error);
     });
   }
 }
@@ -168,7 +146,7 @@ class Changes {
   readonly #deps: LockDeps;
   readonly #watch: Watch<KeyWatchEvent<Key>>;
   #isFollowing = false;
-  #hasNews = false;
+  #hasChanged = false;
   #isBroken = false;
   #wake: () => void = nothing;
 
@@ -181,14 +159,14 @@ class Changes {
   /** Resolves when the lock may be free: at the latest after `mostMs`. Rejects with the reason of the scope's end. */
   async next(mostMs: number): Promise<void> {
     void this.#follow();
-    if (!this.#hasNews) {
-      const news = new Promise<void>((resolve) => {
+    if (!this.#hasChanged) {
+      const change = new Promise<void>((resolve) => {
         this.#wake = resolve;
       });
       const most = this.#isBroken ? Math.min(mostMs, RETRY_MS) : mostMs;
-      await this.#untilFirst(news, most);
+      await this.#untilFirst(change, most);
     }
-    this.#hasNews = false;
+    this.#hasChanged = false;
   }
 
   end(): void {
@@ -201,38 +179,37 @@ class Changes {
     try {
       for await (const event of this.#watch) {
         // The first progress: what happened before that was not told.
-        if (event.type !== "put") this.#tell();
+        if (event.type !== "put") this.#notify();
       }
     } catch {
       // Asking now and then does as well.
       this.#isBroken = true;
-      this.#tell();
+      this.#notify();
     }
   }
 
-  #tell(): void {
-    this.#hasNews = true;
+  #notify(): void {
+    this.#hasChanged = true;
     this.#wake();
   }
 
-  async #untilFirst(news: Promise<void>, mostMs: number): Promise<void> {
+  async #untilFirst(change: Promise<void>, mostMs: number): Promise<void> {
     let cancel = nothing;
     const time = new Promise<void>((resolve) => {
       // A key with another use may live for longer than a timer can wait.
       if (mostMs <= MAX_TIMER_MS) cancel = this.#deps.clock.schedule(mostMs, resolve);
     });
     try {
-      await this.#scope.race(Promise.race([news, time]));
+      await this.#scope.race(Promise.race([change, time]));
     } catch (error) {
-      throw waitedInVain(this.#scope, error);
+      throw waitError(this.#scope, error);
     } finally {
       cancel();
     }
   }
 }
 
-class HeldLock implements OwnedLock, Holding {
-  readonly #key: Key;
+export class HeldLock implements Lock, Holding {
   readonly #claim: Claim;
   readonly #deps: LockDeps;
   readonly token: number;
@@ -241,13 +218,7 @@ class HeldLock implements OwnedLock, Holding {
   #cancelRenewal: () => void = nothing;
   #releasing: Promise<void> | undefined;
 
-  constructor(
-    key: Key,
-    claim: Claim,
-    { token, asked, leaseMs }: Extract<Attempt, { readonly type: "taken" }>,
-    deps: LockDeps,
-  ) {
-    this.#key = key;
+  constructor(claim: Claim, { token, asked, leaseMs }: Taken, deps: LockDeps) {
     this.#claim = claim;
     this.#deps = deps;
     this.token = token;
@@ -284,12 +255,12 @@ class HeldLock implements OwnedLock, Holding {
   async #free(why: string, options?: CallOptions): Promise<void> {
     if (this.#lost.signal.aborted) return;
     this.#lose(why);
-    const { owner } = this.#claim;
-    await this.#deps.calls.cas(this.#key, { expected: { value: owner }, remove: true }, options);
+    const { key, owner } = this.#claim;
+    await this.#deps.calls.cas(key, { expected: { value: owner }, remove: true }, options);
   }
 
   #trust(asked: Moment, leaseMs: number): void {
-    this.#hold.trust(asked, leaseMs);
+    this.#hold.trust(asked, leaseMs * TRUSTED_SHARE);
     this.#renewIn(Math.min(this.#claim.ttlMs, this.#hold.leftMs()) / RENEWALS);
   }
 
@@ -301,15 +272,15 @@ class HeldLock implements OwnedLock, Holding {
 
   async #renew(): Promise<void> {
     const { clock, calls } = this.#deps;
-    const { owner, ttlMs } = this.#claim;
+    const { key, owner, ttlMs } = this.#claim;
     const asked = momentOf(clock);
     // So that one node that does not answer leaves time to ask another.
-    const timeoutMs = Math.max(1, Math.ceil(Math.min(this.#hold.leftMs(), ttlMs / RENEWALS)));
+    const timeoutMs = wholeMs(Math.min(this.#hold.leftMs(), ttlMs / RENEWALS));
     try {
       const update = { expected: { value: owner }, value: owner, ttlMs };
-      const { applied } = await calls.cas(this.#key, update, { timeoutMs, signal: this.signal });
+      const { applied } = await calls.cas(key, update, { timeoutMs, signal: this.signal });
       if (this.#lost.signal.aborted) return;
-      if (applied) this.#trust(asked, ttlMs * TRUSTED_SHARE);
+      if (applied) this.#trust(asked, ttlMs);
       else this.#lose("somebody took it away");
     } catch (error) {
       if (isClientError(error) && error.code === "CLIENT_CLOSED")
@@ -328,28 +299,20 @@ class HeldLock implements OwnedLock, Holding {
   }
 }
 
-function newOwner({ label = "" }: LockRequest, { random }: LockDeps): string {
-  const digits = Array.from({ length: OWNER_DIGITS / 8 }, () =>
-    random
-      .nextInt(2 ** 32)
-      .toString(16)
-      .padStart(8, "0"),
-  );
-  return digits.join("") + label;
+function newClaim(request: LockRequest, random: Random): Claim {
+  const words = Array.from({ length: OWNER_DIGITS / 8 }, () => random.nextInt(2 ** 32));
+  const digits = words.map((word) => word.toString(16).padStart(8, "0")).join("");
+  return { ...request, owner: digits + (request.label ?? "") };
 }
 
-function waitedInVain(scope: CallScope, cause?: unknown): unknown {
+function waitError(scope: CallScope, cause?: unknown): unknown {
   // A try ends as the wait does, with whichever of its words for that; any other says more.
-  const isOfTheWait = isClientError(cause) && ENDINGS.has(cause.code);
-  if (isClientError(cause) && !isOfTheWait) return cause;
-  if (scope.end?.kind === "aborted" || scope.end?.kind === "closed") {
-    const isClosed = scope.end.kind === "closed";
-    return new ClientError({
-      code: isClosed ? "CLIENT_CLOSED" : "CLIENT_ABORTED",
-      outcome: "unknown",
-      message: isClosed ? "the client is closed" : "the wait for the lock was aborted",
-      cause: scope.end.cause,
-    });
+  if (isClientError(cause) && !ENDINGS.has(cause.code)) return cause;
+  const init = { outcome: "unknown", cause: scope.end?.cause } as const;
+  if (scope.end?.kind === "closed") return closedError(init);
+  if (scope.end?.kind === "aborted") {
+    const message = "the wait for the lock was aborted";
+    return new ClientError({ ...init, code: "CLIENT_ABORTED", message });
   }
   return new ClientError({
     code: "CLIENT_TIMEOUT",
@@ -358,5 +321,3 @@ function waitedInVain(scope: CallScope, cause?: unknown): unknown {
     cause,
   });
 }
-
-function nothing(): void {}

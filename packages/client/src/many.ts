@@ -1,30 +1,28 @@
 /** Many calls as one: so many at a time as the client sends at once, all within one deadline. */
-import { ClientError, isClientError } from "./errors.js";
+
+import type { CallOptions } from "./api.js";
+import { wholeMs } from "./call-scope.js";
+import type { Caller } from "./caller.js";
+import { isClientError, withOutcome } from "./errors.js";
 import type { Key } from "./keys.js";
-import type { Clock } from "./ports.js";
-import type { CallOptions } from "./requests.js";
 
 const DELETED_AT_ONCE = 256;
-
-export interface ManyDeps {
-  readonly clock: Clock;
-  /** Calls at a time. */
-  readonly width: number;
-  /** Of the client, when the call names none. */
-  readonly timeoutMs: number;
-}
 
 /**
  * Calls `call` for each item. Lets all that were begun settle; begins no more once one has failed.
  * @returns what they gave, in the order of the items
  * @throws what failed first
  */
-export async function forMany<Item, Result>(
+export async function forMany<Item, Result, Options extends CallOptions>(
+  caller: Caller,
   items: readonly Item[],
-  call: (item: Item, options: CallOptions) => Promise<Result>,
-  options: CallOptions,
-  { clock, width, timeoutMs }: ManyDeps,
+  call: (item: Item, options: Options) => Promise<Result>,
+  options: Options,
 ): Promise<Result[]> {
+  if (!Array.isArray(items)) throw new TypeError("a list is missing");
+  caller.checkCallable(options);
+  const { clock } = caller.context;
+  const { timeoutMs, maxConcurrentCalls: width } = caller.options;
   const deadlineMs = clock.monotonicMs() + (options.timeoutMs ?? timeoutMs);
   const results: Result[] = [];
   const failures: unknown[] = [];
@@ -34,7 +32,7 @@ export async function forMany<Item, Result>(
       const at = next;
       next += 1;
       // A call whose time is over says so itself; it needs some to be one.
-      const leftMs = Math.max(1, Math.ceil(deadlineMs - clock.monotonicMs()));
+      const leftMs = wholeMs(deadlineMs - clock.monotonicMs());
       try {
         results[at] = await call(items[at] as Item, { ...options, timeoutMs: leftMs });
       } catch (error) {
@@ -76,16 +74,6 @@ export async function deleteEach<K extends Key>(
 /** The failure of one write among several, some of which may have been done. */
 export function partlyDone(error: unknown): unknown {
   if (!isClientError(error) || error.outcome === "unknown") return error;
-  const { code, message, reason, metadata, retryAfterMs, endpoint, attempts } = error;
-  return new ClientError({
-    code,
-    reason,
-    metadata,
-    retryAfterMs,
-    endpoint,
-    attempts,
-    outcome: "unknown",
-    message: `${message} (others of the same call may have been written)`,
-    cause: error,
-  });
+  const message = `${error.message} (others of the same call may have been written)`;
+  return withOutcome(error, "unknown", message);
 }

@@ -1,6 +1,12 @@
 /** The contract's messages from what callers say, and back. */
 
-import { checkOptions, isBytes, reasonOf, type ValueCodec } from "@titan/platform";
+import {
+  checkOptions,
+  isBytes,
+  type OptionNames,
+  reasonOf,
+  type ValueCodec,
+} from "@titan/platform";
 import {
   type BatchRequest,
   type Compare,
@@ -8,18 +14,12 @@ import {
   type CompareAndSetResponse,
   CompareOperator,
   Consistency,
-  type GetStatusResponse,
   type IncrementRequest,
   type KeyValue,
   type TxnRequest as TxnMessage,
   type TxnResponse,
   type ReadOptions as WireReadOptions,
 } from "@titan/proto";
-import { CAS_FIELDS, OPERATION_FIELDS, TXN_FIELDS } from "./call-options.js";
-import { clusterStatus } from "./cluster-status.js";
-import { ClientError } from "./errors.js";
-import { type Key, type KeysOption, keyFromBytes, keyToBytes } from "./keys.js";
-import { checkInteger } from "./options.js";
 import type {
   BatchOperation,
   CasRequest,
@@ -28,22 +28,31 @@ import type {
   Expected,
   IncrementOptions,
   KeyEntry,
-  NodeStatus,
   ReadOptions,
   TxnAnswer,
   TxnCompare,
   TxnOperation,
   TxnRequest,
   TxnResult,
-} from "./requests.js";
+} from "./api.js";
+import { ClientError, notApplied } from "./errors.js";
+import { type Key, type KeysOption, keyFromBytes, keyToBytes, NO_BYTES } from "./keys.js";
+import { checkInteger, checkOptional } from "./options.js";
 
-const NO_BYTES = new Uint8Array(0);
+const NO_RESULT = "the server answers a part of the transaction with nothing";
 const OPERATORS = {
   equal: CompareOperator.EQUAL,
   "not-equal": CompareOperator.NOT_EQUAL,
   less: CompareOperator.LESS,
   greater: CompareOperator.GREATER,
 } as const;
+
+/** `revision` and `shard` are allowed so that what a read or watch gave can be written back. */
+export const ENTRY_FIELDS = { key: true, value: true, ttlMs: true, revision: true, shard: true };
+/** Those of a put: a deletion may be written with the same fields. */
+const OPERATION_FIELDS = { type: true, ...ENTRY_FIELDS } as const;
+const CAS_FIELDS = { expected: true, value: true, remove: true, ttlMs: true } as const;
+const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = { if: true, then: true, otherwise: true };
 
 /** How a client turns keys and values into bytes and back. */
 export class MessageCodec<V, K extends Key> {
@@ -88,12 +97,9 @@ export class MessageCodec<V, K extends Key> {
     try {
       return this.#values.decode(bytes);
     } catch (cause) {
-      throw new ClientError({
-        code: "CLIENT_DECODE_FAILED",
-        outcome: "not-applied",
-        message: `the value of ${printable(key)} is not ${this.#values.name}; read it as "bytes" (${reasonOf(cause)})`,
-        cause,
-      });
+      const problem = `the value of ${printable(key)} is not ${this.#values.name}`;
+      const message = `${problem}; read it as "bytes" (${reasonOf(cause)})`;
+      throw notApplied("CLIENT_DECODE_FAILED", message, { cause });
     }
   }
 
@@ -109,13 +115,9 @@ export class MessageCodec<V, K extends Key> {
 
   batch(operations: readonly BatchOperation<V>[], allowNonAtomic = false): BatchRequest {
     if (!Array.isArray(operations)) throw new TypeError("a batch is a list of operations");
-    const messages = operations.map((operation, index) => {
-      try {
-        return { operation: this.#writeOperation(operation) };
-      } catch (cause) {
-        throw atIndex(`operations[${index}]`, cause);
-      }
-    });
+    const messages = convertEach(operations, "operations", (operation) => ({
+      operation: this.#writeOperation(operation),
+    }));
     return { operations: messages, keyspace: this.#keyspace, writeId: undefined, allowNonAtomic };
   }
 
@@ -129,7 +131,7 @@ export class MessageCodec<V, K extends Key> {
           ? { $case: "remove", value: true }
           : { $case: "newValue", value: this.value(request.value) },
       keyspace: this.#keyspace,
-      ttlMs: ttlOf(request.ttlMs),
+      ttlMs: checkOptional(request.ttlMs, "ttlMs"),
       writeId: undefined,
     };
   }
@@ -137,14 +139,14 @@ export class MessageCodec<V, K extends Key> {
   increment(key: Key, delta: number, { ttlMs, initialTtlMs }: IncrementOptions): IncrementRequest {
     const request = {
       key: keyToBytes(key),
-      delta: checkInteger(delta, "delta", Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER),
+      delta: checkInteger(delta, "delta", Number.MIN_SAFE_INTEGER),
       keyspace: this.#keyspace,
-      ttlMs: ttlOf(ttlMs),
+      ttlMs: checkOptional(ttlMs, "ttlMs"),
       writeId: undefined,
     };
     if (initialTtlMs === undefined) return request;
     if (ttlMs !== undefined) throw new TypeError("give ttlMs or initialTtlMs, not both");
-    return { ...request, ttlMs: ttlOf(initialTtlMs, "initialTtlMs"), keepTtl: true };
+    return { ...request, ttlMs: checkOptional(initialTtlMs, "initialTtlMs"), keepTtl: true };
   }
 
   casResult({ applied, revision, current }: CompareAndSetResponse): CasResult<V, K> {
@@ -155,25 +157,11 @@ export class MessageCodec<V, K extends Key> {
   txn(request: TxnRequest<V>): TxnMessage {
     checkOptions(request, TXN_FIELDS, "the request of txn()");
     const { if: conditions = [], then = [], otherwise = [] } = request;
-    const each = <Item, Message>(
-      list: readonly Item[],
-      what: string,
-      toMessage: (item: Item) => Message,
-    ): Message[] => {
-      if (!Array.isArray(list)) throw new TypeError(`${what} is a list`);
-      return list.map((item, index) => {
-        try {
-          return toMessage(item);
-        } catch (cause) {
-          throw atIndex(`${what}[${index}]`, cause);
-        }
-      });
-    };
     const operation = (one: TxnOperation<V>) => ({ operation: this.#txnOperation(one) });
     return {
-      compares: each(conditions, "if", (condition) => this.#compare(condition)),
-      then: each(then, "then", operation),
-      otherwise: each(otherwise, "otherwise", operation),
+      compares: convertEach(conditions, "if", (condition) => this.#compare(condition)),
+      then: convertEach(then, "then", operation),
+      otherwise: convertEach(otherwise, "otherwise", operation),
       keyspace: this.#keyspace,
       writeId: undefined,
     };
@@ -197,7 +185,11 @@ export class MessageCodec<V, K extends Key> {
           return { type: "get", entry };
         }
         case undefined:
-          throw protocolError("the server answers a part of the transaction with nothing");
+          throw new ClientError({
+            code: "CLIENT_PROTOCOL",
+            outcome: "unknown",
+            message: NO_RESULT,
+          });
       }
     });
     return { succeeded, answers, revision };
@@ -215,14 +207,13 @@ export class MessageCodec<V, K extends Key> {
       return { key, operator: CompareOperator.EQUAL, target };
     }
     const { is = "equal" } = condition;
-    const operator = Object.hasOwn(OPERATORS, is) ? OPERATORS[is] : undefined;
-    if (operator === undefined) {
+    if (!Object.hasOwn(OPERATORS, is)) {
       throw new TypeError(`is: one of ${Object.keys(OPERATORS).join(", ")}`);
     }
+    const operator = OPERATORS[is];
     if ("revision" in condition) {
-      const { revision } = condition;
-      const checked = checkInteger(revision, "revision", 0, Number.MAX_SAFE_INTEGER);
-      return { key, operator, target: { $case: "revision", value: checked } };
+      const value = checkInteger(condition.revision, "revision", 0);
+      return { key, operator, target: { $case: "revision", value } };
     }
     if (!("value" in condition)) {
       throw new TypeError("a condition has a value, a revision or exists");
@@ -242,7 +233,11 @@ export class MessageCodec<V, K extends Key> {
     switch (operation.type) {
       case "put": {
         const { key, value, ttlMs } = operation;
-        const put = { key: keyToBytes(key), value: this.value(value), ttlMs: ttlOf(ttlMs) };
+        const put = {
+          key: keyToBytes(key),
+          value: this.value(value),
+          ttlMs: checkOptional(ttlMs, "ttlMs"),
+        };
         return { $case: "put", value: put } as const;
       }
       case "delete":
@@ -255,29 +250,19 @@ export class MessageCodec<V, K extends Key> {
   #expected(expected: Expected<V>): CompareAndSetRequest["expected"] {
     if (expected === "absent") return { $case: "absent", value: true };
     if (expected === "present") return { $case: "absent", value: false };
-    if (typeof expected !== "object" || expected === null) {
-      throw new TypeError('expected is { value }, { revision }, "absent" or "present"');
+    if (typeof expected === "object" && expected !== null) {
+      if ("revision" in expected) {
+        return { $case: "revision", value: checkInteger(expected.revision, "revision", 0) };
+      }
+      if ("value" in expected) return { $case: "value", value: this.value(expected.value) };
     }
-    if ("revision" in expected) {
-      const { revision } = expected;
-      const checked = checkInteger(revision, "revision", 0, Number.MAX_SAFE_INTEGER);
-      return { $case: "revision", value: checked };
-    }
-    if ("value" in expected) return { $case: "value", value: this.value(expected.value) };
     throw new TypeError('expected is { value }, { revision }, "absent" or "present"');
   }
 }
 
-/** A time to live as messages carry it: 0 when there is none. */
-export function ttlOf(ttlMs: number | undefined, name = "ttlMs"): number {
-  return ttlMs === undefined ? 0 : checkInteger(ttlMs, name, 1, Number.MAX_SAFE_INTEGER);
-}
-
 /** The freshness that a read asks for. @throws TypeError, RangeError */
-export function freshness({
-  consistency,
-  maxStalenessMs,
-}: ReadOptions): WireReadOptions | undefined {
+export function freshness(options: ReadOptions): WireReadOptions | undefined {
+  const { consistency, maxStalenessMs } = options;
   if (consistency !== undefined && consistency !== "linearizable" && consistency !== "stale") {
     throw new TypeError('consistency is "linearizable" or "stale"');
   }
@@ -285,46 +270,28 @@ export function freshness({
     throw new TypeError('maxStalenessMs goes with consistency "stale"');
   }
   if (consistency !== "stale") return undefined;
-  const { MAX_SAFE_INTEGER } = Number;
-  return {
-    consistency: Consistency.STALE,
-    maxStalenessMs:
-      maxStalenessMs === undefined
-        ? 0
-        : checkInteger(maxStalenessMs, "maxStalenessMs", 1, MAX_SAFE_INTEGER),
-    atLeast: [],
-  };
+  const boundMs = checkOptional(maxStalenessMs, "maxStalenessMs");
+  return { consistency: Consistency.STALE, maxStalenessMs: boundMs, atLeast: [] };
 }
 
-export function nodeStatus(endpoint: string, answer: GetStatusResponse): NodeStatus {
-  const { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster } = answer;
-  const { accessMode: mode, exposed = false, verifiesPeers = false } = answer;
-  return {
-    endpoint,
-    nodeId,
-    version,
-    uptimeMs,
-    requestsInFlight,
-    ...(mode !== undefined && { access: { mode, exposed, verifiesPeers } }),
-    limits: limits === undefined ? undefined : { ...limits },
-    store: store === undefined ? undefined : { ...store },
-    cluster: cluster === undefined ? undefined : clusterStatus(cluster),
-  };
-}
-
-/** The same mistake, with the place where it is. */
-function atIndex(place: string, cause: unknown): Error {
-  const message = `${place}: ${reasonOf(cause)}`;
-  return cause instanceof RangeError
-    ? new RangeError(message, { cause })
-    : new TypeError(message, { cause });
+/** Converts each item of a list. An error says which item is wrong. */
+function convertEach<Item, Message>(
+  list: readonly Item[],
+  name: string,
+  convert: (item: Item) => Message,
+): Message[] {
+  if (!Array.isArray(list)) throw new TypeError(`${name} is a list`);
+  return list.map((item, index) => {
+    try {
+      return convert(item);
+    } catch (cause) {
+      const Kind = cause instanceof RangeError ? RangeError : TypeError;
+      throw new Kind(`${name}[${index}]: ${reasonOf(cause)}`, { cause });
+    }
+  });
 }
 
 /** A key for a message: at most 64 bytes of it, as JSON text. */
 function printable(key: Uint8Array): string {
   return JSON.stringify(Buffer.from(key.subarray(0, 64)).toString("utf8"));
-}
-
-function protocolError(message: string): ClientError {
-  return new ClientError({ code: "CLIENT_PROTOCOL", outcome: "unknown", message });
 }

@@ -2,7 +2,7 @@
 import { isUtf8 } from "node:buffer";
 import { isDeepStrictEqual } from "node:util";
 import { type Change, ChangeKind, type KeyValue } from "@titan/proto";
-import { ClientError, isClientError } from "./errors.js";
+import { type ClientError, isClientError, notApplied } from "./errors.js";
 import type { MessageCodec } from "./messages.js";
 
 /** A change of a mirror. A key that expires, or whose value no longer decodes, is a `delete`. */
@@ -40,18 +40,13 @@ export class MirrorContents<V> {
   apply(changes: readonly Change[]): MirrorNotice<V>[] {
     const notices = changes.flatMap(({ kind, entry }) => {
       if (entry === undefined) return [];
-      return this.#set(
-        nameOf(entry.key),
-        kind === ChangeKind.PUT ? this.#decode(entry) : undefined,
-      );
+      const next = kind === ChangeKind.PUT ? this.#decode(entry) : undefined;
+      return this.#set(nameOf(entry.key), next);
     });
     if (this.#bytes <= this.#maxBytes) return notices;
-    throw new ClientError({
-      code: "CLIENT_RESOURCE_EXHAUSTED",
-      outcome: "not-applied",
-      message: `the mirror needs more than maxBytes (${this.#maxBytes}): raise it or mirror less`,
-      metadata: { limit: String(this.#maxBytes), actual: String(this.#bytes) },
-    });
+    const [limit, actual] = [String(this.#maxBytes), String(this.#bytes)];
+    const message = `the mirror needs more than maxBytes (${limit}): raise it or mirror less`;
+    throw notApplied("CLIENT_RESOURCE_EXHAUSTED", message, { metadata: { limit, actual } });
   }
 
   /** Reads all of `source`, and only then replaces the contents. @returns the differences */
@@ -103,9 +98,8 @@ export class MirrorContents<V> {
 /** A key that is not UTF-8 gets lone surrogates (as in PEP 383), which no valid key has. */
 function nameOf(key: Uint8Array): string {
   if (isUtf8(key)) return Buffer.from(key).toString();
-  return Array.from(key, (byte) => String.fromCharCode(byte < 0x80 ? byte : 0xdc00 + byte)).join(
-    "",
-  );
+  const escape = (byte: number) => String.fromCharCode(byte < 0x80 ? byte : 0xdc00 + byte);
+  return Array.from(key, escape).join("");
 }
 
 /** All readers share one value. Instances of classes are left alone, as freezing may break them. */

@@ -8,15 +8,16 @@
  */
 
 import { onAbort } from "@titan/platform";
-import type { Change, ShardRevision, WatchRequest } from "@titan/proto";
+import type { Change, ShardRevision } from "@titan/proto";
 import { isClientError } from "./errors.js";
 import { HistoryPlaces } from "./history-places.js";
-import { CATCH_UP_PROGRESS_MS, type InitialDeps, initialChanges } from "./initial-changes.js";
+import { CATCH_UP_PROGRESS_MS, initialChanges } from "./initial-changes.js";
+import type { Shared } from "./kv-client.js";
 import type { MirrorContents, MirrorNotice } from "./mirror-contents.js";
-import type { WatchBounds } from "./watcher.js";
+import type { WatchBounds, WatchSpec } from "./watcher.js";
 
-export interface MirrorFollowerDeps<V> extends InitialDeps {
-  readonly request: Omit<WatchRequest, "from">;
+export interface MirrorFollowerDeps<V> extends Shared {
+  readonly request: WatchSpec;
   readonly bounds: WatchBounds;
   readonly contents: MirrorContents<V>;
   readonly notify: (notices: readonly MirrorNotice<V>[]) => void;
@@ -90,10 +91,8 @@ export class MirrorFollower<V> {
   ): AsyncGenerator<readonly Change[], void> {
     const { request, bounds, onLoading } = this.#deps;
     let loaded = 0;
-    for await (const changes of initialChanges(this.#deps, request, places, {
-      ...bounds,
-      signal,
-    })) {
+    const parts = initialChanges(this.#deps, request, places, { ...bounds, signal });
+    for await (const changes of parts) {
       loaded += changes.length;
       if (loaded > this.#mostLoaded) onLoading();
       this.#mostLoaded = Math.max(this.#mostLoaded, loaded);

@@ -1,19 +1,17 @@
 /** A read-only map in memory that follows a range of keys. */
 import { inspect } from "node:util";
 import { checkOptions, type OptionNames, onAbort, reasonOf } from "@titan/platform";
+import type { CallOptions } from "./api.js";
 import { Attempts } from "./attempts.js";
-import { CALL_OPTIONS } from "./call-options.js";
 import type { CallScope } from "./call-scope.js";
 import { type Caller, READ } from "./caller.js";
-import { ClientError, isClientError } from "./errors.js";
-import { type EventWatchDeps, watchBounds, watchRequest } from "./event-watch.js";
-import type { RangeBounds } from "./key-range.js";
+import { type ClientError, isClientError, notApplied } from "./errors.js";
+import { watchBounds, watchRequest } from "./event-watch.js";
+import { BOUNDS, type RangeBounds } from "./keys.js";
+import type { View } from "./kv-client.js";
 import { type MirrorChange, MirrorContents, type MirrorNotice } from "./mirror-contents.js";
 import { MirrorFollower } from "./mirror-follower.js";
-import { checkInteger } from "./options.js";
-import type { CallOptions } from "./requests.js";
-
-export type { MirrorChange };
+import { CALL_OPTIONS, checkInteger } from "./options.js";
 
 /** Which keys a mirror holds. Without a prefix or bound it holds the whole keyspace. */
 export interface MirrorOptions extends RangeBounds {
@@ -73,32 +71,13 @@ export interface Mirror<V> extends ReadonlyMap<string, V>, AsyncDisposable {
 
 const DEFAULT_MAX_BYTES = 64 * 1024 * 1024;
 const MIRROR_OPTIONS: OptionNames<MirrorOptions> = {
-  prefix: true,
-  gt: true,
-  gte: true,
-  lt: true,
-  lte: true,
+  ...BOUNDS,
   maxBytes: true,
   onError: true,
   ...CALL_OPTIONS,
 };
 
-/**
- * Resolves when the mirror is loaded and current.
- * @throws ClientError `CLIENT_RESOURCE_EXHAUSTED`, `CLIENT_TIMEOUT`, and those of a watch
- */
-export async function openMirror<V>(
-  deps: EventWatchDeps<V, string>,
-  options: MirrorOptions = {},
-): Promise<Mirror<V>> {
-  checkOptions(options, MIRROR_OPTIONS, "mirror()");
-  if (options.onError !== undefined && typeof options.onError !== "function") {
-    throw new TypeError("onError is a function");
-  }
-  return LiveMirror.open(deps, options);
-}
-
-class LiveMirror<V> implements Mirror<V> {
+export class LiveMirror<V> implements Mirror<V> {
   readonly #caller: Caller;
   readonly #contents: MirrorContents<V>;
   readonly #follower: MirrorFollower<V>;
@@ -110,14 +89,19 @@ class LiveMirror<V> implements Mirror<V> {
   #running: Promise<void> | undefined;
   #failure: { readonly error: unknown } | undefined;
 
-  static async open<V>(
-    deps: EventWatchDeps<V, string>,
-    options: MirrorOptions,
-  ): Promise<Mirror<V>> {
-    const mirror = new LiveMirror(deps, options);
+  /**
+   * Resolves when the mirror is loaded and current.
+   * @throws ClientError `CLIENT_RESOURCE_EXHAUSTED`, `CLIENT_TIMEOUT`, and those of a watch
+   */
+  static async open<V>(view: View<V, string>, options: MirrorOptions): Promise<Mirror<V>> {
+    checkOptions(options, MIRROR_OPTIONS, "mirror()");
+    if (options.onError !== undefined && typeof options.onError !== "function") {
+      throw new TypeError("onError is a function");
+    }
+    const mirror = new LiveMirror(view, options);
     try {
-      mirror.#opening = deps.caller.openScope(options);
-      const release = deps.watcher.reserve();
+      mirror.#opening = view.caller.openScope(options);
+      const release = view.watcher.reserve();
       // Asked before the load begins, so that the load itself answers it.
       const loaded = mirror.#syncWithin(mirror.#opening);
       mirror.#running = mirror.#run().finally(release);
@@ -132,24 +116,24 @@ class LiveMirror<V> implements Mirror<V> {
     }
   }
 
-  private constructor(deps: EventWatchDeps<V, string>, options: MirrorOptions) {
+  private constructor(view: View<V, string>, options: MirrorOptions) {
     const { maxBytes = DEFAULT_MAX_BYTES, onError = createWarner(), timeoutMs } = options;
-    checkInteger(maxBytes, "maxBytes", 1, Number.MAX_SAFE_INTEGER);
-    const request = watchRequest(options, deps.keyspace);
-    this.#caller = deps.caller;
+    checkInteger(maxBytes, "maxBytes", 1);
+    const request = watchRequest(options, view.keyspace);
+    this.#caller = view.caller;
     this.#onError = onError;
-    this.#contents = new MirrorContents(deps.codec, maxBytes);
+    this.#contents = new MirrorContents(view.codec, maxBytes);
     this.#follower = new MirrorFollower({
-      ...deps,
+      ...view,
       request,
-      bounds: watchBounds({ giveUpAfterMs: Number.POSITIVE_INFINITY }, request, deps.timeoutMs),
+      bounds: watchBounds({ giveUpAfterMs: Number.POSITIVE_INFINITY }, request, view.caller),
       contents: this.#contents,
       notify: (notices) => this.#notify(notices),
       onLoading: () => {
         if (timeoutMs === undefined) this.#opening?.arm();
       },
     });
-    this.#life = deps.caller.openScope(undefined);
+    this.#life = view.caller.openScope(undefined);
     this.#life.disarm();
   }
 
@@ -280,15 +264,10 @@ async function callAsync<T>(callback: (argument: T) => unknown, argument: T): Pr
 }
 
 function notSynced({ context }: Caller, scope: CallScope): ClientError {
-  const outcome = "not-applied";
   if (scope.end?.kind === "aborted") return new Attempts(context, scope, READ).ended("pausing");
-  if (scope.end?.kind === "closed") {
-    return new ClientError({ code: "CLIENT_CLOSED", outcome, message: "the mirror is closed" });
-  }
-  const problem = context.pool.problem();
-  const why = problem === undefined ? "" : `: ${problem}`;
-  const message = `the mirror did not catch up within ${scope.timeoutMs} ms${why}`;
-  return new ClientError({ code: "CLIENT_TIMEOUT", outcome, message });
+  if (scope.end?.kind === "closed") return notApplied("CLIENT_CLOSED", "the mirror is closed");
+  const message = `the mirror did not catch up within ${scope.timeoutMs} ms`;
+  return notApplied("CLIENT_TIMEOUT", message + context.pool.problemSuffix());
 }
 
 /** An older program may have written thousands of invalid entries; one warning is enough. */

@@ -1,7 +1,7 @@
 /** What a client can be told when it is made, and the defaults. */
 
-import { checkOptions, type InputOf, type ValueOf, type ValuesOption } from "@titan/platform";
-import type { TitanClient } from "./api.js";
+import { checkOptions, type OptionNames, type ValuesOption } from "@titan/platform";
+import type { CallOptions, WriteOptions } from "./api.js";
 import {
   type CredentialOptions,
   type ResolvedCredentials,
@@ -9,9 +9,8 @@ import {
 } from "./credential-options.js";
 import { parseEndpoint } from "./endpoint-address.js";
 import type { Interceptor } from "./interceptors.js";
-import { checkKeysOption, type KeyOf, type KeysOption } from "./keys.js";
-import { harmless, type Logger } from "./log.js";
-import type { ClientPorts, Endpoint } from "./ports.js";
+import { checkKeysOption, type KeysOption } from "./keys.js";
+import type { Endpoint, Logger } from "./ports.js";
 
 /** When and how often a call is tried again. Only what is safe is: see the README. */
 export interface RetryOptions {
@@ -87,50 +86,11 @@ export interface ClientOptions<
   readonly logger?: Logger | undefined;
 }
 
-/** Makes clients; the types of keys and values follow from the options. */
-export interface TitanClientConstructor {
-  /**
-   * Opens nothing yet: the first call connects.
-   * @param ports for tests: time, randomness and transport
-   * @throws TypeError, RangeError for a wrong option
-   */
-  new <const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
-    options?: ClientOptions<Values, Keys>,
-    ports?: Partial<ClientPorts>,
-  ): TitanClient<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
-  /** JSON of a type that you vouch for: `new TitanClient<User>({ values: "json" })`. */
-  new <V>(
-    options: ClientOptions<"json", "string"> & { readonly values: "json" },
-    ports?: Partial<ClientPorts>,
-  ): TitanClient<
-    V extends ValuesOption ? ValueOf<V> : V,
-    string,
-    V extends ValuesOption ? InputOf<V> : V
-  >;
-  // The first signature again, since `InstanceType` and `ConstructorParameters` go by the last one.
-  // All three give the same type for `<"json">`, or no class could extend that.
-  new <const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
-    options?: ClientOptions<Values, Keys>,
-    ports?: Partial<ClientPorts>,
-  ): TitanClient<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
-}
-
 /** Options that have been checked, with the defaults in place. */
-export interface ResolvedOptions {
+export interface ResolvedOptions extends Readonly<Record<Limit, number> & Record<Flag, boolean>> {
   readonly endpoints: readonly Endpoint[];
   readonly credentials: ResolvedCredentials | undefined;
   readonly keys: KeysOption;
-  readonly timeoutMs: number;
-  readonly connectTimeoutMs: number;
-  readonly maxConcurrentCalls: number;
-  readonly maxQueuedCalls: number;
-  readonly maxConcurrentScans: number;
-  readonly maxConcurrentWatches: number;
-  readonly maxMessageBytes: number;
-  readonly keepaliveMs: number;
-  readonly pipelining: boolean;
-  readonly discovery: boolean;
-  readonly exactlyOnce: boolean;
   readonly retry: Readonly<Record<keyof RetryOptions, number>> & {
     /** Tokens of the budget that come back without a call that succeeds. */
     readonly renewedPerSecond: number;
@@ -141,6 +101,11 @@ export interface ResolvedOptions {
 
 /** Longest time that a Node timer can wait; beyond it would fire at once. For what is handed to timers that are not ours. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
+
+const MAX_INTEGER = Number.MAX_SAFE_INTEGER;
+
+export const CALL_OPTIONS: OptionNames<CallOptions> = { timeoutMs: true, signal: true };
+export const WRITE_OPTIONS: OptionNames<WriteOptions> = { ttlMs: true, ...CALL_OPTIONS };
 
 const DEFAULTS = {
   endpoints: ["127.0.0.1:7420"],
@@ -162,6 +127,7 @@ const DEFAULTS = {
 const UNARY_CONCURRENT_CALLS = 256;
 
 type Flag = "pipelining" | "discovery" | "exactlyOnce";
+type Limit = Exclude<keyof typeof DEFAULTS, "endpoints" | "keys" | Flag>;
 
 const RETRY_DEFAULTS = {
   maxAttempts: Number.POSITIVE_INFINITY,
@@ -179,37 +145,23 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
   const others = { values: true, retry: true, interceptors: true, logger: true };
   const credentials = { tls: true, token: true, tokenFile: true };
   checkOptions(options, { ...DEFAULTS, ...others, ...credentials }, "a client");
-  const given = options.retry ?? {};
-  checkOptions(given, RETRY_DEFAULTS, "retry");
   const keys = checkKeysOption(options.keys ?? DEFAULTS.keys);
   const flag = (name: Flag): boolean => {
     const value = options[name] ?? DEFAULTS[name];
     if (typeof value !== "boolean") throw new TypeError(`${name} is true or false`);
     return value;
   };
-  const number = (
-    name: Exclude<keyof typeof DEFAULTS, "endpoints" | "keys" | Flag>,
-    min: number,
-    max: number,
-  ) => checkInteger(options[name] ?? DEFAULTS[name], name, min, max);
+  const number = (name: Limit, min: number, max?: number, fallback: number = DEFAULTS[name]) =>
+    checkInteger(options[name] ?? fallback, name, min, max);
   const pipelining = flag("pipelining");
   const concurrentCalls = pipelining ? DEFAULTS.maxConcurrentCalls : UNARY_CONCURRENT_CALLS;
-  const retry = (name: keyof RetryOptions, min: number, max: number) =>
-    checkInteger(given[name] ?? RETRY_DEFAULTS[name], `retry.${name}`, min, max);
-  const baseDelayMs = retry("baseDelayMs", 1, MAX_TIMER_MS);
-  const maxDelayMs = Math.max(baseDelayMs, RETRY_DEFAULTS.maxDelayMs);
   return {
     endpoints: resolveEndpoints(options.endpoints ?? DEFAULTS.endpoints),
     credentials: resolveCredentials(options, options.endpoints ?? []),
     keys,
-    timeoutMs: number("timeoutMs", 1, Number.MAX_SAFE_INTEGER),
+    timeoutMs: number("timeoutMs", 1),
     connectTimeoutMs: number("connectTimeoutMs", 1, MAX_TIMER_MS),
-    maxConcurrentCalls: checkInteger(
-      options.maxConcurrentCalls ?? concurrentCalls,
-      "maxConcurrentCalls",
-      1,
-      65_536,
-    ),
+    maxConcurrentCalls: number("maxConcurrentCalls", 1, 65_536, concurrentCalls),
     maxQueuedCalls: number("maxQueuedCalls", 0, 16_777_216),
     maxConcurrentScans: number("maxConcurrentScans", 1, 65_536),
     maxConcurrentWatches: number("maxConcurrentWatches", 1, 65_536),
@@ -218,39 +170,43 @@ export function resolveOptions(options: ClientOptions): ResolvedOptions {
     pipelining,
     discovery: flag("discovery"),
     exactlyOnce: flag("exactlyOnce"),
-    retry: {
-      maxAttempts:
-        given.maxAttempts === undefined
-          ? RETRY_DEFAULTS.maxAttempts
-          : retry("maxAttempts", 1, 1_000),
-      baseDelayMs,
-      maxDelayMs:
-        given.maxDelayMs === undefined
-          ? maxDelayMs
-          : retry("maxDelayMs", baseDelayMs, MAX_TIMER_MS),
-      budget: retry("budget", 0, 1_000_000),
-      renewedPerSecond: given.budget === undefined ? RETRY_DEFAULTS.budget : 0,
-    },
+    retry: resolveRetry(options.retry ?? {}),
     interceptors: resolveInterceptors(options.interceptors ?? []),
     logger: resolveLogger(options.logger),
   };
 }
 
-/** Checks a number of milliseconds that a clock is to wait. */
-export function checkTimeoutMs(value: number, name: string): number {
-  return checkInteger(value, name, 1, Number.MAX_SAFE_INTEGER);
+function resolveRetry(given: RetryOptions): ResolvedOptions["retry"] {
+  checkOptions(given, RETRY_DEFAULTS, "retry");
+  const number = (name: keyof RetryOptions, min: number, max: number) =>
+    given[name] === undefined
+      ? Math.max(min, RETRY_DEFAULTS[name])
+      : checkInteger(given[name] ?? RETRY_DEFAULTS[name], `retry.${name}`, min, max);
+  const baseDelayMs = number("baseDelayMs", 1, MAX_TIMER_MS);
+  return {
+    maxAttempts: number("maxAttempts", 1, 1_000),
+    baseDelayMs,
+    maxDelayMs: number("maxDelayMs", baseDelayMs, MAX_TIMER_MS),
+    budget: number("budget", 0, 1_000_000),
+    renewedPerSecond: given.budget === undefined ? RETRY_DEFAULTS.budget : 0,
+  };
 }
 
 /**
  * Checks an integer in `[min, max]`.
  * @throws TypeError when it is not a number, RangeError when it is another
  */
-export function checkInteger(value: number, name: string, min: number, max: number): number {
+export function checkInteger(value: number, name: string, min: number, max = MAX_INTEGER): number {
   if (typeof value !== "number") throw new TypeError(`${name} is a number, not ${typeof value}`);
   if (!Number.isSafeInteger(value) || value < min || value > max) {
     throw new RangeError(`${name} is an integer from ${min} to ${max}, not ${value}`);
   }
   return value;
+}
+
+/** Checks an optional number of at least 1. Messages carry 0 where there is none. */
+export function checkOptional(value: number | undefined, name: string, max?: number): number {
+  return value === undefined ? 0 : checkInteger(value, name, 1, max);
 }
 
 function resolveInterceptors(interceptors: readonly Interceptor[]): readonly Interceptor[] {
@@ -261,11 +217,15 @@ function resolveInterceptors(interceptors: readonly Interceptor[]): readonly Int
   return [...interceptors];
 }
 
-function resolveLogger(logger: Logger | undefined): Logger {
-  if (logger !== undefined && typeof logger !== "function") {
-    throw new TypeError("logger is a function");
-  }
-  return harmless(logger);
+function resolveLogger(logger: Logger = () => {}): Logger {
+  if (typeof logger !== "function") throw new TypeError("logger is a function");
+  return (entry) => {
+    try {
+      logger(entry);
+    } catch {
+      // A logger that throws must not fail a call.
+    }
+  };
 }
 
 function resolveEndpoints(texts: readonly string[]): readonly Endpoint[] {

@@ -8,6 +8,7 @@
  *
  * Large values go by calls of their own: in a stream they would hold up what is behind them.
  */
+
 import { isError, nextTick, onAbort, turnOfEventLoop } from "@titan/platform";
 import type {
   DeepPartial,
@@ -16,10 +17,11 @@ import type {
   PipelineRequest,
   PipelineResponse,
 } from "@titan/proto";
-import { type CallEnd, CallScope } from "./call-scope.js";
-import { bytesOnTheWire } from "./pipeline-bytes.js";
+import { type CallEnd, CallScope, nothing, wholeMs } from "./call-scope.js";
+import { connectionLost, STATUS } from "./failure-mapping.js";
+import type { UnaryCalls } from "./gen/unary-calls.js";
+import { traceparentOf } from "./interceptors.js";
 import { type Clock, type OnLeader, RpcFailure } from "./ports.js";
-import { traceparentOf } from "./traceparent.js";
 
 /** One call, as it travels. */
 export type PipelinedCall = NonNullable<PipelineCall["call"]>;
@@ -34,14 +36,11 @@ export class UseUnaryCall extends Error {
   }
 }
 
-/** The stream, as the transport has it. */
-export interface PipelineStream {
-  /** Fails with {@link RpcFailure}, or with anything when `signal` has fired. */
-  open(
-    requests: AsyncIterable<DeepPartial<PipelineRequest>>,
-    signal: AbortSignal,
-  ): AsyncIterable<PipelineResponse>;
-}
+/** Opens the stream. It fails with {@link RpcFailure}, or with anything once `signal` has fired. */
+type OpenStream = (
+  requests: AsyncIterable<DeepPartial<PipelineRequest>>,
+  signal: AbortSignal,
+) => AsyncIterable<PipelineResponse>;
 
 interface Waiting {
   readonly id: number;
@@ -55,8 +54,6 @@ interface Waiting {
   reject(error: Error): void;
 }
 
-const UNAVAILABLE = 14;
-const UNIMPLEMENTED = 12;
 const FRAME_CALLS = 1024;
 /** Calls of one frame, about. */
 const FRAME_BYTES = 256 * 1024;
@@ -105,9 +102,9 @@ export class Pipeline {
   #isDraining = false;
   #isEnded = false;
 
-  constructor(stream: PipelineStream, deps: PipelineDeps) {
+  constructor(open: OpenStream, deps: PipelineDeps) {
     this.#deps = deps;
-    void this.#read(stream.open(this.#frames(), this.#end.signal));
+    void this.#read(open(this.#frames(), this.#end.signal));
   }
 
   /** Whether it takes no calls. */
@@ -126,7 +123,7 @@ export class Pipeline {
       const id = this.#nextId;
       this.#nextId += 1;
       const bytes = bytesOnTheWire(call);
-      const timeoutMs = Math.min(LONGEST_MS, Math.max(1, Math.ceil(timeLeftMs)));
+      const timeoutMs = Math.min(LONGEST_MS, wholeMs(timeLeftMs));
       const waiting: Waiting = {
         id,
         call,
@@ -235,7 +232,7 @@ export class Pipeline {
         for (const { id, answer } of answers) this.#settle(id, answer);
         if (stopping) this.#drain();
       }
-      this.#fail(new RpcFailure({ ...LOST, message: "the server ended the stream" }));
+      this.#fail(connectionLost("the server ended the stream"));
     } catch (error) {
       this.#fail(error);
     }
@@ -261,7 +258,7 @@ export class Pipeline {
     for (const waiting of this.#waiting.values()) {
       if (waiting.isSent) continue;
       this.#settled(waiting);
-      waiting.reject(neverSent("the server is stopping"));
+      waiting.reject(connectionLost("the server is stopping", true));
     }
     this.#wakeSoon();
   }
@@ -269,13 +266,13 @@ export class Pipeline {
   #fail(error: unknown): void {
     this.#isEnded = true;
     this.#cancelIdle();
-    const isUnknown =
-      error instanceof RpcFailure && error.status === UNIMPLEMENTED && !this.#hasHeard;
+    const isUnsupported =
+      error instanceof RpcFailure && error.status === STATUS.UNIMPLEMENTED && !this.#hasHeard;
     const failure = this.#failureOfSent(error);
     for (const waiting of this.#waiting.values()) {
       this.#settled(waiting);
-      if (isUnknown) waiting.reject(new UseUnaryCall("not-supported"));
-      else waiting.reject(waiting.isSent ? failure : neverSent("the stream has ended"));
+      if (isUnsupported) waiting.reject(new UseUnaryCall("not-supported"));
+      else waiting.reject(waiting.isSent ? failure : connectionLost("the stream has ended", true));
     }
     this.#wakeSoon();
   }
@@ -285,9 +282,9 @@ export class Pipeline {
    * first frame when nothing else was sent; of several frames the earlier ones may have been served.
    */
   #failureOfSent(error: unknown): Error {
-    if (!(error instanceof RpcFailure)) return asError(error);
+    if (!(error instanceof RpcFailure)) return isError(error) ? error : new Error(String(error));
     if (error.neverSent || (this.#sentFrames === 1 && !this.#hasHeard)) return error;
-    return new RpcFailure({ ...LOST, message: error.message }, { cause: error });
+    return connectionLost(error.message, false, error);
   }
 
   /** Nothing is waited for: the requests end, and with them the server's side, unless it works on what nobody wants. */
@@ -303,12 +300,6 @@ export class Pipeline {
   }
 }
 
-const LOST = { status: UNAVAILABLE, info: undefined, retryAfterMs: undefined } as const;
-
-function neverSent(message: string): RpcFailure {
-  return new RpcFailure({ ...LOST, message, neverSent: true });
-}
-
 function failureOf(failure: Extract<Answer, { $case: "failure" }>["value"]): RpcFailure {
   const { status, message, reason, metadata, retryAfterMs } = failure;
   const details = Object.fromEntries(metadata.map(({ name, value }) => [name, value]));
@@ -320,8 +311,46 @@ function failureOf(failure: Extract<Answer, { $case: "failure" }>["value"]): Rpc
   });
 }
 
-function asError(error: unknown): Error {
-  return isError(error) ? error : new Error(String(error));
+type Operations = UnaryCalls["txn"][0]["then"] | UnaryCalls["batch"][0]["operations"];
+
+/** Names and lengths of fields, deadline, id of the write. */
+const CALL_BYTES = 96;
+/** The same of an operation within a call. */
+const OPERATION_BYTES = 24;
+
+/** Estimates the encoded size of a call. It is never much too low. */
+function bytesOnTheWire({ $case, value }: PipelinedCall): number {
+  const bytes = CALL_BYTES + value.keyspace.length + (traceparentOf(value)?.length ?? 0);
+  switch ($case) {
+    case "put":
+      return bytes + value.key.length + value.value.length;
+    case "get":
+    case "delete":
+    case "increment":
+      return bytes + value.key.length;
+    case "compareAndSet": {
+      const { expected, update } = value;
+      const expectedBytes = expected?.$case === "value" ? expected.value.length : 0;
+      const updateBytes = update?.$case === "newValue" ? update.value.length : 0;
+      return bytes + value.key.length + expectedBytes + updateBytes;
+    }
+    case "batch":
+      return bytes + bytesOfOperations(value.operations);
+    case "txn": {
+      let sum = bytes + bytesOfOperations(value.then) + bytesOfOperations(value.otherwise);
+      for (const { key, target } of value.compares) {
+        sum += OPERATION_BYTES + key.length + (target?.$case === "value" ? target.value.length : 0);
+      }
+      return sum;
+    }
+  }
 }
 
-function nothing(): void {}
+function bytesOfOperations(operations: Operations): number {
+  let bytes = operations.length * OPERATION_BYTES;
+  for (const { operation } of operations) {
+    bytes += operation?.value.key.length ?? 0;
+    if (operation?.$case === "put") bytes += operation.value.value.length;
+  }
+  return bytes;
+}

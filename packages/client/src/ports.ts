@@ -2,6 +2,9 @@
  * What the client asks of the outside world. Everything that is not a pure function of its input enters
  * through these interfaces, so that a test can play the clock, the dice and the network.
  */
+
+import { randomInt } from "node:crypto";
+import { monotonicMs, schedule } from "@titan/platform";
 import type { CALLS, ScanRequest, ScanResponse, WatchRequest, WatchResponse } from "@titan/proto";
 import type { UnaryCalls } from "./gen/unary-calls.js";
 
@@ -109,3 +112,35 @@ export interface ClientPorts {
   readonly random: Random;
   readonly transport: Transport;
 }
+
+/** Something that happened in a client. Events and names of fields are API; messages are prose and may change. */
+export interface LogEntry {
+  /** `"warn"`: something failed, though no call may have suffered from it. */
+  readonly level: "debug" | "warn";
+  readonly event: "connected" | "connect-failed" | "connection-lost" | "retry" | "map-learned";
+  readonly message: string;
+  /** `host:port` of the node that it is about. */
+  readonly endpoint?: string | undefined;
+  /** Of a retry: what the try before it failed with, a code of `ClientError`. */
+  readonly code?: string | undefined;
+  /** Of a retry: how often the call was tried before. */
+  readonly attempts?: number | undefined;
+  /** Of a retry: milliseconds until it. */
+  readonly delayMs?: number | undefined;
+}
+
+/** Takes entries, as they happen. What it throws is ignored. */
+export type Logger = (entry: LogEntry) => void;
+
+/** Node's monotonic clock and timers. */
+export const systemClock: Clock = {
+  monotonicMs,
+  wallMs: () => Date.now(),
+  // Somebody awaits what they end.
+  schedule: (delayMs, callback) => schedule(delayMs, callback, true),
+};
+
+/** Names of holders are drawn from it, which must not repeat: not `Math.random`, which programs seed and replace. */
+export const systemRandom: Random = {
+  nextInt: (bound) => randomInt(bound),
+};

@@ -1,7 +1,7 @@
 /** Quotas of keyspaces. */
 import { checkOptions } from "@titan/platform";
+import type { CallOptions } from "./api.js";
 import type { Caller } from "./caller.js";
-import type { CallOptions } from "./requests.js";
 
 /** Limits to change. One that is left out stays as it is, and `null` removes it. */
 export interface QuotaLimits {
@@ -41,40 +41,30 @@ export interface QuotaAdmin {
 
 const NO_LIMITS = { maxBytes: null, maxKeys: null, maxRate: null };
 
-export class CallingQuotas implements QuotaAdmin {
-  readonly #caller: Caller;
-
-  constructor(caller: Caller) {
-    this.#caller = caller;
-  }
-
-  async set(keyspace: string, limits: QuotaLimits, options?: CallOptions): Promise<void> {
+export function createQuotaAdmin(caller: Caller): QuotaAdmin {
+  const set: QuotaAdmin["set"] = async (keyspace, limits, options) => {
     if (typeof keyspace !== "string" || keyspace === "") {
       throw new TypeError("the name of a keyspace is missing");
     }
     checkOptions(limits, NO_LIMITS, "quotas.set()");
-    const request = {
-      keyspace,
-      maxBytes: toLimit(limits, "maxBytes"),
-      maxKeys: toLimit(limits, "maxKeys"),
-      maxRate: toLimit(limits, "maxRate"),
-    };
-    await this.#caller.call("setQuota", request, options);
-  }
-
-  clear(keyspace: string, options?: CallOptions): Promise<void> {
-    return this.set(keyspace, NO_LIMITS, options);
-  }
-
-  async list(options?: CallOptions): Promise<readonly QuotaInfo[]> {
-    const { answer } = await this.#caller.call("listQuotas", {}, options);
-    return answer.quotas.map((quota) => ({
-      ...quota,
-      maxBytes: quota.maxBytes === 0 ? null : quota.maxBytes,
-      maxKeys: quota.maxKeys === 0 ? null : quota.maxKeys,
-      maxRate: quota.maxRate === 0 ? null : quota.maxRate,
-    }));
-  }
+    const maxBytes = toLimit(limits, "maxBytes");
+    const maxKeys = toLimit(limits, "maxKeys");
+    const maxRate = toLimit(limits, "maxRate");
+    await caller.call("setQuota", { keyspace, maxBytes, maxKeys, maxRate }, options);
+  };
+  return {
+    set,
+    clear: (keyspace, options) => set(keyspace, NO_LIMITS, options),
+    async list(options) {
+      const { answer } = await caller.call("listQuotas", {}, options);
+      return answer.quotas.map((quota) => ({
+        ...quota,
+        maxBytes: quota.maxBytes === 0 ? null : quota.maxBytes,
+        maxKeys: quota.maxKeys === 0 ? null : quota.maxKeys,
+        maxRate: quota.maxRate === 0 ? null : quota.maxRate,
+      }));
+    },
+  };
 }
 
 function toLimit(limits: QuotaLimits, name: keyof QuotaLimits): number | undefined {

@@ -4,21 +4,21 @@
  * A page carries the cursor of what follows it. When the stream breaks, a new one begins at the cursor of
  * the last page that arrived; pages that arrived are handed out whole, so nothing is skipped or repeated.
  * Only a page without a cursor ends a scan (or its limit does). That a stream ended, be it with status OK,
- * proves nothing: whoever cut it short may not know better.
+ * proves nothing: whoever cancel it short may not know better.
  * The deadline counts the wait for each page, not the time that the consumer takes between two.
- * A stream that has told all is read to its end, as servers break connections on which many are cut off.
+ * A stream that has told all is read to its end, as servers break connections on which many are cancel off.
  */
 import type { ScanRequest, ScanResponse } from "@titan/proto";
+import type { CallOptions } from "./api.js";
 import { Attempts } from "./attempts.js";
-import type { CallScope } from "./call-scope.js";
+import { type CallScope, nothing } from "./call-scope.js";
 import { type Caller, READ } from "./caller.js";
 import type { Route } from "./endpoint-pool.js";
-import { ClientError } from "./errors.js";
-import { RpcFailure } from "./ports.js";
-import type { CallOptions } from "./requests.js";
-import { tracedStream } from "./stream-tracing.js";
+import { notApplied } from "./errors.js";
+import { connectionLost } from "./failure-mapping.js";
+import { tracedStream } from "./interceptors.js";
 
-const UNAVAILABLE = 14;
+const LATE = "the next page did not come in time";
 /** Milliseconds that a server may take to end a stream behind its last page. */
 const END_MS = 1_000;
 
@@ -26,9 +26,9 @@ const END_MS = 1_000;
 interface OpenStream {
   readonly route: Route;
   /** Cuts it off. */
-  readonly cut: () => void;
+  readonly cancel: () => void;
   /** Its server was silent for too long. */
-  isLeft: boolean;
+  wasSilent: boolean;
   readonly pages: AsyncIterator<ScanResponse>;
   /** Where it began, to see that it gets anywhere. */
   readonly cursor: Uint8Array;
@@ -37,12 +37,10 @@ interface OpenStream {
 /** Opens at most `maxConcurrent` scans at a time. */
 export class Scanner {
   readonly #caller: Caller;
-  readonly #maxConcurrent: number;
   #open = 0;
 
-  constructor(caller: Caller, maxConcurrent: number) {
+  constructor(caller: Caller) {
     this.#caller = caller;
-    this.#maxConcurrent = maxConcurrent;
   }
 
   /** The pages of `request`, none of them empty. */
@@ -52,7 +50,10 @@ export class Scanner {
   ): AsyncGenerator<ScanResponse["entries"], void> {
     const scope = this.#caller.openScope(options);
     try {
-      if (this.#open >= this.#maxConcurrent) throw this.#tooMany();
+      if (this.#open >= this.#caller.options.maxConcurrentScans) {
+        const message = `${this.#open} scans are open already (maxConcurrentScans)`;
+        throw notApplied("CLIENT_OVERLOADED", message);
+      }
       this.#open += 1;
       try {
         yield* tracedStream(this.#caller.options.interceptors, "scan", request, (traced) =>
@@ -66,14 +67,6 @@ export class Scanner {
       scope.close();
       scope.finish();
     }
-  }
-
-  #tooMany(): ClientError {
-    return new ClientError({
-      code: "CLIENT_OVERLOADED",
-      outcome: "not-applied",
-      message: `${this.#maxConcurrent} scans are open already (maxConcurrentScans)`,
-    });
   }
 }
 
@@ -92,9 +85,9 @@ class ScanRun {
     this.#caller = caller;
     this.#scope = scope;
     this.#request = request;
-    scope.onLook = () => this.#look();
+    scope.onSlow = () => this.#leaveSilent();
     // While the reader takes its time nobody else would take the stream down.
-    scope.signal.addEventListener("abort", () => this.#stream?.cut(), { once: true });
+    scope.signal.addEventListener("abort", () => this.#stream?.cancel(), { once: true });
     this.#attempts = new Attempts(caller.context, scope, READ);
     this.#cursor = request.cursor;
     this.#wanted = request.limit === 0 ? Number.POSITIVE_INFINITY : request.limit;
@@ -115,15 +108,15 @@ class ScanRun {
         if (isLast) return;
       }
     } finally {
-      this.#stream?.cut();
+      this.#stream?.cancel();
     }
   }
 
-  #look(): void {
+  #leaveSilent(): void {
     const stream = this.#stream;
     if (stream === undefined || !this.#attempts.leaveSilent()) return;
-    stream.isLeft = true;
-    stream.cut();
+    stream.wasSilent = true;
+    stream.cancel();
   }
 
   /** There is nothing more to be told: the server ends the stream in a moment. */
@@ -131,14 +124,14 @@ class ScanRun {
     const stream = this.#stream;
     this.#stream = undefined;
     if (stream === undefined) return;
-    const cancel = this.#caller.context.clock.schedule(END_MS, stream.cut);
+    const cancelTimer = this.#caller.context.clock.schedule(END_MS, stream.cancel);
     stream.pages
       .next()
       .then(({ done }) => {
-        if (done !== true) stream.cut();
+        if (done !== true) stream.cancel();
       })
-      .catch(ignore)
-      .finally(cancel);
+      .catch(nothing)
+      .finally(cancelTimer);
   }
 
   /** The next page: there is one as long as none without a cursor has come. */
@@ -151,9 +144,9 @@ class ScanRun {
       try {
         result = await this.#scope.race(stream.pages.next());
       } catch (error) {
-        stream.cut();
+        stream.cancel();
         this.#stream = undefined;
-        await this.#attempts.recover(stream.isLeft ? silent() : error, stream.route);
+        await this.#attempts.recover(stream.wasSilent ? connectionLost(LATE) : error, stream.route);
         continue;
       }
       this.#attempts.succeeded(stream.route);
@@ -173,39 +166,20 @@ class ScanRun {
     const request = { ...this.#request, cursor: this.#cursor, limit };
     const end = new AbortController();
     const pages = route.connection.scan(request, end.signal)[Symbol.asyncIterator]();
-    const cut = (): void => {
+    const cancel = (): void => {
       end.abort();
-      pages.return?.().catch(ignore);
+      pages.return?.().catch(nothing);
     };
-    this.#stream = { route, pages, cut, isLeft: false, cursor: this.#cursor };
+    this.#stream = { route, pages, cancel, wasSilent: false, cursor: this.#cursor };
     return this.#stream;
   }
 
   /** @throws ClientError `CLIENT_PROTOCOL` when a stream that ended well has not moved the cursor */
   #assertProgress({ cursor, route }: OpenStream): void {
-    if (!sameBytes(this.#cursor, cursor)) return;
-    throw new ClientError({
-      code: "CLIENT_PROTOCOL",
-      outcome: "not-applied",
-      message: "the server ends the scan without a last page",
-      endpoint: route.link.endpoint.address,
+    if (Buffer.compare(this.#cursor, cursor) !== 0) return;
+    const endpoint = route.link.endpoint.address;
+    throw notApplied("CLIENT_PROTOCOL", "the server ends the scan without a last page", {
+      endpoint,
     });
   }
 }
-
-function silent(): RpcFailure {
-  const message = "the next page did not come in time";
-  return new RpcFailure({
-    status: UNAVAILABLE,
-    message,
-    info: undefined,
-    retryAfterMs: undefined,
-  });
-}
-
-function sameBytes(a: Uint8Array, b: Uint8Array): boolean {
-  return a.length === b.length && a.every((byte, index) => byte === b[index]);
-}
-
-/** A stream that is given up may fail as it likes. */
-function ignore(): void {}

@@ -4,7 +4,6 @@
  */
 import type { WriteId } from "@titan/proto";
 import type { CallScope } from "./call-scope.js";
-import { WriteSession } from "./write-session.js";
 
 /** More than that are not open at once; a write then waits for room. */
 const MOST_SESSIONS = 64;
@@ -112,5 +111,46 @@ export class SessionPool {
     } finally {
       if (go !== undefined) this.#line.delete(go);
     }
+  }
+}
+
+/** Unacknowledged writes that the cluster remembers (docs/formats/shard.md). */
+export const WINDOW = 256;
+
+/**
+ * Numbers the writes of one session, so that the cluster recognises one that is sent again.
+ * Invariants: `low <= next <= low + WINDOW`, and every number below `low` has settled.
+ */
+export class WriteSession {
+  #next = 1;
+  #low = 1;
+  /** By number, modulo `WINDOW`. */
+  readonly #settled = Array.from({ length: WINDOW }, () => false);
+  /** The cluster has forgotten it, at least in part. */
+  isLost = false;
+
+  constructor(readonly id: Uint8Array) {}
+
+  get hasRoom(): boolean {
+    return !this.isLost && this.#next < this.#low + WINDOW;
+  }
+
+  /** To be called when there is room. The write must be settled. */
+  take(): number {
+    const sequence = this.#next;
+    this.#next += 1;
+    this.#settled[sequence % WINDOW] = false;
+    return sequence;
+  }
+
+  /** How a message names a write. */
+  writeId(sequence: number): WriteId {
+    return { sessionId: this.id, sequence, acknowledgedBelow: this.#low };
+  }
+
+  /** The write has ended, in whatever way, and will not be sent again. */
+  settle(sequence: number): void {
+    this.#settled[sequence % WINDOW] = true;
+    while (this.#low < this.#next && this.#settled[this.#low % WINDOW] === true) this.#low += 1;
   }
 }

@@ -1,15 +1,17 @@
 /** Where a client is put together. */
 
-import { resolveValues } from "@titan/platform";
+import { type InputOf, resolveValues, type ValueOf, type ValuesOption } from "@titan/platform";
 import type { TitanClient as Api } from "./api.js";
 import { Caller } from "./caller.js";
+import { createClusterAdmin } from "./cluster-admin.js";
 import { createGrpcTransport } from "./grpc-transport.js";
-import type { Key } from "./keys.js";
-import { type Connections, KvClient } from "./kv-client.js";
-import { type ClientOptions, resolveOptions, type TitanClientConstructor } from "./options.js";
-import type { ClientPorts } from "./ports.js";
+import type { Key, KeyOf, KeysOption } from "./keys.js";
+import { KvClient, type Shared } from "./kv-client.js";
+import { createLogAdmin } from "./log-admin.js";
+import { type ClientOptions, type ResolvedOptions, resolveOptions } from "./options.js";
+import { type ClientPorts, systemClock, systemRandom } from "./ports.js";
+import { createQuotaAdmin } from "./quotas.js";
 import { Scanner } from "./scanner.js";
-import { systemClock, systemRandom } from "./system-ports.js";
 import { Updater } from "./updater.js";
 import { Watcher } from "./watcher.js";
 
@@ -19,31 +21,57 @@ import { Watcher } from "./watcher.js";
  */
 export type TitanClient<V = string, K extends Key = string, W = NoInfer<V>> = Api<V, K, W>;
 
+/** Makes clients; the types of keys and values follow from the options. */
+export interface TitanClientConstructor {
+  /**
+   * Opens nothing yet: the first call connects.
+   * @param ports for tests: time, randomness and transport
+   * @throws TypeError, RangeError for a wrong option
+   */
+  new <const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
+    options?: ClientOptions<Values, Keys>,
+    ports?: Partial<ClientPorts>,
+  ): Api<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
+  /** JSON of a type that you vouch for: `new TitanClient<User>({ values: "json" })`. */
+  new <V>(
+    options: ClientOptions<"json", "string"> & { readonly values: "json" },
+    ports?: Partial<ClientPorts>,
+  ): Api<V extends ValuesOption ? ValueOf<V> : V, string, V extends ValuesOption ? InputOf<V> : V>;
+  // The first signature again, since `InstanceType` and `ConstructorParameters` go by the last one.
+  // All three give the same type for `<"json">`, or no class could extend that.
+  new <const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
+    options?: ClientOptions<Values, Keys>,
+    ports?: Partial<ClientPorts>,
+  ): Api<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
+}
+
 /** Makes clients: `new TitanClient({ endpoints: ["127.0.0.1:7420"] })`. */
 export const TitanClient: TitanClientConstructor = class TitanClient extends KvClient<
   never,
   never
 > {
   constructor(options: ClientOptions = {}, ports: Partial<ClientPorts> = {}) {
-    const shared = connect(options, ports);
+    const resolved = resolveOptions(options);
+    const shared = share(resolved, ports);
     const values = resolveValues(options.values ?? "string") as never;
-    super(shared, { values, keys: shared.options.keys, keyspace: "", closesConnections: true });
+    super(shared, { values, keys: resolved.keys, keyspace: "", closesConnections: true });
   }
 };
 
-function connect(options: ClientOptions, given: Partial<ClientPorts>): Connections {
-  const resolved = resolveOptions(options);
+function share(options: ResolvedOptions, given: Partial<ClientPorts>): Shared {
   const clock = given.clock ?? systemClock;
-  const caller = new Caller(resolved, {
+  const caller = new Caller(options, {
     clock,
     random: given.random ?? systemRandom,
-    transport: given.transport ?? createGrpcTransport(resolved, clock),
+    transport: given.transport ?? createGrpcTransport(options, clock),
   });
   return {
-    options: resolved,
     caller,
-    scanner: new Scanner(caller, resolved.maxConcurrentScans),
-    updater: new Updater(caller, resolved.maxConcurrentCalls + resolved.maxQueuedCalls),
-    watcher: new Watcher(caller, resolved.maxConcurrentWatches),
+    scanner: new Scanner(caller),
+    updater: new Updater(caller),
+    watcher: new Watcher(caller),
+    admin: createClusterAdmin(caller),
+    logs: createLogAdmin(caller),
+    quotas: createQuotaAdmin(caller),
   };
 }

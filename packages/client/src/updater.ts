@@ -7,14 +7,21 @@
  * that is never stored. There is no back-off: each conflict is another client's success, and its
  * answer brings the value to try with.
  */
+
 import { AsyncResource } from "node:async_hooks";
 import { REMOVE, type Remove } from "@titan/platform";
-import type { KeyValue } from "@titan/proto";
-import { closedError } from "./attempts.js";
+import type { CompareAndSetRequest, KeyValue } from "@titan/proto";
+import type { CallOptions } from "./api.js";
 import type { CallScope } from "./call-scope.js";
 import type { Caller } from "./caller.js";
-import { ClientError, isClientError } from "./errors.js";
-import type { CallOptions } from "./requests.js";
+import {
+  abortedError,
+  ClientError,
+  closedError,
+  isClientError,
+  notApplied,
+  type Outcome,
+} from "./errors.js";
 
 /** A round waits this long for asynchronous functions; a slower one joins a later round. */
 const ROUND_WAIT_MS = 100;
@@ -61,20 +68,19 @@ interface Round {
 
 export class Updater {
   readonly #caller: Caller;
-  readonly #maxUpdates: number;
   readonly #queues = new Map<string, KeyQueue>();
   #count = 0;
 
-  constructor(caller: Caller, maxUpdates: number) {
+  constructor(caller: Caller) {
     this.#caller = caller;
-    this.#maxUpdates = maxUpdates;
   }
 
   /** @returns the key's value after this update */
   async update(request: UpdateRequest, options: CallOptions | undefined): Promise<Value> {
-    if (this.#count >= this.#maxUpdates) {
-      const message = `${this.#maxUpdates} updates are under way already (maxQueuedCalls)`;
-      throw new ClientError({ code: "CLIENT_OVERLOADED", outcome: "not-applied", message });
+    const { maxConcurrentCalls, maxQueuedCalls } = this.#caller.options;
+    if (this.#count >= maxConcurrentCalls + maxQueuedCalls) {
+      const message = `${this.#count} updates are under way already (maxQueuedCalls)`;
+      throw notApplied("CLIENT_OVERLOADED", message);
     }
     const scope = this.#caller.openScope(options);
     const name = `${Buffer.from(request.key).toString("base64")} ${request.keyspace}`;
@@ -173,12 +179,8 @@ class KeyQueue {
         stored = result.current;
       }
     } catch (error) {
-      if (
-        open.length > 1 &&
-        isClientError(error) &&
-        error.code === "CLIENT_INVALID_ARGUMENT" &&
-        error.outcome === "not-applied"
-      ) {
+      const isInvalid = isClientError(error) && error.code === "CLIENT_INVALID_ARGUMENT";
+      if (open.length > 1 && isInvalid && error.outcome === "not-applied") {
         for (const update of open) update.goesAlone = true;
         this.#putBack(open);
       } else {
@@ -223,24 +225,18 @@ class KeyQueue {
     const keepTtl = ttlMs === undefined && stored !== undefined;
     // Nodes of a release without `keepTtl` go by the time that was left.
     const leftMs = stored?.ttlMs === undefined ? 0 : Math.max(1, stored.ttlMs);
-    const { answer } = await this.#caller.call(
-      "compareAndSet",
-      {
-        key,
-        keyspace,
-        expected:
-          stored === undefined
-            ? { $case: "absent", value: true }
-            : { $case: "revision", value: stored.revision },
-        update:
-          value === undefined ? { $case: "remove", value: true } : { $case: "newValue", value },
-        ttlMs: ttlMs ?? leftMs,
-        keepTtl,
-        writeId: undefined,
-      },
-      this.#boundsFor(updates),
-    );
-    return answer;
+    const request: CompareAndSetRequest = {
+      key,
+      keyspace,
+      expected: stored
+        ? { $case: "revision", value: stored.revision }
+        : { $case: "absent", value: true },
+      update: value ? { $case: "newValue", value } : { $case: "remove", value: true },
+      ttlMs: ttlMs ?? leftMs,
+      keepTtl,
+      writeId: undefined,
+    };
+    return (await this.#caller.call("compareAndSet", request, this.#boundsFor(updates))).answer;
   }
 
   /** A call lasts as long as the most patient of its updates. */
@@ -290,14 +286,10 @@ function isSame(a: Value, b: Value): boolean {
 }
 
 function endError({ scope: { end, timeoutMs }, phase }: Update): ClientError {
-  const init = {
-    outcome: phase === "writing" ? "unknown" : "not-applied",
-    cause: end?.cause,
-  } as const;
+  const outcome: Outcome = phase === "writing" ? "unknown" : "not-applied";
+  const init = { outcome, cause: end?.cause };
   if (end?.kind === "closed") return closedError(init);
-  if (end?.kind === "aborted") {
-    return new ClientError({ ...init, code: "CLIENT_ABORTED", message: "the call was aborted" });
-  }
+  if (end?.kind === "aborted") return abortedError(init);
   const why =
     phase === "changing"
       ? "its function has not returned"

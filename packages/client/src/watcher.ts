@@ -9,11 +9,11 @@ import type { Change, ShardRevision, WatchRequest, WatchResponse } from "@titan/
 import { Attempts } from "./attempts.js";
 import { type BackoffBounds, equalJitterMs } from "./backoff.js";
 import { CallLimiter } from "./call-limiter.js";
-import type { CallScope } from "./call-scope.js";
+import { type CallScope, nothing } from "./call-scope.js";
 import { type Caller, READ } from "./caller.js";
-import { ClientError, type ClientErrorCode, isClientError } from "./errors.js";
+import { type ClientError, isClientError, notApplied } from "./errors.js";
 import type { HistoryPlaces } from "./history-places.js";
-import { tracedStream } from "./stream-tracing.js";
+import { tracedStream } from "./interceptors.js";
 
 /** Changes, in order within each shard, or only how far all has been told. */
 export interface ChangeGroup {
@@ -25,6 +25,9 @@ export interface ChangeGroup {
   /** Id of the cluster, where its servers tell it. */
   readonly cluster: string | undefined;
 }
+
+/** What a watch asks for. Each of its streams adds the position to begin at. */
+export type WatchSpec = Omit<WatchRequest, "from">;
 
 export interface WatchBounds {
   /** Milliseconds without a word from one server. */
@@ -41,15 +44,13 @@ const TRIES = 10;
 /** Between two streams of one watch. */
 const PAUSES: BackoffBounds = { baseMs: 20, maxMs: 1_000 };
 /** Failures that pass by themselves, or do elsewhere. */
-const PASSING: ReadonlySet<ClientErrorCode> = new Set<ClientErrorCode>([
-  ...(["CLIENT_UNAVAILABLE", "CLIENT_TIMEOUT", "CLIENT_OVERLOADED"] as const),
-]);
+const TRANSIENT = new Set(["CLIENT_UNAVAILABLE", "CLIENT_TIMEOUT", "CLIENT_OVERLOADED"]);
 
 /** Streams of a client that have been opened and not been answered. Thousands at once would only hold each other up. */
-const MOST_BEGINNING = 32;
+const MOST_STARTING = 32;
 
 /** What the watches of a client share while they begin. */
-interface Beginnings {
+interface StartQueue {
   readonly turns: CallLimiter;
   /** When a node last answered one of them. */
   heardAtMs: number;
@@ -58,16 +59,14 @@ interface Beginnings {
 /** Opens at most so many watches at a time. */
 export class Watcher {
   readonly #caller: Caller;
-  readonly #maxConcurrent: number;
   #open = 0;
-  readonly #beginnings: Beginnings = {
-    turns: new CallLimiter(MOST_BEGINNING, Number.POSITIVE_INFINITY),
+  readonly #startQueue: StartQueue = {
+    turns: new CallLimiter(MOST_STARTING, Number.POSITIVE_INFINITY),
     heardAtMs: Number.NEGATIVE_INFINITY,
   };
 
-  constructor(caller: Caller, maxConcurrent: number) {
+  constructor(caller: Caller) {
     this.#caller = caller;
-    this.#maxConcurrent = maxConcurrent;
   }
 
   /**
@@ -75,12 +74,9 @@ export class Watcher {
    * @throws ClientError `CLIENT_OVERLOADED`
    */
   reserve(): () => void {
-    if (this.#open >= this.#maxConcurrent) {
-      throw new ClientError({
-        code: "CLIENT_OVERLOADED",
-        outcome: "not-applied",
-        message: `${this.#maxConcurrent} watches are open already (maxConcurrentWatches)`,
-      });
+    if (this.#open >= this.#caller.options.maxConcurrentWatches) {
+      const message = `${this.#open} watches are open already (maxConcurrentWatches)`;
+      throw notApplied("CLIENT_OVERLOADED", message);
     }
     this.#open += 1;
     return () => {
@@ -93,14 +89,12 @@ export class Watcher {
    * @param places advanced past each group before it is yielded
    */
   groups(
-    request: Omit<WatchRequest, "from">,
+    request: WatchSpec,
     places: HistoryPlaces,
     bounds: WatchBounds,
   ): AsyncGenerator<ChangeGroup, never> {
-    const caller = this.#caller;
-    const beginnings = this.#beginnings;
-    return tracedStream(caller.options.interceptors, "watch", request, (traced) =>
-      new WatchRun(caller, traced, places, { ...bounds, beginnings }).groups(),
+    return tracedStream(this.#caller.options.interceptors, "watch", request, (traced) =>
+      new WatchRun(this.#caller, this.#startQueue, traced, places, bounds).groups(),
     );
   }
 
@@ -110,7 +104,7 @@ export class Watcher {
    * @throws ClientError `CLIENT_COMPACTED` when they are others
    */
   async now(
-    request: Omit<WatchRequest, "from">,
+    request: WatchSpec,
     places: HistoryPlaces,
     bounds: WatchBounds,
   ): Promise<readonly ShardRevision[]> {
@@ -139,27 +133,30 @@ export class Watcher {
 
 /** Whether the same read may succeed later, or at another node. */
 export function isTransient(error: unknown): error is ClientError {
-  return isClientError(error) && PASSING.has(error.code);
+  return isClientError(error) && TRANSIENT.has(error.code);
 }
 
 /** One watch, over as many streams as it takes. */
 class WatchRun {
   readonly #caller: Caller;
-  readonly #request: Omit<WatchRequest, "from">;
+  readonly #startQueue: StartQueue;
+  readonly #request: WatchSpec;
   /** What the next stream begins behind. */
   readonly #places: HistoryPlaces;
-  readonly #bounds: WatchBounds & { readonly beginnings: Beginnings };
+  readonly #bounds: WatchBounds;
   #heardAtMs: number;
   /** Streams in a row that told nothing. */
   #failures = 0;
 
   constructor(
     caller: Caller,
-    request: Omit<WatchRequest, "from">,
+    startQueue: StartQueue,
+    request: WatchSpec,
     places: HistoryPlaces,
-    bounds: WatchBounds & { readonly beginnings: Beginnings },
+    bounds: WatchBounds,
   ) {
     this.#caller = caller;
+    this.#startQueue = startQueue;
     this.#request = request;
     this.#places = places;
     this.#bounds = bounds;
@@ -181,7 +178,9 @@ class WatchRun {
           failure = error;
         }
         if (clock.monotonicMs() - this.#heardAtMs >= this.#bounds.giveUpAfterMs) {
-          throw failure ?? endedWell();
+          throw (
+            failure ?? notApplied("CLIENT_UNAVAILABLE", "the servers end the watch again and again")
+          );
         }
         this.#bounds.onBreak?.();
         this.#failures += 1;
@@ -197,19 +196,19 @@ class WatchRun {
 
   /** What one stream tells. Returns when another one is to follow. */
   async *#stream(): AsyncGenerator<ChangeGroup, void> {
-    const { silenceMs, signal, beginnings } = this.#bounds;
+    const { silenceMs, signal } = this.#bounds;
     const { context } = this.#caller;
     const scope = this.#caller.openScope({ timeoutMs: silenceMs, signal });
     const attempts = new Attempts(context, scope, READ, { maxAttempts: TRIES });
     let frames: AsyncIterator<WatchResponse> | undefined;
-    let isBeginning = false;
+    let isStarting = false;
     const endTurn = (): void => {
-      if (isBeginning) beginnings.turns.release();
-      isBeginning = false;
+      if (isStarting) this.#startQueue.turns.release();
+      isStarting = false;
     };
     try {
       await this.#turn(scope, attempts);
-      isBeginning = true;
+      isStarting = true;
       const route = await attempts.route();
       const { revisions: from, keyspace: keyspaceNumber } = this.#places;
       const request = { ...this.#request, from, keyspaceNumber };
@@ -234,7 +233,7 @@ class WatchRun {
         route.link.heard();
         if (result.done === true) return;
         this.#heardAtMs = context.clock.monotonicMs();
-        beginnings.heardAtMs = this.#heardAtMs;
+        this.#startQueue.heardAtMs = this.#heardAtMs;
         endTurn();
         this.#failures = 0;
         const { changes, progress, compacted, keyspaceNumber: keyspace, clusterId } = result.value;
@@ -258,21 +257,20 @@ class WatchRun {
       // Takes the stream down, wherever it is.
       scope.close();
       scope.finish();
-      frames?.return?.().catch(ignore);
+      frames?.return?.().catch(nothing);
     }
   }
 
   /** Resolves when it may begin. */
   async #turn(scope: CallScope, attempts: Attempts): Promise<void> {
-    const { beginnings } = this.#bounds;
-    if (beginnings.turns.tryAcquire()) return;
+    if (this.#startQueue.turns.tryAcquire()) return;
     try {
-      await beginnings.turns.wait(scope.signal);
+      await this.#startQueue.turns.wait(scope.signal);
     } catch {
       throw attempts.ended("queued");
     } finally {
       // Nodes that answer the others are not silent.
-      this.#heardAtMs = Math.max(this.#heardAtMs, beginnings.heardAtMs);
+      this.#heardAtMs = Math.max(this.#heardAtMs, this.#startQueue.heardAtMs);
     }
   }
 }
@@ -284,23 +282,8 @@ function isDefault(keyspace: string): boolean {
 
 function compactedError(oldest: readonly ShardRevision[]): ClientError {
   const shards = oldest.map(({ shard }) => shard).join(", ");
-  return new ClientError({
-    code: "CLIENT_COMPACTED",
-    outcome: "not-applied",
-    message: `the history behind the watch's position is gone (shard ${shards}): read what there is, and watch from now on`,
-    metadata: {
-      oldest: JSON.stringify(oldest.map(({ shard, revision }) => ({ shard, revision }))),
-    },
+  const problem = `the history behind the watch's position is gone (shard ${shards})`;
+  return notApplied("CLIENT_COMPACTED", `${problem}: read what there is, and watch from now on`, {
+    metadata: { oldest: JSON.stringify(oldest, ["shard", "revision"]) },
   });
 }
-
-function endedWell(): ClientError {
-  return new ClientError({
-    code: "CLIENT_UNAVAILABLE",
-    outcome: "not-applied",
-    message: "the servers end the watch again and again",
-  });
-}
-
-/** A stream that is given up may fail as it likes. */
-function ignore(): void {}

@@ -5,7 +5,7 @@ import { onAbort } from "@titan/platform";
 import { WatchRequest } from "@titan/proto";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
 import { createGrpcTransport } from "../src/grpc-transport.js";
-import { systemClock } from "../src/system-ports.js";
+import { systemClock } from "../src/ports.js";
 import { clientOf, gate, startNode } from "./fakes/harness.js";
 
 /** Servers of Node break a connection on which 1,000 streams are cut off at once. */

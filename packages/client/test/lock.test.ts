@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
 import { CallScope } from "../src/call-scope.js";
+import type { Holding } from "../src/caller.js";
 import { ClientError } from "../src/errors.js";
-import type { Holding } from "../src/holdings.js";
 import type { CasRequest, CasResult, KeyWatchEvent } from "../src/index.js";
 import { acquire, type Lock, type LockCalls, tryAcquire } from "../src/lock.js";
 import { seeded } from "./fakes/fake-transport.js";

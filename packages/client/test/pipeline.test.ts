@@ -43,7 +43,7 @@ function rig() {
     })();
     return answers();
   };
-  const pipeline = new Pipeline({ open }, { clock, onLeader: () => {} });
+  const pipeline = new Pipeline(open, { clock, onLeader: () => {} });
   const ask = (key: string, signal = new AbortController().signal) => {
     const value = { key: Buffer.from(key), keyspace: "", read: undefined };
     const answer = pipeline.call({ $case: "get", value }, signal, 1_000);

@@ -2,7 +2,7 @@ import { ChangeKind } from "@titan/proto";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { TitanClient, Watch, WatchEvent } from "../src/index.js";
-import { InitialPart } from "../src/initial-part.js";
+import { InitialPart } from "../src/initial-changes.js";
 import { createTestServer } from "../src/testing/index.js";
 
 type KeyEvent<V> = Exclude<WatchEvent<V>, { type: "progress" }>;

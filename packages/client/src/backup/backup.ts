@@ -1,21 +1,28 @@
 /** Takes a backup: pins all shards at once, then copies them one after another. */
+
 import { randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { ShardPin } from "@titan/proto";
-import { BackupWriter } from "./backup-writer.js";
-import { ClusterCalls } from "./cluster-calls.js";
-import { readSettings } from "./cluster-settings.js";
+import { WITHOUT_WAITING } from "../cluster-identity.js";
+import { ClusterCalls, readSettings } from "./cluster-calls.js";
 import { BackupError, mismatch } from "./errors.js";
 import { Frames } from "./frames.js";
-import { type BackupManifest, type BackupPlan, checkManifest } from "./manifest.js";
+import {
+  type BackupKeyspace,
+  type BackupManifest,
+  type BackupPlan,
+  checkManifest,
+} from "./manifest.js";
 import {
   type BackupClient,
   type BackupOptions,
   type BackupStream,
+  isEverything,
+  selectKeyspaces,
   TRANSFER_OPTIONS,
+  toSelection,
 } from "./options.js";
-import { Pins } from "./pins.js";
-import { isEverything, selectKeyspaces, toSelection } from "./selection.js";
+import { BackupWriter } from "./records.js";
 import { openDirectorySink, streamSink } from "./sinks.js";
 import { findManifest } from "./sources.js";
 import { verifyBackup } from "./verify.js";
@@ -80,7 +87,7 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
   const { calls, writer, base, options } = job;
   const { stale = false, allowMissingShards = false } = options;
   const selection = toSelection(options);
-  const { clusterId, shards } = await calls.read("getClusterMap", { knownEpoch: 0, waitMs: 0 });
+  const { clusterId, shards } = await calls.read("getClusterMap", WITHOUT_WAITING);
   const wanted = { clusterId, baseId: base?.id ?? null, stale, selection };
   let plan = writer.tally.start?.plan;
   checkSame(base, { clusterId, selection }, "the base");
@@ -184,4 +191,87 @@ async function reportProgress({ writer, pins, options }: Copy, pin: ShardPin): P
   const copied = writer.tally.shards[pin.shard]?.counts.keys ?? 0;
   const fraction = (pin.shard + copied / Math.max(1, copied, pin.keys)) / pins.shardCount;
   await options.onProgress?.({ phase: "backup", keys, bytes, fraction });
+}
+
+const RENEW_MS = 10_000;
+const RELEASE_MS = 2_000;
+
+interface PinsInit {
+  readonly backupId: string;
+  readonly shardCount: number;
+  readonly stale: boolean;
+  readonly allowMissingShards: boolean;
+}
+
+/** Keeps the shards of a backup pinned until they have been read. */
+class Pins {
+  /** The shard that is being read. Those below it are done. */
+  current = 0;
+  readonly shardCount: number;
+  readonly #calls: ClusterCalls;
+  readonly #init: PinsInit;
+  readonly #pins = new Map<number, ShardPin>();
+  #cancelRenewal: () => void;
+
+  constructor(calls: ClusterCalls, init: PinsInit) {
+    this.shardCount = init.shardCount;
+    this.#calls = calls;
+    this.#init = init;
+    this.#cancelRenewal = this.#scheduleRenewal();
+  }
+
+  /** The pin of the current shard; `undefined` if the shard is missing. */
+  get pin(): ShardPin | undefined {
+    return this.#pins.get(this.current);
+  }
+
+  /** Pins the remaining shards that have no pin, in one call. @returns all keyspaces */
+  async take(avoidNode = 0): Promise<readonly BackupKeyspace[]> {
+    const { backupId, stale, allowMissingShards } = this.#init;
+    const all = Array.from({ length: this.shardCount }, (_, shard) => shard);
+    const shards = all.slice(this.current).filter((shard) => !this.#pins.has(shard));
+    const request = { backupId, shards: shards.map((shard) => ({ shard })), stale, avoidNode };
+    const answer = await this.#calls.read("pinShards", request);
+    for (const pin of answer.pins) this.#pins.set(pin.shard, pin);
+    const missing = shards.filter((shard) => !this.#pins.has(shard));
+    if (missing.length === 0 || allowMissingShards) return answer.keyspaces;
+    const message =
+      `no replica of these shards can be reached: ${missing.join(", ")}. Start a node that ` +
+      "keeps them, or give up their keys with --allow-missing-shards";
+    throw new BackupError("BACKUP_SHARD_UNAVAILABLE", message);
+  }
+
+  /** Finds the pins that the nodes still hold, and replaces the others. */
+  async recover(lost?: ShardPin): Promise<void> {
+    const { pins } = await this.#renew();
+    this.#pins.clear();
+    for (const pin of pins.sort((a, b) => a.revision - b.revision)) {
+      if (pin.shard !== lost?.shard) this.#pins.set(pin.shard, pin);
+    }
+    await this.take(lost?.node);
+  }
+
+  /** Leaves the pins to expire, so that a resumed backup can still use them. */
+  stopRenewing(): void {
+    this.#cancelRenewal();
+  }
+
+  /** Never rejects, since pins also expire by themselves. */
+  async release(): Promise<void> {
+    const request = { backupId: this.#init.backupId, fromShard: this.shardCount };
+    await this.#calls.read("renewPins", request, { timeoutMs: RELEASE_MS }).catch(() => {});
+  }
+
+  #renew() {
+    const request = { backupId: this.#init.backupId, fromShard: this.current };
+    return this.#calls.read("renewPins", request);
+  }
+
+  #scheduleRenewal(): () => void {
+    return this.#calls.clock.schedule(RENEW_MS, () => {
+      this.#cancelRenewal = this.#scheduleRenewal();
+      // A pin that expires is replaced when it is read.
+      this.#renew().catch(() => {});
+    });
+  }
 }

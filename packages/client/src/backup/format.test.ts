@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { expect, test } from "vitest";
-import { BackupWriter } from "./backup-writer.js";
 import { HEADER_BYTES } from "./frames.js";
 import { type BackupPlan, parseManifest } from "./manifest.js";
+import { BackupWriter } from "./records.js";
 import { readBackup, verifyBackup } from "./verify.js";
 
 const KEY = "a secret of enough length";

@@ -1,7 +1,9 @@
 /** What the functions of `@titan/client/backup` take and return. */
+
 import type { TitanClient } from "../api.js";
-import type { Key } from "../keys.js";
-import type { BackupManifest } from "./manifest.js";
+import { boundToBytes, type Key } from "../keys.js";
+import { mismatch } from "./errors.js";
+import type { BackupKeyspace, BackupManifest, BackupPlan } from "./manifest.js";
 
 /** Any `TitanClient`. Its keyspace and its kinds of keys and values do not matter. */
 export type BackupClient = Pick<TitanClient, "admin" | "status">;
@@ -94,3 +96,38 @@ export const TRANSFER_OPTIONS = {
   resume: true,
   timeoutMs: true,
 } as const;
+
+/** The part of a cluster that a backup or a restore covers. */
+export type Selection = BackupPlan["selection"];
+
+/** An unfinished restore keeps its progress in a keyspace of such a name. */
+export const PROGRESS_KEYSPACE = /^titan-restore-[0-9a-f]{16}$/;
+
+/** @throws TypeError, RangeError */
+export function toSelection({ keyspaces, prefix = "" }: TransferOptions): Selection {
+  if (keyspaces !== undefined && (!Array.isArray(keyspaces) || keyspaces.length === 0)) {
+    throw new TypeError("keyspaces must be a list of at least one name");
+  }
+  return {
+    keyspaces: keyspaces === undefined ? null : [...new Set<string>(keyspaces)].sort(),
+    prefix: Buffer.from(boundToBytes(prefix, "prefix")).toString("hex"),
+  };
+}
+
+export function isEverything({ keyspaces, prefix }: Selection): boolean {
+  return keyspaces === null && prefix === "";
+}
+
+/** @throws BackupError `BACKUP_MISMATCH` if a chosen keyspace is not among `all` */
+export function selectKeyspaces(
+  all: readonly BackupKeyspace[],
+  { keyspaces }: Selection,
+  owner: "cluster" | "backup",
+): BackupKeyspace[] {
+  const names = all.map(({ name }) => name);
+  const unknown = keyspaces?.find((name) => !names.includes(name));
+  if (unknown !== undefined) {
+    throw mismatch(`the ${owner} has no keyspace "${unknown}": choose from ${names.join(", ")}`);
+  }
+  return all.filter(({ name }) => keyspaces?.includes(name) ?? !PROGRESS_KEYSPACE.test(name));
+}

@@ -1,14 +1,42 @@
-/** Checks and reads backups without a cluster. */
+/**
+ * Reads a full backup and the incremental ones that build on it, as one.
+ *
+ * Every backup lists all keys that existed, ordered by shard, keyspace and key. So the newest one
+ * decides which keys there are, and a merge with its base supplies the values that it left out.
+ */
+
 import { checkOptions } from "@titan/platform";
-import { openChain, verifySource } from "./chain.js";
-import type { BackupManifest } from "./manifest.js";
+import type { KeyValue, ShardPin } from "@titan/proto";
+import type { ClusterSettings } from "./cluster-calls.js";
+import { corrupt, mismatch } from "./errors.js";
+import { Frames, HEADER_BYTES } from "./frames.js";
+import { type BackupManifest, checkManifest } from "./manifest.js";
 import {
   type BackupEntry,
   type BackupSource,
   VERIFY_OPTIONS,
   type VerifyOptions,
 } from "./options.js";
-import { openSource } from "./sources.js";
+import { type PageRecord, readRecords, Tally } from "./records.js";
+import { openSource, type Source } from "./sources.js";
+
+export interface Page extends PageRecord {
+  readonly pin: ShardPin;
+}
+
+interface Verified {
+  readonly source: Source;
+  readonly frames: Frames;
+  readonly tally: Tally;
+  readonly manifest: BackupManifest;
+  readonly settings: ClusterSettings;
+}
+
+export interface Chain extends Pick<Verified, "manifest" | "settings"> {
+  /** The contents at the newest backup, with all values. */
+  pages(): AsyncGenerator<Page>;
+  close(): Promise<void>;
+}
 
 /**
  * Checks every byte of a backup. Given a list, it also checks that they can be restored together.
@@ -55,4 +83,134 @@ export async function* readBackup(
   } finally {
     await chain.close();
   }
+}
+
+/** Verifies backups, given in any order, and that they form a chain. @throws BackupError */
+export async function openChain(
+  given: BackupSource | readonly BackupSource[],
+  options: VerifyOptions,
+): Promise<Chain> {
+  const sources: Source[] = [];
+  const close = async () => void (await Promise.allSettled(sources.map((one) => one.close())));
+  try {
+    const backups: Verified[] = [];
+    for (const one of [given].flat()) sources.push(await openSource(one, true));
+    for (const source of sources) backups.push(await verifySource(source, options));
+    backups.sort((a, b) => a.manifest.level - b.manifest.level);
+    const newest = backups.at(-1);
+    if (newest === undefined) throw new TypeError("at least one backup is needed");
+    checkLinks(backups);
+    const pages = () => backups.map((one) => pagesOf(one, options.signal)).reduce(withValues);
+    if (backups.length > 1) await checkValues(pages(), newest.manifest, options);
+    return { manifest: newest.manifest, settings: newest.settings, pages, close };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+/** Reads one backup to its end. @throws BackupError */
+async function verifySource(source: Source, options: VerifyOptions): Promise<Verified> {
+  const { read, name, size } = source;
+  const frames = await Frames.open(await read(HEADER_BYTES), options.encryptionKey, name);
+  const tally = new Tally();
+  for await (const record of readRecords(frames, read, name)) {
+    options.signal?.throwIfAborted();
+    tally.add(record);
+    const { keys, bytes } = tally.totals();
+    const fraction = size === undefined ? undefined : frames.offset / size;
+    await options.onProgress?.({ phase: "verify", keys, bytes, fraction });
+  }
+  const { manifest, start } = tally;
+  const { keys, bytes } = tally.totals();
+  if (start === undefined || manifest?.keys !== keys || manifest.bytes !== bytes) {
+    throw corrupt(name, "its contents differ from its manifest");
+  }
+  if (checkManifest(manifest, name).checksum !== (source.manifest ?? manifest).checksum) {
+    throw corrupt(name, "the manifest beside it belongs to another backup");
+  }
+  return { source, frames, tally, manifest, settings: start.settings };
+}
+
+function checkLinks(backups: readonly Verified[]): void {
+  let previous: Verified | undefined;
+  for (const backup of backups) {
+    const { baseId } = backup.manifest;
+    const { name } = backup.source;
+    if (baseId !== null && !backups.some(({ manifest }) => manifest.id === baseId)) {
+      throw mismatch(`${name} is incremental: also name its base, the backup with id ${baseId}`);
+    }
+    if (previous !== undefined && previous.manifest.id !== baseId) {
+      throw mismatch(`${name} does not build on ${previous.source.name}: leave one of them out`);
+    }
+    previous = backup;
+  }
+}
+
+/** Runs the merge once, which fails if a value is in none of the backups. */
+async function checkValues(
+  pages: AsyncIterable<Page>,
+  manifest: BackupManifest,
+  { onProgress }: VerifyOptions,
+): Promise<void> {
+  let keys = 0;
+  let bytes = 0;
+  for await (const { entries } of pages) {
+    keys += entries.length;
+    for (const { key, value } of entries) bytes += key.length + value.length;
+    await onProgress?.({ phase: "verify", keys, bytes, fraction: keys / manifest.keys });
+  }
+}
+
+async function* pagesOf(
+  { source, frames, tally }: Verified,
+  signal: AbortSignal | undefined,
+): AsyncGenerator<Page> {
+  const records = readRecords(frames.rewound(), source.reread(HEADER_BYTES), source.name);
+  let section = 0;
+  let pin: ShardPin | undefined;
+  for await (const record of records) {
+    signal?.throwIfAborted();
+    if (record.type === "shard") {
+      section += 1;
+      pin = tally.shards[record.shard]?.section === section ? record.pin : undefined;
+    } else if (record.type === "page" && pin !== undefined) yield { ...record, pin };
+  }
+}
+
+async function* withValues(
+  basePages: AsyncGenerator<Page>,
+  pages: AsyncGenerator<Page>,
+): AsyncGenerator<Page> {
+  let base: Page | undefined;
+  let at = 0;
+  for await (const page of pages) {
+    let entries: KeyValue[] = [];
+    for (const entry of page.entries) {
+      let value = entry.revision > page.sinceRevision ? entry.value : undefined;
+      while (value === undefined) {
+        const old = base?.entries[at++];
+        if (base === undefined || old === undefined) {
+          // Ending the page here keeps one page of each backup in memory, and no more.
+          if (entries.length > 0) yield { ...page, entries };
+          entries = [];
+          const next = await basePages.next();
+          if (next.done === true) throw missingValue(page);
+          [base, at] = [next.value, 0];
+        } else if (base.keyspaceId === page.keyspaceId && isSameWrite(old, entry)) {
+          value = old.value;
+        }
+      }
+      entries.push({ ...entry, value });
+    }
+    yield { ...page, entries };
+  }
+}
+
+function isSameWrite(a: KeyValue, b: KeyValue): boolean {
+  return a.revision === b.revision && Buffer.compare(a.key, b.key) === 0;
+}
+
+function missingValue({ pin }: Page): Error {
+  return mismatch(`a value of shard ${pin.shard} is in none of these backups: take a full backup`);
 }

@@ -3,10 +3,9 @@
  * class is typed by shape and imports nothing of Keyv's, so it fits whichever of the two is there.
  */
 import { EventEmitter } from "node:events";
-import type { TitanClient as Api } from "../api.js";
+import type { TitanClient as Api, PutEntry } from "../api.js";
 import { deleteEach, keysOf } from "../many.js";
 import type { ClientOptions } from "../options.js";
-import type { PutEntry } from "../requests.js";
 import { TitanClient } from "../titan-client.js";
 
 /** One entry of {@link KeyvTitan.setMany}. */
@@ -24,6 +23,8 @@ export interface KeyvTitanOpts {
   dialect: string;
   [name: string]: unknown;
 }
+
+type AnyClient = Pick<Api<never>, "withValues">;
 
 /** Options of a client of the adapter's own. */
 export type KeyvTitanOptions = Omit<ClientOptions, "keys" | "values">;
@@ -49,7 +50,7 @@ export class KeyvTitan extends EventEmitter {
    *   @default the default endpoint
    * @throws TypeError, RangeError for a wrong option
    */
-  constructor(client: Pick<Api<never>, "withValues"> | KeyvTitanOptions = {}) {
+  constructor(client: AnyClient | KeyvTitanOptions = {}) {
     super();
     this.ownsClient = !isClient(client);
     this.client = isClient(client)
@@ -143,9 +144,7 @@ export class KeyvTitan extends EventEmitter {
 }
 
 /** By shape: the package may be installed twice, or loaded both by `import` and by `require`. */
-function isClient(
-  candidate: Pick<Api<never>, "withValues"> | KeyvTitanOptions,
-): candidate is Pick<Api<never>, "withValues"> {
+function isClient(candidate: AnyClient | KeyvTitanOptions): candidate is AnyClient {
   return "withValues" in candidate;
 }
 

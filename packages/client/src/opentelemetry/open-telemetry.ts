@@ -17,8 +17,13 @@ import {
 } from "@opentelemetry/api";
 import { isError, reasonOf } from "@titan/platform";
 import { isClientError } from "../errors.js";
-import type { CallSummary, InterceptedCall, Interceptor } from "../interceptors.js";
-import type { StreamCall, StreamTracer } from "../stream-tracing.js";
+import type {
+  CallSummary,
+  InterceptedCall,
+  Interceptor,
+  StreamCall,
+  StreamTracer,
+} from "../interceptors.js";
 
 export interface OpenTelemetryOptions {
   /** @default the global provider's, named `@titan/client` */

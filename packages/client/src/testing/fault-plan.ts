@@ -2,7 +2,7 @@
 import { CALLS, type ErrorReason } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { RpcFailure } from "../ports.js";
-import { connectionLost, failureOf, Refusal } from "./refusal.js";
+import { disconnected, failureOf, Refusal } from "./refusal.js";
 
 /** A call as it goes over the wire. `cas` is `compareAndSet`, `lock` too; `getMany` are several `get`. */
 export type TestMethod = keyof UnaryCalls | "scan" | "watch";
@@ -65,7 +65,7 @@ export class FaultPlan {
       new Refusal(reason, `${reason}, as the test asked`, {}, isKnown ? "not-applied" : "unknown");
     return {
       isApplied: outcome === "applied",
-      error: refusal ? failureOf(refusal, isWrite(method)) : connectionLost(isKnown),
+      error: refusal ? failureOf(refusal, isWrite(method)) : disconnected(isKnown),
     };
   }
 }

@@ -1,4 +1,6 @@
-/** The entries of one keyspace, by key and in the order of their bytes. */
+/** The entries of one keyspace, the ranges that select them, and their form in answers. */
+import type { GetResponse, KeyRange, KeyValue } from "@titan/proto";
+import { NO_BYTES, toLatin1 } from "../keys.js";
 
 /** What a key holds, and where. */
 export interface StoredEntry {
@@ -29,17 +31,17 @@ export class KeyTable {
   }
 
   get(key: Uint8Array): StoredEntry | undefined {
-    return this.#entries.get(nameOf(key));
+    return this.#entries.get(toLatin1(key));
   }
 
   set(entry: StoredEntry): void {
-    const name = nameOf(entry.key);
+    const name = toLatin1(entry.key);
     if (!this.#entries.has(name)) this.#order = undefined;
     this.#entries.set(name, entry);
   }
 
   delete(key: Uint8Array): void {
-    this.#entries.delete(nameOf(key));
+    this.#entries.delete(toLatin1(key));
     this.#order = undefined;
   }
 
@@ -50,19 +52,14 @@ export class KeyTable {
   /** The entries of a range in byte order. The table must not change meanwhile. */
   *within({ from, to }: KeySpan, isReverse: boolean): Generator<StoredEntry, void> {
     this.#order ??= [...this.#entries.keys()].sort();
-    const first = firstFrom(this.#order, nameOf(from));
-    const end = to.length === 0 ? this.#order.length : firstFrom(this.#order, nameOf(to));
+    const first = firstFrom(this.#order, toLatin1(from));
+    const end = to.length === 0 ? this.#order.length : firstFrom(this.#order, toLatin1(to));
     for (let step = 0; step < end - first; step += 1) {
       const name = this.#order[isReverse ? end - 1 - step : first + step] ?? "";
       const entry = this.#entries.get(name);
       if (entry !== undefined) yield entry;
     }
   }
-}
-
-/** One character per byte: names are equal, and in order, as the keys are. */
-export function nameOf(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.length).toString("latin1");
 }
 
 /** Index of the first name that is not less than `name`. */
@@ -75,4 +72,54 @@ function firstFrom(order: readonly string[], name: string): number {
     else high = middle;
   }
   return low;
+}
+
+/** The keys that are meant; `undefined` when there can be none. What is not set is empty. */
+export function spanOf(range: KeyRange | undefined): KeySpan | undefined {
+  const { prefix = NO_BYTES, start = NO_BYTES, end = NO_BYTES } = range ?? {};
+  const from = Buffer.compare(prefix, start) >= 0 ? prefix : start;
+  const behind = successor(prefix);
+  const isEndFirst = end.length > 0 && Buffer.compare(end, behind) < 0;
+  const to = behind.length === 0 || isEndFirst ? end : behind;
+  return to.length > 0 && Buffer.compare(from, to) >= 0 ? undefined : { from, to };
+}
+
+export function isWithin({ from, to }: KeySpan, key: Uint8Array): boolean {
+  if (Buffer.compare(key, from) < 0) return false;
+  return to.length === 0 || Buffer.compare(key, to) < 0;
+}
+
+/** The smallest key behind all that begin with `prefix`; empty when there is none. */
+function successor(prefix: Uint8Array): Uint8Array {
+  let length = prefix.length;
+  while (length > 0 && prefix[length - 1] === 0xff) length -= 1;
+  const next = Uint8Array.from(prefix.subarray(0, length));
+  if (length > 0) next[length - 1] = (next[length - 1] ?? 0) + 1;
+  return next;
+}
+
+/** Milliseconds left to live: at least 1 while the entry is there. */
+function ttlOf(expiresAtMs: number | undefined, nowMs: number): number | undefined {
+  return expiresAtMs === undefined ? undefined : Math.max(1, expiresAtMs - nowMs);
+}
+
+export function toKeyValue(
+  { key, value, revision, expiresAtMs }: Omit<StoredEntry, "shard">,
+  nowMs: number,
+  keysOnly = false,
+): KeyValue {
+  return { key, value: keysOnly ? NO_BYTES : value, revision, ttlMs: ttlOf(expiresAtMs, nowMs) };
+}
+
+/** The answer to a get. */
+export function toFound(
+  entry: Omit<StoredEntry, "key" | "shard"> | undefined,
+  from: { readonly shard: number; readonly shardRevision: number },
+  nowMs: number,
+): GetResponse {
+  if (entry === undefined) {
+    return { found: false, value: NO_BYTES, revision: 0, ttlMs: undefined, ...from };
+  }
+  const { value, revision, expiresAtMs } = entry;
+  return { found: true, value, revision, ttlMs: ttlOf(expiresAtMs, nowMs), ...from };
 }

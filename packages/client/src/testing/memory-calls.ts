@@ -1,88 +1,243 @@
 /** What each call with one request and one answer does. All are synchronous, and throw a Refusal for what they do not do. */
+
 import { randomBytes } from "node:crypto";
-import { Consistency, type ReadOptions } from "@titan/proto";
+import {
+  type BatchRequest,
+  type BatchResponse,
+  type CompareAndSetRequest,
+  type CompareAndSetResponse,
+  Consistency,
+  type ReadOptions,
+  type ShardRevision,
+  type WriteId,
+  type WriteOperation,
+} from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { CallOnKeys } from "../ports.js";
-import { toFound } from "./key-values.js";
-import type { MemoryCluster } from "./memory-cluster.js";
+import { type StoredEntry, toFound, toKeyValue } from "./key-table.js";
+import { getClusterMap, getStatus, NODE_ID } from "./memory-cluster.js";
+import type { MemoryKeyspace } from "./memory-keyspaces.js";
 import { deleteRange, take } from "./memory-ranges.js";
+import type { MemoryShard, MemoryState, MemoryStore } from "./memory-store.js";
 import { txn } from "./memory-txn.js";
 import {
-  batch,
-  compareAndSet,
-  expire,
-  increment,
-  type MemoryState,
-  put,
-  remove,
-} from "./memory-writes.js";
-import { invalidField } from "./refusal.js";
-import { checkKey } from "./request-limits.js";
+  checkKey,
+  checkPart,
+  checkTogether,
+  crossShard,
+  invalidField,
+  type Part,
+  Refusal,
+} from "./refusal.js";
 
-/** By method. Calls for operators that are left out are refused with `NOT_IMPLEMENTED`. */
-export type MemoryCalls = {
-  readonly [Method in keyof UnaryCalls]?: (request: UnaryCalls[Method][0]) => UnaryCalls[Method][1];
+export type Handlers = {
+  readonly [M in keyof UnaryCalls]: (
+    state: MemoryState,
+    request: UnaryCalls[M][0],
+  ) => UnaryCalls[M][1];
 };
+type Operation = NonNullable<WriteOperation["operation"]>;
 
 const SESSION_ID_BYTES = 16;
 const DEFAULT_SESSION_IDLE_MS = 60_000;
 const LEAST_SESSION_IDLE_MS = 1_000;
 const LONGEST_SESSION_IDLE_MS = 24 * 3_600_000;
 
-export function createMemoryCalls(
-  state: MemoryState,
-  cluster: MemoryCluster,
-): MemoryCalls & Required<Pick<MemoryCalls, CallOnKeys>> {
-  const { store, keyspaces } = state;
-  return {
-    put: (request) => put(state, request),
-    delete: (request) => remove(state, request),
-    batch: (request) => batch(state, request),
-    compareAndSet: (request) => compareAndSet(state, request),
-    increment: (request) => increment(state, request),
-    txn: (request) => txn(state, request),
-    expire: (request) => expire(state, request),
-    take: (request) => take(state, request),
-    deleteRange: (request) => deleteRange(state, request),
-    get({ key, keyspace: name, read }) {
-      const { number } = keyspaces.get(name);
-      checkRead(read);
-      checkKey(key, state.limits);
-      const shard = store.shardOf(key);
-      const from = { shard: shard.number, shardRevision: shard.revision };
-      return toFound(store.table(number).get(key), from, store.nowMs());
-    },
-    openSession({ idleTimeoutMs: askedMs }) {
-      if (askedMs > LONGEST_SESSION_IDLE_MS) {
-        const problem = `${askedMs} is more than ${LONGEST_SESSION_IDLE_MS}`;
-        throw invalidField("idle_timeout_ms", problem);
-      }
-      const idleTimeoutMs = Math.max(LEAST_SESSION_IDLE_MS, askedMs || DEFAULT_SESSION_IDLE_MS);
-      const sessionId = randomBytes(SESSION_ID_BYTES);
-      for (const { sessions } of store.shards) sessions.open(sessionId, idleTimeoutMs);
-      return { sessionId, idleTimeoutMs };
-    },
-    closeSession({ sessionId }) {
-      for (const { sessions } of store.shards) sessions.close(sessionId);
+/** Every call on keys has to be here. Others that are left out fail with `NOT_IMPLEMENTED`. */
+export const HANDLERS: Pick<Handlers, CallOnKeys> & Partial<Handlers> = {
+  get({ store, keyspaces, limits }, { key, keyspace, read }) {
+    const { number } = keyspaces.get(keyspace);
+    checkRead(read);
+    checkKey(key, limits);
+    const shard = store.shardOf(key);
+    const from = { shard: shard.number, shardRevision: shard.revision };
+    return toFound(store.table(number).get(key), from, store.nowMs());
+  },
+  put: (state, request) =>
+    writeKey(state, request, ({ number, defaultTtlMs }) => {
+      state.store.put(number, request.key, request.value, request.ttlMs || defaultTtlMs);
       return {};
-    },
-    listKeyspaces: () => ({
-      keyspaces: keyspaces.list().map(({ name, defaultTtlMs }) => ({ name, defaultTtlMs })),
     }),
-    createKeyspace({ keyspace }) {
-      keyspaces.create(keyspace?.name ?? "", keyspace?.defaultTtlMs ?? 0);
-      return {};
-    },
-    dropKeyspace({ name }) {
-      store.drop(keyspaces.drop(name).number);
-      return {};
-    },
-    getStatus: () => cluster.status(),
-    getClusterMap: () => cluster.map(),
-    leave: (request) => cluster.leave(request),
-    transferLeader: (request) => cluster.transferLeader(request),
-    setBalancer: (request) => cluster.setBalancer(request),
-  };
+  delete: (state, request) =>
+    writeKey(state, request, ({ number }) => ({
+      existed: state.store.remove(number, request.key),
+    })),
+  increment: (state, request) =>
+    writeKey(state, request, ({ number, defaultTtlMs }, entry) => {
+      const { key, delta, keepTtl = false } = request;
+      const value = sumOf(entry?.value, delta);
+      const ttlMs = keepTtl ? request.ttlMs || defaultTtlMs : request.ttlMs;
+      const keepsExpiry = ttlMs === 0 || (keepTtl && entry !== undefined);
+      const expiresAtMs = keepsExpiry ? entry?.expiresAtMs : state.store.nowMs() + ttlMs;
+      state.store.putUntil(number, key, Buffer.from(String(value)), expiresAtMs);
+      return { value };
+    }),
+  // A `ttlMs` of 0 removes the expiry, whatever the keyspace's default is.
+  expire: (state, request) =>
+    writeKey(state, request, ({ number }, entry) => {
+      if (entry !== undefined) state.store.put(number, request.key, entry.value, request.ttlMs);
+      return { existed: entry !== undefined };
+    }),
+  batch,
+  compareAndSet,
+  txn,
+  take,
+  deleteRange,
+  openSession({ store }, { idleTimeoutMs: askedMs }) {
+    if (askedMs > LONGEST_SESSION_IDLE_MS) {
+      const problem = `${askedMs} is more than ${LONGEST_SESSION_IDLE_MS}`;
+      throw invalidField("idle_timeout_ms", problem);
+    }
+    const idleTimeoutMs = Math.max(LEAST_SESSION_IDLE_MS, askedMs || DEFAULT_SESSION_IDLE_MS);
+    const sessionId = randomBytes(SESSION_ID_BYTES);
+    for (const { sessions } of store.shards) sessions.open(sessionId, idleTimeoutMs);
+    return { sessionId, idleTimeoutMs };
+  },
+  closeSession({ store }, { sessionId }) {
+    for (const { sessions } of store.shards) sessions.close(sessionId);
+    return {};
+  },
+  listKeyspaces: ({ keyspaces }) => ({
+    keyspaces: keyspaces.list().map(({ name, defaultTtlMs }) => ({ name, defaultTtlMs })),
+  }),
+  createKeyspace({ keyspaces }, { keyspace }) {
+    keyspaces.create(keyspace?.name ?? "", keyspace?.defaultTtlMs ?? 0);
+    return {};
+  },
+  dropKeyspace({ store, keyspaces }, { name }) {
+    store.drop(keyspaces.drop(name).number);
+    return {};
+  },
+  getStatus,
+  getClusterMap,
+  leave({ store }, { nodeId, cancel }) {
+    checkNode(nodeId);
+    if (cancel) return { replicas: store.shards.length };
+    const message = `node ${NODE_ID} is the last active node: add another one first`;
+    throw new Refusal("CLUSTER_STATE", message);
+  },
+  transferLeader({ store }, { shard, nodeId }) {
+    checkNode(nodeId);
+    if (shard < store.shards.length) return {};
+    throw invalidField("shard", `there are shards 0 to ${store.shards.length - 1}`);
+  },
+  setBalancer(state, { paused }) {
+    state.isBalancerPaused = paused;
+    return {};
+  },
+};
+
+/** Checks a write of one key, and does it as the next revision of the key's shard. */
+function writeKey<Result>(
+  { store, keyspaces, limits }: MemoryState,
+  request: Part & { readonly keyspace: string; readonly writeId: WriteId | undefined },
+  write: (keyspace: MemoryKeyspace, entry: StoredEntry | undefined) => Result,
+): Result & ShardRevision {
+  const keyspace = keyspaces.get(request.keyspace);
+  checkPart(request, limits);
+  const shard = store.shardOf(request.key);
+  return shard.write(request.writeId, (revision) => {
+    const result = write(keyspace, store.table(keyspace.number).get(request.key));
+    return { ...result, revision, shard: shard.number };
+  });
+}
+
+/** In a batch of several shards each part is done, or refused, by itself. */
+function batch(state: MemoryState, request: BatchRequest): BatchResponse {
+  const { store, keyspaces, limits } = state;
+  const operations = request.operations.map(({ operation }, at) => {
+    if (operation === undefined) throw invalidField(`operations[${at}].operation`, "is not set");
+    return operation;
+  });
+  const { number, defaultTtlMs } = keyspaces.get(request.keyspace);
+  const writes = operations.map(({ value }) => value);
+  checkTogether(writes, limits);
+  const parts = partsOf(operations, store);
+  if (parts.size > 1 && !request.allowNonAtomic) throw crossShard("the batch", parts.keys());
+  const revisions = [...parts].map(([shard, part]) =>
+    shard.write(request.writeId, (revision) => {
+      for (const { $case, value } of part) {
+        if ($case === "delete") store.remove(number, value.key);
+        else store.put(number, value.key, value.value, value.ttlMs || defaultTtlMs);
+      }
+      return { shard: shard.number, revision };
+    }),
+  );
+  return { revisions: revisions.sort((a, b) => a.shard - b.shard) };
+}
+
+function compareAndSet(
+  { store, keyspaces, limits }: MemoryState,
+  request: CompareAndSetRequest,
+): CompareAndSetResponse {
+  const { key, update, writeId } = request;
+  const keyspace = keyspaces.get(request.keyspace);
+  if (update === undefined) throw invalidField("update", "is not set");
+  const value = update.$case === "newValue" ? update.value : undefined;
+  const ttlMs = request.ttlMs || keyspace.defaultTtlMs;
+  checkPart({ key, value, ttlMs: value === undefined ? 0 : ttlMs }, limits);
+  const shard = store.shardOf(key);
+  const result = shard.write(writeId, (revision) => {
+    const current = store.table(keyspace.number).get(key);
+    if (!meets(current, request.expected)) return { applied: false as const, current };
+    if (value === undefined) store.remove(keyspace.number, key);
+    else if (request.keepTtl === true && current !== undefined) {
+      store.putUntil(keyspace.number, key, value, current.expiresAtMs);
+    } else store.put(keyspace.number, key, value, ttlMs);
+    return { applied: true as const, revision };
+  });
+  const answer = { shard: shard.number, revision: 0, current: undefined };
+  if (result.applied) return { ...answer, ...result };
+  const current = result.current && toKeyValue(result.current, store.nowMs());
+  return { ...answer, applied: false, current };
+}
+
+/** The operations by shard, each in their order. */
+function partsOf(operations: readonly Operation[], store: MemoryStore) {
+  const parts = new Map<MemoryShard, Operation[]>();
+  for (const operation of operations) {
+    const shard = store.shardOf(operation.value.key);
+    const part = parts.get(shard);
+    if (part === undefined) parts.set(shard, [operation]);
+    else part.push(operation);
+  }
+  return parts;
+}
+
+function meets(
+  entry: StoredEntry | undefined,
+  expected: CompareAndSetRequest["expected"],
+): boolean {
+  switch (expected?.$case) {
+    case "absent":
+      return (entry === undefined) === expected.value;
+    case "revision":
+      return (entry?.revision ?? 0) === expected.value;
+    case "value":
+      return entry !== undefined && Buffer.compare(entry.value, expected.value) === 0;
+    case undefined:
+      throw invalidField("expected", "is not set");
+  }
+}
+
+const DECIMAL = /^-?(?:0|[1-9][0-9]{0,15})$/;
+
+function sumOf(stored: Uint8Array | undefined, delta: number): number {
+  const text = stored === undefined ? "0" : Buffer.from(stored).toString("latin1");
+  const before = DECIMAL.test(text) ? Number(text) : Number.NaN;
+  if (!Number.isSafeInteger(before)) {
+    const message = "the stored value is not a decimal integer within ±(2^53 - 1)";
+    throw new Refusal("NOT_A_COUNTER", message);
+  }
+  if (Number.isSafeInteger(before + delta)) return before + delta;
+  const message = `adding ${delta} would take the counter beyond ±(2^53 - 1)`;
+  throw new Refusal("NOT_A_COUNTER", message);
+}
+
+function checkNode(nodeId: string): void {
+  if (nodeId === "" || nodeId === NODE_ID) return;
+  const message = `there is no node ${JSON.stringify(nodeId)}`;
+  throw new Refusal("NODE_UNKNOWN", message, { node_id: nodeId });
 }
 
 /** A single node is never behind itself: a stale read is as fresh as any. */

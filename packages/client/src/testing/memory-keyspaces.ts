@@ -1,6 +1,5 @@
 /** Which keyspaces there are. */
-import { invalidField, Refusal } from "./refusal.js";
-import { checkTtl } from "./request-limits.js";
+import { checkTtl, invalidField, Refusal } from "./refusal.js";
 
 export interface MemoryKeyspace {
   readonly name: string;

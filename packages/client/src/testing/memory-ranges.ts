@@ -1,27 +1,29 @@
-/** Takes and range deletions, whose answers are bounded as those of a node are. */
+/** Takes, deletes and scans ranges. The answers are bounded as those of a node are. */
+
 import type {
   DeleteRangeRequest,
   DeleteRangeResponse,
+  KeyValue,
+  ScanRequest,
+  ScanResponse,
   TakeRequest,
   TakeResponse,
 } from "@titan/proto";
-import { keyBehind, spanOf } from "./key-range.js";
-import type { StoredEntry } from "./key-table.js";
-import { toKeyValue } from "./key-values.js";
-import type { MemoryState } from "./memory-writes.js";
-import { invalidField } from "./refusal.js";
-import { checkTtl } from "./request-limits.js";
+import { keyAfter, NO_BYTES } from "../keys.js";
+import { type KeySpan, type StoredEntry, spanOf, toKeyValue } from "./key-table.js";
+import type { MemoryState } from "./memory-store.js";
+import { checkTtl, invalidField } from "./refusal.js";
 
 const MAX_TAKE_KEYS = 1000;
 const MAX_TAKE_BYTES = 1024 * 1024;
 const ENTRY_OVERHEAD_BYTES = 32;
 const DELETED_AT_ONCE = 1000;
-const NO_BYTES = new Uint8Array(0);
+/** As a node that was not told otherwise. */
+const PAGE_KEYS = 1000;
+const PAGE_BYTES = 64 * 1024;
 
-export function take(
-  { store, keyspaces, limits }: MemoryState,
-  request: TakeRequest,
-): TakeResponse {
+export function take(state: MemoryState, request: TakeRequest): TakeResponse {
+  const { store, keyspaces, limits } = state;
   const { limit, holdMs, writeId } = request;
   const { number } = keyspaces.get(request.keyspace);
   if (limit > MAX_TAKE_KEYS) throw invalidField("limit", `${limit} is more than ${MAX_TAKE_KEYS}`);
@@ -57,7 +59,7 @@ export function deleteRange(
   const { number } = keyspaces.get(keyspace);
   const span = spanOf(range);
   if (span === undefined) return { deleted: 0, cursor: NO_BYTES };
-  const rest = cursor.length === 0 ? span : { ...span, from: keyBehind(cursor) };
+  const rest = restOf(span, cursor, false);
   const entries: StoredEntry[] = [];
   for (const entry of store.table(number).within(rest, false)) {
     entries.push(entry);
@@ -65,4 +67,31 @@ export function deleteRange(
   }
   store.removeAll(number, entries);
   return { deleted: entries.length, cursor: entries[DELETED_AT_ONCE - 1]?.key ?? NO_BYTES };
+}
+
+/** The page behind `cursor`. It has no cursor itself when the range holds no further key. */
+export function scanPage({ store, keyspaces }: MemoryState, request: ScanRequest): ScanResponse {
+  const { cursor, limit } = request;
+  const { number } = keyspaces.get(request.keyspace);
+  const span = spanOf(request.range);
+  if (span === undefined) return { entries: [], cursor: NO_BYTES };
+  const rest = restOf(span, cursor, request.reverse);
+  const most = Math.min(limit || PAGE_KEYS, request.pageSize || PAGE_KEYS, PAGE_KEYS);
+  const nowMs = store.nowMs();
+  const entries: KeyValue[] = [];
+  let bytes = 0;
+  for (const stored of store.table(number).within(rest, request.reverse)) {
+    const last = entries.at(-1);
+    const isFull = entries.length >= most || bytes >= PAGE_BYTES;
+    if (last !== undefined && isFull) return { entries, cursor: last.key };
+    const entry = toKeyValue(stored, nowMs, request.keysOnly);
+    entries.push(entry);
+    bytes += entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
+  }
+  return { entries, cursor: NO_BYTES };
+}
+
+function restOf(span: KeySpan, cursor: Uint8Array, isReverse: boolean): KeySpan {
+  if (cursor.length === 0) return span;
+  return isReverse ? { ...span, to: cursor } : { ...span, from: keyAfter(cursor) };
 }

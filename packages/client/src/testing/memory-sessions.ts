@@ -1,7 +1,7 @@
 /** Sessions of one shard: a write that is sent again happens once, and is answered as it was the first time. */
 import type { WriteId } from "@titan/proto";
-import { WINDOW } from "../write-session.js";
-import { nameOf } from "./key-table.js";
+import { toLatin1 } from "../keys.js";
+import { WINDOW } from "../session-pool.js";
 import { Refusal } from "./refusal.js";
 
 interface Session {
@@ -21,17 +21,12 @@ export class MemorySessions {
   }
 
   open(sessionId: Uint8Array, idleTimeoutMs: number): void {
-    const usedAtMs = this.#nowMs();
-    this.#sessions.set(nameOf(sessionId), {
-      idleTimeoutMs,
-      usedAtMs,
-      acknowledgedBelow: 0,
-      results: new Map(),
-    });
+    const session = { idleTimeoutMs, usedAtMs: this.#nowMs(), acknowledgedBelow: 0 };
+    this.#sessions.set(toLatin1(sessionId), { ...session, results: new Map() });
   }
 
   close(sessionId: Uint8Array): void {
-    this.#sessions.delete(nameOf(sessionId));
+    this.#sessions.delete(toLatin1(sessionId));
   }
 
   clear(): void {
@@ -60,7 +55,7 @@ export class MemorySessions {
   }
 
   #use({ sessionId, acknowledgedBelow }: WriteId): Session {
-    const name = nameOf(sessionId);
+    const name = toLatin1(sessionId);
     const session = this.#sessions.get(name);
     if (session === undefined || session.usedAtMs + session.idleTimeoutMs <= this.#nowMs()) {
       this.#sessions.delete(name);

@@ -6,11 +6,24 @@
  */
 import { ChangeKind, type WriteId } from "@titan/proto";
 import { TokenRanges } from "@titan/ring";
-import { ChangeLog } from "./change-log.js";
+import { NO_BYTES } from "../keys.js";
+import type { Clock } from "../ports.js";
+import type { FaultPlan } from "./fault-plan.js";
 import { KeyTable, type StoredEntry } from "./key-table.js";
+import type { MemoryKeyspaces } from "./memory-keyspaces.js";
 import { MemorySessions } from "./memory-sessions.js";
+import type { RequestLimits } from "./refusal.js";
 
-const NO_BYTES = new Uint8Array(0);
+/** All that the calls of a test server work on. */
+export interface MemoryState {
+  readonly store: MemoryStore;
+  readonly keyspaces: MemoryKeyspaces;
+  readonly limits: RequestLimits;
+  readonly faults: FaultPlan;
+  readonly clock: Clock;
+  readonly startedMs: number;
+  isBalancerPaused: boolean;
+}
 
 export class MemoryShard {
   /** Of the last write. */
@@ -43,7 +56,8 @@ export class MemoryStore {
   /** By number of the keyspace. */
   readonly #tables = new Map<number, KeyTable>();
   readonly #listeners = new Set<() => void>();
-  #earliestMs = Number.POSITIVE_INFINITY;
+  /** No key expires before this time. */
+  earliestExpiryMs = Number.POSITIVE_INFINITY;
 
   constructor(
     { shards, historyChanges }: { readonly shards: number; readonly historyChanges: number },
@@ -55,11 +69,6 @@ export class MemoryStore {
       { length: shards },
       (_, number) => new MemoryShard(number, historyChanges, nowMs),
     );
-  }
-
-  /** No key expires before this. */
-  get earliestExpiryMs(): number {
-    return this.#earliestMs;
   }
 
   shardOf(key: Uint8Array): MemoryShard {
@@ -87,9 +96,12 @@ export class MemoryStore {
   ): void {
     const { number: shard, revision, log } = this.shardOf(key);
     this.table(keyspace).set({ key, value, shard, revision, expiresAtMs });
-    this.#earliestMs = Math.min(this.#earliestMs, expiresAtMs ?? Number.POSITIVE_INFINITY);
+    this.earliestExpiryMs = Math.min(
+      this.earliestExpiryMs,
+      expiresAtMs ?? Number.POSITIVE_INFINITY,
+    );
     log.add({ kind: ChangeKind.PUT, keyspace, key, value, revision, expiresAtMs });
-    this.#tell();
+    this.#notify();
   }
 
   /** @returns whether it was there */
@@ -102,14 +114,14 @@ export class MemoryStore {
     const { revision, log } = this.shardOf(key);
     this.table(keyspace).delete(key);
     log.add({ kind, keyspace, key, value: NO_BYTES, revision, expiresAtMs: undefined });
-    this.#tell();
+    this.#notify();
     return true;
   }
 
   /** Removes what has expired. To be called before anything is read or written. */
   expire(): void {
     const nowMs = this.nowMs();
-    if (this.#earliestMs > nowMs) return;
+    if (this.earliestExpiryMs > nowMs) return;
     const expiring = [...this.#tables].flatMap(([keyspace, table]) =>
       table.all().flatMap((entry) => {
         const { expiresAtMs } = entry;
@@ -118,7 +130,7 @@ export class MemoryStore {
     );
     const byTime = expiring.sort((a, b) => a.expiresAtMs - b.expiresAtMs);
     const due = byTime.filter(({ expiresAtMs }) => expiresAtMs <= nowMs);
-    this.#earliestMs = byTime[due.length]?.expiresAtMs ?? Number.POSITIVE_INFINITY;
+    this.earliestExpiryMs = byTime[due.length]?.expiresAtMs ?? Number.POSITIVE_INFINITY;
     this.#removeTogether(due, ChangeKind.EXPIRE);
   }
 
@@ -146,13 +158,48 @@ export class MemoryStore {
     some: readonly { readonly keyspace: number; readonly entry: StoredEntry }[],
     kind: ChangeKind.DELETE | ChangeKind.EXPIRE,
   ): void {
-    for (const number of new Set(some.map(({ entry }) => entry.shard))) {
-      this.shards[number]?.write(undefined, () => undefined);
-    }
+    const shards = new Set(some.map(({ entry }) => this.shardOf(entry.key)));
+    for (const shard of shards) shard.revision += 1;
     for (const { keyspace, entry } of some) this.remove(keyspace, entry.key, kind);
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const listener of this.#listeners) listener();
+  }
+}
+
+export interface LoggedChange {
+  readonly kind: ChangeKind.PUT | ChangeKind.DELETE | ChangeKind.EXPIRE;
+  /** Number of the keyspace. */
+  readonly keyspace: number;
+  readonly key: Uint8Array;
+  /** Empty unless it is a put. */
+  readonly value: Uint8Array;
+  readonly revision: number;
+  readonly expiresAtMs: number | undefined;
+}
+
+/** Keeps the latest changes of one shard for watches, and drops the oldest first. */
+class ChangeLog {
+  readonly #mostChanges: number;
+  readonly #changes: LoggedChange[] = [];
+  /** Every change with a revision above this one is in the log. */
+  floor = 0;
+
+  constructor(mostChanges: number) {
+    this.#mostChanges = mostChanges;
+  }
+
+  /** @param change with a revision no lower than those before */
+  add(change: LoggedChange): void {
+    this.#changes.push(change);
+    if (this.#changes.length <= this.#mostChanges) return;
+    this.floor = this.#changes.shift()?.revision ?? this.floor;
+  }
+
+  /** Changes after `revision`, in order. */
+  after(revision: number): readonly LoggedChange[] {
+    const first = this.#changes.findLastIndex((change) => change.revision <= revision) + 1;
+    return this.#changes.slice(first);
   }
 }

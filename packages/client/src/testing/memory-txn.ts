@@ -6,13 +6,11 @@ import {
   type TxnRequest,
   type TxnResponse,
 } from "@titan/proto";
-import { nameOf, type StoredEntry } from "./key-table.js";
-import { toFound } from "./key-values.js";
+import { toLatin1 } from "../keys.js";
+import { type StoredEntry, toFound } from "./key-table.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";
-import type { MemoryStore } from "./memory-store.js";
-import { crossShard, type MemoryState } from "./memory-writes.js";
-import { invalidField, Refusal } from "./refusal.js";
-import { checkTogether } from "./request-limits.js";
+import type { MemoryState, MemoryStore } from "./memory-store.js";
+import { checkTogether, crossShard, invalidField, Refusal } from "./refusal.js";
 
 type Step = NonNullable<TxnOperation["operation"]>;
 type Seen = Omit<StoredEntry, "key" | "shard">;
@@ -30,11 +28,10 @@ export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
   const then = stepsOf(request.then, "then");
   const otherwise = stepsOf(request.otherwise, "otherwise");
   const keyspace = keyspaces.get(request.keyspace);
-  const compared = compares.map(({ key, target }) => ({ key, value: comparedValue(target) }));
   const steps = [...then, ...otherwise].map(({ value }) => value);
-  checkTogether([...compared.map(({ key }) => ({ key })), ...steps], limits);
-  const keys = [...compares, ...steps].map(({ key }) => key);
-  const shards = new Set(keys.map((key) => store.shardOf(key)));
+  const parts = [...compares.map(({ key }) => ({ key })), ...steps];
+  checkTogether(parts, limits);
+  const shards = new Set(parts.map(({ key }) => store.shardOf(key)));
   if (shards.size > 1) throw crossShard("the transaction", shards);
   const shard = [...shards][0] ?? store.shards[0];
   if (shard === undefined) throw new Error("assertion: there is a shard");
@@ -61,10 +58,7 @@ class TxnRun {
   readonly #keyspace: MemoryKeyspace;
   readonly #revision: number;
   /** What the steps so far leave; `undefined`: nothing. */
-  readonly #changes = new Map<
-    string,
-    { readonly key: Uint8Array; readonly entry: Seen | undefined }
-  >();
+  readonly #changes = new Map<string, { key: Uint8Array; entry: Seen | undefined }>();
 
   constructor(store: MemoryStore, keyspace: MemoryKeyspace, revision: number) {
     this.#store = store;
@@ -92,13 +86,13 @@ class TxnRun {
     if ($case === "get") return { type: "get", entry: this.#seen(key) };
     if ($case === "delete") {
       const existed = this.#seen(key) !== undefined;
-      if (existed) this.#changes.set(nameOf(key), { key, entry: undefined });
+      if (existed) this.#changes.set(toLatin1(key), { key, entry: undefined });
       return { type: "delete", existed };
     }
     const ttlMs = operation.ttlMs || this.#keyspace.defaultTtlMs;
     const expiresAtMs = ttlMs > 0 ? this.#store.nowMs() + ttlMs : undefined;
     const entry = { value: operation.value, revision: this.#revision, expiresAtMs };
-    this.#changes.set(nameOf(key), { key, entry });
+    this.#changes.set(toLatin1(key), { key, entry });
     return { type: "put" };
   }
 
@@ -112,7 +106,7 @@ class TxnRun {
 
   /** With the transaction's own changes so far. */
   #seen(key: Uint8Array): Seen | undefined {
-    const own = this.#changes.get(nameOf(key));
+    const own = this.#changes.get(toLatin1(key));
     return own === undefined ? this.#store.table(this.#keyspace.number).get(key) : own.entry;
   }
 }
@@ -122,10 +116,6 @@ function stepsOf(operations: readonly TxnOperation[], field: string): readonly S
     if (operation === undefined) throw invalidField(`${field}[${at}].operation`, "is not set");
     return operation;
   });
-}
-
-function comparedValue(target: Compare["target"]): Uint8Array | undefined {
-  return target?.$case === "value" ? target.value : undefined;
 }
 
 function checkResponse(results: readonly StepResult[], limit: number): void {

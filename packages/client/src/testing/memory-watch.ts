@@ -8,27 +8,21 @@
  * keep a node's order, a later progress waits for the changes that were made before it.
  */
 import type { ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
-import type { Clock } from "../ports.js";
-import type { LoggedChange } from "./change-log.js";
-import { isWithin, spanOf } from "./key-range.js";
-import { toKeyValue } from "./key-values.js";
-import type { MemoryShard } from "./memory-store.js";
-import type { MemoryState } from "./memory-writes.js";
+import { isWithin, spanOf, toKeyValue } from "./key-table.js";
+import { CLUSTER_ID } from "./memory-cluster.js";
+import type { LoggedChange, MemoryShard, MemoryState } from "./memory-store.js";
 import { invalidField } from "./refusal.js";
 
 const DEFAULT_PROGRESS_MS = 10_000;
 const LEAST_PROGRESS_MS = 100;
-/** The id in the test server's status and cluster map. */
-const CLUSTER_ID = "test";
 
 /** Goes on until `signal` fires, or history that it needs is gone. @throws Refusal with the first frame */
 export async function* watchFrames(
   state: MemoryState,
   request: WatchRequest,
-  clock: Clock,
   signal: AbortSignal,
 ): AsyncGenerator<WatchResponse, void> {
-  const { store } = state;
+  const { store, clock } = state;
   const position = new Position(state, request);
   const intervalMs = Math.max(LEAST_PROGRESS_MS, request.progressIntervalMs || DEFAULT_PROGRESS_MS);
   let progressAtMs = clock.monotonicMs();
@@ -61,7 +55,7 @@ export async function* watchFrames(
         progressAtMs - clock.monotonicMs(),
         store.earliestExpiryMs - store.nowMs(),
       );
-      await untilChange(state, clock, nextMs, signal);
+      await untilChange(state, nextMs, signal);
     }
   }
 }
@@ -70,10 +64,10 @@ export async function* watchFrames(
 class Position {
   readonly #state: MemoryState;
   readonly #request: WatchRequest;
-  readonly #told: Map<MemoryShard, number>;
+  readonly #sent: Map<MemoryShard, number>;
   /** Number of the keyspace that the position is of. */
   readonly keyspace: number;
-  readonly #isMeant: (change: LoggedChange) => boolean;
+  readonly #isWatched: (change: LoggedChange) => boolean;
 
   constructor(state: MemoryState, request: WatchRequest) {
     this.#state = state;
@@ -82,23 +76,23 @@ class Position {
     const { number } = state.keyspaces.get(request.keyspace);
     this.keyspace = request.keyspaceNumber ?? number;
     const span = spanOf(request.range);
-    this.#isMeant = ({ keyspace, key }) =>
+    this.#isWatched = ({ keyspace, key }) =>
       keyspace === number && span !== undefined && isWithin(span, key);
     const from = new Map<number, number>();
     for (const { shard, revision } of request.from) {
       if (shard >= shards.length) throw invalidField("from", `there is no shard ${shard}`);
       from.set(shard, Math.max(revision, from.get(shard) ?? 0));
     }
-    this.#told = new Map(shards.map((shard) => [shard, from.get(shard.number) ?? shard.revision]));
+    this.#sent = new Map(shards.map((shard) => [shard, from.get(shard.number) ?? shard.revision]));
   }
 
   all(): ShardRevision[] {
-    return [...this.#told].map(([{ number: shard }, revision]) => ({ shard, revision }));
+    return [...this.#sent].map(([{ number: shard }, revision]) => ({ shard, revision }));
   }
 
   /** Where a watch can begin in shards whose history does not go back far enough, or has not come that far. */
   compacted(): ShardRevision[] {
-    return [...this.#told].flatMap(([{ number: shard, log, revision: latest }, revision]) => {
+    return [...this.#sent].flatMap(([{ number: shard, log, revision: latest }, revision]) => {
       if (revision < log.floor) return [{ shard, revision: log.floor }];
       return revision > latest ? [{ shard, revision: latest }] : [];
     });
@@ -106,8 +100,8 @@ class Position {
 
   /** Moves to the latest revision of each shard in which only other keys have changed. */
   skipOtherKeys(): void {
-    for (const [shard, told] of this.#told) {
-      if (!shard.log.after(told).some(this.#isMeant)) this.#told.set(shard, shard.revision);
+    for (const [shard, sent] of this.#sent) {
+      if (!shard.log.after(sent).some(this.#isWatched)) this.#sent.set(shard, shard.revision);
     }
   }
 
@@ -115,11 +109,11 @@ class Position {
   takeChanges(): WatchResponse[] {
     const frames: WatchResponse[] = [];
     const { store } = this.#state;
-    for (const [shard, told] of this.#told) {
+    for (const [shard, sent] of this.#sent) {
       const { number, log, revision } = shard;
-      if (revision <= told) continue;
-      this.#told.set(shard, revision);
-      const changes = log.after(told).filter(this.#isMeant);
+      if (revision <= sent) continue;
+      this.#sent.set(shard, revision);
+      const changes = log.after(sent).filter(this.#isWatched);
       if (changes.length === 0) continue;
       frames.push({
         changes: changes.map((change) => {
@@ -136,8 +130,7 @@ class Position {
 
 /** Resolves behind the next change, after `mostMs`, or when `signal` fires. */
 async function untilChange(
-  { store }: MemoryState,
-  clock: Clock,
+  { store, clock }: MemoryState,
   mostMs: number,
   signal: AbortSignal,
 ): Promise<void> {

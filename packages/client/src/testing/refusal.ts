@@ -1,44 +1,20 @@
-/** Refusals in the words of a real server: what it says with each reason, and how the client's port carries that. */
+/** The limits of the test server, and how it refuses a request: as a real node does. */
 import type { ErrorReason } from "@titan/proto";
 import type { Outcome } from "../errors.js";
+import { connectionLost, STATUS_OF_REASON } from "../failure-mapping.js";
 import { RpcFailure } from "../ports.js";
+import type { TestServerOptions } from "./test-server.js";
 
-/** gRPC status of each reason (proto/titan/v1/error.proto), and after how many milliseconds a server says to ask again. */
-const STATUS_OF: Readonly<Record<ErrorReason, readonly [status: number, retryAfterMs?: number]>> = {
-  KEY_EMPTY: [3],
-  KEY_TOO_LARGE: [3],
-  VALUE_TOO_LARGE: [3],
-  BATCH_TOO_LARGE: [3],
-  REQUEST_TOO_LARGE: [3],
-  FIELD_INVALID: [3],
-  KEYSPACE_UNKNOWN: [5],
-  NODE_UNKNOWN: [5],
-  KEYSPACE_EXISTS: [6],
-  NODE_ID_IN_USE: [6],
-  OVERLOADED: [8, 50],
-  DISK_FULL: [8, 5_000],
-  INDEX_FULL: [8],
-  RESPONSE_TOO_LARGE: [8],
-  WATCH_LAGGED: [8],
-  CROSS_SHARD: [9],
-  NOT_A_COUNTER: [9],
-  SESSION_EXPIRED: [9],
-  ALREADY_ANSWERED: [9],
-  TOO_STALE: [9],
-  WRONG_CLUSTER: [9],
-  CLUSTER_STATE: [9],
-  NOT_IMPLEMENTED: [12],
-  INTERNAL: [13],
-  STORE_FAILED: [14],
-  NOT_SERVING: [14, 1_000],
-  NO_LEADER: [14, 200],
-  NOT_LEADER: [14, 50],
-  PEER_UNREACHABLE: [14, 100],
-  READ_FAILED: [14, 1_000],
-  CORRUPT: [15],
-  TIMED_OUT: [4],
+/** How long a server asks a client to wait after these reasons. */
+const RETRY_AFTER_MS: Partial<Record<ErrorReason, number>> = {
+  OVERLOADED: 50,
+  DISK_FULL: 5_000,
+  NOT_SERVING: 1_000,
+  NO_LEADER: 200,
+  NOT_LEADER: 50,
+  PEER_UNREACHABLE: 100,
+  READ_FAILED: 1_000,
 };
-const UNAVAILABLE = 14;
 
 /** A request that the server does not do. */
 export class Refusal extends Error {
@@ -62,19 +38,94 @@ export function invalidField(field: string, problem: string): Refusal {
 /** @param writes whether the call changes anything: then the failure says whether it did */
 export function failureOf(refusal: Refusal, writes: boolean): RpcFailure {
   const { reason, message, metadata, outcome } = refusal;
-  const [status, retryAfterMs] = STATUS_OF[reason];
+  const status = STATUS_OF_REASON[reason];
   const info = { reason, metadata: writes ? { ...metadata, outcome } : { ...metadata } };
-  return new RpcFailure({ status, message, info, retryAfterMs });
+  return new RpcFailure({ status, message, info, retryAfterMs: RETRY_AFTER_MS[reason] });
 }
 
-/** A connection that broke. @param neverSent before the call was sent */
-export function connectionLost(neverSent: boolean): RpcFailure {
-  const message = "the connection to the test server broke";
-  return new RpcFailure({
-    status: UNAVAILABLE,
-    message,
-    info: undefined,
-    retryAfterMs: undefined,
-    neverSent,
-  });
+export function disconnected(neverSent: boolean): RpcFailure {
+  return connectionLost("the connection to the test server broke", neverSent);
+}
+
+export type RequestLimits = Readonly<Record<keyof TestServerOptions & `max${string}`, number>>;
+
+/** Longest time to live: 100 years. */
+const MAX_TTL_MS = 100 * 365 * 24 * 3_600_000;
+
+/** A part of a batch or transaction. */
+export interface Part {
+  readonly key: Uint8Array;
+  readonly value?: Uint8Array | undefined;
+  readonly ttlMs?: number;
+}
+
+/** @throws Refusal `KEY_EMPTY`, `KEY_TOO_LARGE` */
+export function checkKey(key: Uint8Array, { maxKeyBytes }: RequestLimits): void {
+  if (key.length === 0) throw new Refusal("KEY_EMPTY", "a key has at least 1 byte");
+  if (key.length > maxKeyBytes) throw tooLarge("KEY_TOO_LARGE", "the key", key.length, maxKeyBytes);
+}
+
+/** @throws Refusal `FIELD_INVALID` */
+export function checkTtl(ttlMs: number, field = "ttl_ms"): void {
+  if (ttlMs > MAX_TTL_MS) {
+    throw invalidField(field, `${ttlMs} is more than ${MAX_TTL_MS} (100 years)`);
+  }
+}
+
+/** @throws Refusal `KEY_EMPTY`, `KEY_TOO_LARGE`, `VALUE_TOO_LARGE`, `FIELD_INVALID` */
+export function checkPart({ key, value, ttlMs = 0 }: Part, limits: RequestLimits): void {
+  checkKey(key, limits);
+  if (value !== undefined && value.length > limits.maxValueBytes) {
+    throw tooLarge("VALUE_TOO_LARGE", "the value", value.length, limits.maxValueBytes);
+  }
+  checkTtl(ttlMs);
+}
+
+/** @throws Refusal `BATCH_TOO_LARGE`, and those of {@link checkPart} */
+export function checkTogether(parts: readonly Part[], limits: RequestLimits): void {
+  const { maxBatchOperations, maxBatchBytes } = limits;
+  if (parts.length > maxBatchOperations) {
+    throw batchTooLarge("operations", parts.length, maxBatchOperations);
+  }
+  let bytes = 0;
+  for (const part of parts) {
+    checkPart(part, limits);
+    bytes += part.key.length + (part.value?.length ?? 0);
+    if (bytes > maxBatchBytes) throw batchTooLarge("bytes", bytes, maxBatchBytes);
+  }
+}
+
+/** @throws Refusal `REQUEST_TOO_LARGE` for a message that a server would not even read */
+export function checkMessage(bytes: number, limits: RequestLimits): void {
+  // As apps/node reads: twice the largest batch, to refuse it in words of its own, and what is around it.
+  const { maxBatchBytes, maxBatchOperations } = limits;
+  const limit = Math.max(1024 * 1024, 2 * maxBatchBytes + maxBatchOperations * 32 + 65_536);
+  if (bytes <= limit) return;
+  const message = `the request has more than ${limit} bytes, which is all that the server reads; nothing was done`;
+  throw new Refusal("REQUEST_TOO_LARGE", message, { limit: String(limit) });
+}
+
+function tooLarge(
+  reason: "KEY_TOO_LARGE" | "VALUE_TOO_LARGE",
+  what: string,
+  actual: number,
+  limit: number,
+): Refusal {
+  const message = `${what} has ${actual} bytes, the limit is ${limit}`;
+  return new Refusal(reason, message, { limit: String(limit), actual: String(actual) });
+}
+
+function batchTooLarge(unit: "operations" | "bytes", actual: number, limit: number): Refusal {
+  const message = `the request has at least ${actual} ${unit}, the limit is ${limit}`;
+  const metadata = { limit: String(limit), actual: String(actual), unit };
+  return new Refusal("BATCH_TOO_LARGE", message, metadata);
+}
+
+export function crossShard(what: string, shards: Iterable<{ readonly number: number }>): Refusal {
+  const numbers = [...shards].map(({ number }) => number).sort((a, b) => a - b);
+  const names = numbers.join(", ");
+  const message =
+    `the keys of ${what} are on several shards (${names}): give them one {hash tag}, ` +
+    'as in "{user:7}:name" and "{user:7}:mail", and they are kept together';
+  return new Refusal("CROSS_SHARD", message, { shards: names });
 }

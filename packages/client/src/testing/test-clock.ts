@@ -1,16 +1,14 @@
 /** The time of a test server and its clients: that of another clock, and what was skipped. */
 import { setImmediate } from "node:timers";
-import type { Clock } from "../ports.js";
-import { systemClock } from "../system-ports.js";
+import { nothing } from "../call-scope.js";
+import { MAX_TIMER_MS } from "../options.js";
+import { type Clock, systemClock } from "../ports.js";
 
 interface Timer {
   readonly atMs: number;
   readonly callback: () => void;
   cancel: () => void;
 }
-
-/** Longest time that a Node timer can wait. */
-const MAX_TIMER_MS = 2 ** 31 - 1;
 
 /** By what a test runner's fake timers stand in for, so that a server keeps to their time. */
 export const RUNNING: Clock = { ...systemClock, monotonicMs: () => Date.now() };
@@ -41,11 +39,7 @@ export class TestClock implements Clock {
   async advance(byMs: number): Promise<void> {
     const untilMs = this.monotonicMs() + byMs;
     await settle();
-    for (
-      let timer = this.#next();
-      timer !== undefined && timer.atMs <= untilMs;
-      timer = this.#next()
-    ) {
+    for (let timer = this.#next(); timer && timer.atMs <= untilMs; timer = this.#next()) {
       this.#skipTo(timer.atMs);
       this.#fire(timer);
       await settle();
@@ -93,5 +87,3 @@ async function settle(): Promise<void> {
     setImmediate(resolve);
   });
 }
-
-function nothing(): void {}

@@ -4,16 +4,13 @@ import type { InputOf, ValueOf, ValuesOption } from "@titan/platform";
 import type { TitanClient as Client } from "../api.js";
 import type { KeyOf, KeysOption } from "../keys.js";
 import { type ClientOptions, checkInteger } from "../options.js";
-import type { ClientPorts, Clock } from "../ports.js";
-import { systemRandom } from "../system-ports.js";
+import { type ClientPorts, type Clock, type Connection, systemRandom } from "../ports.js";
 import { TitanClient } from "../titan-client.js";
 import { FaultPlan, type TestFailure } from "./fault-plan.js";
-import { createMemoryCalls } from "./memory-calls.js";
-import { MemoryCluster } from "./memory-cluster.js";
+import { ENDPOINT } from "./memory-cluster.js";
+import { MemoryConnection } from "./memory-connection.js";
 import { MemoryKeyspaces } from "./memory-keyspaces.js";
-import { MemoryStore } from "./memory-store.js";
-import { MemoryTransport } from "./memory-transport.js";
-import type { MemoryState } from "./memory-writes.js";
+import { type MemoryState, MemoryStore } from "./memory-store.js";
 import { RUNNING, STOPPED, TestClock } from "./test-clock.js";
 
 /** Settings of a test server. Those that a node has, too, have its names and its defaults. */
@@ -84,7 +81,6 @@ export interface TestServer extends AsyncDisposable {
   close(): Promise<void>;
 }
 
-const ENDPOINT = "titan-test-server:7420";
 const DEFAULTS = {
   shards: 16,
   maxKeyBytes: 65_535,
@@ -109,8 +105,8 @@ class MemoryServer implements TestServer {
   readonly ports: ClientPorts;
   readonly #clock: TestClock;
   readonly #state: MemoryState;
-  readonly #transport: MemoryTransport;
-  readonly #faults = new FaultPlan();
+  /** Aborted while the server is stopped. Each start makes a new one. */
+  #running = new AbortController();
   readonly #clients = new Set<AsyncDisposable>();
 
   constructor({ clock = RUNNING, ...options }: TestServerOptions) {
@@ -118,50 +114,49 @@ class MemoryServer implements TestServer {
     this.#clock = new TestClock(clock === "stopped" ? STOPPED : clock);
     const nowMs = () => Math.floor(this.#clock.monotonicMs());
     const store = new MemoryStore({ shards, historyChanges }, nowMs);
-    this.#state = { store, keyspaces: new MemoryKeyspaces(), limits };
-    this.#transport = new MemoryTransport({
-      state: this.#state,
-      faults: this.#faults,
+    this.#state = {
+      store,
+      keyspaces: new MemoryKeyspaces(),
+      limits,
+      faults: new FaultPlan(),
       clock: this.#clock,
-      calls: createMemoryCalls(this.#state, new MemoryCluster(this.#state, ENDPOINT)),
-    });
-    this.ports = { clock: this.#clock, random: systemRandom, transport: this.#transport };
+      startedMs: nowMs(),
+      isBalancerPaused: false,
+    };
+    const connect = async (): Promise<Connection> => {
+      if (this.#running.signal.aborted) throw new Error("the test server is stopped");
+      return new MemoryConnection(this.#state, this.#running.signal);
+    };
+    this.ports = { clock: this.#clock, random: systemRandom, transport: { connect } };
   }
 
-  client<V>(options: ClientOptions<"json", "string"> & { readonly values: "json" }): Client<V>;
-  client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
-    options?: ClientOptions<Values, Keys>,
-  ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
-  client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
-    options?: ClientOptions<Values, Keys>,
-  ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>> {
+  // The overloads of the interface work out the types.
+  client(options?: ClientOptions): never {
     const client = new TitanClient({ endpoints: [ENDPOINT], ...options }, this.ports);
     this.#clients.add(client);
-    return client;
+    return client as never;
   }
 
   async advance(ms: number): Promise<void> {
-    await this.#clock.advance(checkInteger(ms, "ms", 0, Number.MAX_SAFE_INTEGER));
+    await this.#clock.advance(checkInteger(ms, "ms", 0));
   }
 
   failNext(failure: TestFailure = {}): void {
     const { times = 1 } = failure;
-    if (times !== Number.POSITIVE_INFINITY) {
-      checkInteger(times, "times", 1, Number.MAX_SAFE_INTEGER);
-    }
-    this.#faults.add(failure);
+    if (times !== Number.POSITIVE_INFINITY) checkInteger(times, "times", 1);
+    this.#state.faults.add(failure);
   }
 
   delay(ms: number): void {
-    this.#faults.delayMs = checkInteger(ms, "ms", 0, 2 ** 31 - 1);
+    this.#state.faults.delayMs = checkInteger(ms, "ms", 0, 2 ** 31 - 1);
   }
 
   stop(): void {
-    this.#transport.stop();
+    this.#running.abort();
   }
 
   start(): void {
-    this.#transport.start();
+    if (this.#running.signal.aborted) this.#running = new AbortController();
   }
 
   clear(): void {
@@ -171,7 +166,7 @@ class MemoryServer implements TestServer {
       if (name !== "default") keyspaces.drop(name);
     }
     for (const { sessions } of store.shards) sessions.clear();
-    this.#faults.clear();
+    this.#state.faults.clear();
   }
 
   async close(): Promise<void> {
@@ -188,7 +183,7 @@ class MemoryServer implements TestServer {
 }
 
 function resolve(options: Omit<TestServerOptions, "clock">) {
-  const number = (name: keyof typeof DEFAULTS, most: number = Number.MAX_SAFE_INTEGER) =>
+  const number = (name: keyof typeof DEFAULTS, most?: number) =>
     checkInteger(options[name] ?? DEFAULTS[name], name, 1, most);
   for (const name of Object.keys(options)) {
     if (!(name in DEFAULTS)) throw new TypeError(`there is no option "${name}"`);

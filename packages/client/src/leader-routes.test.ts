@@ -1,7 +1,7 @@
 import type { GetClusterMapResponse } from "@titan/proto";
 import { describe, expect, test } from "vitest";
 import { clusterMap } from "../test/fakes/cluster-map.js";
-import { Topology } from "./topology.js";
+import { Topology } from "./leader-routes.js";
 
 /** With two shards: the first key is of shard 0, the second of shard 1. */
 const KEYS = [Buffer.from("b"), Buffer.from("a")] as const;

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { systemClock } from "./system-ports.js";
+import { systemClock } from "./ports.js";
 
 test("a wait of months does not end at once, and can be cancelled", async () => {
   const fired: string[] = [];

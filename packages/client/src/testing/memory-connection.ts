@@ -1,4 +1,4 @@
-/** The way from clients to a test server: the client's transport port, within the process. */
+/** A connection from a client to a test server, within the process. */
 import {
   METHODS,
   type MessageType,
@@ -8,56 +8,22 @@ import {
   type WatchResponse,
 } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import type { Clock, Connection, Transport } from "../ports.js";
-import { type FaultPlan, isWrite, type TestMethod } from "./fault-plan.js";
-import type { MemoryCalls } from "./memory-calls.js";
-import { scanPage } from "./memory-scan.js";
+import type { Connection } from "../ports.js";
+import { isWrite, type TestMethod } from "./fault-plan.js";
+import { HANDLERS, type Handlers } from "./memory-calls.js";
+import { scanPage } from "./memory-ranges.js";
+import type { MemoryState } from "./memory-store.js";
 import { watchFrames } from "./memory-watch.js";
-import type { MemoryState } from "./memory-writes.js";
-import { connectionLost, failureOf, Refusal } from "./refusal.js";
-import { checkMessage } from "./request-limits.js";
+import { checkMessage, disconnected, failureOf, Refusal } from "./refusal.js";
 
-export interface MemoryTransportDeps {
-  readonly state: MemoryState;
-  readonly calls: MemoryCalls;
-  readonly faults: FaultPlan;
-  readonly clock: Clock;
-}
-
-export class MemoryTransport implements Transport {
-  readonly #deps: MemoryTransportDeps;
-  /** Undefined while the server is stopped; aborted when it stops. */
-  #running: AbortController | undefined = new AbortController();
-
-  constructor(deps: MemoryTransportDeps) {
-    this.#deps = deps;
-  }
-
-  async connect(): Promise<Connection> {
-    const running = this.#running;
-    if (running === undefined) throw new Error("the test server is stopped");
-    return new MemoryConnection(this.#deps, running.signal);
-  }
-
-  /** Ends all connections and what is under way on them, and takes no others. */
-  stop(): void {
-    this.#running?.abort();
-    this.#running = undefined;
-  }
-
-  start(): void {
-    this.#running ??= new AbortController();
-  }
-}
-
-class MemoryConnection implements Connection {
-  readonly #deps: MemoryTransportDeps;
+export class MemoryConnection implements Connection {
+  readonly #state: MemoryState;
   /** Aborted when the server stops. */
   readonly #stopped: AbortSignal;
   #isClosed = false;
 
-  constructor(deps: MemoryTransportDeps, stopped: AbortSignal) {
-    this.#deps = deps;
+  constructor(state: MemoryState, stopped: AbortSignal) {
+    this.#state = state;
     this.#stopped = stopped;
   }
 
@@ -77,12 +43,12 @@ class MemoryConnection implements Connection {
     const { requestType, responseType } = METHODS[method] as unknown as CodecsOf<M>;
     this.#requireUp(signal);
     // The client asks for the map by itself: no plan of a test is about that.
-    const failure = method === "getClusterMap" ? undefined : this.#deps.faults.take(method);
-    const call = this.#deps.calls[method] ?? notImplemented;
+    const failure = method === "getClusterMap" ? undefined : this.#state.faults.take(method);
+    const call = (HANDLERS as Partial<Handlers>)[method] ?? notImplemented;
     // Calls are done in the order in which they are made: whatever takes time comes behind it.
     const answer =
       failure === undefined || failure.isApplied
-        ? this.#serve(method, () => call(this.#received(requestType, request)))
+        ? this.#serve(method, () => call(this.#state, this.#received(requestType, request)))
         : undefined;
     await this.#delay(signal);
     if (failure !== undefined) throw failure.error;
@@ -93,17 +59,14 @@ class MemoryConnection implements Connection {
   async *scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
     this.#begin("scan", signal);
     const received = this.#received(METHODS.scan.requestType, request);
-    let { cursor, limit } = received;
     for (;;) {
-      const page = this.#serve("scan", () =>
-        scanPage(this.#deps.state, received, { cursor, limit }),
-      );
+      const page = this.#serve("scan", () => scanPage(this.#state, received));
       await this.#delay(signal);
       yield copyOf(METHODS.scan.responseType, page);
-      const isLast = limit > 0 && page.entries.length >= limit;
+      const isLast = received.limit > 0 && page.entries.length >= received.limit;
       if (page.cursor.length === 0 || isLast) return;
-      limit -= limit > 0 ? page.entries.length : 0;
-      cursor = page.cursor;
+      if (received.limit > 0) received.limit -= page.entries.length;
+      received.cursor = page.cursor;
       this.#requireUp(signal);
     }
   }
@@ -113,7 +76,7 @@ class MemoryConnection implements Connection {
     const received = this.#received(METHODS.watch.requestType, request);
     const ends = AbortSignal.any([signal, this.#stopped]);
     try {
-      for await (const frame of watchFrames(this.#deps.state, received, this.#deps.clock, ends)) {
+      for await (const frame of watchFrames(this.#state, received, ends)) {
         yield copyOf(METHODS.watch.responseType, frame);
       }
     } catch (error) {
@@ -124,18 +87,18 @@ class MemoryConnection implements Connection {
 
   #begin(method: TestMethod, signal: AbortSignal): void {
     this.#requireUp(signal);
-    const failure = this.#deps.faults.take(method);
+    const failure = this.#state.faults.take(method);
     if (failure !== undefined) throw failure.error;
   }
 
   #requireUp(signal: AbortSignal): void {
     signal.throwIfAborted();
-    if (!this.isUp()) throw connectionLost(true);
+    if (!this.isUp()) throw disconnected(true);
   }
 
   #serve<Answer>(method: TestMethod, call: () => Answer): Answer {
     try {
-      this.#deps.state.store.expire();
+      this.#state.store.expire();
       return call();
     } catch (error) {
       throw toFailure(error, method);
@@ -145,19 +108,19 @@ class MemoryConnection implements Connection {
   /** The request as a server reads it; a copy. */
   #received<Message>(type: MessageType<Message, never>, message: Message): Message {
     const bytes = type.encode(message).finish();
-    checkMessage(bytes.length, this.#deps.state.limits);
+    checkMessage(bytes.length, this.#state.limits);
     return type.decode(bytes);
   }
 
   async #delay(signal: AbortSignal): Promise<void> {
-    const { clock, faults } = this.#deps;
+    const { clock, faults } = this.#state;
     if (faults.delayMs === 0) return;
     await new Promise<void>((resolve, reject) => {
       const end = (): void => {
         cancel();
         for (const one of [signal, this.#stopped]) one.removeEventListener("abort", end);
         if (signal.aborted) reject(signal.reason as Error);
-        else if (this.#stopped.aborted) reject(connectionLost(false));
+        else if (this.#stopped.aborted) reject(disconnected(false));
         else resolve();
       };
       const cancel = clock.schedule(faults.delayMs, end);
