@@ -1,18 +1,18 @@
 /** The client as its users see it, with what its calls take and return. All of it is public. */
 
 import type { Change, InputOf, ValueOf, ValuesOption } from "@titan/platform";
-import type { AccessAdmin } from "./access-admin.js";
-import type { ClusterAdmin } from "./cluster-admin.js";
-import type { NodeStatus } from "./cluster-status.js";
-import type { Election } from "./election.js";
-import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./event-watch.js";
+import type { AccessAdmin } from "./admin/access-admin.js";
+import type { ClusterAdmin } from "./admin/cluster-admin.js";
+import type { NodeStatus } from "./admin/cluster-status.js";
+import type { LogAdmin } from "./admin/log-admin.js";
+import type { QuotaAdmin } from "./admin/quota-admin.js";
 import type { Key, KeyOf, KeysOption } from "./keys.js";
-import type { Lease, LeaseOptions } from "./lease.js";
-import type { Lock, LockOptions } from "./lock.js";
-import type { LogAdmin } from "./log-admin.js";
-import type { Mirror, MirrorOptions } from "./mirror.js";
-import type { QuotaAdmin } from "./quotas.js";
+import type { Election } from "./locks/election.js";
+import type { Lease, LeaseOptions } from "./locks/lease.js";
+import type { Lock, LockOptions } from "./locks/lock.js";
 import type { DeleteRangeOptions, RangeOptions, ScanOptions, TakeOptions } from "./range-calls.js";
+import type { Mirror, MirrorOptions } from "./watch/mirror.js";
+import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch/watch.js";
 
 /** What a view sees differently from its client. */
 export interface ViewOptions<Keys extends KeysOption = KeysOption> {

@@ -21,40 +21,37 @@ export type {
   TokenOptions,
   UserInfo,
   UserOptions,
-} from "./access-admin.js";
-export type * from "./api.js";
-export type { ClusterAdmin, CreateKeyspaceOptions, KeyspaceInfo } from "./cluster-admin.js";
+} from "./admin/access-admin.js";
+export type { ClusterAdmin, CreateKeyspaceOptions, KeyspaceInfo } from "./admin/cluster-admin.js";
 export type {
   ClusterNodeStatus,
   ClusterStatus,
   NodeStatus,
   ShardStatus,
-} from "./cluster-status.js";
-export { type CredentialOptions, optionsFromEnv, type TlsOptions } from "./credential-options.js";
-export type { CampaignOptions, Election, Leader, Leadership, ObserveOptions } from "./election.js";
-export type { ClientErrorCode, Outcome } from "./errors.js";
-export { CLIENT_ERROR_CODES, ClientError, isClientError } from "./errors.js";
-export type {
-  KeyWatchEvent,
-  Watch,
-  WatchEvent,
-  WatchOptions,
-  WatchPosition,
-} from "./event-watch.js";
-export type { UnaryCalls } from "./gen/unary-calls.js";
-export type { CallSummary, InterceptedCall, Interceptor } from "./interceptors.js";
-export type { Key, RangeBounds } from "./keys.js";
-export type { Lease, LeaseOptions } from "./lease.js";
-export type { Lock, LockOptions } from "./lock.js";
+} from "./admin/cluster-status.js";
 export type {
   LogAdmin,
   LogLevelsOptions,
   NodeLogLevel,
   NodeLogLevels,
   SetLogLevelOptions,
-} from "./log-admin.js";
-export type { Mirror, MirrorOptions } from "./mirror.js";
-export type { MirrorChange } from "./mirror-contents.js";
+} from "./admin/log-admin.js";
+export type { QuotaAdmin, QuotaInfo, QuotaLimits } from "./admin/quota-admin.js";
+export type * from "./api.js";
+export type { CallSummary, InterceptedCall, Interceptor } from "./call/interceptors.js";
+export type { ClientErrorCode, Outcome } from "./errors.js";
+export { CLIENT_ERROR_CODES, ClientError, isClientError } from "./errors.js";
+export type { UnaryCalls } from "./gen/unary-calls.js";
+export type { Key, RangeBounds } from "./keys.js";
+export type {
+  CampaignOptions,
+  Election,
+  Leader,
+  Leadership,
+  ObserveOptions,
+} from "./locks/election.js";
+export type { Lease, LeaseOptions } from "./locks/lease.js";
+export type { Lock, LockOptions } from "./locks/lock.js";
 export type { ClientOptions, RetryOptions } from "./options.js";
 export type {
   ClientPorts,
@@ -67,7 +64,20 @@ export type {
   Transport,
 } from "./ports.js";
 export { RpcFailure } from "./ports.js";
-export type { QuotaAdmin, QuotaInfo, QuotaLimits } from "./quotas.js";
 export type { DeleteRangeOptions, RangeOptions, ScanOptions, TakeOptions } from "./range-calls.js";
 export type { TitanClientConstructor } from "./titan-client.js";
 export { TitanClient } from "./titan-client.js";
+export {
+  type CredentialOptions,
+  optionsFromEnv,
+  type TlsOptions,
+} from "./transport/credential-options.js";
+export type { Mirror, MirrorOptions } from "./watch/mirror.js";
+export type { MirrorChange } from "./watch/mirror-contents.js";
+export type {
+  KeyWatchEvent,
+  Watch,
+  WatchEvent,
+  WatchOptions,
+  WatchPosition,
+} from "./watch/watch.js";

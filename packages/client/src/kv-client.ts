@@ -11,25 +11,18 @@ import {
   type ValuesOption,
 } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
-import { type AccessAdmin, CallingAccessAdmin } from "./access-admin.js";
+import { type AccessAdmin, CallingAccessAdmin } from "./admin/access-admin.js";
+import type { ClusterAdmin } from "./admin/cluster-admin.js";
+import { type NodeStatus, nodeStatus } from "./admin/cluster-status.js";
+import type { LogAdmin } from "./admin/log-admin.js";
+import type { QuotaAdmin } from "./admin/quota-admin.js";
 import type * as api from "./api.js";
-import type { CallScope } from "./call-scope.js";
-import { type Caller, READ, REPEATABLE_WRITE } from "./caller.js";
-import type { ClusterAdmin } from "./cluster-admin.js";
-import { type NodeStatus, nodeStatus } from "./cluster-status.js";
-import { createElection, type Election } from "./election.js";
-import { parseEndpoint } from "./endpoint-address.js";
-import {
-  EventWatch,
-  type KeyWatchEvent,
-  WATCH_OPTIONS,
-  type Watch,
-  type WatchEvent,
-  type WatchOptions,
-} from "./event-watch.js";
-import { leaseTtlOf } from "./hold-timer.js";
+import type { CallScope } from "./call/call-scope.js";
+import { type Caller, READ, REPEATABLE_WRITE } from "./call/caller.js";
 import { checkKeysOption, type Key, type KeysOption, keyToBytes } from "./keys.js";
-import { type Lease, type LeaseOptions, RenewedLease } from "./lease.js";
+import { createElection, type Election } from "./locks/election.js";
+import { leaseTtlOf } from "./locks/hold-timer.js";
+import { type Lease, type LeaseOptions, RenewedLease } from "./locks/lease.js";
 import {
   acquire,
   type Lock,
@@ -37,14 +30,11 @@ import {
   type LockOptions,
   type LockRequest,
   tryAcquire,
-} from "./lock.js";
-import type { LogAdmin } from "./log-admin.js";
+} from "./locks/lock.js";
 import { forMany, partlyDone } from "./many.js";
 import { ENTRY_FIELDS, freshness, MessageCodec } from "./messages.js";
-import { LiveMirror, type Mirror, type MirrorOptions } from "./mirror.js";
 import { CALL_OPTIONS, checkInteger, checkOptional, WRITE_OPTIONS } from "./options.js";
 import type { CallOnKeys } from "./ports.js";
-import type { QuotaAdmin } from "./quotas.js";
 import {
   type DeleteRangeOptions,
   deleteRange,
@@ -56,9 +46,19 @@ import {
   type TakeOptions,
   take,
 } from "./range-calls.js";
+import { parseEndpoint } from "./routing/endpoint-address.js";
 import type { Scanner } from "./scanner.js";
 import type { Updater } from "./updater.js";
-import type { Watcher } from "./watcher.js";
+import { LiveMirror, type Mirror, type MirrorOptions } from "./watch/mirror.js";
+import {
+  EventWatch,
+  type KeyWatchEvent,
+  WATCH_OPTIONS,
+  type Watch,
+  type WatchEvent,
+  type WatchOptions,
+} from "./watch/watch.js";
+import type { Watcher } from "./watch/watcher.js";
 
 /** What a client and its views share. */
 export interface Shared extends Pick<api.TitanClient, "admin" | "logs" | "quotas"> {

@@ -1,8 +1,8 @@
 /** Many calls as one: so many at a time as the client sends at once, all within one deadline. */
 
 import type { CallOptions } from "./api.js";
-import { wholeMs } from "./call-scope.js";
-import type { Caller } from "./caller.js";
+import { wholeMs } from "./call/call-scope.js";
+import type { Caller } from "./call/caller.js";
 import { isClientError, withOutcome } from "./errors.js";
 import type { Key } from "./keys.js";
 

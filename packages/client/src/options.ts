@@ -2,15 +2,15 @@
 
 import { checkOptions, type OptionNames, type ValuesOption } from "@titan/platform";
 import type { CallOptions, WriteOptions } from "./api.js";
+import type { Interceptor } from "./call/interceptors.js";
+import { checkKeysOption, type KeysOption } from "./keys.js";
+import type { Endpoint, Logger } from "./ports.js";
+import { parseEndpoint } from "./routing/endpoint-address.js";
 import {
   type CredentialOptions,
   type ResolvedCredentials,
   resolveCredentials,
-} from "./credential-options.js";
-import { parseEndpoint } from "./endpoint-address.js";
-import type { Interceptor } from "./interceptors.js";
-import { checkKeysOption, type KeysOption } from "./keys.js";
-import type { Endpoint, Logger } from "./ports.js";
+} from "./transport/credential-options.js";
 
 /** When and how often a call is tried again. Only what is safe is: see the README. */
 export interface RetryOptions {

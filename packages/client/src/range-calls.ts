@@ -3,7 +3,6 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
 import type { CallOptions, Entry, ReadOptions } from "./api.js";
 import { ClientError, isClientError } from "./errors.js";
-import { EventWatch } from "./event-watch.js";
 import {
   BOUNDS,
   type Key,
@@ -16,6 +15,7 @@ import type { View } from "./kv-client.js";
 import { partlyDone } from "./many.js";
 import { freshness } from "./messages.js";
 import { CALL_OPTIONS, checkInteger, checkOptional } from "./options.js";
+import { EventWatch } from "./watch/watch.js";
 
 /** Which keys are read, in byte order. Without bounds: all of them. */
 export interface RangeOptions

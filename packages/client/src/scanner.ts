@@ -10,13 +10,13 @@
  */
 import type { ScanRequest, ScanResponse } from "@titan/proto";
 import type { CallOptions } from "./api.js";
-import { Attempts } from "./attempts.js";
-import { type CallScope, nothing } from "./call-scope.js";
-import { type Caller, READ } from "./caller.js";
-import type { Route } from "./endpoint-pool.js";
+import { Attempts } from "./call/attempts.js";
+import { type CallScope, nothing } from "./call/call-scope.js";
+import { type Caller, READ } from "./call/caller.js";
+import { connectionLost } from "./call/failure-mapping.js";
+import { tracedStream } from "./call/interceptors.js";
 import { notApplied } from "./errors.js";
-import { connectionLost } from "./failure-mapping.js";
-import { tracedStream } from "./interceptors.js";
+import type { Route } from "./routing/endpoint-pool.js";
 
 const LATE = "the next page did not come in time";
 /** Milliseconds that a server may take to end a stream behind its last page. */

@@ -1,19 +1,19 @@
 /** Where a client is put together. */
 
 import { type InputOf, resolveValues, type ValueOf, type ValuesOption } from "@titan/platform";
+import { createClusterAdmin } from "./admin/cluster-admin.js";
+import { createLogAdmin } from "./admin/log-admin.js";
+import { createQuotaAdmin } from "./admin/quota-admin.js";
 import type { TitanClient as Api } from "./api.js";
-import { Caller } from "./caller.js";
-import { createClusterAdmin } from "./cluster-admin.js";
-import { createGrpcTransport } from "./grpc-transport.js";
+import { Caller } from "./call/caller.js";
 import type { Key, KeyOf, KeysOption } from "./keys.js";
 import { KvClient, type Shared } from "./kv-client.js";
-import { createLogAdmin } from "./log-admin.js";
 import { type ClientOptions, type ResolvedOptions, resolveOptions } from "./options.js";
 import { type ClientPorts, systemClock, systemRandom } from "./ports.js";
-import { createQuotaAdmin } from "./quotas.js";
 import { Scanner } from "./scanner.js";
+import { createGrpcTransport } from "./transport/grpc-transport.js";
 import { Updater } from "./updater.js";
-import { Watcher } from "./watcher.js";
+import { Watcher } from "./watch/watcher.js";
 
 /**
  * A client of values `V` whose keys come back as `K`. A generic function that takes a

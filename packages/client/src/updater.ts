@@ -12,8 +12,8 @@ import { AsyncResource } from "node:async_hooks";
 import { REMOVE, type Remove } from "@titan/platform";
 import type { CompareAndSetRequest, KeyValue } from "@titan/proto";
 import type { CallOptions } from "./api.js";
-import type { CallScope } from "./call-scope.js";
-import type { Caller } from "./caller.js";
+import type { CallScope } from "./call/call-scope.js";
+import type { Caller } from "./call/caller.js";
 import {
   abortedError,
   ClientError,

@@ -1,6 +1,6 @@
 import { expect, test, vi } from "vitest";
-import { Credentials } from "../src/credentials.js";
 import { type ClientOptions, optionsFromEnv, TitanClient } from "../src/index.js";
+import { Credentials } from "../src/transport/credentials.js";
 
 test.each([
   [{ endpoints: ["https://a", "http://b"] }, /asks for plaintext/],

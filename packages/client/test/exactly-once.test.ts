@@ -1,6 +1,6 @@
 import { ServerError, Status } from "nice-grpc";
 import { describe, expect, test, vi } from "vitest";
-import { WINDOW, WriteSession } from "../src/session-pool.js";
+import { WINDOW, WriteSession } from "../src/call/session-pool.js";
 import { clientOf, failureOf, startNode } from "./fakes/harness.js";
 import { titanError } from "./fakes/titan-error.js";
 

@@ -4,8 +4,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { onAbort } from "@titan/platform";
 import { WatchRequest } from "@titan/proto";
 import { afterEach, beforeEach, expect, test, vi } from "vitest";
-import { createGrpcTransport } from "../src/grpc-transport.js";
 import { systemClock } from "../src/ports.js";
+import { createGrpcTransport } from "../src/transport/grpc-transport.js";
 import { clientOf, gate, startNode } from "./fakes/harness.js";
 
 /** Servers of Node break a connection on which 1,000 streams are cut off at once. */

@@ -2,7 +2,12 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { ClientError } from "../src/errors.js";
 import type { CasRequest } from "../src/index.js";
-import { type LeaseCalls, MOST_LEASE_KEYS, MOST_LEASE_PUTS, RenewedLease } from "../src/lease.js";
+import {
+  type LeaseCalls,
+  MOST_LEASE_KEYS,
+  MOST_LEASE_PUTS,
+  RenewedLease,
+} from "../src/locks/lease.js";
 import { VirtualClock } from "./fakes/virtual-clock.js";
 
 const TTL_MS = 9_000;

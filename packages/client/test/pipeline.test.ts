@@ -5,8 +5,8 @@ import {
   type PipelineResponse,
 } from "@titan/proto";
 import { describe, expect, test, vi } from "vitest";
-import { Pipeline, UseUnaryCall } from "../src/pipeline.js";
 import { RpcFailure } from "../src/ports.js";
+import { Pipeline, UseUnaryCall } from "../src/transport/pipeline.js";
 import { FakeNode } from "./fakes/fake-node.js";
 import { afterTest, clientOf, failureOf, startNode } from "./fakes/harness.js";
 import { settle, VirtualClock } from "./fakes/virtual-clock.js";

@@ -2,8 +2,8 @@ import { ChangeKind } from "@titan/proto";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { TitanClient, Watch, WatchEvent } from "../src/index.js";
-import { InitialPart } from "../src/initial-changes.js";
 import { createTestServer } from "../src/testing/index.js";
+import { InitialPart } from "../src/watch/initial-changes.js";
 
 type KeyEvent<V> = Exclude<WatchEvent<V>, { type: "progress" }>;
 

@@ -3,7 +3,7 @@
 import { randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { ShardPin } from "@titan/proto";
-import { WITHOUT_WAITING } from "../cluster-identity.js";
+import { WITHOUT_WAITING } from "../routing/cluster-identity.js";
 import { ClusterCalls, readSettings } from "./cluster-calls.js";
 import { BackupError, mismatch } from "./errors.js";
 import { Frames } from "./frames.js";

@@ -1,7 +1,7 @@
 /** The calls of a backup or a restore, over the connections of the user's client. */
 
 import type { CallOptions, TitanClient } from "../api.js";
-import { type Caller, READ, REPEATABLE_WRITE } from "../caller.js";
+import { type Caller, READ, REPEATABLE_WRITE } from "../call/caller.js";
 import { isClientError } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { KvClient } from "../kv-client.js";

@@ -16,14 +16,14 @@ import {
   trace,
 } from "@opentelemetry/api";
 import { isError, reasonOf } from "@titan/platform";
-import { isClientError } from "../errors.js";
 import type {
   CallSummary,
   InterceptedCall,
   Interceptor,
   StreamCall,
   StreamTracer,
-} from "../interceptors.js";
+} from "../call/interceptors.js";
+import { isClientError } from "../errors.js";
 
 export interface OpenTelemetryOptions {
   /** @default the global provider's, named `@titan/client` */

@@ -1,7 +1,7 @@
 /** Sessions of one shard: a write that is sent again happens once, and is answered as it was the first time. */
 import type { WriteId } from "@titan/proto";
+import { WINDOW } from "../call/session-pool.js";
 import { toLatin1 } from "../keys.js";
-import { WINDOW } from "../session-pool.js";
 import { Refusal } from "./refusal.js";
 
 interface Session {

@@ -1,7 +1,7 @@
 /** The limits of the test server, and how it refuses a request: as a real node does. */
 import type { ErrorReason } from "@titan/proto";
+import { connectionLost, STATUS_OF_REASON } from "../call/failure-mapping.js";
 import type { Outcome } from "../errors.js";
-import { connectionLost, STATUS_OF_REASON } from "../failure-mapping.js";
 import { RpcFailure } from "../ports.js";
 import type { TestServerOptions } from "./test-server.js";
 

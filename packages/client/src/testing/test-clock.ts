@@ -1,6 +1,6 @@
 /** The time of a test server and its clients: that of another clock, and what was skipped. */
 import { setImmediate } from "node:timers";
-import { nothing } from "../call-scope.js";
+import { nothing } from "../call/call-scope.js";
 import { MAX_TIMER_MS } from "../options.js";
 import { type Clock, systemClock } from "../ports.js";
 

@@ -4,10 +4,10 @@
 import { isError } from "@titan/platform";
 import type { TitanClient as Api } from "../api.js";
 import { isClientError } from "../errors.js";
-import type { KeyWatchEvent } from "../event-watch.js";
 import { deleteEach, keysOf } from "../many.js";
 import type { ClientOptions } from "../options.js";
 import { TitanClient } from "../titan-client.js";
+import type { KeyWatchEvent } from "../watch/watch.js";
 
 /** Of a call; unstorage passes on what its caller gives. */
 interface CallSettings {

@@ -1,0 +1,383 @@
+/** Makes calls: bounded in number and time, retried where safe, each settled with a typed error. */
+
+import { isAbortSignal } from "@titan/platform";
+import { type BatchRequest, CALLS, Consistency, type GetRequest } from "@titan/proto";
+import { hashTagOfRange } from "@titan/ring";
+import type { CallOptions, ReadOptions } from "../api.js";
+import { closedError, isClientError, notApplied, withOutcome } from "../errors.js";
+import type { UnaryCalls } from "../gen/unary-calls.js";
+import { checkInteger, type ResolvedOptions } from "../options.js";
+import type { ClientPorts, Clock } from "../ports.js";
+import { ClusterIdentity } from "../routing/cluster-identity.js";
+import { EndpointPool } from "../routing/endpoint-pool.js";
+import { LeaderRoutes } from "../routing/leader-routes.js";
+import { Attempts, type CallContext } from "./attempts.js";
+import { RetryBudget } from "./backoff.js";
+import { CallLimiter } from "./call-limiter.js";
+import { CallScope, takesScopes } from "./call-scope.js";
+import type { CallNature } from "./failure-mapping.js";
+import { type Answered, type InterceptedCall, intercept, withTraceparent } from "./interceptors.js";
+import { SessionPool, type WriteTicket } from "./session-pool.js";
+
+/** A call that changes nothing. */
+export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };
+/** A call that must not happen twice. */
+const WRITE: CallNature = { writes: true, retryUnknown: false };
+/** A write that the caller allows to happen twice. */
+export const REPEATABLE_WRITE: CallNature = { writes: true, retryUnknown: true };
+/** A write that the cluster recognises when it comes again, or that does no harm then. */
+const RECOGNISED_WRITE: CallNature = { writes: true, retryUnknown: true, mayOverlap: true };
+
+const NATURES = { read: READ, write: WRITE, repeatable: REPEATABLE_WRITE } as const;
+
+/** The cluster forgets a session that was not used on a shard for so long. */
+const SESSION_IDLE_MS = 300_000;
+/** Sessions that one write tries, each of which was forgotten. */
+const MOST_RENEWALS = 3;
+/** Milliseconds for giving back what is held, and for ending a session, when the client closes. */
+const CLOSE_MS = 500;
+/** Of the calls that give back what is held: they are made while the client closes. */
+const LAST_CALL: CallOptions = { timeoutMs: CLOSE_MS };
+
+/** Bounds of a call, which a read may have asked of a second node. */
+type HedgedOptions = CallOptions & Pick<ReadOptions, "hedgeAfterMs">;
+
+export interface Holding {
+  /**
+   * The client closes: fires the signal at once, and removes from the cluster what can be removed within `options`. The
+   * rest goes with its time to live. Never rejects.
+   */
+  giveBack(options: CallOptions): Promise<void>;
+}
+
+type Method = keyof UnaryCalls;
+type Result<M extends Method> = Answered<UnaryCalls[M][1]>;
+
+/** A call while it is being sent. */
+interface Sending<M extends Method> {
+  readonly method: M;
+  request: UnaryCalls[M][0];
+  readonly scope: CallScope;
+  readonly attempts: Attempts;
+}
+
+export class Caller {
+  readonly context: CallContext;
+  /** Given back when the client closes. */
+  readonly holdings = new Set<Holding>();
+  readonly #limiter: CallLimiter;
+  readonly #scopes = new Set<CallScope>();
+  /** Undefined: writes have no ids. */
+  readonly #sessions: SessionPool | undefined;
+  #closing: Promise<void> | undefined;
+
+  constructor(
+    readonly options: ResolvedOptions,
+    ports: ClientPorts,
+  ) {
+    const { retry, logger } = options;
+    const { clock, random } = ports;
+    this.#limiter = new CallLimiter(options.maxConcurrentCalls, options.maxQueuedCalls);
+    this.#sessions = options.exactlyOnce
+      ? new SessionPool((scope) => this.#openSession(scope))
+      : undefined;
+    const identity = new ClusterIdentity(options.endpoints, ports);
+    const pool = new EndpointPool(options.endpoints, ports, {
+      check: (address, connection, signal) => identity.check(address, connection, signal),
+      connectTimeoutMs: options.connectTimeoutMs,
+      onLeader: (shard, node) => routes.heardOfLeader(shard, node),
+      logger,
+    });
+    const routes = new LeaderRoutes(pool, identity, clock, options);
+    this.context = {
+      clock,
+      random,
+      pool,
+      routes,
+      logger,
+      budget: new RetryBudget(retry.budget, { perSecond: retry.renewedPerSecond, clock }),
+      retry: { maxAttempts: retry.maxAttempts, baseMs: retry.baseDelayMs, maxMs: retry.maxDelayMs },
+    };
+  }
+
+  /**
+   * Makes one call, within the interceptors.
+   * @param nature given only where it differs from what the contract says about the method
+   * @param target address of the only endpoint that will do
+   * @returns the answer, and the address of the endpoint that gave it
+   */
+  call<M extends Method>(
+    method: M,
+    request: UnaryCalls[M][0],
+    options: HedgedOptions | undefined,
+    nature: CallNature = NATURES[CALLS[method].kind],
+    target?: string,
+  ): Promise<Result<M>> {
+    const { interceptors, timeoutMs } = this.options;
+    if (interceptors.length === 0) return this.#make(method, request, nature, options, target);
+    const about: InterceptedCall = {
+      method,
+      keyspace: keyspaceOf(request),
+      key: keyOf(method, request),
+      timeoutMs: options?.timeoutMs ?? timeoutMs,
+    };
+    return intercept(interceptors, about, () =>
+      this.#make(method, withTraceparent(request, about.traceparent), nature, options, target),
+    );
+  }
+
+  async #make<M extends Method>(
+    method: M,
+    request: UnaryCalls[M][0],
+    nature: CallNature,
+    options: HedgedOptions | undefined,
+    target?: string,
+  ): Promise<Result<M>> {
+    const hedgeAfterMs = options?.hedgeAfterMs;
+    if (hedgeAfterMs !== undefined) checkInteger(hedgeAfterMs, "hedgeAfterMs", 1);
+    const scope = this.openScope(options);
+    const isOnce = this.#sessions !== undefined && CALLS[method].hasWriteId;
+    const destination = { target, key: isForAnyNode(request) ? undefined : keyOf(method, request) };
+    const safely = isOnce ? RECOGNISED_WRITE : nature;
+    const attempts = new Attempts(this.context, scope, safely, destination);
+    let hasSlot = false;
+    try {
+      if (scope.end !== undefined) throw attempts.ended("queued");
+      if (!this.#limiter.tryAcquire()) await this.#queue(scope, attempts);
+      hasSlot = true;
+      // The deadline's timer may be due and not have fired. What is sent now could only end as "unknown".
+      if (scope.remainingMs() <= 0) throw attempts.ended("queued");
+      const sending = { method, request, scope, attempts };
+      if (hedgeAfterMs !== undefined) return await this.#sendHedged(sending, hedgeAfterMs);
+      if (!isOnce) return await this.#send(sending);
+      return await this.#sendOnce(sending);
+    } catch (error) {
+      if (scope.end?.kind === "answered") return scope.end.cause as Result<M>;
+      throw error;
+    } finally {
+      if (hasSlot) this.#limiter.release();
+      scope.finish();
+    }
+  }
+
+  /**
+   * Begins the scope of a call; its user must `finish()` it.
+   * @throws TypeError, RangeError for wrong options; ClientError `CLIENT_CLOSED`
+   */
+  openScope(options: CallOptions | undefined): CallScope {
+    if (this.#closing !== undefined && options !== LAST_CALL) throw closedError();
+    const timeoutMs = checkInteger(options?.timeoutMs ?? this.options.timeoutMs, "timeoutMs", 1);
+    const signal = options?.signal;
+    if (signal !== undefined && !isAbortSignal(signal)) {
+      throw new TypeError("signal must be an AbortSignal");
+    }
+    return new CallScope(this.context.clock, timeoutMs, signal, this.#scopes);
+  }
+
+  /** Refuses wrong options and a closed client, for a call that turns out to have nothing to send. */
+  checkCallable(options: CallOptions | undefined): void {
+    this.openScope(options).finish();
+  }
+
+  /** Ends everything under way, and what is held and the sessions where that is quickly done. Idempotent; never rejects. */
+  close(): Promise<void> {
+    this.#closing ??= this.#end();
+    return this.#closing;
+  }
+
+  async #end(): Promise<void> {
+    for (const scope of this.#scopes) scope.close();
+    const { pool, routes } = this.context;
+    await Promise.all([...this.holdings].map((holding) => holding.giveBack(LAST_CALL)));
+    const sessions = this.#sessions?.end() ?? [];
+    // Those that nobody ends the cluster forgets by itself, in time.
+    if (pool.current() !== undefined && sessions.length > 0) {
+      await Promise.all(sessions.map((sessionId) => this.#closeSession(sessionId)));
+    }
+    routes.close();
+    pool.close();
+  }
+
+  /** As {@link Caller.send}, of a read, and of a second node as well when the first takes long. */
+  async #sendHedged<M extends Method>(sending: Sending<M>, afterMs: number): Promise<Result<M>> {
+    const { scope, attempts } = sending;
+    const { clock, pool, budget } = this.context;
+    let other: CallScope | undefined;
+    const second = (): Promise<Result<M>> | undefined => {
+      const target = pool.besides(attempts.endpoint);
+      // It is one call more, as a retry is.
+      if (target === undefined || scope.remainingMs() < 1 || !budget.take()) return undefined;
+      const leftMs = Math.max(1, Math.floor(scope.remainingMs()));
+      other = new CallScope(clock, leftMs, scope.signal, this.#scopes);
+      const others = new Attempts(this.context, other, READ, { target });
+      return this.#send({ ...sending, scope: other, attempts: others });
+    };
+    try {
+      return await hedge(this.#send(sending), second, afterMs, clock);
+    } finally {
+      // Whichever is still under way is asked for nothing; the other one ends with this one.
+      scope.close();
+      other?.finish();
+    }
+  }
+
+  /** Sends until it is answered, or must not or cannot be sent again. */
+  async #send<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
+    const { method, request, scope, attempts } = sending;
+    if (attempts.mayOverlap) scope.onSlow = () => void this.#askElsewhere(sending);
+    try {
+      for (;;) {
+        const routing = attempts.route();
+        const route = routing instanceof Promise ? await routing : routing;
+        try {
+          const { connection } = route;
+          const answer = await (takesScopes(connection)
+            ? connection.call(method, request, scope, scope.remainingMs())
+            : connection.call(method, request, scope.signal, scope.remainingMs()));
+          attempts.succeeded(route);
+          return { answer, endpoint: route.link.endpoint.address, attempts: attempts.tries };
+        } catch (error) {
+          await attempts.recover(error, route);
+        }
+      }
+    } catch (error) {
+      // A try beside this one was answered.
+      if (scope.end?.kind === "answered") return scope.end.cause as Result<M>;
+      throw error;
+    }
+  }
+
+  /** Makes a call once more, beside the try that is under way, when its server is silent. The first answer counts. */
+  async #askElsewhere<M extends Method>(sending: Sending<M>): Promise<void> {
+    const { scope, attempts } = sending;
+    if (scope.hasCompanion || !attempts.leaveSilent()) return;
+    const companion = scope.openCompanion();
+    try {
+      const beside = attempts.beside(companion);
+      scope.answer(await this.#send({ ...sending, scope: companion, attempts: beside }));
+    } catch {
+      // What becomes of the call is for its own tries to say.
+    } finally {
+      companion.finish();
+    }
+  }
+
+  /** As {@link Caller.send}, for a write with an id: one whose outcome is not known can be sent again. */
+  async #sendOnce<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
+    for (let renewals = 0; ; renewals += 1) {
+      const ticket = this.#sessions?.tryTake() ?? (await this.#takeTicket(sending));
+      try {
+        sending.request = { ...sending.request, writeId: ticket.writeId };
+        return await this.#send(sending);
+      } catch (error) {
+        if (!isClientError(error) || error.reason !== "SESSION_EXPIRED") throw error;
+        // The cluster has forgotten it; what it did not do may be asked again under another name.
+        ticket.lose();
+        if (error.outcome === "unknown" || renewals >= MOST_RENEWALS) throw error;
+        sending.attempts.restart();
+      } finally {
+        ticket.settle();
+      }
+    }
+  }
+
+  async #takeTicket({ scope, attempts }: Sending<Method>): Promise<WriteTicket> {
+    if (this.#sessions === undefined) throw new Error("assertion: there are sessions");
+    try {
+      return await this.#sessions.take(scope);
+    } catch (error) {
+      if (!isClientError(error)) throw scope.end === undefined ? error : attempts.ended("opening");
+      throw withOutcome(error, "not-applied", `no session for the write: ${error.message}`);
+    }
+  }
+
+  /** @param write the scope of the write that it is for */
+  async #openSession(write: CallScope): Promise<Uint8Array> {
+    const scope = write.inner();
+    const attempts = new Attempts(this.context, scope, RECOGNISED_WRITE);
+    const request = { idleTimeoutMs: SESSION_IDLE_MS };
+    try {
+      const { answer } = await this.#send({ method: "openSession", request, scope, attempts });
+      return answer.sessionId;
+    } catch (error) {
+      write.ranOut ||= scope.ranOut;
+      throw error;
+    } finally {
+      scope.finish();
+    }
+  }
+
+  /** Takes no slot: nobody waits for it. */
+  async #closeSession(sessionId: Uint8Array): Promise<void> {
+    const scope = new CallScope(this.context.clock, CLOSE_MS, undefined, this.#scopes);
+    const attempts = new Attempts(this.context, scope, REPEATABLE_WRITE);
+    try {
+      await this.#send({ method: "closeSession", request: { sessionId }, scope, attempts });
+    } catch {
+      // See end().
+    } finally {
+      scope.finish();
+    }
+  }
+
+  async #queue(scope: CallScope, attempts: Attempts): Promise<void> {
+    if (!this.#limiter.hasRoom()) {
+      const message = `${this.options.maxQueuedCalls} calls wait in line already (maxQueuedCalls)`;
+      throw notApplied("CLIENT_OVERLOADED", message);
+    }
+    try {
+      await this.#limiter.wait(scope.signal);
+    } catch {
+      throw attempts.ended("queued");
+    }
+  }
+}
+
+/** The key that a call is about, or the first of several. For a range it is the hash tag. */
+function keyOf<M extends Method>(method: M, request: UnaryCalls[M][0]): Uint8Array | undefined {
+  const call = CALLS[method];
+  if (call.keyOf !== undefined) return call.keyOf(request as never);
+  const range = call.rangeOf?.(request as never);
+  return range && hashTagOfRange(range);
+}
+
+/** A stale read is served by any replica, and a non-atomic batch by several leaders. */
+function isForAnyNode(request: object): boolean {
+  if ("read" in request) return (request as GetRequest).read?.consistency === Consistency.STALE;
+  return "allowNonAtomic" in request && (request as BatchRequest).allowNonAtomic;
+}
+
+function keyspaceOf(request: object): string | undefined {
+  const keyspace = "keyspace" in request ? request.keyspace : undefined;
+  return typeof keyspace === "string" && keyspace !== "" ? keyspace : undefined;
+}
+
+/**
+ * Settles as `first` does, or with the answer of the second one when that comes before. A second one that fails decides
+ * nothing, but is waited for when the first has failed meanwhile.
+ */
+function hedge<Answer>(
+  first: Promise<Answer>,
+  startSecond: () => Promise<Answer> | undefined,
+  afterMs: number,
+  clock: Clock,
+): Promise<Answer> {
+  return new Promise((resolve, reject) => {
+    let second: Promise<Answer> | undefined;
+    const cancel = clock.schedule(afterMs, () => {
+      second = startSecond();
+      second?.then(resolve, () => {});
+    });
+    first.then(
+      (answer) => {
+        cancel();
+        resolve(answer);
+      },
+      (error: Error) => {
+        cancel();
+        if (second === undefined) reject(error);
+        else second.then(resolve, () => reject(error));
+      },
+    );
+  });
+}

@@ -1,0 +1,200 @@
+/**
+ * What a failed call means: which code, whether a write happened, and whether trying again is safe and may
+ * help. The server's ErrorInfo decides where there is one (error.proto).
+ *
+ * A bare gRPC status does not say who made it: the server, gRPC's library there or here, or a proxy that has passed the
+ * request on and dislikes the answer. So a write counts as not applied in two cases only: the server says so in its
+ * ErrorInfo, or the transport knows that no server has begun with it ({@link RpcFailure.neverSent}).
+ */
+
+import type { ErrorReason } from "@titan/proto";
+import { Status } from "nice-grpc-common";
+import { ClientError, type ClientErrorCode, type Outcome } from "../errors.js";
+import { RpcFailure } from "../ports.js";
+
+/** gRPC's status codes as plain numbers, which is how {@link RpcFailure} has them. */
+export const STATUS: Readonly<Record<keyof typeof Status, number>> = Status;
+
+/** The status with which a server sends each reason (error.proto). */
+export const STATUS_OF_REASON: Readonly<Record<ErrorReason, number>> = {
+  KEY_EMPTY: STATUS.INVALID_ARGUMENT,
+  KEY_TOO_LARGE: STATUS.INVALID_ARGUMENT,
+  VALUE_TOO_LARGE: STATUS.INVALID_ARGUMENT,
+  BATCH_TOO_LARGE: STATUS.INVALID_ARGUMENT,
+  REQUEST_TOO_LARGE: STATUS.INVALID_ARGUMENT,
+  FIELD_INVALID: STATUS.INVALID_ARGUMENT,
+  KEYSPACE_UNKNOWN: STATUS.NOT_FOUND,
+  NODE_UNKNOWN: STATUS.NOT_FOUND,
+  KEYSPACE_EXISTS: STATUS.ALREADY_EXISTS,
+  NODE_ID_IN_USE: STATUS.ALREADY_EXISTS,
+  OVERLOADED: STATUS.RESOURCE_EXHAUSTED,
+  DISK_FULL: STATUS.RESOURCE_EXHAUSTED,
+  INDEX_FULL: STATUS.RESOURCE_EXHAUSTED,
+  RESPONSE_TOO_LARGE: STATUS.RESOURCE_EXHAUSTED,
+  WATCH_LAGGED: STATUS.RESOURCE_EXHAUSTED,
+  CROSS_SHARD: STATUS.FAILED_PRECONDITION,
+  NOT_A_COUNTER: STATUS.FAILED_PRECONDITION,
+  SESSION_EXPIRED: STATUS.FAILED_PRECONDITION,
+  ALREADY_ANSWERED: STATUS.FAILED_PRECONDITION,
+  TOO_STALE: STATUS.FAILED_PRECONDITION,
+  WRONG_CLUSTER: STATUS.FAILED_PRECONDITION,
+  CLUSTER_STATE: STATUS.FAILED_PRECONDITION,
+  NOT_IMPLEMENTED: STATUS.UNIMPLEMENTED,
+  INTERNAL: STATUS.INTERNAL,
+  STORE_FAILED: STATUS.UNAVAILABLE,
+  NOT_SERVING: STATUS.UNAVAILABLE,
+  NO_LEADER: STATUS.UNAVAILABLE,
+  NOT_LEADER: STATUS.UNAVAILABLE,
+  PEER_UNREACHABLE: STATUS.UNAVAILABLE,
+  READ_FAILED: STATUS.UNAVAILABLE,
+  CORRUPT: STATUS.DATA_LOSS,
+  TIMED_OUT: STATUS.DEADLINE_EXCEEDED,
+};
+
+const CODE_OF_STATUS: Readonly<Record<number, ClientErrorCode>> = {
+  [STATUS.CANCELLED]: "CLIENT_UNAVAILABLE",
+  [STATUS.INVALID_ARGUMENT]: "CLIENT_INVALID_ARGUMENT",
+  [STATUS.DEADLINE_EXCEEDED]: "CLIENT_TIMEOUT",
+  [STATUS.NOT_FOUND]: "CLIENT_NOT_FOUND",
+  [STATUS.ALREADY_EXISTS]: "CLIENT_FAILED_PRECONDITION",
+  [STATUS.PERMISSION_DENIED]: "CLIENT_PERMISSION_DENIED",
+  [STATUS.RESOURCE_EXHAUSTED]: "CLIENT_RESOURCE_EXHAUSTED",
+  [STATUS.FAILED_PRECONDITION]: "CLIENT_FAILED_PRECONDITION",
+  [STATUS.ABORTED]: "CLIENT_UNAVAILABLE",
+  [STATUS.OUT_OF_RANGE]: "CLIENT_INVALID_ARGUMENT",
+  [STATUS.UNIMPLEMENTED]: "CLIENT_UNIMPLEMENTED",
+  [STATUS.UNAVAILABLE]: "CLIENT_UNAVAILABLE",
+  [STATUS.DATA_LOSS]: "CLIENT_DATA_LOSS",
+  [STATUS.UNAUTHENTICATED]: "CLIENT_PERMISSION_DENIED",
+};
+
+/** What a call may do, for judging its failures. */
+export interface CallNature {
+  /** Whether it changes anything. */
+  readonly writes: boolean;
+  /** Whether the caller accepts that it happens twice. */
+  readonly retryUnknown: boolean;
+  /** Whether two tries may be under way at once. @default false */
+  readonly mayOverlap?: boolean;
+}
+
+/** How a failure is to be treated. */
+export interface Verdict {
+  readonly code: ClientErrorCode;
+  readonly outcome: Outcome;
+  /** Whether trying again is safe and may help. */
+  readonly retry: boolean;
+  /**
+   * What it says of the endpoint: `"broken"`: drop the connection and leave it alone for a while.
+   * `"elsewhere"`: it works, but another may do better. `"fine"`: keep using it.
+   */
+  readonly endpoint: "broken" | "elsewhere" | "fine";
+}
+
+/** Judges `failure` of a call of this nature. */
+export function judge(failure: RpcFailure, nature: CallNature): Verdict {
+  const code = codeOf(failure);
+  const outcome = nature.writes ? outcomeOf(failure) : "not-applied";
+  const safe = outcome === "not-applied" || nature.retryUnknown;
+  return { code, outcome, retry: safe && isTemporary(failure), endpoint: endpointOf(failure) };
+}
+
+function codeOf(failure: RpcFailure): ClientErrorCode {
+  const { info, status } = failure;
+  if (info?.reason === "OVERLOADED" || info?.reason === "RATE_LIMITED") return "CLIENT_OVERLOADED";
+  if (isStreamReset(failure)) return "CLIENT_UNAVAILABLE";
+  if (isRequestTooLarge(failure) || isCutByProxy(failure)) return "CLIENT_INVALID_ARGUMENT";
+  // A newer server may send a reason that this version does not know. Then its status decides.
+  const known = info && (STATUS_OF_REASON[info.reason as ErrorReason] as number | undefined);
+  return CODE_OF_STATUS[known ?? status] ?? "CLIENT_INTERNAL";
+}
+
+function outcomeOf({ info, neverSent }: RpcFailure): Outcome {
+  const isRefused = neverSent || info?.metadata["outcome"] === "not-applied";
+  return isRefused ? "not-applied" : "unknown";
+}
+
+/** Whether the same call may well succeed a moment later, here or elsewhere. */
+function isTemporary(failure: RpcFailure): boolean {
+  const { info, status } = failure;
+  // The server's own bound on the time of a call may be shorter than the caller's.
+  if (status === STATUS.DEADLINE_EXCEEDED) return true;
+  if (info?.reason === "RATE_LIMITED") return true;
+  if (info !== undefined) return status === STATUS.UNAVAILABLE || info.reason === "OVERLOADED";
+  return (
+    status === STATUS.UNAVAILABLE ||
+    status === STATUS.CANCELLED ||
+    status === STATUS.ABORTED ||
+    isStreamReset(failure)
+  );
+}
+
+function endpointOf(failure: RpcFailure): Verdict["endpoint"] {
+  const { info, status } = failure;
+  if (info === undefined) {
+    const cut = status === STATUS.UNAVAILABLE || isStreamReset(failure);
+    return cut ? "broken" : "fine";
+  }
+  if (info.reason === "STORE_FAILED" || info.reason === "NOT_SERVING") return "broken";
+  // A node that finds no leader in time may be cut off from the others.
+  const mayBeCutOff = status === STATUS.UNAVAILABLE || status === STATUS.DEADLINE_EXCEEDED;
+  return mayBeCutOff ? "elsewhere" : "fine";
+}
+
+/** grpc-js reports a stream that the other side's HTTP/2 reset as INTERNAL with these words. */
+function isStreamReset({ info, status, message }: RpcFailure): boolean {
+  return info === undefined && status === STATUS.INTERNAL && message.includes("RST_STREAM");
+}
+
+function isBareExhaustion({ info, status }: RpcFailure): boolean {
+  return info === undefined && status === STATUS.RESOURCE_EXHAUSTED;
+}
+
+/** The request is over the limit of this side. One over the server's is told with its reason. */
+function isRequestTooLarge(failure: RpcFailure): boolean {
+  return isBareExhaustion(failure) && failure.neverSent;
+}
+
+/** What grpc-js says of an answer that is over the limit of this side. */
+const ANSWER_TOO_LARGE = /^Received message .*larger than/;
+/** What grpc-js makes of the answer of a proxy that takes no more bytes (RFC 9110, 413). */
+const BODY_TOO_LARGE = /HTTP status code 413/;
+
+/** What to do where gRPC's own words only say what is wrong. */
+function adviceOn(failure: RpcFailure): string {
+  if (isRequestTooLarge(failure)) return "; send less at once, or raise maxMessageBytes";
+  if (isBareExhaustion(failure) && ANSWER_TOO_LARGE.test(failure.message)) {
+    return "; the answer is too large: ask for less at once, or raise maxMessageBytes";
+  }
+  if (!isCutByProxy(failure)) return "";
+  return "; a proxy on the way takes no request of this size: raise its limit";
+}
+
+function isCutByProxy({ info, message }: RpcFailure): boolean {
+  return info === undefined && BODY_TOO_LARGE.test(message);
+}
+
+/** The error that the caller sees of `failure`. */
+export function toClientError(
+  failure: RpcFailure,
+  verdict: Verdict,
+  where: { readonly endpoint: string; readonly attempts: number },
+): ClientError {
+  return new ClientError({
+    code: verdict.code,
+    outcome: verdict.outcome,
+    message: `${where.endpoint}: ${failure.message}${adviceOn(failure)}`,
+    reason: failure.info?.reason,
+    metadata: failure.info?.metadata,
+    retryAfterMs: failure.retryAfterMs,
+    endpoint: where.endpoint,
+    attempts: where.attempts,
+    cause: failure,
+  });
+}
+
+/** Makes the failure of a call whose connection or stream broke. */
+export function connectionLost(message: string, neverSent = false, cause?: unknown): RpcFailure {
+  const init = { status: STATUS.UNAVAILABLE, message, info: undefined, retryAfterMs: undefined };
+  return new RpcFailure({ ...init, neverSent }, cause === undefined ? undefined : { cause });
+}

@@ -1,0 +1,365 @@
+/**
+ * Leases: keys that go when their owner does. Each key of a lease has a time to live that the client renews as long as its
+ * process runs; nobody renews it when that is gone.
+ *
+ * What it guarantees: a key of a lease is gone at most `ttlMs` after its owner's last renewal, and sooner where the owner
+ * revokes the lease. What it does not: that the owner is alive as long as the key is there, or that a paused owner knows that
+ * its keys are gone; `signal` fires as soon as its process can tell. Renewing costs a write for each key, three times in
+ * `ttlMs`: for thousands of keys give each owner one key, and let the others name it.
+ */
+import { setMaxListeners } from "node:events";
+import type { CallOptions, TitanClient, WriteResult } from "../api.js";
+import { nothing, wholeMs } from "../call/call-scope.js";
+import type { Holding } from "../call/caller.js";
+import { isClientError, notApplied } from "../errors.js";
+import { type Key, keyToBytes, toLatin1 } from "../keys.js";
+import type { Clock } from "../ports.js";
+import {
+  HoldTimer,
+  hasPassedByWall,
+  type Moment,
+  momentOf,
+  RENEWALS,
+  RETRY_MS,
+  TRUSTED_SHARE,
+} from "./hold-timer.js";
+
+export interface LeaseOptions {
+  /** Milliseconds until the keys are gone when their owner is; 1_000 to a day. @default 10_000 */
+  readonly ttlMs?: number | undefined;
+}
+
+/** A set of keys that go when this process does. */
+export interface Lease<V = string> extends AsyncDisposable {
+  readonly ttlMs: number;
+  /** Keys that it keeps, in the order in which they came. One that somebody else wrote or removed since is none of them. */
+  readonly keys: readonly Key[];
+  /** Fires when its keys are no longer certainly there: one could not be renewed in time, the lease was revoked, or the client closed. */
+  readonly signal: AbortSignal;
+  /**
+   * Stores `value` for as long as the lease lives, replacing what was there. Writes of a key follow each other, and the
+   * deadline of each begins with its turn.
+   * @throws ClientError `CLIENT_OVERLOADED` beyond 1,024 keys, or 1,024 puts of one key that wait; `CLIENT_CLOSED` once it is over; those of a put. After an
+   *   outcome that is unknown the key may be there until `ttlMs` are over.
+   */
+  put(key: Key, value: V, options?: CallOptions): Promise<WriteResult>;
+  /** Removes a key of the lease, unless somebody else wrote it since. @returns whether it was there and its own */
+  delete(key: Key, options?: CallOptions): Promise<boolean>;
+  /** Removes all its keys and ends it. Idempotent. Rejects with the first ClientError; what is left goes with its time to live. */
+  revoke(): Promise<void>;
+}
+
+export const MOST_LEASE_KEYS = 1_024;
+/** Puts of one key that wait for their turn. */
+export const MOST_LEASE_PUTS = 1_024;
+/** Values of a key that are kept to recognise it by; what an older unanswered put left goes with its time to live. */
+const MOST_UNSURE = 16;
+const NOT_RENEWED = "a key could not be renewed in time";
+
+/** What a lease is made with: the calls of a client whose values are bytes. */
+export type LeaseCalls = Pick<TitanClient<Uint8Array, Key>, "put" | "cas" | "getEntry">;
+
+export interface LeaseDeps<V> {
+  readonly calls: LeaseCalls;
+  readonly clock: Clock;
+  /** Leases of the same client. */
+  readonly holdings: Set<Holding>;
+  encode(value: V): Uint8Array;
+}
+
+/** What a key holds, as far as is known. */
+interface Stored {
+  readonly value: Uint8Array;
+  readonly revision: number;
+}
+
+interface LeasedKey {
+  readonly key: Key;
+  /** The key as the map of held keys has it. */
+  readonly name: string;
+  /** What was last known to be written; undefined before that. */
+  stored: Stored | undefined;
+  /** What may have been written since. Empty: `stored` is what is there, unless somebody else wrote. */
+  unsure: readonly Uint8Array[];
+  /** Values of puts that got no answer. Unlike renewals, they may still arrive after later writes. */
+  unanswered: readonly Uint8Array[];
+  /** When the last put or renewal that succeeded began; undefined before the first. */
+  asked: Moment | undefined;
+  /** Its writes and renewals follow each other, and wait for those of no other key. Never rejects. */
+  turn: Promise<unknown>;
+  /** Puts that wait or run. Invariant: at most {@link MOST_LEASE_PUTS}. */
+  puts: number;
+  cancelRenewal: () => void;
+}
+
+export class RenewedLease<V> implements Lease<V>, Holding {
+  readonly #deps: LeaseDeps<V>;
+  readonly #held = new Map<string, LeasedKey>();
+  readonly #over = new AbortController();
+  readonly #hold: HoldTimer;
+  #revoking: Promise<void> | undefined;
+
+  constructor(
+    readonly ttlMs: number,
+    deps: LeaseDeps<V>,
+  ) {
+    this.#deps = deps;
+    // All keys that are renewed at once listen to it.
+    setMaxListeners(0, this.#over.signal);
+    this.#hold = new HoldTimer(deps.clock, {
+      onDoubt: () => {
+        for (const leased of this.#held.values()) this.#renewIn(leased, 0);
+      },
+      onEnd: () => this.#end(NOT_RENEWED),
+    });
+    deps.holdings.add(this);
+  }
+
+  get keys(): readonly Key[] {
+    return [...this.#held.values()].map(({ key }) => key);
+  }
+
+  get signal(): AbortSignal {
+    return this.#over.signal;
+  }
+
+  async put(key: Key, value: V, options?: CallOptions): Promise<WriteResult> {
+    const bytes = this.#deps.encode(value);
+    const name = toLatin1(keyToBytes(key));
+    this.#checkLive();
+    const leased = this.#held.get(name) ?? this.#admit(newKey(key, name));
+    if (leased.puts >= MOST_LEASE_PUTS) {
+      throw notApplied("CLIENT_OVERLOADED", `${MOST_LEASE_PUTS} puts of this key wait already`);
+    }
+    leased.puts += 1;
+    try {
+      return await this.#putInTurn(leased, (now) => this.#write(now, bytes, options));
+    } finally {
+      leased.puts -= 1;
+    }
+  }
+
+  async delete(key: Key, options?: CallOptions): Promise<boolean> {
+    const name = toLatin1(keyToBytes(key));
+    this.#checkLive();
+    const leased = this.#held.get(name);
+    if (leased === undefined) return false;
+    return this.#inTurn(leased, async () => {
+      this.#drop(leased);
+      return this.#remove(leased, options);
+    });
+  }
+
+  revoke(): Promise<void> {
+    this.#revoking ??= this.#removeAll("the lease was revoked");
+    return this.#revoking;
+  }
+
+  giveBack(options: CallOptions): Promise<void> {
+    this.#revoking ??= this.#removeAll("the client is closed", options);
+    return this.#revoking.catch(nothing);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.revoke();
+  }
+
+  /** What came before it in its turn may have taken the key out of the lease: then it comes in anew. */
+  #putInTurn<Result>(
+    leased: LeasedKey,
+    write: (leased: LeasedKey) => Promise<Result>,
+  ): Promise<Result> {
+    return this.#inTurn(leased, async () => {
+      this.#checkLive();
+      const now = this.#held.get(leased.name);
+      if (now !== undefined && now !== leased) return this.#putInTurn(now, write);
+      if (now === undefined) this.#admit(Object.assign(leased, NEVER_WRITTEN));
+      return write(leased);
+    });
+  }
+
+  async #write(
+    leased: LeasedKey,
+    value: Uint8Array,
+    options: CallOptions | undefined,
+  ): Promise<WriteResult> {
+    const { calls, clock } = this.#deps;
+    const { unsure } = leased;
+    const asked = momentOf(clock);
+    leased.unsure = [...unsure, value].slice(-MOST_UNSURE);
+    try {
+      const { revision } = await calls.put(leased.key, value, { ...options, ttlMs: this.ttlMs });
+      this.#renewed(leased, { value, revision }, asked);
+      return { revision };
+    } catch (error) {
+      if (isClientError(error) && error.outcome === "unknown") {
+        leased.unanswered = [...leased.unanswered, value].slice(-MOST_UNSURE);
+        // The next renewal finds out.
+        this.#renewIn(leased, this.ttlMs / RENEWALS);
+      } else {
+        leased.unsure = unsure;
+        if (leased.stored === undefined && unsure.length === 0) this.#drop(leased);
+      }
+      throw error;
+    }
+  }
+
+  async #remove(leased: LeasedKey, options?: CallOptions): Promise<boolean> {
+    const { key, stored } = leased;
+    const known = stored === undefined ? [] : [{ revision: stored.revision }];
+    for (const expected of [...known, ...ownValues(leased).map((value) => ({ value }))]) {
+      const { applied } = await this.#deps.calls.cas(key, { expected, remove: true }, options);
+      if (applied) return true;
+    }
+    return false;
+  }
+
+  async #removeAll(why: string, options?: CallOptions): Promise<void> {
+    this.#end(why);
+    const removals = [...this.#held.values()].map((leased) =>
+      this.#inTurn(leased, async () => {
+        await this.#remove(leased, options);
+      }),
+    );
+    this.#held.clear();
+    const results = await Promise.allSettled(removals);
+    for (const result of results) if (result.status === "rejected") throw result.reason;
+  }
+
+  #renewed(leased: LeasedKey, stored: Stored, asked: Moment): void {
+    leased.stored = stored;
+    leased.unsure = [];
+    leased.asked = asked;
+    this.#armEnd();
+    this.#renewIn(leased, this.ttlMs / RENEWALS);
+  }
+
+  /** Ends it when the first of its keys runs out. */
+  #armEnd(): void {
+    this.#hold.stop();
+    if (this.#over.signal.aborted) return;
+    let first: Moment | undefined;
+    for (const { asked } of this.#held.values()) {
+      if (asked === undefined) continue;
+      if (first === undefined || asked.monotonicMs < first.monotonicMs) first = asked;
+    }
+    if (first !== undefined) this.#hold.trust(first, this.ttlMs * TRUSTED_SHARE);
+  }
+
+  #renewIn(leased: LeasedKey, delayMs: number): void {
+    leased.cancelRenewal();
+    if (this.#over.signal.aborted || this.#held.get(leased.name) !== leased) return;
+    leased.cancelRenewal = this.#deps.clock.schedule(delayMs, () => {
+      this.#inTurn(leased, () => this.#renew(leased)).catch((error: unknown) => {
+        const isClosed = isClientError(error) && error.code === "CLIENT_CLOSED";
+        if (isClosed) this.#end("the client is closed");
+        else this.#renewIn(leased, RETRY_MS);
+      });
+    });
+  }
+
+  async #renew(leased: LeasedKey): Promise<void> {
+    if (this.#over.signal.aborted || this.#held.get(leased.name) !== leased) return;
+    const { calls, clock } = this.#deps;
+    const { key } = leased;
+    const asked = momentOf(clock);
+    const options = { timeoutMs: wholeMs(this.ttlMs / RENEWALS), signal: this.signal };
+    const stored = await this.#ownState(leased, options);
+    if (stored === undefined) return this.#lose(leased);
+    leased.stored = stored;
+    const { value, revision } = stored;
+    // A write that got no answer may still arrive, even after the lookup.
+    const { unsure } = leased;
+    const others = unsure.filter((other) => !areEqual(other, value));
+    leased.unsure = [...others, value].slice(-MOST_UNSURE);
+    const request = { expected: { revision }, value, ttlMs: this.ttlMs };
+    try {
+      const result = await calls.cas(key, request, options);
+      if (result.applied) this.#renewed(leased, { value, revision: result.revision }, asked);
+      else if (unsure.length + leased.unanswered.length > 0) this.#renewIn(leased, 0);
+      else this.#lose(leased);
+    } catch (error) {
+      if (isClientError(error) && error.outcome === "not-applied") leased.unsure = unsure;
+      throw error;
+    }
+  }
+
+  /** What the key holds, if that is the lease's: after writes of which nobody knows whether they happened it is looked up. */
+  async #ownState(leased: LeasedKey, options: CallOptions): Promise<Stored | undefined> {
+    const { key, stored, unsure } = leased;
+    if (unsure.length === 0) return stored;
+    const entry = await this.#deps.calls.getEntry(key, options);
+    if (entry === undefined) return undefined;
+    const isOwn =
+      entry.revision === stored?.revision ||
+      ownValues(leased).some((value) => areEqual(value, entry.value));
+    return isOwn ? { value: entry.value, revision: entry.revision } : undefined;
+  }
+
+  #inTurn<Result>(leased: LeasedKey, work: () => Promise<Result>): Promise<Result> {
+    const done = leased.turn.then(work);
+    leased.turn = done.catch(nothing);
+    return done;
+  }
+
+  #admit(leased: LeasedKey): LeasedKey {
+    if (this.#held.size >= MOST_LEASE_KEYS) {
+      throw notApplied("CLIENT_OVERLOADED", `a lease keeps at most ${MOST_LEASE_KEYS} keys`);
+    }
+    this.#held.set(leased.name, leased);
+    return leased;
+  }
+
+  #drop(leased: LeasedKey): void {
+    leased.cancelRenewal();
+    if (this.#held.get(leased.name) === leased) this.#held.delete(leased.name);
+    this.#armEnd();
+  }
+
+  /** The key is not the lease's any more: somebody else wrote it, or it ran out while the machine slept. */
+  #lose(leased: LeasedKey): void {
+    const { asked } = leased;
+    const trustedMs = this.ttlMs * TRUSTED_SHARE;
+    if (asked !== undefined && hasPassedByWall(this.#deps.clock, asked, trustedMs)) {
+      this.#end(NOT_RENEWED);
+    }
+    this.#drop(leased);
+  }
+
+  #checkLive(): void {
+    if (!this.#over.signal.aborted) return;
+    const { message } = this.#over.signal.reason as Error;
+    throw notApplied("CLIENT_CLOSED", message);
+  }
+
+  #end(why: string): void {
+    if (this.#over.signal.aborted) return;
+    for (const { cancelRenewal } of this.#held.values()) cancelRenewal();
+    this.#hold.stop();
+    this.#deps.holdings.delete(this);
+    this.#over.abort(new Error(why));
+  }
+}
+
+/** A key before its first write, until which it cannot run out. */
+const NEVER_WRITTEN = { stored: undefined, unsure: [], asked: undefined } as const;
+
+function newKey(key: Key, name: string): LeasedKey {
+  return {
+    key,
+    name,
+    ...NEVER_WRITTEN,
+    unanswered: [],
+    turn: Promise.resolve(),
+    puts: 0,
+    cancelRenewal: nothing,
+  };
+}
+
+function ownValues({ unsure, unanswered }: LeasedKey): Uint8Array[] {
+  return [...new Set([...unsure, ...unanswered])];
+}
+
+function areEqual(left: Uint8Array, right: Uint8Array): boolean {
+  return Buffer.from(left).equals(right);
+}

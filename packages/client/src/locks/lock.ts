@@ -1,0 +1,323 @@
+/**
+ * Locks with a lease: a key that its holder has put there, which expires unless the holder rechange it.
+ *
+ * What a lock does not do: stop a holder that was paused for longer than its lease from going on as if it still held it. No
+ * lock over a network can. So each comes with a fencing token, which grows with each holder: a resource that refuses a
+ * token lower than one it has seen refuses late holders (M. Kleppmann, "How to do distributed locking", 2016).
+ */
+import type { CallOptions, TitanClient } from "../api.js";
+import { type CallScope, nothing, wholeMs } from "../call/call-scope.js";
+import type { Holding } from "../call/caller.js";
+import { ClientError, closedError, isClientError } from "../errors.js";
+import type { Key } from "../keys.js";
+import { MAX_TIMER_MS } from "../options.js";
+import type { Clock, Random } from "../ports.js";
+import type { KeyWatchEvent, Watch } from "../watch/watch.js";
+import {
+  HoldTimer,
+  type Moment,
+  momentOf,
+  RENEWALS,
+  RETRY_MS,
+  TRUSTED_SHARE,
+} from "./hold-timer.js";
+
+export interface LockOptions extends CallOptions {
+  /** Milliseconds until the lock is free again when its holder is gone; 1_000 to a day. @default 10_000 */
+  readonly ttlMs?: number | undefined;
+}
+
+/** A lock that is held; renewed until it is released, or lost. */
+export interface Lock extends AsyncDisposable {
+  /** Grows with each holder of this lock. To be sent along with what the lock protects. */
+  readonly token: number;
+  /**
+   * Fires when the lock is no longer certainly held: it could not be renewed in time, somebody took it away, or the client
+   * was closed. After a sleep of the machine it fires within seconds.
+   */
+  readonly signal: AbortSignal;
+  /** Frees the lock, if it is held still. Idempotent. Rejects with ClientError; the lock then ends with its lease. */
+  release(): Promise<void>;
+}
+
+/** What a lock is made with: the calls of a client whose values are text. */
+export type LockCalls = Pick<TitanClient<string, Key>, "cas" | "watch">;
+
+export interface LockDeps {
+  readonly calls: LockCalls;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Locks of the same client. */
+  readonly holdings: Set<Holding>;
+}
+
+/** What is asked for. */
+export interface LockRequest {
+  readonly key: Key;
+  readonly ttlMs: number;
+  /** What the holder says of itself; shown to whoever reads the key. */
+  readonly label?: string;
+}
+
+/** Digits of what is drawn for a holder, in front of its label. */
+export const OWNER_DIGITS = 32;
+
+/** How calls end with the wait that they belong to. */
+const ENDINGS: ReadonlySet<string> = new Set(["CLIENT_TIMEOUT", "CLIENT_ABORTED"]);
+/** At most, between a lease that runs out and a try to take its place. */
+const JITTER_MS = 50;
+
+/**
+ * Takes the lock once it is free.
+ * @param scope bounds the wait. @throws ClientError `CLIENT_TIMEOUT`, `CLIENT_ABORTED`, and those of the calls that stay
+ */
+export async function acquire(
+  request: LockRequest,
+  scope: CallScope,
+  deps: LockDeps,
+): Promise<HeldLock> {
+  const claim = newClaim(request, deps.random);
+  const changes = new Changes(request.key, scope, deps);
+  try {
+    for (;;) {
+      const attempt = await tryTake(claim, scope, deps);
+      if ("token" in attempt) return new HeldLock(claim, attempt, deps);
+      await changes.next(attempt.waitMs + deps.random.nextInt(JITTER_MS + 1));
+    }
+  } finally {
+    changes.end();
+  }
+}
+
+/** Takes the lock if it is free. @returns undefined when it is not */
+export async function tryAcquire(
+  request: LockRequest,
+  scope: CallScope,
+  deps: LockDeps,
+): Promise<Lock | undefined> {
+  const claim = newClaim(request, deps.random);
+  const attempt = await tryTake(claim, scope, deps);
+  return "token" in attempt ? new HeldLock(claim, attempt, deps) : undefined;
+}
+
+interface Claim extends LockRequest {
+  /** The value of the key while this claim holds it: random digits, then the label. */
+  readonly owner: string;
+}
+
+interface Taken {
+  readonly token: number;
+  readonly asked: Moment;
+  readonly leaseMs: number;
+}
+
+/** If another owner has the lock, says how long its lease lasts, which may be `Infinity`. */
+async function tryTake(
+  { key, owner, ttlMs }: Claim,
+  scope: CallScope,
+  { calls, clock }: LockDeps,
+): Promise<Taken | { readonly waitMs: number }> {
+  for (;;) {
+    if (scope.end !== undefined) throw waitError(scope);
+    const options = { timeoutMs: wholeMs(scope.remainingMs()), signal: scope.signal };
+    const asked = momentOf(clock);
+    try {
+      const result = await calls.cas(key, { expected: "absent", value: owner, ttlMs }, options);
+      if (result.applied) return { token: result.revision, asked, leaseMs: ttlMs };
+      const { current } = result;
+      // An earlier try took it, whose answer was lost; its lease has been running since.
+      if (current?.value === owner)
+        return { token: current.revision, asked, leaseMs: current.ttlMs ?? 0 };
+      return { waitMs: current?.ttlMs ?? Number.POSITIVE_INFINITY };
+    } catch (error) {
+      if (scope.end !== undefined) throw waitError(scope, error);
+      if (!isClientError(error) || error.outcome !== "unknown") throw error;
+    }
+    // It may be ours: the next try shows it.
+    await scope.sleep(RETRY_MS).catch((error: unknown) => {
+      throw waitError(scope, error);
+    });
+  }
+}
+
+/** Wakes who waits for a lock when something happens to its key. */
+class Changes {
+  readonly #scope: CallScope;
+  readonly #deps: LockDeps;
+  readonly #watch: Watch<KeyWatchEvent<Key>>;
+  #isFollowing = false;
+  #hasChanged = false;
+  #isBroken = false;
+  #wake: () => void = nothing;
+
+  constructor(key: Key, scope: CallScope, deps: LockDeps) {
+    this.#scope = scope;
+    this.#deps = deps;
+    this.#watch = deps.calls.watch({ key, keysOnly: true, signal: scope.signal });
+  }
+
+  /** Resolves when the lock may be free: at the latest after `mostMs`. Rejects with the reason of the scope's end. */
+  async next(mostMs: number): Promise<void> {
+    void this.#follow();
+    if (!this.#hasChanged) {
+      const change = new Promise<void>((resolve) => {
+        this.#wake = resolve;
+      });
+      const most = this.#isBroken ? Math.min(mostMs, RETRY_MS) : mostMs;
+      await this.#untilFirst(change, most);
+    }
+    this.#hasChanged = false;
+  }
+
+  end(): void {
+    this.#watch.return?.().catch(nothing);
+  }
+
+  async #follow(): Promise<void> {
+    if (this.#isFollowing) return;
+    this.#isFollowing = true;
+    try {
+      for await (const event of this.#watch) {
+        // The first progress: what happened before that was not told.
+        if (event.type !== "put") this.#notify();
+      }
+    } catch {
+      // Asking now and then does as well.
+      this.#isBroken = true;
+      this.#notify();
+    }
+  }
+
+  #notify(): void {
+    this.#hasChanged = true;
+    this.#wake();
+  }
+
+  async #untilFirst(change: Promise<void>, mostMs: number): Promise<void> {
+    let cancel = nothing;
+    const time = new Promise<void>((resolve) => {
+      // A key with another use may live for longer than a timer can wait.
+      if (mostMs <= MAX_TIMER_MS) cancel = this.#deps.clock.schedule(mostMs, resolve);
+    });
+    try {
+      await this.#scope.race(Promise.race([change, time]));
+    } catch (error) {
+      throw waitError(this.#scope, error);
+    } finally {
+      cancel();
+    }
+  }
+}
+
+export class HeldLock implements Lock, Holding {
+  readonly #claim: Claim;
+  readonly #deps: LockDeps;
+  readonly token: number;
+  readonly #lost = new AbortController();
+  readonly #hold: HoldTimer;
+  #cancelRenewal: () => void = nothing;
+  #releasing: Promise<void> | undefined;
+
+  constructor(claim: Claim, { token, asked, leaseMs }: Taken, deps: LockDeps) {
+    this.#claim = claim;
+    this.#deps = deps;
+    this.token = token;
+    this.#hold = new HoldTimer(deps.clock, {
+      onDoubt: () => void this.#renew(),
+      onEnd: () => this.#lose("it could not be renewed in time"),
+    });
+    deps.holdings.add(this);
+    this.#trust(asked, leaseMs);
+  }
+
+  get owner(): string {
+    return this.#claim.owner;
+  }
+
+  get signal(): AbortSignal {
+    return this.#lost.signal;
+  }
+
+  release(): Promise<void> {
+    this.#releasing ??= this.#free("it was released");
+    return this.#releasing;
+  }
+
+  giveBack(options: CallOptions): Promise<void> {
+    this.#releasing ??= this.#free("the client is closed", options);
+    return this.#releasing.catch(nothing);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.release();
+  }
+
+  async #free(why: string, options?: CallOptions): Promise<void> {
+    if (this.#lost.signal.aborted) return;
+    this.#lose(why);
+    const { key, owner } = this.#claim;
+    await this.#deps.calls.cas(key, { expected: { value: owner }, remove: true }, options);
+  }
+
+  #trust(asked: Moment, leaseMs: number): void {
+    this.#hold.trust(asked, leaseMs * TRUSTED_SHARE);
+    this.#renewIn(Math.min(this.#claim.ttlMs, this.#hold.leftMs()) / RENEWALS);
+  }
+
+  #renewIn(delayMs: number): void {
+    this.#cancelRenewal();
+    if (this.#lost.signal.aborted) return;
+    this.#cancelRenewal = this.#deps.clock.schedule(delayMs, () => void this.#renew());
+  }
+
+  async #renew(): Promise<void> {
+    const { clock, calls } = this.#deps;
+    const { key, owner, ttlMs } = this.#claim;
+    const asked = momentOf(clock);
+    // So that one node that does not answer leaves time to ask another.
+    const timeoutMs = wholeMs(Math.min(this.#hold.leftMs(), ttlMs / RENEWALS));
+    try {
+      const update = { expected: { value: owner }, value: owner, ttlMs };
+      const { applied } = await calls.cas(key, update, { timeoutMs, signal: this.signal });
+      if (this.#lost.signal.aborted) return;
+      if (applied) this.#trust(asked, ttlMs);
+      else this.#lose("somebody took it away");
+    } catch (error) {
+      if (isClientError(error) && error.code === "CLIENT_CLOSED")
+        this.#lose("the client is closed");
+      // Until the lease is over there is time to try again.
+      else this.#renewIn(RETRY_MS);
+    }
+  }
+
+  #lose(why: string): void {
+    if (this.#lost.signal.aborted) return;
+    this.#cancelRenewal();
+    this.#hold.stop();
+    this.#deps.holdings.delete(this);
+    this.#lost.abort(new Error(`the lock is no longer held: ${why}`));
+  }
+}
+
+function newClaim(request: LockRequest, random: Random): Claim {
+  const words = Array.from({ length: OWNER_DIGITS / 8 }, () => random.nextInt(2 ** 32));
+  const digits = words.map((word) => word.toString(16).padStart(8, "0")).join("");
+  return { ...request, owner: digits + (request.label ?? "") };
+}
+
+function waitError(scope: CallScope, cause?: unknown): unknown {
+  // A try ends as the wait does, with whichever of its words for that; any other says more.
+  if (isClientError(cause) && !ENDINGS.has(cause.code)) return cause;
+  const init = { outcome: "unknown", cause: scope.end?.cause } as const;
+  if (scope.end?.kind === "closed") return closedError(init);
+  if (scope.end?.kind === "aborted") {
+    const message = "the wait for the lock was aborted";
+    return new ClientError({ ...init, code: "CLIENT_ABORTED", message });
+  }
+  return new ClientError({
+    code: "CLIENT_TIMEOUT",
+    outcome: "unknown",
+    message: `the lock was not free within ${scope.timeoutMs} ms; if it became so just then, it is free again when its lease is over`,
+    cause,
+  });
+}

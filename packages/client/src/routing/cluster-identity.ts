@@ -1,0 +1,133 @@
+/**
+ * A cluster is its id: a client stays with the one that it has met, whoever answers at the addresses that it knows. So each
+ * connection is asked for it before it takes a call; only the first one of a client with a single endpoint need not be.
+ */
+import type { GetClusterMapResponse } from "@titan/proto";
+import { nothing } from "../call/call-scope.js";
+import { STATUS } from "../call/failure-mapping.js";
+import { ClientError, type ClientErrorInit } from "../errors.js";
+import { type ClientPorts, type Connection, type Endpoint, RpcFailure } from "../ports.js";
+
+/** A node belongs to another cluster than the client, or than another endpoint. */
+export class WrongCluster extends Error {
+  override readonly name: string = "WrongCluster";
+
+  constructor(
+    readonly expected: string,
+    readonly found: string,
+    message: string,
+  ) {
+    super(message);
+  }
+
+  toClientError(init: Omit<ClientErrorInit, "code" | "message">): ClientError {
+    return new ClientError({
+      ...init,
+      code: "CLIENT_FAILED_PRECONDITION",
+      reason: "WRONG_CLUSTER",
+      metadata: { cluster_id: this.found, expected: this.expected },
+      message: this.message,
+    });
+  }
+}
+
+/** Milliseconds that an answer may take. */
+export const MAP_TIMEOUT_MS = 2_000;
+/** Milliseconds for asking endpoints which the first one does not know, when a client begins. */
+const COMPARE_TIMEOUT_MS = 500;
+/** PERMISSION_DENIED, UNIMPLEMENTED, UNAUTHENTICATED: who answers so, perhaps a gateway, tells nobody. */
+const WITHHELD = new Set([STATUS.PERMISSION_DENIED, STATUS.UNIMPLEMENTED, STATUS.UNAUTHENTICATED]);
+/** Asks for the cluster map as it is, without waiting for a newer one. */
+export const WITHOUT_WAITING = { knownEpoch: 0, waitMs: 0 };
+
+export class ClusterIdentity {
+  readonly #endpoints: readonly Endpoint[];
+  readonly #ports: ClientPorts;
+  #id = "";
+
+  /** @param endpoints those that were given */
+  constructor(endpoints: readonly Endpoint[], ports: ClientPorts) {
+    this.#endpoints = endpoints;
+    this.#ports = ports;
+  }
+
+  /** Whether the client has met a cluster. */
+  get isKnown(): boolean {
+    return this.#id !== "";
+  }
+
+  /** Rejects a connection to a node of another cluster, with {@link WrongCluster}. */
+  async check(address: string, connection: Connection, signal: AbortSignal): Promise<void> {
+    if (this.#id === "" && this.#endpoints.length === 1) return;
+    const map = await askForMap(connection, signal);
+    if (map === undefined) return;
+    if (this.#id === "") await this.#compareEndpoints(address, map, signal);
+    this.accept(address, map.clusterId);
+  }
+
+  /** A node at `address` says what it belongs to. @throws WrongCluster */
+  accept(address: string, clusterId: string): void {
+    if (this.#id === "") this.#id = clusterId;
+    if (this.#id === clusterId) return;
+    throw new WrongCluster(
+      this.#id,
+      clusterId,
+      `${address} belongs to cluster ${clusterId}, and this client to ${this.#id}: if the cluster was made anew on purpose, ` +
+        "make a new client or start the program again; else an address is wrong, or a node has lost its data",
+    );
+  }
+
+  /** A list of endpoints of two clusters would lead to one or the other by chance. */
+  async #compareEndpoints(
+    address: string,
+    { clusterId, nodes }: GetClusterMapResponse,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const known = new Set([address, ...nodes.map(({ grpcAddr }) => grpcAddr)]);
+    const others = this.#endpoints.filter((endpoint) => !known.has(endpoint.address));
+    if (others.length === 0) return;
+    const stop = new AbortController();
+    const cancel = this.#ports.clock.schedule(COMPARE_TIMEOUT_MS, () => stop.abort());
+    const found = await Promise.all(
+      others.map((other) => this.#clusterAt(other, AbortSignal.any([signal, stop.signal]))),
+    );
+    cancel();
+    for (const [at, other] of others.entries()) {
+      const otherId = found[at];
+      if (otherId === undefined || otherId === clusterId) continue;
+      throw new WrongCluster(
+        clusterId,
+        otherId,
+        `the endpoints belong to different clusters, ${address} to ${clusterId} and ${other.address} to ${otherId}: give ` +
+          "those of one",
+      );
+    }
+  }
+
+  /** @returns undefined when nobody says it in time */
+  async #clusterAt(endpoint: Endpoint, signal: AbortSignal): Promise<string | undefined> {
+    try {
+      const connection = await this.#ports.transport.connect(endpoint, signal, nothing);
+      try {
+        return (await askForMap(connection, signal))?.clusterId;
+      } finally {
+        connection.close();
+      }
+    } catch {
+      return undefined;
+    }
+  }
+}
+
+/** @returns undefined when the node knows no map, or tells none */
+async function askForMap(
+  connection: Connection,
+  signal: AbortSignal,
+): Promise<GetClusterMapResponse | undefined> {
+  try {
+    return await connection.call("getClusterMap", WITHOUT_WAITING, signal, MAP_TIMEOUT_MS);
+  } catch (error) {
+    if (error instanceof RpcFailure && WITHHELD.has(error.status)) return undefined;
+    throw error;
+  }
+}

@@ -1,0 +1,197 @@
+/** A client's current token and certificates, which may be replaced while it runs. */
+
+import { readFileSync } from "node:fs";
+import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
+import { onAbort, reasonOf } from "@titan/platform";
+import {
+  checkKeyPair,
+  decodeText,
+  type Pem,
+  parseCertificates,
+  serverNameIndication,
+  TLS_PROTOCOL,
+} from "@titan/platform/tls";
+import { ChannelCredentials, type ChannelOptions } from "nice-grpc";
+import { STATUS } from "../call/failure-mapping.js";
+import { RpcFailure } from "../ports.js";
+import type { ResolvedCredentials, TlsOptions } from "./credential-options.js";
+
+export class Credentials {
+  readonly #options: ResolvedCredentials;
+  #authorization: string | undefined;
+  #context: SecureContext | undefined;
+  /** The text that `#context` was made from. */
+  #loaded: string | undefined;
+  #renewal: Promise<void> | undefined;
+
+  /** @throws RangeError for a token, certificate or key that cannot be read or used */
+  constructor(options: ResolvedCredentials) {
+    this.#options = options;
+    this.#loadCertificates();
+    const { token } = options;
+    if (typeof token !== "function") this.#loadToken(token);
+  }
+
+  /** The value of the `authorization` header. */
+  get authorization(): string | undefined {
+    return this.#authorization;
+  }
+
+  /** A different object whenever the certificates have changed; undefined without TLS. */
+  get context(): SecureContext | undefined {
+    return this.#context;
+  }
+
+  /** Gets ready for a new connection. */
+  async prepare(signal: AbortSignal): Promise<void> {
+    const lacksToken = this.#options.token !== undefined && this.#authorization === undefined;
+    if (lacksToken) await this.renew(signal);
+    else this.#reloadCertificates();
+  }
+
+  /** How to open a channel to `host`; undefined without TLS. */
+  channelTo(
+    host: string,
+  ): { credentials: ChannelCredentials; options: ChannelOptions } | undefined {
+    if (this.#context === undefined) return undefined;
+    const { serverName = host, insecureSkipVerify = false } = this.#options.tls ?? {};
+    return {
+      credentials: ChannelCredentials.createFromSecureContext(this.#context, {
+        rejectUnauthorized: !insecureSkipVerify,
+        checkServerIdentity: (_sent, certificate) => checkServerIdentity(serverName, certificate),
+      }),
+      options: { "grpc.ssl_target_name_override": serverNameIndication(serverName) },
+    };
+  }
+
+  /** Gets token and certificates anew. Concurrent callers share one attempt. */
+  async renew(signal: AbortSignal): Promise<void> {
+    signal.throwIfAborted();
+    this.#renewal ??= this.#reload();
+    const renewal = this.#renewal;
+    let cancel: (() => void) | undefined;
+    try {
+      await new Promise<void>((resolve, reject) => {
+        cancel = onAbort(signal, () => reject(new Error("the token function took too long")));
+        renewal.then(resolve, reject);
+      });
+    } finally {
+      cancel?.();
+      // This also runs after an abort, so a function that hangs once is asked again.
+      if (this.#renewal === renewal) this.#renewal = undefined;
+    }
+  }
+
+  async #reload(): Promise<void> {
+    this.#reloadCertificates();
+    const { token } = this.#options;
+    try {
+      if (typeof token !== "function") this.#loadToken(token);
+      else this.#authorization = toAuthorization(await token(), "the token function's result");
+    } catch (cause) {
+      throw new Error(`cannot get a token: ${reasonOf(cause)}`, { cause });
+    }
+  }
+
+  #loadToken(token: string | undefined): void {
+    const { tokenFile } = this.#options;
+    if (token !== undefined) this.#authorization = toAuthorization(token, "the token");
+    if (tokenFile === undefined) return;
+    const text = readText(tokenFile, "the token file");
+    this.#authorization = toAuthorization(text, `the token in ${tokenFile}`);
+  }
+
+  #reloadCertificates(): void {
+    try {
+      this.#loadCertificates();
+    } catch {
+      // Files are replaced one at a time. Until they fit together again, the previous ones serve.
+    }
+  }
+
+  #loadCertificates(): void {
+    const { tls } = this.#options;
+    if (tls === undefined) return;
+    const [ca, cert, key] = [pemOf(tls, "ca"), pemOf(tls, "cert"), pemOf(tls, "key")];
+    const loaded = [ca?.text, cert?.text, key?.text].join();
+    if (loaded === this.#loaded) return;
+    if (cert !== undefined && key !== undefined) checkKeyPair(cert, key);
+    this.#context = createSecureContext({
+      ...TLS_PROTOCOL,
+      ca: ca && parseCertificates(ca).map(String),
+      cert: cert && parseCertificates(cert).map(String).join(""),
+      key: key?.text,
+    });
+    this.#loaded = loaded;
+  }
+}
+
+export function isUnauthenticated(error: unknown): error is RpcFailure {
+  return error instanceof RpcFailure && error.status === STATUS.UNAUTHENTICATED;
+}
+
+/** The credentials of one connection, and what follows when a server refuses them. */
+export class ConnectionCredentials {
+  readonly #credentials: Credentials | undefined;
+  /** What the handshake was made with. */
+  readonly #context: SecureContext | undefined;
+  /** Whether the connection was refused, and only a new handshake can change that. */
+  isOutdated = false;
+
+  constructor(credentials: Credentials | undefined) {
+    this.#credentials = credentials;
+    this.#context = credentials?.context;
+  }
+
+  get authorization(): string | undefined {
+    return this.#credentials?.authorization;
+  }
+
+  /**
+   * Throws the failure of a call. If its credentials were refused and there are newer ones, the
+   * failure becomes a transient one, which calls, scans and watches retry as any other.
+   * @param sent the authorization that the call had
+   */
+  async fail(error: unknown, sent: string | undefined, signal: AbortSignal): Promise<never> {
+    if (!isUnauthenticated(error)) throw error;
+    const hasNewCertificates = (): boolean => this.#credentials?.context !== this.#context;
+    let { message } = error;
+    try {
+      if (this.authorization === sent) await this.#credentials?.renew(signal);
+    } catch (problem) {
+      message += `; ${reasonOf(problem)}`;
+    }
+    const isByTls = error.info?.metadata["layer"] === "tls";
+    this.isOutdated ||= hasNewCertificates();
+    const isRenewed = hasNewCertificates() || (!isByTls && this.authorization !== sent);
+    const status = isRenewed ? STATUS.UNAVAILABLE : error.status;
+    // A server starts no call of a connection that it refuses, however many a pipeline has sent.
+    const init = { status, message, info: error.info, retryAfterMs: undefined, neverSent: isByTls };
+    throw new RpcFailure(init, { cause: error });
+  }
+}
+
+function pemOf(tls: TlsOptions, name: "ca" | "cert" | "key"): Pem | undefined {
+  const [content, file] = [tls[name], tls[`${name}File`]];
+  if (content !== undefined) return { text: decodeText(content), source: `tls.${name}` };
+  if (file === undefined) return undefined;
+  const source = `the TLS ${name} file ${file}`;
+  return { text: readText(file, source), source };
+}
+
+function readText(path: string, source: string): string {
+  let why: string | undefined;
+  try {
+    return decodeText(readFileSync(path));
+  } catch (error) {
+    // The rest of the message repeats the path, which may be a token given by mistake.
+    [why] = reasonOf(error).split(",");
+  }
+  throw new RangeError(`cannot read ${source} (${why}): check its path and permissions`);
+}
+
+function toAuthorization(token: unknown, source: string): string {
+  if (typeof token !== "string") throw new TypeError(`${source} is not a string`);
+  if (/^[!-~]{1,8192}$/.test(token.trim())) return `Bearer ${token.trim()}`;
+  throw new RangeError(`${source} must be one word of 1 to 8192 printable ASCII characters`);
+}

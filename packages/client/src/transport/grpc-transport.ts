@@ -1,0 +1,364 @@
+/**
+ * The real transport: gRPC over HTTP/2 through nice-grpc.
+ *
+ * grpc-js channels reconnect by themselves with a back-off of their own, out of reach of a test and of a
+ * pool that wants to choose between endpoints. So a channel here lives once: it connects, is up, and is
+ * thrown away when it is not. All calls are sent on channels known to be up, which is what lets a refused
+ * connection be told from a lost answer without reading messages.
+ */
+import timers from "node:timers";
+import { onAbort } from "@titan/platform";
+import { connectionProblem, explainHandshake } from "@titan/platform/tls";
+import {
+  CALLS,
+  type Methods,
+  type ScanRequest,
+  type ScanResponse,
+  SERVICES,
+  type WatchRequest,
+  type WatchResponse,
+} from "@titan/proto";
+import {
+  type Channel,
+  ChannelCredentials,
+  type Client,
+  createChannel,
+  createClient,
+} from "nice-grpc";
+import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
+import { type CallEnd, signalOf, wholeMs } from "../call/call-scope.js";
+import { traceparentOf } from "../call/interceptors.js";
+import type { UnaryCalls } from "../gen/unary-calls.js";
+import type { Clock, Connection, Endpoint, Transport } from "../ports.js";
+import type { ResolvedCredentials } from "./credential-options.js";
+import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
+import { toRpcFailure } from "./grpc-failure.js";
+import {
+  isSmall,
+  Pipeline,
+  type PipelineDeps,
+  type PipelinedCall,
+  UseUnaryCall,
+} from "./pipeline.js";
+
+/** Bounds of the real transport, in bytes and milliseconds. */
+export interface GrpcTransportOptions {
+  readonly maxMessageBytes: number;
+  readonly keepaliveMs: number;
+  /** Whether calls on keys travel together. */
+  readonly pipelining: boolean;
+  readonly credentials?: ResolvedCredentials | undefined;
+}
+
+type ConnectionOptions = GrpcTransportOptions & PipelineDeps;
+
+/** Connectivity states of a channel (gRPC core, connectivity-semantics-and-api.md). */
+const READY = 2;
+const TRANSIENT_FAILURE = 3;
+
+/** Longer than any channel here lives while not connected: it must not retry by itself. */
+const NEVER_RECONNECT_MS = 3_600_000;
+
+/** A message of answers that is too large to be taken would break the stream under all that travel in it. */
+const LEAST_PIPELINE_MESSAGE_BYTES = 8 * 1024 * 1024;
+
+/** Milliseconds that an answer to a keepalive probe may take. */
+const KEEPALIVE_TIMEOUT_MS = 5_000;
+
+/**
+ * What one connection carries: from `worn` on another one is made ready to take its place, from `most` on it takes nothing more.
+ *
+ * `calls`: proxies end a connection that has had many, with some still on their way, which are in doubt then (nginx: 1,000).
+ * `resets`: servers break one on which very many are cut off, as it looks like an attack (CVE-2023-44487; Node: 1,000 at once).
+ */
+const WEAR = { calls: { worn: 700, most: 950 }, resets: { worn: 400, most: 600 } } as const;
+
+/** @param clock of the client */
+export function createGrpcTransport(options: GrpcTransportOptions, clock: Clock): Transport {
+  const pipelining = options.pipelining && options.maxMessageBytes >= LEAST_PIPELINE_MESSAGE_BYTES;
+  const given = { ...options, pipelining, clock };
+  const credentials = options.credentials && new Credentials(options.credentials);
+  // grpc-js calls it, and test environments with a DOM have none.
+  globalThis.setImmediate ??= timers.setImmediate;
+  return {
+    connect: (endpoint, signal, onLeader) =>
+      openConnection(endpoint, { ...given, onLeader }, signal, credentials),
+  };
+}
+
+async function openConnection(
+  endpoint: Endpoint,
+  options: ConnectionOptions,
+  signal: AbortSignal,
+  credentials: Credentials | undefined,
+): Promise<Connection> {
+  if (credentials !== undefined) await credentials.prepare(signal);
+  const tls = credentials?.channelTo(endpoint.host);
+  const security = tls?.credentials ?? ChannelCredentials.createInsecure();
+  const channel = createChannel(endpoint.address, security, {
+    ...tls?.options,
+    "grpc.max_send_message_length": options.maxMessageBytes,
+    "grpc.max_receive_message_length": options.maxMessageBytes,
+    "grpc.keepalive_time_ms": options.keepaliveMs,
+    "grpc.keepalive_timeout_ms": KEEPALIVE_TIMEOUT_MS,
+    "grpc.keepalive_permit_without_calls": 1,
+    "grpc.initial_reconnect_backoff_ms": NEVER_RECONNECT_MS,
+    "grpc.max_reconnect_backoff_ms": NEVER_RECONNECT_MS,
+    // Subchannels are shared by all channels of a process otherwise, and their back-off with them.
+    "grpc.use_local_subchannel_pool": 1,
+    // Without a service config gRPC sends again only what HTTP/2 says the server never looked at. Which
+    // other calls may be retried is this package's business.
+    "grpc.service_config_disable_resolution": 1,
+    // Addresses of nodes are those of an internal network: a proxy for the way out (http_proxy in the environment) is not
+    // meant for them.
+    "grpc.enable_http_proxy": 0,
+  });
+  const connection = new GrpcConnection(channel, options, new ConnectionCredentials(credentials));
+  try {
+    await untilUp(channel, signal);
+    return connection;
+  } catch (error) {
+    const problem = signal.aborted ? error : await connection.explainRefusal(signal);
+    connection.close();
+    throw problem;
+  }
+}
+
+/** Resolves when the channel is ready; rejects when it failed or `signal` fired. */
+function untilUp(channel: Channel, signal: AbortSignal): Promise<void> {
+  return new Promise((resolve, reject) => {
+    const stop = (): void => reject(signal.reason as Error);
+    const check = (): void => {
+      if (signal.aborted) return;
+      const state = channel.getConnectivityState(true);
+      const number: number = state;
+      if (number === READY || number === TRANSIENT_FAILURE) {
+        signal.removeEventListener("abort", stop);
+        if (number === READY) resolve();
+        else reject(new Error("refused"));
+        return;
+      }
+      channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, check);
+    };
+    signal.throwIfAborted();
+    signal.addEventListener("abort", stop, { once: true });
+    check();
+  });
+}
+
+/** Why a channel could not connect, out of the many words of a call on it. */
+function reasonIn(details: string): string {
+  const reason = connectionProblem(details);
+  if (reason === "Protocol error") return "what listens there does not speak gRPC";
+  return explainHandshake(reason) ?? reason;
+}
+
+/** Eight digits are all that the protocol takes: more than a day, in milliseconds. */
+const MAX_TIMEOUT_MS = 99_999_999;
+
+/**
+ * A deadline as gRPC carries it (gRPC over HTTP/2, "Timeout"). nice-grpc has no option for it, and needs none: calls
+ * end by their signal here, and the server is only told.
+ */
+function toGrpcTimeout(timeLeftMs: number): string {
+  return `${Math.min(MAX_TIMEOUT_MS, wholeMs(timeLeftMs))}m`;
+}
+
+type Rpc = Client<{ name: string; fullName: string; methods: Methods }>;
+
+class GrpcConnection implements Connection {
+  readonly #channel: Channel;
+  readonly #options: ConnectionOptions;
+  readonly #credentials: ConnectionCredentials;
+  readonly takesScopes = true;
+  readonly #rpc: Rpc;
+  #closed = false;
+  #pipeline: Pipeline | undefined;
+  /** The token with which the pipeline was opened. */
+  #pipelineAuthorization: string | undefined;
+  /** The server knows no pipelines. */
+  #isUnaryOnly = false;
+  #isServerStopping = false;
+  /** Calls and streams so far, and those that were cut off from this side. */
+  #calls = 0;
+  #resets = 0;
+  /** Calls and streams under way. */
+  #underWay = 0;
+  /** Calls whose answers have begun to arrive. */
+  #answering = 0;
+
+  constructor(channel: Channel, options: ConnectionOptions, credentials: ConnectionCredentials) {
+    this.#channel = channel;
+    this.#options = options;
+    this.#credentials = credentials;
+    const clients = Object.values(SERVICES).map((service) => createClient(service, channel));
+    this.#rpc = Object.assign({}, ...clients) as Rpc;
+  }
+
+  call<M extends keyof UnaryCalls>(
+    method: M,
+    request: UnaryCalls[M][0],
+    end: CallEnd,
+    timeLeftMs: number,
+  ): Promise<UnaryCalls[M][1]> {
+    const isUnary = !this.#options.pipelining || this.#isUnaryOnly || !CALLS[method].isPipelined;
+    if (isUnary) return this.#callUnary(method, request, signalOf(end), timeLeftMs);
+    const call = { $case: method, value: request } as PipelinedCall;
+    if (!isSmall(call)) return this.#callUnary(method, request, signalOf(end), timeLeftMs);
+    const { authorization } = this.#credentials;
+    return this.#currentPipeline(authorization)
+      .call(call, end, timeLeftMs)
+      .catch((error: unknown) => {
+        if (isUnauthenticated(error))
+          return this.#credentials.fail(error, authorization, signalOf(end));
+        if (!(error instanceof UseUnaryCall)) throw error;
+        if (error.why === "not-supported") this.#isUnaryOnly = true;
+        return this.#callUnary(method, request, signalOf(end), timeLeftMs);
+      }) as Promise<UnaryCalls[M][1]>;
+  }
+
+  #currentPipeline(authorization: string | undefined): Pipeline {
+    if (authorization !== this.#pipelineAuthorization) this.#pipeline?.close();
+    this.#pipelineAuthorization = authorization;
+    if (this.#pipeline === undefined || this.#pipeline.isOver) {
+      this.#pipeline = new Pipeline(
+        (requests, signal) =>
+          this.#frames(requests, (call) => this.#rpc.pipeline(requests, call), signal),
+        this.#options,
+      );
+    }
+    return this.#pipeline;
+  }
+
+  async #callUnary<M extends keyof UnaryCalls>(
+    method: M,
+    request: UnaryCalls[M][0],
+    signal: AbortSignal,
+    timeLeftMs: number,
+  ): Promise<UnaryCalls[M][1]> {
+    const { options, fail } = this.#prepare(request, signal);
+    options.metadata.set("grpc-timeout", toGrpcTimeout(timeLeftMs));
+    let isAnswering = false;
+    options.onHeader = (): void => {
+      if (!isAnswering) this.#answering += 1;
+      isAnswering = true;
+    };
+    const send = this.#rpc[method] as (request: object, options: CallOptions) => Promise<never>;
+    this.#begun();
+    try {
+      return await send(request, options);
+    } catch (error) {
+      if (signal.aborted) this.#resets += 1;
+      return await fail(error);
+    } finally {
+      if (isAnswering) this.#answering -= 1;
+      this.#ended();
+    }
+  }
+
+  /**
+   * What a server streams, with its failures as the port's.
+   * @param isEndless it will be cut off one day, perhaps with all the others at once. It counts as cut off from the beginning:
+   *   so thousands of watches spread over connections, each of which has room for its streams and survives their end
+   */
+  async *#frames<Frame>(
+    request: object,
+    open: (options: CallOptions) => AsyncIterable<Frame>,
+    signal: AbortSignal,
+    isEndless = false,
+  ): AsyncGenerator<Frame, void> {
+    if (isEndless) this.#resets += 1;
+    const { options, fail } = this.#prepare(request, signal);
+    let isOver = false;
+    const end = (isReset: boolean): void => {
+      if (isOver) return;
+      isOver = true;
+      if (isReset && !isEndless) this.#resets += 1;
+      this.#ended();
+    };
+    // Whoever takes the frames may never come back for the next one.
+    const cancel = onAbort(signal, () => end(true));
+    this.#begun();
+    try {
+      yield* open(options);
+      end(false);
+    } catch (error) {
+      end(false);
+      await fail(error);
+    } finally {
+      end(true);
+      cancel();
+    }
+  }
+
+  /** Makes the options of a gRPC call, and the function that turns its error into the port's. */
+  #prepare(request: object, signal: AbortSignal) {
+    const metadata = Metadata();
+    const traceparent = traceparentOf(request);
+    if (traceparent !== undefined) metadata.set("traceparent", traceparent);
+    const { authorization } = this.#credentials;
+    if (authorization !== undefined) metadata.set("authorization", authorization);
+    let trailer: Metadata | undefined;
+    const onTrailer = (received: Metadata): void => {
+      trailer = received;
+    };
+    const options: CallOptions & { metadata: Metadata } = { signal, metadata, onTrailer };
+    const fail = async (error: unknown): Promise<never> =>
+      this.#credentials.fail(await toRpcFailure(error, trailer), authorization, signal);
+    return { options, fail };
+  }
+
+  #begun(): void {
+    this.#calls += 1;
+    this.#underWay += 1;
+  }
+
+  /** A call or stream has ended. */
+  #ended(): void {
+    this.#underWay -= 1;
+    if (this.#closed && this.#underWay === 0) this.#channel.close();
+  }
+
+  scan(request: ScanRequest, signal: AbortSignal): AsyncGenerator<ScanResponse, void> {
+    return this.#frames(request, (options) => this.#rpc.scan(request, options), signal);
+  }
+
+  watch(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchResponse, void> {
+    return this.#frames(request, (options) => this.#rpc.watch(request, options), signal, true);
+  }
+
+  isUp(): boolean {
+    // It would refuse them.
+    this.#isServerStopping ||= this.#pipeline?.isServerStopping === true;
+    if (this.#closed || this.#isServerStopping || this.#credentials.isOutdated) return false;
+    if (this.#calls >= WEAR.calls.most || this.#resets >= WEAR.resets.most) return false;
+    return (this.#channel.getConnectivityState(false) as number) === READY;
+  }
+
+  isAnswering(): boolean {
+    return this.#answering > 0;
+  }
+
+  isWorn(): boolean {
+    return this.#calls >= WEAR.calls.worn || this.#resets >= WEAR.resets.worn;
+  }
+
+  close(): void {
+    if (this.#closed) return;
+    this.#closed = true;
+    this.#pipeline?.close();
+    // grpc-js drops a closed channel, with all that is under way, when its next keepalive is due.
+    if (this.#underWay === 0) this.#channel.close();
+  }
+
+  /** Why the channel failed to connect: it only tells a call, which fails at once. */
+  async explainRefusal(signal: AbortSignal): Promise<Error> {
+    try {
+      await this.#rpc.getStatus({}, { signal });
+      return new Error("the connection failed");
+    } catch (error) {
+      const why = error instanceof GrpcError ? reasonIn(error.details) : "the connection failed";
+      return new Error(why, { cause: error });
+    }
+  }
+}

@@ -1,0 +1,306 @@
+/** `watch()`: its options and events, and the position up to which the caller has taken them. */
+
+import { type OptionNames, onAbort } from "@titan/platform";
+import { type Change, ChangeKind, type WatchRequest } from "@titan/proto";
+import { tokenOf } from "@titan/ring";
+import type { Entry, KeyEntry } from "../api.js";
+import type { Caller } from "../call/caller.js";
+import { type ClientError, notApplied } from "../errors.js";
+import {
+  BOUNDS,
+  type Key,
+  keyAfter,
+  keyToBytes,
+  NO_BYTES,
+  type RangeBounds,
+  toKeyRange,
+} from "../keys.js";
+import type { View } from "../kv-client.js";
+import { checkInteger } from "../options.js";
+import { HistoryPlaces } from "./history-places.js";
+import { initialChanges } from "./initial-changes.js";
+import type { WatchBounds, WatchSpec } from "./watcher.js";
+
+/**
+ * Where a watch stands: what has been told of each shard's history. Plain data, so that it can be kept as JSON and a
+ * later watch, also of another process, goes on from there. To be kept as a whole.
+ */
+export type WatchPosition = readonly {
+  readonly shard: number;
+  /** Every change up to here. */
+  readonly revision: number;
+  /** Of the changes that the next revision holds, so many: the watch stopped among them. */
+  readonly changes?: number | undefined;
+  /** Stands for the keys whose `changes` were counted. A watch of other keys is told that revision as a whole. */
+  readonly keys?: string | undefined;
+  /** Number of the keyspace, unless it is the default one. Another one of the same name has another history. */
+  readonly keyspace?: number | undefined;
+  /** Id of the cluster, told with the first shard. One that was made anew has another history. */
+  readonly cluster?: string | undefined;
+}[];
+
+/** Which changes a watch tells. No key, prefix or bound: those of every key of the keyspace. */
+export interface WatchOptions extends RangeBounds {
+  /** Only this key. Not together with the others. */
+  readonly key?: Key | undefined;
+  /** Only keys that begin with this. Can be combined with the bounds. */
+  readonly prefix?: Key | undefined;
+  /** First key, included. */
+  readonly start?: Key | undefined;
+  /** End, not included. */
+  readonly end?: Key | undefined;
+  /** Changes after this position of an earlier watch. Shards that it does not name begin now. @default from now on */
+  readonly from?: WatchPosition | undefined;
+  /**
+   * Begin with the stored entries, as `put` events in key order. The events before the first
+   * `progress` add up to exactly what the range holds at its position; each later change follows
+   * once. A range of more than 10,000 keys or 4 MiB is read in parts, and changes to the parts
+   * already delivered, deletes included, come in between. A key that expired just before it would
+   * have been read can have an `expire` event without a `put`.
+   *
+   * The position is empty until all entries have been taken. With an empty `from` they all come
+   * again, so discard those you have; with any other `from` the watch only resumes.
+   * @default false
+   */
+  readonly initial?: boolean | undefined;
+  /** Leave the values out. @default false */
+  readonly keysOnly?: boolean | undefined;
+  /** A `progress` event at least this often while nothing changes, in milliseconds; at least 100. @default 5_000 */
+  readonly progressIntervalMs?: number | undefined;
+  /**
+   * Milliseconds without a word from any node, however often it is tried, after which the watch ends with
+   * `CLIENT_UNAVAILABLE`; `Infinity`: never. @default 60_000
+   */
+  readonly giveUpAfterMs?: number | undefined;
+  /** Ends the watch with `CLIENT_ABORTED` when it fires. */
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** What a watch tells. `shard` and `revision` order the events of one shard. */
+export type WatchEvent<V, K extends Key = string> =
+  | ({ readonly type: "put"; readonly shard: number } & Entry<V, K>)
+  /** Somebody removed the key, or its time to live ran out. */
+  | ({ readonly type: "delete" | "expire"; readonly shard: number } & Omit<KeyEntry<K>, "ttlMs">)
+  /**
+   * All changes up to this position have been told. The first one says that the watch has begun: whatever is written
+   * from now on is told.
+   */
+  | { readonly type: "progress"; readonly position: WatchPosition };
+
+/** With `keysOnly`. */
+export type KeyWatchEvent<K extends Key = string> =
+  | ({ readonly type: "put"; readonly shard: number } & KeyEntry<K>)
+  | Exclude<WatchEvent<never, K>, { readonly type: "put" }>;
+
+/**
+ * Changes as they come. Leaving the loop, `return()` or disposal end it on the server.
+ *
+ * Each change is told once, those of one shard in their order: also when nodes fail, leaders change and shards move. A
+ * reader that is slow holds the server back, without bound in time but for its memory: when the history that comes next is
+ * gone by then, the watch ends with `CLIENT_COMPACTED`, and what there is has to be read anew.
+ *
+ * `Watch<User>` takes the type of the values. The type of the events may stand in its place, as in
+ * `Watch<KeyWatchEvent>`. A lone type parameter is read as an event type, so code that is generic
+ * in its values writes `Watch<WatchEvent<V, K>>`.
+ */
+export interface Watch<V, K extends Key = never>
+  extends AsyncIterableIterator<EventOf<V, K>>,
+    AsyncDisposable {
+  /**
+   * Everything up to here has been told, and taken: asking for the next event takes the one before, and a `progress` is taken
+   * when it comes. Give it to `from` to go on after this watch has ended. Without `from` it is empty until the first
+   * `progress`: the watch has not begun.
+   */
+  readonly position: WatchPosition;
+}
+
+/** The events of `Watch<V, K>`. Without `K`, `V` is either the value type or the event type. */
+type EventOf<V, K extends Key> = Readings<V, K>[ReadingOf<V, K>];
+
+type Readings<V, K extends Key> = {
+  /** Never selected. `Required` makes TypeScript 5 compare watches by their events, not by `V`. */
+  readonly structural: [Required<V>, Required<K>];
+  readonly event: V;
+} & Readonly<Record<string, WatchEvent<V, [K] extends [never] ? string : K>>>;
+
+/**
+ * `any` selects the index signature of `Readings`. It is also the only branch that TypeScript
+ * ignores while `V` is a type parameter, so that a generic `Watch<E>` yields `E`.
+ */
+// oxlint-disable-next-line typescript/no-explicit-any
+type ReadingOf<V, K> = ([K] extends [never] ? IsEvent<V> : false) extends true ? "event" : any;
+
+type IsEvent<V> = unknown extends V ? true : [V] extends [KeyWatchEvent<Key>] ? true : false;
+
+type Event<V, K extends Key> = WatchEvent<V, K> | KeyWatchEvent<K>;
+
+export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
+  ...BOUNDS,
+  start: true,
+  end: true,
+  keysOnly: true,
+  key: true,
+  initial: true,
+  from: true,
+  progressIntervalMs: true,
+  giveUpAfterMs: true,
+  signal: true,
+};
+
+const NO_KEYS = { prefix: NO_BYTES, start: Uint8Array.of(0), end: Uint8Array.of(0) };
+const DEFAULT_PROGRESS_MS = 5_000;
+const LEAST_PROGRESS_MS = 100;
+const LONGEST_PROGRESS_MS = 3_600_000;
+const DEFAULT_GIVE_UP_MS = 60_000;
+
+export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
+  readonly #view: View<V, K>;
+  readonly #options: WatchOptions;
+  readonly #end = new AbortController();
+  #taken: HistoryPlaces | undefined;
+  readonly #events: AsyncGenerator<Event<V, K>, void>;
+
+  constructor(view: View<V, K>, options: WatchOptions) {
+    this.#view = view;
+    this.#options = options;
+    this.#events = this.#run();
+  }
+
+  get position(): WatchPosition {
+    return this.#taken?.position ?? this.#options.from ?? [];
+  }
+
+  next(): Promise<IteratorResult<Event<V, K>, void>> {
+    return this.#events.next();
+  }
+
+  /** Also ends a `next()` that waits. */
+  return(): Promise<IteratorResult<Event<V, K>, void>> {
+    this.#end.abort();
+    return this.#events.return();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.return();
+  }
+
+  async *#run(): AsyncGenerator<Event<V, K>, void> {
+    const request = watchRequest(this.#options, this.#view.keyspace);
+    const bounds = watchBounds(this.#options, request, this.#view.caller);
+    const from = checkPosition(this.#options.from);
+    const { initial = false } = this.#options;
+    if (typeof initial !== "boolean") throw new TypeError("initial is true or false");
+    const { signal } = this.#end;
+    const ends = new AbortController();
+    const forget = [signal, bounds.signal].map(
+      (one) => one && onAbort(one, () => ends.abort(one.reason)),
+    );
+    const places = new HistoryPlaces(from, nameOf(request));
+    const untilEnd = { ...bounds, signal: ends.signal };
+    let release: (() => void) | undefined;
+    try {
+      release = this.#view.watcher.reserve();
+      if (initial && from.length === 0) {
+        for await (const changes of initialChanges(this.#view, request, places, untilEnd)) {
+          for (const change of changes) yield this.#event(change, request.keysOnly);
+        }
+      }
+      // Only now is there a position: resuming from an earlier one would skip entries.
+      const taken = places.copy();
+      this.#taken = taken;
+      const groups = this.#view.watcher.groups(request, places, untilEnd);
+      for await (const { changes, progress, keyspace, cluster } of groups) {
+        taken.keyspace = keyspace;
+        taken.cluster = cluster;
+        for (const change of changes) {
+          taken.begin(change);
+          yield this.#event(change, request.keysOnly);
+          taken.finish(change);
+        }
+        taken.reach(progress);
+        if (changes.length === 0) yield { type: "progress", position: taken.position };
+      }
+    } catch (error) {
+      if (!signal.aborted) throw error;
+    } finally {
+      release?.();
+      for (const one of forget) one?.();
+    }
+  }
+
+  #event({ kind, entry, shard }: Change, keysOnly: boolean): Event<V, K> {
+    if (entry === undefined) throw unknownChange();
+    const { codec } = this.#view;
+    switch (kind) {
+      case ChangeKind.PUT:
+        return keysOnly
+          ? { type: "put", shard, ...codec.keyEntry(entry) }
+          : { type: "put", shard, ...codec.entry(entry) };
+      case ChangeKind.DELETE:
+      case ChangeKind.EXPIRE: {
+        const { key, revision } = codec.keyEntry(entry);
+        return { type: kind === ChangeKind.DELETE ? "delete" : "expire", shard, key, revision };
+      }
+      case ChangeKind.UNSPECIFIED:
+      default:
+        throw unknownChange();
+    }
+  }
+}
+
+/** @throws TypeError, RangeError */
+export function watchRequest(options: WatchOptions, keyspace: string): WatchSpec {
+  const { keysOnly = false, progressIntervalMs = DEFAULT_PROGRESS_MS } = options;
+  const range = rangeOf(options);
+  checkInteger(progressIntervalMs, "progressIntervalMs", LEAST_PROGRESS_MS, LONGEST_PROGRESS_MS);
+  return { range, keyspace, progressIntervalMs, keysOnly };
+}
+
+export function watchBounds(
+  { giveUpAfterMs = DEFAULT_GIVE_UP_MS, signal }: WatchOptions,
+  { progressIntervalMs }: WatchSpec,
+  caller: Caller,
+): WatchBounds {
+  if (giveUpAfterMs !== Number.POSITIVE_INFINITY) checkInteger(giveUpAfterMs, "giveUpAfterMs", 1);
+  return { silenceMs: progressIntervalMs + caller.options.timeoutMs, giveUpAfterMs, signal };
+}
+
+function rangeOf(options: WatchOptions): WatchRequest["range"] {
+  const { key, prefix, start, end, gt, gte, lt, lte } = options;
+  if (key === undefined) return toKeyRange(options) ?? NO_KEYS;
+  if ([prefix, start, end, gt, gte, lt, lte].some((bound) => bound !== undefined)) {
+    throw new TypeError("key goes without prefix, start and end, and without gt, gte, lt and lte");
+  }
+  const only = keyToBytes(key);
+  return { prefix: NO_BYTES, start: only, end: keyAfter(only) };
+}
+
+/** @throws TypeError, RangeError */
+function checkPosition(from: WatchPosition = []): WatchPosition {
+  if (!Array.isArray(from)) throw new TypeError("from is the position of a watch");
+  return from.map((place: WatchPosition[number]) => {
+    const { shard, revision, changes = 0, keys, keyspace, cluster } = place;
+    checkInteger(shard, "from: shard", 0, 2 ** 32 - 1);
+    checkInteger(revision, "from: revision", 0);
+    checkInteger(changes, "from: changes", 0);
+    if (keyspace !== undefined) checkInteger(keyspace, "from: keyspace", 0, 2 ** 32 - 1);
+    return { shard, revision, changes, keys, cluster, keyspace };
+  });
+}
+
+/** The same text for the same keys, and hardly ever for others. */
+function nameOf({ range, keyspace }: WatchSpec): string {
+  const bounds = [range?.prefix, range?.start, range?.end].map((bytes = NO_BYTES) =>
+    Buffer.from(bytes).toString("hex"),
+  );
+  return tokenOf([keyspace, ...bounds].join("/")).toString(36);
+}
+
+function unknownChange(): ClientError {
+  const message = "the server tells of a change of a kind that this version does not know";
+  return notApplied("CLIENT_PROTOCOL", message);
+}
