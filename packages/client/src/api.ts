@@ -16,7 +16,7 @@ import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch/wat
 
 /** What a view sees differently from its client. */
 export interface ViewOptions<Keys extends KeysOption = KeysOption> {
-  /** A set of keys by itself, made with `admin.createKeyspace`. @default the client's */
+  /** The name of a keyspace, made with `admin.createKeyspace`. @default the client's */
   readonly keyspace?: string | undefined;
   /** How keys come back. @default as from the client */
   readonly keys?: Keys | undefined;
@@ -25,17 +25,16 @@ export interface ViewOptions<Keys extends KeysOption = KeysOption> {
 type KeyOr<Keys extends KeysOption, K extends Key> = [Keys] extends [never] ? K : KeyOf<Keys>;
 
 /**
- * A connection to a Titan node or cluster. Connects when first used, reconnects by itself, and may be
- * shared by everything in the process. Calls may run concurrently; calls that overlap in time happen in
- * no promised order, calls that are awaited happen in that order.
+ * A connection to a Titan node or cluster. It connects when first used, reconnects by itself, and
+ * may be shared by the whole process. Calls that overlap in time happen in no promised order.
  *
- * Every call settles within its deadline. All reject with `TypeError` or `RangeError` for a wrong
- * argument, before anything is sent, and with {@link ClientError} for everything else; no call throws
- * synchronously. Reads are linearizable unless asked to be `stale`, writes are durable once they resolve.
+ * Every call settles within its deadline. A wrong argument rejects with `TypeError` or `RangeError`
+ * before anything is sent, and every other failure with {@link ClientError}. Reads are linearizable
+ * unless they ask to be `stale`, and writes are durable once they resolve.
  *
  * @typeParam V values
  * @typeParam K keys as they come back; calls take text and bytes alike
- * @typeParam W values as they may be written, where that is more: interfaces for JSON, a schema's input
+ * @typeParam W values as they may be written, such as interfaces for JSON or a schema's input
  */
 export interface TitanClient<V = string, K extends Key = string, W = V> extends AsyncDisposable {
   /** Stores `value`, replacing what was there, its time to live included. */
@@ -50,16 +49,12 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /** As {@link TitanClient.get}, with the revision and the time left to live. */
   getEntry(key: Key, options?: ReadOptions): Promise<Entry<V, K> | undefined>;
 
-  /**
-   * The values of `keys`, in their order; `undefined` where there is none. Each is read by itself: not all at one moment.
-   * One deadline for all.
-   */
+  /** Reads each key separately, within one deadline. A missing key gives `undefined`. */
   getMany(keys: readonly Key[], options?: ReadOptions): Promise<(V | undefined)[]>;
 
   /**
-   * Stores many values, each by itself, of any shards, within one deadline; in no promised order. Rejects with the first
-   * failure once all that were begun have settled: some may have been written then. {@link TitanClient.batch} writes all or
-   * nothing.
+   * Stores each value separately, in any order and on any shards, within one deadline. After a
+   * failure some may have been written; {@link TitanClient.batch} writes all or nothing.
    */
   putMany(entries: readonly PutEntry<W>[], options?: PutOptions): Promise<void>;
 
@@ -67,43 +62,41 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   delete(key: Key, options?: DeleteOptions): Promise<boolean>;
 
   /**
-   * Applies the operations together: all of them or none. On the same key they apply in order. An empty
-   * list is fine and sends nothing. In a cluster their keys must be on one shard, as keys with the same
-   * `{hash tag}` are, unless `allowNonAtomic` is set.
+   * Applies all operations or none, in order. An empty list sends nothing. The keys must be on one
+   * shard, as those with the same `{hash tag}` are, unless `allowNonAtomic` is set.
    */
   batch(operations: readonly BatchOperation<W>[], options?: BatchOptions): Promise<BatchResult>;
 
   /**
-   * Compare and set: changes `key` when it is as expected. A mismatch is an answer, not an error.
+   * Compare and set: changes `key` if it is as expected. A mismatch is an answer, not an error.
    * `await client.cas("lock", { expected: "absent", value: "me", ttlMs: 10_000 })`
    */
   cas(key: Key, request: CasRequest<W>, options?: CallOptions): Promise<CasResult<V, K>>;
 
   /**
-   * A transaction on keys of one shard, as keys with the same `{hash tag}` are: does `then` when all conditions of `if`
-   * hold, and `otherwise` when one does not; all of it at one moment. Conditions that do not hold are an answer.
-   * `await client.txn({ if: [{ key: "{a}x", exists: false }], then: [{ type: "put", key: "{a}x", value: "1" }] })`
-   * @throws ClientError `CLIENT_FAILED_PRECONDITION` (reason `CROSS_SHARD`) for keys of several shards
+   * Atomically does `then` if all conditions of `if` hold, and `otherwise` if one does not.
+   * `client.txn({ if: [{ key, exists: false }], then: [{ type: "put", key, value }] })`
+   * @throws ClientError `CLIENT_FAILED_PRECONDITION` (`CROSS_SHARD`) for keys of several shards
    */
   txn(request: TxnRequest<W>, options?: CallOptions): Promise<TxnResult<V, K>>;
 
   /**
-   * Adds `delta`, a safe integer, to a counter: a value that is a decimal number as text. A missing key
-   * counts as 0. Without `ttlMs` the key's time to live stays as it was. Never retried when it is not
-   * known whether it happened. @throws ClientError `CLIENT_FAILED_PRECONDITION` (reason
-   * `NOT_A_COUNTER`) when the value is something else or would leave ±(2^53 - 1)
+   * Adds `delta`, a safe integer, to a counter, which is a decimal number as text. A missing key
+   * counts as 0. Without `ttlMs` the key keeps its expiry.
+   * @throws ClientError `CLIENT_FAILED_PRECONDITION` (`NOT_A_COUNTER`) if the value is something
+   *   else or would leave ±(2^53 - 1)
    */
   increment(key: Key, delta?: number, options?: IncrementOptions): Promise<IncrementResult>;
 
   /**
-   * Replaces the value by what `change` makes of it, atomically; `undefined` leaves it as it is,
+   * Atomically replaces the value by what `change` returns. `undefined` leaves it as it is, and
    * `REMOVE` deletes the key. `await client.update("tags", (tags = []) => [...tags, "new"])`
    *
-   * `change` gets a copy of its own, may be async, and runs again when somebody else wrote first, so
-   * it should do nothing else. Concurrent updates of one client may be written as one change.
+   * `change` gets its own copy, may be async, and runs again if somebody else wrote first, so it
+   * should have no side effects. Concurrent updates of one client may be written as one change.
    * @returns the value afterwards
    * @throws what `change` throws, with nothing written; ClientError `CLIENT_DECODE_FAILED` for the
-   *   old value, `CLIENT_TIMEOUT` also when `change` does not return, and those of a put
+   *   old value, `CLIENT_TIMEOUT` also if `change` does not return, and those of a put
    */
   update(key: Key, change: Change<V, W>, options?: UpdateOptions): Promise<V | undefined>;
 
@@ -128,17 +121,16 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   deleteRange(options: DeleteRangeOptions): Promise<number>;
 
   /**
-   * Reads a range in byte order. Each page is consistent in itself; writes during the scan may or may not
-   * be seen. Pages are fetched as they are consumed, a few ahead at most. A failure that may be
-   * retried is hidden: the scan goes on after the last entry it gave, skipping and repeating nothing.
-   * Leaving the loop, by whatever way, ends the scan on the server.
+   * Reads a range in byte order. Each page is consistent, but writes during the scan may or may not
+   * be seen. A few pages at most are fetched ahead. After a temporary failure the scan resumes
+   * without skipping or repeating anything. Leaving the loop ends the scan on the server.
    */
   entries(options?: RangeOptions): AsyncIterableIterator<Entry<V, K>>;
 
-  /** As {@link TitanClient.entries}, keys only. Values do not travel. */
+  /** Like {@link TitanClient.entries}, but yields keys and does not transfer values. */
   keys(options?: RangeOptions): AsyncIterableIterator<K>;
 
-  /** As {@link TitanClient.entries}, values only. */
+  /** Like {@link TitanClient.entries}, but yields only the values. */
   values(options?: RangeOptions): AsyncIterableIterator<V>;
 
   /** As {@link TitanClient.entries}, but can be iterated more than once, each time afresh. */
@@ -148,9 +140,9 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   ): AsyncIterable<Entry<V, K>>;
 
   /**
-   * Changes of keys as they happen, from now or from an earlier watch's `position` on: each once, those of one shard in
-   * their order, through failures of nodes and moves of shards. Nothing is asked before the first event is.
-   * `for await (const event of client.watch({ prefix: "jobs/" })) if (event.type === "put") run(event.value);`
+   * Yields changes of keys, from now or from an earlier watch's `position`. It starts when the
+   * first event is requested. See {@link Watch} for its guarantees.
+   * `for await (const event of client.watch({ prefix: "jobs/" })) console.log(event.type);`
    */
   watch(options: WatchOptions & { readonly keysOnly: true }): Watch<KeyWatchEvent<K>>;
   watch(
@@ -158,18 +150,18 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   ): Watch<WatchEvent<V, K>>;
 
   /**
-   * A read-only `Map` of a range that follows the cluster. Resolves once it holds what is there.
+   * Opens a read-only `Map` of a range that follows the cluster. Resolves once it is loaded.
    * `await using flags = await client.mirror({ prefix: "flags/" }); flags.get("flags/dark");`
    */
   mirror(options?: MirrorOptions): Promise<Mirror<V>>;
 
   /**
-   * Takes the lock that `key` stands for, once it is free; waits for that until its deadline. The key is the lock's alone. It is
-   * renewed by itself until it is released, or its holder is gone for `ttlMs`.
+   * Waits until its deadline for the lock on `key`, which must have no other use. The lock renews
+   * itself until it is released, and is free `ttlMs` after its holder is gone. It is not fair.
    * `await using lock = await client.lock("locks/report"); await store(report, lock.token);`
    *
-   * A holder that is paused for longer than its lease does not know that it holds it no more: what must not happen then has to
-   * be fenced by `lock.token`, which grows with each holder. Who waited longest does not go first.
+   * A holder that is paused for longer than its lease does not know that it has lost the lock.
+   * Fence what it protects by `lock.token`, which grows with each holder.
    */
   lock(key: Key, options?: LockOptions): Promise<Lock>;
 
@@ -177,18 +169,18 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   tryLock(key: Key, options?: LockOptions): Promise<Lock | undefined>;
 
   /**
-   * The election that `key` stands for, in which processes that campaign lead one at a time. The key is its alone.
+   * Elects one leader at a time on `key`, which must have no other use. A paused leader has to be
+   * fenced like the holder of a {@link TitanClient.lock}.
    * `await using leadership = await client.election("elections/sweeper").campaign("worker-7");`
-   *
-   * A leader that is paused for longer than its lease does not know that it leads no more; see {@link TitanClient.lock}.
    * @throws TypeError, RangeError for a wrong key
    */
   election(key: Key): Election;
 
   /**
-   * A set of keys that go when this process does: `ttlMs` after it ended, or at once when the lease is revoked.
+   * Makes a set of keys that are deleted `ttlMs` after this process ends, or when the lease is
+   * revoked. It sends nothing before its first `put`.
    * `await using lease = client.lease(); await lease.put("workers/7", "10.0.0.7:80");`
-   * Asks nothing before its first `put`. @throws TypeError, RangeError for a wrong `ttlMs`
+   * @throws TypeError, RangeError for a wrong `ttlMs`
    */
   lease(options?: LeaseOptions): Lease<W>;
 
@@ -201,10 +193,10 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /** Users, roles and tokens. */
   readonly access: AccessAdmin;
 
-  /** Orders to the cluster: nodes that leave, leaders, the balancer. */
+  /** Administers nodes, leaders, the balancer and keyspaces. */
   readonly admin: ClusterAdmin;
 
-  /** How a node and its cluster are: the node at `endpoint`, which must be one of the client's, or any. */
+  /** Asks any node for its status, or the one at `endpoint`, which must be one of the client's. */
   status(endpoint?: string, options?: CallOptions): Promise<NodeStatus>;
 
   /**
@@ -229,58 +221,48 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /** As `view({ keyspace })`, but closing the result closes this client, too. */
   keyspace(name: string): TitanClient<V, K, W>;
 
-  /**
-   * Ends every call under way with `CLIENT_CLOSED` and drops the connections. Later calls reject with
-   * the same code. Idempotent; never rejects.
-   */
+  /** Ends running and later calls with `CLIENT_CLOSED`. It is idempotent, and never rejects. */
   close(): Promise<void>;
 }
 
-/** Bounds of one call. */
 export interface CallOptions {
-  /** Milliseconds until the call gives up, waiting and retries included. @default the client's `timeoutMs` */
+  /** The call's deadline, with waiting and retries. @default the client's `timeoutMs` */
   readonly timeoutMs?: number | undefined;
   /** Ends the call with `CLIENT_ABORTED` when it fires. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Bounds and freshness of a read. */
 export interface ReadOptions extends CallOptions {
   /**
-   * `"linearizable"`: sees every write that was answered before the read began. `"stale"`: any replica answers from what
-   * it has, also in a part of the cluster that is cut off. @default "linearizable"
+   * A linearizable read sees every write that was answered before it began. A stale one is served
+   * by any replica, even one that is cut off from the others. @default "linearizable"
    */
   readonly consistency?: "linearizable" | "stale" | undefined;
   /**
-   * With `"stale"`: refuse (`CLIENT_FAILED_PRECONDITION`, reason `TOO_STALE`) rather than answer with state that is not
-   * provably younger, in milliseconds; at least 1. @default any age
+   * Makes a stale read fail with `CLIENT_FAILED_PRECONDITION` (reason `TOO_STALE`) unless the
+   * replica's state is provably younger than this; at least 1. @default any age
    */
   readonly maxStalenessMs?: number | undefined;
   /**
-   * Ask another node as well when there is no answer after so many milliseconds, and take the first answer; at least 1. Some
-   * more than most reads take cuts off their tail at little cost. Does nothing while only one node is connected.
-   * @default never
+   * Also asks a second connected node if there is no answer by then, and takes the first answer; at
+   * least 1. A value just above the usual latency cuts the tail cheaply. @default never
    */
   readonly hedgeAfterMs?: number | undefined;
 }
 
-/** Bounds and settings of a write. */
 export interface WriteOptions extends CallOptions {
-  /** Milliseconds that the value lives once written; at least 1. Absent: it does not expire. */
+  /** Milliseconds that the value lives once written; at least 1. @default it does not expire */
   readonly ttlMs?: number | undefined;
 }
 
-/** Settings of a write that is the same when done twice. */
 interface RetryUnknown {
   /**
-   * Also retry when it is not known whether the write happened. The write may then happen twice, and the
-   * second time may undo what someone else wrote in between. For `delete`, `existed` may then be `false`
-   * though it was this call that removed the key. @default false
+   * Also retries when it is unknown whether the write happened. It may then happen twice, and undo
+   * a write in between. A `delete` may report `false` for a key that it removed. @default false
    */
   readonly retryUnknown?: boolean | undefined;
 }
 
-/** One of many puts. */
 export interface PutEntry<V> {
   readonly key: Key;
   readonly value: V;
@@ -291,9 +273,8 @@ export interface PutEntry<V> {
 export interface PutOptions extends WriteOptions, RetryUnknown {}
 export interface DeleteOptions extends CallOptions, RetryUnknown {}
 
-/** A write that happened. */
 export interface WriteResult {
-  /** Grows with every change of a shard; names this version of the key. */
+  /** The version of the key after the write. Revisions grow with every change of a shard. */
   readonly revision: number;
 }
 
@@ -310,17 +291,14 @@ export interface Entry<V, K extends Key = string> {
 /** A key without its value. */
 export type KeyEntry<K extends Key = string> = Omit<Entry<unknown, K>, "value">;
 
-/** Options of a batch. */
 export interface BatchOptions extends CallOptions {
   /**
-   * Takes keys of several shards: each shard's part is applied together or not at all, but one part may be and
-   * another not. Without it such a batch is refused (`CLIENT_FAILED_PRECONDITION`, reason `CROSS_SHARD`); keys with the
-   * same `{hash tag}` are on one shard. Default: false.
+   * Allows keys of several shards. Each shard's part is atomic, but the whole is not. Otherwise
+   * such a batch fails with `CLIENT_FAILED_PRECONDITION` (reason `CROSS_SHARD`). @default false
    */
   readonly allowNonAtomic?: boolean | undefined;
 }
 
-/** One write of a batch. */
 export type BatchOperation<V> =
   | {
       readonly type: "put";
@@ -362,12 +340,12 @@ export interface IncrementResult extends WriteResult {
   readonly value: number;
 }
 
-/** How what is stored relates to what is named; values by their bytes. */
+/** How the stored value or revision must relate to the given one. Values compare by bytes. */
 export type Comparison = "equal" | "not-equal" | "less" | "greater";
 
 /**
- * A condition of a transaction on one key: its value or revision compared with this one (`is`: by default "equal"), or
- * whether it has a value. A key without one has revision 0, and of comparisons by value only "not-equal" holds.
+ * A condition on a key's value, revision or existence; `is` defaults to "equal". A missing key has
+ * revision 0, and "not-equal" is the only comparison by value that holds for it.
  */
 export type TxnCompare<V> = { readonly key: Key } & (
   | { readonly value: V; readonly is?: Comparison | undefined }
@@ -375,11 +353,10 @@ export type TxnCompare<V> = { readonly key: Key } & (
   | { readonly exists: boolean }
 );
 
-/** What a transaction does. */
 export type TxnOperation<V> = BatchOperation<V> | { readonly type: "get"; readonly key: Key };
 
 export interface TxnRequest<V> {
-  /** Conditions; none: they hold. */
+  /** The conditions. An empty list holds. */
   readonly if?: readonly TxnCompare<V>[] | undefined;
   /** Done in order when all conditions hold. */
   readonly then?: readonly TxnOperation<V>[] | undefined;
@@ -387,7 +364,6 @@ export interface TxnRequest<V> {
   readonly otherwise?: readonly TxnOperation<V>[] | undefined;
 }
 
-/** What came of one operation of a transaction. */
 export type TxnAnswer<V, K extends Key = string> =
   | { readonly type: "put" }
   | { readonly type: "delete"; readonly existed: boolean }
@@ -406,6 +382,6 @@ export interface UpdateOptions extends CallOptions {
 }
 
 export interface IncrementOptions extends UpdateOptions {
-  /** As `ttlMs`, but only when this call creates the counter: the time starts once. Not both. */
+  /** Like `ttlMs`, but applies only if this call creates the counter. Give one of the two. */
   readonly initialTtlMs?: number | undefined;
 }

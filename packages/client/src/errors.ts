@@ -1,11 +1,6 @@
-/**
- * What a call can end with when it does not end well.
- *
- * Two kinds: a wrong argument is the caller's bug and rejects with a plain `TypeError` (wrong kind of
- * thing) or `RangeError` (outside its range) before anything is sent; all else is a {@link ClientError}.
- */
+/** A wrong argument rejects with `TypeError` or `RangeError`, all else with {@link ClientError}. */
 
-/** Every code, in the order of the README's table. Codes are API: added over time, never changed. */
+/** Every code, in the order of the README's table. Codes may be added, but never change. */
 export const CLIENT_ERROR_CODES = Object.freeze([
   "CLIENT_UNAVAILABLE",
   "CLIENT_TIMEOUT",
@@ -29,13 +24,11 @@ export const CLIENT_ERROR_CODES = Object.freeze([
 export type ClientErrorCode = (typeof CLIENT_ERROR_CODES)[number];
 
 /**
- * Whether a write happened. `"not-applied"`: certainly not, so it may be repeated. `"unknown"`: it may
- * have happened or may still happen, so only a write that may happen twice should be repeated. Reads
- * are always `"not-applied"`.
+ * Whether a failed write happened. After `"not-applied"`, which all reads have, it may be repeated.
+ * After `"unknown"` it may have happened, or may still happen.
  */
 export type Outcome = "not-applied" | "unknown";
 
-/** Everything a {@link ClientError} is made from. */
 export interface ClientErrorInit {
   readonly code: ClientErrorCode;
   readonly outcome: Outcome;
@@ -51,7 +44,7 @@ export interface ClientErrorInit {
 
 const MARK = Symbol.for("@titan/client:ClientError");
 
-/** A call that failed for a reason other than its arguments. Test `code`, or {@link isClientError}. */
+/** A call failed for a reason other than its arguments. Recognise it by {@link isClientError}. */
 export class ClientError extends Error {
   override readonly name: string = "ClientError";
   readonly code: ClientErrorCode;
@@ -65,7 +58,7 @@ export class ClientError extends Error {
   readonly retryAfterMs: number | undefined;
   /** `host:port` of the server that the last attempt went to, when it got as far as that. */
   readonly endpoint: string | undefined;
-  /** How often the call was tried. 0: it was never sent. */
+  /** How often the call was tried; 0 if it was never sent. */
   readonly attempts: number;
   /** After a `take` that failed with `CLIENT_DECODE_FAILED`: all that it took, as bytes. */
   declare readonly taken?: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
@@ -112,7 +105,7 @@ export function withOutcome(cause: ClientError, outcome: Outcome, message: strin
   return new ClientError({ ...details, code, outcome, message, cause });
 }
 
-/** The error of calls on a client that is closed, or was closed under them. */
+/** Makes the error of a call on a client that is closed. */
 export function closedError(init?: Partial<ClientErrorInit>): ClientError {
   const message = "the client is closed";
   return new ClientError({ outcome: "not-applied", ...init, code: "CLIENT_CLOSED", message });

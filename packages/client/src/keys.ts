@@ -19,7 +19,7 @@ export function checkKeysOption(keys: KeysOption): KeysOption {
 /** The type of keys that a {@link KeysOption} stands for. */
 export type KeyOf<O extends KeysOption> = O extends "bytes" ? Uint8Array : string;
 
-/** Most bytes in a key: the contract's limit (kv.proto). */
+/** The contract's limit on the length of a key (kv.proto). */
 export const MAX_KEY_BYTES = 65_535;
 
 export const NO_BYTES: Uint8Array = new Uint8Array(0);
@@ -27,9 +27,7 @@ export const NO_BYTES: Uint8Array = new Uint8Array(0);
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
 /**
- * A key's bytes.
- * @throws TypeError when it is neither text nor bytes
- * @throws RangeError when it is empty, too long, or has a lone surrogate
+ * @throws TypeError, RangeError unless it is 1 to 65,535 bytes, or well-formed text of that size
  */
 export function keyToBytes(key: Key): Uint8Array {
   const bytes = boundToBytes(key, "key");
@@ -49,10 +47,7 @@ export function boundToBytes(bound: Key, what: string): Uint8Array {
   return bytes;
 }
 
-/**
- * A key as the caller wants it.
- * @throws ClientError `CLIENT_DECODE_FAILED` when it is to be text and is not UTF-8
- */
+/** @throws ClientError `CLIENT_DECODE_FAILED` if text is wanted and the key is not UTF-8 */
 export function keyFromBytes(bytes: Uint8Array, option: KeysOption): Key {
   if (option === "bytes") return bytes;
   try {
@@ -81,16 +76,13 @@ export interface RangeBounds {
 
 export const BOUNDS = { prefix: true, gt: true, gte: true, lt: true, lte: true } as const;
 
-/** The contract's own words, which `scan` and `watch` take too. An empty `end` is no bound. */
+/** `scan` and `watch` also take the contract's own bounds. An empty `end` is no bound. */
 interface HalfOpenBounds {
   readonly start?: Key | undefined;
   readonly end?: Key | undefined;
 }
 
-/**
- * @returns undefined when the bounds leave no key
- * @throws TypeError, RangeError for a bound that is no key
- */
+/** Converts bounds to the contract's `[start, end)`. @returns undefined if they leave no key */
 export function toKeyRange(bounds: RangeBounds & HalfOpenBounds): KeyRange | undefined {
   const [prefix = NO_BYTES, gt, gte, lt, lte, start, end] = (
     ["prefix", "gt", "gte", "lt", "lte", "start", "end"] as const

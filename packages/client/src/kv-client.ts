@@ -1,4 +1,4 @@
-/** The client: arguments to messages, messages to results. How a call travels is `caller.ts`. */
+/** Turns each method's arguments into a request, and its answer into a result. */
 
 import {
   type Change,
@@ -175,8 +175,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   async getEntry(key: Key, options?: api.ReadOptions): Promise<api.Entry<V, K> | undefined> {
     checkOptions(options, READ_OPTIONS, "getEntry()");
     const bytes = keyToBytes(key);
-    const { answer } = await this.read(bytes, options);
-    const { found, value, revision, ttlMs } = answer;
+    const { found, value, revision, ttlMs } = (await this.read(bytes, options)).answer;
     return found ? this.codec.entry({ key: bytes, value, revision, ttlMs }) : undefined;
   }
 
@@ -235,7 +234,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     checkOptions(options, WRITE_OPTIONS, "update()");
     if (typeof change !== "function") throw new TypeError("update() takes a function: old => next");
     const bytes = keyToBytes(key);
-    // From a copy, since the updates of a round share their bytes.
+    // This decodes a copy, since the updates of a round share their bytes.
     const decode = (value: Uint8Array | undefined) =>
       value && this.codec.decode(new Uint8Array(value), bytes);
     const request = {

@@ -1,4 +1,4 @@
-/** Many calls as one: so many at a time as the client sends at once, all within one deadline. */
+/** Makes many calls within one deadline, at most `maxConcurrentCalls` at a time. */
 
 import type { CallOptions } from "./api.js";
 import { wholeMs } from "./call/call-scope.js";
@@ -9,9 +9,8 @@ import type { Key } from "./keys.js";
 const DELETED_AT_ONCE = 256;
 
 /**
- * Calls `call` for each item. Lets all that were begun settle; begins no more once one has failed.
- * @returns what they gave, in the order of the items
- * @throws what failed first
+ * Returns the results in the order of the items. After a failure it begins no more calls, lets the
+ * running ones settle, and throws the first error.
  */
 export async function forMany<Item, Result, Options extends CallOptions>(
   caller: Caller,
@@ -31,7 +30,7 @@ export async function forMany<Item, Result, Options extends CallOptions>(
     while (next < items.length && failures.length === 0) {
       const at = next;
       next += 1;
-      // A call whose time is over says so itself; it needs some to be one.
+      // Past the deadline a call still gets 1 ms, so that it reports the timeout itself.
       const leftMs = wholeMs(deadlineMs - clock.monotonicMs());
       try {
         results[at] = await call(items[at] as Item, { ...options, timeoutMs: leftMs });
@@ -71,7 +70,7 @@ export async function deleteEach<K extends Key>(
   return hasDeleted;
 }
 
-/** The failure of one write among several, some of which may have been done. */
+/** Gives the outcome "unknown" to the failure of one write among several. */
 export function partlyDone(error: unknown): unknown {
   if (!isClientError(error) || error.outcome === "unknown") return error;
   const message = `${error.message} (others of the same call may have been written)`;

@@ -1,4 +1,4 @@
-/** The contract's messages from what callers say, and back. */
+/** Converts what callers say into the contract's messages, and answers into results. */
 
 import {
   checkOptions,
@@ -49,17 +49,16 @@ const OPERATORS = {
 
 /** `revision` and `shard` are allowed so that what a read or watch gave can be written back. */
 export const ENTRY_FIELDS = { key: true, value: true, ttlMs: true, revision: true, shard: true };
-/** Those of a put: a deletion may be written with the same fields. */
+/** A delete may have a put's fields too, so that watch events can be written back. */
 const OPERATION_FIELDS = { type: true, ...ENTRY_FIELDS } as const;
 const CAS_FIELDS = { expected: true, value: true, remove: true, ttlMs: true } as const;
 const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = { if: true, then: true, otherwise: true };
 
-/** How a client turns keys and values into bytes and back. */
 export class MessageCodec<V, K extends Key> {
   readonly #values: ValueCodec<V>;
   readonly #keys: KeysOption;
   readonly #maxMessageBytes: number;
-  /** "": the default one. */
+  /** "" is the default keyspace. */
   readonly #keyspace: string;
 
   constructor(values: ValueCodec<V>, keys: KeysOption, maxMessageBytes: number, keyspace: string) {
@@ -69,10 +68,7 @@ export class MessageCodec<V, K extends Key> {
     this.#keyspace = keyspace;
   }
 
-  /**
-   * A value's bytes.
-   * @throws TypeError when the codec refuses it, RangeError when no message could hold it
-   */
+  /** @throws TypeError if the codec refuses the value, RangeError if no message could hold it */
   value(value: V): Uint8Array {
     let bytes: Uint8Array;
     try {
@@ -92,7 +88,7 @@ export class MessageCodec<V, K extends Key> {
     return bytes;
   }
 
-  /** What stored bytes say. @throws ClientError `CLIENT_DECODE_FAILED` */
+  /** Decodes a stored value. @throws ClientError `CLIENT_DECODE_FAILED` */
   decode(bytes: Uint8Array, key: Uint8Array): V {
     try {
       return this.#values.decode(bytes);
@@ -260,7 +256,7 @@ export class MessageCodec<V, K extends Key> {
   }
 }
 
-/** The freshness that a read asks for. @throws TypeError, RangeError */
+/** Converts the freshness that a read asks for. A linearizable read sends no options. */
 export function freshness(options: ReadOptions): WireReadOptions | undefined {
   const { consistency, maxStalenessMs } = options;
   if (consistency !== undefined && consistency !== "linearizable" && consistency !== "stale") {
@@ -291,7 +287,7 @@ function convertEach<Item, Message>(
   });
 }
 
-/** A key for a message: at most 64 bytes of it, as JSON text. */
+/** Shows at most 64 bytes of a key in an error message. */
 function printable(key: Uint8Array): string {
   return JSON.stringify(Buffer.from(key.subarray(0, 64)).toString("utf8"));
 }

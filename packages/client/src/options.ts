@@ -1,4 +1,4 @@
-/** What a client can be told when it is made, and the defaults. */
+/** The options of a client, their defaults, and checks of arguments. */
 
 import { checkOptions, type OptionNames, type ValuesOption } from "@titan/platform";
 import type { CallOptions, WriteOptions } from "./api.js";
@@ -14,31 +14,31 @@ import {
 
 /** When and how often a call is tried again. Only what is safe is: see the README. */
 export interface RetryOptions {
-  /** Tries per call, the first included; at least 1. @default as many as its deadline has room for */
+  /** The most tries of a call, with the first; at least 1. @default as its deadline allows */
   readonly maxAttempts?: number | undefined;
   /** Upper bound of the first random wait in milliseconds; doubles with each try. @default 25 */
   readonly baseDelayMs?: number | undefined;
   /** Most milliseconds between two tries, unless the server asks for more. @default 1_000 */
   readonly maxDelayMs?: number | undefined;
   /**
-   * Retries that may be under way beyond one for every ten calls that succeed: a bucket of tokens. Keeps a sick cluster from
-   * being buried by retries. Calls that find it empty fail. 0: no retries of calls that reached a server.
-   * @default 512, which come back within a second, and for which calls wait
+   * The size of a token bucket that keeps retries from burying a sick cluster. Ten successes earn a
+   * token, and a call that finds none fails. With 0, no call that reached a server is retried.
+   * @default 512, which also refill within a second, and for which calls wait
    */
   readonly budget?: number | undefined;
 }
 
-/** Settings of a client. */
 export interface ClientOptions<
   Values extends ValuesOption = ValuesOption,
   Keys extends KeysOption = KeysOption,
 > extends CredentialOptions {
   /**
-   * Addresses of nodes, each `host:port`, `host` or `http(s)://host:port`; IPv6 in brackets; port 7420 when
-   * left out. Any node takes any request, so one is enough while it is up. @default ["127.0.0.1:7420"]
+   * Addresses of nodes: `host:port`, `host` (port 7420) or `http(s)://host:port`, with IPv6 in
+   * brackets. Any node takes any request, so one is enough while it is up.
+   * @default ["127.0.0.1:7420"]
    */
   readonly endpoints?: readonly string[] | undefined;
-  /** What values are: text, bytes, JSON, JSON that fits a schema, or a codec's. @default "string" */
+  /** How values are stored: as text, bytes or JSON, by a schema or a codec. @default "string" */
   readonly values?: Values | undefined;
   /** How keys come back: as text, or as bytes when some are not UTF-8. @default "string" */
   readonly keys?: Keys | undefined;
@@ -47,8 +47,8 @@ export interface ClientOptions<
   /** Milliseconds for one attempt to connect to one endpoint. @default 2_000 */
   readonly connectTimeoutMs?: number | undefined;
   /**
-   * Calls on the wire at once; more wait in line. @default 1_024; without pipelining 256, as more calls that travel by
-   * themselves make gRPC slower, not faster
+   * How many calls are sent at once; more wait in line. @default 1_024, or 256 without pipelining,
+   * where more calls only make gRPC slower
    */
   readonly maxConcurrentCalls?: number | undefined;
   /** Calls that wait in line; one more is refused with `CLIENT_OVERLOADED`. @default 65_536 */
@@ -57,32 +57,30 @@ export interface ClientOptions<
   readonly maxConcurrentScans?: number | undefined;
   /** Watches open at once; one more is refused with `CLIENT_OVERLOADED`. @default 256 */
   readonly maxConcurrentWatches?: number | undefined;
-  /** Largest answer taken, in bytes; must hold the server's largest value. @default 67_108_864 (64 MiB) */
+  /** The largest answer, which must hold the server's largest value. @default 64 MiB */
   readonly maxMessageBytes?: number | undefined;
   /**
-   * Calls on keys that are made in the same turn travel together, over one stream: several times as fast. `false`: each
-   * by itself, for proxies that do not carry long streams. So it is with `maxMessageBytes` below 8 MiB. @default true
+   * Sends the calls of one turn of the event loop together over one stream, which is several times
+   * as fast. Turn it off for proxies that do not carry long streams. It is also off if
+   * `maxMessageBytes` is below 8 MiB. @default true
    */
   readonly pipelining?: boolean | undefined;
   /**
-   * Learns the cluster's nodes and who leads which shard, and sends calls there: one way less for most. What nodes say is
-   * their address has to be reached from here for that; what is not costs nothing but the detour. `false`: only `endpoints`
-   * are used, for proxies and load balancers. @default true
+   * Learns the cluster's nodes, and sends each call to its shard's leader where that can be
+   * reached. Turn it off to use only `endpoints`, as behind a proxy or load balancer. @default true
    */
   readonly discovery?: boolean | undefined;
   /**
-   * Gives each write an id by which the cluster recognises it when it is sent again. A write whose answer was lost is then
-   * retried until its deadline, and happens once. Costs the cluster memory and a record for each write, and the first write
-   * a round trip. @default false
+   * Gives each write an id, so that it can be retried after a lost answer and still happens once.
+   * It costs the cluster a record for each write, and the first write a round trip. @default false
    */
   readonly exactlyOnce?: boolean | undefined;
   /** Milliseconds without traffic after which the connection is probed. @default 10_000 */
   readonly keepaliveMs?: number | undefined;
-  /** Retries. */
   readonly retry?: RetryOptions | undefined;
-  /** Run around each call, the first one outermost. @default none */
+  /** These run around each call, the first one outermost. @default none */
   readonly interceptors?: readonly Interceptor[] | undefined;
-  /** Told what happens: connections, retries. Must return at once. @default none */
+  /** Receives events of connections and retries. It must return at once. @default none */
   readonly logger?: Logger | undefined;
 }
 
@@ -99,7 +97,7 @@ export interface ResolvedOptions extends Readonly<Record<Limit, number> & Record
   readonly logger: Logger;
 }
 
-/** Longest time that a Node timer can wait; beyond it would fire at once. For what is handed to timers that are not ours. */
+/** A Node timer that is set for longer than this fires at once. */
 export const MAX_TIMER_MS = 2 ** 31 - 1;
 
 const MAX_INTEGER = Number.MAX_SAFE_INTEGER;
@@ -123,7 +121,7 @@ const DEFAULTS = {
   exactlyOnce: false,
 } as const;
 
-/** Of {@link ClientOptions.maxConcurrentCalls} without pipelining. */
+/** The default of {@link ClientOptions.maxConcurrentCalls} without pipelining. */
 const UNARY_CONCURRENT_CALLS = 256;
 
 type Flag = "pipelining" | "discovery" | "exactlyOnce";
@@ -136,11 +134,7 @@ const RETRY_DEFAULTS = {
   budget: 512,
 } as const;
 
-/**
- * Checks options and fills in the defaults.
- * @throws TypeError for what is not a number, string or list where one belongs, and for unknown names
- * @throws RangeError for numbers out of range and endpoints that cannot be read
- */
+/** Checks options and fills in the defaults. @throws TypeError, RangeError */
 export function resolveOptions(options: ClientOptions): ResolvedOptions {
   const others = { values: true, retry: true, interceptors: true, logger: true };
   const credentials = { tls: true, token: true, tokenFile: true };
@@ -193,8 +187,7 @@ function resolveRetry(given: RetryOptions): ResolvedOptions["retry"] {
 }
 
 /**
- * Checks an integer in `[min, max]`.
- * @throws TypeError when it is not a number, RangeError when it is another
+ * @throws TypeError for what is not a number, RangeError unless it is an integer in `[min, max]`
  */
 export function checkInteger(value: number, name: string, min: number, max = MAX_INTEGER): number {
   if (typeof value !== "number") throw new TypeError(`${name} is a number, not ${typeof value}`);

@@ -1,7 +1,4 @@
-/**
- * What the client asks of the outside world. Everything that is not a pure function of its input enters
- * through these interfaces, so that a test can play the clock, the dice and the network.
- */
+/** Time, randomness and the network enter through these interfaces, so tests can replace them. */
 
 import { randomInt } from "node:crypto";
 import { monotonicMs, schedule } from "@titan/platform";
@@ -12,10 +9,7 @@ import type { UnaryCalls } from "./gen/unary-calls.js";
 export interface Clock {
   /** Milliseconds from an arbitrary origin; never goes back. */
   monotonicMs(): number;
-  /**
-   * Milliseconds since the Unix epoch; may jump. Without it nobody notices that the machine slept, where its monotonic
-   * clock stands still meanwhile.
-   */
+  /** Milliseconds since the Unix epoch, which may jump. Leases notice a machine's sleep by it. */
   wallMs?(): number;
   /**
    * Calls `callback` once, `delayMs` or more from now.
@@ -24,7 +18,7 @@ export interface Clock {
   schedule(delayMs: number, callback: () => void): () => void;
 }
 
-/** Uniform integers in `[0, bound)`, `1 <= bound <= 2^32`; seeded in tests so a failing run replays. */
+/** Gives uniform integers in `[0, bound)`, for `1 <= bound <= 2^32`. Tests pass a seeded one. */
 export interface Random {
   nextInt(bound: number): number;
 }
@@ -43,11 +37,11 @@ export type CallOnKeys = {
 }[keyof UnaryCalls];
 
 /**
- * A connection that is up. Calls on it fail with {@link RpcFailure}, or with anything when `signal` has
- * fired. When it breaks, calls on it fail and `isUp()` is false; it never comes back.
+ * An established connection, which never comes back once it is down. Its calls fail with
+ * {@link RpcFailure}, or with anything once `signal` has fired.
  */
 export interface Connection {
-  /** @param timeLeftMs told to the server, which then can say in time why it has no answer */
+  /** @param timeLeftMs is sent to the server, so that it can say in time why it has no answer */
   call<M extends keyof UnaryCalls>(
     method: M,
     request: UnaryCalls[M][0],
@@ -56,13 +50,13 @@ export interface Connection {
   ): Promise<UnaryCalls[M][1]>;
   /** Flow-controlled: reads at most a few pages ahead. Ending the iteration cancels the call. */
   scan(request: ScanRequest, signal: AbortSignal): AsyncIterable<ScanResponse>;
-  /** As {@link Connection.scan}, without an end of its own. */
+  /** Like {@link Connection.scan}, but the stream does not end by itself. */
   watch(request: WatchRequest, signal: AbortSignal): AsyncIterable<WatchResponse>;
   /** Whether calls can be sent at this moment. */
   isUp(): boolean;
-  /** Whether an answer is on its way: a large one may take long. */
+  /** Whether an answer is arriving. A large one takes long without the server being silent. */
   isAnswering?(): boolean;
-  /** Whether another one should take its place before it takes no more calls. */
+  /** Whether the connection is close to taking no more calls, and should be replaced. */
   isWorn?(): boolean;
   /** Stops taking calls. Calls under way may still finish. Idempotent. */
   close(): void;
@@ -71,12 +65,11 @@ export interface Connection {
 /** Takes the number of a shard and of the node that leads it, as the cluster's map has them. */
 export type OnLeader = (shard: number, node: number) => void;
 
-/** Makes connections. */
 export interface Transport {
   /**
-   * Resolves once a connection is up, with TCP, and whatever handshakes there are, behind it.
-   * Rejects when it cannot be had, saying why, or when `signal` fires; leaves nothing behind then.
-   * @param onLeader to be told when the server says which node leads a shard
+   * Resolves once a connection is up, with all handshakes done. Rejects with the reason if that
+   * fails or `signal` fires, and leaves nothing open then.
+   * @param onLeader is called when the server says which node leads a shard
    */
   connect(endpoint: Endpoint, signal: AbortSignal, onLeader: OnLeader): Promise<Connection>;
 }
@@ -106,41 +99,40 @@ export class RpcFailure extends Error {
   }
 }
 
-/** All ports of a client. */
 export interface ClientPorts {
   readonly clock: Clock;
   readonly random: Random;
   readonly transport: Transport;
 }
 
-/** Something that happened in a client. Events and names of fields are API; messages are prose and may change. */
+/** An event in a client. Event and field names are API, while messages may change. */
 export interface LogEntry {
-  /** `"warn"`: something failed, though no call may have suffered from it. */
+  /** A warning means that something failed, though perhaps no call has suffered from it. */
   readonly level: "debug" | "warn";
   readonly event: "connected" | "connect-failed" | "connection-lost" | "retry" | "map-learned";
   readonly message: string;
-  /** `host:port` of the node that it is about. */
+  /** `host:port` of the node that the event is about. */
   readonly endpoint?: string | undefined;
-  /** Of a retry: what the try before it failed with, a code of `ClientError`. */
+  /** In a retry event, the `ClientError` code of the try that failed. */
   readonly code?: string | undefined;
-  /** Of a retry: how often the call was tried before. */
+  /** In a retry event, how often the call has been tried. */
   readonly attempts?: number | undefined;
-  /** Of a retry: milliseconds until it. */
+  /** In a retry event, the milliseconds until the next try. */
   readonly delayMs?: number | undefined;
 }
 
-/** Takes entries, as they happen. What it throws is ignored. */
+/** Receives entries as they happen. What it throws is ignored. */
 export type Logger = (entry: LogEntry) => void;
 
 /** Node's monotonic clock and timers. */
 export const systemClock: Clock = {
   monotonicMs,
   wallMs: () => Date.now(),
-  // Somebody awaits what they end.
+  // These timers keep the process alive, since somebody awaits the calls that they end.
   schedule: (delayMs, callback) => schedule(delayMs, callback, true),
 };
 
-/** Names of holders are drawn from it, which must not repeat: not `Math.random`, which programs seed and replace. */
+/** Lock owners must be unique, which rules out `Math.random`: programs seed and replace it. */
 export const systemRandom: Random = {
   nextInt: (bound) => randomInt(bound),
 };

@@ -25,10 +25,9 @@ export interface RangeOptions
   readonly reverse?: boolean | undefined;
   /** Stop after so many keys. @default all */
   readonly limit?: number | undefined;
-  /** Keys that travel together; bounds memory with small entries. @default the server's choice */
+  /** The most keys in a page, which bounds memory. @default the server's choice */
   readonly pageSize?: number | undefined;
-  /** Milliseconds to wait for each page, retries included; time spent by the consumer does not count.
-   * @default the client's `timeoutMs` */
+  /** The deadline of each page, without the consumer's time. @default the client's `timeoutMs` */
   readonly timeoutMs?: number | undefined;
   /** Ends the scan with `CLIENT_ABORTED` when it fires. */
   readonly signal?: AbortSignal | undefined;
@@ -56,9 +55,8 @@ export interface TakeOptions extends RangeBounds, CallOptions {
    */
   readonly holdMs?: number | undefined;
   /**
-   * Milliseconds to wait when there is nothing to take, beside `timeoutMs`, which then holds for each
-   * try. A take that waits counts as a watch; beyond `maxConcurrentWatches` it tries once a second.
-   * @default 0
+   * Milliseconds to wait when there is nothing to take; `timeoutMs` then holds for each try. A
+   * waiting take counts as a watch, and polls if `maxConcurrentWatches` are open. @default 0
    */
   readonly waitMs?: number | undefined;
 }
@@ -91,9 +89,9 @@ const TAKE_OPTIONS: OptionNames<TakeOptions> = {
 };
 const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = { ...BOUNDS, ...CALL_OPTIONS };
 
-/** The contract's limit (kv.proto). */
+/** The contract's limit on the keys of one take (kv.proto). */
 const MOST_TAKEN = 1_000;
-/** No watch tells of a hold that ends, so a take that waits also tries this often. */
+/** No watch reports the end of a hold, so a waiting take also polls this often. */
 const RETAKE_MS = 1_000;
 
 export async function* scanRange<Row>(
@@ -118,7 +116,7 @@ export async function* scanRange<Row>(
   }
 }
 
-/** As `scan`, with the limits that the embedded store takes: 0 and `Infinity` too. */
+/** Scans with the limits that the embedded store takes, which include 0 and `Infinity`. */
 export function readRange<Row>(
   view: View,
   call: "entries" | "keys" | "values",
@@ -161,7 +159,7 @@ async function takeWithin<V, K extends Key>(
   const listen = async (): Promise<void> => {
     for await (const { type } of watch) if (type === "put" || type === "progress") wake();
   };
-  // Without the watch the timer is left; the next try reports an abort or a closed client.
+  // If the watch fails, polling goes on, and the next try reports an abort or a closed client.
   listen().catch(() => wake());
   try {
     for (let leftMs = waitMs; leftMs > 0; leftMs = endMs - clock.monotonicMs()) {

@@ -1,12 +1,8 @@
 /**
- * Scans: pages of a stream, with the seams hidden.
+ * Reads the pages of a scan, and resumes at the last page's cursor when its stream breaks.
  *
- * A page carries the cursor of what follows it. When the stream breaks, a new one begins at the cursor of
- * the last page that arrived; pages that arrived are handed out whole, so nothing is skipped or repeated.
- * Only a page without a cursor ends a scan (or its limit does). That a stream ended, be it with status OK,
- * proves nothing: whoever cancel it short may not know better.
- * The deadline counts the wait for each page, not the time that the consumer takes between two.
- * A stream that has told all is read to its end, as servers break connections on which many are cancel off.
+ * Only a page without a cursor, or the limit, ends a scan. A stream that ends with status OK proves
+ * nothing, since a proxy may have cut it short. The deadline counts the wait for each page.
  */
 import type { ScanRequest, ScanResponse } from "@titan/proto";
 import type { CallOptions } from "./api.js";
@@ -19,22 +15,20 @@ import { notApplied } from "./errors.js";
 import type { Route } from "./routing/endpoint-pool.js";
 
 const LATE = "the next page did not come in time";
-/** Milliseconds that a server may take to end a stream behind its last page. */
+/** How long a server may take to end a stream after its last page. */
 const END_MS = 1_000;
 
-/** A stream under way. */
 interface OpenStream {
   readonly route: Route;
-  /** Cuts it off. */
   readonly cancel: () => void;
-  /** Its server was silent for too long. */
+  /** Whether the stream was cancelled because its server was silent. */
   wasSilent: boolean;
   readonly pages: AsyncIterator<ScanResponse>;
-  /** Where it began, to see that it gets anywhere. */
+  /** The cursor at which the stream began, which shows whether it has made progress. */
   readonly cursor: Uint8Array;
 }
 
-/** Opens at most `maxConcurrent` scans at a time. */
+/** Runs at most `maxConcurrentScans` scans at a time. */
 export class Scanner {
   readonly #caller: Caller;
   #open = 0;
@@ -43,7 +37,7 @@ export class Scanner {
     this.#caller = caller;
   }
 
-  /** The pages of `request`, none of them empty. */
+  /** Yields the pages of `request`, none of them empty. */
   async *pages(
     request: ScanRequest,
     options: CallOptions,
@@ -63,7 +57,7 @@ export class Scanner {
         this.#open -= 1;
       }
     } finally {
-      // Also takes the stream down, wherever it is.
+      // Closing the scope also cancels the stream.
       scope.close();
       scope.finish();
     }
@@ -86,7 +80,7 @@ class ScanRun {
     this.#scope = scope;
     this.#request = request;
     scope.onSlow = () => this.#leaveSilent();
-    // While the reader takes its time nobody else would take the stream down.
+    // While the reader is busy, nothing else would cancel the stream.
     scope.signal.addEventListener("abort", () => this.#stream?.cancel(), { once: true });
     this.#attempts = new Attempts(caller.context, scope, READ);
     this.#cursor = request.cursor;
@@ -96,7 +90,7 @@ class ScanRun {
   async *pages(): AsyncGenerator<ScanResponse["entries"], void> {
     try {
       for (;;) {
-        // A server that is silent for half of the time is left, so that another one has the other half.
+        // A silent server is left after half of the time, so that another has the other half.
         this.#scope.arm(this.#scope.timeoutMs / 2);
         const page = await this.#next();
         this.#scope.disarm();
@@ -119,7 +113,7 @@ class ScanRun {
     stream.cancel();
   }
 
-  /** There is nothing more to be told: the server ends the stream in a moment. */
+  /** Lets the server end the stream, since servers drop connections with many cancellations. */
   #readToEnd(): void {
     const stream = this.#stream;
     this.#stream = undefined;
@@ -134,7 +128,7 @@ class ScanRun {
       .finally(cancelTimer);
   }
 
-  /** The next page: there is one as long as none without a cursor has come. */
+  /** Fetches the next page, opening new streams as needed. */
   async #next(): Promise<ScanResponse> {
     for (;;) {
       if (this.#scope.end !== undefined) throw this.#attempts.ended("pausing");
@@ -174,7 +168,7 @@ class ScanRun {
     return this.#stream;
   }
 
-  /** @throws ClientError `CLIENT_PROTOCOL` when a stream that ended well has not moved the cursor */
+  /** A stream that ends without moving the cursor would be opened again for ever. */
   #assertProgress({ cursor, route }: OpenStream): void {
     if (Buffer.compare(this.#cursor, cursor) !== 0) return;
     const endpoint = route.link.endpoint.address;

@@ -1,4 +1,4 @@
-/** Where a client is put together. */
+/** Puts a client together from its options and ports. */
 
 import { type InputOf, resolveValues, type ValueOf, type ValuesOption } from "@titan/platform";
 import { createClusterAdmin } from "./admin/cluster-admin.js";

@@ -34,7 +34,7 @@ type Stored = Pick<KeyValue, "value" | "revision" | "ttlMs"> | undefined;
 export interface UpdateRequest {
   readonly keyspace: string;
   readonly key: Uint8Array;
-  /** 0 keeps the expiry. */
+  /** With 0 the key keeps its expiry. */
   readonly ttlMs: number;
   /** Must not modify the bytes that it gets. */
   readonly change: (old: Value) => Promise<Value | Remove>;
@@ -49,9 +49,9 @@ type Proposal = { readonly old: Value } & (
 interface Update extends UpdateRequest {
   readonly scope: CallScope;
   phase: "waiting" | "changing" | "writing";
-  /** Stays valid, without another call of the function, as long as the value is the same. */
+  /** The proposal is reused, without calling the function again, while the value is the same. */
   proposal?: Proposal;
-  /** A round was refused, and only rounds of one can tell whose value was the reason. */
+  /** Set after a round was refused, since only rounds of one show whose value was the reason. */
   goesAlone?: true;
   resolve(value: Value): void;
   reject(error: unknown): void;
@@ -61,7 +61,7 @@ interface Update extends UpdateRequest {
 interface Round {
   readonly members: { readonly update: Update; readonly answer: () => void }[];
   value: Value;
-  /** Undefined keeps the expiry. */
+  /** If this is undefined, the key keeps its expiry. */
   ttlMs: number | undefined;
   hasChanged: boolean;
 }
@@ -109,7 +109,7 @@ export class Updater {
 class KeyQueue {
   readonly #caller: Caller;
   readonly #place: Pick<UpdateRequest, "key" | "keyspace">;
-  /** Updates that have not been answered. */
+  /** How many updates have not been answered. */
   users = 0;
   #waiting = new Set<Update>();
   #isRunning = false;
@@ -151,7 +151,7 @@ class KeyQueue {
     // Lets the updates of this turn join the first round.
     await Promise.resolve();
     while (this.#waiting.size > 0) {
-      // Taken before the read: an update that writes nothing must not see a value older than its call.
+      // Updates join before the read, so that none sees a value older than its call.
       const [first] = this.#waiting;
       const updates = first?.goesAlone === true ? [first] : [...this.#waiting];
       for (const update of updates) this.#waiting.delete(update);

@@ -1,4 +1,4 @@
-/** Why calls fail: the stable names that travel in google.rpc.ErrorInfo. Meanings: proto/titan/v1/error.proto. */
+/** The stable names of failures in google.rpc.ErrorInfo. error.proto says what they mean. */
 import {
   ErrorReason as ErrorReasonNumbers,
   type PolicyReason as PolicyReasonNumbers,
@@ -7,13 +7,13 @@ import {
 /** The `domain` of every ErrorInfo that Titan sends. */
 export const ERROR_DOMAIN = "titan.v1";
 
-/** The `reason` of an ErrorInfo, for example `"KEY_EMPTY"`. Names are added over time, never changed. */
+/** The `reason` of an ErrorInfo, such as `"KEY_EMPTY"`. Names may be added, but never change. */
 export type ErrorReason = Exclude<keyof typeof ErrorReasonNumbers, "UNSPECIFIED">;
 
 /** The `reason` when access control, a quota or a rate limit refused a call. */
 export type PolicyReason = Exclude<keyof typeof PolicyReasonNumbers, "UNSPECIFIED">;
 
-/** Every reason that this version knows, in the contract's order. A newer server may send others. */
+/** Every reason that this version knows, in the contract's order. Newer servers have more. */
 export const ERROR_REASONS: readonly ErrorReason[] = Object.freeze(
   Object.keys(ErrorReasonNumbers).filter((name): name is ErrorReason => name !== "UNSPECIFIED"),
 );

@@ -1,9 +1,7 @@
-/** What can be wrong with bytes that claim to be a message, or with a message too large to send. */
-
 /**
- * - `PROTO_MALFORMED`: the bytes are not a message: cut short, overlapping lengths, invalid UTF-8.
- * - `PROTO_OUT_OF_RANGE`: a 64-bit number beyond ±(2^53 - 1), which no JavaScript number holds exactly.
- * - `PROTO_TOO_MANY`: more than {@link MAX_ELEMENTS} elements in one list.
+ * - `PROTO_MALFORMED`: the bytes are cut short, have overlapping lengths, or have invalid UTF-8.
+ * - `PROTO_OUT_OF_RANGE`: a number is beyond ±(2^53 - 1), which JavaScript cannot hold exactly.
+ * - `PROTO_TOO_MANY`: a list has more than {@link MAX_ELEMENTS} elements.
  */
 export type ProtoErrorCode = "PROTO_MALFORMED" | "PROTO_OUT_OF_RANGE" | "PROTO_TOO_MANY";
 

@@ -1,4 +1,4 @@
-/** What a server needs to answer reflection, so that grpcurl and its like work without a .proto at hand. */
+/** What a server needs to answer reflection, so that grpcurl works without a .proto file. */
 import { DESCRIPTORS_BASE64, FILES, SYMBOLS } from "./gen/descriptors.js";
 
 /**
@@ -13,15 +13,14 @@ export const SERVICE_NAMES = Object.freeze([
 ] as const);
 
 /**
- * The descriptors of titan.v1, of grpc.health.v1 and grpc.reflection.v1, and of the google.rpc error details that
- * Titan sends, with all that they import.
- * @returns a google.protobuf.FileDescriptorSet in wire format; a fresh copy that the caller owns
+ * Describes titan.v1, grpc.health.v1, grpc.reflection.v1 and google.rpc's error details.
+ * @returns a google.protobuf.FileDescriptorSet in wire format, as a copy that the caller owns
  */
 export function fileDescriptorSet(): Uint8Array {
   return Uint8Array.from(Buffer.from(DESCRIPTORS_BASE64, "base64"));
 }
 
-/** @returns a google.protobuf.FileDescriptorProto in wire format; undefined when no file has this name */
+/** @returns a google.protobuf.FileDescriptorProto in wire format, if a file has this name */
 export function describeFile(name: string): Uint8Array | undefined {
   const place = FILES.get(name);
   return place === undefined ? undefined : fileDescriptorSet().subarray(...place);

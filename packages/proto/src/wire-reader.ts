@@ -1,9 +1,8 @@
 /**
  * Reads the protobuf wire format: https://protobuf.dev/programming-guides/encoding
  *
- * Invariant: `pos` only grows, and nothing is read at or past `bytes.length`. Generated code checks at the
- * end of every message that `pos` stands exactly on its end, so a field that reaches past the message it
- * is in is refused there, even where the bytes go on.
+ * Nothing is read past the input. Generated code checks that `pos` is exactly at the end of each
+ * message, so a field that overruns its message is refused even where the bytes go on.
  */
 import { TextDecoder } from "node:util";
 import { MAX_ELEMENTS, ProtoError } from "./proto-error.js";
@@ -12,9 +11,9 @@ import { MAX_ELEMENTS, ProtoError } from "./proto-error.js";
 export const EMPTY_BYTES = new Uint8Array(0);
 
 const TWO_32 = 4_294_967_296;
-/** Longest text decoded by the loop rather than by TextDecoder, whose call costs more than the work. */
+/** A loop decodes text up to this length faster than a call of TextDecoder does. */
 const SHORT_TEXT_BYTES = 24;
-/** Groups inside groups that are skipped before giving up; Titan sends none. */
+/** How deeply nested the groups may be that are skipped. Titan sends none. */
 const MAX_GROUP_DEPTH = 100;
 // A leading U+FEFF is text here, not a byte-order mark.
 const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
@@ -22,7 +21,7 @@ const utf8 = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 export class WireReader {
   readonly bytesIn: Uint8Array;
   pos = 0;
-  // The last 64-bit varint, unsigned halves.
+  // The unsigned halves of the last long varint.
   #low = 0;
   #high = 0;
 
@@ -30,7 +29,7 @@ export class WireReader {
     this.bytesIn = bytes;
   }
 
-  /** A tag or a length: 1 to 5 bytes, refused when above 2^32 - 1. */
+  /** Reads a tag or a length, and refuses one above 2^32 - 1. */
   uint32Strict(): number {
     const first = this.#byte();
     if (first < 0x80) return first;
@@ -39,7 +38,7 @@ export class WireReader {
     return this.#low;
   }
 
-  /** Modulo 2^32, as the format asks of longer varints. */
+  /** Reads modulo 2^32, as the format asks of longer varints. */
   uint32(): number {
     const first = this.#byte();
     if (first < 0x80) return first;
@@ -47,7 +46,7 @@ export class WireReader {
     return this.#low;
   }
 
-  /** Enumerations: numbers that this version does not know are kept. */
+  /** Reads an enumeration, keeping numbers that this version does not know. */
   int32(): number {
     return this.uint32() | 0;
   }
@@ -75,7 +74,7 @@ export class WireReader {
     return safe((this.#low & 1) === 0 ? half : -half - 1);
   }
 
-  /** A view of the input, never a Buffer. */
+  /** Returns a view of the input, never a Buffer. */
   bytes(): Uint8Array {
     const length = this.uint32Strict();
     if (length === 0) return EMPTY_BYTES;
@@ -114,7 +113,6 @@ export class WireReader {
     return end;
   }
 
-  /** Called after the last field of a message. */
   expectEnd(end: number): void {
     if (this.pos !== end) throw malformed(this.pos, "a field past the end of its message");
   }
@@ -169,7 +167,7 @@ export class WireReader {
     return byte;
   }
 
-  /** The rest of a varint of more than one byte, into #low and #high. */
+  /** Reads the rest of a varint of more than one byte into `#low` and `#high`. */
   #varint(first: number): void {
     let low = first & 0x7f;
     for (let shift = 7; shift < 28; shift += 7) {

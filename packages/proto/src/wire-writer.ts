@@ -1,23 +1,22 @@
 /**
  * Writes the protobuf wire format: https://protobuf.dev/programming-guides/encoding
  *
- * A message is written into a scratch buffer that outlives it and is then copied out at its exact size:
- * no guess at the size, no second pass to measure it, and one allocation per message.
+ * A message is written into a reused scratch buffer and copied out at its exact size. That takes
+ * one allocation, and no pass to measure it.
  */
 import { TextEncoder } from "node:util";
 import { MAX_ELEMENTS, ProtoError } from "./proto-error.js";
 
 const INITIAL_BYTES = 4096;
-/** A scratch buffer that grew beyond this is let go, so that one large message does not cost for ever. */
+/** A scratch buffer that grew beyond this is dropped, so that one large message leaves no cost. */
 const MAX_KEPT_BYTES = 1_048_576;
-/** Bytes for which a loop copies faster than TypedArray.set, whose call costs more than the work. */
+/** A loop copies up to this many bytes faster than a call of `TypedArray.set` does. */
 const SHORT_COPY_BYTES = 24;
 const MAX_VARINT_BYTES = 10;
 const TWO_32 = 4_294_967_296;
 const utf8 = new TextEncoder();
 
-// At most one: messages are encoded one after the other. Absent while it is in use, so that an encode
-// begun inside another one (a getter that encodes) gets a writer of its own.
+// This is unset while in use, so that a getter that encodes during an encode gets its own writer.
 let spare: WireWriter | undefined;
 
 /** A writer to fill and {@link WireWriter.finish}. */
@@ -35,12 +34,9 @@ export class WireWriter {
   #bytes: Uint8Array = new Uint8Array(INITIAL_BYTES);
   #pos = 0;
 
-  /**
-   * @returns what was written, owned by the caller: a Buffer of exactly that size, whose ArrayBuffer may
-   * be Node's pool. The writer must not be used afterwards.
-   */
+  /** Returns the caller's own copy, perhaps from Node's pool. The writer must not be used again. */
   finish(): Uint8Array {
-    // From Node's pool: for a short message far cheaper than an ArrayBuffer of its own.
+    // For a short message, Node's pool is far cheaper than an ArrayBuffer of its own.
     const message = Buffer.allocUnsafe(this.#pos);
     message.set(this.#bytes.subarray(0, this.#pos));
     this.#pos = 0;
@@ -94,7 +90,7 @@ export class WireWriter {
     this.#varint(value);
   }
 
-  /** Enumerations. A negative number takes ten bytes, as the format asks. */
+  /** Writes an enumeration. A negative number takes ten bytes, as the format asks. */
   int32(tag: number, value: number): void {
     if ((value | 0) !== value) throw new RangeError(`not an int32: ${value}`);
     this.#reserve(2 * MAX_VARINT_BYTES);
@@ -199,7 +195,7 @@ export function checkCount(list: readonly unknown[]): void {
   }
 }
 
-/** Byte arrays of another realm, for example a test runner's. */
+/** Recognises byte arrays of another realm, such as a test runner's. */
 function isBytes(value: unknown): value is Uint8Array {
   return (
     ArrayBuffer.isView(value) && Object.prototype.toString.call(value) === "[object Uint8Array]"

@@ -13,7 +13,6 @@ export type AccessMode = "off" | "permissive" | "on";
 /** `"write"` does not include `"read"`. `"admin"` includes both. */
 export type Permission = "read" | "write" | "admin";
 
-/** A permission on some keys. */
 export interface Grant {
   readonly permission: Permission;
   /** A keyspace's name, or `"*"` for all. @default the client's keyspace */
@@ -60,7 +59,7 @@ export interface CallerInfo {
 export interface NewToken {
   /** The secret. The cluster keeps only its hash, so it cannot be shown again. */
   readonly token: string;
-  /** Names it in lists, in the audit log and for `revokeToken`. */
+  /** The id names the token in lists, in the audit log and for `revokeToken`. */
   readonly id: string;
   readonly expiresAtMs: number | undefined;
 }
@@ -79,7 +78,7 @@ export interface TokenOptions extends CallOptions {
 export interface AccessModeOptions extends CallOptions {
   /** An administrator's token. `"on"` needs it, unless this client is an administrator itself. */
   readonly adminToken?: string | undefined;
-  /** Switch on although a node is down. It stays open until it hears of that. @default false */
+  /** Switches on although a node is down, which stays open until it learns of it. @default false */
   readonly force?: boolean | undefined;
 }
 
@@ -171,7 +170,7 @@ export class CallingAccessAdmin implements AccessAdmin {
 
   async createToken(user: string, options: TokenOptions = {}): Promise<NewToken> {
     checkOptions(options, WRITE_OPTIONS, "createToken()");
-    // Not from the port for randomness, which may be seeded.
+    // The secret does not come from the `Random` port, which may be seeded.
     const token = `titan_${randomBytes(TOKEN_BYTES).toString("base64url")}`;
     const tokenHash = createHash("sha256").update(token).digest();
     const request = { user, tokenHash, ttlMs: checkOptional(options.ttlMs, "ttlMs") };

@@ -1,47 +1,48 @@
-/** Administration of a cluster: who takes part, who leads, and whether the balancer works. */
+/** Administers a cluster: its nodes, leaders, balancer and keyspaces. */
 
 import type { CallOptions } from "../api.js";
 import { type Caller, REPEATABLE_WRITE } from "../call/caller.js";
 import { checkOptional } from "../options.js";
 
 /**
- * Orders to a cluster. Any node takes them. Each may be given again: what is so already stays so.
- * They settle once the order is known to the cluster, not once it is carried out; `status()` shows how far it is.
- * All reject with {@link ClientError}; an unknown node is `CLIENT_NOT_FOUND` or `CLIENT_FAILED_PRECONDITION`.
+ * Any node takes these orders, and those on nodes, leaders and the balancer may be repeated. They
+ * resolve once the cluster has recorded them; `status()` shows how far they are carried out. An
+ * unknown node is `CLIENT_NOT_FOUND` or `CLIENT_FAILED_PRECONDITION`.
  */
 export interface ClusterAdmin {
   /**
-   * Empties a node, one replica at a time, and takes it out of the cluster; then its process ends.
-   * @returns how many replicas have to move away yet
+   * Drains a node, one replica at a time, and removes it from the cluster. Its process then ends.
+   * @returns how many replicas still have to move
    */
   leave(nodeId: string, options?: CallOptions): Promise<{ readonly replicas: number }>;
-  /** Takes {@link ClusterAdmin.leave} back, as long as the node has not left. */
+  /** Cancels {@link ClusterAdmin.leave}, as long as the node has not left. */
   stay(nodeId: string, options?: CallOptions): Promise<void>;
-  /** Stops the moving of replicas and leaders. What is under way is finished. */
+  /** Stops moving replicas and leaders. Moves that are under way are finished. */
   pauseBalancer(options?: CallOptions): Promise<void>;
   resumeBalancer(options?: CallOptions): Promise<void>;
-  /** All keyspaces, by name; `default` is always there. */
+  /** Lists all keyspaces in order of name. `default` is always there. */
   listKeyspaces(options?: CallOptions): Promise<readonly KeyspaceInfo[]>;
   /**
-   * Makes a keyspace, for {@link TitanClient.keyspace}. Its name: 1 to 64 of a-z, 0-9, `-`, `_`, beginning with a letter.
-   * Rejects with `CLIENT_FAILED_PRECONDITION` (reason `KEYSPACE_EXISTS`) for one that there is. Not retried when it is not known whether it happened.
+   * Creates a keyspace. Its name is 1 to 64 of a-z, 0-9, `-`, `_`, and begins with a letter.
+   * Rejects with `CLIENT_FAILED_PRECONDITION` (reason `KEYSPACE_EXISTS`) if it exists. It is not
+   * retried after an unknown outcome.
    */
   createKeyspace(name: string, options?: CreateKeyspaceOptions): Promise<void>;
-  /** Drops a keyspace with all its keys, for good. Rejects with `CLIENT_NOT_FOUND` for one that there is not. */
+  /** Drops a keyspace with all its keys. Rejects with `CLIENT_NOT_FOUND` if there is none. */
   dropKeyspace(name: string, options?: CallOptions): Promise<void>;
-  /** Hands a shard's leadership over to one of its replicas. The balancer may even leaders out again later. */
+  /** Makes one of a shard's replicas its leader. The balancer may move the leadership again. */
   transferLeader(shard: number, nodeId: string, options?: CallOptions): Promise<void>;
 }
 
 export interface CreateKeyspaceOptions extends CallOptions {
-  /** Milliseconds that values without a time to live of their own live; at least 1. @default they do not expire */
+  /** The time to live of values that name none; at least 1. @default they do not expire */
   readonly defaultTtlMs?: number | undefined;
 }
 
-/** A set of keys by itself. */
+/** A keyspace is a separate set of keys. */
 export interface KeyspaceInfo {
   readonly name: string;
-  /** Milliseconds that values without a time to live of their own live; `undefined`: they do not expire. */
+  /** The time to live of values that name none; `undefined` if they do not expire. */
   readonly defaultTtlMs: number | undefined;
 }
 

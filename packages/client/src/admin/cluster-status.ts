@@ -7,7 +7,7 @@ import {
   type ClusterStatus as StatusMessage,
 } from "@titan/proto";
 
-/** How a node is, and its cluster. Sizes in bytes. */
+/** The state of a node and of its cluster. Sizes are in bytes. */
 export interface NodeStatus {
   /** `host:port` of the endpoint that answered. */
   readonly endpoint: string;
@@ -15,16 +15,14 @@ export interface NodeStatus {
   readonly version: string;
   readonly uptimeMs: number;
   readonly requestsInFlight: number;
-  /** How the node is protected; absent for releases without access control. */
+  /** How the node is protected. Releases without access control leave it out. */
   readonly access?: {
-    /** `"off"`, `"permissive"` or `"on"`. */
     readonly mode: string;
-    /** Whether it listens beyond loopback. */
     readonly exposed: boolean;
     /** Whether it requires TLS, and so a certificate of every other node. */
     readonly verifiesPeers: boolean;
   };
-  /** Bounds that the node puts on requests; `undefined` when it does not say. */
+  /** The node's limits on requests; `undefined` if it does not report them. */
   readonly limits:
     | {
         readonly keyBytes: number;
@@ -34,7 +32,7 @@ export interface NodeStatus {
         readonly concurrentRequests: number;
       }
     | undefined;
-  /** The node's store; `undefined` when it does not say. */
+  /** The size of the node's data; `undefined` if it does not report it. */
   readonly store:
     | {
         readonly keys: number;
@@ -42,9 +40,9 @@ export interface NodeStatus {
         readonly deadBytes: number;
         readonly dataFiles: number;
         readonly diskFreeBytes: number;
-        /** Memory that the keys take, about; 0 from a node that does not say. */
+        /** An estimate of the memory that the keys take; 0 if the node does not report it. */
         readonly keyMemoryBytes?: number;
-        /** Memory that they may take; 0 from a node that does not say. */
+        /** The memory that the keys may take; 0 if the node does not report it. */
         readonly maxKeyMemoryBytes?: number;
       }
     | undefined;
@@ -52,19 +50,19 @@ export interface NodeStatus {
   readonly cluster: ClusterStatus | undefined;
 }
 
-/** A cluster, as one of its nodes sees it. Nodes go by their ids, as people know them. */
+/** A cluster, as one of its nodes sees it. Nodes are named by their ids. */
 export interface ClusterStatus {
-  /** Drawn when the cluster was founded. */
+  /** A random id, chosen when the cluster was founded. */
   readonly clusterId: string;
-  /** Of the cluster map; grows with every change of it. */
+  /** The version of the cluster map, which grows with every change. */
   readonly epoch: number;
   /** Replicas that each shard should have. */
   readonly replicationFactor: number;
-  /** The node that leads the group which keeps the map; `undefined` when none is known. */
+  /** The leader of the meta group, which keeps the cluster map; `undefined` if none is known. */
   readonly metaLeader: string | undefined;
   readonly balancer: {
     readonly paused: boolean;
-    /** What it does or waits for, for people; empty when the node in charge did not answer. */
+    /** What the balancer does or waits for, as prose. Empty if its node did not answer. */
     readonly activity: string;
   };
   /** How far the cluster's time is ahead of the answering node's clock. */
@@ -73,7 +71,7 @@ export interface ClusterStatus {
   readonly nodes: readonly ClusterNodeStatus[];
   /** All shards, by number. */
   readonly shards: readonly ShardStatus[];
-  /** Replicas that hold other data than the majority of their shard and were not replaced since. None is as it should be. */
+  /** Replicas whose data differs from the majority of their shard. Empty in a sound cluster. */
   readonly divergent: readonly { readonly shard: number; readonly nodeId: string }[];
 }
 
@@ -83,30 +81,29 @@ export interface ClusterNodeStatus {
   readonly grpcAddr: string;
   /** `host:port` for other nodes. */
   readonly raftAddr: string;
-  /** What it fails together with; empty when it is a zone by itself. */
+  /** The node's failure domain. Empty if the node is a zone by itself. */
   readonly zone: string;
-  /** Its share of the data, compared with the others'. */
+  /** The node's share of the data, relative to the other nodes. */
   readonly weight: number;
-  /** `"draining"`: it is being emptied, to leave. */
+  /** A draining node is being emptied so that it can leave. */
   readonly state: "active" | "draining";
-  /** Whether the answering node had an answer from it just now. */
+  /** Whether this node has just answered the node that reports. */
   readonly reachable: boolean;
-  /** How far its clock is ahead of the answering node's. */
+  /** How far this node's clock is ahead of that of the node that reports. */
   readonly clockOffsetMs: number;
-  /** Shards that it leads. */
+  /** How many shards the node leads. */
   readonly leads: number;
-  /** Its replicas, as far as they run. */
+  /** How many of the node's replicas are running. */
   readonly replicas: number;
-  /** Empty when it did not answer. */
+  /** The node's release. Empty if it did not answer. */
   readonly version: string;
-  /** What keeps it from doing all that it should, such as a full disk or a damaged replica, for people. */
+  /** What impairs the node, as prose, such as a full disk or a damaged replica. */
   readonly troubles?: readonly string[];
 }
 
 /** A shard, as its leader sees it, or else the replica that knows most. */
 export interface ShardStatus {
   readonly shard: number;
-  /** The node that leads it; `undefined` when none is known. */
   readonly leader: string | undefined;
   readonly term: number;
   /** Writes up to this revision are committed. */
@@ -115,16 +112,16 @@ export interface ShardStatus {
   readonly keys: number;
   /** Bytes of records that are still needed. */
   readonly liveBytes: number;
-  /** Voters first. */
+  /** The shard's replicas, voters first. */
   readonly replicas: readonly {
     readonly nodeId: string;
-    /** Whether its vote counts; if not it is being brought up to date. */
+    /** Whether the replica votes. One that does not is still catching up. */
     readonly voter: boolean;
-    /** Log entries that it is behind the leader. */
+    /** How many log entries the replica is behind the leader. */
     readonly lag: number;
     readonly reachable: boolean;
   }[];
-  /** The replica that moves at present; `undefined` when none does. */
+  /** The replica that is being moved; `undefined` if there is none. */
   readonly move: { readonly from: string | undefined; readonly to: string | undefined } | undefined;
 }
 

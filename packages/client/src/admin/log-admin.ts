@@ -14,13 +14,13 @@ export interface LogLevelsOptions extends CallOptions {
 }
 
 export interface SetLogLevelOptions extends LogLevelsOptions {
-  /** Such as `"raft"`. @default all components */
+  /** The part of the node whose level is set, such as `"raft"`. @default all components */
   readonly component?: string | undefined;
 }
 
 export interface NodeLogLevels {
   readonly nodeId: string;
-  /** By component. Empty if the node did not answer. */
+  /** The level of each component. Empty if the node did not answer. */
   readonly levels: Readonly<Record<string, string>>;
   /** Why the node did not answer; undefined if it did. */
   readonly failure: string | undefined;

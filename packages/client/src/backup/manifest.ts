@@ -5,14 +5,14 @@ import { corrupt } from "./errors.js";
 export interface BackupKeyspace {
   readonly name: string;
   readonly id: number;
-  /** 0 means none. */
+  /** The keyspace's default time to live, or 0 for none. */
   readonly defaultTtlMs: number;
 }
 
 export interface BackupCounts {
   /** The keys that existed. */
   readonly keys: number;
-  /** Those whose values are in this backup. The others are in its base. */
+  /** The keys whose values are in this backup. The other values are in its base. */
   readonly changed: number;
   /** The size of the keys and values in this backup, before compression. */
   readonly bytes: number;
@@ -36,7 +36,7 @@ export interface BackupPlan {
   readonly level: number;
   /** Unless the backup is stale, it has every write acknowledged before this time (ISO 8601). */
   readonly startedAt: string;
-  /** It was read without a majority, so acknowledged writes may be missing. */
+  /** Whether the backup was read without a majority, so acknowledged writes may be missing. */
   readonly stale: boolean;
   /** The keyspaces that were asked for (`null` for all), and the prefix in hex. */
   readonly selection: { readonly keyspaces: readonly string[] | null; readonly prefix: string };

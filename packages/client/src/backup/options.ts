@@ -21,7 +21,7 @@ export type BackupSource = string | AsyncIterable<Uint8Array>;
 export interface BackupProgress {
   readonly phase: "backup" | "verify" | "restore";
   readonly keys: number;
-  /** Of keys and values, before compression. */
+  /** The size of the keys and values so far, before compression. */
   readonly bytes: number;
   /** An estimate from 0 to 1, if there is one. */
   readonly fraction: number | undefined;
@@ -66,7 +66,7 @@ export interface RestoreOptions extends TransferOptions {
 }
 
 export interface RestoreResult {
-  /** Of the newest backup that was given. */
+  /** The manifest of the newest backup that was given. */
   readonly manifest: BackupManifest;
   /** Keys that were written, including those of interrupted runs. */
   readonly keys: number;
@@ -83,7 +83,7 @@ export interface BackupEntry {
   readonly value: Uint8Array;
   readonly shard: number;
   readonly revision: number;
-  /** In milliseconds since the Unix epoch. */
+  /** When the key expires, in milliseconds since the Unix epoch. */
   readonly expiresAtMs: number | undefined;
 }
 
@@ -103,7 +103,6 @@ export type Selection = BackupPlan["selection"];
 /** An unfinished restore keeps its progress in a keyspace of such a name. */
 export const PROGRESS_KEYSPACE = /^titan-restore-[0-9a-f]{16}$/;
 
-/** @throws TypeError, RangeError */
 export function toSelection({ keyspaces, prefix = "" }: TransferOptions): Selection {
   if (keyspaces !== undefined && (!Array.isArray(keyspaces) || keyspaces.length === 0)) {
     throw new TypeError("keyspaces must be a list of at least one name");

@@ -65,7 +65,7 @@ function decodeRecord(bytes: Buffer, name: string): BackupRecord {
 
 interface ShardTally {
   readonly pin: ShardPin | undefined;
-  /** Which of the backup's shard records began it, counted from 1. */
+  /** The number of the shard record that began this shard, counted from 1. */
   readonly section: number;
   readonly counts: { keys: number; changed: number; bytes: number };
   last?: { readonly keyspaceId: number; readonly key: Uint8Array };
@@ -75,7 +75,7 @@ interface ShardTally {
 export class Tally {
   start: StartRecord | undefined;
   manifest: BackupManifest | undefined;
-  /** By shard number. Only the last one can be unfinished. */
+  /** The tallies by shard number. Only the last one can be unfinished. */
   readonly shards: ShardTally[] = [];
   #sections = 0;
 

@@ -1,13 +1,10 @@
 /**
- * The tries of one call: where the next one goes, whether there is one, and with what error it ends.
+ * Decides where each try of a call goes, whether there is another, and what error ends the call.
  *
- *     route() ──connection──▶ send ──failure──▶ recover() ──▶ route() …
- *        │                                         │
- *        └── throws ClientError                    └── throws ClientError
- *
- * Invariants: what may pass by itself is tried again until the deadline, or `maxAttempts` times where the user set that; a
- * retry of a call that reached a server takes a token of the budget; a write whose outcome is unknown is sent again only
- * when the caller said so; once any try of a write had an unknown outcome, the error of the call says "unknown".
+ * - Temporary failures are retried until the deadline, or `maxAttempts` times.
+ * - A retry of a call that reached a server takes a token from the retry budget.
+ * - A write whose outcome is unknown is sent again only if the call's nature allows that.
+ * - Once any try of a write had an unknown outcome, so has the error of the call.
  */
 import { reasonOf } from "@titan/platform";
 import {
@@ -24,7 +21,7 @@ import { equalJitterMs, fullJitterMs, type RetryBudget } from "./backoff.js";
 import type { CallScope } from "./call-scope.js";
 import { type CallNature, judge, toClientError } from "./failure-mapping.js";
 
-/** A server is silent when it says nothing for so many milliseconds, or this share of the call's time if that is less. */
+/** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;
 const SILENT_SHARE = 0.25;
 
@@ -39,15 +36,15 @@ export interface CallContext {
   readonly retry: { readonly maxAttempts: number; readonly baseMs: number; readonly maxMs: number };
 }
 
-/** Where a call is to be made; anywhere without either. */
+/** Where a call should go. Without a target or a key, any endpoint will do. */
 export interface Destination {
-  /** Address of the only endpoint that will do; it is tried once. */
+  /** The only address that may take the call. Connecting to it is tried once. */
   readonly target?: string | undefined;
-  /** The leader of this key's shard does it best. */
+  /** The call prefers the leader of this key's shard. */
   readonly key?: Uint8Array | undefined;
-  /** Addresses that are silent: any other one will do better. */
+  /** These addresses were silent, so any other is preferred. */
   readonly besides?: readonly string[];
-  /** Tries at most, for who goes on by itself after a failure. */
+  /** A lower limit on tries, for a caller that does its own retrying. */
   readonly maxAttempts?: number;
 }
 
@@ -81,7 +78,7 @@ export class Attempts {
     return Math.min(maxAttempts, this.#destination.maxAttempts ?? maxAttempts);
   }
 
-  /** Where to send the next try. Must be followed by sending it. */
+  /** Chooses where the next try goes and counts it, so the caller must then send it. */
   route(): Route | Promise<Route> {
     const { target, key, besides } = this.#destination;
     const route = target === undefined ? this.#context.routes.current(key, besides) : undefined;
@@ -90,26 +87,25 @@ export class Attempts {
     return route;
   }
 
-  /** The try on `route` succeeded. */
   succeeded(route: Route): void {
     route.link.heard();
     this.#context.budget.refill();
     this.#context.routes.succeeded(route);
   }
 
-  /** From now on the server at the end of `route` is to say something. */
+  /** Starts timing how long the server on this route takes to answer. */
   awaits({ link }: Route): void {
     this.#sentAtMs = this.#context.clock.monotonicMs();
     link.asked(this.#sentAtMs);
   }
 
-  /** The tries so far got somewhere: what follows counts anew. */
+  /** Resets the count of tries and the last error, after the call has made progress. */
   restart(): void {
     this.#count = 0;
     this.#last = undefined;
   }
 
-  /** The try on `route` failed with `error`: resolves when it is time for the next one, or throws. */
+  /** Handles a failed try. Resolves when the next one is due, or throws the call's error. */
   async recover(error: unknown, route: Route): Promise<void> {
     const scope = this.#scope;
     const context = this.#context;
@@ -145,8 +141,8 @@ export class Attempts {
   }
 
   /**
-   * Gives up on the server of the try that is under way, when that was sent a while ago and nothing was heard since.
-   * @returns whether the call is to be made elsewhere, beside the try, which may be answered yet
+   * Gives up on the current try's server if it has been silent for too long.
+   * @returns whether to try elsewhere too, while the current try may still be answered
    */
   leaveSilent(): boolean {
     const { clock, budget, pool } = this.#context;
@@ -156,22 +152,22 @@ export class Attempts {
     if (silentMs < Math.min(SILENT_MS, SILENT_SHARE * this.#scope.timeoutMs)) return false;
     if (route.connection.isAnswering?.() === true) return false;
     if (this.#count >= this.#maxAttempts || !budget.take()) return false;
-    // The try may be applied yet, whatever comes of the next one.
+    // The current try may still be applied, whatever becomes of the next one.
     this.#uncertain ||= this.#nature.writes;
-    // Where another one is at hand it is enough to go there; this one is asked again now and then.
+    // With another endpoint at hand this connection can stay, and is probed now and then.
     if (pool.besides(route.link.endpoint.address) === undefined) {
       this.#dropConnection(route, `silent for ${Math.round(silentMs)} ms`);
     }
     return true;
   }
 
-  /** Finds out anew whether there is a server at the end of `route`: it may be gone without a word. */
+  /** Forces a new connection, since the server may have vanished without closing this one. */
   #dropConnection(route: Route, problem: string): void {
     route.link.broke(route.connection, problem);
     this.#context.routes.failed(route);
   }
 
-  /** @throws `error` when the budget allows no retry, and will not in time */
+  /** Waits for a token of the retry budget. @throws `error` if none will come in time */
   async #takeToken(error: ClientError): Promise<void> {
     const { budget, random, retry } = this.#context;
     while (!budget.take()) {
@@ -181,12 +177,12 @@ export class Attempts {
     }
   }
 
-  /** Whether two tries may be under way at once, wherever they are made. */
+  /** Whether two tries may be under way at once, on different endpoints. */
   get mayOverlap(): boolean {
     return this.#nature.mayOverlap === true && this.#destination.target === undefined;
   }
 
-  /** Tries of the same call beside the one that is under way, within another scope. */
+  /** Makes the attempts for a parallel try, which avoids the silent endpoints. */
   beside(scope: CallScope): Attempts {
     const { besides = [] } = this.#destination;
     const silent = this.#lastEndpoint === undefined ? besides : [...besides, this.#lastEndpoint];
@@ -194,7 +190,6 @@ export class Attempts {
     return new Attempts(this.#context, scope, this.#nature, destination);
   }
 
-  /** How often it was tried. */
   get tries(): number {
     return this.#count;
   }
@@ -204,7 +199,7 @@ export class Attempts {
     return this.#lastEndpoint;
   }
 
-  /** The error of a call that ended from this side while it was waiting for something. */
+  /** Makes the error of a call that timed out, was aborted or was closed in this phase. */
   ended(
     phase: "queued" | "connecting" | "opening" | "pausing" | "sent",
     endpoint?: string,
@@ -237,10 +232,7 @@ export class Attempts {
     return new ClientError({ ...init, code: "CLIENT_UNAVAILABLE", message });
   }
 
-  /**
-   * Whether nothing was heard from the server for most of the call's time. A call that stood in line until
-   * shortly before its deadline says nothing about the server.
-   */
+  /** A call that was sent only shortly before its deadline says nothing about the server. */
   #metSilence({ link }: Route): boolean {
     const sentForMs = this.#context.clock.monotonicMs() - this.#sentAtMs;
     return link.heardAtMs < this.#sentAtMs && 2 * sentForMs >= this.#scope.timeoutMs;
@@ -266,7 +258,7 @@ export class Attempts {
         if (this.#scope.end !== undefined) throw this.ended("connecting");
         this.#count += 1;
         this.#last = this.#unconnected(error);
-        // The pool spaces its attempts, and all calls share them: no wait and no token here.
+        // All calls share the pool's back-off for connecting, so this takes no pause or token.
         const mayRetry = target === undefined && this.#count < this.#maxAttempts;
         if (!mayRetry || pool.isClosed || pool.isElsewhere) throw this.#last;
       }
@@ -295,7 +287,7 @@ export class Attempts {
     return this.#uncertain ? "unknown" : "not-applied";
   }
 
-  /** The transport threw something that it should not. */
+  /** Wraps an error that the transport should never throw. */
   #defect(cause: unknown, endpoint: string): ClientError {
     return new ClientError({
       code: "CLIENT_INTERNAL",

@@ -7,43 +7,42 @@ export interface BackoffBounds {
   readonly maxMs: number;
 }
 
-/** Largest wait after `failures` (>= 1) failures in a row: doubles each time, up to `maxMs`. */
+/** The largest wait after `failures` (at least 1) in a row. It doubles up to `maxMs`. */
 function ceilingMs(failures: number, { baseMs, maxMs }: BackoffBounds): number {
-  // 2^30 times anything is past every maximum; without the bound the power would end in Infinity.
+  // The exponent is capped so that the power cannot reach Infinity.
   return Math.min(maxMs, baseMs * 2 ** Math.min(failures - 1, 30));
 }
 
-/** A wait in `[0, ceiling]`, uniformly: spreads the retries of many callers best. */
+/** Draws a wait from `[0, ceiling]`, which best spreads the retries of many callers. */
 export function fullJitterMs(random: Random, failures: number, bounds: BackoffBounds): number {
   return random.nextInt(Math.floor(ceilingMs(failures, bounds)) + 1);
 }
 
-/** A wait in `[ceiling / 2, ceiling]`, uniformly: for one caller that must not spin. */
+/** Draws a wait from `[ceiling / 2, ceiling]`, for a single caller that must not spin. */
 export function equalJitterMs(random: Random, failures: number, bounds: BackoffBounds): number {
   const half = Math.ceil(ceilingMs(failures, bounds) / 2);
   return half + random.nextInt(half + 1);
 }
 
-/** What each call that succeeds puts back: one retry for every ten successes in the long run. */
+/** In the long run this allows one retry for every ten calls that succeed. */
 const REFILL_PER_SUCCESS = 0.1;
 
-/** Tokens that come back by themselves. */
+/** How many tokens come back with time alone, which may be 0. */
 export interface BudgetRenewal {
-  /** 0: none do. */
   readonly perSecond: number;
   readonly clock: Pick<Clock, "monotonicMs">;
 }
 
 const NO_RENEWAL: BudgetRenewal = { perSecond: 0, clock: { monotonicMs: () => 0 } };
 
-/** A bucket of tokens. Invariant: `0 <= tokens <= capacity`. */
+/** A token bucket that keeps retries from burying a sick server. */
 export class RetryBudget {
   readonly #capacity: number;
   readonly #renewal: BudgetRenewal;
   #tokens: number;
   #renewedAtMs: number;
 
-  /** @param capacity retries that may be taken in one burst; 0: none ever */
+  /** @param capacity how many retries may be made in one burst */
   constructor(capacity: number, renewal = NO_RENEWAL) {
     this.#capacity = capacity;
     this.#renewal = renewal;
@@ -51,12 +50,12 @@ export class RetryBudget {
     this.#renewedAtMs = renewal.clock.monotonicMs();
   }
 
-  /** Whether there will be a token again although no call succeeds. */
+  /** Whether tokens come back even if no call succeeds. */
   get isRenewed(): boolean {
     return this.#renewal.perSecond > 0;
   }
 
-  /** Takes the right to one retry; `false` when there is none left. */
+  /** Takes the token for one retry. @returns false if there is none */
   take(): boolean {
     this.#renew();
     if (this.#tokens < 1) return false;
@@ -64,7 +63,6 @@ export class RetryBudget {
     return true;
   }
 
-  /** A call succeeded. */
   refill(): void {
     this.#tokens = Math.min(this.#capacity, this.#tokens + REFILL_PER_SUCCESS);
   }

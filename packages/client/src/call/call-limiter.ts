@@ -1,6 +1,6 @@
 /** Bounds how many calls are on the wire and how many wait for that, first come first served. */
 
-/** Invariants: `running <= maxRunning`, `line.size <= maxWaiting`, nobody waits while a slot is free. */
+/** Invariant: nobody waits while a slot is free. */
 export class CallLimiter {
   readonly #maxRunning: number;
   readonly #maxWaiting: number;
@@ -20,15 +20,11 @@ export class CallLimiter {
     return true;
   }
 
-  /** Whether the line takes one more. */
   hasRoom(): boolean {
     return this.#line.size < this.#maxWaiting;
   }
 
-  /**
-   * Stands in line; resolves with a slot. Rejects with the signal's reason when that fires first.
-   * Only after {@link CallLimiter.tryAcquire} gave `false` and {@link CallLimiter.hasRoom} `true`.
-   */
+  /** Waits for a slot, or rejects with the signal's reason. The line must have room. */
   wait(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
       signal.throwIfAborted();
@@ -45,7 +41,7 @@ export class CallLimiter {
     });
   }
 
-  /** Gives a slot back: to the first in line, if any. */
+  /** Gives a slot back, and hands it to the first in line. */
   release(): void {
     const first = this.#line.values().next();
     if (first.done === true) {
@@ -56,7 +52,6 @@ export class CallLimiter {
     first.value();
   }
 
-  /** Calls that hold a slot, and calls in line. */
   load(): { readonly running: number; readonly waiting: number } {
     return { running: this.#running, waiting: this.#line.size };
   }

@@ -1,21 +1,21 @@
-/** The life of one call: its deadline, the caller's signal and the client's close, as one signal. */
+/** Joins a call's deadline, its caller's signal and the client's close into one end. */
 
 import { onAbort } from "@titan/platform";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Clock, Connection } from "../ports.js";
 
-/** Why a call was ended from this side. `"answered"`: by another try, which was made beside it. */
+/** Why this side ended a call. `"answered"` means that a parallel try got the answer. */
 export type ScopeEndKind = "timeout" | "aborted" | "closed" | "answered";
 
-/** Milliseconds until a call is looked after for the first time; each later look takes twice as long to come. */
+/** A call is first checked for a silent server after this time. The interval then doubles. */
 const FIRST_CHECK_MS = 1_000;
-/** A call with a short deadline is looked after sooner, but no server counts as silent after less. */
+/** A call with a short deadline is checked sooner, but not before this time. */
 const SOONEST_CHECK_MS = 200;
-/** A timer that is later than so many milliseconds shows that this process stood still. */
+/** A timer that fires this late shows that the process itself was stalled. */
 const STALL_MS = 200;
-/** No timer of any clock is too short for it. */
+/** The interval between checks is capped so that every clock's timers can wait for it. */
 const LONGEST_CHECK_MS = 86_400_000;
-/** A server answers a little before the deadline that it was told: for so long at least a try has to last. */
+/** A try needs at least this long, since servers give up a little before their deadline. */
 const LEAST_TRY_MS = 100;
 const LEAST_TRY_SHARE = 0.1;
 
@@ -31,29 +31,25 @@ export class ScopeEnd extends Error {
   }
 }
 
-/**
- * One call's scope. Begins with its deadline running. `finish()` must be called when the call has settled;
- * it frees the timer and the listener.
- */
+/** The deadline runs from construction. Call `finish()` to free the timer and the listener. */
 export class CallScope {
   readonly #clock: Clock;
   readonly #userSignal: AbortSignal | undefined;
   readonly #open: Set<CallScope>;
-  /** Made when first asked for: a signal would be a third of the cost of a pipelined call. */
+  /** This is made lazily, because a signal would be a third of the cost of a pipelined call. */
   #controller: AbortController | undefined;
   #end: ScopeEnd | undefined;
-  /** Told when the call is to end. It serves the one try under way in place of the signal. */
+  /** Called when the call is to end. The current try sets it instead of listening to the signal. */
   onEnd: ((reason: ScopeEnd) => void) | undefined;
   #deadlineMs = 0;
   #checkMs = 0;
-  /** When the next look is due. */
   #checkAtMs = 0;
   #companion: CallScope | undefined;
-  /** There was no time left for something that was to be tried. */
+  /** Whether a retry was skipped for lack of time. */
   ranOut = false;
   #cancelTimer: (() => void) | undefined;
   readonly #cancelUser: (() => void) | undefined;
-  /** Told now and then while the call takes long: its server may stand still. */
+  /** Called at each check of a call that takes long, since its server may be stalled. */
   onSlow: (() => void) | undefined;
 
   constructor(
@@ -82,12 +78,11 @@ export class CallScope {
     return this.#end;
   }
 
-  /** Milliseconds until the deadline. */
   remainingMs(): number {
     return this.#deadlineMs - this.#clock.monotonicMs();
   }
 
-  /** Whether a try after `delayMs` can be answered yet. One that is cut off would only hide why the call failed. */
+  /** Whether a try after `delayMs` could finish. A timeout would only hide the real failure. */
   hasTimeFor(delayMs: number): boolean {
     const leastMs = Math.min(LEAST_TRY_MS, this.timeoutMs * LEAST_TRY_SHARE);
     const hasTime = delayMs + leastMs < this.remainingMs();
@@ -95,7 +90,7 @@ export class CallScope {
     return hasTime;
   }
 
-  /** Begins the deadline anew: `timeoutMs` from now. @param firstCheckMs from now to the first look */
+  /** Restarts the deadline at `timeoutMs` from now. */
   arm(firstCheckMs: number = firstCheckOf(this.timeoutMs)): void {
     this.#cancelTimer?.();
     const nowMs = this.#clock.monotonicMs();
@@ -104,7 +99,7 @@ export class CallScope {
     this.#wake(this.timeoutMs, nowMs);
   }
 
-  /** Stops the deadline, for as long as it is the caller who takes the time. */
+  /** Stops the deadline, for while a stream waits for its reader. */
   disarm(): void {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
@@ -141,29 +136,28 @@ export class CallScope {
     this.#abort(new ScopeEnd("closed"));
   }
 
-  /** Ends the call because a try beside it got `answer`, which is the cause of the {@link ScopeEnd}. */
+  /** Ends the call because a parallel try got `answer`, which becomes the end's `cause`. */
   answer(answer: unknown): void {
     this.#abort(new ScopeEnd("answered", { cause: answer }));
   }
 
-  /** Whether another try is under way beside the call. */
+  /** Whether a parallel try is under way. */
   get hasCompanion(): boolean {
     return this.#companion !== undefined && this.#open.has(this.#companion);
   }
 
-  /** A scope that ends with this one at the latest. */
+  /** Opens a scope that ends with this one at the latest. */
   inner(): CallScope {
     return new CallScope(this.#clock, wholeMs(this.remainingMs()), this.signal, this.#open);
   }
 
-  /** The scope of a try beside the call. */
+  /** Opens the scope of a parallel try. */
   openCompanion(): CallScope {
     this.#companion = this.inner();
     this.#companion.arm(this.#checkMs);
     return this.#companion;
   }
 
-  /** The call has settled. */
   finish(): void {
     this.#companion?.close();
     this.disarm();
@@ -178,7 +172,7 @@ export class CallScope {
     this.#controller?.abort(reason);
   }
 
-  /** One timer does for the looks and the deadline. */
+  /** One timer serves both the checks and the deadline. */
   #wake(leftMs: number, nowMs = this.#clock.monotonicMs()): void {
     this.#checkAtMs = nowMs + this.#checkMs;
     this.#cancelTimer = this.#clock.schedule(Math.min(leftMs, this.#checkMs), this.#onTimer);
@@ -190,7 +184,7 @@ export class CallScope {
       this.#abort(new ScopeEnd("timeout"));
       return;
     }
-    // Who stood still has neither sent nor read anything meanwhile, so only the next look can tell who is silent.
+    // A stalled process has not read its sockets, so only the next check can detect silence.
     const hasStalled = this.#clock.monotonicMs() - this.#checkAtMs > STALL_MS;
     if (!hasStalled) this.#checkMs = Math.min(LONGEST_CHECK_MS, 2 * this.#checkMs);
     this.#wake(leftMs);
@@ -205,7 +199,7 @@ export class CallScope {
   };
 }
 
-/** What ends a try. */
+/** A try is ended by a signal, or more cheaply by its scope. */
 export type CallEnd = AbortSignal | CallScope;
 
 /** Rounds the time that is left up to a valid timeout, which is a whole number of at least 1. */
@@ -217,7 +211,7 @@ export function signalOf(end: CallEnd): AbortSignal {
   return end instanceof CallScope ? end.signal : end;
 }
 
-/** A connection of this package, which takes the scope and asks for its signal only if it needs one. */
+/** This package's own connections take the scope, and make a signal only if they need one. */
 interface ScopedConnection extends Connection {
   readonly takesScopes: true;
   call<M extends keyof UnaryCalls>(
@@ -232,7 +226,7 @@ export function takesScopes(connection: Connection): connection is ScopedConnect
   return "takesScopes" in connection;
 }
 
-/** Two thirds of the time are left for a try elsewhere. */
+/** The first check leaves two thirds of the time for a try elsewhere. */
 function firstCheckOf(timeoutMs: number): number {
   return Math.min(FIRST_CHECK_MS, Math.max(SOONEST_CHECK_MS, Math.ceil(timeoutMs / 3)));
 }

@@ -1,4 +1,6 @@
-/** Makes calls: bounded in number and time, retried where safe, each settled with a typed error. */
+/**
+ * Makes calls: limits their number and time, retries where that is safe, and types their errors.
+ */
 
 import { isAbortSignal } from "@titan/platform";
 import { type BatchRequest, CALLS, Consistency, type GetRequest } from "@titan/proto";
@@ -19,34 +21,28 @@ import type { CallNature } from "./failure-mapping.js";
 import { type Answered, type InterceptedCall, intercept, withTraceparent } from "./interceptors.js";
 import { SessionPool, type WriteTicket } from "./session-pool.js";
 
-/** A call that changes nothing. */
 export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };
-/** A call that must not happen twice. */
 const WRITE: CallNature = { writes: true, retryUnknown: false };
-/** A write that the caller allows to happen twice. */
+/** A write that may safely happen twice. */
 export const REPEATABLE_WRITE: CallNature = { writes: true, retryUnknown: true };
-/** A write that the cluster recognises when it comes again, or that does no harm then. */
+/** A write that the cluster deduplicates, so that even two tries at once are safe. */
 const RECOGNISED_WRITE: CallNature = { writes: true, retryUnknown: true, mayOverlap: true };
 
 const NATURES = { read: READ, write: WRITE, repeatable: REPEATABLE_WRITE } as const;
 
-/** The cluster forgets a session that was not used on a shard for so long. */
+/** The cluster forgets a session that was not used on a shard for this long. */
 const SESSION_IDLE_MS = 300_000;
-/** Sessions that one write tries, each of which was forgotten. */
+/** How often a write takes a new session because the cluster has forgotten the last one. */
 const MOST_RENEWALS = 3;
-/** Milliseconds for giving back what is held, and for ending a session, when the client closes. */
+/** How long closing the client waits for each lock, lease or session to be given back. */
 const CLOSE_MS = 500;
-/** Of the calls that give back what is held: they are made while the client closes. */
+/** Only calls with this very object as their options may be made while the client closes. */
 const LAST_CALL: CallOptions = { timeoutMs: CLOSE_MS };
 
-/** Bounds of a call, which a read may have asked of a second node. */
 type HedgedOptions = CallOptions & Pick<ReadOptions, "hedgeAfterMs">;
 
 export interface Holding {
-  /**
-   * The client closes: fires the signal at once, and removes from the cluster what can be removed within `options`. The
-   * rest goes with its time to live. Never rejects.
-   */
+  /** Fires the signal and deletes what it can in time; the rest expires. Never rejects. */
   giveBack(options: CallOptions): Promise<void>;
 }
 
@@ -63,11 +59,11 @@ interface Sending<M extends Method> {
 
 export class Caller {
   readonly context: CallContext;
-  /** Given back when the client closes. */
+  /** The locks, leaderships and leases that are given back when the client closes. */
   readonly holdings = new Set<Holding>();
   readonly #limiter: CallLimiter;
   readonly #scopes = new Set<CallScope>();
-  /** Undefined: writes have no ids. */
+  /** There are sessions only with `exactlyOnce`. */
   readonly #sessions: SessionPool | undefined;
   #closing: Promise<void> | undefined;
 
@@ -145,7 +141,7 @@ export class Caller {
       if (scope.end !== undefined) throw attempts.ended("queued");
       if (!this.#limiter.tryAcquire()) await this.#queue(scope, attempts);
       hasSlot = true;
-      // The deadline's timer may be due and not have fired. What is sent now could only end as "unknown".
+      // The deadline may have passed before its timer fired. A write sent now ends as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
       const sending = { method, request, scope, attempts };
       if (hedgeAfterMs !== undefined) return await this.#sendHedged(sending, hedgeAfterMs);
@@ -161,7 +157,7 @@ export class Caller {
   }
 
   /**
-   * Begins the scope of a call; its user must `finish()` it.
+   * Begins the scope of a call, which the caller must `finish()`.
    * @throws TypeError, RangeError for wrong options; ClientError `CLIENT_CLOSED`
    */
   openScope(options: CallOptions | undefined): CallScope {
@@ -174,12 +170,12 @@ export class Caller {
     return new CallScope(this.context.clock, timeoutMs, signal, this.#scopes);
   }
 
-  /** Refuses wrong options and a closed client, for a call that turns out to have nothing to send. */
+  /** Refuses wrong options and a closed client, for a call that has nothing to send. */
   checkCallable(options: CallOptions | undefined): void {
     this.openScope(options).finish();
   }
 
-  /** Ends everything under way, and what is held and the sessions where that is quickly done. Idempotent; never rejects. */
+  /** Ends all calls, and gives back locks, leases and sessions. Idempotent; never rejects. */
   close(): Promise<void> {
     this.#closing ??= this.#end();
     return this.#closing;
@@ -190,7 +186,7 @@ export class Caller {
     const { pool, routes } = this.context;
     await Promise.all([...this.holdings].map((holding) => holding.giveBack(LAST_CALL)));
     const sessions = this.#sessions?.end() ?? [];
-    // Those that nobody ends the cluster forgets by itself, in time.
+    // Without a connection the sessions are left to expire.
     if (pool.current() !== undefined && sessions.length > 0) {
       await Promise.all(sessions.map((sessionId) => this.#closeSession(sessionId)));
     }
@@ -198,14 +194,14 @@ export class Caller {
     pool.close();
   }
 
-  /** As {@link Caller.send}, of a read, and of a second node as well when the first takes long. */
+  /** Sends a read to a second node too if the first is slow (Dean, Barroso: The Tail at Scale). */
   async #sendHedged<M extends Method>(sending: Sending<M>, afterMs: number): Promise<Result<M>> {
     const { scope, attempts } = sending;
     const { clock, pool, budget } = this.context;
     let other: CallScope | undefined;
     const second = (): Promise<Result<M>> | undefined => {
       const target = pool.besides(attempts.endpoint);
-      // It is one call more, as a retry is.
+      // A hedge adds load like a retry, so it takes a token.
       if (target === undefined || scope.remainingMs() < 1 || !budget.take()) return undefined;
       const leftMs = Math.max(1, Math.floor(scope.remainingMs()));
       other = new CallScope(clock, leftMs, scope.signal, this.#scopes);
@@ -215,13 +211,13 @@ export class Caller {
     try {
       return await hedge(this.#send(sending), second, afterMs, clock);
     } finally {
-      // Whichever is still under way is asked for nothing; the other one ends with this one.
+      // This cancels the try that lost, since the second scope ends with the first.
       scope.close();
       other?.finish();
     }
   }
 
-  /** Sends until it is answered, or must not or cannot be sent again. */
+  /** Sends a call until it is answered, or must not or cannot be sent again. */
   async #send<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
     const { method, request, scope, attempts } = sending;
     if (attempts.mayOverlap) scope.onSlow = () => void this.#askElsewhere(sending);
@@ -241,13 +237,12 @@ export class Caller {
         }
       }
     } catch (error) {
-      // A try beside this one was answered.
       if (scope.end?.kind === "answered") return scope.end.cause as Result<M>;
       throw error;
     }
   }
 
-  /** Makes a call once more, beside the try that is under way, when its server is silent. The first answer counts. */
+  /** Starts a parallel try if the current one's server is silent. The first answer counts. */
   async #askElsewhere<M extends Method>(sending: Sending<M>): Promise<void> {
     const { scope, attempts } = sending;
     if (scope.hasCompanion || !attempts.leaveSilent()) return;
@@ -256,13 +251,13 @@ export class Caller {
       const beside = attempts.beside(companion);
       scope.answer(await this.#send({ ...sending, scope: companion, attempts: beside }));
     } catch {
-      // What becomes of the call is for its own tries to say.
+      // Only the call's own tries decide its error.
     } finally {
       companion.finish();
     }
   }
 
-  /** As {@link Caller.send}, for a write with an id: one whose outcome is not known can be sent again. */
+  /** Sends a write with a write id, which makes it safe to retry after an unknown outcome. */
   async #sendOnce<M extends Method>(sending: Sending<M>): Promise<Result<M>> {
     for (let renewals = 0; ; renewals += 1) {
       const ticket = this.#sessions?.tryTake() ?? (await this.#takeTicket(sending));
@@ -271,7 +266,7 @@ export class Caller {
         return await this.#send(sending);
       } catch (error) {
         if (!isClientError(error) || error.reason !== "SESSION_EXPIRED") throw error;
-        // The cluster has forgotten it; what it did not do may be asked again under another name.
+        // A write that was certainly not applied can be sent again in a new session.
         ticket.lose();
         if (error.outcome === "unknown" || renewals >= MOST_RENEWALS) throw error;
         sending.attempts.restart();
@@ -291,7 +286,7 @@ export class Caller {
     }
   }
 
-  /** @param write the scope of the write that it is for */
+  /** Opens a session within the deadline of the write that needs it. */
   async #openSession(write: CallScope): Promise<Uint8Array> {
     const scope = write.inner();
     const attempts = new Attempts(this.context, scope, RECOGNISED_WRITE);
@@ -307,14 +302,14 @@ export class Caller {
     }
   }
 
-  /** Takes no slot: nobody waits for it. */
+  /** This bypasses the limit on concurrent calls, since the client is closing. */
   async #closeSession(sessionId: Uint8Array): Promise<void> {
     const scope = new CallScope(this.context.clock, CLOSE_MS, undefined, this.#scopes);
     const attempts = new Attempts(this.context, scope, REPEATABLE_WRITE);
     try {
       await this.#send({ method: "closeSession", request: { sessionId }, scope, attempts });
     } catch {
-      // See end().
+      // The cluster forgets an idle session by itself.
     } finally {
       scope.finish();
     }
@@ -352,10 +347,7 @@ function keyspaceOf(request: object): string | undefined {
   return typeof keyspace === "string" && keyspace !== "" ? keyspace : undefined;
 }
 
-/**
- * Settles as `first` does, or with the answer of the second one when that comes before. A second one that fails decides
- * nothing, but is waited for when the first has failed meanwhile.
- */
+/** Resolves with the first answer. If both tries fail, rejects with the error of `first`. */
 function hedge<Answer>(
   first: Promise<Answer>,
   startSecond: () => Promise<Answer> | undefined,

@@ -1,10 +1,9 @@
 /**
- * What a failed call means: which code, whether a write happened, and whether trying again is safe and may
- * help. The server's ErrorInfo decides where there is one (error.proto).
+ * Maps a failed try to its error code, its outcome, and whether a retry is safe and may help.
  *
- * A bare gRPC status does not say who made it: the server, gRPC's library there or here, or a proxy that has passed the
- * request on and dislikes the answer. So a write counts as not applied in two cases only: the server says so in its
- * ErrorInfo, or the transport knows that no server has begun with it ({@link RpcFailure.neverSent}).
+ * A bare gRPC status may come from the server, from gRPC's library, or from a proxy that has passed
+ * the request on. So a write counts as not applied only if the server says so in its ErrorInfo
+ * (error.proto), or the transport knows that no server began it (`neverSent`).
  */
 
 import type { ErrorReason } from "@titan/proto";
@@ -68,30 +67,25 @@ const CODE_OF_STATUS: Readonly<Record<number, ClientErrorCode>> = {
   [STATUS.UNAUTHENTICATED]: "CLIENT_PERMISSION_DENIED",
 };
 
-/** What a call may do, for judging its failures. */
+/** What a call may do, which decides how its failures are treated. */
 export interface CallNature {
-  /** Whether it changes anything. */
+  /** Whether the call changes anything. */
   readonly writes: boolean;
-  /** Whether the caller accepts that it happens twice. */
+  /** Whether the call may safely happen twice. */
   readonly retryUnknown: boolean;
   /** Whether two tries may be under way at once. @default false */
   readonly mayOverlap?: boolean;
 }
 
-/** How a failure is to be treated. */
 export interface Verdict {
   readonly code: ClientErrorCode;
   readonly outcome: Outcome;
   /** Whether trying again is safe and may help. */
   readonly retry: boolean;
-  /**
-   * What it says of the endpoint: `"broken"`: drop the connection and leave it alone for a while.
-   * `"elsewhere"`: it works, but another may do better. `"fine"`: keep using it.
-   */
+  /** `"broken"` drops the connection and backs off; `"elsewhere"` only prefers another node. */
   readonly endpoint: "broken" | "elsewhere" | "fine";
 }
 
-/** Judges `failure` of a call of this nature. */
 export function judge(failure: RpcFailure, nature: CallNature): Verdict {
   const code = codeOf(failure);
   const outcome = nature.writes ? outcomeOf(failure) : "not-applied";
@@ -150,17 +144,17 @@ function isBareExhaustion({ info, status }: RpcFailure): boolean {
   return info === undefined && status === STATUS.RESOURCE_EXHAUSTED;
 }
 
-/** The request is over the limit of this side. One over the server's is told with its reason. */
+/** Whether the request is over this side's limit. The server's limit comes with a reason. */
 function isRequestTooLarge(failure: RpcFailure): boolean {
   return isBareExhaustion(failure) && failure.neverSent;
 }
 
-/** What grpc-js says of an answer that is over the limit of this side. */
+/** grpc-js says this of an answer that is over this side's limit. */
 const ANSWER_TOO_LARGE = /^Received message .*larger than/;
-/** What grpc-js makes of the answer of a proxy that takes no more bytes (RFC 9110, 413). */
+/** grpc-js says this when a proxy refuses the size of a request (RFC 9110, status 413). */
 const BODY_TOO_LARGE = /HTTP status code 413/;
 
-/** What to do where gRPC's own words only say what is wrong. */
+/** Adds advice where gRPC's message only says what is wrong. */
 function adviceOn(failure: RpcFailure): string {
   if (isRequestTooLarge(failure)) return "; send less at once, or raise maxMessageBytes";
   if (isBareExhaustion(failure) && ANSWER_TOO_LARGE.test(failure.message)) {
@@ -174,7 +168,6 @@ function isCutByProxy({ info, message }: RpcFailure): boolean {
   return info === undefined && BODY_TOO_LARGE.test(message);
 }
 
-/** The error that the caller sees of `failure`. */
 export function toClientError(
   failure: RpcFailure,
   verdict: Verdict,

@@ -1,47 +1,42 @@
-/** Code of the user's around each call: to measure, to trace, to log, to hold back or to refuse. */
+/** Runs the user's interceptors around each call, and carries trace contexts to the transport. */
 import type { UnaryCalls } from "../gen/unary-calls.js";
 
-/** A call, before it is sent. */
 export interface InterceptedCall {
-  /** As in the contract: `"put"`, `"get"`, `"compareAndSet"` (`cas`), `"getStatus"`, … */
+  /** The contract's name of the call, such as `"put"`, `"compareAndSet"` or `"getStatus"`. */
   readonly method: keyof UnaryCalls;
-  /** Name of the keyspace; undefined for the default one and for calls that are about none. */
+  /** The keyspace's name; undefined for the default one, and for calls that have none. */
   readonly keyspace: string | undefined;
-  /** The key, or the first one of several; undefined for calls that have none. Not to be changed. */
+  /** The call's key, or the first of several, if it has one. It must not be modified. */
   readonly key: Uint8Array | undefined;
-  /** Milliseconds that it may take. */
+  /** Milliseconds that the call may take. */
   readonly timeoutMs: number;
   /** W3C trace context to send with the call. An interceptor may set it before `next`. */
   traceparent?: string | undefined;
 }
 
-/** A call that was answered. */
 export interface CallSummary {
   /** `host:port` of the node that answered. */
   readonly endpoint: string;
-  /** How often it was tried; at least 1. */
+  /** How often the call was tried; at least 1. */
   readonly attempts: number;
 }
 
 /**
- * Runs around each call that has one answer; scans and watches are not intercepted. Has to call `next` once, or throw: what
- * it throws the call rejects with, and nothing is sent. `next` rejects with what the call fails with, which is a
- * {@link ClientError} or what an interceptor further in has made of it; the call fails with that also where it is not passed on. The call's deadline begins with `next`.
+ * Runs around each call except scans and watches. It must call `next` once, or throw, which rejects
+ * the call without sending it. `next` starts the deadline, and rejects with the call's
+ * {@link ClientError} or what an inner interceptor made of it. Swallowing that error does not make
+ * the call succeed.
  */
 export type Interceptor = (
   call: InterceptedCall,
   next: () => Promise<CallSummary>,
 ) => Promise<unknown>;
 
-/** What a call comes to within the client. */
 export interface Answered<Answer> extends CallSummary {
   readonly answer: Answer;
 }
 
-/**
- * Makes a call within its interceptors, the first one outermost.
- * @throws TypeError when one of them has resolved without a call, or called twice; what they and the call throw
- */
+/** Makes a call within its interceptors, the first one outermost. */
 export async function intercept<Answer>(
   interceptors: readonly Interceptor[],
   call: InterceptedCall,
@@ -60,7 +55,7 @@ export async function intercept<Answer>(
   }
   await innermost();
   if (made === undefined) throw new TypeError("an interceptor did not call `next`");
-  // Also what an interceptor has hidden, or not waited for.
+  // This also reports a failure that an interceptor swallowed or did not wait for.
   return made;
 }
 

@@ -1,19 +1,19 @@
 /**
- * The sessions of a client. One does while no write is slow; a write that takes long holds up the window of its
- * session, and then others take its place. Opened when first needed.
+ * Gives writes their ids for `exactlyOnce`. Sessions are opened on demand: one is enough until a
+ * slow write holds up its window.
  */
 import type { WriteId } from "@titan/proto";
 import type { CallScope } from "./call-scope.js";
 
-/** More than that are not open at once; a write then waits for room. */
+/** With this many sessions open and full, a write waits for room. */
 const MOST_SESSIONS = 64;
 
 /** A write's place in a session. */
 export interface WriteTicket {
   readonly writeId: WriteId;
-  /** The write has ended and will not be sent again. Idempotent. */
+  /** Says that the write has ended and will not be sent again. Idempotent. */
   settle(): void;
-  /** The cluster does not know the session any more. */
+  /** Says that the cluster has forgotten the session. */
   lose(): void;
 }
 
@@ -23,12 +23,12 @@ export class SessionPool {
   #opening: { readonly by: CallScope; readonly done: Promise<void> } | undefined;
   readonly #line = new Set<() => void>();
 
-  /** @param open opens a session within the time of a write; rejects when none can be had */
+  /** @param open opens a session within the deadline of a write */
   constructor(open: (scope: CallScope) => Promise<Uint8Array>) {
     this.#open = open;
   }
 
-  /** At once, when there is room. */
+  /** Returns a ticket if a session has room now. */
   tryTake(): WriteTicket | undefined {
     for (const session of this.#sessions) if (session.hasRoom) return this.#ticket(session);
     return undefined;
@@ -44,7 +44,7 @@ export class SessionPool {
     }
   }
 
-  /** Ids of the sessions that are known to the cluster; none is used any more. */
+  /** Stops using all sessions. @returns the ids of those that the cluster still knows */
   end(): readonly Uint8Array[] {
     const ids = [...this.#sessions].filter(({ isLost }) => !isLost).map(({ id }) => id);
     this.#sessions.clear();
@@ -68,7 +68,7 @@ export class SessionPool {
       await scope.race(opening.done);
     } catch (error) {
       const { end, ranOut } = opening.by;
-      // It ended with the write that began it. This one may have longer.
+      // If the opening only ended with the write that began it, this write tries by itself.
       if (scope.end !== undefined || (end === undefined && !ranOut)) throw error;
     }
   }
@@ -94,7 +94,7 @@ export class SessionPool {
     };
   }
 
-  /** Who finds no room waits again. */
+  /** Wakes all waiting writes. Those that find no room wait again. */
   #callWaiting(): void {
     for (const go of this.#line) go();
   }
@@ -114,7 +114,7 @@ export class SessionPool {
   }
 }
 
-/** Unacknowledged writes that the cluster remembers (docs/formats/shard.md). */
+/** The cluster remembers this many unacknowledged writes of a session (docs/formats/shard.md). */
 export const WINDOW = 256;
 
 /**
@@ -124,9 +124,9 @@ export const WINDOW = 256;
 export class WriteSession {
   #next = 1;
   #low = 1;
-  /** By number, modulo `WINDOW`. */
+  /** Whether each write has settled, by its number modulo `WINDOW`. */
   readonly #settled = Array.from({ length: WINDOW }, () => false);
-  /** The cluster has forgotten it, at least in part. */
+  /** Whether some shard has forgotten the session. */
   isLost = false;
 
   constructor(readonly id: Uint8Array) {}
@@ -135,7 +135,7 @@ export class WriteSession {
     return !this.isLost && this.#next < this.#low + WINDOW;
   }
 
-  /** To be called when there is room. The write must be settled. */
+  /** Gives out the next number, which must be settled later. The session must have room. */
   take(): number {
     const sequence = this.#next;
     this.#next += 1;
@@ -143,12 +143,11 @@ export class WriteSession {
     return sequence;
   }
 
-  /** How a message names a write. */
   writeId(sequence: number): WriteId {
     return { sessionId: this.id, sequence, acknowledgedBelow: this.#low };
   }
 
-  /** The write has ended, in whatever way, and will not be sent again. */
+  /** Marks a write that has ended and will not be sent again. */
   settle(sequence: number): void {
     this.#settled[sequence % WINDOW] = true;
     while (this.#low < this.#next && this.#settled[this.#low % WINDOW] === true) this.#low += 1;

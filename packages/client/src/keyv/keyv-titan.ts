@@ -1,18 +1,13 @@
-/**
- * A storage adapter for Keyv: the contract of Keyv 5, which Keyv 6 takes through its own bridge. The
- * class is typed by shape and imports nothing of Keyv's, so it fits whichever of the two is there.
- */
+/** An adapter for Keyv 5, which Keyv 6 takes too. It imports neither, so that it fits both. */
 import { EventEmitter } from "node:events";
 import type { TitanClient as Api, PutEntry } from "../api.js";
 import { deleteEach, keysOf } from "../many.js";
 import type { ClientOptions } from "../options.js";
 import { TitanClient } from "../titan-client.js";
 
-/** One entry of {@link KeyvTitan.setMany}. */
 export interface KeyvTitanEntry {
   readonly key: string;
   readonly value: unknown;
-  /** As in {@link KeyvTitan.set}. */
   readonly ttl?: number | undefined;
 }
 
@@ -26,28 +21,26 @@ export interface KeyvTitanOpts {
 
 type AnyClient = Pick<Api<never>, "withValues">;
 
-/** Options of a client of the adapter's own. */
+/** The options for a client that the adapter makes itself. */
 export type KeyvTitanOptions = Omit<ClientOptions, "keys" | "values">;
 
 /**
- * Keeps Keyv's entries in a Titan node or cluster: durable, replicated, with expiry by the cluster's clock.
+ * Keeps Keyv's entries in Titan, where they expire by the cluster's clock.
  *
- * Keys are stored as Keyv gives them, its namespace prefix included; values are strings, which is what Keyv's
- * serializers make. Use one adapter per Keyv instance, since Keyv writes its namespace into the adapter; several adapters may
- * share a client. What Keyv has no words for, compare-and-set and counters, {@link KeyvTitan.client} does.
+ * Keys are stored with their namespace prefix, and values must be strings. Use one adapter per Keyv
+ * instance, since Keyv writes its namespace into the adapter; adapters may share a client.
  */
 export class KeyvTitan extends EventEmitter {
-  /** The client, for values that are text. */
+  /** The underlying client, for what Keyv lacks, such as compare-and-set and counters. */
   readonly client: Api;
   /** Keyv 5 offers `iterator()` only for dialects of a fixed list. This one is the nearest. */
   readonly opts: KeyvTitanOpts;
-  /** Set by Keyv 5. Bounds {@link KeyvTitan.clear} and {@link KeyvTitan.iterator}. */
+  /** Keyv 5 sets this. It limits what {@link KeyvTitan.clear} removes. */
   declare namespace?: string | undefined;
   private readonly ownsClient: boolean;
 
   /**
-   * @param client a client, which stays the caller's to close, or one's options: {@link KeyvTitan.disconnect} closes that.
-   *   @default the default endpoint
+   * @param client a client, which its owner closes, or the options for one that `disconnect` closes
    * @throws TypeError, RangeError for a wrong option
    */
   constructor(client: AnyClient | KeyvTitanOptions = {}) {
@@ -60,9 +53,7 @@ export class KeyvTitan extends EventEmitter {
     this.opts = { url: endpoints.join(","), dialect: "etcd" };
   }
 
-  /**
-   * @throws ClientError; it is emitted as `"error"` as well, since Keyv 5 takes a failed read for a missing key
-   */
+  /** A failure is also emitted as `"error"`, since Keyv 5 takes it for a missing key. */
   async get(key: string): Promise<string | undefined> {
     try {
       return await this.client.get(key);
@@ -72,16 +63,14 @@ export class KeyvTitan extends EventEmitter {
     }
   }
 
-  /** Each read by itself: not all of one moment. */
+  /** Reads each key separately, so the values are not of one moment. */
   getMany(keys: readonly string[]): Promise<(string | undefined)[]> {
     return this.client.getMany(keys);
   }
 
   /**
-   * @param ttl milliseconds until the key counts as absent, rounded up; none or infinite: never; a negative or zero one
-   *   removes the key
-   * @returns true
-   * @throws TypeError when `value` is not a string; ClientError
+   * @param ttl in milliseconds, rounded up; zero or less removes the key. @default no expiry
+   * @throws TypeError if `value` is not a string; ClientError
    */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
     const entry = toEntry({ key, value, ttl });
@@ -90,7 +79,7 @@ export class KeyvTitan extends EventEmitter {
     return true;
   }
 
-  /** Sets each by itself, so of any number and of all shards. @returns true for each entry */
+  /** Sets each entry separately, so they may be many and on any shards. */
   async setMany(entries: readonly KeyvTitanEntry[]): Promise<boolean[]> {
     const puts: PutEntry<string>[] = [];
     const gone: string[] = [];
@@ -121,16 +110,13 @@ export class KeyvTitan extends EventEmitter {
     return (await this.client.getMany(keys)).map((value) => value !== undefined);
   }
 
-  /** Removes the keys of the namespace or, without one, all: those that a scan of the moment shows. */
+  /** Removes the keys that a scan finds in the namespace, or all keys if there is none. */
   async clear(): Promise<void> {
     const entries = this.client.scan({ prefix: prefixOf(this.namespace), keysOnly: true });
     await deleteEach(keysOf(entries), (key) => this.client.delete(key));
   }
 
-  /**
-   * Keys as stored, with their values, in byte order.
-   * @param namespace only its keys. @default all keys
-   */
+  /** Yields the stored keys of a namespace, or all keys, with their values in byte order. */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
     for await (const { key, value } of this.client.scan({ prefix: prefixOf(namespace) })) {
       yield [key, value];
@@ -143,7 +129,7 @@ export class KeyvTitan extends EventEmitter {
   }
 }
 
-/** By shape: the package may be installed twice, or loaded both by `import` and by `require`. */
+/** This goes by shape, since the package may be installed or loaded twice. */
 function isClient(candidate: AnyClient | KeyvTitanOptions): candidate is AnyClient {
   return "withValues" in candidate;
 }
@@ -153,7 +139,7 @@ function prefixOf(namespace: string | undefined): string | undefined {
   return namespace === undefined || namespace === "" ? undefined : `${namespace}:`;
 }
 
-/** @returns undefined for one that has expired already. @throws TypeError */
+/** @returns undefined for an entry that has expired already */
 function toEntry({ key, value, ttl }: KeyvTitanEntry): PutEntry<string> | undefined {
   if (typeof value !== "string") {
     throw new TypeError(

@@ -1,9 +1,4 @@
-/**
- * Elections: among many candidates one at a time leads. A lock whose holder says who it is, and which anybody may watch.
- *
- * What it does not do is what a lock does not do: a leader that was paused for longer than its lease does not know that
- * another leads by now. What must not happen then has to be fenced by the leadership's token.
- */
+/** An election is a lock whose holder has a name, and which anybody may observe. */
 import type { ReadOptions, TitanClient } from "../api.js";
 import type { Caller } from "../call/caller.js";
 import { isClientError } from "../errors.js";
@@ -13,7 +8,7 @@ import { leaseTtlOf } from "./hold-timer.js";
 import { acquire, type HeldLock, type LockDeps, OWNER_DIGITS } from "./lock.js";
 
 export interface CampaignOptions {
-  /** Milliseconds until another candidate leads when the leader is gone; 1_000 to a day. @default 10_000 */
+  /** How soon a leader that is gone is replaced, from 1_000 ms to a day. @default 10_000 */
   readonly ttlMs?: number | undefined;
   /** Milliseconds to wait for being elected. @default 2_147_483_647, some 24 days */
   readonly timeoutMs?: number | undefined;
@@ -22,45 +17,44 @@ export interface CampaignOptions {
 }
 
 export interface ObserveOptions {
-  /** Ends it. */
+  /** Ends the observation with `CLIENT_ABORTED` when it fires. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Who leads. */
 export interface Leader {
-  /** What the candidate said of itself. */
+  /** The name that the candidate gave to `campaign`. */
   readonly name: string;
-  /** Of this leadership alone: the same candidate, elected again, has another. */
+  /** The id of this term of office. A candidate that is elected again has another. */
   readonly id: string;
 }
 
-/** That this process leads; renewed until it resigns, or loses it. */
+/** This process's leadership, which renews itself until it is resigned or lost. */
 export interface Leadership extends Leader, AsyncDisposable {
-  /** Grows with each leadership of this election. To be sent along with what only the leader may do. */
+  /** A fencing token that grows with each leadership. Send it with what only a leader may do. */
   readonly token: number;
-  /** Fires when it no longer certainly leads. */
+  /** Fires when this process is no longer certain to lead. */
   readonly signal: AbortSignal;
-  /** Lets another candidate lead. Idempotent. Rejects with ClientError; the leadership then ends with its lease. */
+  /** Steps down. Idempotent. If it rejects, the leadership ends when its lease expires. */
   resign(): Promise<void>;
 }
 
 export interface Election {
   /**
-   * Waits until this candidate leads. Who waited longest is not elected first.
+   * Waits until this candidate leads. Candidates are not elected in order of arrival.
    * @param name what others are told of the leader, such as its address
-   * @throws ClientError `CLIENT_TIMEOUT`, `CLIENT_ABORTED`, and those of calls that stay
+   * @throws ClientError `CLIENT_TIMEOUT`, `CLIENT_ABORTED`, or a lasting failure of a call
    */
   campaign(name: string, options?: CampaignOptions): Promise<Leadership>;
   /** Who leads; `undefined` when nobody does. */
   leader(options?: ReadOptions): Promise<Leader | undefined>;
   /**
-   * Who leads now, and each time that another one does or nobody; some who led for moments only may be left out. Goes on
-   * through failures of nodes until the loop is left. @throws ClientError those of a watch, but for `CLIENT_COMPACTED`
+   * Yields the present leader and then each change, perhaps without those who led only briefly.
+   * @throws ClientError those of a watch, except `CLIENT_COMPACTED`
    */
   observe(options?: ObserveOptions): AsyncIterable<Leader | undefined>;
 }
 
-/** Milliseconds for reading who leads when watching begins: as long as a watch stands when no node says a word. */
+/** The first read of the leader waits for a node as long as a watch does. */
 const READ_MS = 60_000;
 
 export function createElection(
@@ -98,7 +92,7 @@ async function* observe(
   calls: TitanClient,
   { signal }: ObserveOptions,
 ): AsyncGenerator<Leader | undefined, void> {
-  // Not a leader and not nobody: nothing has been told yet.
+  // `null` means that nothing has been yielded yet, and `undefined` that nobody leads.
   let told: string | undefined | null = null;
   for (;;) {
     let readRevision: number | undefined;
@@ -107,7 +101,7 @@ async function* observe(
         let value: string | undefined;
         if (event.type === "progress") {
           if (readRevision !== undefined) continue;
-          // What was so before the watch began is not told by it.
+          // The watch does not report the state from before it began.
           const entry = await calls.getEntry(key, { signal, timeoutMs: READ_MS });
           readRevision = entry?.revision ?? 0;
           value = entry?.value;
@@ -122,7 +116,7 @@ async function* observe(
       }
       return;
     } catch (error) {
-      // Too much has happened to be told one by one: what is so now is what matters.
+      // After missing too much history, a new watch reads the present leader.
       if (!isClientError(error) || error.code !== "CLIENT_COMPACTED") throw error;
     }
   }

@@ -1,9 +1,9 @@
 /**
- * For how long this process may trust in something whose lease it renews.
+ * Times how long this process may trust a lease that it renews.
  *
- * Durations are the monotonic clock's, which stands still on Linux while the machine sleeps. So the wall clock has to agree
- * that the lease goes on. It may just have been set, too: then only the cluster can tell, and is asked at once. Unless it
- * confirms the lease shortly, it counts as over.
+ * The monotonic clock stands still while a Linux machine sleeps, so the wall clock must agree that
+ * the lease goes on. If it does not, it may merely have been set: the lease is renewed at once, and
+ * counts as over unless the cluster confirms it shortly.
  */
 
 import { nothing } from "../call/call-scope.js";
@@ -11,7 +11,7 @@ import { checkInteger, MAX_TIMER_MS } from "../options.js";
 import type { Clock } from "../ports.js";
 import type { LeaseOptions } from "./lease.js";
 
-/** When the cluster was asked for a lease: the lease counts from then, as its own begins later. */
+/** When a lease was requested. Counting from then is safe, as the cluster starts it later. */
 export interface Moment {
   readonly monotonicMs: number;
   readonly wallMs: number | undefined;
@@ -23,9 +23,9 @@ export interface HoldTimerEvents {
   readonly onEnd: () => void;
 }
 
-/** Between two looks at the wall clock. */
+/** How often the wall clock is read. */
 const CHECK_MS = 500;
-/** For an answer that dispels a doubt. */
+/** How long a renewal may take once the wall clock says that the lease is over. */
 const CONFIRM_MS = 1_000;
 
 /** A lock or lease is renewed this many times within its time to live. */
@@ -44,7 +44,7 @@ export function momentOf(clock: Clock): Moment {
   return { monotonicMs: clock.monotonicMs(), wallMs: clock.wallMs?.() };
 }
 
-/** Whether `forMs` have passed since `asked` by the wall clock, which goes on while the machine sleeps. */
+/** Whether `forMs` have passed by the wall clock, which runs on while the machine sleeps. */
 export function hasPassedByWall(clock: Clock, asked: Moment, forMs: number): boolean {
   return asked.wallMs !== undefined && (clock.wallMs?.() ?? 0) - asked.wallMs >= forMs;
 }
@@ -54,7 +54,7 @@ export class HoldTimer {
   readonly #events: HoldTimerEvents;
   #asked: Moment = { monotonicMs: Number.NEGATIVE_INFINITY, wallMs: undefined };
   #leaseMs = 0;
-  /** Monotonic; Infinity while nothing speaks against the lease. */
+  /** The monotonic time by which a doubted lease must be confirmed; Infinity without a doubt. */
   #doubtEndsMs = Number.POSITIVE_INFINITY;
   #cancel: () => void = nothing;
 
@@ -63,17 +63,17 @@ export class HoldTimer {
     this.#events = events;
   }
 
-  /** It is held for `leaseMs` from `asked` on, whatever was said before. */
+  /** Trusts the lease for `leaseMs` from `asked`, replacing the earlier term. */
   trust(asked: Moment, leaseMs: number): void {
     this.#asked = asked;
     this.#leaseMs = leaseMs;
-    // Of many leases the oldest counts: while they are confirmed one by one, the doubt goes on.
+    // A lease of many keys is timed by its oldest, so the doubt lasts until all are confirmed.
     if (!this.#hasPassed()) this.#doubtEndsMs = Number.POSITIVE_INFINITY;
     else if (this.#isDoubted) this.#doubtEndsMs = this.#clock.monotonicMs() + CONFIRM_MS;
     this.#check();
   }
 
-  /** Milliseconds until it ends unless it is renewed. */
+  /** Milliseconds until the lease ends unless it is renewed. */
   leftMs(): number {
     const endsAtMs = Math.min(this.#asked.monotonicMs + this.#leaseMs, this.#doubtEndsMs);
     return Math.max(0, endsAtMs - this.#clock.monotonicMs());

@@ -1,11 +1,9 @@
 /**
- * Leases: keys that go when their owner does. Each key of a lease has a time to live that the client renews as long as its
- * process runs; nobody renews it when that is gone.
+ * A lease is a set of keys whose times to live this process renews as long as it runs.
  *
- * What it guarantees: a key of a lease is gone at most `ttlMs` after its owner's last renewal, and sooner where the owner
- * revokes the lease. What it does not: that the owner is alive as long as the key is there, or that a paused owner knows that
- * its keys are gone; `signal` fires as soon as its process can tell. Renewing costs a write for each key, three times in
- * `ttlMs`: for thousands of keys give each owner one key, and let the others name it.
+ * A key is gone at most `ttlMs` after its last renewal, so its presence does not prove that its
+ * owner lives. Each key costs three writes in `ttlMs`: for thousands of keys, give each owner one
+ * leased key and let the others refer to it.
  */
 import { setMaxListeners } from "node:events";
 import type { CallOptions, TitanClient, WriteResult } from "../api.js";
@@ -25,44 +23,43 @@ import {
 } from "./hold-timer.js";
 
 export interface LeaseOptions {
-  /** Milliseconds until the keys are gone when their owner is; 1_000 to a day. @default 10_000 */
+  /** How long the keys outlive their owner, from 1_000 ms to a day. @default 10_000 */
   readonly ttlMs?: number | undefined;
 }
 
-/** A set of keys that go when this process does. */
+/** A set of keys that are deleted when this process ends. */
 export interface Lease<V = string> extends AsyncDisposable {
   readonly ttlMs: number;
-  /** Keys that it keeps, in the order in which they came. One that somebody else wrote or removed since is none of them. */
+  /** The keys of the lease, oldest first. A key that somebody else changes drops out. */
   readonly keys: readonly Key[];
-  /** Fires when its keys are no longer certainly there: one could not be renewed in time, the lease was revoked, or the client closed. */
+  /** Fires when a key could not be renewed in time, or the lease or the client has ended. */
   readonly signal: AbortSignal;
   /**
-   * Stores `value` for as long as the lease lives, replacing what was there. Writes of a key follow each other, and the
-   * deadline of each begins with its turn.
-   * @throws ClientError `CLIENT_OVERLOADED` beyond 1,024 keys, or 1,024 puts of one key that wait; `CLIENT_CLOSED` once it is over; those of a put. After an
-   *   outcome that is unknown the key may be there until `ttlMs` are over.
+   * Stores `value` for as long as the lease lives. Writes of one key wait for each other, and each
+   * deadline begins with its turn. After an unknown outcome the key may be there for `ttlMs`.
+   * @throws ClientError `CLIENT_OVERLOADED` beyond 1,024 keys or 1,024 waiting puts of one key,
+   *   `CLIENT_CLOSED` once the lease is over, and those of a put
    */
   put(key: Key, value: V, options?: CallOptions): Promise<WriteResult>;
-  /** Removes a key of the lease, unless somebody else wrote it since. @returns whether it was there and its own */
+  /** Deletes a key, unless somebody else has written it since. @returns whether it did */
   delete(key: Key, options?: CallOptions): Promise<boolean>;
-  /** Removes all its keys and ends it. Idempotent. Rejects with the first ClientError; what is left goes with its time to live. */
+  /** Deletes all keys and ends the lease. Idempotent. If it rejects, what is left expires. */
   revoke(): Promise<void>;
 }
 
 export const MOST_LEASE_KEYS = 1_024;
-/** Puts of one key that wait for their turn. */
+/** How many puts of one key may wait for their turn. */
 export const MOST_LEASE_PUTS = 1_024;
-/** Values of a key that are kept to recognise it by; what an older unanswered put left goes with its time to live. */
+/** How many unconfirmed values of a key are remembered. What an older one left will expire. */
 const MOST_UNSURE = 16;
 const NOT_RENEWED = "a key could not be renewed in time";
 
-/** What a lease is made with: the calls of a client whose values are bytes. */
+/** A lease needs these calls of a client whose values are bytes. */
 export type LeaseCalls = Pick<TitanClient<Uint8Array, Key>, "put" | "cas" | "getEntry">;
 
 export interface LeaseDeps<V> {
   readonly calls: LeaseCalls;
   readonly clock: Clock;
-  /** Leases of the same client. */
   readonly holdings: Set<Holding>;
   encode(value: V): Uint8Array;
 }
@@ -77,17 +74,17 @@ interface LeasedKey {
   readonly key: Key;
   /** The key as the map of held keys has it. */
   readonly name: string;
-  /** What was last known to be written; undefined before that. */
+  /** The last write that is known to have happened. */
   stored: Stored | undefined;
-  /** What may have been written since. Empty: `stored` is what is there, unless somebody else wrote. */
+  /** Values that may have been written since `stored`. */
   unsure: readonly Uint8Array[];
-  /** Values of puts that got no answer. Unlike renewals, they may still arrive after later writes. */
+  /** Values of unanswered puts. Unlike renewals, they may still land after later writes. */
   unanswered: readonly Uint8Array[];
   /** When the last put or renewal that succeeded began; undefined before the first. */
   asked: Moment | undefined;
-  /** Its writes and renewals follow each other, and wait for those of no other key. Never rejects. */
+  /** The end of the queue of this key's writes and renewals. It never rejects. */
   turn: Promise<unknown>;
-  /** Puts that wait or run. Invariant: at most {@link MOST_LEASE_PUTS}. */
+  /** How many puts wait or run; at most {@link MOST_LEASE_PUTS}. */
   puts: number;
   cancelRenewal: () => void;
 }
@@ -104,7 +101,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     deps: LeaseDeps<V>,
   ) {
     this.#deps = deps;
-    // All keys that are renewed at once listen to it.
+    // Every renewal that is under way listens to this signal.
     setMaxListeners(0, this.#over.signal);
     this.#hold = new HoldTimer(deps.clock, {
       onDoubt: () => {
@@ -164,7 +161,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     await this.revoke();
   }
 
-  /** What came before it in its turn may have taken the key out of the lease: then it comes in anew. */
+  /** Earlier work in the queue may have dropped the key, which then joins the lease again. */
   #putInTurn<Result>(
     leased: LeasedKey,
     write: (leased: LeasedKey) => Promise<Result>,
@@ -194,7 +191,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     } catch (error) {
       if (isClientError(error) && error.outcome === "unknown") {
         leased.unanswered = [...leased.unanswered, value].slice(-MOST_UNSURE);
-        // The next renewal finds out.
+        // The next renewal finds out whether the put happened.
         this.#renewIn(leased, this.ttlMs / RENEWALS);
       } else {
         leased.unsure = unsure;
@@ -234,7 +231,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     this.#renewIn(leased, this.ttlMs / RENEWALS);
   }
 
-  /** Ends it when the first of its keys runs out. */
+  /** Sets the timer that ends the lease when the first of its keys expires. */
   #armEnd(): void {
     this.#hold.stop();
     if (this.#over.signal.aborted) return;
@@ -284,7 +281,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     }
   }
 
-  /** What the key holds, if that is the lease's: after writes of which nobody knows whether they happened it is looked up. */
+  /** Returns what the key holds if the lease wrote it. After unknown outcomes this reads it. */
   async #ownState(leased: LeasedKey, options: CallOptions): Promise<Stored | undefined> {
     const { key, stored, unsure } = leased;
     if (unsure.length === 0) return stored;
@@ -316,7 +313,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     this.#armEnd();
   }
 
-  /** The key is not the lease's any more: somebody else wrote it, or it ran out while the machine slept. */
+  /** Drops a key that somebody else wrote, or that expired while the machine slept. */
   #lose(leased: LeasedKey): void {
     const { asked } = leased;
     const trustedMs = this.ttlMs * TRUSTED_SHARE;
@@ -341,7 +338,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
   }
 }
 
-/** A key before its first write, until which it cannot run out. */
+/** The state of a key before its first write, until which it cannot expire. */
 const NEVER_WRITTEN = { stored: undefined, unsure: [], asked: undefined } as const;
 
 function newKey(key: Key, name: string): LeasedKey {

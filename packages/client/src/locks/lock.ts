@@ -1,9 +1,8 @@
 /**
- * Locks with a lease: a key that its holder has put there, which expires unless the holder rechange it.
+ * A lock is a key that its holder has written, and that expires unless the holder renews it.
  *
- * What a lock does not do: stop a holder that was paused for longer than its lease from going on as if it still held it. No
- * lock over a network can. So each comes with a fencing token, which grows with each holder: a resource that refuses a
- * token lower than one it has seen refuses late holders (M. Kleppmann, "How to do distributed locking", 2016).
+ * No lock over a network can stop a holder that was paused beyond its lease. So each has a fencing
+ * token, by which a resource refuses late holders (M. Kleppmann, "How to do distributed locking").
  */
 import type { CallOptions, TitanClient } from "../api.js";
 import { type CallScope, nothing, wholeMs } from "../call/call-scope.js";
@@ -23,54 +22,49 @@ import {
 } from "./hold-timer.js";
 
 export interface LockOptions extends CallOptions {
-  /** Milliseconds until the lock is free again when its holder is gone; 1_000 to a day. @default 10_000 */
+  /** How soon the lock of a dead holder is free, from 1_000 ms to a day. @default 10_000 */
   readonly ttlMs?: number | undefined;
 }
 
-/** A lock that is held; renewed until it is released, or lost. */
+/** A held lock, which renews itself until it is released or lost. */
 export interface Lock extends AsyncDisposable {
-  /** Grows with each holder of this lock. To be sent along with what the lock protects. */
+  /** A fencing token that grows with each holder. Send it to what the lock protects. */
   readonly token: number;
   /**
-   * Fires when the lock is no longer certainly held: it could not be renewed in time, somebody took it away, or the client
-   * was closed. After a sleep of the machine it fires within seconds.
+   * Fires when the lock could not be renewed in time, was taken away, or its client was closed. It
+   * fires within seconds of the machine waking from a long sleep.
    */
   readonly signal: AbortSignal;
-  /** Frees the lock, if it is held still. Idempotent. Rejects with ClientError; the lock then ends with its lease. */
+  /** Frees the lock. Idempotent. If it rejects, the lock ends when its lease expires. */
   release(): Promise<void>;
 }
 
-/** What a lock is made with: the calls of a client whose values are text. */
+/** A lock needs these calls of a client whose values are text. */
 export type LockCalls = Pick<TitanClient<string, Key>, "cas" | "watch">;
 
 export interface LockDeps {
   readonly calls: LockCalls;
   readonly clock: Clock;
   readonly random: Random;
-  /** Locks of the same client. */
   readonly holdings: Set<Holding>;
 }
 
-/** What is asked for. */
 export interface LockRequest {
   readonly key: Key;
   readonly ttlMs: number;
-  /** What the holder says of itself; shown to whoever reads the key. */
+  /** The holder's name, which whoever reads the key can see. */
   readonly label?: string;
 }
 
-/** Digits of what is drawn for a holder, in front of its label. */
+/** A lock's value begins with this many random hex digits, which identify its holder. */
 export const OWNER_DIGITS = 32;
 
-/** How calls end with the wait that they belong to. */
+/** These errors of a call only mean that the wait for the lock has ended. */
 const ENDINGS: ReadonlySet<string> = new Set(["CLIENT_TIMEOUT", "CLIENT_ABORTED"]);
-/** At most, between a lease that runs out and a try to take its place. */
+/** Waiters spread their tries over this time after a lease expires. */
 const JITTER_MS = 50;
 
-/**
- * Takes the lock once it is free.
- * @param scope bounds the wait. @throws ClientError `CLIENT_TIMEOUT`, `CLIENT_ABORTED`, and those of the calls that stay
- */
+/** Takes the lock once it is free, or rejects when `scope` ends or a call fails for good. */
 export async function acquire(
   request: LockRequest,
   scope: CallScope,
@@ -125,7 +119,7 @@ async function tryTake(
       const result = await calls.cas(key, { expected: "absent", value: owner, ttlMs }, options);
       if (result.applied) return { token: result.revision, asked, leaseMs: ttlMs };
       const { current } = result;
-      // An earlier try took it, whose answer was lost; its lease has been running since.
+      // An earlier try took the lock but lost its answer. Its lease has been running since.
       if (current?.value === owner)
         return { token: current.revision, asked, leaseMs: current.ttlMs ?? 0 };
       return { waitMs: current?.ttlMs ?? Number.POSITIVE_INFINITY };
@@ -133,14 +127,14 @@ async function tryTake(
       if (scope.end !== undefined) throw waitError(scope, error);
       if (!isClientError(error) || error.outcome !== "unknown") throw error;
     }
-    // It may be ours: the next try shows it.
+    // The lock may be ours, which the next try will show.
     await scope.sleep(RETRY_MS).catch((error: unknown) => {
       throw waitError(scope, error);
     });
   }
 }
 
-/** Wakes who waits for a lock when something happens to its key. */
+/** Wakes a waiter when the lock's key is deleted or expires. */
 class Changes {
   readonly #scope: CallScope;
   readonly #deps: LockDeps;
@@ -156,7 +150,7 @@ class Changes {
     this.#watch = deps.calls.watch({ key, keysOnly: true, signal: scope.signal });
   }
 
-  /** Resolves when the lock may be free: at the latest after `mostMs`. Rejects with the reason of the scope's end. */
+  /** Resolves when the lock may be free, or after `mostMs`. Rejects when the scope ends. */
   async next(mostMs: number): Promise<void> {
     void this.#follow();
     if (!this.#hasChanged) {
@@ -178,11 +172,11 @@ class Changes {
     this.#isFollowing = true;
     try {
       for await (const event of this.#watch) {
-        // The first progress: what happened before that was not told.
+        // Progress counts too, since the lock may have been freed before the watch began.
         if (event.type !== "put") this.#notify();
       }
     } catch {
-      // Asking now and then does as well.
+      // Without a watch, the waiter polls.
       this.#isBroken = true;
       this.#notify();
     }
@@ -274,7 +268,7 @@ export class HeldLock implements Lock, Holding {
     const { clock, calls } = this.#deps;
     const { key, owner, ttlMs } = this.#claim;
     const asked = momentOf(clock);
-    // So that one node that does not answer leaves time to ask another.
+    // A short timeout leaves time to ask another node if this one does not answer.
     const timeoutMs = wholeMs(Math.min(this.#hold.leftMs(), ttlMs / RENEWALS));
     try {
       const update = { expected: { value: owner }, value: owner, ttlMs };
@@ -306,7 +300,7 @@ function newClaim(request: LockRequest, random: Random): Claim {
 }
 
 function waitError(scope: CallScope, cause?: unknown): unknown {
-  // A try ends as the wait does, with whichever of its words for that; any other says more.
+  // Any other error of a call says more than that the wait has ended.
   if (isClientError(cause) && !ENDINGS.has(cause.code)) return cause;
   const init = { outcome: "unknown", cause: scope.end?.cause } as const;
   if (scope.end?.kind === "closed") return closedError(init);
@@ -317,7 +311,9 @@ function waitError(scope: CallScope, cause?: unknown): unknown {
   return new ClientError({
     code: "CLIENT_TIMEOUT",
     outcome: "unknown",
-    message: `the lock was not free within ${scope.timeoutMs} ms; if it became so just then, it is free again when its lease is over`,
+    message:
+      `the lock was not free within ${scope.timeoutMs} ms; ` +
+      "if it became so just then, it is free again when its lease is over",
     cause,
   });
 }

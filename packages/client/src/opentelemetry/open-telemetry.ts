@@ -1,7 +1,4 @@
-/**
- * Spans and a histogram of calls, through the OpenTelemetry API: without an SDK in the process they cost next to nothing.
- * Names are those of the semantic conventions for database clients, as of their version 1.33.
- */
+/** Spans and a histogram of calls, named by OpenTelemetry's conventions for databases (1.33). */
 
 import {
   type Attributes,
@@ -37,10 +34,9 @@ const NAME = "@titan/client";
 const BOUNDARIES = [0.001, 0.005, 0.01, 0.05, 0.1, 0.5, 1, 5, 10];
 
 /**
- * An interceptor that makes a span of each call, a child of the active one, and counts its duration in
- * `db.client.operation.duration`. Keys and values are not recorded. Nodes that run with
- * `--tracing` continue the trace. A scan or watch has one span for as long as it is open, and no
- * duration in the histogram.
+ * Makes an interceptor that gives each call a span under the active one, and counts its time in
+ * `db.client.operation.duration`. Keys and values are not recorded. Nodes with `--tracing` continue
+ * the trace. A scan or watch has one span while it is open, and is not in the histogram.
  * `new TitanClient({ interceptors: [openTelemetry()] })`
  */
 export function openTelemetry(options: OpenTelemetryOptions = {}): Interceptor {
@@ -108,7 +104,7 @@ function attributesOf({ method, keyspace }: InterceptedCall | StreamCall): Attri
   return attributes;
 }
 
-/** @returns what the histogram is told as well */
+/** @returns the attributes that the histogram gets too */
 function succeeded(span: Span, { endpoint, attempts }: CallSummary): Attributes {
   const server = serverOf(endpoint);
   span.setAttributes({ ...server, "titan.attempts": attempts });
@@ -133,7 +129,7 @@ function typeOf(error: unknown): string {
   return isError(error) ? error.name : typeof error;
 }
 
-/** Of `host:port`, IPv6 in brackets. */
+/** Splits `host:port`, where an IPv6 host is in brackets. */
 function serverOf(endpoint: string): Attributes {
   const colon = endpoint.lastIndexOf(":");
   const address = endpoint.slice(0, colon).replace(/^\[|\]$/g, "");

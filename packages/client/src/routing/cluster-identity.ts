@@ -1,6 +1,6 @@
 /**
- * A cluster is its id: a client stays with the one that it has met, whoever answers at the addresses that it knows. So each
- * connection is asked for it before it takes a call; only the first one of a client with a single endpoint need not be.
+ * Keeps a client with the first cluster that it meets. Each new connection is asked for its cluster
+ * id before it takes calls, except the first one of a client with a single endpoint.
  */
 import type { GetClusterMapResponse } from "@titan/proto";
 import { nothing } from "../call/call-scope.js";
@@ -31,11 +31,11 @@ export class WrongCluster extends Error {
   }
 }
 
-/** Milliseconds that an answer may take. */
+/** How long a request for the cluster map may take. */
 export const MAP_TIMEOUT_MS = 2_000;
-/** Milliseconds for asking endpoints which the first one does not know, when a client begins. */
+/** How long a new client waits for endpoints that the first node's map does not list. */
 const COMPARE_TIMEOUT_MS = 500;
-/** PERMISSION_DENIED, UNIMPLEMENTED, UNAUTHENTICATED: who answers so, perhaps a gateway, tells nobody. */
+/** A node or gateway that answers with these will not show its map, and is taken on trust. */
 const WITHHELD = new Set([STATUS.PERMISSION_DENIED, STATUS.UNIMPLEMENTED, STATUS.UNAUTHENTICATED]);
 /** Asks for the cluster map as it is, without waiting for a newer one. */
 export const WITHOUT_WAITING = { knownEpoch: 0, waitMs: 0 };
@@ -45,7 +45,7 @@ export class ClusterIdentity {
   readonly #ports: ClientPorts;
   #id = "";
 
-  /** @param endpoints those that were given */
+  /** @param endpoints those that the user gave */
   constructor(endpoints: readonly Endpoint[], ports: ClientPorts) {
     this.#endpoints = endpoints;
     this.#ports = ports;
@@ -65,15 +65,16 @@ export class ClusterIdentity {
     this.accept(address, map.clusterId);
   }
 
-  /** A node at `address` says what it belongs to. @throws WrongCluster */
+  /** Adopts the first cluster id that a node reports. @throws WrongCluster for another one */
   accept(address: string, clusterId: string): void {
     if (this.#id === "") this.#id = clusterId;
     if (this.#id === clusterId) return;
     throw new WrongCluster(
       this.#id,
       clusterId,
-      `${address} belongs to cluster ${clusterId}, and this client to ${this.#id}: if the cluster was made anew on purpose, ` +
-        "make a new client or start the program again; else an address is wrong, or a node has lost its data",
+      `${address} belongs to cluster ${clusterId}, and this client to ${this.#id}: ` +
+        "if the cluster was made anew on purpose, make a new client or start the program again; " +
+        "else an address is wrong, or a node has lost its data",
     );
   }
 
@@ -98,13 +99,13 @@ export class ClusterIdentity {
       throw new WrongCluster(
         clusterId,
         otherId,
-        `the endpoints belong to different clusters, ${address} to ${clusterId} and ${other.address} to ${otherId}: give ` +
-          "those of one",
+        `the endpoints belong to different clusters, ${address} to ${clusterId} ` +
+          `and ${other.address} to ${otherId}: give those of one`,
       );
     }
   }
 
-  /** @returns undefined when nobody says it in time */
+  /** @returns undefined if the endpoint does not name its cluster in time */
   async #clusterAt(endpoint: Endpoint, signal: AbortSignal): Promise<string | undefined> {
     try {
       const connection = await this.#ports.transport.connect(endpoint, signal, nothing);
@@ -119,7 +120,7 @@ export class ClusterIdentity {
   }
 }
 
-/** @returns undefined when the node knows no map, or tells none */
+/** @returns undefined if the node withholds the map */
 async function askForMap(
   connection: Connection,
   signal: AbortSignal,

@@ -1,4 +1,4 @@
-/** What users write as the address of a node. */
+/** Parses the addresses of nodes. */
 import type { Endpoint } from "../ports.js";
 
 /** Where a node listens unless told otherwise. */

@@ -1,15 +1,15 @@
-/** One endpoint: its connection, and how long to leave it alone after it failed. */
+/** Keeps the connection to one endpoint, and backs off after it has failed. */
 import { reasonOf } from "@titan/platform";
 import { type BackoffBounds, equalJitterMs } from "../call/backoff.js";
 import type { ClientPorts, Connection, Endpoint, LogEntry, Logger, OnLeader } from "../ports.js";
 import { WrongCluster } from "./cluster-identity.js";
 
-/** Waits between two attempts to connect to the same endpoint. */
+/** The back-off between attempts to connect to the same endpoint. */
 const RECONNECT: BackoffBounds = { baseMs: 50, maxMs: 1_000 };
-/** The same, as long as none has succeeded to an address that nobody has given: it may mean nothing from here. */
+/** A discovered address that has never worked may be unreachable from here, so it waits longer. */
 const FIRST_CONNECT: BackoffBounds = { baseMs: 50, maxMs: 30_000 };
 
-/** Milliseconds without a word, while calls wait, after which others are better asked; then one call in as many finds out. */
+/** An endpoint that leaves calls unanswered this long is skipped, but for one probe as often. */
 const SILENT_MS = 1_000;
 
 export interface LinkOptions {
@@ -18,11 +18,11 @@ export interface LinkOptions {
   readonly logger: Logger;
   /** Checks that a node of the client's cluster answers at `address`. Rejects when it is not so. */
   check(address: string, connection: Connection, signal: AbortSignal): Promise<void>;
-  /** A node has named it, not the user: from here the address may mean nothing. */
+  /** The address came from the cluster map, and may be unreachable from here. */
   readonly isLearned?: boolean;
 }
 
-/** At most one connection and one attempt at a time. */
+/** A link has at most one connection, and one attempt to connect, at a time. */
 export class EndpointLink {
   readonly #ports: ClientPorts;
   readonly #options: LinkOptions;
@@ -30,19 +30,19 @@ export class EndpointLink {
   #hasConnected = false;
   #attempt: Promise<Connection> | undefined;
   readonly #closing = new AbortController();
-  // Failures since a call last succeeded on it.
+  // The failures since a server last answered on this link.
   #failures = 0;
-  /** Monotonic milliseconds before which this endpoint is to be left alone. */
+  /** The monotonic time before which this endpoint is not dialled again. */
   retryAtMs = Number.NEGATIVE_INFINITY;
   /** When a server was last heard to answer on this link, in monotonic milliseconds. */
   heardAtMs = Number.NEGATIVE_INFINITY;
-  /** Since when something was asked and nothing heard; undefined when that is not so. */
+  /** Since when calls have been waiting without any answer. */
   #waitingSinceMs: number | undefined;
-  /** When a call may find out whether the server still is silent. */
+  /** When the next call may probe a silent server. */
   #probeAtMs = Number.NEGATIVE_INFINITY;
-  /** What answered when it was tried last is of another cluster. */
+  /** Set if the last attempt reached a node of another cluster. */
   wrongCluster: WrongCluster | undefined;
-  /** Why it failed last, for messages. */
+  /** The last failure, for error messages. */
   lastProblem = "not tried";
 
   constructor(
@@ -54,7 +54,7 @@ export class EndpointLink {
     this.#options = options;
   }
 
-  /** The connection when there is one that takes calls. */
+  /** Returns the connection if it takes calls, and starts replacing one that is worn. */
   up(): Connection | undefined {
     if (this.#connection === undefined) return undefined;
     if (!this.#connection.isUp()) {
@@ -78,25 +78,25 @@ export class EndpointLink {
     return this.#attempt;
   }
 
-  /** Connects, unless that is under way or was in vain a moment ago. Nobody waits for it. */
+  /** Connects in the background, unless an attempt is under way or the back-off forbids it. */
   connectMeanwhile(): void {
     if (this.#connection === undefined) this.#renew();
   }
 
-  /** Makes a new connection, which takes the place of the one that there is. */
+  /** Makes a new connection in the background, which replaces the present one. */
   #renew(): void {
     if (this.#attempt !== undefined || this.#ports.clock.monotonicMs() < this.retryAtMs) return;
     this.#begin().catch(() => {
-      // The next call that would go there tries again in time.
+      // The next call for this endpoint tries again, after the back-off.
     });
   }
 
-  /** A call is sent on it. */
+  /** Notes that a call was sent. */
   asked(nowMs: number): void {
     this.#waitingSinceMs ??= nowMs;
   }
 
-  /** Whether a call is better sent elsewhere. One now and then is not, to find out: to be asked once for each call. */
+  /** Whether a call should go elsewhere. Ask once per call, since a `false` may be the probe. */
   isSilent(): boolean {
     if (this.#waitingSinceMs === undefined) return false;
     const nowMs = this.#ports.clock.monotonicMs();
@@ -107,17 +107,14 @@ export class EndpointLink {
     return isFirst;
   }
 
-  /** A server answered: it works. */
+  /** Notes that the server answered. */
   heard(): void {
     this.#failures = 0;
     this.#waitingSinceMs = undefined;
     this.heardAtMs = this.#ports.clock.monotonicMs();
   }
 
-  /**
-   * A connection of this link does not work: drops it and leaves the endpoint alone for a while. A
-   * thousand calls may fail with one connection; only the first to say so counts.
-   */
+  /** Drops a broken connection and backs off. Of all calls that fail with it, the first counts. */
   broke(connection: Connection, problem: string): void {
     if (connection !== this.#connection) {
       connection.close();
@@ -132,7 +129,6 @@ export class EndpointLink {
     this.#options.logger({ level, event, message, endpoint: this.endpoint.address });
   }
 
-  /** Leaves the endpoint alone for a while. */
   #backOff(problem: string): void {
     this.lastProblem = problem;
     this.#failures += 1;
@@ -142,7 +138,7 @@ export class EndpointLink {
       this.#ports.clock.monotonicMs() + equalJitterMs(this.#ports.random, this.#failures, bounds);
   }
 
-  /** Gives up what is open and under way, for good. */
+  /** Closes the connection and aborts an attempt to connect, for good. */
   close(): void {
     this.#closing.abort(new Error("the client is closed"));
     this.#drop();
@@ -154,7 +150,7 @@ export class EndpointLink {
     this.#connection = undefined;
   }
 
-  /** Closes a connection that is of no use. */
+  /** Checks a new connection, and closes it if that fails or has been aborted. */
   async #accept(connection: Connection, signal: AbortSignal): Promise<void> {
     try {
       signal.throwIfAborted();
@@ -187,7 +183,7 @@ export class EndpointLink {
     } catch (error) {
       this.wrongCluster = error instanceof WrongCluster ? error : undefined;
       this.#backOff(reasonOf(error));
-      // One that is worn goes on until it takes no more.
+      // A worn connection stays in use until it takes no more calls.
       if (this.#connection?.isUp() !== true) this.#drop();
       if (!this.#closing.signal.aborted) {
         this.#log("warn", "connect-failed", `cannot connect: ${this.lastProblem}`);

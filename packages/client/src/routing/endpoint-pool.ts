@@ -1,22 +1,20 @@
 /**
  * Chooses the endpoint of each call.
  *
- * One endpoint is preferred and keeps all calls while it works, so a dead one costs the first call that
- * meets it and no other. When it fails, the next one in the list that works takes its place. Attempts to
- * connect are made in rounds that all waiting calls share: the endpoints that are due are tried one after
- * the other, the next beginning when the one before failed or STAGGER_MS have passed (the idea of RFC
- * 8305), and the first to answer wins. An endpoint that failed is not due for a while, so a call
- * may wait for that, but ten thousand calls wait for the same round.
+ * One endpoint is preferred and gets all calls while it works, so a dead one costs only the calls
+ * that meet it first. Connecting happens in rounds that all waiting calls share. A round dials the
+ * endpoints that are not backing off, each when the one before has failed or STAGGER_MS have
+ * passed, and the first to answer wins (as in RFC 8305).
  */
 
 import type { ClientPorts, Connection, Endpoint } from "../ports.js";
 import type { WrongCluster } from "./cluster-identity.js";
 import { EndpointLink, type LinkOptions } from "./endpoint-link.js";
 
-/** Milliseconds after which a silent endpoint gets competition. */
+/** How long a round waits for one endpoint before it also dials the next. */
 const STAGGER_MS = 250;
 
-/** Most endpoints that a message names. */
+/** An error message names at most this many endpoints. */
 const NAMED_IN_MESSAGES = 5;
 
 /** A connection that is up, and the link it belongs to. */
@@ -35,7 +33,7 @@ export class ConnectFailure extends Error {
 export class EndpointPool {
   readonly #ports: ClientPorts;
   readonly #linkOptions: LinkOptions;
-  /** Those that were given, then those that were learned. */
+  /** The links to the user's endpoints come first, then those to discovered ones. */
   #links: readonly EndpointLink[];
   readonly #given: number;
   #preferred: number;
@@ -56,13 +54,13 @@ export class EndpointPool {
     return this.#closing.signal.aborted;
   }
 
-  /** Why there is no connection, as far as is known; undefined when there is one. */
+  /** Says why there is no connection, for the end of an error message. Empty if there is one. */
   problemSuffix(): string {
     const isUp = this.#links.some((link) => link.up() !== undefined);
     return isUp ? "" : `: ${this.#describe(this.#links).message}`;
   }
 
-  /** Where a call can be sent at this moment, if anywhere. One that is silent, as those `besides` are, only when all are. */
+  /** Returns a route that is up. Silent endpoints and those in `besides` are the last resort. */
   current(besides: readonly string[] = []): Route | undefined {
     let silent: Route | undefined;
     for (let step = 0; step < this.#links.length; step++) {
@@ -80,14 +78,14 @@ export class EndpointPool {
     return silent;
   }
 
-  /** Address of an endpoint, other than this one, that can take a call at this moment. */
+  /** Finds the address of another endpoint that can take a call now. */
   besides(address: string | undefined): string | undefined {
     const isFit = (link: EndpointLink): boolean =>
       link.endpoint.address !== address && link.up() !== undefined && !link.isSilent();
     return this.#links.find(isFit)?.endpoint.address;
   }
 
-  /** The endpoint with this address where it can take a call at this moment; connects to it meanwhile where not. */
+  /** Returns the route to `address` if it is up, and otherwise connects in the background. */
   routeIfUp(address: string): Route | undefined {
     const link = this.#find(address);
     if (link === undefined) return undefined;
@@ -97,12 +95,12 @@ export class EndpointPool {
     return undefined;
   }
 
-  /** Whether only nodes of other clusters answer, wherever this one may be. */
+  /** Whether every endpoint has answered as a node of another cluster. */
   get isElsewhere(): boolean {
     return this.#links.every(({ wrongCluster }) => wrongCluster !== undefined);
   }
 
-  /** These are the nodes of the cluster: endpoints beside those that were given. Those of before that are not, go. */
+  /** Replaces the discovered endpoints by these. The user's own endpoints always stay. */
   learn(endpoints: readonly Endpoint[]): void {
     if (this.#closing.signal.aborted) return;
     const preferred = this.#links[this.#preferred];
@@ -156,12 +154,12 @@ export class EndpointPool {
   async #runRound(): Promise<Route> {
     const due = await this.#dueLinks();
     const route = await this.#race(due);
-    // It may have been learned meanwhile that the node is no more.
+    // A newer map may have removed the node during the round.
     this.#preferred = Math.max(0, this.#links.indexOf(route.link));
     return route;
   }
 
-  /** Links that may be tried, the preferred one first; waits until there is one. */
+  /** Waits until some links may be dialled, and returns them with the preferred one first. */
   async #dueLinks(): Promise<readonly EndpointLink[]> {
     const { clock } = this.#ports;
     const earliest = Math.min(...this.#links.map((link) => link.retryAtMs));
@@ -170,7 +168,7 @@ export class EndpointPool {
     const now = clock.monotonicMs();
     const order = [...this.#links.slice(this.#preferred), ...this.#links.slice(0, this.#preferred)];
     const due = order.filter((link) => link.retryAtMs <= now);
-    // A timer may fire a moment early; whoever was next is then due enough.
+    // A timer may fire a moment early, and then the link that it was set for counts as due.
     return due.length > 0 ? due : order.filter((link) => link.retryAtMs === earliest);
   }
 
@@ -215,7 +213,7 @@ export class EndpointPool {
       .slice(0, NAMED_IN_MESSAGES)
       .map((link) => `${link.endpoint.address} (${link.lastProblem})`);
     if (links.length > named.length) named.push(`${links.length - named.length} more`);
-    // From here an address that was learned may be that of another cluster, which says nothing.
+    // A discovered address may lead to another cluster from here, which is not the user's error.
     const given = this.#links.slice(0, this.#given).filter((link) => links.includes(link));
     const message = `cannot connect to ${named.join(", ")}`;
     const failure = new ConnectFailure(message, cause === undefined ? undefined : { cause });

@@ -1,8 +1,8 @@
 /**
- * Where a call is best sent: to the leader of its key's shard where one is known and reached, else to the pool's choice.
+ * Sends each call to the leader of its key's shard if that is known and connected.
  *
- * The cluster's map is asked for behind the first call that succeeds, and again when something shows that it is out of
- * date: a leader that it does not name, a node that failed, or its age. Calls never wait for it.
+ * The cluster map is fetched after the first call that succeeds, and again when it is old, a node
+ * has failed, or a hint names a node that it lacks. Calls never wait for it.
  */
 
 import type { GetClusterMapResponse } from "@titan/proto";
@@ -18,9 +18,9 @@ import {
 import { parseEndpoint } from "./endpoint-address.js";
 import type { EndpointPool, Route } from "./endpoint-pool.js";
 
-/** Milliseconds until a map is asked for anew that nothing speaks against. */
+/** A map is fetched again at this age, even if nothing shows that it is out of date. */
 const MAP_AGE_MS = 30_000;
-/** Least milliseconds between two askings, and after one that failed. */
+/** The shortest pauses after a request for the map that succeeded, and after one that failed. */
 const PAUSE_MS = 250;
 const FAILED_PAUSE_MS = 5_000;
 
@@ -32,7 +32,6 @@ export class LeaderRoutes {
   readonly #topology = new Topology();
   readonly #closing = new AbortController();
   #isAsking = false;
-  /** Something shows that the map is out of date. */
   #isOutdated = true;
   #notBeforeMs = Number.NEGATIVE_INFINITY;
   #renewAtMs = Number.NEGATIVE_INFINITY;
@@ -49,17 +48,13 @@ export class LeaderRoutes {
     this.#options = options;
   }
 
-  /**
-   * Where to send a call on `key` at this moment, if anywhere. Connects to its leader meanwhile, if need be.
-   * @param besides addresses that are silent
-   */
+  /** Returns the best route for `key` that is up, avoiding the silent addresses in `besides`. */
   current(key: Uint8Array | undefined, besides: readonly string[] = []): Route | undefined {
     const leader = key === undefined ? undefined : this.#topology.leaderOf(key)?.address;
     const isFit = leader !== undefined && !besides.includes(leader);
     return (isFit ? this.#pool.routeIfUp(leader) : undefined) ?? this.#pool.current(besides);
   }
 
-  /** A call on `route` succeeded. */
   succeeded(route: Route): void {
     if (this.#isAsking || (!this.#options.discovery && this.#identity.isKnown)) return;
     const nowMs = route.link.heardAtMs;
@@ -67,18 +62,17 @@ export class LeaderRoutes {
     if (nowMs >= this.#notBeforeMs) void this.#ask(route);
   }
 
-  /** The node at the end of `route` does not work. */
+  /** Forgets the leaderships of a node that has failed. */
   failed(route: Route): void {
     this.#topology.forget(route.link.endpoint.address);
     this.#isOutdated = true;
   }
 
-  /** A call on `key` is better made elsewhere. */
+  /** Forgets the leader of the key's shard, which has turned a call away. */
   turnedAway(key: Uint8Array | undefined): void {
     if (key !== undefined) this.#topology.forgetLeaderOf(key);
   }
 
-  /** A node has said who leads a shard. */
   heardOfLeader(shard: number, node: number): void {
     if (!this.#topology.hint(shard, node)) this.#isOutdated = true;
   }
@@ -87,7 +81,6 @@ export class LeaderRoutes {
     this.#closing.abort();
   }
 
-  /** @throws WrongCluster */
   #learn(address: string, map: GetClusterMapResponse): void {
     const { discovery, logger } = this.#options;
     this.#identity.accept(address, map.clusterId);
@@ -107,7 +100,7 @@ export class LeaderRoutes {
     this.#closing.signal.addEventListener("abort", abort, { once: true });
     let pauseMs = FAILED_PAUSE_MS;
     try {
-      // What shows meanwhile that it is out of date may be news to it.
+      // This is cleared first, since the answer may not include what happens while it is awaited.
       this.#isOutdated = false;
       const map = await connection.call(
         "getClusterMap",
@@ -119,9 +112,9 @@ export class LeaderRoutes {
       this.#learn(link.endpoint.address, map);
       pauseMs = PAUSE_MS;
     } catch (error) {
-      // Calls take the detour meanwhile.
+      // Until there is a map, nodes forward the calls to their leaders.
       this.#isOutdated = true;
-      // Behind an address that stands for several nodes another one may answer than when the connection was checked.
+      // Behind a load balancer, another node may answer than when the connection was checked.
       if (error instanceof WrongCluster) link.broke(connection, error.message);
     } finally {
       cancelTimer();
@@ -141,9 +134,9 @@ export class LeaderRoutes {
 export class Topology {
   #epoch = -1;
   #ranges = TokenRanges.even(1);
-  /** Numbers of nodes, by shard; 0: it is not known. */
+  /** The number of each shard's leader, or 0 if it is unknown. */
   #leaders: number[] = [];
-  /** By number. */
+  /** The endpoint of each node, by its number. */
   #nodes: ReadonlyMap<number, Endpoint> = new Map();
 
   /** Nodes of the cluster, in order of number. Empty until a map was learned. */
@@ -151,7 +144,7 @@ export class Topology {
     return [...this.#nodes.values()];
   }
 
-  /** Takes a map, unless a later one is known. @throws RangeError, SyntaxError for one that is none */
+  /** Adopts a map unless a later one is known. @throws RangeError, SyntaxError if it is invalid */
   learn(map: GetClusterMapResponse): void {
     if (map.epoch < this.#epoch) return;
     const ranges = shardRangesOf(map);
@@ -162,33 +155,32 @@ export class Topology {
     this.#epoch = map.epoch;
     this.#ranges = ranges;
     this.#nodes = new Map(nodes);
-    // A node that does not know who leads tells nothing new.
+    // If the answering node does not know a leader, the one known here stays.
     this.#leaders = map.shards.map(({ leader }, shard) => {
       const before = this.#leaders[shard] ?? 0;
       return leader === 0 && this.#nodes.has(before) ? before : leader;
     });
   }
 
-  /** Where the leader of `key`'s shard is reached; undefined when that is not known, or makes no difference. */
+  /** Returns the endpoint of the key's leader, if it is known and there are several nodes. */
   leaderOf(key: Uint8Array): Endpoint | undefined {
     if (this.#nodes.size < 2) return undefined;
     return this.#nodes.get(this.#leaders[this.#ranges.rangeOf(key)] ?? 0);
   }
 
-  /** A node has said who leads a shard. @returns false when the map knows no such shard or node: it is out of date */
+  /** Notes a shard's leader. @returns false if the map lacks that shard or node */
   hint(shard: number, node: number): boolean {
     if (shard >= this.#leaders.length || !this.#nodes.has(node)) return false;
     this.#leaders[shard] = node;
     return true;
   }
 
-  /** Nobody is known to lead the shard of `key` until somebody says so again. */
   forgetLeaderOf(key: Uint8Array): void {
     const shard = this.#ranges.rangeOf(key);
     if (shard < this.#leaders.length) this.#leaders[shard] = 0;
   }
 
-  /** Whoever is reached at `address` leads nothing any more, until somebody says so again. */
+  /** Forgets all leaderships of the node at `address`. */
   forget(address: string): void {
     for (const [number, endpoint] of this.#nodes) {
       if (endpoint.address !== address) continue;
@@ -201,7 +193,7 @@ export function shardRangesOf({ shards }: GetClusterMapResponse): TokenRanges {
   return new TokenRanges(shards.map(({ start }) => toToken(BigInt(`0x${start}`))));
 }
 
-/** What a node says of itself may be of no use from here. */
+/** A node may advertise an address that cannot be parsed. */
 function reachable(address: string): Endpoint | undefined {
   try {
     return parseEndpoint(address);

@@ -1,28 +1,27 @@
-/** What is to go wrong: failures of the next calls, and how long answers take. */
+/** The failures and delays that a test has asked for. */
 import { CALLS, type ErrorReason } from "@titan/proto";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { RpcFailure } from "../ports.js";
 import { disconnected, failureOf, Refusal } from "./refusal.js";
 
-/** A call as it goes over the wire. `cas` is `compareAndSet`, `lock` too; `getMany` are several `get`. */
+/** A call's name in the contract. `cas` and `lock` are `compareAndSet`, and `getMany` is `get`. */
 export type TestMethod = keyof UnaryCalls | "scan" | "watch";
 
-/** A failure of calls to come. */
 export interface TestFailure {
   /** Only calls of this method. @default any */
   readonly method?: TestMethod | undefined;
   /**
-   * What the server says, as `ErrorReason` of `@titan/proto`; the error's `code` follows from it: `"DISK_FULL"` is
-   * `CLIENT_RESOURCE_EXHAUSTED`. @default it says nothing: the connection breaks
+   * The `ErrorReason` of `@titan/proto` that the server answers with, which decides the error's
+   * `code`. @default there is no answer, and the connection breaks
    */
   readonly reason?: ErrorReason | undefined;
   /**
-   * What becomes of a write: `"not-applied"`: it is not done, and the client knows that. `"applied"`: it is done, and the
-   * client does not know: the error says `unknown`. `"unknown"`: it is not done, and the client does not know either.
-   * @default "not-applied" with a reason, else "unknown"
+   * With `"not-applied"` a write is not done, and the error says so. With `"applied"` it is done
+   * and with `"unknown"` it is not, but both errors say `unknown`. @default "not-applied" with a
+   * reason, else "unknown"
    */
   readonly outcome?: "applied" | "not-applied" | "unknown" | undefined;
-  /** So many calls, retries included; `Infinity`: all until `clear()`. @default 1 */
+  /** How many calls fail, retries included. `Infinity` lasts until `clear()`. @default 1 */
   readonly times?: number | undefined;
 }
 
@@ -30,7 +29,6 @@ export function isWrite(method: TestMethod): boolean {
   return CALLS[method].kind !== "read";
 }
 
-/** A failure that a call has met. */
 export interface MetFailure {
   /** Whether the call is done before it fails. */
   readonly isApplied: boolean;
@@ -39,7 +37,7 @@ export interface MetFailure {
 
 export class FaultPlan {
   #planned: { readonly failure: TestFailure; left: number }[] = [];
-  /** Of every answer. */
+  /** Every answer comes this much later. */
   delayMs = 0;
 
   add(failure: TestFailure): void {
@@ -51,7 +49,7 @@ export class FaultPlan {
     this.delayMs = 0;
   }
 
-  /** The failure that the next call of this method meets; those that were planned first come first. */
+  /** Uses up the earliest planned failure that fits this method. */
   take(method: TestMethod): MetFailure | undefined {
     const next = this.#planned.find(({ failure }) => (failure.method ?? method) === method);
     if (next === undefined) return undefined;

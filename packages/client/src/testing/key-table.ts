@@ -2,14 +2,13 @@
 import type { GetResponse, KeyRange, KeyValue } from "@titan/proto";
 import { NO_BYTES, toLatin1 } from "../keys.js";
 
-/** What a key holds, and where. */
 export interface StoredEntry {
   readonly key: Uint8Array;
   readonly value: Uint8Array;
   readonly shard: number;
-  /** Of the write that stored it. */
+  /** The revision of the write that stored the entry. */
   readonly revision: number;
-  /** By the server's clock; `undefined`: never. */
+  /** When the entry expires by the server's clock, if ever. */
   readonly expiresAtMs: number | undefined;
   /** Takes pass over the key until this time. A write replaces the entry, and so ends the hold. */
   readonly heldUntilMs?: number;
@@ -23,12 +22,8 @@ export interface KeySpan {
 
 export class KeyTable {
   readonly #entries = new Map<string, StoredEntry>();
-  /** All names, sorted; made when somebody looks for a range, dropped when a key comes or goes. */
+  /** All keys in order. It is made when a range is read, and dropped when a key comes or goes. */
   #order: readonly string[] | undefined;
-
-  get size(): number {
-    return this.#entries.size;
-  }
 
   get(key: Uint8Array): StoredEntry | undefined {
     return this.#entries.get(toLatin1(key));
@@ -74,7 +69,7 @@ function firstFrom(order: readonly string[], name: string): number {
   return low;
 }
 
-/** The keys that are meant; `undefined` when there can be none. What is not set is empty. */
+/** Resolves a prefix and bounds to one span, or to `undefined` if they leave no key. */
 export function spanOf(range: KeyRange | undefined): KeySpan | undefined {
   const { prefix = NO_BYTES, start = NO_BYTES, end = NO_BYTES } = range ?? {};
   const from = Buffer.compare(prefix, start) >= 0 ? prefix : start;
@@ -89,7 +84,7 @@ export function isWithin({ from, to }: KeySpan, key: Uint8Array): boolean {
   return to.length === 0 || Buffer.compare(key, to) < 0;
 }
 
-/** The smallest key behind all that begin with `prefix`; empty when there is none. */
+/** The smallest key after all that begin with `prefix`; empty if there is none. */
 function successor(prefix: Uint8Array): Uint8Array {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length -= 1;
@@ -111,7 +106,7 @@ export function toKeyValue(
   return { key, value: keysOnly ? NO_BYTES : value, revision, ttlMs: ttlOf(expiresAtMs, nowMs) };
 }
 
-/** The answer to a get. */
+/** Makes the answer to a get. */
 export function toFound(
   entry: Omit<StoredEntry, "key" | "shard"> | undefined,
   from: { readonly shard: number; readonly shardRevision: number },

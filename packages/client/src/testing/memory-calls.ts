@@ -1,4 +1,4 @@
-/** What each call with one request and one answer does. All are synchronous, and throw a Refusal for what they do not do. */
+/** The test server's handlers of unary calls. They are synchronous, and refuse by throwing. */
 
 import { randomBytes } from "node:crypto";
 import {
@@ -192,7 +192,7 @@ function compareAndSet(
   return { ...answer, applied: false, current };
 }
 
-/** The operations by shard, each in their order. */
+/** Groups the operations by shard, keeping their order. */
 function partsOf(operations: readonly Operation[], store: MemoryStore) {
   const parts = new Map<MemoryShard, Operation[]>();
   for (const operation of operations) {

@@ -5,6 +5,7 @@ import {
   type GetStatusResponse,
   NodeState,
 } from "@titan/proto";
+import type { StoredEntry } from "./key-table.js";
 import type { MemoryState } from "./memory-store.js";
 
 export const ENDPOINT = "titan-test-server:7420";
@@ -28,7 +29,7 @@ export function getStatus(state: MemoryState): GetStatusResponse {
       concurrentRequests: CONCURRENT_REQUESTS,
     },
     store: {
-      ...sum([...countsByShard(state).values()]),
+      ...countsOf(entriesOf(state)),
       deadBytes: 0,
       dataFiles: 0,
       diskFreeBytes: Number.MAX_SAFE_INTEGER,
@@ -58,13 +59,13 @@ export function getClusterMap(state: MemoryState): GetClusterMapResponse {
 }
 
 function clusterStatus(state: MemoryState): ClusterStatus {
-  const counts = countsByShard(state);
+  const entries = entriesOf(state);
   const shards = state.store.shards.map(({ number: shard, revision }) => ({
     shard,
     leader: NODE_NUMBER,
     term: 1,
     commitIndex: revision,
-    ...(counts.get(shard) ?? NOTHING),
+    ...countsOf(entries.filter((entry) => entry.shard === shard)),
     replicas: [{ nodeNumber: NODE_NUMBER, voter: true, lag: 0, reachable: true }],
     movingTo: 0,
     movingFrom: 0,
@@ -94,27 +95,11 @@ function clusterStatus(state: MemoryState): ClusterStatus {
   };
 }
 
-function countsByShard(state: MemoryState): Map<number, Counts> {
-  const { store, keyspaces } = state;
-  const counts = new Map<number, Counts>();
-  const entries = keyspaces.list().flatMap(({ number }) => store.table(number).all());
-  for (const { shard, key, value } of entries) {
-    const one = { keys: 1, liveBytes: key.length + value.length };
-    counts.set(shard, sum([counts.get(shard) ?? NOTHING, one]));
-  }
-  return counts;
+function entriesOf({ store, keyspaces }: MemoryState): StoredEntry[] {
+  return keyspaces.list().flatMap(({ number }) => store.table(number).all());
 }
 
-interface Counts {
-  readonly keys: number;
-  readonly liveBytes: number;
-}
-
-const NOTHING: Counts = { keys: 0, liveBytes: 0 };
-
-function sum(counts: readonly Counts[]): Counts {
-  return {
-    keys: counts.reduce((all, { keys }) => all + keys, 0),
-    liveBytes: counts.reduce((all, { liveBytes }) => all + liveBytes, 0),
-  };
+function countsOf(entries: readonly StoredEntry[]) {
+  const liveBytes = entries.reduce((sum, { key, value }) => sum + key.length + value.length, 0);
+  return { keys: entries.length, liveBytes };
 }

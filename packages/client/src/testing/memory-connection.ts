@@ -42,10 +42,10 @@ export class MemoryConnection implements Connection {
   ): Promise<UnaryCalls[M][1]> {
     const { requestType, responseType } = METHODS[method] as unknown as CodecsOf<M>;
     this.#requireUp(signal);
-    // The client asks for the map by itself: no plan of a test is about that.
+    // The client fetches the map on its own, which must not use up a test's planned failures.
     const failure = method === "getClusterMap" ? undefined : this.#state.faults.take(method);
     const call = (HANDLERS as Partial<Handlers>)[method] ?? notImplemented;
-    // Calls are done in the order in which they are made: whatever takes time comes behind it.
+    // The call is done before any delay, so calls take effect in the order that they are made.
     const answer =
       failure === undefined || failure.isApplied
         ? this.#serve(method, () => call(this.#state, this.#received(requestType, request)))
@@ -105,7 +105,7 @@ export class MemoryConnection implements Connection {
     }
   }
 
-  /** The request as a server reads it; a copy. */
+  /** Copies a request through the codec, and checks its size as a server does. */
   #received<Message>(type: MessageType<Message, never>, message: Message): Message {
     const bytes = type.encode(message).finish();
     checkMessage(bytes.length, this.#state.limits);
@@ -138,7 +138,7 @@ interface CodecsOf<M extends keyof UnaryCalls> {
   readonly responseType: MessageType<UnaryCalls[M][1], never>;
 }
 
-/** As it comes out of the wire: nobody shares bytes with the server. */
+/** Copies a message through the codec, so that no client shares bytes with the server. */
 function copyOf<Message>(type: MessageType<Message, never>, message: Message): Message {
   return type.decode(type.encode(message).finish());
 }

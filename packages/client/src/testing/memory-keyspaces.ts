@@ -1,11 +1,11 @@
-/** Which keyspaces there are. */
+/** The keyspaces of a test server. */
 import { checkTtl, invalidField, Refusal } from "./refusal.js";
 
 export interface MemoryKeyspace {
   readonly name: string;
-  /** Never used again. */
+  /** A keyspace's number is never used again. */
   readonly number: number;
-  /** 0: values do not expire. */
+  /** With 0, values do not expire. */
   readonly defaultTtlMs: number;
 }
 
@@ -17,12 +17,11 @@ export class MemoryKeyspaces {
   readonly #byName = new Map([[DEFAULT.name, DEFAULT]]);
   #nextNumber = DEFAULT.number + 1;
 
-  /** By name. */
   list(): readonly MemoryKeyspace[] {
     return [...this.#byName.values()].sort((a, b) => (a.name < b.name ? -1 : 1));
   }
 
-  /** @param name "": the default one. @throws Refusal `KEYSPACE_UNKNOWN` */
+  /** "" names the default keyspace. @throws Refusal `KEYSPACE_UNKNOWN` */
   get(name: string): MemoryKeyspace {
     const found = this.#byName.get(name === "" ? DEFAULT.name : name);
     if (found !== undefined) return found;
@@ -49,7 +48,7 @@ export class MemoryKeyspaces {
     this.#nextNumber += 1;
   }
 
-  /** @returns the keyspace whose keys are to go. @throws Refusal `FIELD_INVALID`, `KEYSPACE_UNKNOWN` */
+  /** @returns the dropped keyspace, whose keys the caller has to remove */
   drop(name: string): MemoryKeyspace {
     if (name === DEFAULT.name) {
       throw invalidField("name", `the keyspace ${DEFAULT.name} cannot be dropped`);

@@ -18,7 +18,7 @@ const MAX_TAKE_KEYS = 1000;
 const MAX_TAKE_BYTES = 1024 * 1024;
 const ENTRY_OVERHEAD_BYTES = 32;
 const DELETED_AT_ONCE = 1000;
-/** As a node that was not told otherwise. */
+/** Pages have the default limits of a node. */
 const PAGE_KEYS = 1000;
 const PAGE_BYTES = 64 * 1024;
 
@@ -69,7 +69,7 @@ export function deleteRange(
   return { deleted: entries.length, cursor: entries[DELETED_AT_ONCE - 1]?.key ?? NO_BYTES };
 }
 
-/** The page behind `cursor`. It has no cursor itself when the range holds no further key. */
+/** Reads the page after the request's cursor. The last page has no cursor. */
 export function scanPage({ store, keyspaces }: MemoryState, request: ScanRequest): ScanResponse {
   const { cursor, limit } = request;
   const { number } = keyspaces.get(request.keyspace);

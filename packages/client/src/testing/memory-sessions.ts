@@ -1,4 +1,4 @@
-/** Sessions of one shard: a write that is sent again happens once, and is answered as it was the first time. */
+/** The sessions of one shard. A write that is sent again happens once, and gets the same answer. */
 import type { WriteId } from "@titan/proto";
 import { WINDOW } from "../call/session-pool.js";
 import { toLatin1 } from "../keys.js";
@@ -8,7 +8,7 @@ interface Session {
   readonly idleTimeoutMs: number;
   usedAtMs: number;
   acknowledgedBelow: number;
-  /** What came of writes that are not acknowledged, by sequence: an answer, or a refusal. */
+  /** The answer or refusal of each unacknowledged write, by its sequence number. */
   readonly results: Map<number, unknown>;
 }
 
@@ -40,7 +40,7 @@ export class MemorySessions {
   once<Result>(writeId: WriteId, write: () => Result): Result {
     const { sequence } = writeId;
     const session = this.#use(writeId);
-    if (session.results.has(sequence)) return unwrap(session.results.get(sequence)) as Result;
+    if (session.results.has(sequence)) return replay(session, sequence) as Result;
     if (sequence < session.acknowledgedBelow) {
       const message = "the answer to this write has been acknowledged before, and is forgotten";
       throw new Refusal("ALREADY_ANSWERED", message, {}, "unknown");
@@ -49,9 +49,13 @@ export class MemorySessions {
       const message = `more than ${WINDOW} writes of the session wait to be acknowledged`;
       throw new Refusal("OVERLOADED", message);
     }
-    const result = attempt(write);
-    session.results.set(sequence, result);
-    return unwrap(result);
+    try {
+      session.results.set(sequence, write());
+    } catch (error) {
+      if (!(error instanceof Refusal)) throw error;
+      session.results.set(sequence, error);
+    }
+    return replay(session, sequence) as Result;
   }
 
   #use({ sessionId, acknowledgedBelow }: WriteId): Session {
@@ -71,17 +75,8 @@ export class MemorySessions {
   }
 }
 
-/** What `write` returns, or the refusal that it throws. */
-function attempt<Result>(write: () => Result): Result | Refusal {
-  try {
-    return write();
-  } catch (error) {
-    if (error instanceof Refusal) return error;
-    throw error;
-  }
-}
-
-function unwrap<Result>(result: Result | Refusal): Result {
+function replay({ results }: Session, sequence: number): unknown {
+  const result = results.get(sequence);
   if (result instanceof Refusal) throw result;
   return result;
 }

@@ -1,8 +1,7 @@
 /**
- * All that a test server holds: keys by keyspace, and shards with their revisions, histories and sessions.
+ * Holds a test server's keys, and its shards with their revisions, histories and sessions.
  *
- * A key's shard is the one that a cluster with as many shards keeps it on, so that what may be done together there may
- * be here, and nothing else. Everything is synchronous: a write is done before anybody else has a turn.
+ * Keys are sharded as in a cluster, so the same requests are refused with `CROSS_SHARD`.
  */
 import { ChangeKind, type WriteId } from "@titan/proto";
 import { TokenRanges } from "@titan/ring";
@@ -26,7 +25,7 @@ export interface MemoryState {
 }
 
 export class MemoryShard {
-  /** Of the last write. */
+  /** The revision of the shard's last write. */
   revision = 0;
   readonly log: ChangeLog;
   readonly sessions: MemorySessions;
@@ -40,7 +39,7 @@ export class MemoryShard {
     this.sessions = new MemorySessions(nowMs);
   }
 
-  /** Does a write as the next revision; one with an id that was done before only answers as it did then. */
+  /** Does a write as the next revision. A repeated write id only gets its first answer again. */
   write<Result>(writeId: WriteId | undefined, write: (revision: number) => Result): Result {
     this.revision += 1;
     const { revision } = this;
@@ -53,7 +52,7 @@ export class MemoryShard {
 export class MemoryStore {
   readonly shards: readonly MemoryShard[];
   readonly #ranges: TokenRanges;
-  /** By number of the keyspace. */
+  /** The table of each keyspace, by its number. */
   readonly #tables = new Map<number, KeyTable>();
   readonly #listeners = new Set<() => void>();
   /** No key expires before this time. */
@@ -61,7 +60,7 @@ export class MemoryStore {
 
   constructor(
     { shards, historyChanges }: { readonly shards: number; readonly historyChanges: number },
-    /** Whole milliseconds. */
+    /** Gives the time in whole milliseconds. */
     readonly nowMs: () => number,
   ) {
     this.#ranges = TokenRanges.even(shards);
@@ -83,7 +82,7 @@ export class MemoryStore {
     return table;
   }
 
-  /** @param ttlMs 0: does not expire */
+  /** With a `ttlMs` of 0 the key does not expire. */
   put(keyspace: number, key: Uint8Array, value: Uint8Array, ttlMs: number): void {
     this.putUntil(keyspace, key, value, ttlMs > 0 ? this.nowMs() + ttlMs : undefined);
   }
@@ -118,7 +117,7 @@ export class MemoryStore {
     return true;
   }
 
-  /** Removes what has expired. To be called before anything is read or written. */
+  /** Removes what has expired. It must be called before anything is read or written. */
   expire(): void {
     const nowMs = this.nowMs();
     if (this.earliestExpiryMs > nowMs) return;
@@ -134,7 +133,6 @@ export class MemoryStore {
     this.#removeTogether(due, ChangeKind.EXPIRE);
   }
 
-  /** Removes all keys of a keyspace. */
   drop(keyspace: number): void {
     this.removeAll(keyspace, this.table(keyspace).all());
   }
@@ -147,13 +145,13 @@ export class MemoryStore {
     );
   }
 
-  /** Calls `listener` behind every change. @returns ends that */
+  /** Calls `listener` after every change, until the returned function is called. */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** Those of one shard with one revision. */
+  /** Removes entries so that those of one shard share a revision. */
   #removeTogether(
     some: readonly { readonly keyspace: number; readonly entry: StoredEntry }[],
     kind: ChangeKind.DELETE | ChangeKind.EXPIRE,
@@ -170,10 +168,10 @@ export class MemoryStore {
 
 export interface LoggedChange {
   readonly kind: ChangeKind.PUT | ChangeKind.DELETE | ChangeKind.EXPIRE;
-  /** Number of the keyspace. */
+  /** The number of the keyspace. */
   readonly keyspace: number;
   readonly key: Uint8Array;
-  /** Empty unless it is a put. */
+  /** The value is empty unless the change is a put. */
   readonly value: Uint8Array;
   readonly revision: number;
   readonly expiresAtMs: number | undefined;
@@ -190,7 +188,7 @@ class ChangeLog {
     this.#mostChanges = mostChanges;
   }
 
-  /** @param change with a revision no lower than those before */
+  /** Changes must be added in order of revision. */
   add(change: LoggedChange): void {
     this.#changes.push(change);
     if (this.#changes.length <= this.#mostChanges) return;

@@ -1,4 +1,4 @@
-/** Transactions: decided on the state as it is, then done at once, one change for each key. */
+/** Runs a transaction on the present state, and then commits one change for each key. */
 import {
   type Compare,
   CompareOperator,
@@ -57,7 +57,7 @@ class TxnRun {
   readonly #store: MemoryStore;
   readonly #keyspace: MemoryKeyspace;
   readonly #revision: number;
-  /** What the steps so far leave; `undefined`: nothing. */
+  /** What the steps so far have written. An undefined entry is a delete. */
   readonly #changes = new Map<string, { key: Uint8Array; entry: Seen | undefined }>();
 
   constructor(store: MemoryStore, keyspace: MemoryKeyspace, revision: number) {
@@ -104,7 +104,7 @@ class TxnRun {
     }
   }
 
-  /** With the transaction's own changes so far. */
+  /** Reads a key, including the transaction's own changes. */
   #seen(key: Uint8Array): Seen | undefined {
     const own = this.#changes.get(toLatin1(key));
     return own === undefined ? this.#store.table(this.#keyspace.number).get(key) : own.entry;

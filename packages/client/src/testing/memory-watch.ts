@@ -1,11 +1,8 @@
 /**
- * A watch: what each shard's history has after the watch's position, and now and then how far that goes.
+ * Makes the frames of a watch from the shards' change logs.
  *
- * The first progress says that the watch has begun, and comes before any change. Expiries are told when they are due: whoever
- * watches sees to that.
- *
- * A node sends changes as they happen, while these frames are made only when the reader asks. To
- * keep a node's order, a later progress waits for the changes that were made before it.
+ * The first progress comes before any change. Frames are made only when the reader asks, so to keep
+ * a node's order, a later progress waits for the changes that were made before it.
  */
 import type { ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
 import { isWithin, spanOf, toKeyValue } from "./key-table.js";
@@ -16,7 +13,7 @@ import { invalidField } from "./refusal.js";
 const DEFAULT_PROGRESS_MS = 10_000;
 const LEAST_PROGRESS_MS = 100;
 
-/** Goes on until `signal` fires, or history that it needs is gone. @throws Refusal with the first frame */
+/** Runs until `signal` fires or the history that it needs is gone. */
 export async function* watchFrames(
   state: MemoryState,
   request: WatchRequest,
@@ -50,7 +47,7 @@ export async function* watchFrames(
     }
     for (const frame of frames) if (!signal.aborted) yield frame;
     if (frames.length === 0) {
-      // A revision is whole: whatever is done is done in one turn.
+      // The watch also wakes for the next expiry, since nothing else would remove that key.
       const nextMs = Math.min(
         progressAtMs - clock.monotonicMs(),
         store.earliestExpiryMs - store.nowMs(),
@@ -60,12 +57,11 @@ export async function* watchFrames(
   }
 }
 
-/** How far a watch has come, by shard. */
 class Position {
   readonly #state: MemoryState;
   readonly #request: WatchRequest;
   readonly #sent: Map<MemoryShard, number>;
-  /** Number of the keyspace that the position is of. */
+  /** The number of the keyspace to which the position belongs. */
   readonly keyspace: number;
   readonly #isWatched: (change: LoggedChange) => boolean;
 
@@ -90,7 +86,7 @@ class Position {
     return [...this.#sent].map(([{ number: shard }, revision]) => ({ shard, revision }));
   }
 
-  /** Where a watch can begin in shards whose history does not go back far enough, or has not come that far. */
+  /** Finds the shards whose history lacks the position, and where a watch could begin in each. */
   compacted(): ShardRevision[] {
     return [...this.#sent].flatMap(([{ number: shard, log, revision: latest }, revision]) => {
       if (revision < log.floor) return [{ shard, revision: log.floor }];
@@ -128,7 +124,7 @@ class Position {
   }
 }
 
-/** Resolves behind the next change, after `mostMs`, or when `signal` fires. */
+/** Resolves after the next change, after `mostMs`, or when `signal` fires. */
 async function untilChange(
   { store, clock }: MemoryState,
   mostMs: number,

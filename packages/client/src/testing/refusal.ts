@@ -16,7 +16,7 @@ const RETRY_AFTER_MS: Partial<Record<ErrorReason, number>> = {
   READ_FAILED: 1_000,
 };
 
-/** A request that the server does not do. */
+/** The test server throws this to refuse a request. */
 export class Refusal extends Error {
   override readonly name: string = "Refusal";
 
@@ -30,12 +30,12 @@ export class Refusal extends Error {
   }
 }
 
-/** The refusal of a field whose value is outside its range. `field` as the contract spells it. */
+/** Refuses a field that is out of range. `field` is spelled as in the contract. */
 export function invalidField(field: string, problem: string): Refusal {
   return new Refusal("FIELD_INVALID", `${field}: ${problem}`, { field });
 }
 
-/** @param writes whether the call changes anything: then the failure says whether it did */
+/** The failure of a call that `writes` also says whether the write happened. */
 export function failureOf(refusal: Refusal, writes: boolean): RpcFailure {
   const { reason, message, metadata, outcome } = refusal;
   const status = STATUS_OF_REASON[reason];
@@ -52,27 +52,23 @@ export type RequestLimits = Readonly<Record<keyof TestServerOptions & `max${stri
 /** Longest time to live: 100 years. */
 const MAX_TTL_MS = 100 * 365 * 24 * 3_600_000;
 
-/** A part of a batch or transaction. */
 export interface Part {
   readonly key: Uint8Array;
   readonly value?: Uint8Array | undefined;
   readonly ttlMs?: number;
 }
 
-/** @throws Refusal `KEY_EMPTY`, `KEY_TOO_LARGE` */
 export function checkKey(key: Uint8Array, { maxKeyBytes }: RequestLimits): void {
   if (key.length === 0) throw new Refusal("KEY_EMPTY", "a key has at least 1 byte");
   if (key.length > maxKeyBytes) throw tooLarge("KEY_TOO_LARGE", "the key", key.length, maxKeyBytes);
 }
 
-/** @throws Refusal `FIELD_INVALID` */
 export function checkTtl(ttlMs: number, field = "ttl_ms"): void {
   if (ttlMs > MAX_TTL_MS) {
     throw invalidField(field, `${ttlMs} is more than ${MAX_TTL_MS} (100 years)`);
   }
 }
 
-/** @throws Refusal `KEY_EMPTY`, `KEY_TOO_LARGE`, `VALUE_TOO_LARGE`, `FIELD_INVALID` */
 export function checkPart({ key, value, ttlMs = 0 }: Part, limits: RequestLimits): void {
   checkKey(key, limits);
   if (value !== undefined && value.length > limits.maxValueBytes) {
@@ -81,7 +77,6 @@ export function checkPart({ key, value, ttlMs = 0 }: Part, limits: RequestLimits
   checkTtl(ttlMs);
 }
 
-/** @throws Refusal `BATCH_TOO_LARGE`, and those of {@link checkPart} */
 export function checkTogether(parts: readonly Part[], limits: RequestLimits): void {
   const { maxBatchOperations, maxBatchBytes } = limits;
   if (parts.length > maxBatchOperations) {
@@ -97,12 +92,12 @@ export function checkTogether(parts: readonly Part[], limits: RequestLimits): vo
 
 /** @throws Refusal `REQUEST_TOO_LARGE` for a message that a server would not even read */
 export function checkMessage(bytes: number, limits: RequestLimits): void {
-  // As apps/node reads: twice the largest batch, to refuse it in words of its own, and what is around it.
+  // A node reads up to twice the largest batch, so that it can refuse it with a better reason.
   const { maxBatchBytes, maxBatchOperations } = limits;
   const limit = Math.max(1024 * 1024, 2 * maxBatchBytes + maxBatchOperations * 32 + 65_536);
   if (bytes <= limit) return;
-  const message = `the request has more than ${limit} bytes, which is all that the server reads; nothing was done`;
-  throw new Refusal("REQUEST_TOO_LARGE", message, { limit: String(limit) });
+  const message = `the request has more than ${limit} bytes, which is all that the server reads`;
+  throw new Refusal("REQUEST_TOO_LARGE", `${message}; nothing was done`, { limit: String(limit) });
 }
 
 function tooLarge(

@@ -1,4 +1,4 @@
-/** The time of a test server and its clients: that of another clock, and what was skipped. */
+/** The clock of a test server and its clients: another clock, plus the time that was skipped. */
 import { setImmediate } from "node:timers";
 import { nothing } from "../call/call-scope.js";
 import { MAX_TIMER_MS } from "../options.js";
@@ -10,7 +10,7 @@ interface Timer {
   cancel: () => void;
 }
 
-/** By what a test runner's fake timers stand in for, so that a server keeps to their time. */
+/** This goes by `Date`, so that it follows a test runner's fake timers. */
 export const RUNNING: Clock = { ...systemClock, monotonicMs: () => Date.now() };
 /** A clock that stands still. */
 export const STOPPED: Clock = { monotonicMs: () => 0, schedule: () => nothing };

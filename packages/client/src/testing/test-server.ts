@@ -1,4 +1,4 @@
-/** A server for tests of programs that use this client: within the process, in memory, and obedient. */
+/** A server in memory, for unit tests of programs that use this client. */
 
 import type { InputOf, ValueOf, ValuesOption } from "@titan/platform";
 import type { TitanClient as Client } from "../api.js";
@@ -16,34 +16,33 @@ import { RUNNING, STOPPED, TestClock } from "./test-clock.js";
 /** Settings of a test server. Those that a node has, too, have its names and its defaults. */
 export interface TestServerOptions {
   /**
-   * Where time comes from, for the server and its clients: their times to live, deadlines, retries and leases. `"stopped"`:
-   * it passes by {@link TestServer.advance} only, so that also what waits for a retry waits for that.
-   * @default `Date` and `setTimeout`, and so the fake timers of a test runner where they stand in for these
+   * The time of the server and its clients. `"stopped"` passes only by {@link TestServer.advance},
+   * also for retries. @default `Date` and `setTimeout`, and so a test runner's fake timers
    */
   readonly clock?: Clock | "stopped" | undefined;
-  /** Keys of several of them cannot be written together, as in a cluster. @default 16 */
+  /** As in a cluster, keys of several shards cannot be written together. @default 16 */
   readonly shards?: number | undefined;
   /** Largest key, in bytes. @default 65_535 */
   readonly maxKeyBytes?: number | undefined;
   /** Largest value, in bytes. @default 1_048_576 (1 MiB) */
   readonly maxValueBytes?: number | undefined;
-  /** Keys and values of one batch or transaction. @default 2_097_152 (2 MiB) */
+  /** The most bytes of keys and values in a batch or transaction. @default 2_097_152 (2 MiB) */
   readonly maxBatchBytes?: number | undefined;
-  /** Operations and comparisons of one batch or transaction. @default 10_000 */
+  /** The most operations and comparisons in a batch or transaction. @default 10_000 */
   readonly maxBatchOperations?: number | undefined;
-  /** Bytes of values that one transaction reads. @default 4_194_304 (4 MiB) */
+  /** The most bytes of values that a transaction reads. @default 4_194_304 (4 MiB) */
   readonly maxResponseBytes?: number | undefined;
-  /** Changes of each shard that watches can go back to; beyond that they end with `CLIENT_COMPACTED`. @default 16_384 */
+  /** How many changes of each shard are kept for watches to resume from. @default 16_384 */
   readonly historyChanges?: number | undefined;
 }
 
 /** A node in memory. All its clients see the same data. */
 export interface TestServer extends AsyncDisposable {
-  /** For `endpoints` of clients that the program under test makes itself, together with {@link TestServer.ports}. */
+  /** The endpoint for clients that a program makes itself, with {@link TestServer.ports}. */
   readonly endpoint: string;
-  /** Second argument of `new TitanClient()`: by them a client reaches this server, whatever its endpoints are. */
+  /** As the second argument of `new TitanClient()`, these connect any client to this server. */
   readonly ports: ClientPorts;
-  /** Makes a client of this server: the real one, with its retries and deadlines. Closed with the server. */
+  /** Makes a real client, with its retries and deadlines, that is closed with the server. */
   client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
     options?: ClientOptions<Values, Keys>,
   ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
@@ -53,31 +52,25 @@ export interface TestServer extends AsyncDisposable {
   client<const Values extends ValuesOption = "string", const Keys extends KeysOption = "string">(
     options?: ClientOptions<Values, Keys>,
   ): Client<ValueOf<Values>, KeyOf<Keys>, InputOf<Values>>;
-  /**
-   * Lets time pass at once, for the server and all its clients: what expires expires, locks are renewed, and what is due
-   * happens in its order. @param ms whole milliseconds, 0 or more
-   */
+  /** Skips whole milliseconds. Expiries, renewals and deadlines happen in their order. */
   advance(ms: number): Promise<void>;
   /**
-   * Lets the next call, or calls, fail. Said again, the failures come one after the other.
-   * @throws RangeError for a number of times below 1
+   * Makes the next call or calls fail. Repeated requests queue up.
+   * @throws RangeError if `times` is below 1
    */
   failNext(failure?: TestFailure): void;
-  /**
-   * Lets every answer come so many milliseconds late from now on; what is asked is done at once, and what watches tell comes
-   * as ever. @param ms 0: no more
-   */
+  /** Delays every answer, though not the effects of calls or the events of watches. 0 ends it. */
   delay(ms: number): void;
-  /** Makes it unreachable; calls under way lose their connection. Nothing is forgotten. Idempotent. */
+  /** Makes the server unreachable and breaks its connections. It keeps its data. Idempotent. */
   stop(): void;
-  /** Makes it reachable again. Idempotent. */
+  /** Makes the server reachable again. Idempotent. */
   start(): void;
   /**
-   * Removes all keys, as deletes that watches are told of, and all keyspaces but the default one; forgets sessions, and what
-   * was asked of `failNext` and `delay`. Revisions go on.
+   * Deletes all keys, which watches see, and all keyspaces but the default one. It also forgets
+   * sessions, failures and delays. Revisions go on counting.
    */
   clear(): void;
-  /** Stops it and closes the clients that it made. Idempotent. */
+  /** Stops the server and closes the clients that it made. Idempotent. */
   close(): Promise<void>;
 }
 
@@ -92,7 +85,7 @@ const DEFAULTS = {
 } as const;
 
 /**
- * Makes a server that does what a single node does, without a socket or a disk. There is nothing to wait for.
+ * Makes a server that behaves like a single node, without a socket or a disk.
  * `await using server = createTestServer(); const client = server.client();`
  * @throws TypeError, RangeError for a wrong option
  */
@@ -170,7 +163,7 @@ class MemoryServer implements TestServer {
   }
 
   async close(): Promise<void> {
-    // Before the clients: they would end their sessions, and may have to wait for that.
+    // Stopping first keeps the clients from waiting to end their sessions.
     this.stop();
     const clients = [...this.#clients];
     this.#clients.clear();

@@ -37,7 +37,7 @@ export class Credentials {
     return this.#authorization;
   }
 
-  /** A different object whenever the certificates have changed; undefined without TLS. */
+  /** This is another object whenever the certificates have changed; undefined without TLS. */
   get context(): SecureContext | undefined {
     return this.#context;
   }
@@ -133,7 +133,7 @@ export function isUnauthenticated(error: unknown): error is RpcFailure {
 /** The credentials of one connection, and what follows when a server refuses them. */
 export class ConnectionCredentials {
   readonly #credentials: Credentials | undefined;
-  /** What the handshake was made with. */
+  /** The certificates with which the handshake was made. */
   readonly #context: SecureContext | undefined;
   /** Whether the connection was refused, and only a new handshake can change that. */
   isOutdated = false;

@@ -1,4 +1,4 @@
-/** gRPC's errors as the port's. */
+/** Converts the errors of nice-grpc into {@link RpcFailure}. */
 import { ERROR_DOMAIN } from "@titan/proto";
 import {
   type CallOptions,
@@ -14,10 +14,9 @@ import {
 import { RpcFailure } from "../ports.js";
 
 /**
- * What grpc-js says, with which status, of a call that no server has begun with: it could not be sent, or HTTP/2 certainly
- * refused it (a server that stops does that) and no connection was found when it was to be sent again; it is over the
- * limit of this side; the server has no such method. Its words are all it gives; if they change, such calls count as perhaps
- * applied.
+ * How grpc-js words the failures of calls that no server has begun: there was no connection to send
+ * or resend on, the request is over this side's limit, or the server lacks the method. Only the
+ * wording tells. If it changes, such writes safely count as "unknown".
  */
 const NEVER_BEGUN: ReadonlyMap<Status, RegExp> = new Map([
   [Status.UNAVAILABLE, /^(Channel closed before call started|No connection established)/],
@@ -25,10 +24,7 @@ const NEVER_BEGUN: ReadonlyMap<Status, RegExp> = new Map([
   [Status.UNIMPLEMENTED, /^The server does not implement the method/],
 ]);
 
-/**
- * What `error`, thrown by a nice-grpc call with this trailer, says. An abort stays what it is.
- * Details that cannot be decoded are left out: the status still counts.
- */
+/** Leaves an abort as it is, and leaves out details that cannot be decoded. */
 export async function toRpcFailure(
   error: unknown,
   trailer: Metadata | undefined,
@@ -51,7 +47,7 @@ export async function toRpcFailure(
   return new RpcFailure({ status, message, info, retryAfterMs, neverSent }, { cause: error });
 }
 
-/** A call that ends as the real one did. */
+/** Replays a failed call for the middleware. */
 // eslint-disable-next-line require-yield -- a unary call yields nothing
 async function* failedCall(
   error: GrpcError,
@@ -63,8 +59,8 @@ async function* failedCall(
 }
 
 /**
- * Decodes google.rpc.Status from the trailer. The package offers that as a middleware only; every call
- * would pay for that, so it is given a call that has failed already.
+ * Decodes the trailer's details. The library offers only a middleware, which would slow every call,
+ * so it is run on a replay of the failure.
  */
 async function detailsOf(error: GrpcError, trailer: Metadata): Promise<readonly ErrorDetails[]> {
   const failed = errorDetailsClientMiddleware(

@@ -1,10 +1,9 @@
 /**
  * The real transport: gRPC over HTTP/2 through nice-grpc.
  *
- * grpc-js channels reconnect by themselves with a back-off of their own, out of reach of a test and of a
- * pool that wants to choose between endpoints. So a channel here lives once: it connects, is up, and is
- * thrown away when it is not. All calls are sent on channels known to be up, which is what lets a refused
- * connection be told from a lost answer without reading messages.
+ * grpc-js reconnects with its own back-off, which neither tests nor the pool could control. So a
+ * channel here connects once, and is thrown away when it goes down. Calls are sent only on channels
+ * that are up, which tells a refused connection from a lost answer.
  */
 import timers from "node:timers";
 import { onAbort } from "@titan/platform";
@@ -41,11 +40,10 @@ import {
   UseUnaryCall,
 } from "./pipeline.js";
 
-/** Bounds of the real transport, in bytes and milliseconds. */
 export interface GrpcTransportOptions {
   readonly maxMessageBytes: number;
   readonly keepaliveMs: number;
-  /** Whether calls on keys travel together. */
+  /** Whether calls on keys share a stream. */
   readonly pipelining: boolean;
   readonly credentials?: ResolvedCredentials | undefined;
 }
@@ -56,29 +54,28 @@ type ConnectionOptions = GrpcTransportOptions & PipelineDeps;
 const READY = 2;
 const TRANSIENT_FAILURE = 3;
 
-/** Longer than any channel here lives while not connected: it must not retry by itself. */
+/** This back-off keeps grpc-js from ever reconnecting by itself. */
 const NEVER_RECONNECT_MS = 3_600_000;
 
-/** A message of answers that is too large to be taken would break the stream under all that travel in it. */
+/** With a lower limit, one large frame of answers could break the stream for all its calls. */
 const LEAST_PIPELINE_MESSAGE_BYTES = 8 * 1024 * 1024;
 
 /** Milliseconds that an answer to a keepalive probe may take. */
 const KEEPALIVE_TIMEOUT_MS = 5_000;
 
 /**
- * What one connection carries: from `worn` on another one is made ready to take its place, from `most` on it takes nothing more.
+ * A connection is replaced from `worn` on, and takes nothing more from `most` on.
  *
- * `calls`: proxies end a connection that has had many, with some still on their way, which are in doubt then (nginx: 1,000).
- * `resets`: servers break one on which very many are cut off, as it looks like an attack (CVE-2023-44487; Node: 1,000 at once).
+ * Proxies end a connection after many calls, leaving the last in doubt (nginx: 1,000). Servers drop
+ * one with many resets as an attack (CVE-2023-44487; Node: 1,000 at once).
  */
 const WEAR = { calls: { worn: 700, most: 950 }, resets: { worn: 400, most: 600 } } as const;
 
-/** @param clock of the client */
 export function createGrpcTransport(options: GrpcTransportOptions, clock: Clock): Transport {
   const pipelining = options.pipelining && options.maxMessageBytes >= LEAST_PIPELINE_MESSAGE_BYTES;
   const given = { ...options, pipelining, clock };
   const credentials = options.credentials && new Credentials(options.credentials);
-  // grpc-js calls it, and test environments with a DOM have none.
+  // grpc-js needs `setImmediate`, which test environments with a DOM lack.
   globalThis.setImmediate ??= timers.setImmediate;
   return {
     connect: (endpoint, signal, onLeader) =>
@@ -106,11 +103,9 @@ async function openConnection(
     "grpc.max_reconnect_backoff_ms": NEVER_RECONNECT_MS,
     // Subchannels are shared by all channels of a process otherwise, and their back-off with them.
     "grpc.use_local_subchannel_pool": 1,
-    // Without a service config gRPC sends again only what HTTP/2 says the server never looked at. Which
-    // other calls may be retried is this package's business.
+    // Without a service config, gRPC resends only what the server certainly never saw.
     "grpc.service_config_disable_resolution": 1,
-    // Addresses of nodes are those of an internal network: a proxy for the way out (http_proxy in the environment) is not
-    // meant for them.
+    // Nodes are on an internal network, for which `http_proxy` is not meant.
     "grpc.enable_http_proxy": 0,
   });
   const connection = new GrpcConnection(channel, options, new ConnectionCredentials(credentials));
@@ -146,7 +141,7 @@ function untilUp(channel: Channel, signal: AbortSignal): Promise<void> {
   });
 }
 
-/** Why a channel could not connect, out of the many words of a call on it. */
+/** Extracts why a channel could not connect from the long message of a call on it. */
 function reasonIn(details: string): string {
   const reason = connectionProblem(details);
   if (reason === "Protocol error") return "what listens there does not speak gRPC";
@@ -156,10 +151,7 @@ function reasonIn(details: string): string {
 /** Eight digits are all that the protocol takes: more than a day, in milliseconds. */
 const MAX_TIMEOUT_MS = 99_999_999;
 
-/**
- * A deadline as gRPC carries it (gRPC over HTTP/2, "Timeout"). nice-grpc has no option for it, and needs none: calls
- * end by their signal here, and the server is only told.
- */
+/** Formats the `grpc-timeout` header. It only informs the server; the signal ends the call. */
 function toGrpcTimeout(timeLeftMs: number): string {
   return `${Math.min(MAX_TIMEOUT_MS, wholeMs(timeLeftMs))}m`;
 }
@@ -176,15 +168,15 @@ class GrpcConnection implements Connection {
   #pipeline: Pipeline | undefined;
   /** The token with which the pipeline was opened. */
   #pipelineAuthorization: string | undefined;
-  /** The server knows no pipelines. */
+  /** Set once the server has shown that it has no pipeline service. */
   #isUnaryOnly = false;
   #isServerStopping = false;
-  /** Calls and streams so far, and those that were cut off from this side. */
+  /** How many calls and streams there have been, and how many this side has reset. */
   #calls = 0;
   #resets = 0;
   /** Calls and streams under way. */
   #underWay = 0;
-  /** Calls whose answers have begun to arrive. */
+  /** How many calls have an answer that has begun to arrive. */
   #answering = 0;
 
   constructor(channel: Channel, options: ConnectionOptions, credentials: ConnectionCredentials) {
@@ -257,9 +249,9 @@ class GrpcConnection implements Connection {
   }
 
   /**
-   * What a server streams, with its failures as the port's.
-   * @param isEndless it will be cut off one day, perhaps with all the others at once. It counts as cut off from the beginning:
-   *   so thousands of watches spread over connections, each of which has room for its streams and survives their end
+   * Yields what a server streams.
+   * @param isEndless counts the stream as reset from the start. So thousands of watches spread over
+   *   connections, each of which survives the end of all its streams at once.
    */
   async *#frames<Frame>(
     request: object,
@@ -276,7 +268,7 @@ class GrpcConnection implements Connection {
       if (isReset && !isEndless) this.#resets += 1;
       this.#ended();
     };
-    // Whoever takes the frames may never come back for the next one.
+    // The reader may never ask for the next frame, so the signal has to end the stream too.
     const cancel = onAbort(signal, () => end(true));
     this.#begun();
     try {
@@ -313,7 +305,6 @@ class GrpcConnection implements Connection {
     this.#underWay += 1;
   }
 
-  /** A call or stream has ended. */
   #ended(): void {
     this.#underWay -= 1;
     if (this.#closed && this.#underWay === 0) this.#channel.close();
@@ -328,7 +319,7 @@ class GrpcConnection implements Connection {
   }
 
   isUp(): boolean {
-    // It would refuse them.
+    // A server that is stopping would refuse further calls.
     this.#isServerStopping ||= this.#pipeline?.isServerStopping === true;
     if (this.#closed || this.#isServerStopping || this.#credentials.isOutdated) return false;
     if (this.#calls >= WEAR.calls.most || this.#resets >= WEAR.resets.most) return false;
@@ -351,7 +342,7 @@ class GrpcConnection implements Connection {
     if (this.#underWay === 0) this.#channel.close();
   }
 
-  /** Why the channel failed to connect: it only tells a call, which fails at once. */
+  /** Finds out why the channel failed to connect, which grpc-js only tells a call. */
   async explainRefusal(signal: AbortSignal): Promise<Error> {
     try {
       await this.#rpc.getStatus({}, { signal });

@@ -1,12 +1,9 @@
 /**
- * Calls of one connection, over one stream: those of a turn travel in one frame, and so do answers.
+ * Sends the calls of one turn of the event loop in one frame of a shared stream (decision 19).
  *
- * The stream is opened by the first call and ended when nothing has been asked for a while, as an open one keeps the
- * process alive, or when it has carried so much that a proxy might cut it off. It ends in order: this side says that no
- * more comes, the server answers what it has and ends its own. A server that stops says so; what has not been sent then certainly was not done, what has is answered
- * before the stream ends. Only a stream that breaks leaves calls with an unknown outcome.
- *
- * Large values go by calls of their own: in a stream they would hold up what is behind them.
+ * The first call opens the stream. It ends when it is idle, since it would keep the process alive,
+ * or before a proxy might cut it off. This side then ends its requests, and the server answers what
+ * it has read, as it also does when it stops. Only a broken stream leaves outcomes unknown.
  */
 
 import { isError, nextTick, onAbort, turnOfEventLoop } from "@titan/platform";
@@ -23,11 +20,10 @@ import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import { type Clock, type OnLeader, RpcFailure } from "../ports.js";
 
-/** One call, as it travels. */
 export type PipelinedCall = NonNullable<PipelineCall["call"]>;
 type Answer = NonNullable<PipelineAnswer["answer"]>;
 
-/** The call has to be made by itself: its answer is too large, or the server knows no pipelines. */
+/** The call needs a unary call: its answer is too large, or the server has no pipelines. */
 export class UseUnaryCall extends Error {
   override readonly name: string = "UseUnaryCall";
 
@@ -55,25 +51,24 @@ interface Waiting {
 }
 
 const FRAME_CALLS = 1024;
-/** Calls of one frame, about. */
+/** A frame takes no further call once it has about this many bytes. */
 const FRAME_BYTES = 256 * 1024;
-/** Most bytes of a call that travels with others. */
+/** A larger call goes by itself, since it would hold up those behind it. */
 const LARGEST_CALL_BYTES = 66 * 1024;
 /**
- * What one stream carries, about. To a proxy a stream is one request, whose size it may bound: nginx cuts off what has more
- * than 1 MiB unless told otherwise, and all calls on the way are in doubt then.
+ * A stream takes no further call beyond this. To a proxy it is one request, and nginx by default
+ * cuts that off at 1 MiB, leaving the calls on their way in doubt.
  */
 const STREAM_BYTES = 640 * 1024;
-/** Of the queue, for calls that were given up before they were sent. */
+/** The queue is compacted once it has this many more abandoned calls than live ones. */
 const SPARE_ENTRIES = 1024;
 /** A stream without calls is ended after so many milliseconds. */
 const IDLE_MS = 100;
-/** Milliseconds that a server may take to end its side. Servers cut off who cancels many streams, so it is waited for. */
+/** How long a server may take to end its side. Cancelling at once would count as a reset. */
 const END_MS = 1_000;
 /** Deadlines travel as 32 bits. */
 const LONGEST_MS = 2 ** 32 - 1;
 
-/** Whether a call is small enough to travel with others. */
 export function isSmall(call: PipelinedCall): boolean {
   return bytesOnTheWire(call) <= LARGEST_CALL_BYTES;
 }
@@ -83,14 +78,14 @@ export interface PipelineDeps {
   readonly onLeader: OnLeader;
 }
 
-/** One stream; to be replaced once it `isOver`. */
+/** One stream, which must be replaced once it `isOver`. */
 export class Pipeline {
   readonly #deps: PipelineDeps;
   readonly #waiting = new Map<number, Waiting>();
   #queue: Waiting[] = [];
   #nextId = 1;
   #takenBytes = 0;
-  /** Calls that were sent and given up, and not answered since. */
+  /** How many calls were sent and abandoned, and are still unanswered. */
   #givenUp = 0;
   readonly #end = new AbortController();
   #sentFrames = 0;
@@ -98,7 +93,7 @@ export class Pipeline {
   #isWakeDue = false;
   #wake: () => void = nothing;
   #cancelIdle: () => void = nothing;
-  /** No call is taken any more; those under way are answered yet. */
+  /** A draining stream takes no calls, but still receives answers. */
   #isDraining = false;
   #isEnded = false;
 
@@ -107,15 +102,14 @@ export class Pipeline {
     void this.#read(open(this.#frames(), this.#end.signal));
   }
 
-  /** Whether it takes no calls. */
+  /** Whether the stream takes no more calls. */
   get isOver(): boolean {
     return this.#isDraining || this.#isEnded;
   }
 
-  /** Whether the server has said that it is stopping. */
   isServerStopping = false;
 
-  /** @throws RpcFailure, {@link UseUnaryCall}; the reason of `end` when that comes */
+  /** @throws RpcFailure, {@link UseUnaryCall}, or the reason of `end` */
   call(call: PipelinedCall, end: CallEnd, timeLeftMs: number): Promise<unknown> {
     return new Promise((resolve, reject) => {
       if (!(end instanceof CallScope)) end.throwIfAborted();
@@ -146,7 +140,7 @@ export class Pipeline {
     });
   }
 
-  /** Takes no more calls, and ends the stream behind the last answer. */
+  /** Takes no more calls, and ends the stream after the last answer. */
   close(): void {
     this.#isDraining = true;
     if (this.#waiting.size === 0) this.#finish();
@@ -162,7 +156,7 @@ export class Pipeline {
   #settled({ id, unlisten }: Waiting): void {
     unlisten();
     this.#waiting.delete(id);
-    // Where nothing can be sent, what was given up must not pile up.
+    // While nothing can be sent, abandoned calls must not pile up.
     if (this.#queue.length > 2 * this.#waiting.size + SPARE_ENTRIES) {
       this.#queue = this.#queue.filter((one) => this.#waiting.has(one.id));
     }
@@ -213,7 +207,7 @@ export class Pipeline {
     for (const waiting of this.#queue) {
       if (frame.length >= FRAME_CALLS || bytes >= FRAME_BYTES) break;
       taken += 1;
-      // It may have been given up meanwhile.
+      // The call may have been abandoned while it was queued.
       if (!this.#waiting.has(waiting.id)) continue;
       waiting.isSent = true;
       const { id, timeoutMs, call } = waiting;
@@ -251,7 +245,7 @@ export class Pipeline {
     else waiting.reject(new Error("the answer is not of the kind of the call"));
   }
 
-  /** The server is stopping: what it has not been sent is for another. */
+  /** Fails the unsent calls when the server is stopping, so that they are retried elsewhere. */
   #drain(): void {
     this.isServerStopping = true;
     this.#isDraining = true;
@@ -278,8 +272,8 @@ export class Pipeline {
   }
 
   /**
-   * A status ends the stream as a whole. What it says of a call, as that it was refused, holds for the calls of the
-   * first frame when nothing else was sent; of several frames the earlier ones may have been served.
+   * A stream's status holds for its calls only if one frame was sent and nothing was heard.
+   * Otherwise earlier frames may have been served.
    */
   #failureOfSent(error: unknown): Error {
     if (!(error instanceof RpcFailure)) return isError(error) ? error : new Error(String(error));
@@ -287,7 +281,7 @@ export class Pipeline {
     return connectionLost(error.message, false, error);
   }
 
-  /** Nothing is waited for: the requests end, and with them the server's side, unless it works on what nobody wants. */
+  /** Ends the stream gracefully, or cancels it if the server still works on abandoned calls. */
   #finish(): void {
     this.#cancelIdle();
     if (this.#isEnded) return;
@@ -313,9 +307,9 @@ function failureOf(failure: Extract<Answer, { $case: "failure" }>["value"]): Rpc
 
 type Operations = UnaryCalls["txn"][0]["then"] | UnaryCalls["batch"][0]["operations"];
 
-/** Names and lengths of fields, deadline, id of the write. */
+/** An allowance for a call's tags, lengths, deadline and write id. */
 const CALL_BYTES = 96;
-/** The same of an operation within a call. */
+/** An allowance for the tags and lengths of one operation within a call. */
 const OPERATION_BYTES = 24;
 
 /** Estimates the encoded size of a call. It is never much too low. */

@@ -1,6 +1,4 @@
-/**
- * A driver for unstorage 1: the contract of its `Driver`. Typed by shape; imports nothing of unstorage's.
- */
+/** A driver for unstorage 1. It fits the `Driver` interface by shape, without importing it. */
 import { isError } from "@titan/platform";
 import type { TitanClient as Api } from "../api.js";
 import { isClientError } from "../errors.js";
@@ -9,7 +7,6 @@ import type { ClientOptions } from "../options.js";
 import { TitanClient } from "../titan-client.js";
 import type { KeyWatchEvent } from "../watch/watch.js";
 
-/** Of a call; unstorage passes on what its caller gives. */
 interface CallSettings {
   /** Seconds that the value lives, as with unstorage's other drivers. */
   readonly ttl?: number | undefined;
@@ -22,14 +19,14 @@ interface Item<Value> {
 }
 
 export interface TitanDriverOptions {
-  /** A client, which stays the caller's to close; or one's options. @default the default endpoint */
+  /** A client, which its owner closes, or the options for one. @default the default endpoint */
   readonly client?:
     | Pick<Api<never>, "withValues">
     | Omit<ClientOptions, "keys" | "values">
     | undefined;
-  /** Goes before each key, with a colon between. @default nothing */
+  /** A prefix for each key, followed by a colon. @default none */
   readonly base?: string | undefined;
-  /** Seconds that values live which say nothing else. @default they do not expire */
+  /** Seconds that a value lives unless its call says otherwise. @default it does not expire */
   readonly ttl?: number | undefined;
 }
 
@@ -37,7 +34,7 @@ export interface TitanDriver {
   readonly name: "titan";
   readonly options: TitanDriverOptions;
   readonly flags: { readonly ttl: true };
-  /** The client, for values that are text: for what unstorage has no words for, as compare-and-set and counters. */
+  /** Returns the client, for what unstorage lacks, such as compare-and-set and counters. */
   getInstance(): Api;
   hasItem(key: string): Promise<boolean>;
   getItem(key: string): Promise<string | null>;
@@ -49,23 +46,20 @@ export interface TitanDriver {
   setItems(items: readonly Item<string>[], settings?: CallSettings): Promise<void>;
   setItemRaw(key: string, value: Uint8Array | string, settings?: CallSettings): Promise<void>;
   removeItem(key: string): Promise<void>;
-  /** `ttl`: seconds left to live. */
+  /** The result's `ttl` is the seconds left to live. */
   getMeta(key: string): Promise<{ readonly ttl?: number } | null>;
   getKeys(base?: string): Promise<string[]>;
   clear(base?: string): Promise<void>;
   /** Closes the client when it is the driver's own. */
   dispose(): Promise<void>;
-  /**
-   * Goes on until it is stopped, the client is closed, or a failure that stays, which is a process warning: unstorage has no
-   * words for it.
-   */
+  /** Runs until it is stopped or the client closes. A lasting failure is a process warning. */
   watch(callback: WatchCallback): Promise<() => void>;
 }
 
 type WatchCallback = (event: "update" | "remove", key: string) => unknown;
 
 /**
- * Keeps what unstorage stores in a Titan node or cluster: `createStorage({ driver: titanDriver({ base: "app" }) })`.
+ * Makes the driver for `createStorage({ driver: titanDriver({ base: "app" }) })`.
  * @throws TypeError, RangeError for a wrong option
  */
 export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {

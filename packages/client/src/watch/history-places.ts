@@ -1,40 +1,38 @@
 /**
- * How far a watch has come in each shard's history, to the single change.
+ * Tracks a watch's position in each shard's history, to the single change.
  *
- * One revision can hold many changes: those of a batch, of a transaction, of keys that ran out together. A watch that
- * stops among them keeps how many of them it has told, and for which keys, so that the next watch of these keys leaves out just
- * those. Servers know whole revisions only: they are asked for the unfinished one again, and {@link Repeats} takes out what is known.
+ * One revision can hold many changes, as that of a batch does. A watch that stops among them counts
+ * those that it has delivered. Servers know only whole revisions, so they resend the unfinished
+ * one, and {@link Repeats} drops what was delivered.
  */
 import type { Change, ShardRevision } from "@titan/proto";
 import type { WatchPosition } from "./watch.js";
 
 interface Place {
-  /** Every change up to this revision has been told. */
+  /** Every change up to this revision has been delivered. */
   readonly revision: number;
-  /** Of the revision behind it, so many changes have been told. */
+  /** This many changes of the next revision have been delivered. */
   readonly changes: number;
 }
 
 export class HistoryPlaces {
   readonly #keys: string;
   readonly #places = new Map<number, Place>();
-  /** Number of the keyspace, once it is known; never that of the default one, which is always the same. */
+  /** The keyspace's number, once known. The default keyspace needs none, as it is never dropped. */
   keyspace: number | undefined;
-  /** Id of the cluster, once it is known. */
   cluster: string | undefined;
 
-  /** @param keys names the keys that are watched: the same text for the same keys */
+  /** @param keys a fingerprint of the watched keys */
   constructor(from: WatchPosition, keys: string) {
     this.#keys = keys;
     this.keyspace = from.find((place) => place.keyspace !== undefined)?.keyspace;
     this.cluster = from.find((place) => place.cluster !== undefined)?.cluster;
     for (const { shard, revision, changes = 0, keys: counted } of from) {
-      // Among the changes of other keys the count means nothing: better told twice than never.
+      // A count of other keys' changes means nothing here, and a repeat is better than a gap.
       this.#places.set(shard, { revision, changes: counted === keys ? changes : 0 });
     }
   }
 
-  /** As plain data. */
   get position(): WatchPosition {
     const { keyspace, cluster } = this;
     const keys = this.#keys;
@@ -47,7 +45,7 @@ export class HistoryPlaces {
     }));
   }
 
-  /** What servers understand of it. */
+  /** The position as servers understand it, in whole revisions. */
   get revisions(): ShardRevision[] {
     return [...this.#places].map(([shard, { revision }]) => ({ shard, revision }));
   }
@@ -64,14 +62,14 @@ export class HistoryPlaces {
     return new HistoryPlaces(this.position, this.#keys);
   }
 
-  /** For a watch of the same cluster and keyspace that begins now. */
+  /** Makes the position for a watch of the same cluster and keyspace that begins now. */
   withoutRevisions(): HistoryPlaces {
     const places = this.copy();
     places.#places.clear();
     return places;
   }
 
-  /** Every change up to these revisions has been told. */
+  /** Notes that every change up to these revisions has been delivered. */
   reach(progress: readonly ShardRevision[]): void {
     for (const { shard, revision } of progress) {
       const place = this.#places.get(shard);
@@ -86,19 +84,19 @@ export class HistoryPlaces {
     this.reach([{ shard, revision: (entry?.revision ?? 1) - 1 }]);
   }
 
-  /** `change` has been told. */
+  /** Counts `change` as delivered. */
   finish({ shard }: Change): void {
     const place = this.#places.get(shard);
     if (place !== undefined) this.#places.set(shard, { ...place, changes: place.changes + 1 });
   }
 
-  /** What a server that is asked from here on will tell again. */
+  /** Returns the changes that a stream from this position will send again. */
   repeats(): Repeats {
     return new Repeats(new Map(this.#places));
   }
 }
 
-/** Recognises the changes of unfinished revisions that had been told when a stream began. */
+/** Recognises the changes that a new stream sends again. */
 export class Repeats {
   readonly #places: Map<number, Place>;
 
@@ -106,7 +104,7 @@ export class Repeats {
     this.#places = places;
   }
 
-  /** To be asked once for each change, in the order in which they come. */
+  /** Must be called once for each change, in the order of arrival. */
   has({ shard, entry }: Change): boolean {
     const place = this.#places.get(shard);
     if (place === undefined || place.changes === 0) return false;

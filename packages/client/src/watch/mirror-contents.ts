@@ -20,7 +20,7 @@ type Stored<V> = { readonly revision: number; readonly bytes: number } & (
 
 /** An estimate of what an entry takes in memory beside its key and value. */
 const ENTRY_OVERHEAD_BYTES = 128;
-/** The same for an entry that holds an error with its cause and stack. */
+/** An entry that holds an error, with its cause and stack, takes about this much. */
 const ERROR_OVERHEAD_BYTES = 2_048;
 
 export class MirrorContents<V> {

@@ -1,4 +1,4 @@
-/** `watch()`: its options and events, and the position up to which the caller has taken them. */
+/** The options and events of `watch()`, and the position up to which the caller has taken them. */
 
 import { type OptionNames, onAbort } from "@titan/platform";
 import { type Change, ChangeKind, type WatchRequest } from "@titan/proto";
@@ -22,26 +22,26 @@ import { initialChanges } from "./initial-changes.js";
 import type { WatchBounds, WatchSpec } from "./watcher.js";
 
 /**
- * Where a watch stands: what has been told of each shard's history. Plain data, so that it can be kept as JSON and a
- * later watch, also of another process, goes on from there. To be kept as a whole.
+ * How far a watch has come in each shard's history. It is plain data: keep all of it, for example
+ * as JSON, and a later watch in any process can resume there.
  */
 export type WatchPosition = readonly {
   readonly shard: number;
-  /** Every change up to here. */
+  /** Every change up to this revision has been delivered. */
   readonly revision: number;
-  /** Of the changes that the next revision holds, so many: the watch stopped among them. */
+  /** How many changes of the next revision were delivered before the watch stopped. */
   readonly changes?: number | undefined;
-  /** Stands for the keys whose `changes` were counted. A watch of other keys is told that revision as a whole. */
+  /** A fingerprint of the watched keys. A watch of other keys ignores `changes`. */
   readonly keys?: string | undefined;
-  /** Number of the keyspace, unless it is the default one. Another one of the same name has another history. */
+  /** The keyspace's number, unless it is the default one. A recreated keyspace has another. */
   readonly keyspace?: number | undefined;
-  /** Id of the cluster, told with the first shard. One that was made anew has another history. */
+  /** The cluster's id, in the first element only. A cluster that was made anew has another. */
   readonly cluster?: string | undefined;
 }[];
 
-/** Which changes a watch tells. No key, prefix or bound: those of every key of the keyspace. */
+/** Without a key, prefix or bound, a watch covers the whole keyspace. */
 export interface WatchOptions extends RangeBounds {
-  /** Only this key. Not together with the others. */
+  /** Watches only this key. It cannot be combined with a prefix or bound. */
   readonly key?: Key | undefined;
   /** Only keys that begin with this. Can be combined with the bounds. */
   readonly prefix?: Key | undefined;
@@ -49,7 +49,7 @@ export interface WatchOptions extends RangeBounds {
   readonly start?: Key | undefined;
   /** End, not included. */
   readonly end?: Key | undefined;
-  /** Changes after this position of an earlier watch. Shards that it does not name begin now. @default from now on */
+  /** Resumes after an earlier watch's position. Shards that it lacks begin now. @default now */
   readonly from?: WatchPosition | undefined;
   /**
    * Begin with the stored entries, as `put` events in key order. The events before the first
@@ -65,39 +65,34 @@ export interface WatchOptions extends RangeBounds {
   readonly initial?: boolean | undefined;
   /** Leave the values out. @default false */
   readonly keysOnly?: boolean | undefined;
-  /** A `progress` event at least this often while nothing changes, in milliseconds; at least 100. @default 5_000 */
+  /** The most milliseconds between `progress` events when idle; at least 100. @default 5_000 */
   readonly progressIntervalMs?: number | undefined;
   /**
-   * Milliseconds without a word from any node, however often it is tried, after which the watch ends with
-   * `CLIENT_UNAVAILABLE`; `Infinity`: never. @default 60_000
+   * The watch fails with `CLIENT_UNAVAILABLE` if no node answers for this many milliseconds, which
+   * may be `Infinity`. @default 60_000
    */
   readonly giveUpAfterMs?: number | undefined;
   /** Ends the watch with `CLIENT_ABORTED` when it fires. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What a watch tells. `shard` and `revision` order the events of one shard. */
+/** An event of a watch. `shard` and `revision` order the events of one shard. */
 export type WatchEvent<V, K extends Key = string> =
   | ({ readonly type: "put"; readonly shard: number } & Entry<V, K>)
   /** Somebody removed the key, or its time to live ran out. */
   | ({ readonly type: "delete" | "expire"; readonly shard: number } & Omit<KeyEntry<K>, "ttlMs">)
-  /**
-   * All changes up to this position have been told. The first one says that the watch has begun: whatever is written
-   * from now on is told.
-   */
+  /** All changes up to here have been delivered. The first one says that the watch has begun. */
   | { readonly type: "progress"; readonly position: WatchPosition };
 
-/** With `keysOnly`. */
+/** An event of a watch with `keysOnly`. */
 export type KeyWatchEvent<K extends Key = string> =
   | ({ readonly type: "put"; readonly shard: number } & KeyEntry<K>)
   | Exclude<WatchEvent<never, K>, { readonly type: "put" }>;
 
 /**
- * Changes as they come. Leaving the loop, `return()` or disposal end it on the server.
- *
- * Each change is told once, those of one shard in their order: also when nodes fail, leaders change and shards move. A
- * reader that is slow holds the server back, without bound in time but for its memory: when the history that comes next is
- * gone by then, the watch ends with `CLIENT_COMPACTED`, and what there is has to be read anew.
+ * Yields each change once, in order within its shard, even when nodes fail or shards move. A reader
+ * that falls behind the history that nodes keep gets `CLIENT_COMPACTED`, and has to read the range
+ * again. Leaving the loop, `return()` or disposal end the watch on the server.
  *
  * `Watch<User>` takes the type of the values. The type of the events may stand in its place, as in
  * `Watch<KeyWatchEvent>`. A lone type parameter is read as an event type, so code that is generic
@@ -107,9 +102,8 @@ export interface Watch<V, K extends Key = never>
   extends AsyncIterableIterator<EventOf<V, K>>,
     AsyncDisposable {
   /**
-   * Everything up to here has been told, and taken: asking for the next event takes the one before, and a `progress` is taken
-   * when it comes. Give it to `from` to go on after this watch has ended. Without `from` it is empty until the first
-   * `progress`: the watch has not begun.
+   * Give this to `from` to resume. A change counts as taken once the next event is requested, and a
+   * `progress` when it arrives. Without `from` it is empty until the first `progress`.
    */
   readonly position: WatchPosition;
 }
@@ -252,7 +246,6 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
   }
 }
 
-/** @throws TypeError, RangeError */
 export function watchRequest(options: WatchOptions, keyspace: string): WatchSpec {
   const { keysOnly = false, progressIntervalMs = DEFAULT_PROGRESS_MS } = options;
   const range = rangeOf(options);
@@ -279,7 +272,6 @@ function rangeOf(options: WatchOptions): WatchRequest["range"] {
   return { prefix: NO_BYTES, start: only, end: keyAfter(only) };
 }
 
-/** @throws TypeError, RangeError */
 function checkPosition(from: WatchPosition = []): WatchPosition {
   if (!Array.isArray(from)) throw new TypeError("from is the position of a watch");
   return from.map((place: WatchPosition[number]) => {
@@ -292,7 +284,7 @@ function checkPosition(from: WatchPosition = []): WatchPosition {
   });
 }
 
-/** The same text for the same keys, and hardly ever for others. */
+/** Makes a fingerprint of the watched keys. */
 function nameOf({ range, keyspace }: WatchSpec): string {
   const bounds = [range?.prefix, range?.start, range?.end].map((bytes = NO_BYTES) =>
     Buffer.from(bytes).toString("hex"),

@@ -1,9 +1,6 @@
 /**
- * Watches: groups of changes out of streams, with the seams hidden.
- *
- * A stream that breaks is followed by one that begins where it ended, on whichever node: nothing is left out and nothing
- * comes twice. A server says something at least once in the progress interval. One that does not, although its connection
- * stands, is left for another.
+ * Reads the frames of a watch. When a stream breaks, the next one begins where it ended, on any
+ * node. A server that misses its progress interval is left for another.
  */
 import type { Change, ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
 import { Attempts } from "../call/attempts.js";
@@ -15,14 +12,13 @@ import { tracedStream } from "../call/interceptors.js";
 import { type ClientError, isClientError, notApplied } from "../errors.js";
 import type { HistoryPlaces } from "./history-places.js";
 
-/** Changes, in order within each shard, or only how far all has been told. */
+/** One frame of a watch: changes in order within each shard, or only progress. */
 export interface ChangeGroup {
   readonly changes: readonly Change[];
-  /** Everything up to these revisions has been told, with `changes`. */
+  /** With `changes`, everything up to these revisions has been delivered. */
   readonly progress: readonly ShardRevision[];
-  /** Number of the keyspace, where it has to be known. */
+  /** The keyspace's number, unless it is the default one. */
   readonly keyspace: number | undefined;
-  /** Id of the cluster, where its servers tell it. */
   readonly cluster: string | undefined;
 }
 
@@ -30,33 +26,32 @@ export interface ChangeGroup {
 export type WatchSpec = Omit<WatchRequest, "from">;
 
 export interface WatchBounds {
-  /** Milliseconds without a word from one server. */
+  /** A server that is silent for this long is left. */
   readonly silenceMs: number;
-  /** Milliseconds without a word from any. */
+  /** The watch fails if all servers are silent for this long. */
   readonly giveUpAfterMs: number;
   readonly signal: AbortSignal | undefined;
   /** Called when a stream has failed and another one will be tried. */
   readonly onBreak?: (() => void) | undefined;
 }
 
-/** Of one stream; then it is seen whether the watch has to give up. */
+/** After this many tries to open a stream, the watch checks whether it has to give up. */
 const TRIES = 10;
-/** Between two streams of one watch. */
+/** The back-off between two streams of one watch. */
 const PAUSES: BackoffBounds = { baseMs: 20, maxMs: 1_000 };
-/** Failures that pass by themselves, or do elsewhere. */
 const TRANSIENT = new Set(["CLIENT_UNAVAILABLE", "CLIENT_TIMEOUT", "CLIENT_OVERLOADED"]);
 
-/** Streams of a client that have been opened and not been answered. Thousands at once would only hold each other up. */
+/** At most this many streams await their first frame. Thousands would hold each other up. */
 const MOST_STARTING = 32;
 
-/** What the watches of a client share while they begin. */
+/** The queue in which a client's watches wait to open a stream. */
 interface StartQueue {
   readonly turns: CallLimiter;
-  /** When a node last answered one of them. */
+  /** When a node last sent a frame to any of the client's watches. */
   heardAtMs: number;
 }
 
-/** Opens at most so many watches at a time. */
+/** Runs at most `maxConcurrentWatches` watches at a time. */
 export class Watcher {
   readonly #caller: Caller;
   #open = 0;
@@ -84,10 +79,7 @@ export class Watcher {
     };
   }
 
-  /**
-   * What happens from `places` on; goes on until it is left.
-   * @param places advanced past each group before it is yielded
-   */
+  /** Yields the changes after `places`, which it advances past each group before yielding it. */
   groups(
     request: WatchSpec,
     places: HistoryPlaces,
@@ -141,11 +133,11 @@ class WatchRun {
   readonly #caller: Caller;
   readonly #startQueue: StartQueue;
   readonly #request: WatchSpec;
-  /** What the next stream begins behind. */
+  /** The position after which the next stream begins. */
   readonly #places: HistoryPlaces;
   readonly #bounds: WatchBounds;
   #heardAtMs: number;
-  /** Streams in a row that told nothing. */
+  /** How many streams in a row have delivered nothing. */
   #failures = 0;
 
   constructor(
@@ -194,7 +186,7 @@ class WatchRun {
     }
   }
 
-  /** What one stream tells. Returns when another one is to follow. */
+  /** Yields the frames of one stream, and returns when another stream should follow. */
   async *#stream(): AsyncGenerator<ChangeGroup, void> {
     const { silenceMs, signal } = this.#bounds;
     const { context } = this.#caller;
@@ -228,7 +220,7 @@ class WatchRun {
           await attempts.recover(error, route);
           return;
         }
-        // The time that the reader takes is its own.
+        // The reader's time does not count as silence of the server.
         scope.disarm();
         route.link.heard();
         if (result.done === true) return;
@@ -254,14 +246,14 @@ class WatchRun {
       }
     } finally {
       endTurn();
-      // Takes the stream down, wherever it is.
+      // Closing the scope cancels the stream.
       scope.close();
       scope.finish();
       frames?.return?.().catch(nothing);
     }
   }
 
-  /** Resolves when it may begin. */
+  /** Waits for this watch's turn to open a stream. */
   async #turn(scope: CallScope, attempts: Attempts): Promise<void> {
     if (this.#startQueue.turns.tryAcquire()) return;
     try {

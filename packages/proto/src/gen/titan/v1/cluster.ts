@@ -60,7 +60,7 @@ export interface StoreStatus {
   diskFreeBytes: number;
   /** Bytes of memory that the keys take, about. */
   keyMemoryBytes: number;
-  /** Bytes of memory that keys may take: with more, writes are refused that add some. */
+  /** Bytes of memory that keys may take. Beyond that, writes that add keys are refused. */
   maxKeyMemoryBytes: number;
 }
 
@@ -100,9 +100,9 @@ export interface GetStatusResponse {
 
 /** A cluster, as one of its nodes sees it. */
 export interface ClusterStatus {
-  /** Drawn when the cluster was founded. */
+  /** A random id, chosen when the cluster was founded. */
   clusterId: string;
-  /** Of the cluster map; grows with every change. */
+  /** The version of the cluster map, which grows with every change. */
   epoch: number;
   /** Number of the answering node. */
   nodeNumber: number;
@@ -196,13 +196,13 @@ export interface ReplicaStatus {
 export interface ClusterNode {
   /** Unique for the life of the cluster, never used again. */
   number: number;
-  /** What people call it. */
+  /** The node's id, as people name it. */
   nodeId: string;
   /** Where clients reach it. */
   grpcAddr: string;
   /** Where other nodes reach it. */
   raftAddr: string;
-  /** What it fails together with. Empty: it is a zone by itself. */
+  /** The node's failure domain. Empty: it is a zone by itself. */
   zone: string;
   /** Its share of the data, compared with the others', in hundredths. */
   weightPercent: number;
@@ -242,7 +242,7 @@ export interface GetClusterMapRequest {
 
 /** Answer to a GetClusterMapRequest. */
 export interface GetClusterMapResponse {
-  /** Drawn when the cluster was founded. */
+  /** A random id, chosen when the cluster was founded. */
   clusterId: string;
   /** Grows with every change of the map. Who leads is no part of the map. */
   epoch: number;
@@ -250,7 +250,7 @@ export interface GetClusterMapResponse {
   nodes: ClusterNode[];
   /** All shards, by number. */
   shards: ClusterShard[];
-  /** In order of name. */
+  /** The keyspaces, in order of name. */
   keyspaces: Keyspace[];
 }
 
@@ -270,7 +270,7 @@ export interface LeaveResponse {
 
 /** Stops or resumes the balancer. */
 export interface SetBalancerRequest {
-  /** Whether it is to stand still. What is under way is finished. */
+  /** Whether the balancer pauses. Moves that are under way are finished. */
   paused: boolean;
 }
 
@@ -294,7 +294,7 @@ export interface TransferLeaderResponse {
 export interface HelloRequest {
   /** The asking node's id. */
   nodeId: string;
-  /** Drawn by the asking node for its data directory. */
+  /** The random id of the asking node's data directory. */
   joinToken: string;
   /** Names the list of peers that it is to found a cluster with; empty without one. */
   peersDigest: string;
@@ -304,7 +304,7 @@ export interface HelloRequest {
 export interface HelloResponse {
   /** The answering node's id. */
   nodeId: string;
-  /** Drawn by the answering node for its data directory. Empty once it belongs to a cluster. */
+  /** The random id of the answering node's data directory. Empty once it belongs to a cluster. */
   joinToken: string;
   /** Names the list of peers that it is to found a cluster with; empty without one. */
   peersDigest: string;
@@ -318,7 +318,7 @@ export interface HelloResponse {
 
 /** A node that wants to belong to the cluster. */
 export interface JoinRequest {
-  /** Drawn by it for its data directory, and kept there: the same node asks with the same one. */
+  /** The random id of the node's data directory, by which a repeated request is recognised. */
   joinToken: string;
   /** What it says of itself; number and state are left to the cluster. */
   node:
@@ -356,7 +356,7 @@ export interface ListKeyspacesRequest {
 
 /** Answer to a ListKeyspacesRequest. */
 export interface ListKeyspacesResponse {
-  /** In order of name. "default" is always there. */
+  /** The keyspaces, in order of name. "default" is always there. */
   keyspaces: Keyspace[];
 }
 
@@ -381,7 +381,7 @@ export interface DropKeyspaceResponse {
 }
 
 export interface ClusterServiceImplementation<CallContextExt = {}> {
-  /** What this node is and how it is. */
+  /** Reports this node's status and that of its cluster. */
   getStatus(request: GetStatusRequest, context: CallContext & CallContextExt): Promise<DeepPartial<GetStatusResponse>>;
   /** The keyspaces that exist. */
   listKeyspaces(
@@ -422,7 +422,7 @@ export interface ClusterServiceImplementation<CallContextExt = {}> {
 }
 
 export interface ClusterServiceClient<CallOptionsExt = {}> {
-  /** What this node is and how it is. */
+  /** Reports this node's status and that of its cluster. */
   getStatus(request: DeepPartial<GetStatusRequest>, options?: CallOptions & CallOptionsExt): Promise<GetStatusResponse>;
   /** The keyspaces that exist. */
   listKeyspaces(

@@ -104,7 +104,7 @@ export interface ReadOptions {
 
 /** Names a write within a session, so that a retry is recognised. */
 export interface WriteId {
-  /** From OpenSession. Opaque. */
+  /** The opaque id that OpenSession gave. */
   sessionId: Uint8Array;
   /** Grows by one with each new write of the session; a retry repeats it. The first is 1. */
   sequence: number;
@@ -385,13 +385,13 @@ export interface TxnResult {
   /** Matches the kind of the operation. */
   result:
     | //
-    /** Of a put. */
+    /** The result of a put. */
     { $case: "put"; value: PutResponse }
     | //
-    /** Of a delete. */
+    /** The result of a delete. */
     { $case: "delete"; value: DeleteResponse }
     | //
-    /** Of a get. */
+    /** The result of a get. */
     { $case: "get"; value: GetResponse }
     | undefined;
 }
@@ -427,7 +427,7 @@ export interface TxnResponse {
 
 /** Reads a range in byte order. */
 export interface ScanRequest {
-  /** Which keys. */
+  /** The keys that are meant. */
   range:
     | KeyRange
     | undefined;
@@ -449,7 +449,7 @@ export interface ScanRequest {
 
 /** One page of a scan. */
 export interface ScanResponse {
-  /** In the scan's order. */
+  /** The entries, in the scan's order. */
   entries: KeyValue[];
   /**
    * Where to go on after this page. Empty when the range holds no further key: a scan that stops at its
@@ -460,7 +460,7 @@ export interface ScanResponse {
 
 /** Asks for changes. */
 export interface WatchRequest {
-  /** Which keys. A single key is the range [key, key + 0x00). */
+  /** The keys that are meant. A single key is the range [key, key + 0x00). */
   range:
     | KeyRange
     | undefined;
@@ -473,8 +473,8 @@ export interface WatchRequest {
   /** Leave the values out. */
   keysOnly: boolean;
   /**
-   * Number of the keyspace whose changes from is about, as WatchResponse said. When the name has come to stand for another
-   * keyspace the answer is compacted.
+   * The number that WatchResponse gave for the keyspace of `from`. If the keyspace has been dropped
+   * and created again since, the answer is `compacted`.
    */
   keyspaceNumber?: number | undefined;
 }
@@ -523,7 +523,7 @@ export interface OpenSessionRequest {
 
 /** Answer to an OpenSessionRequest. */
 export interface OpenSessionResponse {
-  /** Opaque, 1 to 32 bytes. */
+  /** The session's opaque id, of 1 to 32 bytes. */
   sessionId: Uint8Array;
   /** After how long without use the session may be forgotten. */
   idleTimeoutMs: number;
@@ -531,7 +531,7 @@ export interface OpenSessionResponse {
 
 /** Ends a session. */
 export interface CloseSessionRequest {
-  /** From OpenSession. */
+  /** The id that OpenSession gave. */
   sessionId: Uint8Array;
 }
 
@@ -563,7 +563,7 @@ export interface ExpireResponse {
 
 /** Takes the first keys of a range that nobody holds. */
 export interface TakeRequest {
-  /** Which keys. */
+  /** The keys that are meant. */
   range:
     | KeyRange
     | undefined;
@@ -590,7 +590,7 @@ export interface TakeResponse {
 
 /** Removes keys of a range. To be repeated until the answer has no cursor. */
 export interface DeleteRangeRequest {
-  /** Which keys. */
+  /** The keys that are meant. */
   range:
     | KeyRange
     | undefined;

@@ -28,7 +28,7 @@ export const protobufFileName = "titan/v1/pipeline.proto";
 
 /** Calls that travel together. */
 export interface PipelineRequest {
-  /** In the order in which the server begins them. */
+  /** The calls, in the order in which the server begins them. */
   calls: PipelineCall[];
 }
 
@@ -68,11 +68,11 @@ export interface PipelineCall {
 
 /** Answers that travel together. */
 export interface PipelineResponse {
-  /** In no promised order. */
+  /** The answers, in no promised order. */
   answers: PipelineAnswer[];
   /** The server is stopping: it refuses what comes from now on, and waits for the client to end its side. */
   stopping: boolean;
-  /** Who leads the shards of calls that were passed on to another node: to be asked there next time. */
+  /** The leaders of the shards whose calls were forwarded, so that the client can ask them directly. */
   leaders: ShardLeader[];
 }
 
@@ -86,30 +86,30 @@ export interface ShardLeader {
 
 /** What came of one call. */
 export interface PipelineAnswer {
-  /** Of the call. */
+  /** The id of the call. */
   id: number;
-  /** Of the kind of the call, or a failure. */
+  /** An answer of the same kind as the call, or a failure. */
   answer:
     | //
-    /** To a put. */
+    /** The answer to a put. */
     { $case: "put"; value: PutResponse }
     | //
-    /** To a get. */
+    /** The answer to a get. */
     { $case: "get"; value: GetResponse }
     | //
-    /** To a delete. */
+    /** The answer to a delete. */
     { $case: "delete"; value: DeleteResponse }
     | //
-    /** To a batch. */
+    /** The answer to a batch. */
     { $case: "batch"; value: BatchResponse }
     | //
-    /** To a compare-and-set. */
+    /** The answer to a compare-and-set. */
     { $case: "compareAndSet"; value: CompareAndSetResponse }
     | //
-    /** To an increment. */
+    /** The answer to an increment. */
     { $case: "increment"; value: IncrementResponse }
     | //
-    /** To a transaction. */
+    /** The answer to a transaction. */
     { $case: "txn"; value: TxnResponse }
     | //
     /** Any call may fail. */
@@ -124,13 +124,13 @@ export interface PipelineAnswer {
 export interface PipelineFailure {
   /** gRPC status code, 1 to 16. */
   status: number;
-  /** For people. */
+  /** A message for people. */
   message: string;
   /** Name of an ErrorReason, without its prefix. */
   reason: string;
   /** Details that belong to the reason, and whether a write happened. */
   metadata: FailureDetail[];
-  /** When asking again makes sense. 0: nothing is said of that. */
+  /** How long to wait before a retry. 0: the server gives no advice. */
   retryAfterMs: number;
 }
 
@@ -144,9 +144,9 @@ export interface FailureDetail {
 
 export interface PipelineServiceImplementation<CallContextExt = {}> {
   /**
-   * Carries calls as long as the stream stands. They do not depend on each other: each is answered once, in any
-   * order, and a slow one holds nothing up. A client that has enough ends its side; the server answers what it has read
-   * and ends the stream. Calls without an answer when the stream breaks may have been made.
+   * Carries independent calls: each is answered once, in any order, and a slow one holds nothing up.
+   * When the client ends its side, the server answers what it has read and ends the stream. If the
+   * stream breaks, calls without an answer may have been applied.
    */
   pipeline(
     request: AsyncIterable<PipelineRequest>,
@@ -156,9 +156,9 @@ export interface PipelineServiceImplementation<CallContextExt = {}> {
 
 export interface PipelineServiceClient<CallOptionsExt = {}> {
   /**
-   * Carries calls as long as the stream stands. They do not depend on each other: each is answered once, in any
-   * order, and a slow one holds nothing up. A client that has enough ends its side; the server answers what it has read
-   * and ends the stream. Calls without an answer when the stream breaks may have been made.
+   * Carries independent calls: each is answered once, in any order, and a slow one holds nothing up.
+   * When the client ends its side, the server answers what it has read and ends the stream. If the
+   * stream breaks, calls without an answer may have been applied.
    */
   pipeline(
     request: AsyncIterable<DeepPartial<PipelineRequest>>,
