@@ -70,7 +70,8 @@ export function dial(
       else if (to !== nodeId) fail("it answers somebody else", "bad-handshake");
       else {
         settle();
-        socket.pause().off("data", onData);
+        socket.pause();
+        socket.off("data", onData);
         resolve({ peer, socket, rest });
       }
     };
