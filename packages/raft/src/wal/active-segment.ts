@@ -5,14 +5,15 @@
  * Invariants: `syncedOffset <= offset`; a segment is synced before the next one gets its first frame.
  */
 
-import { bodyOffset, encodeFrame, frameBytes } from "./frame-encoder.js";
+import type { WalContext } from "./context.js";
+import { encodeFrame, FRAME_HEADER_BYTES, frameBytes } from "./frame.js";
 import type { WalHealth } from "./health.js";
 import type { FileHandle } from "./ports.js";
 import { recordBytes, type WalRecord } from "./record.js";
 import type { Segment, SegmentFiles } from "./segment-files.js";
 import { SEGMENT_HEADER_BYTES } from "./segment-header.js";
 import type { PreparedSegment } from "./segment-preparer.js";
-import type { StallWatch } from "./stall-watch.js";
+import { StallWatch } from "./stall-watch.js";
 
 /** Buffers up to this size are kept for the next write. */
 const MAX_KEPT_BUFFER_BYTES = 4 * 1024 * 1024;
@@ -55,18 +56,11 @@ export class ActiveSegment {
   #framesBefore: number;
   #buffer = Buffer.alloc(0);
 
-  constructor(
-    shared: {
-      readonly files: SegmentFiles;
-      readonly health: WalHealth;
-      readonly watch: StallWatch;
-    },
-    prepared: PreparedSegment,
-    position: ActivePosition,
-  ) {
-    this.#files = shared.files;
-    this.#health = shared.health;
-    this.#watch = shared.watch;
+  constructor(context: WalContext, prepared: PreparedSegment, position: ActivePosition) {
+    const { files, health, clock, options } = context;
+    this.#files = files;
+    this.#health = health;
+    this.#watch = new StallWatch(clock, options.stallMs, options.observer);
     this.#segment = prepared.segment;
     this.#handle = prepared.handle;
     this.#offset = position.offset;
@@ -94,9 +88,9 @@ export class ActiveSegment {
     return this.#syncedOffset === this.#offset;
   }
 
-  /** The oldest segment that the log needs; each frame says so. */
-  get firstSegment(): number {
-    return this.#firstSegment;
+  /** How long the write or sync under way has taken so far; 0 when there is none. */
+  get pendingMs(): number {
+    return this.#watch.pendingMs;
   }
 
   /** From the next frame on, segments before `number` are not needed. */
@@ -111,7 +105,8 @@ export class ActiveSegment {
     const bytes = this.#zeroed(total);
     const placed: PlacedRecord[][] = [];
     const segment = this.#segment;
-    let { sequence, digest } = { sequence: this.#sequence, digest: this.#digest };
+    let sequence = this.#sequence;
+    let digest = this.#digest;
     let at = 0;
     for (const records of batches) {
       const unsyncedBytes = this.#offset + at - this.#syncedOffset;
@@ -123,7 +118,7 @@ export class ActiveSegment {
         framesBefore: this.#framesBefore + placed.length,
         salt: segment.salt,
       });
-      placed.push(placeRecords(records, segment.number, this.#offset + bodyOffset(at)));
+      placed.push(placeRecords(records, segment.number, this.#offset + at + FRAME_HEADER_BYTES));
       at += frameBytes(records);
       sequence += 1;
     }
@@ -133,8 +128,7 @@ export class ActiveSegment {
   /** Writes encoded frames. @returns milliseconds. @throws RaftWalError; the log is poisoned then */
   async write(encoded: Encoded): Promise<number> {
     try {
-      const { bytes } = encoded;
-      const run = () => this.#handle.write(bytes, this.#offset);
+      const run = () => this.#handle.write(encoded.bytes, this.#offset);
       const elapsedMs = await this.#watch.time("write", run);
       this.#advance(encoded);
       return elapsedMs;

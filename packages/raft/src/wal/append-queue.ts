@@ -4,7 +4,6 @@
  */
 
 import type { ActiveSegment, PlacedRecord } from "./active-segment.js";
-import { frameBytes } from "./frame-encoder.js";
 import type { WalHealth } from "./health.js";
 import type { ResolvedWalOptions } from "./options.js";
 import type { WalRecord } from "./record.js";
@@ -27,10 +26,8 @@ type LateRecords = (room: number) => readonly WalRecord[];
 interface Item {
   readonly bytes: number;
   readonly mustSync: boolean;
-  /** A function is called when all batches before have been written and taken in. */
-  readonly records: readonly WalRecord[] | LateRecords;
-  /** Nothing is to be written, only what was written before is to be synced. */
-  readonly isBarrier: boolean;
+  /** A function is called once all earlier batches are applied. `undefined` asks for a sync only. */
+  readonly records: readonly WalRecord[] | LateRecords | undefined;
   readonly resolve: (receipt: AppendReceipt) => void;
   readonly reject: (error: unknown) => void;
 }
@@ -65,8 +62,8 @@ export class AppendQueue {
   }
 
   /** Writes a batch behind all that wait. */
-  append(records: readonly WalRecord[], mustSync: boolean): Promise<AppendReceipt> {
-    return this.#enqueue({ records, mustSync, bytes: frameBytes(records), isBarrier: false });
+  append(records: readonly WalRecord[], bytes: number, mustSync: boolean): Promise<AppendReceipt> {
+    return this.#enqueue(records, bytes, mustSync);
   }
 
   /**
@@ -75,23 +72,24 @@ export class AppendQueue {
    * @param reserved bytes that there must be room for, at the price of beginning a new segment
    */
   appendLate(make: LateRecords, reserved: number): Promise<AppendReceipt> {
-    return this.#enqueue({ records: make, mustSync: true, bytes: reserved, isBarrier: false });
+    return this.#enqueue(make, reserved, true);
   }
 
   /** Makes everything before durable. */
   async sync(): Promise<void> {
-    await this.#enqueue({ records: [], mustSync: true, bytes: 0, isBarrier: true });
+    await this.#enqueue(undefined, 0, true);
   }
 
   /**
-   * Writes a batch at once, blocking.
-   * @returns undefined when that needs a wait (batches are under way, or a segment must be made
-   *   first): nothing has been written then
+   * Writes a batch at once, blocking. The queue must be idle.
+   * @returns undefined, with nothing written, when the next segment is needed and not ready
    */
-  tryAppendSync(records: readonly WalRecord[], mustSync: boolean): AppendReceipt | undefined {
+  tryAppendSync(
+    records: readonly WalRecord[],
+    bytes: number,
+    mustSync: boolean,
+  ): AppendReceipt | undefined {
     const { active, options } = this.#deps;
-    const bytes = frameBytes(records);
-    if (!this.isIdle) return undefined;
     if (active.room < bytes && !this.#rotateSync()) return undefined;
     const encoded = active.encode([records]);
     const writeMs = active.writeSync(encoded);
@@ -107,10 +105,9 @@ export class AppendQueue {
     while (this.#draining !== undefined) await this.#draining;
   }
 
-  #enqueue(item: Omit<Item, "resolve" | "reject">): Promise<AppendReceipt> {
+  #enqueue(records: Item["records"], bytes: number, mustSync: boolean): Promise<AppendReceipt> {
     return new Promise((resolve, reject) => {
-      const { records, mustSync, bytes, isBarrier } = item;
-      this.#items.push({ records, mustSync, bytes, isBarrier, resolve, reject });
+      this.#items.push({ records, mustSync, bytes, resolve, reject });
       this.#queuedBytes += bytes;
       this.#draining ??= this.#drain();
     });
@@ -148,7 +145,7 @@ export class AppendQueue {
       bytes += item.bytes;
       count += 1;
     }
-    for (const item of this.#items.slice(0, count)) this.#queuedBytes -= item.bytes;
+    this.#queuedBytes -= bytes;
     return this.#items.splice(0, count);
   }
 
@@ -222,7 +219,7 @@ function collectBatches(items: readonly Item[], room: number) {
     try {
       const { records } = item;
       const made = typeof records === "function" ? records(room) : records;
-      if (!item.isBarrier) batches.push(made);
+      if (made !== undefined) batches.push(made);
       accepted.push(item);
     } catch (error) {
       item.reject(error);

@@ -27,6 +27,16 @@ export interface DamageReport {
   readonly lost: readonly LostEntries[];
 }
 
+/** A damaged region in which no record can be recognised. */
+export function region(
+  segment: number,
+  offset: number,
+  bytes: number,
+  reason: string,
+): DamagedRegion {
+  return { segment, offset, bytes, reason, groups: [] };
+}
+
 /** The report in a few lines, for messages and terminals. */
 export function describeDamage(report: DamageReport): string {
   const places = report.regions

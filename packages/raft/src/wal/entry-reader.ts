@@ -4,7 +4,7 @@ import type { Entry } from "../core/entry.js";
 import { decodeEntry } from "./entry-codec.js";
 import type { EntryPlace } from "./entry-index.js";
 import { RaftWalError } from "./errors.js";
-import type { EntrySource, GroupLog } from "./group-log.js";
+import type { GroupLog } from "./group-log.js";
 import type { SegmentFiles } from "./segment-files.js";
 
 /** Gap between two entries (headers, other groups' records) that is cheaper read than skipped. */
@@ -19,30 +19,27 @@ interface Span {
   readonly places: EntryPlace[];
 }
 
-export class EntryReader implements EntrySource {
-  readonly #files: SegmentFiles;
-
-  constructor(files: SegmentFiles) {
-    this.#files = files;
-  }
-
-  /** Entries `[from, to)` of the group, all of which it holds. Blocks. */
-  read(log: GroupLog, from: number, to: number): readonly Entry[] {
-    const entries: Entry[] = [];
-    for (let index = from; index < to; ) {
-      const span = spanFrom(log, index, to);
-      const buffer = Buffer.allocUnsafe(span.bytes);
-      const count = this.#files.readSync(span.segment, buffer, span.offset);
-      const bytes = buffer.subarray(0, count);
-      for (const place of span.places) {
-        const entry = decodeEntry(bytes, log.group, index, place.offset - span.offset);
-        if (entry === undefined) throw damagedEntry(log.group, index, place);
-        entries.push(entry);
-        index += 1;
-      }
+/** Reads the entries `[from, to)`, all of which `log` must hold. It blocks. */
+export function readEntries(
+  files: SegmentFiles,
+  log: GroupLog,
+  from: number,
+  to: number,
+): readonly Entry[] {
+  const entries: Entry[] = [];
+  for (let index = from; index < to; ) {
+    const span = spanFrom(log, index, to);
+    const buffer = Buffer.allocUnsafe(span.bytes);
+    const count = files.readSync(span.segment, buffer, span.offset);
+    const bytes = buffer.subarray(0, count);
+    for (const place of span.places) {
+      const entry = decodeEntry(bytes, log.group, index, place.offset - span.offset);
+      if (entry === undefined) throw damagedEntry(log.group, index, place);
+      entries.push(entry);
+      index += 1;
     }
-    return entries;
   }
+  return entries;
 }
 
 function spanFrom(log: GroupLog, from: number, to: number): Span {

@@ -61,16 +61,15 @@ export function isRaftWalError(value: unknown): value is RaftWalError {
   return isError(value) && value.name === "RaftWalError" && "code" in value;
 }
 
-/** Whether something failed for want of space or descriptors, and may work later. */
-export function isShortage(error: unknown): boolean {
-  const code = posixCode(error);
-  return (
-    code === "ENOSPC" ||
-    code === "EDQUOT" ||
-    code === "EFBIG" ||
-    code === "EMFILE" ||
-    code === "ENFILE"
-  );
+/** The system is out of space or descriptors: the same call may work later. */
+const SHORTAGES = new Set(["ENOSPC", "EDQUOT", "EFBIG", "EMFILE", "ENFILE"]);
+
+/** A shortage as an error that leaves the log healthy; `undefined` for any other failure. */
+export function toShortage(error: unknown, file: string): RaftWalError | undefined {
+  const code = posixCode(error) ?? "";
+  if (!SHORTAGES.has(code)) return undefined;
+  const message = `no room for ${file} (${code}): ${reasonOf(error)}`;
+  return new RaftWalError({ code: "RAFT_WAL_DISK_FULL", message }, { cause: error });
 }
 
 /** `error` as a failure to read; one that is typed already comes back as it is. */

@@ -18,10 +18,19 @@
  * the padding, and each byte is summed once.
  */
 
-import { checksum, foldChecksum, readU64, writeU64 } from "./byte-layout.js";
+import { alignUp, checksum, foldChecksum, readU64, writeU64 } from "./byte-layout.js";
+import {
+  decodeRecord,
+  decodeRecordHeader,
+  encodeRecord,
+  RECORD_HEADER_BYTES,
+  type RecordHeader,
+  recordBytes,
+  type WalRecord,
+} from "./record.js";
 
 export const FRAME_HEADER_BYTES = 40;
-export const COMMIT_BYTES = 8;
+const COMMIT_BYTES = 8;
 /** What a frame adds to its records. */
 export const FRAME_OVERHEAD_BYTES = FRAME_HEADER_BYTES + COMMIT_BYTES;
 export const FRAME_MAGIC = Buffer.from("TRFB", "latin1");
@@ -39,57 +48,94 @@ export interface FrameHeader {
   readonly framesBefore: number;
 }
 
-/** Writes the header at `at`. @returns the digest to fold the records' checksums into */
-export function encodeFrameHeader(
+/** A record and its offset from the start of the frame. */
+export interface FramedRecord {
+  readonly record: WalRecord;
+  readonly offset: number;
+}
+
+export function frameBytes(records: readonly WalRecord[]): number {
+  let bytes = FRAME_OVERHEAD_BYTES;
+  for (const record of records) bytes += recordBytes(record);
+  return bytes;
+}
+
+/**
+ * Writes a frame at `at`, into `frameBytes(records)` bytes that are zero.
+ * @returns the commit digest, which the next frame has to name
+ */
+export function encodeFrame(
   buffer: Buffer,
-  header: FrameHeader,
   at: number,
-  salt: number,
+  records: readonly WalRecord[],
+  header: Omit<FrameHeader, "bodyBytes"> & { readonly salt: number },
 ): number {
   buffer.writeUInt32LE(FRAME_MAGIC_WORD, at);
-  buffer.writeUInt32LE(header.bodyBytes, at + 4);
+  buffer.writeUInt32LE(frameBytes(records) - FRAME_OVERHEAD_BYTES, at + 4);
   writeU64(buffer, header.sequence, at + 8);
   buffer.writeUInt32LE(header.firstSegment, at + 16);
   buffer.writeUInt32LE(header.unsyncedBytes, at + 20);
   buffer.writeUInt32LE(header.previousDigest, at + 24);
   buffer.writeUInt32LE(header.framesBefore, at + 28);
-  buffer.writeUInt32LE(0, at + 32);
-  const crc = checksum(buffer, at, at + CRC_AT, salt);
+  const crc = checksum(buffer, at, at + CRC_AT, header.salt);
   buffer.writeUInt32LE(crc, at + CRC_AT);
-  return foldChecksum(0, crc);
+  let digest = foldChecksum(0, crc);
+  let position = at + FRAME_HEADER_BYTES;
+  for (const record of records) {
+    digest = foldChecksum(digest, encodeRecord(buffer, record, position, header.salt));
+    position += recordBytes(record);
+  }
+  buffer.writeUInt32LE(COMMIT_MAGIC_WORD, position);
+  buffer.writeUInt32LE(digest, position + 4);
+  return digest;
 }
 
-/** The intact header at `at`, or `undefined`. */
-export function decodeFrameHeader(
-  buffer: Buffer,
-  at: number,
-  salt: number,
-): FrameHeader | undefined {
-  if (buffer.length - at < FRAME_HEADER_BYTES) return undefined;
-  if (buffer.readUInt32LE(at) !== FRAME_MAGIC_WORD) return undefined;
-  if (buffer.readUInt32LE(at + CRC_AT) !== checksum(buffer, at, at + CRC_AT, salt)) {
-    return undefined;
-  }
+/** The header at the start of `buffer`, or `undefined` when it is not intact. */
+export function decodeFrameHeader(buffer: Buffer, salt: number): FrameHeader | undefined {
+  if (buffer.length < FRAME_HEADER_BYTES) return undefined;
+  if (buffer.readUInt32LE(0) !== FRAME_MAGIC_WORD) return undefined;
+  if (buffer.readUInt32LE(CRC_AT) !== checksum(buffer, 0, CRC_AT, salt)) return undefined;
   return {
-    bodyBytes: buffer.readUInt32LE(at + 4),
-    sequence: readU64(buffer, at + 8),
-    firstSegment: buffer.readUInt32LE(at + 16),
-    unsyncedBytes: buffer.readUInt32LE(at + 20),
-    previousDigest: buffer.readUInt32LE(at + 24),
-    framesBefore: buffer.readUInt32LE(at + 28),
+    bodyBytes: buffer.readUInt32LE(4),
+    sequence: readU64(buffer, 8),
+    firstSegment: buffer.readUInt32LE(16),
+    unsyncedBytes: buffer.readUInt32LE(20),
+    previousDigest: buffer.readUInt32LE(24),
+    framesBefore: buffer.readUInt32LE(28),
   };
 }
 
-/** What {@link encodeFrameHeader} returned for the header at `at`. */
-export function frameDigestSeed(buffer: Buffer, at: number): number {
-  return foldChecksum(0, buffer.readUInt32LE(at + CRC_AT));
+/** @returns what is wrong, in words, when `frame` is not whole */
+export function decodeFrame(
+  frame: Buffer,
+  salt: number,
+): { readonly records: readonly FramedRecord[]; readonly digest: number } | string {
+  const end = frame.length - COMMIT_BYTES;
+  const records: FramedRecord[] = [];
+  let digest = foldChecksum(0, frame.readUInt32LE(CRC_AT));
+  let position = FRAME_HEADER_BYTES;
+  while (position < end) {
+    const header = decodeRecordHeader(frame, position, salt);
+    if (header === undefined) return "record header checksum";
+    const next = position + RECORD_HEADER_BYTES + alignUp(header.payloadBytes);
+    if (next > end) return "record past the end of its frame";
+    const record = decodeRecord(frame, header, position);
+    if (record === undefined) return "record payload checksum";
+    records.push({ record, offset: position });
+    digest = foldChecksum(digest, header.crc);
+    position = next;
+  }
+  const isCommitted =
+    frame.readUInt32LE(end) === COMMIT_MAGIC_WORD && frame.readUInt32LE(end + 4) === digest;
+  return isCommitted ? { records, digest } : "commit digest";
 }
 
-export function encodeCommit(buffer: Buffer, digest: number, at: number): void {
-  buffer.writeUInt32LE(COMMIT_MAGIC_WORD, at);
-  buffer.writeUInt32LE(digest, at + 4);
-}
-
-export function isCommitOf(buffer: Buffer, digest: number, at: number): boolean {
-  return buffer.readUInt32LE(at) === COMMIT_MAGIC_WORD && buffer.readUInt32LE(at + 4) === digest;
+/** Headers of records that are recognisable in damaged bytes; their payloads may be bad. */
+export function* salvageRecordHeaders(bytes: Buffer, salt: number): Generator<RecordHeader> {
+  for (let at = 0; at + RECORD_HEADER_BYTES <= bytes.length; ) {
+    const header = decodeRecordHeader(bytes, at, salt);
+    if (header !== undefined) yield header;
+    const isWhole = header !== undefined && at + header.payloadBytes <= bytes.length;
+    at += isWhole ? RECORD_HEADER_BYTES + alignUp(header.payloadBytes) : 8;
+  }
 }

@@ -10,15 +10,13 @@
 import { syncNames, unlinkIfPresent } from "@titan/platform";
 import type { ActiveSegment } from "./active-segment.js";
 import type { AppendQueue } from "./append-queue.js";
+import type { WalContext } from "./context.js";
+import { readEntries } from "./entry-reader.js";
 import { RaftWalError } from "./errors.js";
 import { FRAME_OVERHEAD_BYTES } from "./frame.js";
-import type { EntrySource, GroupLog } from "./group-log.js";
-import type { WalHealth } from "./health.js";
+import type { GroupLog } from "./group-log.js";
 import type { GroupBytes, LiveBytes } from "./live-bytes.js";
-import type { ResolvedWalOptions } from "./options.js";
-import type { FileSystem } from "./ports.js";
 import { RECORD_HEADER_BYTES, recordBytes, type WalRecord } from "./record.js";
-import type { SegmentFiles } from "./segment-files.js";
 import { SEGMENT_HEADER_BYTES } from "./segment-header.js";
 
 /** Bytes that one copying frame holds at most, unless one entry is larger. */
@@ -41,25 +39,19 @@ export interface PinnedSegment {
   readonly groups: readonly GroupBytes[];
 }
 
-export interface CollectorDeps {
-  readonly fileSystem: FileSystem;
-  readonly directory: string;
-  readonly files: SegmentFiles;
-  readonly live: LiveBytes;
-  readonly groups: ReadonlyMap<number, GroupLog>;
-  readonly source: EntrySource;
+interface CollectorDeps extends WalContext {
   readonly active: ActiveSegment;
   readonly queue: AppendQueue;
-  readonly health: WalHealth;
-  readonly options: ResolvedWalOptions;
 }
 
 export class GarbageCollector {
   readonly #deps: CollectorDeps;
+  readonly #live: LiveBytes;
   #running: Promise<CollectReport> | undefined;
 
   constructor(deps: CollectorDeps) {
     this.#deps = deps;
+    this.#live = deps.logs.live;
   }
 
   /** Whether a run would free something. */
@@ -80,14 +72,14 @@ export class GarbageCollector {
   }
 
   pinned(): readonly PinnedSegment[] {
-    const { files, live, active } = this.#deps;
+    const { files, active } = this.#deps;
     return [...files.numbers()]
       .filter((number) => number !== active.number)
       .map((segment) => ({
         segment,
         fileBytes: files.get(segment)?.bytes ?? 0,
-        liveBytes: live.of(segment),
-        groups: live.groupsOf(segment),
+        liveBytes: this.#live.of(segment),
+        groups: this.#live.groupsOf(segment),
       }));
   }
 
@@ -112,24 +104,24 @@ export class GarbageCollector {
   }
 
   #shouldCollect(segment: number): boolean {
-    const { files, live, active, health, options } = this.#deps;
+    const { files, active, health, options } = this.#deps;
     if (segment === active.number || health.isPoisoned) return false;
     const fileBytes = files.get(segment)?.bytes ?? 0;
-    if (live.of(segment) <= fileBytes * options.rewriteLiveShare) return true;
+    if (this.#live.of(segment) <= fileBytes * options.rewriteLiveShare) return true;
     // A full old segment before many dead ones: copying it is cheaper than keeping them.
     const sealedBytes = files.totalBytes - (files.get(active.number)?.bytes ?? 0);
-    const dead = sealedBytes - live.total;
-    return dead > live.total && dead > 2 * fileBytes;
+    const dead = sealedBytes - this.#live.total;
+    return dead > this.#live.total && dead > 2 * fileBytes;
   }
 
   /** @returns bytes copied */
   async #copyLive(segment: number): Promise<number> {
-    const { live, queue, options } = this.#deps;
+    const { queue, options } = this.#deps;
     const usual = Math.min(MAX_COPY_BYTES, options.maxBatchBytes);
     const steps = [FRAME_OVERHEAD_BYTES, usual, options.segmentBytes - SEGMENT_HEADER_BYTES];
     let step = 0;
     let copied = 0;
-    while (live.of(segment) > 0) {
+    while (this.#live.of(segment) > 0) {
       // First what fits the room that is left; when nothing does, ask for more of it.
       const reserved = steps[step];
       if (reserved === undefined) throw tooLarge(segment);
@@ -150,8 +142,8 @@ export class GarbageCollector {
   /** Live records of `segment`, as many as fit `limit` bytes. */
   *#liveRecords(segment: number, limit: number): Generator<WalRecord> {
     let room = limit;
-    for (const { group } of this.#deps.live.groupsOf(segment)) {
-      const log = this.#deps.groups.get(group);
+    for (const { group } of this.#live.groupsOf(segment)) {
+      const log = this.#deps.logs.byGroup.get(group);
       if (log === undefined) throw new Error(`assertion: group ${group} is live and unknown`);
       for (const record of log.stateRecordsIn(segment)) {
         if (recordBytes(record) > room) return;
@@ -178,7 +170,7 @@ export class GarbageCollector {
         at += 1;
       }
       if (at === from) return;
-      yield { kind: "relocated", group, entries: this.#deps.source.read(log, from, at) };
+      yield { kind: "relocated", group, entries: readEntries(this.#deps.files, log, from, at) };
     }
   }
 

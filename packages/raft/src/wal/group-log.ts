@@ -17,32 +17,25 @@ import {
 import { type ConfigState, EMPTY_CONFIG_STATE } from "../core/membership.js";
 import { INITIAL_HARD_STATE } from "../core/memory-storage.js";
 import type { HardState, LogStorage, Snapshot } from "../core/storage.js";
-import { CachedTail, type EntryCache } from "./entry-cache.js";
+import { CachedTail } from "./entry-cache.js";
 import { storedEntryBytes } from "./entry-codec.js";
 import { EntryIndex } from "./entry-index.js";
-import type { LiveBytes } from "./live-bytes.js";
+import { readEntries } from "./entry-reader.js";
+import type { GroupLogs } from "./group-logs.js";
 import { RECORD_HEADER_BYTES, recordBytes, type WalRecord } from "./record.js";
 
 /** The records of which only the newest counts. */
 type StateKind = "hard-state" | "snapshot" | "compact" | "config";
 
-/** Reads entries from their places; see `entry-reader.ts`. */
-export interface EntrySource {
-  read(log: GroupLog, from: number, to: number): readonly Entry[];
-}
-
-/** What all groups share. */
-export interface GroupLogContext {
-  readonly live: LiveBytes;
-  readonly cache: EntryCache;
-  readonly source: EntrySource;
-  /** Told by how many bytes an index grew or shrank. */
-  readonly onIndexBytes: (change: number) => void;
+/** Where a record begins. */
+interface RecordPlace {
+  readonly segment: number;
+  readonly offset: number;
 }
 
 export class GroupLog implements LogStorage {
   readonly group: number;
-  readonly #context: GroupLogContext;
+  readonly #shared: GroupLogs;
   readonly index = new EntryIndex();
   readonly #tail = new CachedTail();
   readonly #places = new Map<StateKind, { readonly segment: number; readonly bytes: number }>();
@@ -51,9 +44,9 @@ export class GroupLog implements LogStorage {
   #snapshot: Snapshot | undefined;
   #compacted: LogPosition = { index: INDEX_ZERO, term: TERM_ZERO };
 
-  constructor(group: number, context: GroupLogContext) {
+  constructor(group: number, shared: GroupLogs) {
     this.group = group;
-    this.#context = context;
+    this.#shared = shared;
   }
 
   /** Whether the log holds anything of this group. */
@@ -135,14 +128,10 @@ export class GroupLog implements LogStorage {
    * @param keepEntries whether the entries' data stay as they are, so that they may be cached
    * @returns what is wrong, in words, with a record that cannot follow what came before
    */
-  apply(
-    record: WalRecord,
-    place: { readonly segment: number; readonly offset: number },
-    keepEntries: boolean,
-  ): string | undefined {
+  apply(record: WalRecord, place: RecordPlace, keepEntries: boolean): string | undefined {
     const indexBytes = this.index.memoryBytes;
     const problem = this.#take(record, place, keepEntries);
-    this.#context.onIndexBytes(this.index.memoryBytes - indexBytes);
+    this.#shared.indexBytes += this.index.memoryBytes - indexBytes;
     return problem;
   }
 
@@ -150,25 +139,14 @@ export class GroupLog implements LogStorage {
   trimIndex(): void {
     const indexBytes = this.index.memoryBytes;
     this.index.trim();
-    this.#context.onIndexBytes(this.index.memoryBytes - indexBytes);
+    this.#shared.indexBytes += this.index.memoryBytes - indexBytes;
   }
 
-  /** Lets go of everything, as if the group had never been. */
-  forget(): void {
-    const indexBytes = this.index.memoryBytes;
-    this.#reset();
-    this.#context.onIndexBytes(this.index.memoryBytes - indexBytes);
-  }
-
-  #take(
-    record: WalRecord,
-    place: { readonly segment: number; readonly offset: number },
-    keepEntries: boolean,
-  ): string | undefined {
+  #take(record: WalRecord, place: RecordPlace, keepEntries: boolean): string | undefined {
     switch (record.kind) {
       case "entries":
         this.#dropFrom(record.entries[0]?.index ?? INDEX_ZERO);
-        if (keepEntries) this.#context.cache.append(this.#tail, record.entries);
+        if (keepEntries) this.#shared.cache.append(this.#tail, record.entries);
         return this.#placeEntries(record.entries, place);
       case "relocated":
         return this.#placeEntries(record.entries, place);
@@ -210,28 +188,20 @@ export class GroupLog implements LogStorage {
     // change wins, not the later record; between equals the explicit one.
     const { config } = record.snapshot.meta;
     const isLater = config.changedAt > this.#config.changedAt || !this.#places.has("config");
-    if (record.kind === "install" || isLater) {
-      this.#config = config;
-    }
+    if (record.kind === "install" || isLater) this.#config = config;
   }
 
-  #placeEntries(
-    entries: readonly Entry[],
-    place: { readonly segment: number; readonly offset: number },
-  ): string | undefined {
+  #placeEntries(entries: readonly Entry[], place: RecordPlace): string | undefined {
+    const { segment } = place;
     let offset = place.offset + RECORD_HEADER_BYTES;
     for (const entry of entries) {
       const bytes = storedEntryBytes(entry);
       if (entry.index > this.#compacted.index) {
         const before = this.index.placeAt(entry.index);
-        const isPlaced = this.index.set(entry.index, entry.term, {
-          segment: place.segment,
-          offset,
-          bytes,
-        });
+        const isPlaced = this.index.set(entry.index, entry.term, { segment, offset, bytes });
         if (!isPlaced) return `entry ${entry.index} is far from the others of its group`;
         if (before !== undefined) this.#free(before.segment, before.bytes);
-        this.#context.live.add(place.segment, this.group, bytes);
+        this.#shared.live.add(segment, this.group, bytes);
       }
       offset += bytes;
     }
@@ -253,7 +223,7 @@ export class GroupLog implements LogStorage {
       bytes += this.index.bytesAt(end);
       if (this.#tail.get(end) !== undefined) break;
     }
-    return this.#context.source.read(this, from, end);
+    return readEntries(this.#shared.files, this, from, end);
   }
 
   #note(kind: StateKind, record: WalRecord, segment: number): void {
@@ -261,17 +231,17 @@ export class GroupLog implements LogStorage {
     if (before !== undefined) this.#free(before.segment, before.bytes);
     const bytes = recordBytes(record);
     this.#places.set(kind, { segment, bytes });
-    this.#context.live.add(segment, this.group, bytes);
+    this.#shared.live.add(segment, this.group, bytes);
   }
 
   #dropFrom(index: number): void {
     this.index.dropFrom(index, this.#free);
-    this.#context.cache.dropFrom(this.#tail, index);
+    this.#shared.cache.dropFrom(this.#tail, index);
   }
 
   #dropThrough(index: number): void {
     this.index.dropThrough(index, this.#free);
-    this.#context.cache.dropThrough(this.#tail, index);
+    this.#shared.cache.dropThrough(this.#tail, index);
   }
 
   #reset(): void {
@@ -285,6 +255,6 @@ export class GroupLog implements LogStorage {
   }
 
   readonly #free = (segment: number, bytes: number): void => {
-    this.#context.live.remove(segment, this.group, bytes);
+    this.#shared.live.remove(segment, this.group, bytes);
   };
 }

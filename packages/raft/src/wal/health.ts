@@ -1,16 +1,15 @@
 /** Whether the log may still be written. Once poisoned it stays so until it is opened anew. */
 
-import { posixCode, reasonOf } from "@titan/platform";
-import { isShortage, RaftWalError } from "./errors.js";
-
-type FailedAction = "write" | "sync";
+import { reasonOf } from "@titan/platform";
+import { RaftWalError } from "./errors.js";
+import type { WalObserver } from "./options.js";
 
 export class WalHealth {
-  readonly #onPoisoned: ((error: RaftWalError) => void) | undefined;
+  readonly #observer: WalObserver;
   #failure: RaftWalError | undefined;
 
-  constructor(onPoisoned: ((error: RaftWalError) => void) | undefined) {
-    this.#onPoisoned = onPoisoned;
+  constructor(observer: WalObserver) {
+    this.#observer = observer;
   }
 
   get isPoisoned(): boolean {
@@ -26,7 +25,7 @@ export class WalHealth {
   }
 
   /** Poisons the log. @returns the typed failure; whatever was under way has an unknown outcome */
-  poison(action: FailedAction, file: string, cause: unknown): RaftWalError {
+  poison(action: "write" | "sync", file: string, cause: unknown): RaftWalError {
     const failure = new RaftWalError(
       {
         code: action === "sync" ? "RAFT_WAL_SYNC_FAILED" : "RAFT_WAL_WRITE_FAILED",
@@ -37,15 +36,8 @@ export class WalHealth {
     );
     if (this.#failure === undefined) {
       this.#failure = failure;
-      this.#onPoisoned?.(failure);
+      this.#observer.onPoisoned?.(failure);
     }
     return failure;
   }
-}
-
-/** A shortage as a typed refusal that leaves the log healthy; `undefined` for any other failure. */
-export function toShortage(error: unknown, file: string): RaftWalError | undefined {
-  if (!isShortage(error)) return undefined;
-  const message = `no room for ${file} (${posixCode(error) ?? "shortage"}): ${reasonOf(error)}`;
-  return new RaftWalError({ code: "RAFT_WAL_DISK_FULL", message }, { cause: error });
 }

@@ -1,17 +1,14 @@
 /** Reads a log without opening it: to verify what is there, and to show it. Takes no lock. */
 
 import type { DamageReport } from "./damage.js";
-import { EntryCache } from "./entry-cache.js";
 import { RaftWalError, toReadError } from "./errors.js";
-import type { GroupLog } from "./group-log.js";
-import { LiveBytes } from "./live-bytes.js";
+import { GroupLogs } from "./group-logs.js";
 import { readIdentity } from "./log-identity.js";
 import { type OnFrame, type ScanResult, scanLog } from "./log-scanner.js";
 import type { FileSystem } from "./ports.js";
 import type { WalRecord } from "./record.js";
-import { findLost, replayInto } from "./recovery.js";
-import type { ReadFrame } from "./segment-reader.js";
-import { closeAll, openSegments } from "./segment-set.js";
+import { SegmentFiles } from "./segment-files.js";
+import { closeAll, openSegments } from "./segment-reader.js";
 
 /** What a log holds, and what is wrong with it. */
 export interface VerifyReport {
@@ -45,28 +42,19 @@ export interface DumpedRecord {
  * @throws RaftWalError `RAFT_WAL_READ_FAILED`, `RAFT_WAL_NEWER_FORMAT`
  */
 export async function verifyWal(fileSystem: FileSystem, directory: string): Promise<VerifyReport> {
-  const groups = new Map<number, GroupLog>();
-  const live = new LiveBytes();
-  const replay = replayInto(groups, {
-    live,
-    cache: new EntryCache(0),
-    source: { read: () => [] },
-    onIndexBytes: () => undefined,
-  });
+  const logs = new GroupLogs(new SegmentFiles(fileSystem, directory), 0);
   let records = 0;
   const onFrame: OnFrame = (segment, frame) => {
     records += frame.records.length;
-    return replay.onFrame(segment, frame);
+    return logs.replay(segment, frame);
   };
   const restart = () => {
     records = 0;
-    replay.restart();
+    logs.clear();
   };
   const { scan, segments } = await scanDirectory(fileSystem, directory, onFrame, restart);
-  const damage = { regions: scan.regions, lost: findLost(scan, groups) };
+  const damage = { regions: scan.regions, lost: logs.lostEntries(scan.lost) };
   const isIntact = damage.regions.length + damage.lost.length === 0 && scan.tail !== undefined;
-  let entries = 0;
-  for (const log of groups.values()) entries += log.index.count;
   return {
     isIntact,
     damage,
@@ -74,9 +62,9 @@ export async function verifyWal(fileSystem: FileSystem, directory: string): Prom
     segments,
     frames: scan.frames,
     records,
-    groups: groups.size,
-    entries,
-    liveBytes: live.total,
+    groups: logs.byGroup.size,
+    entries: logs.entryCount,
+    liveBytes: logs.live.total,
     tornBytes: scan.tail === undefined ? 0 : scan.tail.contentEnd - scan.tail.offset,
   };
 }
@@ -91,7 +79,10 @@ export async function dumpWal(
   onRecord: (item: DumpedRecord) => void | Promise<void>,
 ): Promise<void> {
   await scanDirectory(fileSystem, directory, async (segment, frame) => {
-    for (const item of recordsOf(segment, frame)) await onRecord(item);
+    const { sequence } = frame.header;
+    for (const { record, offset } of frame.records) {
+      await onRecord({ segment, offset: frame.offset + offset, frame: sequence, record });
+    }
     return undefined;
   });
 }
@@ -107,7 +98,10 @@ async function scanDirectory(
     const set = await openSegments(fileSystem, directory, identity);
     try {
       const segments = set.readers.length + set.broken.length;
-      if (segments === 0) throw noLog(directory);
+      if (segments === 0) {
+        const message = `${directory} holds no segments`;
+        throw new RaftWalError({ code: "RAFT_WAL_READ_FAILED", message });
+      }
       return { scan: await scanLog(set, onFrame, restart), segments };
     } finally {
       await closeAll(set.readers);
@@ -115,15 +109,4 @@ async function scanDirectory(
   } catch (error) {
     throw toReadError(error, directory);
   }
-}
-
-function* recordsOf(segment: number, frame: ReadFrame): Generator<DumpedRecord> {
-  for (const { record, offset } of frame.records) {
-    yield { segment, offset: frame.offset + offset, frame: frame.header.sequence, record };
-  }
-}
-
-function noLog(directory: string): RaftWalError {
-  const message = `${directory} holds no segments`;
-  return new RaftWalError({ code: "RAFT_WAL_READ_FAILED", message });
 }

@@ -12,7 +12,7 @@ import { readSmallFile, replaceFile } from "@titan/platform";
 import { checksum } from "./byte-layout.js";
 import { RaftWalError } from "./errors.js";
 import type { FileSystem } from "./ports.js";
-import type { LogId } from "./segment-set.js";
+import type { LogId } from "./segment-header.js";
 
 export const IDENTITY_NAME = "raft-wal.id";
 const MAGIC = Buffer.from("TITANRID", "latin1");

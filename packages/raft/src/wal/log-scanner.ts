@@ -10,12 +10,13 @@
  * frame vouches for it yet; a clean close writes one that does.
  */
 
-import type { DamagedRegion, LostEntries } from "./damage.js";
-import { salvageRecordHeaders } from "./frame-decoder.js";
+import { type DamagedRegion, type LostEntries, region } from "./damage.js";
+import { salvageRecordHeaders } from "./frame.js";
 import { RECORD_HEADER_BYTES } from "./record.js";
 import { SEGMENT_HEADER_BYTES } from "./segment-header.js";
-import type { ReadFrame, SegmentReader } from "./segment-reader.js";
-import type { SegmentSet } from "./segment-set.js";
+import type { ReadFrame, SegmentReader, SegmentSet } from "./segment-reader.js";
+
+const SALVAGE_BYTES = 1024 * 1024;
 
 /** Called for each frame, in order. @returns what is wrong with its contents, in words */
 export type OnFrame = (
@@ -121,8 +122,13 @@ class LogScanner {
       ({ position, offset } = next);
     }
     const regions = this.#regions.sort((a, b) => a.segment - b.segment || a.offset - b.offset);
-    const { frames, lost } = { frames: this.#frames, lost: this.#lost };
-    return { firstSegment: this.#firstSegment, tail, frames, regions, lost };
+    return {
+      firstSegment: this.#firstSegment,
+      tail,
+      frames: this.#frames,
+      regions,
+      lost: this.#lost,
+    };
   }
 
   /** Takes in frames from `offset` while each continues the one before. @returns where that ends */
@@ -236,8 +242,7 @@ class LogScanner {
       }
     }
     const sorted = [...groups].sort((a, b) => a - b);
-    const region = { segment: reader.number, offset: from, bytes: to - from, reason };
-    this.#regions.push({ ...region, groups: sorted });
+    this.#regions.push({ ...region(reader.number, from, to - from, reason), groups: sorted });
   }
 
   #missing(broken: readonly DamagedRegion[]): DamagedRegion[] {
@@ -249,10 +254,8 @@ class LogScanner {
     const missing: DamagedRegion[] = [];
     for (let segment = this.#start; segment <= last; segment += 1) {
       if (present.has(segment)) continue;
-      missing.push({ segment, offset: 0, bytes: 0, reason: "the file is missing", groups: [] });
+      missing.push(region(segment, 0, 0, "the file is missing"));
     }
     return missing;
   }
 }
-
-const SALVAGE_BYTES = 1024 * 1024;

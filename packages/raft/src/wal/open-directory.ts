@@ -1,37 +1,46 @@
-/** Takes a directory for a log: makes it, locks it, and lets go of it when opening fails. */
+/** Creates, holds and locks the directory of a log, for the one process that writes there. */
 
-import { reasonOf, syncNames } from "@titan/platform";
-import { type LockedDirectory, lockDirectory } from "./directory-lock.js";
-import { isRaftWalError, RaftWalError, toReadError } from "./errors.js";
-import { toShortage } from "./health.js";
+import { DirectoryInUse, DirectoryLock, HeldDirectory, reasonOf, syncNames } from "@titan/platform";
+import { RaftWalError, toShortage } from "./errors.js";
 import type { FileSystem, WalPorts } from "./ports.js";
 
-/** Runs `open` under the directory's lock, which is kept when it succeeds. */
-export async function openLocked<T>(
-  ports: WalPorts,
-  directory: string,
-  open: (lock: LockedDirectory) => Promise<T>,
-): Promise<T> {
-  const lock = await takeDirectory(ports, directory);
-  try {
-    return await open(lock);
-  } catch (error) {
-    // The failure matters, not that the lock of a process that goes on cannot be given back.
-    await lock.release().catch(() => undefined);
-    throw toShortage(error, directory) ?? toReadError(error, directory);
-  }
+export interface LockedDirectory {
+  /** Its paths below the directory lead to this very directory, wherever that is moved. */
+  readonly fileSystem: FileSystem;
+  release(): Promise<void>;
 }
 
-async function takeDirectory(ports: WalPorts, directory: string): Promise<LockedDirectory> {
+/**
+ * @param directory an absolute path
+ * @throws RaftWalError `RAFT_WAL_LOCKED`, `RAFT_WAL_DISK_FULL`, `RAFT_WAL_WRITE_FAILED`
+ */
+export async function openDirectory(ports: WalPorts, directory: string): Promise<LockedDirectory> {
   try {
     await makeDurableDirectory(ports.fileSystem, directory);
     return await lockDirectory(ports, directory);
   } catch (error) {
-    if (isRaftWalError(error)) throw error;
-    const shortage = toShortage(error, directory);
-    if (shortage !== undefined) throw shortage;
+    if (error instanceof DirectoryInUse) {
+      throw new RaftWalError({ code: "RAFT_WAL_LOCKED", message: error.message });
+    }
     const message = `cannot take ${directory}: ${reasonOf(error)}`;
-    throw new RaftWalError({ code: "RAFT_WAL_WRITE_FAILED", message }, { cause: error });
+    throw (
+      toShortage(error, directory) ??
+      new RaftWalError({ code: "RAFT_WAL_WRITE_FAILED", message }, { cause: error })
+    );
+  }
+}
+
+async function lockDirectory(ports: WalPorts, directory: string): Promise<LockedDirectory> {
+  const held = new HeldDirectory(ports.fileSystem, directory);
+  const { fileSystem, systemPath } = held;
+  try {
+    const subject = { directory, systemPath, noun: "log", isChecked: false };
+    const lock = await DirectoryLock.acquire({ ...ports, fileSystem }, subject);
+    await lock.removeLeftovers(await fileSystem.list(directory));
+    return { fileSystem, release: () => lock.release().finally(() => held.release()) };
+  } catch (error) {
+    held.release();
+    throw error;
   }
 }
 

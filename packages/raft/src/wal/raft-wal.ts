@@ -6,14 +6,11 @@
 import type { LogStorage } from "../core/storage.js";
 import { ActiveSegment, type PlacedRecord } from "./active-segment.js";
 import { AppendQueue, type AppendReceipt } from "./append-queue.js";
-import type { LockedDirectory } from "./directory-lock.js";
-import { EntryCache } from "./entry-cache.js";
-import { EntryReader } from "./entry-reader.js";
-import { RaftWalError } from "./errors.js";
-import { FRAME_OVERHEAD_BYTES } from "./frame.js";
-import { frameBytes } from "./frame-encoder.js";
+import type { WalContext } from "./context.js";
+import { RaftWalError, toReadError, toShortage } from "./errors.js";
+import { FRAME_OVERHEAD_BYTES, frameBytes } from "./frame.js";
 import { type CollectReport, GarbageCollector, type PinnedSegment } from "./garbage-collector.js";
-import { GroupLog, type GroupLogContext } from "./group-log.js";
+import { GroupLogs } from "./group-logs.js";
 import {
   type AcceptedState,
   acceptedStateOf,
@@ -22,15 +19,13 @@ import {
   toRecords,
 } from "./group-update.js";
 import { WalHealth } from "./health.js";
-import { LiveBytes } from "./live-bytes.js";
-import { openLocked } from "./open-directory.js";
-import { type RaftWalOptions, type ResolvedWalOptions, resolveWalOptions } from "./options.js";
+import { type LockedDirectory, openDirectory } from "./open-directory.js";
+import { type RaftWalOptions, resolveWalOptions } from "./options.js";
 import type { WalPorts } from "./ports.js";
 import type { WalRecord } from "./record.js";
 import { type Recovered, type RecoveryReport, recover } from "./recovery.js";
 import { SegmentFiles } from "./segment-files.js";
 import type { SegmentPreparer } from "./segment-preparer.js";
-import { StallWatch } from "./stall-watch.js";
 
 /** What a log is and holds, for metrics. */
 export interface WalStats {
@@ -50,24 +45,11 @@ export interface WalStats {
   readonly isPoisoned: boolean;
 }
 
-interface Parts {
-  readonly lock: LockedDirectory;
-  readonly options: ResolvedWalOptions;
-  readonly files: SegmentFiles;
-  readonly groups: Map<number, GroupLog>;
-  readonly context: GroupLogContext;
-  readonly live: LiveBytes;
-  readonly cache: EntryCache;
-  readonly health: WalHealth;
-  readonly watch: StallWatch;
-  readonly recovered: Recovered;
-  readonly indexBytes: { value: number };
-}
-
 export class RaftWal {
   /** What opening found and did. */
   readonly recovery: RecoveryReport;
-  readonly #parts: Parts;
+  readonly #context: WalContext;
+  readonly #lock: LockedDirectory;
   readonly #active: ActiveSegment;
   readonly #preparer: SegmentPreparer;
   readonly #queue: AppendQueue;
@@ -78,33 +60,22 @@ export class RaftWal {
   readonly #removed = new Set<number>();
   #closing: Promise<void> | undefined;
 
-  private constructor(ports: WalPorts, directory: string, parts: Parts) {
-    const { recovered, files, health, watch, options, groups, live, context } = parts;
-    this.#parts = parts;
-    this.recovery = recovered.report;
-    this.#preparer = recovered.preparer;
-    const shared = { files, health, watch };
-    this.#active = new ActiveSegment(shared, recovered.prepared, recovered.position);
+  private constructor(context: WalContext, lock: LockedDirectory, recovered: Recovered) {
+    const { active, preparer, report } = recovered;
+    this.recovery = report;
+    this.#context = context;
+    this.#lock = lock;
+    this.#active = active;
+    this.#preparer = preparer;
     this.#queue = new AppendQueue({
-      active: this.#active,
-      preparer: this.#preparer,
-      health,
-      options,
-      onWritten: (placed) => this.#takeIn(placed),
+      active,
+      preparer,
+      health: context.health,
+      options: context.options,
+      onWritten: (placed) => this.#apply(placed),
       onIdle: () => this.#onIdle(),
     });
-    this.#collector = new GarbageCollector({
-      fileSystem: ports.fileSystem,
-      directory,
-      files,
-      live,
-      groups,
-      source: context.source,
-      active: this.#active,
-      queue: this.#queue,
-      health,
-      options,
-    });
+    this.#collector = new GarbageCollector({ ...context, active, queue: this.#queue });
   }
 
   /**
@@ -113,32 +84,17 @@ export class RaftWal {
    *   `RAFT_WAL_READ_FAILED`, `RAFT_WAL_WRITE_FAILED`, `RAFT_WAL_SYNC_FAILED`, `RAFT_WAL_DISK_FULL`;
    *   RangeError for an option out of range
    */
-  static async open(
-    path: string,
-    outerPorts: WalPorts,
-    options: RaftWalOptions = {},
-  ): Promise<RaftWal> {
+  static async open(path: string, ports: WalPorts, options: RaftWalOptions = {}): Promise<RaftWal> {
     const resolved = resolveWalOptions(options);
-    const { observer } = resolved;
-    const directory = outerPorts.fileSystem.resolve?.(path) ?? path;
-    return openLocked(outerPorts, directory, async (lock) => {
-      const ports = { ...outerPorts, fileSystem: lock.fileSystem };
-      const files = new SegmentFiles(ports.fileSystem, directory);
-      const live = new LiveBytes();
-      const cache = new EntryCache(resolved.cacheBytes);
-      const indexBytes = { value: 0 };
-      const onIndexBytes = (change: number) => {
-        indexBytes.value += change;
-      };
-      const context = { live, cache, source: new EntryReader(files), onIndexBytes };
-      const health = new WalHealth((error) => observer.onPoisoned?.(error));
-      const groups = new Map<number, GroupLog>();
-      const { segmentBytes } = resolved;
-      const base = { files, groups, context, health };
-      const recovered = await recover({ ports, directory, segmentBytes, ...base });
-      const watch = new StallWatch(ports.clock, resolved.stallMs, observer);
-      const parts = { ...base, lock, options: resolved, live, cache, watch, recovered, indexBytes };
-      const wal = new RaftWal(ports, directory, parts);
+    const directory = ports.fileSystem.resolve?.(path) ?? path;
+    const lock = await openDirectory(ports, directory);
+    const { fileSystem } = lock;
+    const files = new SegmentFiles(fileSystem, directory);
+    const logs = new GroupLogs(files, resolved.cacheBytes);
+    const health = new WalHealth(resolved.observer);
+    const context = { ...ports, fileSystem, directory, options: resolved, files, logs, health };
+    try {
+      const wal = new RaftWal(context, lock, await recover(context));
       try {
         await wal.#vouch();
       } catch (error) {
@@ -146,17 +102,21 @@ export class RaftWal {
         throw error;
       }
       return wal;
-    });
+    } catch (error) {
+      // A failure to release the lock must not hide the failure to open.
+      await lock.release().catch(() => undefined);
+      throw toShortage(error, directory) ?? toReadError(error, directory);
+    }
   }
 
   /** Bytes of the largest batch, encoded. */
   get maxBatchBytes(): number {
-    return this.#parts.options.maxBatchBytes;
+    return this.#context.options.maxBatchBytes;
   }
 
   /** Groups that the log holds anything of, ascending. */
   groupIds(): readonly number[] {
-    const logs = [...this.#parts.groups.values()].filter((log) => log.exists);
+    const logs = [...this.#context.logs.byGroup.values()].filter((log) => log.exists);
     return logs.map(({ group }) => group).sort((a, b) => a - b);
   }
 
@@ -165,7 +125,7 @@ export class RaftWal {
    * a group's removal take a new view before using its number again.
    */
   storage(group: number): LogStorage {
-    return this.#logOf(group);
+    return this.#context.logs.of(group);
   }
 
   /**
@@ -182,15 +142,15 @@ export class RaftWal {
     updates: readonly GroupUpdate[],
     options: { readonly sync?: boolean } = {},
   ): Promise<AppendReceipt> {
-    const { records, commit } = this.#accept(updates);
-    const { maxQueuedBytes } = this.#parts.options;
+    const { records, bytes, states } = this.#accept(updates);
+    const { maxQueuedBytes } = this.#context.options;
     const queued = this.#queue.queuedBytes;
-    if (queued > 0 && queued + frameBytes(records) > maxQueuedBytes) {
+    if (queued > 0 && queued + bytes > maxQueuedBytes) {
       const message = `${queued} bytes wait for the disk; maxQueuedBytes is ${maxQueuedBytes}`;
       throw new RaftWalError({ code: "RAFT_WAL_BACKLOG_FULL", message });
     }
-    commit();
-    const receipt = await this.#queue.append(records, options.sync !== false);
+    for (const [group, state] of states) this.#accepted.set(group, state);
+    const receipt = await this.#queue.append(records, bytes, options.sync !== false);
     return receipt;
   }
 
@@ -205,8 +165,8 @@ export class RaftWal {
     options: { readonly sync?: boolean } = {},
   ): AppendReceipt | undefined {
     if (!this.#queue.isIdle) return undefined;
-    const { records } = this.#accept(updates);
-    const receipt = this.#queue.tryAppendSync(records, options.sync !== false);
+    const { records, bytes } = this.#accept(updates);
+    const receipt = this.#queue.tryAppendSync(records, bytes, options.sync !== false);
     this.#onIdle();
     return receipt;
   }
@@ -230,16 +190,16 @@ export class RaftWal {
   }
 
   stats(): WalStats {
-    const { files, live, cache, watch, health, indexBytes } = this.#parts;
+    const { files, logs, health } = this.#context;
     return {
       groups: this.groupIds().length,
       segments: files.count,
       fileBytes: files.totalBytes,
-      liveBytes: live.total,
-      indexBytes: indexBytes.value,
-      cachedBytes: cache.bytes,
+      liveBytes: logs.live.total,
+      indexBytes: logs.indexBytes,
+      cachedBytes: logs.cache.bytes,
       queuedBytes: this.#queue.queuedBytes,
-      pendingWriteMs: watch.pendingMs,
+      pendingWriteMs: this.#active.pendingMs,
       isPoisoned: health.isPoisoned,
     };
   }
@@ -251,21 +211,20 @@ export class RaftWal {
   }
 
   async #close(): Promise<void> {
-    const { health, lock } = this.#parts;
     await this.#collector.settle();
     await this.#queue.settle();
     try {
-      if (!health.isPoisoned) await this.#vouch();
+      if (!this.#context.health.isPoisoned) await this.#vouch();
     } finally {
       await this.#releaseFiles();
-      await lock.release();
+      await this.#lock.release();
     }
   }
 
   async #releaseFiles(): Promise<void> {
     await this.#preparer.close();
     await this.#active.close();
-    this.#parts.files.closeSync();
+    this.#context.files.closeSync();
   }
 
   /** An empty frame: it says that all before it is durable. Left out when it would need a segment. */
@@ -277,13 +236,13 @@ export class RaftWal {
 
   #accept(updates: readonly GroupUpdate[]) {
     this.#assertUsable();
-    const { options } = this.#parts;
+    const { options } = this.#context;
     const states = new Map<number, AcceptedState>();
     const records: WalRecord[] = [];
     for (const update of updates) {
       const { group } = update;
       if (!Number.isSafeInteger(group) || group < 1) throw invalid(group, "not a group number");
-      const log = this.#logOf(group);
+      const log = this.#context.logs.of(group);
       const state = states.get(group) ?? {
         ...(this.#accepted.get(group) ?? acceptedStateOf(log)),
       };
@@ -298,36 +257,33 @@ export class RaftWal {
       throw new RaftWalError({ code: "RAFT_WAL_BATCH_TOO_LARGE", message });
     }
     if (records.some(({ kind }) => kind === "entries")) this.#assertIndexRoom();
-    const commit = () => {
-      for (const [group, state] of states) this.#accepted.set(group, state);
-    };
-    return { records, commit };
+    return { records, bytes, states };
   }
 
   /** What takes no entries passes: votes, commits, and what makes room. */
   #assertIndexRoom(): void {
-    const { options, indexBytes, groups } = this.#parts;
+    const { options, logs } = this.#context;
     const { maxIndexBytes } = options;
-    if (indexBytes.value < maxIndexBytes) return;
+    if (logs.indexBytes < maxIndexBytes) return;
     // Groups that were compacted lately keep room for as many entries again.
-    for (const log of groups.values()) log.trimIndex();
-    if (indexBytes.value < maxIndexBytes) return;
-    const message = `the index takes ${indexBytes.value} bytes of ${maxIndexBytes}; compact some group`;
+    for (const log of logs.byGroup.values()) log.trimIndex();
+    if (logs.indexBytes < maxIndexBytes) return;
+    const message = `the index takes ${logs.indexBytes} bytes of ${maxIndexBytes}; compact some group`;
     throw new RaftWalError({ code: "RAFT_WAL_INDEX_FULL", message });
   }
 
-  #takeIn(placed: readonly PlacedRecord[]): void {
+  #apply(placed: readonly PlacedRecord[]): void {
     for (const { record, segment, offset } of placed) {
-      const problem = this.#logOf(record.group).apply(record, { segment, offset }, true);
+      const problem = this.#context.logs.of(record.group).apply(record, { segment, offset }, true);
       if (problem !== undefined) throw new Error(`assertion: ${problem}`);
       if (record.kind === "remove") this.#removed.add(record.group);
     }
   }
 
   #onIdle(): void {
-    const { groups, options } = this.#parts;
+    const { logs, options } = this.#context;
     for (const group of this.#removed) {
-      if (groups.get(group)?.exists === false) groups.delete(group);
+      if (logs.byGroup.get(group)?.exists === false) logs.byGroup.delete(group);
     }
     this.#removed.clear();
     this.#accepted.clear();
@@ -338,21 +294,11 @@ export class RaftWal {
     }
   }
 
-  #logOf(group: number): GroupLog {
-    const { groups, context } = this.#parts;
-    let log = groups.get(group);
-    if (log === undefined) {
-      log = new GroupLog(group, context);
-      groups.set(group, log);
-    }
-    return log;
-  }
-
   #assertUsable(): void {
     if (this.#closing !== undefined) {
       throw new RaftWalError({ code: "RAFT_WAL_CLOSED", message: "the log is closed" });
     }
-    const refusal = this.#parts.health.refusal();
+    const refusal = this.#context.health.refusal();
     if (refusal !== undefined) throw refusal;
   }
 }

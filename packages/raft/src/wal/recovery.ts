@@ -5,20 +5,15 @@
  */
 
 import { syncNames, unlinkIfPresent } from "@titan/platform";
-import type { ActivePosition } from "./active-segment.js";
-import type { DamagedRegion, LostEntries } from "./damage.js";
-import { describeDamage } from "./damage.js";
-import { RaftWalError } from "./errors.js";
-import { GroupLog, type GroupLogContext } from "./group-log.js";
-import { toShortage, type WalHealth } from "./health.js";
+import { ActiveSegment } from "./active-segment.js";
+import type { WalContext } from "./context.js";
+import { type DamageReport, describeDamage, region } from "./damage.js";
+import { RaftWalError, toShortage } from "./errors.js";
 import { readIdentity, writeIdentity } from "./log-identity.js";
-import { type LogTail, type ScanResult, scanLog } from "./log-scanner.js";
-import type { WalPorts } from "./ports.js";
-import type { SegmentFiles } from "./segment-files.js";
-import { SEGMENT_HEADER_BYTES } from "./segment-header.js";
+import { type LogTail, scanLog } from "./log-scanner.js";
+import { type LogId, SEGMENT_HEADER_BYTES } from "./segment-header.js";
 import { type PreparedSegment, SegmentPreparer } from "./segment-preparer.js";
-import type { ReadFrame, SegmentReader } from "./segment-reader.js";
-import { closeAll, type LogId, openSegments, type SegmentSet } from "./segment-set.js";
+import { closeAll, openSegments, type SegmentSet } from "./segment-reader.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 
@@ -34,132 +29,79 @@ export interface RecoveryReport {
   readonly segmentsRemoved: number;
 }
 
-export interface RecoveryDeps {
-  readonly ports: WalPorts;
-  readonly directory: string;
-  readonly segmentBytes: number;
-  readonly files: SegmentFiles;
-  readonly groups: Map<number, GroupLog>;
-  readonly context: GroupLogContext;
-  readonly health: WalHealth;
-}
-
 export interface Recovered {
-  readonly prepared: PreparedSegment;
-  readonly position: ActivePosition;
+  readonly active: ActiveSegment;
   readonly preparer: SegmentPreparer;
   readonly report: RecoveryReport;
 }
 
 /** @throws RaftWalError; nothing that was found is lost then */
-export async function recover(deps: RecoveryDeps): Promise<Recovered> {
-  const { fileSystem, random } = deps.ports;
-  await removeDrafts(deps);
-  const identity = await readIdentity(fileSystem, deps.directory);
-  const set = await openSegments(fileSystem, deps.directory, identity);
+export async function recover(context: WalContext): Promise<Recovered> {
+  const { fileSystem, random, directory } = context;
+  await removeDrafts(context);
+  const identity = await readIdentity(fileSystem, directory);
+  const set = await openSegments(fileSystem, directory, identity);
   try {
     const isNew = set.readers.length === 0 && set.broken.length === 0;
-    if (isNew && identity !== undefined) throw lostLog(deps.directory);
+    if (isNew && identity !== undefined) {
+      const regions = [region(1, 0, 0, "all segment files are missing")];
+      throw damaged(directory, { regions, lost: [] });
+    }
     const word = () => random.nextInt(2 ** 32);
     const logId = set.logId ?? [word(), word()];
-    const recovered = isNew ? await found(deps, logId) : await reopen(deps, set, logId);
-    if (identity === undefined) await writeIdentity(fileSystem, deps.directory, logId);
+    const recovered = isNew ? await create(context, logId) : await reopen(context, set, logId);
+    if (identity === undefined) await writeIdentity(fileSystem, directory, logId);
     return recovered;
   } finally {
     await closeAll(set.readers);
   }
 }
 
-/** Takes frames into `groups`; used to open a log and to verify one. */
-export function replayInto(groups: Map<number, GroupLog>, context: GroupLogContext) {
-  const onFrame = (segment: number, frame: ReadFrame): string | undefined => {
-    for (const { record, offset } of frame.records) {
-      let log = groups.get(record.group);
-      if (log === undefined) {
-        log = new GroupLog(record.group, context);
-        groups.set(record.group, log);
-      }
-      const problem = log.apply(record, { segment, offset: frame.offset + offset }, false);
-      if (problem !== undefined) return `group ${record.group}: ${problem}`;
-      if (record.kind === "remove") groups.delete(record.group);
-    }
-    return undefined;
-  };
-  const restart = (): void => {
-    for (const log of groups.values()) log.forget();
-    groups.clear();
-  };
-  return { onFrame, restart };
-}
-
-/** Entries that the groups should have and have not, beside those that the scan found lost. */
-export function findLost(scan: ScanResult, groups: ReadonlyMap<number, GroupLog>): LostEntries[] {
-  const lost = [...scan.lost];
-  for (const [group, log] of groups) {
-    for (const [from, to] of log.index.holes(log.firstIndex())) {
-      lost.push({ group, first: from, last: to - 1 });
-    }
-  }
-  return lost.sort((a, b) => a.group - b.group || a.first - b.first);
-}
-
-async function found(deps: RecoveryDeps, logId: LogId): Promise<Recovered> {
-  const preparer = createPreparer(deps, logId, 1);
+async function create(context: WalContext, logId: LogId): Promise<Recovered> {
+  const preparer = new SegmentPreparer(context, logId, 1);
   const prepared = await preparer.take();
-  deps.files.add(prepared.segment);
-  const position = {
-    offset: SEGMENT_HEADER_BYTES,
-    sequence: 1,
-    digest: 0,
-    firstSegment: 1,
-    framesBefore: 0,
+  context.files.add(prepared.segment);
+  const start = { offset: SEGMENT_HEADER_BYTES, sequence: 1, digest: 0, framesBefore: 0 };
+  return {
+    active: new ActiveSegment(context, prepared, { ...start, firstSegment: 1 }),
+    preparer,
+    report: { segments: 1, frames: 0, groups: 0, entries: 0, tornBytes: 0, segmentsRemoved: 0 },
   };
-  const report = {
-    segments: 1,
-    frames: 0,
-    groups: 0,
-    entries: 0,
-    tornBytes: 0,
-    segmentsRemoved: 0,
-  };
-  return { prepared, position, preparer, report };
 }
 
-async function reopen(deps: RecoveryDeps, set: SegmentSet, logId: LogId): Promise<Recovered> {
-  const { groups, context, files, directory, ports } = deps;
-  const { onFrame, restart } = replayInto(groups, context);
-  const scan = await scanLog(set, onFrame, restart);
-  const lost = findLost(scan, groups);
+async function reopen(context: WalContext, set: SegmentSet, logId: LogId): Promise<Recovered> {
+  const { fileSystem, logs, files, directory } = context;
+  const scan = await scanLog(
+    set,
+    (segment, frame) => logs.replay(segment, frame),
+    () => logs.clear(),
+  );
+  const lost = logs.lostEntries(scan.lost);
   const { tail } = scan;
   if (scan.regions.length > 0 || lost.length > 0 || tail === undefined) {
-    throw damaged(directory, scan.regions, lost);
+    throw damaged(directory, { regions: scan.regions, lost });
   }
   const isNeeded = (number: number) => number >= scan.firstSegment && number <= tail.segment;
   for (const { number, header } of set.readers) {
     if (isNeeded(number)) files.add({ number, bytes: header.bytes, salt: header.salt });
   }
   // Only when the tail is durable may files go that it says are not needed.
-  const prepared = await reviveTail(deps, set, tail);
+  const prepared = await reviveTail(context, set, tail);
   const unneeded = set.readers.map(({ number }) => number).filter((number) => !isNeeded(number));
   for (const number of unneeded) {
-    if (context.live.of(number) > 0) throw new Error(`assertion: segment ${number} is live`);
-    await unlinkIfPresent(ports.fileSystem, files.pathOf(number));
+    if (logs.live.of(number) > 0) throw new Error(`assertion: segment ${number} is live`);
+    await unlinkIfPresent(fileSystem, files.pathOf(number));
   }
-  await guard(deps, "sync", directory, async () => {
-    await syncNames(ports.fileSystem, directory);
-  });
-  const { offset, sequence, digest, framesBefore } = tail;
-  let entries = 0;
-  for (const log of groups.values()) entries += log.index.count;
+  await guard(context, "sync", directory, () => syncNames(fileSystem, directory));
+  const position = { ...tail, firstSegment: scan.firstSegment };
   return {
-    prepared,
-    position: { offset, sequence, digest, framesBefore, firstSegment: scan.firstSegment },
-    preparer: createPreparer(deps, logId, tail.segment + 1),
+    active: new ActiveSegment(context, prepared, position),
+    preparer: new SegmentPreparer(context, logId, tail.segment + 1),
     report: {
       segments: files.count,
       frames: scan.frames,
-      groups: groups.size,
-      entries,
+      groups: logs.byGroup.size,
+      entries: logs.entryCount,
       tornBytes: tail.contentEnd - tail.offset,
       segmentsRemoved: unneeded.length,
     },
@@ -168,23 +110,25 @@ async function reopen(deps: RecoveryDeps, set: SegmentSet, logId: LogId): Promis
 
 /** Writes the unvouched end of the log again, zeros what was torn behind it, and syncs both. */
 async function reviveTail(
-  deps: RecoveryDeps,
+  context: WalContext,
   set: SegmentSet,
   tail: LogTail,
 ): Promise<PreparedSegment> {
   const reader = set.readers.find(({ number }) => number === tail.segment);
-  const segment = deps.files.get(tail.segment);
+  const segment = context.files.get(tail.segment);
   if (reader === undefined || segment === undefined) throw new Error("assertion: no tail segment");
-  const path = deps.files.pathOf(tail.segment);
-  const handle = await deps.ports.fileSystem.open(path, "read-write");
+  const path = context.files.pathOf(tail.segment);
+  const handle = await context.fileSystem.open(path, "read-write");
   try {
-    await guard(deps, "write", path, async () => {
-      await rewrite(reader, tail, (chunk, at) => handle.write(chunk, at));
+    await guard(context, "write", path, async () => {
+      for (let at = tail.syncedOffset; at < tail.offset; at += CHUNK_BYTES) {
+        await handle.write(await reader.bytes(at, Math.min(CHUNK_BYTES, tail.offset - at)), at);
+      }
       for (let at = tail.offset; at < tail.contentEnd; at += CHUNK_BYTES) {
         await handle.write(Buffer.alloc(Math.min(CHUNK_BYTES, tail.contentEnd - at)), at);
       }
     });
-    await guard(deps, "sync", path, () => handle.sync());
+    await guard(context, "sync", path, () => handle.sync());
     return { segment, handle };
   } catch (error) {
     await handle.close();
@@ -192,55 +136,29 @@ async function reviveTail(
   }
 }
 
-async function rewrite(
-  reader: SegmentReader,
-  tail: LogTail,
-  write: (chunk: Buffer, at: number) => Promise<void>,
-): Promise<void> {
-  for (let at = tail.syncedOffset; at < tail.offset; at += CHUNK_BYTES) {
-    await write(await reader.bytes(at, Math.min(CHUNK_BYTES, tail.offset - at)), at);
-  }
-}
-
 /** Files that a crash left half made. */
-async function removeDrafts({ ports, directory }: RecoveryDeps): Promise<void> {
-  for (const name of await ports.fileSystem.list(directory)) {
+async function removeDrafts({ fileSystem, directory }: WalContext): Promise<void> {
+  for (const name of await fileSystem.list(directory)) {
     if (!/^raft-(\d{10}\.wal|wal\.id)\.new$/.test(name)) continue;
-    await unlinkIfPresent(ports.fileSystem, ports.fileSystem.join(directory, name));
+    await unlinkIfPresent(fileSystem, fileSystem.join(directory, name));
   }
-}
-
-function createPreparer(deps: RecoveryDeps, logId: LogId, nextNumber: number): SegmentPreparer {
-  const { ports, directory, segmentBytes, health } = deps;
-  return new SegmentPreparer({ ports, directory, segmentBytes, logId, health, nextNumber });
 }
 
 async function guard(
-  deps: RecoveryDeps,
+  context: WalContext,
   action: "write" | "sync",
   file: string,
-  run: () => Promise<void>,
+  run: () => Promise<unknown>,
 ): Promise<void> {
   try {
     await run();
   } catch (error) {
     const shortage = action === "write" ? toShortage(error, file) : undefined;
-    throw shortage ?? deps.health.poison(action, file, error);
+    throw shortage ?? context.health.poison(action, file, error);
   }
 }
 
-function damaged(
-  directory: string,
-  regions: readonly DamagedRegion[],
-  lost: readonly LostEntries[],
-): RaftWalError {
-  const damage = { regions, lost };
+function damaged(directory: string, damage: DamageReport): RaftWalError {
   const message = `the log in ${directory} is damaged: ${describeDamage(damage)}`;
   return new RaftWalError({ code: "RAFT_WAL_DAMAGED", message, damage });
-}
-
-function lostLog(directory: string): RaftWalError {
-  const reason = "all segment files are missing";
-  const region = { segment: 1, offset: 0, bytes: 0, reason, groups: [] };
-  return damaged(directory, [region], []);
 }

@@ -23,11 +23,13 @@ export const SEGMENT_HEADER_BYTES = 512;
 const MAGIC = Buffer.from("TITANRWL", "latin1");
 const CRC_AT = 52;
 
+/** The random identity of a log: two words of 32 bits. */
+export type LogId = readonly [number, number];
+
 export interface SegmentHeader {
   readonly number: number;
   readonly bytes: number;
-  /** Two words of 32 bits. */
-  readonly logId: readonly [number, number];
+  readonly logId: LogId;
   readonly salt: number;
   readonly createdAtMs: number;
 }

@@ -6,12 +6,11 @@
  */
 
 import { syncNames, unlinkIfPresent } from "@titan/platform";
-import { isRaftWalError, type RaftWalError } from "./errors.js";
-import { toShortage, type WalHealth } from "./health.js";
-import type { FileHandle, WalPorts } from "./ports.js";
+import type { WalContext } from "./context.js";
+import { isRaftWalError, toShortage } from "./errors.js";
+import type { FileHandle } from "./ports.js";
 import type { Segment } from "./segment-files.js";
-import { encodeSegmentHeader, segmentName } from "./segment-header.js";
-import type { LogId } from "./segment-set.js";
+import { encodeSegmentHeader, type LogId } from "./segment-header.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 /** Zeros are synced in slices: one huge sync would hold up the small ones of the log beside it. */
@@ -24,24 +23,17 @@ export interface PreparedSegment {
   readonly handle: FileHandle;
 }
 
-export interface PreparerSettings {
-  readonly ports: WalPorts;
-  readonly directory: string;
-  readonly segmentBytes: number;
-  readonly logId: LogId;
-  readonly health: WalHealth;
-  readonly nextNumber: number;
-}
-
 export class SegmentPreparer {
-  readonly #settings: PreparerSettings;
+  readonly #context: WalContext;
+  readonly #logId: LogId;
   #nextNumber: number;
   #ready: PreparedSegment | undefined;
   #underWay: Promise<PreparedSegment> | undefined;
 
-  constructor(settings: PreparerSettings) {
-    this.#settings = settings;
-    this.#nextNumber = settings.nextNumber;
+  constructor(context: WalContext, logId: LogId, nextNumber: number) {
+    this.#context = context;
+    this.#logId = logId;
+    this.#nextNumber = nextNumber;
   }
 
   /** Begins to make a segment unless one is ready or under way. Failures show in `take`. */
@@ -75,7 +67,7 @@ export class SegmentPreparer {
 
   #start(): Promise<PreparedSegment> {
     const number = this.#nextNumber;
-    const underWay = this.#prepare(number).then(
+    this.#underWay = this.#prepare(number).then(
       (prepared) => {
         this.#nextNumber = number + 1;
         this.#ready = prepared;
@@ -87,18 +79,17 @@ export class SegmentPreparer {
         throw error;
       },
     );
-    this.#underWay = underWay;
-    return underWay;
+    return this.#underWay;
   }
 
   async #prepare(number: number): Promise<PreparedSegment> {
-    const { ports, directory, segmentBytes, logId } = this.#settings;
-    const { fileSystem, random, clock } = ports;
-    const path = fileSystem.join(directory, segmentName(number));
+    const { fileSystem, random, clock, directory, files, health, options } = this.#context;
+    const { segmentBytes } = options;
+    const path = files.pathOf(number);
     const draft = `${path}.new`;
     const salt = random.nextInt(2 ** 32);
     const createdAtMs = Math.max(0, Math.floor(clock.wallMs()));
-    const header = { number, bytes: segmentBytes, logId, salt, createdAtMs };
+    const header = { number, bytes: segmentBytes, logId: this.#logId, salt, createdAtMs };
     let handle: FileHandle | undefined;
     try {
       handle = await fileSystem.open(draft, "create-exclusive");
@@ -112,12 +103,13 @@ export class SegmentPreparer {
       await handle?.close();
       // What is left of the file is of no use to anyone; the next open removes it too.
       await unlinkIfPresent(fileSystem, draft).catch(() => undefined);
-      throw this.#failure(error, draft);
+      if (isRaftWalError(error)) throw error;
+      throw toShortage(error, draft) ?? health.poison("write", draft, error);
     }
   }
 
   async #fill(handle: FileHandle, draft: string): Promise<void> {
-    const { segmentBytes } = this.#settings;
+    const { segmentBytes } = this.#context.options;
     for (let at = 0; at < segmentBytes; at += CHUNK_BYTES) {
       await handle.write(ZEROS.subarray(0, Math.min(CHUNK_BYTES, segmentBytes - at)), at);
       const isSliceEnd = (at + CHUNK_BYTES) % SYNC_SLICE_BYTES === 0;
@@ -129,12 +121,7 @@ export class SegmentPreparer {
     try {
       await sync;
     } catch (error) {
-      throw this.#settings.health.poison("sync", path, error);
+      throw this.#context.health.poison("sync", path, error);
     }
-  }
-
-  #failure(error: unknown, path: string): RaftWalError {
-    if (isRaftWalError(error)) return error;
-    return toShortage(error, path) ?? this.#settings.health.poison("write", path, error);
   }
 }

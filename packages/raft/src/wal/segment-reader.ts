@@ -1,18 +1,28 @@
 /** Reads one segment front to back through a window, never the whole file at once. */
 
+import { type DamagedRegion, region } from "./damage.js";
 import { toReadError } from "./errors.js";
 import {
-  COMMIT_BYTES,
+  decodeFrame,
   decodeFrameHeader,
   FRAME_HEADER_BYTES,
   FRAME_MAGIC,
+  FRAME_OVERHEAD_BYTES,
+  type FramedRecord,
   type FrameHeader,
 } from "./frame.js";
-import { decodeFrame, type FramedRecord } from "./frame-decoder.js";
-import type { FileHandle } from "./ports.js";
-import type { SegmentHeader } from "./segment-header.js";
+import type { FileHandle, FileSystem } from "./ports.js";
+import {
+  decodeSegmentHeader,
+  type LogId,
+  SEGMENT_HEADER_BYTES,
+  type SegmentHeader,
+  segmentName,
+  segmentNumber,
+} from "./segment-header.js";
 
 const WINDOW_BYTES = 1024 * 1024;
+const ZEROS = Buffer.alloc(WINDOW_BYTES);
 
 /** A whole frame. Its records are views of a buffer that the next read overwrites. */
 export interface ReadFrame {
@@ -33,16 +43,11 @@ export class SegmentReader {
   #window = Buffer.alloc(0);
   #windowAt = 0;
 
-  constructor(file: {
-    readonly header: SegmentHeader;
-    readonly fileBytes: number;
-    readonly handle: FileHandle;
-    readonly path: string;
-  }) {
-    this.header = file.header;
-    this.fileBytes = file.fileBytes;
-    this.#handle = file.handle;
-    this.#path = file.path;
+  constructor(handle: FileHandle, path: string, header: SegmentHeader, fileBytes: number) {
+    this.header = header;
+    this.fileBytes = fileBytes;
+    this.#handle = handle;
+    this.#path = path;
   }
 
   get number(): number {
@@ -71,9 +76,9 @@ export class SegmentReader {
   async frame(offset: number): Promise<ReadFrame | string> {
     const { salt } = this.header;
     const head = await this.bytes(offset, FRAME_HEADER_BYTES);
-    const header = decodeFrameHeader(head, 0, salt);
+    const header = decodeFrameHeader(head, salt);
     if (header === undefined) return isZero(head) ? "no frame" : "frame header checksum";
-    const bytes = frameLength(header);
+    const bytes = FRAME_OVERHEAD_BYTES + header.bodyBytes;
     if (offset + bytes > this.fileBytes) return "frame past the end of the file";
     const decoded = decodeFrame(await this.bytes(offset, bytes), salt);
     return typeof decoded === "string" ? decoded : { offset, bytes, header, ...decoded };
@@ -119,16 +124,90 @@ export class SegmentReader {
   }
 }
 
-function frameLength(header: FrameHeader): number {
-  return FRAME_HEADER_BYTES + header.bodyBytes + COMMIT_BYTES;
-}
-
-const ZEROS = Buffer.alloc(WINDOW_BYTES);
-
 function isZero(bytes: Buffer): boolean {
   for (let at = 0; at < bytes.length; at += ZEROS.length) {
     const part = bytes.subarray(at, at + ZEROS.length);
     if (part.compare(ZEROS, 0, part.length) !== 0) return false;
   }
   return true;
+}
+
+export interface SegmentSet {
+  /** Ascending by number. */
+  readonly readers: readonly SegmentReader[];
+  /** Files that cannot be read at all. */
+  readonly broken: readonly DamagedRegion[];
+  /** `undefined` when there is no segment with an intact header. */
+  readonly logId: LogId | undefined;
+}
+
+/**
+ * @param expectedId what the directory's identity says, when there is one
+ * @throws RaftWalError `RAFT_WAL_READ_FAILED`, `RAFT_WAL_NEWER_FORMAT`
+ */
+export async function openSegments(
+  fileSystem: FileSystem,
+  directory: string,
+  expectedId: LogId | undefined,
+): Promise<SegmentSet> {
+  const readers: SegmentReader[] = [];
+  const broken: DamagedRegion[] = [];
+  let logId = expectedId;
+  try {
+    const names = await fileSystem.list(directory);
+    const numbers = names.map(segmentNumber).filter((number) => number !== undefined);
+    for (const number of numbers.sort((a, b) => a - b)) {
+      const opened = await openSegment(fileSystem, directory, number, logId);
+      if (opened instanceof SegmentReader) {
+        logId ??= opened.header.logId;
+        readers.push(opened);
+        const missing = opened.header.bytes - opened.fileBytes;
+        if (missing > 0)
+          broken.push(region(number, opened.fileBytes, missing, "the file is cut short"));
+      } else broken.push(opened);
+    }
+  } catch (error) {
+    await closeAll(readers);
+    throw toReadError(error, directory);
+  }
+  return { readers, broken, logId };
+}
+
+export async function closeAll(readers: readonly SegmentReader[]): Promise<void> {
+  for (const reader of readers) await reader.close();
+}
+
+async function openSegment(
+  fileSystem: FileSystem,
+  directory: string,
+  number: number,
+  logId: LogId | undefined,
+): Promise<SegmentReader | DamagedRegion> {
+  const path = fileSystem.join(directory, segmentName(number));
+  const handle = await fileSystem.open(path, "read");
+  try {
+    const fileBytes = await handle.size();
+    const buffer = Buffer.alloc(SEGMENT_HEADER_BYTES);
+    const count = await handle.read(buffer, 0);
+    const header = checkIdentity(decodeSegmentHeader(buffer.subarray(0, count)), number, logId);
+    if (typeof header !== "string") return new SegmentReader(handle, path, header, fileBytes);
+    await handle.close();
+    return region(number, 0, fileBytes, header);
+  } catch (error) {
+    await handle.close();
+    throw error;
+  }
+}
+
+/** @returns the header if it is that of this segment of this log, else what is wrong */
+function checkIdentity(
+  header: SegmentHeader | string,
+  number: number,
+  logId: LogId | undefined,
+): SegmentHeader | string {
+  if (typeof header === "string") return header;
+  if (header.number !== number) return `the file holds segment ${header.number}`;
+  const isOurs =
+    logId === undefined || (header.logId[0] === logId[0] && header.logId[1] === logId[1]);
+  return isOurs ? header : "the file belongs to another log";
 }

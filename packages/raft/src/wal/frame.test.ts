@@ -1,7 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { toLogIndex, toTerm } from "../core/ids.js";
-import { decodeFrame, salvageRecordHeaders } from "./frame-decoder.js";
-import { encodeFrame, frameBytes } from "./frame-encoder.js";
+import { decodeFrame, encodeFrame, frameBytes, salvageRecordHeaders } from "./frame.js";
 import { encodeRecord, recordBytes, type WalRecord } from "./record.js";
 
 const SALT = 0xdecade;
