@@ -1,10 +1,10 @@
 /**
- * What a value is, whichever realm it comes from. Test environments and `vm` run modules in a realm of their own, whose
- * `Error` and `Uint8Array` are others than those of Node's own modules, so `instanceof` says no to both.
+ * Type checks that work across realms. Test environments and `vm` have their own `Error` and
+ * `Uint8Array`, so `instanceof` fails for values from Node's own modules.
  */
 import { types } from "node:util";
 
-/** Whether these are bytes; a `Buffer` is. */
+/** Whether `value` is a `Uint8Array`, which includes a `Buffer`. */
 export function isBytes(value: unknown): value is Uint8Array {
   return value instanceof Uint8Array || types.isUint8Array(value);
 }
@@ -13,12 +13,12 @@ export function isError(value: unknown): value is Error {
   return value instanceof Error || types.isNativeError(value);
 }
 
-/** As reading beyond the end of a `Buffer` fails. */
+/** Whether `value` is a `RangeError`, such as a read past the end of a `Buffer` throws. */
 export function isRangeError(value: unknown): value is RangeError {
   return isError(value) && value.name === "RangeError";
 }
 
-/** The words of any thrown value. */
+/** The message of any thrown value. */
 export function reasonOf(error: unknown): string {
   return isError(error) ? error.message : String(error);
 }

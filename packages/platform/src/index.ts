@@ -27,6 +27,7 @@ export type {
 } from "./ports.js";
 export { isAbortSignal, onAbort } from "./shared-abort.js";
 export type { StandardSchema } from "./standard-schema.js";
+export { SystemClock, SystemRandom } from "./system/clock-and-random.js";
 export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";
 export { NodeFileSystem } from "./system/node-file-system.js";
 export { bootId } from "./system/process-identity.js";
@@ -37,8 +38,6 @@ export {
   replaceFile,
   unlinkIfPresent,
 } from "./system/small-file.js";
-export { SystemClock } from "./system/system-clock.js";
-export { SystemRandom } from "./system/system-random.js";
 export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./system/timers.js";
 export {
   bytesValues,

@@ -1,13 +1,13 @@
 /**
- * Refuses options that a call does not have. One that is passed over does its harm in silence: a value without its
+ * Refuses options that a call does not have. Ignoring one does silent harm: a value without its
  * time to live stays for ever, and a range without its bounds is the whole store.
  */
 import { types } from "node:util";
 
-/** All names that `Options` has, so that the compiler misses none. */
+/** Lists the names of `Options`; the compiler checks that none is missing. */
 export type OptionNames<Options> = Readonly<Record<keyof Options, true>>;
 
-/** What different stores call the same thing: whoever uses one of a list means the one that the call knows. */
+/** Each list holds the names that different stores use for one option. */
 const SYNONYMS: readonly (readonly string[])[] = [
   [
     "ttlMs",
@@ -78,7 +78,7 @@ export function misnamedOptionCheck(known: object, call: string): (given: object
   };
 }
 
-/** The option of `known` that somebody means who calls it as another store does. */
+/** The option of `known` that `name` is a synonym or another spelling of. */
 function meantOption(name: string, known: object): string | undefined {
   const folded = name.toLowerCase();
   const isNamed = (other: string): boolean => other.toLowerCase() === folded;

@@ -91,7 +91,7 @@ export interface FileHandle extends BasicFileHandle {
 
 /** A directory that is held open. */
 export interface DirectoryHold {
-  /** Leads to the directory as long as it is held, whatever it is called. */
+  /** A path that leads to the directory while it is held, even after a rename. */
   readonly systemPath: string;
   /** Whether it was deleted. */
   isGone(): boolean;
@@ -132,8 +132,8 @@ export interface BasicFileSystem {
   /** The absolute form of a path. Without it, paths have to be absolute when the working directory changes. */
   resolve?(path: string): string;
   /**
-   * Holds a directory open, so that it is still found after it was moved. `undefined`: there is no such way.
-   * Without it, a directory must stay where it is while it is used.
+   * Holds a directory open, so that it is still found after a move. If this is missing or returns
+   * `undefined`, a directory must stay where it is while it is used.
    */
   holdDirectory?(directory: string): DirectoryHold | undefined;
 }
@@ -151,11 +151,11 @@ export interface FileSystem extends BasicFileSystem {
   freeBytes(path: string): Promise<number>;
 }
 
-/** For how long a machine has run, and which of its starts that counts from. */
+/** How long a machine has run since it was booted. */
 export interface Uptime {
-  /** No other start, of this machine or another, has the same name. */
+  /** Identifies the boot; no other boot of any machine has the same name. */
   readonly start: string;
-  /** Time that the machine slept included. */
+  /** Milliseconds since the boot, including sleep. */
   readonly ms: number;
 }
 
@@ -163,7 +163,7 @@ export interface Uptime {
 export interface BasicClock {
   /** Milliseconds from an arbitrary origin; never goes back. For durations only. */
   monotonicMs(): number;
-  /** Milliseconds since the Unix epoch; may jump. For times that people give and get only. */
+  /** Milliseconds since the Unix epoch. It may jump, so it is not for durations. */
   wallMs(): number;
   /**
    * Calls `callback` once, `delayMs` or more from now.
@@ -175,8 +175,8 @@ export interface BasicClock {
 /** A {@link BasicClock} with what the store needs in addition. */
 export interface Clock extends BasicClock {
   /**
-   * Relates moments of different processes, and tells a machine that slept from a clock that was set.
-   * Missing or `undefined`: nobody knows; between two openings the wall clock is believed then.
+   * Relates moments of different processes, and tells a machine that slept from a clock that was
+   * set. Without it, the store trusts the wall clock between two openings.
    */
   uptime?(): Uptime | undefined;
   /**
@@ -213,7 +213,7 @@ export type Liveness = "alive" | "dead" | "unknown";
 
 /** A lock of the operating system on a directory. It ends with its owner, however that ends. */
 export interface DirectoryGuard {
-  /** What others need to know to tell whether this guard still stands. */
+  /** Goes into the lock record, so that others can tell whether this guard still stands. */
   readonly mark: string;
   /** Whether every process on this machine notices this guard, whatever container it is in. */
   readonly isSeenByAll: boolean;
@@ -226,7 +226,7 @@ export interface DirectoryGuard {
   release(): void;
 }
 
-/** Who runs, for the one-writer lock. */
+/** Tells which processes are running, for the lock that keeps a directory to one writer. */
 export interface ProcessTable {
   /** This process. */
   self(): ProcessIdentity;
@@ -236,15 +236,15 @@ export interface ProcessTable {
    */
   isAlive(holder: ProcessIdentity): Liveness;
   /**
-   * Shows at `path`, until the function that it returns is called or this process ends, that this
-   * process runs: to those on this machine who cannot look it up. Never fails; may do nothing.
+   * Listens at `path` until the returned function is called or this process ends, as a sign of life
+   * for processes in other containers. It never fails, and may do nothing.
    */
   announce?(path: string): Promise<() => void>;
-  /** Whether a `holder` of whom nothing is known shows itself at `path`; never fails. */
+  /** Whether a `holder` that cannot be looked up has announced itself at `path`. Never fails. */
   answers?(holder: ProcessIdentity, path: string): Promise<Liveness>;
   /**
-   * Locks a directory by means of the operating system. `"taken"`: a living process has it; `undefined`: there
-   * are no such means, and {@link ProcessTable.isAlive} decides.
+   * Locks a directory through the operating system. Gives `"taken"` when a living process has it,
+   * and `undefined` when there is no such lock; {@link ProcessTable.isAlive} decides then.
    */
   guard?(directory: string): Promise<DirectoryGuard | "taken" | undefined>;
 }

@@ -1,6 +1,6 @@
 /**
- * Listening to signals of users. One signal may be handed to thousands of calls, and Node warns of a leak at the eleventh
- * listener; so all that wait for a signal share one, which goes with the last of them.
+ * Listens to users' abort signals. One signal may be passed to thousands of calls, and Node warns
+ * of a leak at the eleventh listener, so all who wait for a signal share one listener.
  */
 
 interface Listeners {
@@ -44,7 +44,7 @@ function listenTo(signal: AbortSignal): Listeners {
 
 function nothing(): void {}
 
-/** By what it can do: test environments with a DOM, and polyfills, have classes of their own. */
+/** Checks the shape, because DOM test environments and polyfills have classes of their own. */
 export function isAbortSignal(value: unknown): value is AbortSignal {
   const { aborted, addEventListener } = (value ?? {}) as Partial<AbortSignal>;
   return typeof aborted === "boolean" && typeof addEventListener === "function";

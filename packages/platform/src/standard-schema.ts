@@ -27,7 +27,7 @@ export function isStandardSchema(option: unknown): option is StandardSchema {
 }
 
 /**
- * What `schema` makes of `value`.
+ * Validates `value` and returns the schema's output.
  * @throws TypeError that names the fields that do not fit; its `cause` lists all issues
  */
 export function conform(schema: StandardSchema, value: unknown): unknown {

@@ -12,7 +12,7 @@ import { conform, isStandardSchema, type StandardSchema } from "./standard-schem
  * gets, `encode` gives its away.
  */
 export interface ValueCodec<V> {
-  /** For messages: `"json"`, `"msgpack"`, … */
+  /** The codec's name in error messages: `"json"`, `"msgpack"`, … */
   readonly name: string;
   encode(value: V): Uint8Array;
   decode(bytes: Uint8Array): V;
@@ -52,9 +52,9 @@ export const bytesValues: ValueCodec<Uint8Array> = Object.freeze({
 });
 
 /**
- * Values as JSON text. Refuses what JSON has no word for at the top (`undefined`, functions, symbols,
- * promises, maps, sets) and what `JSON.stringify` throws on (cycles, bigint). The type is a promise of the caller, not checked:
- * `new TitanClient({ values: jsonValues<User>() })`.
+ * Values as JSON text. Refuses top-level values that JSON cannot express (`undefined`, functions,
+ * symbols, promises, maps, sets) and what `JSON.stringify` throws on (cycles, bigint). The type
+ * parameter is not checked: `new TitanClient({ values: jsonValues<User>() })`.
  */
 export function jsonValues<V = JsonValue>(): ValueCodec<V> {
   return {
@@ -125,7 +125,7 @@ export function resolveValues(option: ValuesOption): unknown {
   if (option === "string") return stringValues;
   if (option === "bytes") return bytesValues;
   if (option === "json") return jsonValues();
-  // Before codecs, since schemas of zod have `encode` and `decode`, too.
+  // Schemas are tested before codecs, because zod's have `encode` and `decode` too.
   if (isStandardSchema(option)) return schemaValues(option);
   if (typeof option?.encode === "function" && typeof option.decode === "function") return option;
   throw new TypeError(
@@ -145,8 +145,8 @@ export type Change<V, W = V> = (
 ) => W | Remove | undefined | PromiseLike<W | Remove | undefined>;
 
 /**
- * Catches the function of an `update` that changed its argument and forgot to return it, which would
- * lose the change in silence. @param decode makes the argument anew
+ * Catches an `update` function that changed its argument but did not return it, which would
+ * silently lose the change. @param decode decodes the argument again
  */
 export function checkUntouched(argument: unknown, decode: () => unknown): void {
   const fresh = decode();

@@ -1,7 +1,4 @@
-/**
- * What some file systems cannot do (network shares, exFAT, FUSE, read-only images that a disk is mounted
- * below), and what takes its place.
- */
+/** Fallbacks for what some file systems (network shares, exFAT, FUSE) cannot do. */
 import { posixCode } from "@titan/platform";
 import type { FileSystem } from "../ports.js";
 
@@ -20,12 +17,12 @@ const CANNOT_LINK = new Set([
   "EXDEV",
 ]);
 
-/** Whether a file system makes no hard links, or none from here to there. */
+/** Whether `error` says that a hard link is not possible here. */
 export function isUnableToLink(error: unknown): boolean {
   return CANNOT_LINK.has(posixCode(error) ?? "");
 }
 
-/** Gives a file that will not change any more a second name; a copy, synced, where there are no links. */
+/** Hard-links an immutable file, or makes a synced copy where links are not possible. */
 export async function linkOrCopy(
   fileSystem: FileSystem,
   from: string,
@@ -60,7 +57,7 @@ async function copyFile(fileSystem: FileSystem, from: string, to: string): Promi
   }
 }
 
-/** Left in folders by Linux, macOS, Windows, NFS, FUSE and network disks, at any time. */
+/** Linux, macOS, Windows, NFS, FUSE and network disks may leave these in any folder. */
 const SYSTEM_NAMES = [
   /^(\.?lost\+found|a?quota\.(user|group)|\.Trash(-\d+)?|\.directory)$/,
   /^(\.DS_Store|\._.*|\.AppleDouble|\.apdisk|\.fseventsd|\.Spotlight-V100|\.TemporaryItems|\.Trashes)$/,
@@ -69,7 +66,7 @@ const SYSTEM_NAMES = [
   /^(\.nfs[0-9a-f]+|\.fuse_hidden[0-9a-f]+|\.smbdelete.*|\.snapshots?|\.zfs|@eaDir|#recycle|#snapshot)$/i,
 ];
 
-/** Whether a file or folder of this name is the system's: no folder is in use for having it. */
+/** Whether the system made this name. A folder with only such names counts as empty. */
 export function isSystemName(name: string): boolean {
   return SYSTEM_NAMES.some((pattern) => pattern.test(name));
 }

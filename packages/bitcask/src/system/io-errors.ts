@@ -1,4 +1,4 @@
-/** Errors of the operating system, told in the store's own codes with the original as `cause`. */
+/** Classifies the operating system's errors, and wraps them in the store's own codes. */
 import { posixCode, reasonOf } from "@titan/platform";
 import {
   BitcaskError,
@@ -26,7 +26,7 @@ export function isShortage(error: unknown): boolean {
   return isOutOfSpace(error) || isOutOfDescriptors(error);
 }
 
-/** Whether the disk, a quota or a file has no room for more, also when the store has said so already. */
+/** Whether the disk, a quota or a file is full. `error` may be wrapped already. */
 export function isOutOfSpace(error: unknown): boolean {
   if (isBitcaskError(error)) return error.code === "BITCASK_DISK_FULL";
   const code = posixCode(error);
@@ -45,24 +45,24 @@ export function isOutOfDescriptors(error: unknown): boolean {
 }
 
 /**
- * Why a file that is only a shortcut cannot be read: the store is then opened without it.
- * @throws what was caught when it is not of that file: descriptors or memory are short, say
+ * Describes why an optional file, such as a hint, cannot be read; the store opens without it.
+ * @throws `error` itself when it is not the file's fault, such as a lack of descriptors or memory
  */
 export function readFault(error: unknown): string {
   const code = posixCode(error) ?? "";
-  const isOfTheFile = /^E[A-Z0-9]+$/.test(code) && code !== "ENOMEM" && !isOutOfDescriptors(error);
-  if (!isOfTheFile) throw error;
+  const isFileFault = /^E[A-Z0-9]+$/.test(code) && code !== "ENOMEM" && !isOutOfDescriptors(error);
+  if (!isFileFault) throw error;
   return `it cannot be read (${code})`;
 }
 
-/** `error` as a {@link BitcaskError}; one that already is comes back as it is. */
+/** Wraps `error` in a {@link BitcaskError}, unless it is one already. */
 export function toBitcaskError(
   error: unknown,
   context: {
     /** What failed, as in "cannot …". */
     readonly action: string;
     readonly file: string;
-    /** Code of anything but full disk, lack of descriptors or permission. */
+    /** The code to use unless the cause is a full disk, descriptors or permissions. */
     readonly otherwise: BitcaskErrorCode;
     readonly outcome?: WriteOutcome;
     readonly offset?: number;
@@ -84,7 +84,7 @@ export function toBitcaskError(
   });
 }
 
-/** Bytes of a file are wrong, or cannot be read: a bad sector. */
+/** Whether the bytes of a file are wrong or unreadable, as on a bad sector. */
 export function isDamage(error: unknown): error is BitcaskError {
   if (!isBitcaskError(error)) return false;
   return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";

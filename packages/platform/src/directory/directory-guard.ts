@@ -16,7 +16,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import * as fs from "node:fs";
 import { posixCode } from "../any-realm.js";
 import type { DirectoryGuard, DirectoryHolder, Liveness, ProcessTable } from "../ports.js";
-import { isOnlyHere } from "../system/disk-limits.js";
+import { isLocalDisk } from "../system/disk-limits.js";
 import {
   bootAndNamespace,
   INITIAL_NAMESPACE,
@@ -33,14 +33,14 @@ const ABSTRACT_NAME_BYTES = 107;
 /** `O_EXLOCK` of macOS: open(2) fails with EAGAIN when somebody else has the lock. */
 const OPEN_LOCKED = 0x20;
 
-/** Where a guard is. Parts that the system does not tell are empty. */
+/** Identifies a guard's directory and machine. Parts that the system does not tell are empty. */
 interface Place {
   /** Device and inode: within one boot, no other directory has both. */
   readonly directory: string;
   readonly boot: string;
   /** The network namespace, in which abstract names count. */
   readonly network: string;
-  /** Of process numbers: not every start token tells it. */
+  /** The pid namespace, which not every start token holds. */
   readonly namespace: string;
 }
 
@@ -66,7 +66,7 @@ export async function guardDirectory(
   try {
     if (!isInContainer || (await guard.lock()) !== "taken") return guard;
   } catch (error) {
-    // Out of descriptors, say: the next attempt must not find the directory taken by this one.
+    // After a lack of descriptors, say, the next attempt must not find our own guard.
     guard.release();
     throw error;
   }
@@ -91,7 +91,7 @@ class MachineGuard implements DirectoryGuard {
 
   get mark(): string {
     const { boot, network, directory, namespace } = this.#place;
-    const reach = isOnlyHere(this.#directory) ? "" : "shared";
+    const reach = isLocalDisk(this.#directory) ? "" : "shared";
     return [boot, network, directory, namespace, this.#isLocked ? "locked" : "", reach].join("/");
   }
 
@@ -99,7 +99,7 @@ class MachineGuard implements DirectoryGuard {
     return this.#isLocked || process.platform !== "linux";
   }
 
-  /** Signs of life first, then proofs of death. */
+  /** Looks for signs of life first, and only then for proofs of death. */
   async judge(holder: DirectoryHolder, announcedAt: string): Promise<Liveness> {
     const mark = readMark(holder.guard);
     if (mark?.isLocked === true && (await this.lock()) === "taken") return "alive";
@@ -129,12 +129,12 @@ class MachineGuard implements DirectoryGuard {
     return this.#descriptor !== undefined;
   }
 
-  /** Whether the guard of that mark would keep ours from being, if its owner still had it. */
+  /** Whether the owner of `mark` is dead, because its guard would have prevented ours. */
   #hasOutlived(mark: Mark): boolean {
     const { boot, directory, network } = this.#place;
     const isOurs = mark.boot === boot && mark.directory === directory;
     const isLocal = this.#isLocalToBoth(mark);
-    // Left by an earlier boot, or copied with its directory.
+    // The record was left by an earlier boot, or copied with its directory.
     if (!isOurs) return isLocal;
     // Without a boot's id, a mark on a shared disk may be another machine's.
     if (boot === "" && !isLocal) return false;
@@ -142,7 +142,7 @@ class MachineGuard implements DirectoryGuard {
   }
 
   #isLocalToBoth(mark: Mark | undefined): boolean {
-    return mark?.isShared !== true && isOnlyHere(this.#directory);
+    return mark?.isShared !== true && isLocalDisk(this.#directory);
   }
 
   #judgeByNumber(holder: DirectoryHolder, mark: Mark | undefined, answer: Liveness): Liveness {

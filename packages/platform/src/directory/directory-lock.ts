@@ -29,8 +29,8 @@ const MAX_ATTEMPTS = 16;
 const HAS_NO_LINKS = new Set(["EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS", "EINVAL", "EMLINK"]);
 
 /**
- * Locks that this process has given up although their file could not be removed. Only such a lock may
- * be taken from a process that lives, and only by itself.
+ * The nonces of locks that this process released but could not remove. Only such a lock may be
+ * taken from a living process, and only by that process itself.
  */
 const givenUp = new Set<string>();
 
@@ -41,17 +41,17 @@ export interface LockDependencies {
 }
 
 export interface LockSubject {
-  /** As people know it. */
+  /** The path that messages show. */
   readonly directory: string;
-  /** By which the operating system finds it, whatever it is called meanwhile. */
+  /** A path that leads to the directory even after a rename. */
   readonly systemPath: string;
-  /** What lies in it: "store", "log". */
+  /** What messages call the directory's contents: "store" or "log". */
   readonly noun: string;
   /** Whether the record has a checksum. */
   readonly isChecked: boolean;
 }
 
-/** Somebody has the directory, or may have it. */
+/** Another process holds the directory, or may hold it. */
 export class DirectoryInUse extends Error {
   override readonly name: string = "DirectoryInUse";
   /** The file that stands in the way, when nothing else does. */
@@ -66,20 +66,16 @@ export class DirectoryInUse extends Error {
 interface Acquired {
   readonly nonce: string;
   readonly hasTakenOver: boolean;
-  /** Ends what shows to other containers that we run. */
+  /** Stops the sign of life that other containers see. */
   readonly stopAnnouncing: () => void;
 }
 
 export class DirectoryLock {
-  readonly #fileSystem: BasicFileSystem;
-  readonly #directory: string;
+  readonly #attempt: LockAttempt;
   readonly #acquired: Acquired;
-  readonly #guard: DirectoryGuard | undefined;
 
   private constructor(attempt: LockAttempt, acquired: Acquired) {
-    this.#fileSystem = attempt.fileSystem;
-    this.#directory = attempt.subject.directory;
-    this.#guard = attempt.guard;
+    this.#attempt = attempt;
     this.#acquired = acquired;
   }
 
@@ -105,18 +101,17 @@ export class DirectoryLock {
     return this.#acquired.hasTakenOver;
   }
 
-  /** Gives the directory free. @throws what the file system throws; this process may then take it again */
+  /** Unlocks the directory. Even if this throws, this process may lock the directory again. */
   async release(): Promise<void> {
     const { nonce, stopAnnouncing } = this.#acquired;
     stopAnnouncing();
-    const path = this.#fileSystem.join(this.#directory, LOCK_NAME);
     try {
-      await unlinkIfPresent(this.#fileSystem, path);
+      await this.#attempt.remove(LOCK_NAME);
     } catch (error) {
       givenUp.add(nonce);
       throw error;
     } finally {
-      this.#guard?.release();
+      this.#attempt.guard?.release();
     }
   }
 
@@ -130,10 +125,10 @@ export class DirectoryLock {
     const { nonce } = this.#acquired;
     const ours = new Set([LOCK_NAME, `lock.takeover-${nonce}`, socketName(nonce)]);
     for (const name of names) {
-      // An opener that loses its file to this makes another. A claim on a lock that is not ours is
-      // a claim on one that is gone, and its owner finds nothing to remove.
+      // This is safe for rivals: one that loses its temporary file makes another, and a takeover
+      // claim on any lock but ours is a claim on one that is gone.
       if (!DirectoryLock.owns(name) || ours.has(name)) continue;
-      await unlinkIfPresent(this.#fileSystem, this.#fileSystem.join(this.#directory, name));
+      await this.#attempt.remove(name);
     }
   }
 }
@@ -161,7 +156,8 @@ class LockAttempt {
     let hasTakenOver = false;
     for (let attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
       const nonce = this.#newNonce();
-      // Before the record is there: a holder that is respected for not answering would be so for ever.
+      // Announce first: a holder that died between record and announcement would stay "unknown" for
+      // ever.
       const stopAnnouncing = await this.#announce(nonce);
       try {
         if (await this.#create(LOCK_NAME, nonce)) return { nonce, hasTakenOver, stopAnnouncing };
@@ -178,11 +174,15 @@ class LockAttempt {
     throw this.#inUse("other processes keep taking its lock; try again");
   }
 
-  /** The guard is somebody's, who lives; the record says whose. */
+  /** The error for a guard that a living process holds. The record says which process. */
   async refusalByGuard(): Promise<DirectoryInUse> {
     const holder = await this.#holderOf(LOCK_NAME).catch(() => undefined);
     const who = holder === undefined ? "another process" : this.#describe(holder);
     return this.#inUse(`${who} holds it; close the ${this.subject.noun} there first`);
+  }
+
+  remove(name: string): Promise<void> {
+    return unlinkIfPresent(this.fileSystem, this.#pathOf(name));
   }
 
   async #announce(nonce: string): Promise<() => void> {
@@ -205,11 +205,9 @@ class LockAttempt {
     try {
       // A rival may have finished between our look and our claim: remove only what we looked at.
       const current = await this.#holderOf(name);
-      if (current?.nonce === holder.nonce) {
-        await unlinkIfPresent(this.fileSystem, this.#pathOf(name));
-      }
+      if (current?.nonce === holder.nonce) await this.remove(name);
     } finally {
-      await unlinkIfPresent(this.fileSystem, this.#pathOf(claim));
+      await this.remove(claim);
     }
   }
 
@@ -219,7 +217,7 @@ class LockAttempt {
     if (state === "dead") return;
     const { noun } = this.subject;
     const record = this.#pathOf(LOCK_NAME);
-    // Where a number is all that tells a process, a later one may have it.
+    // A holder that is known only by its pid may really be a later, unrelated process.
     const isByNumber = holder.startToken === "" && holder.guard === undefined;
     const doubt = isByNumber ? `, or, if that is another program, remove the file ${record}` : "";
     const advice =
@@ -244,7 +242,7 @@ class LockAttempt {
     return `process ${holder.pid} on ${holder.host}${isSelf ? " (this process)" : ""}`;
   }
 
-  /** Creates the record `name` in our name. @returns false when it is taken */
+  /** Creates the lock record `name` for this process. @returns false when it is taken */
   async #create(name: string, nonce: string): Promise<boolean> {
     const { fileSystem, guard } = this;
     const aside = this.#pathOf(`lock.${nonce}.tmp`);
@@ -252,7 +250,7 @@ class LockAttempt {
     const record: LockRecord = { ...this.#processes.self(), nonce, ...marked };
     await createSyncedFile(fileSystem, aside, encodeRecord(record, this.subject.isChecked));
     try {
-      return await this.#give(aside, this.#pathOf(name));
+      return await this.#publish(aside, this.#pathOf(name));
     } finally {
       // Whether the lock is ours is decided; a left-over name is tidied up by the next opening.
       await fileSystem.unlink(aside).catch(() => undefined);
@@ -260,7 +258,7 @@ class LockAttempt {
   }
 
   /** Gives the file `aside` the name `path` unless that is taken. */
-  async #give(aside: string, path: string): Promise<boolean> {
+  async #publish(aside: string, path: string): Promise<boolean> {
     const { fileSystem } = this;
     try {
       await fileSystem.link(aside, path);
@@ -292,7 +290,7 @@ class LockAttempt {
     return this.fileSystem.join(this.subject.directory, name);
   }
 
-  /** For the operating system: it does not go through the port of files. */
+  /** Sockets bypass the file system port, so they need the system path. */
   #socketPath(nonce: string): string {
     return this.fileSystem.join(this.subject.systemPath, socketName(nonce));
   }

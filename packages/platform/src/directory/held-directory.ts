@@ -1,6 +1,6 @@
 /**
- * A store is its directory, not its path. What is done to files of a held directory is done to that very
- * directory, also after it was moved, after `process.chdir`, and when another one has its old path.
+ * Pins a directory, so that file operations reach that very directory after it was moved, after
+ * `process.chdir`, and when another one has taken its path.
  */
 
 import * as fs from "node:fs";
@@ -9,18 +9,18 @@ import { posixCode } from "../any-realm.js";
 import type { BasicFileHandle, BasicFileSystem, DirectoryHold } from "../ports.js";
 
 /**
- * Looking whether the directory is still there costs a twentieth of a fast disk's sync. So syncs
- * with pauses of less than `PAUSE_MS` between them share one look per `LOOK_MS`.
+ * Checking that the directory still exists costs a twentieth of a fast disk's sync. So syncs that
+ * are less than `PAUSE_MS` apart share one check per `LOOK_MS`.
  */
 const LOOK_MS = 1;
 const PAUSE_MS = 0.1;
 
-/** What is called with names of no files. */
+/** These methods only compute paths, so their arguments are not redirected. */
 const PURE = new Set<PropertyKey>(["join", "resolve"]);
 
 /**
- * A file system as seen by who holds one of its directories: paths that lead there lead to the held
- * directory. They stay as they are in errors.
+ * Offers a file system that redirects paths below `path` to the held directory. Errors still name
+ * the original paths.
  */
 export class HeldDirectory<Files extends BasicFileSystem> {
   readonly path: string;
@@ -28,7 +28,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   readonly systemPath: string;
   readonly fileSystem: Files;
   readonly #hold: DirectoryHold | undefined;
-  /** Calls under way. The descriptor's number may be another directory's once it is closed. */
+  /** Release waits for calls under way: a closed descriptor's number may be used again. */
   #callCount = 0;
   #isReleased = false;
   #lookedAtMs = 0;
@@ -48,7 +48,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
     if (this.#callCount === 0) this.#hold?.release();
   }
 
-  /** Whatever a file system can do, now and later, takes paths as strings. */
+  /** A proxy covers every method, optional ones too, since all take paths as strings. */
   #redirected(fileSystem: Files): Files {
     return new Proxy(fileSystem, {
       get: (target, name) => {
@@ -104,7 +104,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
     return isInside ? this.systemPath + argument.slice(this.path.length) : argument;
   };
 
-  /** What is written to a file without a name is lost when it is closed: no sync may call it durable. */
+  /** Makes syncs fail once the directory is deleted: data in a nameless file is not durable. */
   #watched(file: BasicFileHandle, path: unknown): BasicFileHandle {
     if (this.#toSystem(path) === path) return file;
     const sync = file.sync.bind(file);
@@ -147,7 +147,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
     if (posixCode(error) === "ENOENT" && this.#hold?.isGone() === true) return this.#deleted();
     const { message } = error as { message?: unknown };
     if (typeof message !== "string" || this.#hold === undefined) return error;
-    // With what follows: the number of one descriptor may begin that of another.
+    // The next character is matched too, because descriptor 1 is a prefix of descriptor 12.
     const named = ["/", "'"].reduce(
       (text, end) => text.replaceAll(this.systemPath + end, this.path + end),
       message,
@@ -157,7 +157,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
   }
 }
 
-/** By its shape: where tests run in a realm of their own, those of the file system are of another. */
+/** Checks the shape, because tests may run in another realm than the file system's promises. */
 function isPromise(value: unknown): value is PromiseLike<unknown> {
   return typeof value === "object" && value !== null && "then" in value;
 }

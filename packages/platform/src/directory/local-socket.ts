@@ -12,7 +12,7 @@ import { turnOfEventLoop } from "../system/timers.js";
 /** Longer paths cannot name a socket (unix(7)); Node cuts them off. */
 const MAX_PATH_BYTES = 108;
 
-/** @returns a function that ends it, or why it could not be: a POSIX code */
+/** @returns a function that stops listening, or the POSIX code of the failure */
 export async function listen(path: string): Promise<(() => void) | string> {
   if (!canName(path)) return "ENAMETOOLONG";
   const server = createServer((socket) => socket.destroy());
@@ -25,7 +25,7 @@ export async function listen(path: string): Promise<(() => void) | string> {
     server.unref();
     return () => server.close();
   }
-  // The reason comes in the next tick. Where there is none, it is the likeliest and safest.
+  // The error comes in the next tick. Under fake timers it never does; assume the safest one.
   const likeliest = turnOfEventLoop().then(() => "EADDRINUSE");
   return Promise.race([failure, likeliest]);
 }

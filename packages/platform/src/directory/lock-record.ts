@@ -19,7 +19,7 @@ export function encodeRecord(record: LockRecord, isChecked: boolean): Buffer {
 /** `undefined` when the bytes name no holder, or are not as they were written. */
 export function decodeRecord(bytes: Uint8Array, isChecked: boolean): LockRecord | undefined {
   const [text = "", checksum, ...rest] = Buffer.from(bytes).toString("utf8").split("\n");
-  // A holder that rot has made another would be taken for dead.
+  // A flipped bit could turn the holder into a process that is taken for dead.
   if (isChecked && (checksum !== checksumOf(text) || rest.join("") !== "")) return undefined;
   let parsed: unknown;
   try {

@@ -1,9 +1,9 @@
-/** What some file systems cannot do, and what they count otherwise. */
+/** How file systems differ in what they can do and in what they report. */
 import { realpathSync, statfsSync, statSync } from "node:fs";
 import { posixCode } from "../any-realm.js";
 import type { BasicFileSystem } from "../ports.js";
 
-/** From opening or syncing a directory: nothing failed, there is no such thing here. */
+/** These codes from opening or syncing a directory mean "not supported", not "failed". */
 const CANNOT_SYNC = new Set([
   "EACCES",
   "EBADF",
@@ -26,10 +26,7 @@ export function isHeldOpen(error: unknown): boolean {
   return code === "EBUSY" || code === "EPERM" || code === "EACCES";
 }
 
-/**
- * Makes the names in `directory` durable where that can be asked for.
- * @returns false where it cannot: they are as durable as the file system makes them by itself
- */
+/** Makes the names in `directory` durable. @returns false where that is not supported */
 export async function syncNames(fileSystem: BasicFileSystem, directory: string): Promise<boolean> {
   try {
     await fileSystem.syncDirectory(directory);
@@ -40,7 +37,7 @@ export async function syncNames(fileSystem: BasicFileSystem, directory: string):
   return fileSystem.cannotSync?.(directory) !== true;
 }
 
-/** What statfs(2) tells, as far as Node hands it on; `frsize` comes with later releases only. */
+/** The fields of statfs(2) that Node passes on; only later releases have `frsize`. */
 interface FileSystemFigures {
   readonly type: number;
   readonly bavail: number;
@@ -48,14 +45,14 @@ interface FileSystemFigures {
   readonly frsize?: number;
 }
 
-/** The `type` of all mounts whose figures come from a program (FUSE): shared folders of containers, say. */
+/** The `type` of FUSE mounts, such as the shared folders of containers. */
 const FUSE = 0x65735546;
 const LEAST_FUSE_BLOCK_BYTES = 4096;
 
 /**
- * Free blocks are counted in `frsize`. Kernels' own file systems have the same number in `bsize`; through
- * FUSE that is the size of good reads, up to 1 MiB. Without `frsize` such blocks count for a page: rather
- * less space than there is than 256 times as much.
+ * Free blocks are counted in `frsize`. Kernel file systems have the same number in `bsize`, but
+ * FUSE puts its preferred read size there, up to 1 MiB. Without `frsize` a FUSE block counts as a
+ * page: too little free space is safer than 256 times too much.
  */
 export function availableBytes({ type, bavail, bsize, frsize }: FileSystemFigures): number {
   const least = type === FUSE ? Math.min(bsize, LEAST_FUSE_BLOCK_BYTES) : bsize;
@@ -83,7 +80,11 @@ const LOCAL_FILE_SYSTEMS: ReadonlySet<number> = new Set([
 /** The driver of real disks in macOS; shares have numbers of their own. */
 const MACOS_DISK_DRIVER = 1;
 
-export function isOnlyHere(directory: string): boolean {
+/**
+ * Whether a directory is on a disk that only one machine has at a time, so that its users of other
+ * boots have ended. Network shares and FUSE mounts may have users elsewhere.
+ */
+export function isLocalDisk(directory: string): boolean {
   const { platform } = process;
   try {
     if (platform === "linux") return LOCAL_FILE_SYSTEMS.has(statfsSync(directory).type >>> 0);

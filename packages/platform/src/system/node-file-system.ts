@@ -19,11 +19,11 @@ const OPEN_FLAGS: Readonly<Record<OpenMode, string>> = {
   "create-exclusive": "wx+",
 };
 
-/** Data is its owner's only. */
+/** Only the owner may read the data. */
 const FILE_MODE = 0o600;
 const DIRECTORY_MODE = 0o700;
 
-/** Of the pauses between attempts to replace a file that is in use. */
+/** The longest pause between attempts to replace a file that is in use. */
 const LONGEST_WAIT_MS = 1000;
 
 const openAsync = promisify<string, string, number, number>(fs.open);
@@ -35,7 +35,7 @@ const ftruncateAsync = promisify(fs.ftruncate);
 const fstatAsync = promisify(fs.fstat);
 const closeAsync = promisify(fs.close);
 
-/** @returns the error when it is for want of a parent; nothing when the directory is there now */
+/** @returns the error when the parent is missing; nothing when the directory exists now */
 async function makeOneDirectory(path: string): Promise<Error | undefined> {
   try {
     await fs.promises.mkdir(path, DIRECTORY_MODE);
@@ -48,14 +48,14 @@ async function makeOneDirectory(path: string): Promise<Error | undefined> {
   }
 }
 
-/** What root makes in another user's store is that user's, who could not open the store otherwise. */
+/** Gives a file that root created to the directory's owner, who could not open it otherwise. */
 function leaveToOwner(descriptor: number, path: string): void {
   if (process.geteuid?.() !== 0) return;
   try {
     const { uid, gid } = fs.statSync(dirname(path));
     if (uid !== 0) fs.fchownSync(descriptor, uid, gid);
   } catch {
-    // Shares and FAT disks decide themselves whose a file is.
+    // Network shares and FAT disks do not let the owner be changed.
   }
 }
 
@@ -101,7 +101,7 @@ export class NodeFileSystem implements FileSystem {
     }
   }
 
-  /** Not with Node's `recursive`: where the parent is there and ENOENT stays (procfs), it never ends. */
+  /** Node's `recursive` loops for ever where the parent exists and ENOENT persists (procfs). */
   async makeDirectory(path: string): Promise<void> {
     if ((await makeOneDirectory(path)) === undefined) return;
     const parent = dirname(path);
@@ -110,7 +110,7 @@ export class NodeFileSystem implements FileSystem {
     if (problem !== undefined) throw problem;
   }
 
-  /** Windows and network shares replace no file that somebody has open: virus scanners do, for a moment. */
+  /** Retries, because Windows and network shares replace no file that a virus scanner has open. */
   async rename(from: string, to: string): Promise<void> {
     for (let waitMs = 10; ; waitMs *= 2) {
       try {
@@ -172,7 +172,7 @@ class NodeFileHandle implements FileHandle {
   #state: "dirty" | "synced" | "written-through" = "dirty";
   /** The same file, opened with `O_DSYNC`. */
   #durableDescriptor: number | undefined;
-  /** Under way in the thread pool. That descriptor stays open for them. */
+  /** Writes in the thread pool that use that descriptor, which must stay open for them. */
   #durableWrites = 0;
   #canWriteThrough: boolean;
 
@@ -309,7 +309,7 @@ class NodeFileHandle implements FileHandle {
     }
   }
 
-  /** A closed number may already name another file: using it could damage a stranger. */
+  /** A closed descriptor's number may belong to another file, which a write would damage. */
   #assertOpen(): void {
     if (!this.#isOpen) throw Object.assign(new Error("file is closed"), { code: "EBADF" });
   }

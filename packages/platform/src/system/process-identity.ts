@@ -1,7 +1,7 @@
 /**
- * Who a process is. On Linux it is told from a later one of the same number by the boot id, the namespace
- * that its number is of (pid_namespaces(7)), and its start time (proc(5), field 22 of `stat`); elsewhere by
- * number alone.
+ * Identifies processes. On Linux a start token tells a process from a later one with the same pid:
+ * the boot id, the pid namespace (pid_namespaces(7)) and the start time (proc(5), field 22 of
+ * `stat`). Elsewhere there is only the pid.
  */
 import { readFileSync, readlinkSync } from "node:fs";
 import type { ProcessIdentity } from "../ports.js";
@@ -21,11 +21,11 @@ export function bootId(): string {
   return knownBootId;
 }
 
-/** Whether the process runs; its number has to be of our own namespace. */
+/** Whether the process runs. Its pid must belong to our own namespace. */
 export function isRunning(holder: ProcessIdentity): boolean {
   if (!exists(holder.pid)) return false;
   const current = startTokenOf(holder.pid);
-  // A process that cannot be read may be the holder: respect it. The time is what follows the last slash.
+  // A process whose token cannot be read may be the holder, so it counts as running.
   return current === "" || ticksOf(current) === ticksOf(holder.startToken);
 }
 
@@ -44,26 +44,26 @@ export function exists(pid: number): boolean {
   }
 }
 
-/** The namespace of a start token. Those without one are of Raft logs, whose processes ran in no container. */
+/** The namespace in a start token. Raft logs write none, which stands for the initial one. */
 export function namespaceOf(startToken: string): string | undefined {
   const parts = startToken.split("/");
   return parts.length === 2 ? INITIAL_NAMESPACE : parts[1];
 }
 
-interface Whereabouts {
+interface PidSpace {
   readonly boot: string;
-  /** Of process numbers. */
+  /** The pid namespace. */
   readonly namespace: string;
 }
 
-/** They stay the same as long as this process runs. */
-let whereabouts: Whereabouts | undefined;
+/** Neither changes while this process runs. */
+let pidSpace: PidSpace | undefined;
 
 /** `undefined` where there is no `/proc`. */
-export function bootAndNamespace(): Whereabouts | undefined {
+export function bootAndNamespace(): PidSpace | undefined {
   try {
-    whereabouts ??= { boot: bootId(), namespace: readlinkSync("/proc/self/ns/pid") };
-    return whereabouts;
+    pidSpace ??= { boot: bootId(), namespace: readlinkSync("/proc/self/ns/pid") };
+    return pidSpace;
   } catch {
     return undefined;
   }

@@ -1,9 +1,7 @@
 /**
- * Processes of this machine.
- *
- * Of a process in another namespace, as in another container, nothing can be looked up. But it may listen
- * on a socket in the directory that it holds, and whoever shares the directory on the same machine can see
- * whether somebody answers: a socket is closed with its process, however that ends.
+ * The processes of this machine. One in another pid namespace, as in another container, cannot be
+ * looked up. But it may listen on a socket in the directory that it holds, and the system closes
+ * that socket when the process ends.
  */
 import { hostname } from "node:os";
 import { guardDirectory } from "../directory/directory-guard.js";
@@ -29,7 +27,7 @@ export class NodeProcessTable implements ProcessTable {
     const [boot] = holder.startToken.split("/");
     const self = bootAndNamespace();
     if (self !== undefined && boot !== self.boot) return "dead";
-    // Its number means another process here, or none, although it may well run.
+    // A pid of another namespace means another process here, or none.
     if (self !== undefined && namespaceOf(holder.startToken) !== self.namespace) return "unknown";
     return isRunning(holder) ? "alive" : "dead";
   }
@@ -38,7 +36,7 @@ export class NodeProcessTable implements ProcessTable {
     const isAlone = bootAndNamespace()?.namespace === INITIAL_NAMESPACE;
     if (isAlone || process.platform !== "linux") return () => undefined;
     const server = await listen(path);
-    // A directory without sockets: whoever asks is told that nothing is known.
+    // Where no socket can be made, those who ask get "unknown".
     return typeof server === "string" ? () => undefined : server;
   }
 

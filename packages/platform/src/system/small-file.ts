@@ -1,4 +1,4 @@
-/** Whole small files: read at once, made whole or not at all. */
+/** Reads and writes small files as a whole. */
 
 import { posixCode } from "../any-realm.js";
 import type { BasicFileSystem } from "../ports.js";
@@ -13,7 +13,7 @@ export async function readSmallFile(
   try {
     const handle = await fileSystem.open(path, "read");
     try {
-      // Of what was opened: another file may have taken the name since.
+      // The size comes from the handle, because the file may have been replaced since `stat`.
       const bytes = Buffer.alloc(await handle.size());
       return bytes.subarray(0, await handle.read(bytes, 0));
     } finally {
@@ -38,7 +38,7 @@ export async function createSyncedFile(
     await handle.close();
   } catch (error) {
     await handle.close().catch(() => undefined);
-    // Half a file is of no use, and takes space that may be what was wanting.
+    // Half a file is useless, and takes space on a disk that may be full.
     await fileSystem.unlink(path).catch(() => undefined);
     throw error;
   }

@@ -1,15 +1,14 @@
 /**
- * Node's own timers, as they are when this module is loaded. Tests put others in their place that only move when told to,
- * and work of ours that waits for one of those would never end.
+ * Node's own timers, captured when this module is loaded. Users' tests install fake timers, and
+ * work that waited for one of those would never end.
  */
 import timers from "node:timers";
 import { scheduler } from "node:timers/promises";
 
 const { clearTimeout, setTimeout } = timers;
-/** Runs what is handed to it once the code at hand has returned, before any I/O. */
 export const nextTick: (run: () => void) => void = process.nextTick.bind(process);
 
-/** Longest time that a Node timer can wait; beyond it would fire at once. */
+/** A Node timer with a longer delay fires at once. */
 const LONGEST_TIMER_MS = 2 ** 31 - 1;
 
 /** Lets timers and I/O run, as work in slices does between two of them. */
@@ -45,12 +44,12 @@ export function schedule(delayMs: number, callback: () => void, keepsAlive: bool
 }
 
 let lastMs = 0;
-/** What was left out so far, for clocks that went back. */
+/** The sum of all backward steps of `performance.now()`. */
 let skippedMs = 0;
 
 /**
- * Milliseconds from an arbitrary origin that never go back: a clock that a test puts in the place of the real one
- * begins anew, and goes on from where the other one was.
+ * Milliseconds from an arbitrary origin. They never go back, not even when a test replaces
+ * `performance.now()` by a fake that starts at zero.
  */
 export function monotonicMs(): number {
   const nowMs = performance.now();

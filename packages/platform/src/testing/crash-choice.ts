@@ -7,7 +7,7 @@ import type { Random } from "../ports.js";
 
 /** One question that a power cut leaves open. */
 export interface CrashDecision {
-  /** For people: what is at stake. */
+  /** Says what is at stake, for failure messages. */
   readonly label: string;
   /** Number of answers, from 0 (the unsynced effect is lost) to `options - 1` (all of it is kept). */
   readonly options: number;
@@ -20,13 +20,13 @@ export type CrashChoice = readonly number[];
 export interface CrashBounds {
   /** All combinations are tried when there are at most so many. @default 64 */
   readonly exhaustive?: number | undefined;
-  /** Beyond that: so many random choices after the extremes. @default 32 */
+  /** With more combinations, this many random choices are tried. @default 32 */
   readonly samples?: number | undefined;
-  /** Beyond that: at most so many of the extremes, evenly picked. @default 64 */
+  /** With more combinations, at most this many extreme choices are tried. @default 64 */
   readonly extremes?: number | undefined;
 }
 
-/** Combinations of answers, `Infinity` when they are too many to count. */
+/** The number of combinations of answers; `Infinity` when they are too many to count. */
 export function crashCount(decisions: readonly CrashDecision[]): number {
   return decisions.reduce((product, { options }) => product * options, 1);
 }

@@ -1,7 +1,7 @@
 /** The {@link ProcessTable} port over processes that exist only in a test. */
 import type { ProcessIdentity, ProcessTable } from "../ports.js";
 
-/** A machine with processes that start and die at a word. Hand each simulated process its own view. */
+/** A machine whose processes a test starts and kills. Each gets its own process table. */
 export class FakeMachine {
   readonly host: string;
   private readonly running = new Map<number, string>();
@@ -21,7 +21,7 @@ export class FakeMachine {
     return { self: () => self, isAlive: (holder) => this.stateOf(holder) };
   }
 
-  /** Ends a process without giving it a say. */
+  /** Ends a process at once, as SIGKILL does. */
   kill(pid: number): void {
     this.running.delete(pid);
   }

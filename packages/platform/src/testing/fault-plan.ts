@@ -1,4 +1,4 @@
-/** Faults that a test plants: which operation goes wrong, how, and how often. */
+/** The operations of the file system in memory, the faults to plant in them, and its errors. */
 import type { FailedSyncPages } from "./memory-file.js";
 
 /** Calls that change what is on the disk; before each of them lies a crash point. */
@@ -20,7 +20,7 @@ type Query = "open" | "read" | "size" | "list" | "stat" | "free-bytes";
 
 export type OperationKind = (typeof CHANGES)[number] | Query;
 
-/** One call. */
+/** One call of the file system or of a handle. */
 export interface Operation {
   /** Position among all operations of this file system; the first is 1. */
   readonly number: number;
@@ -35,7 +35,7 @@ export interface Operation {
   readonly length?: number;
 }
 
-/** What a call is, before it has got its number. */
+/** An operation that has no number yet. */
 export type OperationRequest = Omit<Operation, "number">;
 
 /** Whether the operation changes the disk, or makes a change durable. */
@@ -104,7 +104,7 @@ export interface FaultRule {
   readonly number?: number | undefined;
   /** Matching operations to let through first. @default 0 */
   readonly skip?: number | undefined;
-  /** Strikes before the rule is spent. @default 1 */
+  /** How often the fault strikes. @default 1 */
   readonly times?: number | undefined;
 }
 

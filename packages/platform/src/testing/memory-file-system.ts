@@ -3,7 +3,7 @@
  * that lose any legal subset of unsynced effects, failed syncs, full disks, bit rot, slow and hanging
  * calls. Deterministic: the same calls, faults and choices give the same outcome.
  *
- * The disk assumptions are in `memory-disk.ts`.
+ * The disk assumptions are in `memory-file.ts` and `directory-tree.ts`.
  */
 import { posix } from "node:path";
 import type { Clock, FileHandle, FileStat, FileSystem, OpenMode } from "../ports.js";
@@ -58,7 +58,7 @@ const HANDLE_CALLS = new Set<OperationKind>(["read", "write", "sync", "truncate"
 
 /** A file system in memory that fails on demand. */
 export class MemoryFileSystem implements FileSystem {
-  /** Faults to come. */
+  /** The faults that are planted. */
   readonly faults = new FaultPlan();
   /** When set, every change of the disk fails with `EROFS`. */
   isReadOnly = false;
@@ -93,7 +93,7 @@ export class MemoryFileSystem implements FileSystem {
     };
   }
 
-  /** Operations so far; the next one has this number plus one. */
+  /** The number of operations so far. */
   get operationCount(): number {
     return this.operations;
   }
@@ -131,7 +131,7 @@ export class MemoryFileSystem implements FileSystem {
     return new MemoryFileSystem(options, this.disk.crash(choice));
   }
 
-  /** Turns over a bit at rest. @throws FileSystemError `ENOENT`, or `EINVAL` past the end */
+  /** Flips a bit on the disk. @throws FileSystemError `ENOENT`, or `EINVAL` past the end */
   flipBit(path: string, offset: number, bit: number): void {
     const file = this.disk.file(path);
     if (offset < 0 || offset >= file.size)

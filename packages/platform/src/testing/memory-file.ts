@@ -126,7 +126,7 @@ export class MemoryFile {
     }
   }
 
-  /** Turns over one bit on the platter and in the page cache alike. */
+  /** Flips one bit, on the disk and in the page cache alike. */
   flipBit(offset: number, bit: number): void {
     for (const image of [this.#cached, this.#durable]) {
       if (offset >= image.size) continue;
@@ -135,7 +135,7 @@ export class MemoryFile {
       byte[0] = (byte[0] ?? 0) ^ (1 << bit);
       image.write(byte, offset);
     }
-    // New sectors, because other images may share the old ones.
+    // Sectors are copied, because other images may share them.
     const index = Math.floor(offset / SECTOR_BYTES);
     const versions = this.#dirty.get(index);
     if (versions === undefined) return;

@@ -1,10 +1,7 @@
 /**
- * The {@link FileSystem} port in memory, for tests that need a disk which fails on demand: power cuts that
- * lose any legal part of what was not synced, failed syncs and writes, a full disk, slow and hanging
- * calls. Deterministic: the same calls and the same answers of `fate` and `choose` give the same outcome.
- *
- * What a call changes is seen by others at once, however late the caller is told. The assumptions about
- * disks are in `memory-file.ts` and `memory-disk.ts`.
+ * A file system in memory that fails on demand: power cuts, failed syncs and writes, a full disk,
+ * slow and hanging calls. The same calls with the same answers of `fate` and `choose` give the same
+ * outcome. What a call changes is visible at once, however late the caller is answered.
  */
 
 import { posix } from "node:path";
@@ -32,22 +29,22 @@ export interface DiskOperation {
   readonly path: string;
 }
 
-/** What is to become of a call. */
+/** The delay and the failure that a test gives a call. */
 export interface DiskFate {
-  /** It answers so much later; `Infinity`: never. Blocking calls do not wait. @default 0 */
+  /** Delays the answer; `Infinity` hangs. Blocking calls do not wait. @default 0 */
   readonly delayMs?: number;
-  /** It fails with this POSIX code; a write may then have been done in part. */
+  /** Fails the call with this POSIX code; a write may then have been done in part. */
   readonly error?: string;
 }
 
 export interface MemoryFileSystemOptions {
   /** @default an empty one */
   readonly disk?: MemoryDisk;
-  /** For calls that take time. */
+  /** The clock that delayed calls wait for. */
   readonly clock?: Pick<Clock, "schedule">;
-  /** Asked about each call. @default all succeed at once */
+  /** Decides the fate of each call. @default all succeed at once */
   readonly fate?: (operation: DiskOperation) => DiskFate | undefined;
-  /** How much of a failed write or sync was done. @default nothing */
+  /** Decides how much of a failed write or sync was done. @default nothing */
   readonly choose?: Choose;
 }
 
@@ -62,7 +59,6 @@ export class MemoryFileSystem implements FileSystem {
     this.disk = options.disk ?? new MemoryDisk();
   }
 
-  /** Bytes that are left. */
   get freeBytes(): number {
     if (this.capacityBytes === Number.POSITIVE_INFINITY) return this.capacityBytes;
     return Math.max(0, this.capacityBytes - this.disk.usedBytes);

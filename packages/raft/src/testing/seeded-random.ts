@@ -16,7 +16,7 @@ export class SeededRandom implements Random {
     this.#a = seed | 0;
     this.#b = Math.floor(seed / MAX_BOUND) | 0;
     this.#c = stream | 0;
-    // As many rounds as it takes for every bit of the seed to reach every bit of the state.
+    // Twelve rounds let every bit of the seed reach every bit of the state.
     for (let round = 0; round < 12; round += 1) this.#next();
   }
 
@@ -27,7 +27,7 @@ export class SeededRandom implements Random {
     return Math.floor((this.#next() / MAX_BOUND) * bound);
   }
 
-  /** Whether something happens that does in `percent` of a hundred cases. */
+  /** Returns true with a probability of `percent` in a hundred. */
   isChance(percent: number): boolean {
     return this.nextInt(100) < percent;
   }

@@ -1,7 +1,6 @@
 /**
- * What every state machine has to do, of either kind. A host relies on all of it, and some mistakes here
- * show only after a restart, or never: members then silently differ. Asserts with `node:assert` and takes
- * the runner's `test`, so it runs under any runner.
+ * What every state machine has to do. A host relies on all of it, and some mistakes would show only
+ * after a restart, or as members that silently differ.
  */
 
 import assert from "node:assert/strict";
@@ -16,24 +15,25 @@ import type {
 
 /** A kind of state machine to examine. */
 export interface StateMachineSubject<Machine extends StateMachine> {
-  /** One with nothing in it. */
+  /** Creates an empty state machine. */
   create(): Machine | Promise<Machine>;
-  /** A command, by its number from 0: of every sort there is, and always the same by that number. */
+  /**
+   * The command with this number, from 0. It must be deterministic, and should cover every kind.
+   */
   command(number: number): Uint8Array;
-  /** All of the state, in words that are the same if the states are. */
+  /** The whole state, as a value that is deeply equal for equal states. */
   look(machine: Machine): unknown;
   /**
-   * State machines on disk only: another one on what `machine` left there, as if the process had been
-   * killed, or better, the power cut. Not opened.
+   * Only for state machines on disk: creates another one, not yet opened, on the files that
+   * `machine` would leave after a kill or, better, a power cut.
    */
   reopen?(machine: Machine): Machine | Promise<Machine>;
 }
 
-/** Commands are given out in batches of changing size. */
 const COMMANDS = 40;
 const BATCHES = [1, 7, 2, 13];
 const FIRST_INDEX = 2;
-/** Entries that are no commands take indexes, too. */
+/** Indexes have gaps, as where a log holds entries that are not commands. */
 const GAP_EVERY = 5;
 
 type OnDiskSubject = StateMachineSubject<OnDiskStateMachine>;
@@ -180,7 +180,6 @@ export function stateMachineConformance<Machine extends StateMachine>(suite: {
         await body(subject as unknown as OnDiskSubject);
         return;
       }
-      // What one in memory has to do instead: not to pretend.
       assert.ok(!("reopen" in subject), "one in memory has nothing to be opened again from");
     });
   }
@@ -201,7 +200,7 @@ function commandsOf(
   return commands;
 }
 
-/** The state as it is now: what a subject hands out may change with its machine. */
+/** Copies the state, because what `look` returns may change with the machine. */
 async function lookAt<Machine extends StateMachine>(
   subject: StateMachineSubject<Machine>,
   machine: Machine,
@@ -209,7 +208,7 @@ async function lookAt<Machine extends StateMachine>(
   return structuredClone(await subject.look(machine));
 }
 
-/** Opened, whatever its kind. */
+/** Creates a state machine, and opens it if it is on disk. */
 async function started<Machine extends StateMachine>(
   subject: StateMachineSubject<Machine>,
 ): Promise<Machine> {
@@ -251,7 +250,7 @@ async function* inPieces(bytes: Uint8Array, pieceBytes: number): AsyncGenerator<
   for (let at = 0; at < bytes.length; at += pieceBytes) yield bytes.subarray(at, at + pieceBytes);
 }
 
-/** Bytes that break off with an error. */
+/** Yields half of the bytes, and then throws. */
 async function* brokenOff(bytes: Uint8Array): AsyncGenerator<Uint8Array> {
   yield bytes.subarray(0, Math.floor(bytes.length / 2));
   throw new Error("the snapshot is damaged from here on");
@@ -274,7 +273,7 @@ async function reopened(
   return { machine: again, index: await again.open() };
 }
 
-/** One that has applied the first `count` commands. */
+/** Creates a state machine that has applied the first `count` commands. */
 async function applied(subject: OnDiskSubject, count: number): Promise<OnDiskStateMachine> {
   const machine = await started(subject);
   await applyAll(machine, commandsOf(subject, 0, count));

@@ -1,7 +1,4 @@
-/**
- * What every implementation of the {@link Transport} port has to do. Asserts with `node:assert` and
- * takes the runner's `test`, so it runs under any runner.
- */
+/** What every implementation of the {@link Transport} port has to do. */
 
 import assert from "node:assert/strict";
 import type { RegisterTest } from "@titan/platform/testing";
@@ -10,7 +7,7 @@ import type { PeerState, Transport, TransportHandler } from "../transport/transp
 
 /** A network to examine, without nodes. */
 export interface TransportSubject {
-  /** A transport of node `id`, not started. */
+  /** Creates the transport of node `id`, without starting it. */
   create(id: number): Transport;
   /** Where a started transport is reached. */
   addressOf(transport: Transport): string;
@@ -122,7 +119,7 @@ const cases: Record<string, (pair: Pair) => Promise<void>> = {
   }) => {
     const limit = a.maxFrameBytes;
     assert.ok(limit >= 1);
-    // Beyond that it is no bound to meet in a test.
+    // A larger limit is too costly to reach in a test.
     if (limit > 64 * 1024 * 1024) return;
     assert.equal(a.send(B, new Uint8Array(limit + 1)), false);
     assert.equal(a.send(B, bytes("x".repeat(limit))), true);

@@ -1,8 +1,8 @@
 /**
- * The end of the log: where frames are written and synced, and where a full segment gives way to the
- * next. One caller at a time.
+ * The end of the log, where frames are written and synced. It serves one caller at a time. A failed
+ * write or sync poisons the log and throws a `RaftWalError`.
  *
- * Invariants: `syncedOffset <= offset`; a segment is synced before the next one gets its first frame.
+ * Invariants: `syncedOffset <= offset`; a segment is synced before the next gets its first frame.
  */
 
 import type { WalContext } from "./context.js";
@@ -18,7 +18,7 @@ import { StallWatch } from "./stall-watch.js";
 /** Buffers up to this size are kept for the next write. */
 const MAX_KEPT_BUFFER_BYTES = 4 * 1024 * 1024;
 
-/** A record and its place. */
+/** A record with the segment and offset at which it is written. */
 export interface PlacedRecord {
   readonly record: WalRecord;
   readonly segment: number;
@@ -30,7 +30,7 @@ export interface ActivePosition {
   readonly sequence: number;
   readonly digest: number;
   readonly firstSegment: number;
-  /** Frames before `offset` in the segment. */
+  /** The number of frames before `offset` in the segment. */
   readonly framesBefore: number;
 }
 
@@ -75,7 +75,7 @@ export class ActiveSegment {
     return this.#segment.number;
   }
 
-  /** Bytes of frames that still fit. */
+  /** The bytes that are left in the segment. */
   get room(): number {
     return this.#segment.bytes - this.#offset;
   }
@@ -93,7 +93,7 @@ export class ActiveSegment {
     return this.#watch.pendingMs;
   }
 
-  /** From the next frame on, segments before `number` are not needed. */
+  /** Makes all further frames declare that segments before `number` are not needed. */
   advanceFirstSegment(number: number): void {
     this.#firstSegment = number;
   }
@@ -125,7 +125,7 @@ export class ActiveSegment {
     return { bytes, placed, sequence, digest };
   }
 
-  /** Writes encoded frames. @returns milliseconds. @throws RaftWalError; the log is poisoned then */
+  /** Writes encoded frames. @returns the milliseconds that it took */
   async write(encoded: Encoded): Promise<number> {
     try {
       const run = () => this.#handle.write(encoded.bytes, this.#offset);
@@ -142,7 +142,7 @@ export class ActiveSegment {
     return this.isSynced && this.#handle.writeDurably !== undefined;
   }
 
-  /** Writes and syncs in one step, if {@link ActiveSegment.canWriteDurably}. Otherwise as `sync`. */
+  /** Writes and syncs in one step. Requires {@link ActiveSegment.canWriteDurably}. */
   async writeDurably(encoded: Encoded): Promise<number> {
     try {
       const run = () =>
@@ -169,7 +169,7 @@ export class ActiveSegment {
     }
   }
 
-  /** Makes all frames durable. @returns milliseconds. @throws RaftWalError; poisoned then */
+  /** Makes all frames durable. @returns the milliseconds that it took */
   async sync(): Promise<number> {
     if (this.isSynced) return 0;
     const offset = this.#offset;
@@ -194,7 +194,7 @@ export class ActiveSegment {
     }
   }
 
-  /** Goes on in `prepared`. Everything before must be synced. */
+  /** Continues the log in `prepared`. Everything before must be synced. */
   switchTo(prepared: PreparedSegment): void {
     if (!this.isSynced) throw new Error("assertion: a segment is left with unsynced frames");
     this.#handle.closeSync();

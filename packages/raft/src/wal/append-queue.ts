@@ -1,6 +1,6 @@
 /**
- * Batches on their way to the disk. Those that wait together share a write and a sync, each in a
- * frame of its own; they are written in the order of their coming.
+ * Queues batches for the disk, in order of arrival. Batches that wait together share one write and
+ * one sync, each in a frame of its own.
  */
 
 import type { ActiveSegment, PlacedRecord } from "./active-segment.js";
@@ -9,14 +9,14 @@ import type { ResolvedWalOptions } from "./options.js";
 import type { WalRecord } from "./record.js";
 import type { SegmentPreparer } from "./segment-preparer.js";
 
-/** Bytes that share one write at most, unless a single batch is larger. */
+/** The most bytes in one write, unless a single batch is larger. */
 const MAX_WRITE_BYTES = 4 * 1024 * 1024;
 
-/** What became of a batch. */
+/** The result of an append. */
 export interface AppendReceipt {
-  /** Bytes of its frame. */
+  /** The size of the batch on disk. */
   readonly bytes: number;
-  /** Whether it is on stable storage; false only for a batch that did not ask for it. */
+  /** Whether the batch is on stable storage; false only if it did not ask for a sync. */
   readonly isDurable: boolean;
 }
 
@@ -37,9 +37,9 @@ export interface AppendQueueDeps {
   readonly preparer: SegmentPreparer;
   readonly health: WalHealth;
   readonly options: ResolvedWalOptions;
-  /** Takes in records that have been written. */
+  /** Applies written records to the state in memory. */
   readonly onWritten: (placed: readonly PlacedRecord[]) => void;
-  /** Nothing waits any more: what was accepted is what is written, or has been refused. */
+  /** Called when every accepted batch has been written or refused. */
   readonly onIdle: () => void;
 }
 
@@ -61,21 +61,21 @@ export class AppendQueue {
     return this.#queuedBytes;
   }
 
-  /** Writes a batch behind all that wait. */
+  /** Queues a batch whose frame takes `bytes`. */
   append(records: readonly WalRecord[], bytes: number, mustSync: boolean): Promise<AppendReceipt> {
     return this.#enqueue(records, bytes, mustSync);
   }
 
   /**
-   * As {@link AppendQueue.append} with records made at the last moment, when the memory of the log
-   * says exactly what its files say.
-   * @param reserved bytes that there must be room for, at the price of beginning a new segment
+   * Queues a batch whose records are made just before the write, when the state in memory matches
+   * the files exactly.
+   * @param reserved the room that it needs; a new segment is begun if there is less
    */
   appendLate(make: LateRecords, reserved: number): Promise<AppendReceipt> {
     return this.#enqueue(make, reserved, true);
   }
 
-  /** Makes everything before durable. */
+  /** Makes all earlier batches durable. */
   async sync(): Promise<void> {
     await this.#enqueue(undefined, 0, true);
   }
@@ -130,7 +130,7 @@ export class AppendQueue {
     this.#deps.onIdle();
   }
 
-  /** Items that fit the segment and a write, from the front; none when the first does not fit. */
+  /** Dequeues the items that fit the segment and one write; none when the first does not fit. */
   #take(): Item[] {
     const room = Math.min(MAX_WRITE_BYTES, this.#deps.active.room);
     let bytes = 0;
@@ -211,7 +211,7 @@ export class AppendQueue {
   }
 }
 
-/** The records of all items but those whose late records could not be made: these are refused. */
+/** Collects the items' records. An item whose late records throw is rejected. */
 function collectBatches(items: readonly Item[], room: number) {
   const accepted: Item[] = [];
   const batches: (readonly WalRecord[])[] = [];

@@ -1,10 +1,10 @@
-/** Numbers in bytes, little-endian, and the arithmetic of checksums. */
+/** Little-endian numbers and checksums, as the log's format uses them. */
 
 import { crc32 } from "node:zlib";
 
 const TWO_TO_32 = 2 ** 32;
 
-/** Everything begins at a multiple of this many bytes, so that a search for it may step. */
+/** Frames and records are aligned, so that a search through damage can take larger steps. */
 export const ALIGNMENT_BYTES = 8;
 
 export function alignUp(bytes: number): number {
@@ -29,13 +29,13 @@ export function writeTagged(buffer: Buffer, value: number, tag: number, at: numb
   buffer.writeUInt32LE(Math.floor(value / TWO_TO_32) + tag * 2 ** 24, at + 4);
 }
 
-/** The 7-byte number of {@link writeTagged}. */
+/** Reads the 7-byte number that {@link writeTagged} wrote. */
 export function readTaggedValue(buffer: Buffer, at: number): number {
   const high = buffer.readUInt32LE(at + 4) % 2 ** 24;
   return high < 2 ** 21 ? high * TWO_TO_32 + buffer.readUInt32LE(at) : Number.NaN;
 }
 
-/** The tag of {@link writeTagged}. */
+/** Reads the tag that {@link writeTagged} wrote. */
 export function readTag(buffer: Buffer, at: number): number {
   return buffer.readUInt8(at + 7);
 }
@@ -58,8 +58,8 @@ export function checksum(buffer: Buffer, from: number, to: number, seed: number)
 }
 
 /**
- * Joins checksums in order. For a fixed `digest` distinct checksums give distinct results and the
- * other way round, so one wrong checksum always shows in the end.
+ * Folds a checksum into a digest. The result differs whenever exactly one of the two differs, so a
+ * single wrong checksum always shows in the final digest.
  */
 export function foldChecksum(digest: number, crc: number): number {
   const mixed = Math.imul(digest ^ crc, 0x9e3779b1);

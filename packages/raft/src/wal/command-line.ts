@@ -20,7 +20,7 @@ dump    prints every record as a line of JSON; --data adds the entries' data in 
 /** What the command needs of its process. */
 export interface CommandPorts {
   readonly fileSystem: FileSystem;
-  /** Resolves when more may be written. */
+  /** Writes to standard output, and resolves when more may be written. */
   readonly print: (text: string) => Promise<void>;
   readonly printError: (text: string) => Promise<void>;
 }

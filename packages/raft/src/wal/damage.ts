@@ -1,4 +1,4 @@
-/** What is reported of a log that is not what was written. */
+/** Reports of damage in a log. */
 
 /** Entries of one group that cannot be read back, `[first, last]`. */
 export interface LostEntries {
@@ -7,13 +7,13 @@ export interface LostEntries {
   readonly last: number;
 }
 
-/** One damaged place. */
+/** A damaged range of a segment file. */
 export interface DamagedRegion {
   /** Number of the segment file. */
   readonly segment: number;
   /** First bad byte, from the start of the file. */
   readonly offset: number;
-  /** Bytes up to where the log can be read again, or to the end of the file. */
+  /** The length of the range: up to the next readable frame, or to the end of the file. */
   readonly bytes: number;
   readonly reason: string;
   /** Groups whose records are recognisable there, by the records' own checksummed headers. */
@@ -23,7 +23,7 @@ export interface DamagedRegion {
 /** All that is wrong with a log. */
 export interface DamageReport {
   readonly regions: readonly DamagedRegion[];
-  /** By group, then index. Complete for groups that `regions` name and for gaps that remain. */
+  /** Sorted by group and index. Covers the groups that `regions` name, and all remaining gaps. */
   readonly lost: readonly LostEntries[];
 }
 
@@ -54,5 +54,5 @@ export function describeDamage(report: DamageReport): string {
   return [...places, ...more, ...(lost.length > 0 ? [`lost: ${lost.join(", ")}`] : [])].join("; ");
 }
 
-/** Places and ranges that a message spells out; the report itself holds all. */
+/** A message lists at most this many regions and ranges; the report itself holds all. */
 const MAX_LISTED = 16;

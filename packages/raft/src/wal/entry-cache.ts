@@ -1,15 +1,15 @@
 /**
- * The newest entries of all groups, in memory, within a bound of bytes. What was written first leaves
- * first: followers read the end of a log, and whoever is further behind reads the disk.
+ * Caches the newest entries of all groups, up to a size in bytes. The oldest write is evicted
+ * first, because followers read the end of a log; those further behind read the disk.
  *
- * Invariant: `#bytes` is the sum over all tails; each tail is contiguous.
+ * Invariants: `#bytes` is the sum over all tails; each tail is contiguous.
  */
 
 import type { Entry } from "../core/entry.js";
 
 /** Memory that an entry takes beside its data: the object, its buffer, and the slots in lists. */
 const OVERHEAD_BYTES = 200;
-/** Marks for eviction kept at most; beyond, the oldest is spent early. */
+/** Each append leaves a mark for eviction. Beyond this many, the oldest is evicted early. */
 const MAX_MARKS = 65_536;
 
 /** The cached end of one group's log. Owned by the group, filled and emptied by the cache. */
@@ -29,7 +29,7 @@ export class CachedTail {
 
 interface Mark {
   readonly tail: CachedTail;
-  /** Entries up to this index go with the mark. */
+  /** Evicting the mark drops the tail's entries up to this index. */
   readonly through: number;
 }
 

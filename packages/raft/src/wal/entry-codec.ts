@@ -19,7 +19,7 @@ export const ENTRY_HEADER_BYTES = 16;
 
 const TYPES: readonly EntryType[] = ["normal", "config-change", "single-config-change"];
 
-/** Bytes of the entry on disk. */
+/** The size of the entry on disk. */
 export function storedEntryBytes(entry: Entry): number {
   return ENTRY_HEADER_BYTES + entry.data.length;
 }
@@ -52,7 +52,7 @@ export function encodeEntries(
   return digest;
 }
 
-/** Entries that fill `payload` exactly, or `undefined`. Their data are views of it. */
+/** Decodes entries that fill `payload` exactly, else `undefined`. Their data are views of it. */
 export function decodeEntries(
   payload: Buffer,
   header: { readonly group: number; readonly index: number; readonly count: number },

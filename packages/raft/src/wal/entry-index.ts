@@ -14,17 +14,17 @@
 const WORDS = 5;
 const MIN_CAPACITY = 4;
 const TWO_TO_32 = 2 ** 32;
-/** A jump between two entries of one group past which something must be wrong. */
+/** A larger gap between two entries of one group can only come from damage. */
 const MAX_HOLE_ENTRIES = 2 ** 24;
 
-/** Place of one entry. */
+/** Where an entry is on disk. */
 export interface EntryPlace {
   readonly segment: number;
   readonly offset: number;
   readonly bytes: number;
 }
 
-/** Told of every entry that leaves the index. */
+/** Called for every entry that leaves the index. */
 export type OnDropped = (segment: number, bytes: number) => void;
 
 const EMPTY = new Uint32Array(0);
@@ -50,7 +50,6 @@ export class EntryIndex {
     return this.#first + this.#count;
   }
 
-  /** Bytes of memory that the slots take. */
   get memoryBytes(): number {
     return this.#words.byteLength;
   }
@@ -59,7 +58,7 @@ export class EntryIndex {
     return this.segmentAt(index) !== 0;
   }
 
-  /** 0 for a hole and outside. */
+  /** @returns 0 for a hole and for an index out of range */
   segmentAt(index: number): number {
     if (index < this.#first || index >= this.end) return 0;
     return this.#words[this.#slot(index)] ?? 0;
@@ -85,8 +84,8 @@ export class EntryIndex {
   }
 
   /**
-   * Notes where entry `index` is now. Slots between it and the others become holes.
-   * @returns false when the distance is absurd; nothing has changed then
+   * Records where entry `index` is. Slots between it and the others become holes.
+   * @returns false, with nothing changed, when the gap is implausibly large
    */
   set(index: number, term: number, place: EntryPlace): boolean {
     if (!this.#cover(index)) return false;
@@ -118,7 +117,7 @@ export class EntryIndex {
     this.#shrink();
   }
 
-  /** Gives back memory that the entries do not need, but for some room to grow. */
+  /** Frees unused slots, except for some room to grow. */
   trim(): void {
     if (this.#count === 0) this.#words = EMPTY;
     else if (roomFor(this.#count) * WORDS < this.#words.length) this.#move(this.#count, 0);
@@ -193,7 +192,7 @@ export class EntryIndex {
   }
 }
 
-/** A quarter to spare: a log that slides on must not be copied for every few entries. */
+/** Leaves a quarter to spare, so that a sliding log is not copied every few entries. */
 function roomFor(count: number): number {
   const needed = Math.ceil(count * 1.25);
   let capacity = MIN_CAPACITY;

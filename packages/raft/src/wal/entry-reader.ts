@@ -1,4 +1,4 @@
-/** Reads entries back from their places, neighbours together, each checked against its checksum. */
+/** Reads entries from disk and verifies their checksums. Neighbours are read in one call. */
 
 import type { Entry } from "../core/entry.js";
 import { decodeEntry } from "./entry-codec.js";
@@ -7,7 +7,7 @@ import { RaftWalError } from "./errors.js";
 import type { GroupLog } from "./group-log.js";
 import type { SegmentFiles } from "./segment-files.js";
 
-/** Gap between two entries (headers, other groups' records) that is cheaper read than skipped. */
+/** A gap of up to this size between two entries is cheaper to read than to skip. */
 const MAX_GAP_BYTES = 4096;
 /** One read takes at most so much, unless a single entry is larger. */
 const MAX_READ_BYTES = 1024 * 1024;

@@ -1,4 +1,4 @@
-/** What the log refuses or reports. Callers test `code`, which is API; messages may change. */
+/** The log's errors. Callers test `code`, which is API; messages may change. */
 
 import { isError, posixCode, reasonOf } from "@titan/platform";
 import type { DamageReport } from "./damage.js";
@@ -45,7 +45,7 @@ export class RaftWalError extends Error {
   override readonly name: string = "RaftWalError";
   readonly code: RaftWalErrorCode;
   readonly outcome: WalOutcome;
-  /** With `RAFT_WAL_DAMAGED`. */
+  /** Says where and what is lost, when the code is `RAFT_WAL_DAMAGED`. */
   readonly damage: DamageReport | undefined;
 
   constructor(init: RaftWalErrorInit, options?: ErrorOptions) {
@@ -72,7 +72,7 @@ export function toShortage(error: unknown, file: string): RaftWalError | undefin
   return new RaftWalError({ code: "RAFT_WAL_DISK_FULL", message }, { cause: error });
 }
 
-/** `error` as a failure to read; one that is typed already comes back as it is. */
+/** Wraps `error` as a read failure, unless it is a {@link RaftWalError} already. */
 export function toReadError(error: unknown, what: string): RaftWalError {
   if (isRaftWalError(error)) return error;
   const message = `cannot read ${what}: ${reasonOf(error)}`;

@@ -31,7 +31,6 @@ import {
 
 export const FRAME_HEADER_BYTES = 40;
 const COMMIT_BYTES = 8;
-/** What a frame adds to its records. */
 export const FRAME_OVERHEAD_BYTES = FRAME_HEADER_BYTES + COMMIT_BYTES;
 export const FRAME_MAGIC = Buffer.from("TRFB", "latin1");
 
@@ -105,7 +104,7 @@ export function decodeFrameHeader(buffer: Buffer, salt: number): FrameHeader | u
   };
 }
 
-/** @returns what is wrong, in words, when `frame` is not whole */
+/** Decodes a frame and verifies every checksum. @returns a string that says why when it is bad */
 export function decodeFrame(
   frame: Buffer,
   salt: number,
@@ -130,7 +129,7 @@ export function decodeFrame(
   return isCommitted ? { records, digest } : "commit digest";
 }
 
-/** Headers of records that are recognisable in damaged bytes; their payloads may be bad. */
+/** Finds the intact record headers in damaged bytes; their payloads may be bad. */
 export function* salvageRecordHeaders(bytes: Buffer, salt: number): Generator<RecordHeader> {
   for (let at = 0; at + RECORD_HEADER_BYTES <= bytes.length; ) {
     const header = decodeRecordHeader(bytes, at, salt);

@@ -1,10 +1,10 @@
 /**
- * Frees segments, oldest first. What is live in the oldest one is copied to the end of the log; when
- * the copies are durable, a frame says that the log begins later; when that is durable, the file goes.
- * A crash at any point leaves either the old segment needed and there, or not needed.
+ * Frees segments. The live records of the oldest one are copied to the end of the log and synced;
+ * then a synced frame says that the log begins later; then the file is removed. So after a crash at
+ * any point the segment is either still there or not needed.
  *
- * Oldest first, because then whatever overwrote or removed a record stands in a later segment than
- * the record, and no forgotten record ever comes back.
+ * The oldest goes first so that a record is never freed before one that it overwrote or removed,
+ * which would then come back.
  */
 
 import { syncNames, unlinkIfPresent } from "@titan/platform";
@@ -19,10 +19,10 @@ import type { GroupBytes, LiveBytes } from "./live-bytes.js";
 import { RECORD_HEADER_BYTES, recordBytes, type WalRecord } from "./record.js";
 import { SEGMENT_HEADER_BYTES } from "./segment-header.js";
 
-/** Bytes that one copying frame holds at most, unless one entry is larger. */
+/** The most bytes in one frame of copies, unless a single entry is larger. */
 const MAX_COPY_BYTES = 256 * 1024;
 
-/** What one run did. */
+/** What one run of garbage collection did. */
 export interface CollectReport {
   readonly segmentsFreed: number;
   readonly bytesFreed: number;
@@ -35,7 +35,7 @@ export interface PinnedSegment {
   readonly segment: number;
   readonly fileBytes: number;
   readonly liveBytes: number;
-  /** The greediest first. */
+  /** Sorted by live bytes, largest first. */
   readonly groups: readonly GroupBytes[];
 }
 
@@ -87,7 +87,7 @@ export class GarbageCollector {
     let segmentsFreed = 0;
     let bytesFreed = 0;
     let bytesCopied = 0;
-    // What this run itself writes is for the next one: a run must end.
+    // Segments that this run fills are left to the next one, or it might never end.
     const end = this.#deps.active.number;
     for (let oldest = this.#oldest(); oldest < end; oldest = this.#oldest()) {
       if (!this.#shouldCollect(oldest)) break;
@@ -108,7 +108,7 @@ export class GarbageCollector {
     if (segment === active.number || health.isPoisoned) return false;
     const fileBytes = files.get(segment)?.bytes ?? 0;
     if (this.#live.of(segment) <= fileBytes * options.rewriteLiveShare) return true;
-    // A full old segment before many dead ones: copying it is cheaper than keeping them.
+    // Copying one full old segment is cheaper than keeping many dead ones behind it.
     const sealedBytes = files.totalBytes - (files.get(active.number)?.bytes ?? 0);
     const dead = sealedBytes - this.#live.total;
     return dead > this.#live.total && dead > 2 * fileBytes;
@@ -122,7 +122,7 @@ export class GarbageCollector {
     let step = 0;
     let copied = 0;
     while (this.#live.of(segment) > 0) {
-      // First what fits the room that is left; when nothing does, ask for more of it.
+      // Use the room that is left in the active segment; reserve more only if nothing fits.
       const reserved = steps[step];
       if (reserved === undefined) throw tooLarge(segment);
       let bytes = 0;
@@ -188,7 +188,7 @@ export class GarbageCollector {
     try {
       await unlinkIfPresent(fileSystem, path);
     } catch (error) {
-      // Not needed, only in the way: the next open tries again.
+      // The file only wastes space, and the next open tries again.
       options.observer.onCollectFailed?.(error);
       return 0;
     }

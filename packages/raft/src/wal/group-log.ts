@@ -1,6 +1,6 @@
 /**
- * What the log holds of one group: its state in memory, its entries by place. Both the reading of a
- * log and its writing apply records here, by the same code.
+ * One group's state, and the places of its entries. Recovery and appending both apply records here,
+ * so they cannot disagree.
  */
 
 import { type Entry, entryBytes } from "../core/entry.js";
@@ -110,7 +110,7 @@ export class GroupLog implements LogStorage {
     return this.#snapshot;
   }
 
-  /** Live state as records, for a copy: everything but the entries. */
+  /** The group's live records in `segment` other than entries, for garbage collection to copy. */
   *stateRecordsIn(segment: number): Generator<WalRecord> {
     const { group } = this;
     for (const [kind, place] of this.#places) {
@@ -123,10 +123,9 @@ export class GroupLog implements LogStorage {
   }
 
   /**
-   * Takes in a record of this group.
-   * @param offset of the record in `segment`
-   * @param keepEntries whether the entries' data stay as they are, so that they may be cached
-   * @returns what is wrong, in words, with a record that cannot follow what came before
+   * Applies a record of this group.
+   * @param keepEntries whether the entries' data will not change, so that they may be cached
+   * @returns what is wrong with a record that cannot follow the earlier ones
    */
   apply(record: WalRecord, place: RecordPlace, keepEntries: boolean): string | undefined {
     const indexBytes = this.index.memoryBytes;
@@ -135,7 +134,6 @@ export class GroupLog implements LogStorage {
     return problem;
   }
 
-  /** Gives back what memory of the index the entries do not need. */
   trimIndex(): void {
     const indexBytes = this.index.memoryBytes;
     this.index.trim();
@@ -160,7 +158,7 @@ export class GroupLog implements LogStorage {
       case "install":
         this.#dropFrom(0);
         this.#compacted = { index: record.snapshot.meta.index, term: record.snapshot.meta.term };
-        // The compaction that it implies is kept by the same record; a copy would write both.
+        // This record also stands for the compaction that it implies; a copy writes both.
         this.#takeSnapshot(record, place.segment);
         this.#note("compact", record, place.segment);
         return undefined;
@@ -170,7 +168,7 @@ export class GroupLog implements LogStorage {
         this.#note("compact", record, place.segment);
         return undefined;
       case "config":
-        // An earlier change changes nothing, so it must not take the place of what is kept.
+        // An older configuration is ignored, so it must not replace the record that is kept.
         if (record.config.changedAt < this.#config.changedAt) return undefined;
         this.#config = record.config;
         this.#note("config", record, place.segment);

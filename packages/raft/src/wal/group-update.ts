@@ -1,8 +1,6 @@
 /**
- * What hosts ask to be written, checked against the log and turned into records.
- *
- * Checks run against what has been accepted, which may be ahead of what is on disk: batches are
- * written in the order in which they were accepted.
+ * Validates a host's updates and turns them into records. They are checked against the accepted
+ * state, which may be ahead of the disk: batches are written in the order of their acceptance.
  */
 
 import type { Entry } from "../core/entry.js";
@@ -13,17 +11,17 @@ import { RaftWalError } from "./errors.js";
 import type { GroupLog } from "./group-log.js";
 import type { WalRecord } from "./record.js";
 
-/** Changes of one group, in the order of these fields. */
+/** Changes of one group. They are applied in the order of these fields. */
 export type GroupUpdate =
   | {
       readonly group: number;
-      /** Replaces the stored one. */
+      /** Replaces the stored term, vote and commit index. */
       readonly hardState?: HardState;
-      /** A snapshot from elsewhere: replaces the log, and config. */
+      /** A snapshot from the leader. It replaces the log and the configuration. */
       readonly installSnapshot?: Snapshot;
-      /** Replace the log from the first one's index on; contiguous, ascending. */
+      /** Contiguous, ascending entries that replace the log from the first one's index on. */
       readonly entries?: readonly Entry[];
-      /** Who is in the group, as `initialState` is to answer; also founds a group. */
+      /** The members that `initialState` is to report. Also creates a group. */
       readonly config?: ConfigState;
       /** A snapshot made from this log; the log stays. */
       readonly saveSnapshot?: Snapshot;
@@ -32,7 +30,7 @@ export type GroupUpdate =
     }
   | {
       readonly group: number;
-      /** The group and all of its log go. */
+      /** Removes the group and its whole log. */
       readonly remove: true;
     };
 
@@ -57,7 +55,7 @@ export function acceptedStateOf(log: GroupLog): AcceptedState {
 }
 
 /**
- * The records of `update`; `accepted` then says how things will be.
+ * Returns the records of `update`, and advances `accepted` past them.
  * @throws RaftWalError `RAFT_WAL_INVALID_UPDATE`; `accepted` may then be half changed
  */
 export function toRecords(

@@ -16,7 +16,7 @@ export class WalHealth {
     return this.#failure !== undefined;
   }
 
-  /** What every later write fails with; `undefined` while healthy. */
+  /** The error for any write to a poisoned log; `undefined` while the log is healthy. */
   refusal(): RaftWalError | undefined {
     const failure = this.#failure;
     if (failure === undefined) return undefined;

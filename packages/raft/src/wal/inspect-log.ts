@@ -1,4 +1,4 @@
-/** Reads a log without opening it: to verify what is there, and to show it. Takes no lock. */
+/** Verifies or dumps a log without opening or locking it. */
 
 import type { DamageReport } from "./damage.js";
 import { RaftWalError, toReadError } from "./errors.js";
@@ -20,9 +20,9 @@ export interface VerifyReport {
   readonly records: number;
   readonly groups: number;
   readonly entries: number;
-  /** Of records that are still needed. */
+  /** The bytes of records that are still needed. */
   readonly liveBytes: number;
-  /** After the last whole frame: what the next open will cut. */
+  /** The bytes after the last whole frame, which the next open will discard. */
   readonly tornBytes: number;
 }
 
@@ -32,7 +32,7 @@ export interface DumpedRecord {
   readonly offset: number;
   /** Sequence number of its frame. */
   readonly frame: number;
-  /** Valid until the callback has settled. */
+  /** The record's data are valid only until the callback has settled. */
   readonly record: WalRecord;
 }
 

@@ -46,7 +46,7 @@ export class LiveBytes {
     return this.#segments.get(segment)?.total ?? 0;
   }
 
-  /** Who needs the segment, the greediest first. */
+  /** The groups that need the segment, the one with the most bytes first. */
   groupsOf(segment: number): readonly GroupBytes[] {
     const groups = this.#segments.get(segment)?.groups ?? new Map<number, number>();
     return [...groups]

@@ -1,13 +1,14 @@
 /**
- * Reads a log in order and tells a tail that a crash tore from damage.
+ * Reads a log in order, and tells a torn tail from damage.
  *
- * Where no frame can be read, two things may have happened: the last batches had not been synced when
- * the power went, or bytes that were durable have rotted. A frame says up to where the file was
- * durable when it was written. So: if any whole frame further on vouches for the bad place, or stands
- * in a later segment (a segment is synced before the next is begun), the place was durable and is
- * damaged. Otherwise it belongs to the unsynced tail and may go. The price of never calling a torn
- * tail damage: rot in the very last batch before an unclean stop looks like a torn tail, because no
- * frame vouches for it yet; a clean close writes one that does.
+ * Where no frame can be read, either the last batches were not synced when the power went, or
+ * durable bytes have rotted. Each frame records how far the file was durable when it was written:
+ * it vouches for those bytes. So the place is damaged if a later frame vouches for it, or if a
+ * later segment has a frame (a segment is synced before the next is begun). Otherwise it belongs to
+ * the unsynced tail and may be discarded.
+ *
+ * Rot in the very last batch before an unclean stop therefore looks like a torn tail. A clean close
+ * writes an empty frame that vouches for the last batch.
  */
 
 import { type DamagedRegion, type LostEntries, region } from "./damage.js";
@@ -24,24 +25,24 @@ export type OnFrame = (
   frame: ReadFrame,
 ) => string | undefined | Promise<string | undefined>;
 
-/** Where the next frame goes, and what it has to say of the one before. */
+/** The end of the log: where the next frame goes, and the sequence and digest that it carries. */
 export interface LogTail {
   readonly segment: number;
   readonly offset: number;
   /** Up to here the last whole frame vouches that the file was durable. */
   readonly syncedOffset: number;
-  /** After the last byte that is not zero: what a crash tore ends here. */
+  /** The offset after the last non-zero byte, where torn batches end. */
   readonly contentEnd: number;
   readonly sequence: number;
   readonly digest: number;
-  /** Frames before `offset` in the segment. */
+  /** The number of frames before `offset` in the segment. */
   readonly framesBefore: number;
 }
 
 export interface ScanResult {
   /** The oldest segment that is needed. */
   readonly firstSegment: number;
-  /** `undefined` when the damage leaves no place to go on. */
+  /** `undefined` when damage hides where the log ends. */
   readonly tail: LogTail | undefined;
   readonly frames: number;
   readonly regions: readonly DamagedRegion[];
@@ -54,8 +55,9 @@ interface Expected {
 }
 
 /**
- * @param restart forgets all frames taken in: they come again, from the right segment on. Without,
- *   they come once, from the first segment of those that follow each other without a gap.
+ * Hands each frame to `onFrame`, starting at the last run of consecutive segments.
+ * @param restart called before the frames are handed out again, when the log turns out to begin at
+ * another segment; without it there is only one pass
  */
 export async function scanLog(
   set: SegmentSet,
@@ -64,9 +66,9 @@ export async function scanLog(
 ): Promise<ScanResult> {
   const start = firstOfLastRun(set.readers.map(({ number }) => number));
   const scan = await new LogScanner(set, start, onFrame).run();
-  // Only a frame that survives may say where the log begins: one that is torn away with the tail
-  // counted on batches that are torn away with it. Older segments, left by a crash, do no harm unless
-  // they are damaged: what has overwritten or removed their records is in later ones.
+  // Only a surviving frame may say where the log begins: a torn one relied on copies that are torn
+  // too. Older segments left by a crash are harmless unless they are damaged, because what
+  // overwrote or removed their records is in later ones.
   const isExact = scan.firstSegment === start;
   const isHarmless = scan.firstSegment > start && scan.regions.length === 0;
   if (isExact || isHarmless || restart === undefined) return scan;
@@ -90,7 +92,7 @@ class LogScanner {
   #expected: Expected | undefined;
   #frames = 0;
   #framesBefore = 0;
-  /** As the last frame says. */
+  /** The oldest needed segment, according to the last frame that was read. */
   #firstSegment: number;
   #syncedOffset = SEGMENT_HEADER_BYTES;
 
@@ -131,7 +133,7 @@ class LogScanner {
     };
   }
 
-  /** Takes in frames from `offset` while each continues the one before. @returns where that ends */
+  /** Hands out frames from `offset` while each continues the last. @returns where that ends */
   async #walk(reader: SegmentReader, offset: number): Promise<number> {
     let at = offset;
     for (;;) {

@@ -16,7 +16,7 @@ export interface NodeFileSystem extends FileSystem {
 }
 export const NodeFileSystem: new () => NodeFileSystem = SharedNodeFileSystem;
 
-/** Disk, clock, dice and processes of this machine. */
+/** The disk, clock, randomness and processes of this machine. */
 export function nodePorts(): WalPorts {
   return {
     fileSystem: new NodeFileSystem(),
@@ -27,8 +27,8 @@ export function nodePorts(): WalPorts {
 }
 
 /**
- * Names processes by boot id and start time, without the namespace: a release that knows locks by their record
- * only compares this form, and takes any other for a dead process.
+ * Leaves the namespace out of start tokens. Releases without directory guards compare the form
+ * `boot/ticks`, and would take a lock with any other form for that of a dead process.
  */
 class LogProcesses extends NodeProcessTable {
   override self(): ProcessIdentity {

@@ -1,4 +1,4 @@
-/** Settings of a log, and what it tells while it runs. */
+/** The options of a log, and its observer. */
 
 import type { RaftWalError } from "./errors.js";
 import { FRAME_OVERHEAD_BYTES } from "./frame.js";
@@ -26,15 +26,15 @@ export interface WriteStall {
   readonly elapsedMs: number;
 }
 
-/** Told what happens. Must not throw, nor call back into the log. */
+/** Receives the log's events. It must not throw, nor call back into the log. */
 export interface WalObserver {
   onAppend?(measure: AppendMeasure): void;
   /**
-   * A write or sync is under way for `stallMs` already, and again after each further `stallMs`: the
-   * disk is sick, leaders should step down. Blocking appends are measured when they return.
+   * Called every `stallMs` while a write or sync does not return, so that leaders can step down. A
+   * blocking append is reported when it returns.
    */
   onStall?(stall: WriteStall): void;
-  /** Once, when the log refuses all further writes. */
+  /** Called once, when the log starts to refuse all writes. */
   onPoisoned?(error: RaftWalError): void;
   /** Garbage collection in the background failed; the log goes on, only disk space is not freed. */
   onCollectFailed?(error: unknown): void;
@@ -53,10 +53,13 @@ export interface RaftWalOptions {
   readonly maxQueuedBytes?: number;
   /** Bytes of recent entries kept in memory, over all groups. @default 67_108_864 (64 MiB) */
   readonly cacheBytes?: number;
-  /** Bytes that the index may take, 20 per entry and some to grow. When it is full, entries are refused until
-   *  groups have been compacted, which a `RaftHost` sees to. @default 536_870_912 (512 MiB) */
+  /**
+   * Bytes that the index may take: 20 per entry, and some room to grow. When it is full, entries
+   * are refused until groups have been compacted, which a `RaftHost` does.
+   * @default 536_870_912 (512 MiB)
+   */
   readonly maxIndexBytes?: number;
-  /** Bytes of a snapshot's data, which is a pointer to the real one. @default 65_536 (64 KiB) */
+  /** The limit of a snapshot's `data`, which only points to the state. @default 65_536 (64 KiB) */
   readonly maxSnapshotDataBytes?: number;
   /**
    * The oldest segment is rewritten when at most this share of it is live, from 0 to 1; also when

@@ -1,6 +1,6 @@
 /**
- * The shared log of all groups of a process: one directory, one writer, one sync for whatever many
- * groups have to write. The format is in `docs/formats/raft-log.md`.
+ * The write-ahead log that all groups of a process share, so that one sync serves many groups. The
+ * format is in `docs/formats/raft-log.md`.
  */
 
 import type { LogStorage } from "../core/storage.js";
@@ -27,18 +27,18 @@ import { type Recovered, type RecoveryReport, recover } from "./recovery.js";
 import { SegmentFiles } from "./segment-files.js";
 import type { SegmentPreparer } from "./segment-preparer.js";
 
-/** What a log is and holds, for metrics. */
+/** Figures of a log, for metrics. */
 export interface WalStats {
   readonly groups: number;
   readonly segments: number;
-  /** Of all segment files. */
+  /** The size of all segment files. */
   readonly fileBytes: number;
-  /** Of records that are still needed. */
+  /** The bytes of records that are still needed. */
   readonly liveBytes: number;
-  /** Of memory, for the index and for cached entries. */
+  /** The memory that the index of entries takes. */
   readonly indexBytes: number;
   readonly cachedBytes: number;
-  /** Of batches that wait for the disk. */
+  /** The bytes of batches that wait for the disk. */
   readonly queuedBytes: number;
   /** How long the write or sync under way has taken so far; 0 when there is none. */
   readonly pendingWriteMs: number;
@@ -79,10 +79,11 @@ export class RaftWal {
   }
 
   /**
-   * Opens the log in the directory at `path`, or founds one there. All that is found is durable when it resolves.
-   * @throws RaftWalError `RAFT_WAL_LOCKED`, `RAFT_WAL_DAMAGED` with a report, `RAFT_WAL_NEWER_FORMAT`,
-   *   `RAFT_WAL_READ_FAILED`, `RAFT_WAL_WRITE_FAILED`, `RAFT_WAL_SYNC_FAILED`, `RAFT_WAL_DISK_FULL`;
-   *   RangeError for an option out of range
+   * Opens the log in the directory `path`, or creates one there. All that was found is durable when
+   * it resolves.
+   * @throws RaftWalError `RAFT_WAL_LOCKED`, `RAFT_WAL_DAMAGED` with a report,
+   * `RAFT_WAL_NEWER_FORMAT`, `RAFT_WAL_READ_FAILED`, `RAFT_WAL_WRITE_FAILED`,
+   * `RAFT_WAL_SYNC_FAILED`, `RAFT_WAL_DISK_FULL`; RangeError for an option out of range
    */
   static async open(path: string, ports: WalPorts, options: RaftWalOptions = {}): Promise<RaftWal> {
     const resolved = resolveWalOptions(options);
@@ -109,7 +110,7 @@ export class RaftWal {
     }
   }
 
-  /** Bytes of the largest batch, encoded. */
+  /** The largest encoded size of a batch that `append` accepts. */
   get maxBatchBytes(): number {
     return this.#context.options.maxBatchBytes;
   }
@@ -227,7 +228,7 @@ export class RaftWal {
     this.#context.files.closeSync();
   }
 
-  /** An empty frame: it says that all before it is durable. Left out when it would need a segment. */
+  /** Writes an empty frame that proves all earlier ones durable, unless the segment is full. */
   async #vouch(): Promise<void> {
     await this.#queue.sync();
     if (this.#active.room < FRAME_OVERHEAD_BYTES) return;
@@ -260,7 +261,7 @@ export class RaftWal {
     return { records, bytes, states };
   }
 
-  /** What takes no entries passes: votes, commits, and what makes room. */
+  /** Only batches with entries are checked: votes, commits and compactions must still pass. */
   #assertIndexRoom(): void {
     const { options, logs } = this.#context;
     const { maxIndexBytes } = options;

@@ -147,7 +147,7 @@ export function decodeRecord(
   try {
     return decodePayload(payload, header);
   } catch (error) {
-    // Numbers that no writer writes, or lists past the end: the checksums agree, the sense is gone.
+    // The checksums agree, but a number is invalid or a list runs past the end.
     if (isRangeError(error)) return undefined;
     throw error;
   }

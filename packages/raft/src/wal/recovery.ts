@@ -1,7 +1,7 @@
 /**
- * Opens a directory: reads the log, judges it, cuts a torn tail, and makes durable all that it found
- * before anyone builds on it. What was read may have come from a page cache whose bytes a failed
- * fsync left marked clean; so the frames that no later frame vouches for are written once more.
+ * Reads the log, refuses a damaged one, discards a torn tail, and makes all that it found durable.
+ * The page cache may show bytes that a failed fsync marked clean without writing them, so the
+ * frames that no later frame vouches for are written again.
  */
 
 import { syncNames, unlinkIfPresent } from "@titan/platform";
@@ -35,7 +35,7 @@ export interface Recovered {
   readonly report: RecoveryReport;
 }
 
-/** @throws RaftWalError; nothing that was found is lost then */
+/** @throws RaftWalError; a failed recovery loses nothing that was on disk */
 export async function recover(context: WalContext): Promise<Recovered> {
   const { fileSystem, random, directory } = context;
   await removeDrafts(context);
@@ -136,7 +136,7 @@ async function reviveTail(
   }
 }
 
-/** Files that a crash left half made. */
+/** Removes the files that a crash left half made. */
 async function removeDrafts({ fileSystem, directory }: WalContext): Promise<void> {
   for (const name of await fileSystem.list(directory)) {
     if (!/^raft-(\d{10}\.wal|wal\.id)\.new$/.test(name)) continue;

@@ -7,24 +7,22 @@ import { toReadError } from "./errors.js";
 import type { FileHandle, FileSystem } from "./ports.js";
 import { segmentName } from "./segment-header.js";
 
-/** What is known of one segment. */
 export interface Segment {
   readonly number: number;
-  /** Of the file. */
+  /** The size of the file. */
   readonly bytes: number;
   readonly salt: number;
 }
 
-/** Handles that are kept open for reading. */
 const MAX_OPEN_HANDLES = 32;
 
 export class SegmentFiles {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
-  /** Ascending by number: segments are added in the order of their making. */
+  /** Ascending by number, because segments are added in the order of their creation. */
   readonly #segments = new Map<number, Segment>();
   #totalBytes = 0;
-  /** Least recently used first. */
+  /** Handles for reading, the least recently used first. */
   readonly #handles = new Map<number, FileHandle>();
 
   constructor(fileSystem: FileSystem, directory: string) {
@@ -52,7 +50,6 @@ export class SegmentFiles {
     return this.#segments.get(number);
   }
 
-  /** Of all files. */
   get totalBytes(): number {
     return this.#totalBytes;
   }
@@ -61,7 +58,7 @@ export class SegmentFiles {
     return this.#segments.size;
   }
 
-  /** Ascending. */
+  /** The numbers of all segments, ascending. */
   numbers(): Iterable<number> {
     return this.#segments.keys();
   }

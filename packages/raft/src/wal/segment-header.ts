@@ -17,7 +17,7 @@ import { checksum, readU64, writeU64 } from "./byte-layout.js";
 import { RaftWalError } from "./errors.js";
 
 export const FORMAT_VERSION = 1;
-/** One sector: a power cut leaves it whole or absent. */
+/** The header is one sector, so a power cut leaves it whole or absent. */
 export const SEGMENT_HEADER_BYTES = 512;
 
 const MAGIC = Buffer.from("TITANRWL", "latin1");
@@ -57,7 +57,7 @@ export function decodeSegmentHeader(buffer: Buffer): SegmentHeader | string {
   if (buffer.length < SEGMENT_HEADER_BYTES) return "the file is shorter than its header";
   if (!buffer.subarray(0, 8).equals(MAGIC)) return "no magic number";
   if (buffer.readUInt32LE(CRC_AT) !== checksum(buffer, 0, CRC_AT, 0)) return "header checksum";
-  // Only an intact header may speak of its version: a flipped bit is damage, not the future.
+  // The checksum comes first, or a flipped bit would look like a newer format.
   const version = buffer.readUInt32LE(8);
   if (version > FORMAT_VERSION) {
     const message = `format version ${version}; this release reads up to ${FORMAT_VERSION}`;
@@ -72,7 +72,7 @@ export function decodeSegmentHeader(buffer: Buffer): SegmentHeader | string {
   };
 }
 
-/** `raft-0000000001.wal`. */
+/** A segment's file name, such as `raft-0000000001.wal`. */
 export function segmentName(number: number): string {
   return `raft-${String(number).padStart(10, "0")}.wal`;
 }

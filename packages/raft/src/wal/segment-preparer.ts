@@ -1,8 +1,6 @@
 /**
- * Makes segment files ahead of use: filled with zeros, so that later writes and syncs change no
- * metadata; headed, synced, and only then given their name.
- *
- * At most one is ready and at most one is being made.
+ * Creates the next segment file ahead of use. It is filled with zeros, so that later syncs write no
+ * metadata, and gets its name only when it is complete and synced.
  */
 
 import { syncNames, unlinkIfPresent } from "@titan/platform";
@@ -19,7 +17,7 @@ const ZEROS = Buffer.alloc(CHUNK_BYTES);
 
 export interface PreparedSegment {
   readonly segment: Segment;
-  /** Open for reading and writing. */
+  /** The file, open for reading and writing. */
   readonly handle: FileHandle;
 }
 
@@ -101,7 +99,7 @@ export class SegmentPreparer {
       return { segment: { number, bytes: segmentBytes, salt }, handle };
     } catch (error) {
       await handle?.close();
-      // What is left of the file is of no use to anyone; the next open removes it too.
+      // If the draft cannot be removed here, the next open removes it.
       await unlinkIfPresent(fileSystem, draft).catch(() => undefined);
       if (isRaftWalError(error)) throw error;
       throw toShortage(error, draft) ?? health.poison("write", draft, error);

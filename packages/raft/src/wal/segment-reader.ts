@@ -1,4 +1,4 @@
-/** Reads one segment front to back through a window, never the whole file at once. */
+/** Opens the segments of a directory and reads each front to back through a small window. */
 
 import { type DamagedRegion, region } from "./damage.js";
 import { toReadError } from "./errors.js";
@@ -35,7 +35,7 @@ export interface ReadFrame {
 
 export class SegmentReader {
   readonly header: SegmentHeader;
-  /** Bytes that the file has, whatever its header says. */
+  /** The real size of the file, whatever its header says. */
   readonly fileBytes: number;
   readonly #handle: FileHandle;
   readonly #path: string;
@@ -54,7 +54,7 @@ export class SegmentReader {
     return this.header.number;
   }
 
-  /** `[at, at + length)`, shorter at the end of the file. Valid until the next call. */
+  /** Reads `length` bytes, fewer at the end of the file. They are valid until the next call. */
   async bytes(at: number, length: number): Promise<Buffer> {
     const from = at - this.#windowAt;
     if (from >= 0 && from + length <= this.#window.length) {
@@ -135,7 +135,7 @@ function isZero(bytes: Buffer): boolean {
 export interface SegmentSet {
   /** Ascending by number. */
   readonly readers: readonly SegmentReader[];
-  /** Files that cannot be read at all. */
+  /** Files with a bad header, and files that are cut short. */
   readonly broken: readonly DamagedRegion[];
   /** `undefined` when there is no segment with an intact header. */
   readonly logId: LogId | undefined;

@@ -1,9 +1,9 @@
-/** Times writes and syncs, and says so while one does not come back. */
+/** Times writes and syncs, and reports those that do not return. */
 
 import type { WalObserver, WriteStall } from "./options.js";
 import type { Clock } from "./ports.js";
 
-/** Of the time after which a write counts as stalled. */
+/** The stall time is counted in this many timer intervals. */
 const SLICES = 4;
 
 export class StallWatch {
@@ -23,7 +23,7 @@ export class StallWatch {
     return this.#since === undefined ? 0 : this.#clock.monotonicMs() - this.#since;
   }
 
-  /** @returns milliseconds that it took */
+  /** @returns the milliseconds that `run` took */
   async time(operation: WriteStall["operation"], run: () => Promise<void>): Promise<number> {
     const start = this.#clock.monotonicMs();
     this.#since = start;
@@ -33,13 +33,13 @@ export class StallWatch {
     const watch = (): void => {
       cancel = this.#clock.schedule(sliceMs, () => {
         slices += 1;
-        // Counted, not measured: a process that stood still must not blame the disk for that.
+        // Timer intervals are counted, so that a frozen process does not blame the disk.
         const elapsedMs = slices * sliceMs;
         if (slices % SLICES === 0) this.#observer.onStall?.({ operation, elapsedMs });
         watch();
       });
     };
-    // A timer per write would cost more than it tells when nobody listens.
+    // Without a listener, the cost of a timer per write is saved.
     if (this.#observer.onStall !== undefined) watch();
     try {
       await run();

@@ -3,11 +3,11 @@ import type { Action, Answer, Operation } from "./operation.js";
 
 /** A call under way. Exactly one of the three is to be called, once. */
 export interface RecordedCall {
-  /** It happened, and this came of it. */
+  /** The operation took effect, with this answer. */
   answered(answer?: Answer): void;
-  /** It certainly did not happen and never will. */
+  /** The operation did not take effect and never will. */
   notApplied(): void;
-  /** Nobody knows: it may have happened, may still, or never will. */
+  /** The operation may have taken effect, may still do so, or never will. */
   unknown(): void;
 }
 

@@ -1,6 +1,6 @@
 /** What a client did to one key, when, and what it learnt of it. */
 
-/** `undefined`: the key has no value. */
+/** The value of a key; `undefined` when it has none. */
 export type Value = string | undefined;
 
 /** What was asked for. */
@@ -15,13 +15,13 @@ export type Action =
 
 /** What the answer said. Fields that are left out were not told, and are not checked. */
 export interface Answer {
-  /** Of a get: what the key held. Of an increment: the number after it, as text. */
+  /** What a get read, or the number after an increment, as text. */
   readonly value?: Value;
-  /** Of a delete: whether there was a value. */
+  /** Whether a delete found a value. */
   readonly existed?: boolean;
-  /** Of a cas: whether the key was as expected. */
+  /** Whether a cas found the expected value. */
   readonly applied?: boolean;
-  /** Of a cas that was not applied: what the key held instead. */
+  /** What the key held when a cas was not applied. */
   readonly current?: { readonly value: Value };
 }
 

@@ -6,7 +6,7 @@ import { type Counterexample, shrink } from "./shrink.js";
 /** What a check found. */
 export interface HistoryVerdict {
   readonly isLinearizable: boolean;
-  /** One per key whose answers no order explains. */
+  /** One counterexample for each key whose answers no order explains. */
   readonly violations: readonly Counterexample[];
   /** Keys whose history has more possibilities than the limits allow: nothing is known of them. */
   readonly undecided: readonly string[];

@@ -24,7 +24,7 @@ export interface Beginning {
   readonly state: Value;
   /** Events of the history before this time are left out. */
   readonly time: number;
-  /** Begun before, never answered, may still take effect. */
+  /** Earlier operations that were never answered and may still take effect. */
   readonly carried: readonly Operation[];
 }
 
@@ -40,7 +40,7 @@ export type KeyVerdict =
   /** More possibilities than there is memory for. */
   | { readonly type: "undecided"; readonly at: Operation };
 
-/** From nothing. */
+/** The beginning of a whole history, at which the key has no value. */
 export const FROM_NOTHING: Beginning = { state: undefined, time: 0, carried: [] };
 
 export interface CheckLimits {
@@ -49,7 +49,7 @@ export interface CheckLimits {
 }
 
 const DEFAULT_MAX_CONFIGURATIONS = 100_000;
-/** Enough for a counterexample to show what led to it. */
+/** This many beginnings let a counterexample show what led to the failure. */
 const KEPT_BEGINNINGS = 8;
 
 /** @param operations of one key, in any order */
@@ -127,8 +127,8 @@ class Search {
       return { type: "violation", failed: operation, since };
     }
     this.#configurations = survivors;
-    const [only, ...others] = survivors.size === 1 ? survivors : [];
-    if (only !== undefined && others.length === 0 && this.#pending.answeredCount === 0) {
+    const [only] = survivors.size === 1 ? survivors : [];
+    if (only !== undefined && this.#pending.answeredCount === 0) {
       const carried = this.#pending.unspent(only.spent);
       this.#beginnings.push({ state: only.state, time: operation.returnedAt, carried });
       if (this.#beginnings.length > KEPT_BEGINNINGS) this.#beginnings.shift();
@@ -136,7 +136,7 @@ class Search {
     return undefined;
   }
 
-  /** All that can be after `target` took effect, without going further than that. Undefined: too much. */
+  /** The configurations right after `target` has taken effect; undefined when they are too many. */
   #reach(target: Pending): ConfigurationSet | undefined {
     const reached = new ConfigurationSet();
     const seen = new ConfigurationSet();
@@ -194,7 +194,7 @@ class Search {
     return isRemoval ? this.#pending.putBits : 0n;
   }
 
-  /** Operations that only look, and see what they saw, have looked. */
+  /** Marks as done every read-only operation whose answer fits the state. */
   #look(configuration: Configuration): Configuration {
     let { done } = configuration;
     for (const { operation, bit } of this.#pending.observers) {

@@ -1,26 +1,26 @@
-/** What the order of effects may have led to so far: all that is possible, without what something else covers. */
+/** The states that the operations so far may have led to, without redundant ones. */
 import type { Value } from "../history/operation.js";
 
 /**
- * One possibility. Operations under way are bits: those that were answered in the end in `done` and `absorbed`,
- * those that never were in `spent`.
+ * One possible state. Each pending operation is a bit: in `done` and `absorbed` if it is answered
+ * in the end, in `spent` if it never is.
  */
 export interface Configuration {
   readonly state: Value;
-  /** Have taken effect. */
+  /** The operations that have taken effect. */
   readonly done: bigint;
   /**
    * Blind writes that may be taken either way: as still to come, or as having been overwritten by the last
    * blind write, unseen. Without this, n concurrent puts would make 2^n configurations.
    */
   readonly absorbed: bigint;
-  /** Have taken effect though never answered. */
+  /** The unanswered operations that have taken effect. */
   readonly spent: bigint;
 }
 
 /**
- * Holds no two configurations of which one can do all that the other can: what is not spent can still be
- * spent, or never.
+ * Drops a configuration that differs from another only by having spent more: an unanswered
+ * operation that is not spent can still take effect, or never.
  */
 export class ConfigurationSet {
   readonly #byRest = new Map<string, Configuration[]>();

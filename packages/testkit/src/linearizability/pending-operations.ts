@@ -15,16 +15,16 @@ export interface Pending {
   readonly isBlind: boolean;
 }
 
-/** Never answered, and all alike: which of them took effect makes no difference, so they do in order. */
+/** Identical unanswered operations. They are interchangeable, so they take effect in order. */
 type Alike = Pending[];
 
 export class PendingOperations {
   readonly #sightings: Sightings;
   readonly #byOperation = new Map<Operation, Pending>();
   readonly #observers = new Set<Pending>();
-  /** Answered and no observers. */
+  /** The answered operations that may change the state. */
   readonly #changes = new Set<Pending>();
-  /** Never answered, by the value that they write. These only grow in number. */
+  /** The unanswered blind writes, by their value. They stay pending for ever. */
   readonly #unansweredBlind = new Map<Value, Alike>();
   readonly #unansweredRest = new Map<string, Alike>();
   /** Bits that are free again. */
@@ -38,12 +38,12 @@ export class PendingOperations {
     this.#sightings = sightings;
   }
 
-  /** Of those that were answered: those that write blindly. */
+  /** The bits of the answered blind writes. */
   get blindBits(): bigint {
     return this.#blindBits;
   }
 
-  /** Of these: those that leave a value. */
+  /** The bits of the answered puts. */
   get putBits(): bigint {
     return this.#putBits;
   }
@@ -52,7 +52,7 @@ export class PendingOperations {
     return this.#observers;
   }
 
-  /** How many that will be answered are under way. */
+  /** The number of pending operations that will be answered. */
   get answeredCount(): number {
     return this.#observers.size + this.#changes.size;
   }
@@ -82,7 +82,7 @@ export class PendingOperations {
     return pending;
   }
 
-  /** To be called when it was answered. */
+  /** Removes an operation at the time of its answer. */
   remove(pending: Pending): void {
     this.#byOperation.delete(pending.operation);
     this.#observers.delete(pending);
@@ -104,7 +104,7 @@ export class PendingOperations {
   }
 
   /**
-   * Those that may have to take effect in this configuration before somebody else does.
+   * The operations that may have to take effect next in this configuration.
    * @param now the time of the answer that is to be explained
    */
   *candidates(
@@ -122,7 +122,7 @@ export class PendingOperations {
     }
     let isNamelessFound = false;
     for (const [value, alike] of this.#unansweredBlind) {
-      // Where any value will do, one is as good as another of those that nobody asks for by name.
+      // Values that no operation depends on are interchangeable, so one of them is enough.
       const isNameless = !wanted.states.has(value) && !this.#sightings.isSeenAfter(value, now);
       if (isNameless && isNamelessFound) continue;
       for (const pending of firstUnspent(alike, spent)) {
@@ -132,7 +132,7 @@ export class PendingOperations {
     }
   }
 
-  /** Never answered, and not among `spent`. */
+  /** The unanswered operations that are not among `spent`. */
   unspent(spent: bigint): readonly Operation[] {
     const all = [...this.#unansweredRest.values(), ...this.#unansweredBlind.values()].flat();
     return all.filter(({ bit }) => (bit & spent) === 0n).map(({ operation }) => operation);

@@ -1,7 +1,7 @@
 /** What one key does, one operation after another: the specification that histories are checked against. */
 import type { Action, Operation, Value } from "../history/operation.js";
 
-const NUMBER = /^-?\d+$/;
+export const NUMBER = /^-?\d+$/;
 
 /**
  * The state after the operation took effect in `state`; `"impossible"` when it cannot have been answered as it
@@ -61,7 +61,6 @@ export function isObserver({ action, answer }: Pick<Operation, "action" | "answe
   );
 }
 
-/** For people. */
 export function describeAction(action: Action): string {
   switch (action.kind) {
     case "get":

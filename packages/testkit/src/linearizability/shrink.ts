@@ -3,12 +3,12 @@ import type { Operation, Value } from "../history/operation.js";
 import { type Beginning, type CheckLimits, checkKey } from "./check-key.js";
 import { isObserver } from "./register.js";
 
-/** A violation with little around it. */
+/** A violation, with only the operations that are needed to show it. */
 export interface Counterexample {
   readonly key: string;
   /** What the key held when it begins. */
   readonly initial: Value;
-  /** By invocation. No order of them explains all answers. */
+  /** Sorted by invocation. No order of these operations explains all answers. */
   readonly operations: readonly Operation[];
   /** The one whose answer cannot be explained. */
   readonly failed: Operation;
@@ -18,9 +18,9 @@ export interface Counterexample {
 const MAX_CHECKS = 2_000;
 
 /**
- * Leaves out what is not needed for the violation. Only what makes the history weaker is done, so that what is left
- * is as impossible as the whole: an operation that looks is left out; a write is taken as one that was never
- * answered, which may be left out too as it may never take effect – but is kept when its value was seen.
+ * Leaves out what is not needed for the violation. Each step only weakens the history, so the rest
+ * is as impossible as the whole: a read is left out, and a write is made unanswered, or left out if
+ * nobody saw its value.
  */
 export function shrink(
   all: readonly Operation[],

@@ -1,11 +1,10 @@
-/** Until when the values of a history are of interest to somebody. */
+/** Records, for each value, the last time at which an operation depends on it. */
 import type { Operation, Value } from "../history/operation.js";
-
-const NUMBER = /^-?\d+$/;
+import { NUMBER } from "./register.js";
 
 export class Sightings {
   readonly #lastAt = new Map<Value, number>();
-  /** Any number may be added to, by one that did not tell. */
+  /** An increment whose result is unknown may depend on any number. */
   #areNumbersSeen = false;
 
   constructor(operations: readonly Operation[]) {

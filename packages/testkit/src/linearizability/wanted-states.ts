@@ -1,19 +1,19 @@
-/** In which states somebody would notice an effect: all others need no moment of their own. */
+/** The states that pending operations need. The search can skip writes that lead elsewhere. */
 import type { Operation, Value } from "../history/operation.js";
 
-/** More than so many are as good as any. */
+/** Beyond this many wanted states, every state counts as wanted. */
 const MAX_STATES = 1_000;
 
 export class WantedStates {
   readonly #states = new Set<Value>();
-  /** Operations fit while the state is another. */
+  /** States in which some pending operation does not fit. */
   readonly #avoided = new Set<Value>();
   #needsValue = false;
   #isAny = false;
 
   /**
-   * @param answered under way, to be answered, no blind writes
-   * @param unanswered never answered, no blind writes: they may lead to a state that another one needs
+   * @param answered the pending operations that will be answered, without blind writes
+   * @param unanswered those that never are, without blind writes; they may lead to a wanted state
    */
   constructor(answered: Iterable<Operation>, unanswered: readonly Operation[]) {
     for (const operation of answered) this.#want(operation);
@@ -26,12 +26,12 @@ export class WantedStates {
     }
   }
 
-  /** The states that are wanted as such. */
+  /** The states that some operation needs exactly. */
   get states(): ReadonlySet<Value> {
     return this.#states;
   }
 
-  /** Whether somebody wants only that it be another state. */
+  /** Whether some operation needs any state other than this one. */
   isOtherWanted(state: Value): boolean {
     return this.#isAny || this.#avoided.has(state) || (this.#needsValue && state === undefined);
   }

@@ -1,8 +1,8 @@
-/** Addresses on which nobody listens now. */
+/** Finds free addresses on the loopback interface. */
 import { once } from "node:events";
 import { type AddressInfo, createServer } from "node:net";
 
-/** All are found before any is let go, so they differ. */
+/** The addresses differ, because all are bound before any is released. */
 export async function freeAddresses(count: number): Promise<readonly string[]> {
   const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
   await Promise.all(servers.map((server) => once(server, "listening")));

@@ -1,6 +1,6 @@
 /**
- * A server as a process of its own that can be killed, stopped, continued and started again, and whose
- * output is kept. Ends nothing but what it started, by its pid, and ends that when this process does.
+ * A child process that can be killed, paused, resumed and started again, and whose output is kept.
+ * It is killed when this process exits.
  */
 import { type ChildProcess, fork } from "node:child_process";
 
@@ -11,17 +11,17 @@ export interface Ending {
 }
 
 export interface ProcessOptions {
-  /** For people. */
+  /** The name in error messages. */
   readonly name: string;
   /** A Node program. It may tell its parent `{ type: "listening" }` when it serves. */
   readonly script: string;
   readonly args: readonly string[];
-  /** Beside this process's own. */
+  /** Variables to add to this process's environment. */
   readonly env?: Readonly<Record<string, string>>;
   readonly nodeFlags?: readonly string[];
 }
 
-/** Characters of output that are kept of each process, the last ones. */
+/** Only the last so many characters of a process's output are kept. */
 const MAX_OUTPUT = 1024 * 1024;
 
 const running = new Set<ChildProcess>();
@@ -60,7 +60,7 @@ export class ManagedProcess {
     return this.#child?.pid;
   }
 
-  /** Standard output and error of all its lives, in order; of long ones the end. */
+  /** The end of the standard output and error of all its runs. */
   get output(): string {
     return this.#output;
   }
@@ -70,7 +70,7 @@ export class ManagedProcess {
     return this.#unexpected;
   }
 
-  /** Starts it. @param args instead of those of before */
+  /** Starts the process. @param args replace those of the last start */
   start(args: readonly string[] = this.#args): void {
     if (this.#child !== undefined) throw new Error(`${this.name} runs already`);
     const { script, env, nodeFlags = [] } = this.#options;
@@ -98,38 +98,38 @@ export class ManagedProcess {
         ),
       );
     });
-    // Who never waits for it need not hear that it did not come to that.
+    // Avoids an unhandled rejection when nobody calls `listening`.
     this.#listening.catch(() => undefined);
   }
 
-  /** What it told its parent when it served. @throws Error with its output when it ended before */
+  /** The process's "listening" message. @throws Error with its output when it ended before */
   async listening(): Promise<Record<string, unknown>> {
     if (this.#listening === undefined) throw new Error(`${this.name} was not started`);
     return this.#listening;
   }
 
-  /** SIGKILL, and waits for the end. */
+  /** Sends SIGKILL, and waits for the end. */
   kill(): Promise<Ending> {
     return this.#end("SIGKILL");
   }
 
-  /** SIGTERM, and waits for the end. */
+  /** Sends SIGTERM, and waits for the end. */
   terminate(): Promise<Ending> {
     return this.#end("SIGTERM");
   }
 
-  /** SIGSTOP: it is there, its connections are open, and it does nothing. */
+  /** Sends SIGSTOP: the process does nothing, while its connections stay open. */
   pause(): void {
     if (this.#child?.kill("SIGSTOP") === true) this.#isStopped = true;
   }
 
-  /** SIGCONT. */
+  /** Sends SIGCONT. */
   resume(): void {
     this.#child?.kill("SIGCONT");
     this.#isStopped = false;
   }
 
-  /** How its present or last life ends. */
+  /** Resolves when the current or last run has ended. */
   ended(): Promise<Ending> {
     return this.#ended;
   }
@@ -137,7 +137,7 @@ export class ManagedProcess {
   #end(signal: "SIGKILL" | "SIGTERM"): Promise<Ending> {
     this.#isMeantToEnd = true;
     this.#child?.kill(signal);
-    // SIGTERM would wait for it.
+    // A stopped process does not handle SIGTERM.
     if (this.#isStopped) this.resume();
     return this.#ended;
   }

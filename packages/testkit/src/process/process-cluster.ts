@@ -1,6 +1,6 @@
 /**
- * Nodes of one cluster as processes of this machine. Knows the few flags of `titan-node` that tell nodes who and where
- * they are; all else is told by the caller.
+ * Runs the nodes of a cluster as processes of this machine. It sets only the flags for names,
+ * directories and addresses; the caller gives all others.
  */
 import { join } from "node:path";
 import { ProxyNetwork } from "../proxy/proxy-network.js";
@@ -12,7 +12,7 @@ export interface ProcessClusterOptions {
   readonly script: string;
   /** Holds one directory per node. */
   readonly directory: string;
-  /** Nodes that found the cluster. */
+  /** The number of founding nodes. */
   readonly nodes: number;
   /** Further flags of every node. */
   readonly args?: readonly string[];
@@ -21,7 +21,6 @@ export interface ProcessClusterOptions {
   readonly isProxied?: boolean;
 }
 
-/** A node, at its place in the list from 0. */
 export interface ClusterNode {
   readonly id: string;
   /** Where clients connect. */
@@ -60,7 +59,7 @@ export class ProcessCluster {
     return this.#nodes;
   }
 
-  /** Between the nodes; only when they are proxied. */
+  /** The network between the nodes. It requires `isProxied`. */
   get network(): ProxyNetwork {
     if (this.#network === undefined) throw new Error("this cluster has no proxies");
     return this.#network;
@@ -83,7 +82,7 @@ export class ProcessCluster {
     await Promise.all(running.map(({ process }) => process.listening()));
   }
 
-  /** Ends all of it, by force. */
+  /** Kills all nodes and closes the proxies. */
   async close(): Promise<void> {
     await Promise.all(this.#nodes.map(({ process }) => process.kill()));
     await this.#network?.close();

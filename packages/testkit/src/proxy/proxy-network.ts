@@ -1,36 +1,29 @@
 /**
- * The network between n nodes that are processes: each node is reached by its peers through a proxy of its own,
- * whose address it advertises, and the proxy tells by their first bytes who dials. So each pair of
- * nodes can be parted, in one direction or both, while all have the same list of addresses.
+ * A network between node processes that can be partitioned. Each node advertises a proxy of its
+ * own, which tells from the first bytes who dials. So any pair can be parted, in one direction or
+ * both, while all nodes have the same list of addresses.
  */
 
-import { readRaftHello } from "./raft-hello.js";
 import { FAIR, TcpProxy, type Weather } from "./tcp-proxy.js";
 
-/** A node, by its place from 0. */
+/** A node's position in the list of targets, from 0. */
 export type Place = number;
+
+/** The start of a connection between nodes says who dials whom (docs/formats/raft-transport.md). */
+const HELLO = { magic: "TRFT", fromAt: 8, toAt: 16, bytes: 24 };
 
 export class ProxyNetwork {
   readonly #proxies: TcpProxy[] = [];
-  /** Weather from one place to another, where it is not fair: by `from>to`. */
+  /** The links that are blocked or delayed, by `from>to`. */
   readonly #weather = new Map<string, Weather>();
-  /** Nodes tell their number in the cluster, and whom they mean: so a proxy learns who is behind it. */
+  /** A hello names the node that it is for, so each proxy learns the id of the node behind it. */
   readonly #placeOfNumber = new Map<string, Place>();
 
   /** @param targets where each node listens, `host:port` */
   static async create(targets: readonly string[]): Promise<ProxyNetwork> {
     const network = new ProxyNetwork();
-    for (const [place, target] of targets.entries()) await network.#add(place, target);
+    for (const target of targets) await network.add(target);
     return network;
-  }
-
-  private constructor() {}
-
-  /** One more node. @returns its place */
-  async add(target: string): Promise<Place> {
-    const place = this.#proxies.length;
-    await this.#add(place, target);
-    return place;
   }
 
   /** The address to advertise for a node. */
@@ -38,7 +31,7 @@ export class ProxyNetwork {
     return this.#proxyOf(place).address;
   }
 
-  /** Nothing gets from one to the other, and nobody is told. The way back stays open. */
+  /** Silently blocks all traffic in one direction. */
   block(from: Place, to: Place): void {
     this.#set(from, to, { isBlocked: true, delayMs: 0 });
   }
@@ -53,7 +46,7 @@ export class ProxyNetwork {
     }
   }
 
-  /** What one sends to the other takes so long. */
+  /** Delays all traffic in one direction. */
   delay(from: Place, to: Place, delayMs: number): void {
     this.#set(from, to, { isBlocked: false, delayMs });
   }
@@ -73,15 +66,17 @@ export class ProxyNetwork {
     await Promise.all(this.#proxies.map((proxy) => proxy.close()));
   }
 
-  async #add(place: Place, target: string): Promise<void> {
+  /** Puts a proxy before one more node. @returns its place */
+  async add(target: string): Promise<Place> {
+    const place = this.#proxies.length;
     this.#proxies[place] = await TcpProxy.listen({
       target,
       identify: (bytes) => {
-        const hello = readRaftHello(bytes);
-        if (hello === undefined) return undefined;
-        if (hello === "other") return "";
-        this.#placeOfNumber.set(String(hello.to), place);
-        return String(hello.from);
+        const seen = Math.min(bytes.length, HELLO.magic.length);
+        if (bytes.toString("latin1", 0, seen) !== HELLO.magic.slice(0, seen)) return "";
+        if (bytes.length < HELLO.bytes) return undefined;
+        this.#placeOfNumber.set(String(bytes.readBigUInt64LE(HELLO.toAt)), place);
+        return String(bytes.readBigUInt64LE(HELLO.fromAt));
       },
       weather: ({ dialler }, direction) => {
         const other = dialler === undefined ? undefined : this.#placeOfNumber.get(dialler);
@@ -90,6 +85,7 @@ export class ProxyNetwork {
         return this.#weather.get(`${from}>${to}`) ?? FAIR;
       },
     });
+    return place;
   }
 
   #set(from: Place, to: Place, weather: Weather): void {

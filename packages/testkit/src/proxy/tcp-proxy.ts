@@ -1,10 +1,9 @@
 /**
- * Stands between those who dial a server and the server, and makes their network bad: userspace only, so that it needs
- * no rights. What happens to bytes is asked per connection and direction, as they come.
+ * A TCP proxy that blocks, delays and resets connections, in userspace so that it needs no rights.
  *
- * A real network that loses everything looks the same to both ends: nothing arrives and nobody is told. So a
- * blocked direction holds its bytes, bounded by the sockets' own buffers, and lets them go when it is healed, as
- * TCP would by sending again. `sever` is the other kind of fault: both ends are told at once.
+ * On a real network that drops everything, nothing arrives and nobody is told. So a blocked
+ * direction holds its bytes, bounded by the sockets' buffers, and delivers them when it is healed,
+ * as TCP would by retransmitting. `sever` is the other kind of fault: both ends are told at once.
  */
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Server, type Socket } from "node:net";
@@ -36,7 +35,7 @@ export interface TcpProxyOptions {
   readonly identify?: (bytes: Buffer) => string | undefined;
 }
 
-/** Bytes of one direction that wait for their delay to pass; then the sender has to wait. */
+/** Beyond this many delayed bytes in one direction, the sender has to wait. */
 const MAX_DELAYED_BYTES = 1024 * 1024;
 
 export class TcpProxy {
@@ -154,7 +153,7 @@ class Link implements ProxiedConnection {
   }
 }
 
-/** One direction. */
+/** One direction of a connection. */
 class Flow {
   readonly #from: Socket;
   readonly #to: Socket;

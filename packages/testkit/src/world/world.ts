@@ -52,7 +52,7 @@ export class World {
   events = 0;
   /** The owner of the current event; undefined for the script and the network. */
   process: Process | undefined;
-  /** The first one ends the run. */
+  /** The first violation, which ends the run. */
   violation: Violation | undefined;
   readonly #queue = new EventQueue();
   #trace = 0;
@@ -80,7 +80,7 @@ export class World {
     this.#queue.add(this.nowMs + delayMs, run);
   }
 
-  /** For the script. Code in a process uses `Process.sleep`. */
+  /** Sleeps in the script. Code in a process uses `Process.sleep`. */
   sleep(delayMs: number): Promise<void> {
     return new Promise((resolve) => this.after(delayMs, resolve));
   }

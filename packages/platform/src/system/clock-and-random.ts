@@ -1,9 +1,10 @@
+import { randomInt } from "node:crypto";
 import { uptime } from "node:os";
-import type { Clock, Uptime } from "../ports.js";
+import type { Clock, Random, Uptime } from "../ports.js";
 import { bootId } from "./process-identity.js";
 import { monotonicMs, schedule } from "./timers.js";
 
-/** What this process's clock has to add for the time since the machine was started, sleep not included. */
+/** Added to `monotonicMs()`, this gives the time since the boot, without sleep. */
 const RUNNING_OFFSET_MS = Number(process.hrtime.bigint() / 1_000_000n) - monotonicMs();
 
 /** The machine's clocks and timers. Timers keep the process alive only when asked to. */
@@ -26,5 +27,15 @@ export class SystemClock implements Clock {
 
   schedule(delayMs: number, callback: () => void, keepsAlive = false): () => void {
     return schedule(delayMs, callback, keepsAlive);
+  }
+}
+
+/** Random numbers from the operating system. */
+export class SystemRandom implements Random {
+  nextInt(bound: number): number {
+    if (!Number.isSafeInteger(bound) || bound < 1 || bound > 2 ** 32) {
+      throw new RangeError(`not a bound in [1, 2^32]: ${bound}`);
+    }
+    return randomInt(bound);
   }
 }
