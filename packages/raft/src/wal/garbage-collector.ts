@@ -11,7 +11,7 @@ import { syncNames, unlinkIfPresent } from "@titan/platform";
 import type { ActiveSegment } from "./active-segment.js";
 import type { AppendQueue } from "./append-queue.js";
 import type { WalContext } from "./context.js";
-import { readEntries } from "./entry-reader.js";
+import { readEntries } from "./entries/entry-reader.js";
 import { RaftWalError } from "./errors.js";
 import { FRAME_OVERHEAD_BYTES } from "./frame.js";
 import type { GroupLog } from "./group-log.js";

@@ -17,10 +17,10 @@ import {
 import { type ConfigState, EMPTY_CONFIG_STATE } from "../core/membership.js";
 import { INITIAL_HARD_STATE } from "../core/memory-storage.js";
 import type { HardState, LogStorage, Snapshot } from "../core/storage.js";
-import { CachedTail } from "./entry-cache.js";
-import { storedEntryBytes } from "./entry-codec.js";
-import { EntryIndex } from "./entry-index.js";
-import { readEntries } from "./entry-reader.js";
+import { CachedTail } from "./entries/entry-cache.js";
+import { storedEntryBytes } from "./entries/entry-codec.js";
+import { EntryIndex } from "./entries/entry-index.js";
+import { readEntries } from "./entries/entry-reader.js";
 import type { GroupLogs } from "./group-logs.js";
 import { RECORD_HEADER_BYTES, recordBytes, type WalRecord } from "./record.js";
 

@@ -1,9 +1,9 @@
 import type { LostEntries } from "./damage.js";
-import { EntryCache } from "./entry-cache.js";
+import { EntryCache } from "./entries/entry-cache.js";
 import { GroupLog } from "./group-log.js";
 import { LiveBytes } from "./live-bytes.js";
+import type { ReadFrame } from "./recovery/segment-reader.js";
 import type { SegmentFiles } from "./segment-files.js";
-import type { ReadFrame } from "./segment-reader.js";
 
 /** The logs of all groups as they are known in memory, and what they share. */
 export class GroupLogs {

@@ -23,7 +23,7 @@ import { type LockedDirectory, openDirectory } from "./open-directory.js";
 import { type RaftWalOptions, resolveWalOptions } from "./options.js";
 import type { WalPorts } from "./ports.js";
 import type { WalRecord } from "./record.js";
-import { type Recovered, type RecoveryReport, recover } from "./recovery.js";
+import { type Recovered, type RecoveryReport, recover } from "./recovery/recovery.js";
 import { SegmentFiles } from "./segment-files.js";
 import type { SegmentPreparer } from "./segment-preparer.js";
 

@@ -8,7 +8,7 @@
  *             16  8  index: of the first entry, of the snapshot, of the compaction; else 0
  *             24  4  digest of the payload
  *             28  4  CRC-32 of bytes 0 to 27, seeded with the segment's salt
- *     payload 32     entries as in `entry-codec.ts`, else as below; zeros up to a multiple of 8
+ *     payload 32     entries as in `entries/entry-codec.ts`, else as below; zeros up to a multiple of 8
  *
  * | kind | record      | meaning                                                        |
  * |------|-------------|----------------------------------------------------------------|
@@ -45,7 +45,7 @@ import {
   writeTagged,
   writeU64,
 } from "./byte-layout.js";
-import { decodeEntries, encodeEntries, entriesBytes } from "./entry-codec.js";
+import { decodeEntries, encodeEntries, entriesBytes } from "./entries/entry-codec.js";
 
 export const RECORD_HEADER_BYTES = 32;
 const CRC_AT = 28;

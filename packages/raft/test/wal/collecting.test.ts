@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
 import { toLogIndex, toNodeId, toTerm } from "../../src/core/ids.js";
-import { verifyWal } from "../../src/wal/inspect-log.js";
+import { verifyWal } from "../../src/wal/inspect/inspect-log.js";
 import type { RaftWal } from "../../src/wal/raft-wal.js";
 import { describeWal } from "./support/naive-log.js";
 import { createWorld, DIRECTORY, openWal, reopened } from "./support/wal-world.js";

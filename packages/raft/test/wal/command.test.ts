@@ -4,7 +4,7 @@ import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { runWalCommand } from "../../src/wal/command-line.js";
+import { runWalCommand } from "../../src/wal/inspect/command-line.js";
 import { NodeFileSystem } from "../../src/wal/node-file-system.js";
 import { nodePorts } from "../../src/wal/node-ports.js";
 import { RaftWal } from "../../src/wal/raft-wal.js";

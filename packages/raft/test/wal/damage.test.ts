@@ -2,7 +2,7 @@ import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { describe, expect, test } from "vitest";
 import { toLogIndex } from "../../src/core/ids.js";
 import { isRaftWalError } from "../../src/wal/errors.js";
-import { verifyWal } from "../../src/wal/inspect-log.js";
+import { verifyWal } from "../../src/wal/inspect/inspect-log.js";
 import { testSeed } from "../support/seeded-random.js";
 import { describeWal } from "./support/naive-log.js";
 import { createWorld, DIRECTORY, openWal, type World } from "./support/wal-world.js";

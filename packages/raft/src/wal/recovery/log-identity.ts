@@ -9,10 +9,10 @@
  */
 
 import { readSmallFile, replaceFile } from "@titan/platform";
-import { checksum } from "./byte-layout.js";
-import { RaftWalError } from "./errors.js";
-import type { FileSystem } from "./ports.js";
-import type { LogId } from "./segment-header.js";
+import { checksum } from "../byte-layout.js";
+import { RaftWalError } from "../errors.js";
+import type { FileSystem } from "../ports.js";
+import type { LogId } from "../segment-header.js";
 
 export const IDENTITY_NAME = "raft-wal.id";
 const MAGIC = Buffer.from("TITANRID", "latin1");

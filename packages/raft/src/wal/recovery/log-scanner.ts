@@ -11,10 +11,10 @@
  * writes an empty frame that vouches for the last batch.
  */
 
-import { type DamagedRegion, type LostEntries, region } from "./damage.js";
-import { salvageRecordHeaders } from "./frame.js";
-import { RECORD_HEADER_BYTES } from "./record.js";
-import { SEGMENT_HEADER_BYTES } from "./segment-header.js";
+import { type DamagedRegion, type LostEntries, region } from "../damage.js";
+import { salvageRecordHeaders } from "../frame.js";
+import { RECORD_HEADER_BYTES } from "../record.js";
+import { SEGMENT_HEADER_BYTES } from "../segment-header.js";
 import type { ReadFrame, SegmentReader, SegmentSet } from "./segment-reader.js";
 
 const SALVAGE_BYTES = 1024 * 1024;

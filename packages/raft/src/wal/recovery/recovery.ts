@@ -5,14 +5,14 @@
  */
 
 import { syncNames, unlinkIfPresent } from "@titan/platform";
-import { ActiveSegment } from "./active-segment.js";
-import type { WalContext } from "./context.js";
-import { type DamageReport, describeDamage, region } from "./damage.js";
-import { RaftWalError, toShortage } from "./errors.js";
+import { ActiveSegment } from "../active-segment.js";
+import type { WalContext } from "../context.js";
+import { type DamageReport, describeDamage, region } from "../damage.js";
+import { RaftWalError, toShortage } from "../errors.js";
+import { type LogId, SEGMENT_HEADER_BYTES } from "../segment-header.js";
+import { type PreparedSegment, SegmentPreparer } from "../segment-preparer.js";
 import { readIdentity, writeIdentity } from "./log-identity.js";
 import { type LogTail, scanLog } from "./log-scanner.js";
-import { type LogId, SEGMENT_HEADER_BYTES } from "./segment-header.js";
-import { type PreparedSegment, SegmentPreparer } from "./segment-preparer.js";
 import { closeAll, openSegments, type SegmentSet } from "./segment-reader.js";
 
 const CHUNK_BYTES = 1024 * 1024;

@@ -1,7 +1,7 @@
 /** Opens the segments of a directory and reads each front to back through a small window. */
 
-import { type DamagedRegion, region } from "./damage.js";
-import { toReadError } from "./errors.js";
+import { type DamagedRegion, region } from "../damage.js";
+import { toReadError } from "../errors.js";
 import {
   decodeFrame,
   decodeFrameHeader,
@@ -10,8 +10,8 @@ import {
   FRAME_OVERHEAD_BYTES,
   type FramedRecord,
   type FrameHeader,
-} from "./frame.js";
-import type { FileHandle, FileSystem } from "./ports.js";
+} from "../frame.js";
+import type { FileHandle, FileSystem } from "../ports.js";
 import {
   decodeSegmentHeader,
   type LogId,
@@ -19,7 +19,7 @@ import {
   type SegmentHeader,
   segmentName,
   segmentNumber,
-} from "./segment-header.js";
+} from "../segment-header.js";
 
 const WINDOW_BYTES = 1024 * 1024;
 const ZEROS = Buffer.alloc(WINDOW_BYTES);

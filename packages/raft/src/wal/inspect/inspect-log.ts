@@ -1,14 +1,14 @@
 /** Verifies or dumps a log without opening or locking it. */
 
-import type { DamageReport } from "./damage.js";
-import { RaftWalError, toReadError } from "./errors.js";
-import { GroupLogs } from "./group-logs.js";
-import { readIdentity } from "./log-identity.js";
-import { type OnFrame, type ScanResult, scanLog } from "./log-scanner.js";
-import type { FileSystem } from "./ports.js";
-import type { WalRecord } from "./record.js";
-import { SegmentFiles } from "./segment-files.js";
-import { closeAll, openSegments } from "./segment-reader.js";
+import type { DamageReport } from "../damage.js";
+import { RaftWalError, toReadError } from "../errors.js";
+import { GroupLogs } from "../group-logs.js";
+import type { FileSystem } from "../ports.js";
+import type { WalRecord } from "../record.js";
+import { readIdentity } from "../recovery/log-identity.js";
+import { type OnFrame, type ScanResult, scanLog } from "../recovery/log-scanner.js";
+import { closeAll, openSegments } from "../recovery/segment-reader.js";
+import { SegmentFiles } from "../segment-files.js";
 
 /** What a log holds, and what is wrong with it. */
 export interface VerifyReport {

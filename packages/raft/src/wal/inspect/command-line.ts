@@ -4,11 +4,11 @@
  * Exit codes: 0 intact, 1 damaged, 2 not readable or not understood.
  */
 
-import { describeDamage } from "./damage.js";
-import { isRaftWalError } from "./errors.js";
+import { describeDamage } from "../damage.js";
+import { isRaftWalError } from "../errors.js";
+import type { FileSystem } from "../ports.js";
+import type { WalRecord } from "../record.js";
 import { type DumpedRecord, dumpWal, type VerifyReport, verifyWal } from "./inspect-log.js";
-import type { FileSystem } from "./ports.js";
-import type { WalRecord } from "./record.js";
 
 const USAGE = `usage: titan-raft-wal verify <directory>
        titan-raft-wal dump <directory> [--group <n>] [--data]

@@ -1,11 +1,11 @@
 /** Reads entries from disk and verifies their checksums. Neighbours are read in one call. */
 
-import type { Entry } from "../core/entry.js";
+import type { Entry } from "../../core/entry.js";
+import { RaftWalError } from "../errors.js";
+import type { GroupLog } from "../group-log.js";
+import type { SegmentFiles } from "../segment-files.js";
 import { decodeEntry } from "./entry-codec.js";
 import type { EntryPlace } from "./entry-index.js";
-import { RaftWalError } from "./errors.js";
-import type { GroupLog } from "./group-log.js";
-import type { SegmentFiles } from "./segment-files.js";
 
 /** A gap of up to this size between two entries is cheaper to read than to skip. */
 const MAX_GAP_BYTES = 4096;

@@ -5,7 +5,7 @@
  * Invariants: `#bytes` is the sum over all tails; each tail is contiguous.
  */
 
-import type { Entry } from "../core/entry.js";
+import type { Entry } from "../../core/entry.js";
 
 /** Memory that an entry takes beside its data: the object, its buffer, and the slots in lists. */
 const OVERHEAD_BYTES = 200;

@@ -11,9 +11,9 @@
  * The digest of the payload folds the entries' checksums: their data are not summed twice.
  */
 
-import type { Entry, EntryType } from "../core/entry.js";
-import { toLogIndex, toTerm } from "../core/ids.js";
-import { checksum, foldChecksum, readTag, readTaggedValue, writeTagged } from "./byte-layout.js";
+import type { Entry, EntryType } from "../../core/entry.js";
+import { toLogIndex, toTerm } from "../../core/ids.js";
+import { checksum, foldChecksum, readTag, readTaggedValue, writeTagged } from "../byte-layout.js";
 
 export const ENTRY_HEADER_BYTES = 16;
 
