@@ -41,6 +41,7 @@ export async function recover(context: WalContext): Promise<Recovered> {
   await removeDrafts(context);
   const identity = await readIdentity(fileSystem, directory);
   const set = await openSegments(fileSystem, directory, identity);
+  let recovered: Recovered | undefined;
   try {
     const isNew = set.readers.length === 0 && set.broken.length === 0;
     if (isNew && identity !== undefined) {
@@ -49,9 +50,12 @@ export async function recover(context: WalContext): Promise<Recovered> {
     }
     const word = () => random.nextInt(2 ** 32);
     const logId = set.logId ?? [word(), word()];
-    const recovered = isNew ? await create(context, logId) : await reopen(context, set, logId);
+    recovered = isNew ? await create(context, logId) : await reopen(context, set, logId);
     if (identity === undefined) await writeIdentity(fileSystem, directory, logId);
     return recovered;
+  } catch (error) {
+    await recovered?.active.close();
+    throw error;
   } finally {
     await closeAll(set.readers);
   }
@@ -88,11 +92,16 @@ async function reopen(context: WalContext, set: SegmentSet, logId: LogId): Promi
   // Only when the tail is durable may files go that it says are not needed.
   const prepared = await reviveTail(context, set, tail);
   const unneeded = set.readers.map(({ number }) => number).filter((number) => !isNeeded(number));
-  for (const number of unneeded) {
-    if (logs.live.of(number) > 0) throw new Error(`assertion: segment ${number} is live`);
-    await unlinkIfPresent(fileSystem, files.pathOf(number));
+  try {
+    for (const number of unneeded) {
+      if (logs.live.of(number) > 0) throw new Error(`assertion: segment ${number} is live`);
+      await unlinkIfPresent(fileSystem, files.pathOf(number));
+    }
+    await guard(context, "sync", directory, () => syncNames(fileSystem, directory));
+  } catch (error) {
+    await prepared.handle.close();
+    throw error;
   }
-  await guard(context, "sync", directory, () => syncNames(fileSystem, directory));
   const position = { ...tail, firstSegment: scan.firstSegment };
   return {
     active: new ActiveSegment(context, prepared, position),
