@@ -4,7 +4,7 @@
  */
 
 import type { LogStorage } from "../core/storage.js";
-import { ActiveSegment, type PlacedRecord } from "./active-segment.js";
+import type { ActiveSegment, PlacedRecord } from "./active-segment.js";
 import { AppendQueue, type AppendReceipt } from "./append-queue.js";
 import type { WalContext } from "./context.js";
 import { RaftWalError, toReadError, toShortage } from "./errors.js";
