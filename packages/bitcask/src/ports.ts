@@ -1,8 +1,6 @@
 /** The interfaces through which the store reaches the outside world. */
 export type {
   Clock,
-  DirectoryGuard,
-  DirectoryHold,
   FileHandle,
   FileStat,
   FileSystem,
