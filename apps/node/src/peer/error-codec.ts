@@ -5,10 +5,10 @@
  *
  * A text is a varint of its length in bytes, then UTF-8; a flag a byte, 0 or 1.
  */
+
+import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 import { toKvError } from "../kv/engine-failure.js";
 import { KV_ERROR_CODES, KvError, type KvErrorCode } from "../kv/kv-error.js";
-import { ByteReader, MalformedBytes } from "../wire/byte-reader.js";
-import { ByteWriter } from "../wire/byte-writer.js";
 
 /** Longer words are cut: they are for people. */
 const MAX_MESSAGE_CHARACTERS = 1024;

@@ -2,10 +2,11 @@
  * The calls of one peer to this node: works on them within bounds, and sends the answers. A call counts until
  * its answer has been taken by the stream, so that a peer that calls and does not listen costs no more.
  */
+
+import { MalformedBytes } from "@titan/platform";
 import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
 import type { CallLimits } from "../shard/shard-replica.js";
-import { MalformedBytes } from "../wire/byte-reader.js";
 import { encodeError, toPeerError } from "./error-codec.js";
 import type { PeerHandler } from "./peer-calls.js";
 import type { PeerLimits, PeerStats } from "./peer-options.js";

@@ -1,8 +1,9 @@
 /** All that goes on between this node and one peer: calls in both directions. */
+
+import { MalformedBytes } from "@titan/platform";
 import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
 import type { CallLimits } from "../shard/shard-replica.js";
-import { MalformedBytes } from "../wire/byte-reader.js";
 import { decodeError } from "./error-codec.js";
 import { IncomingCalls } from "./incoming-calls.js";
 import { OutgoingCall } from "./outgoing-call.js";

@@ -16,7 +16,7 @@
  *
  * Epoch and sequence name a call: an answer that was meant for an earlier life of a process finds no call.
  */
-import { MalformedBytes } from "../wire/byte-reader.js";
+import { MalformedBytes } from "@titan/platform";
 
 /** Tells these streams from snapshots, and their version. */
 export const PEER_STREAM_HEADER: Uint8Array = Buffer.from("titan-peer-calls/1", "latin1");

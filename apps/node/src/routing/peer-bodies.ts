@@ -2,6 +2,7 @@
  * Bodies of the calls about shards from node to node; described in docs/formats/peer-calls.md. They come from
  * nodes of the same cluster and yet are checked: decoding throws `MalformedBytes` and nothing else.
  */
+import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 import type { Entry } from "../kv/entry.js";
 import { type Revision, toRevision } from "../kv/revision.js";
 import type { ScanEntry } from "../kv/scan-request.js";
@@ -14,8 +15,6 @@ import type {
   ShardPage,
   ShardRange,
 } from "../shard/shard-replica.js";
-import { ByteReader, MalformedBytes } from "../wire/byte-reader.js";
-import { ByteWriter } from "../wire/byte-writer.js";
 
 /** Room for the numbers in front of keys and values. */
 const HEAD_BYTES = 48;

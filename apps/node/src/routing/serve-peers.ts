@@ -2,10 +2,11 @@
  * Answers the calls of peers about shards from the replicas of this node. What came by a call is never passed
  * on: where it cannot be answered, the peer is told who leads.
  */
+
+import { MalformedBytes } from "@titan/platform";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import type { ShardReplica } from "../shard/shard-replica.js";
-import { MalformedBytes } from "../wire/byte-reader.js";
 import type { ClusterView } from "./cluster-view.js";
 import { untilGone } from "./gone-values.js";
 import {

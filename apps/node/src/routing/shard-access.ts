@@ -1,4 +1,6 @@
 /** The operations of a shard at a given node: at the replica here, or by a call to a peer. */
+
+import { MalformedBytes } from "@titan/platform";
 import { KvError } from "../kv/kv-error.js";
 import type { ReadEntry } from "../shard/shard-command.js";
 import type {
@@ -10,7 +12,6 @@ import type {
   ShardRange,
   ShardReplica,
 } from "../shard/shard-replica.js";
-import { MalformedBytes } from "../wire/byte-reader.js";
 import type { ClusterView } from "./cluster-view.js";
 import {
   decodeHistory,

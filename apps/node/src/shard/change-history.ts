@@ -10,7 +10,8 @@
  *
  * Invariant: every change with a revision above `floor` is here, in the order of the log.
  */
-import { MalformedBytes } from "../wire/byte-reader.js";
+
+import { MalformedBytes } from "@titan/platform";
 import {
   checkRecords,
   headAt,

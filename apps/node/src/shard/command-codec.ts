@@ -34,10 +34,10 @@
  * Sized: a varint of the length, then the bytes. Lists begin with their count. A store key is the keyspace's number,
  * two bytes big-endian, and the key, so that the most frequent commands hold it as the store takes it.
  */
+
+import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 import { KEYSPACE_PREFIX_BYTES } from "../kv/keyspace.js";
 import type { Compare, WriteOperation } from "../kv/requests.js";
-import { ByteReader, MalformedBytes } from "../wire/byte-reader.js";
-import { ByteWriter } from "../wire/byte-writer.js";
 import { readKeyspace, readRange, readTake, writeRange, writeTake } from "./range-codec.js";
 import type { ShardCommand, WriteId } from "./shard-command.js";
 import {

@@ -1,6 +1,6 @@
 /** Runs one command of a shard's log after the other on its state. */
 
-import { ByteReader, MalformedBytes } from "../wire/byte-reader.js";
+import { ByteReader, MalformedBytes } from "@titan/platform";
 import { deleteRange, repeatTake, take } from "./apply-range.js";
 import { dropKeyspace, expire } from "./apply-upkeep.js";
 import { applyWrite, deleteOne, putOne } from "./apply-write.js";

@@ -2,8 +2,9 @@
  * When a leader may put its time on a command. Until nodes have confirmed the cluster's time, a shard's clock lacks the
  * time for which it was closed, and will leap by that: a duration that began before would end too early.
  */
+
+import { MalformedBytes } from "@titan/platform";
 import type { ClusterTime } from "../cluster/time/cluster-clock.js";
-import { MalformedBytes } from "../wire/byte-reader.js";
 import { decodeCommand } from "./command-codec.js";
 
 /** Between two looks of a command that waits for a guess to be confirmed. */

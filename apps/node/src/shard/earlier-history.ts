@@ -4,8 +4,8 @@
  * when they are first asked for, or a little later.
  */
 import type { Clock, Snapshot } from "@titan/bitcask";
+import { MalformedBytes } from "@titan/platform";
 import type { Command } from "@titan/raft";
-import { MalformedBytes } from "../wire/byte-reader.js";
 import type { ChangeHistory } from "./change-history.js";
 import { historyFromLog } from "./history-from-log.js";
 

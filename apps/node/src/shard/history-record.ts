@@ -5,9 +5,10 @@
  *
  * The record of a put "apart" is not here; its size is.
  */
+
+import { MalformedBytes } from "@titan/platform";
 import { fromStoreKey } from "../kv/keyspace.js";
 import { toRevision } from "../kv/revision.js";
-import { MalformedBytes } from "../wire/byte-reader.js";
 import type { ShardChange } from "./shard-replica.js";
 import { decodeStoredRecord, STORED_RECORD_HEADER_BYTES } from "./stored-record.js";
 

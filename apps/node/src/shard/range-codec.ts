@@ -1,6 +1,5 @@
 /** Ranges and takes as parts of commands and results; see docs/formats/shard.md. */
-import { type ByteReader, MalformedBytes } from "../wire/byte-reader.js";
-import type { ByteWriter } from "../wire/byte-writer.js";
+import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
 import { type ShardTake, TAKE_PHASES, type TakeStage } from "./shard-command.js";
 import type { ShardRange } from "./shard-replica.js";
 

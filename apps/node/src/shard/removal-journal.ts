@@ -6,8 +6,7 @@
  * a flag for whether the keys fit. If so, each follows as a flag (1: expired) and a sized store key.
  */
 
-import { ByteReader } from "../wire/byte-reader.js";
-import { ByteWriter } from "../wire/byte-writer.js";
+import { ByteReader, ByteWriter } from "@titan/platform";
 import type { StoreReader } from "./buffered-store.js";
 import type { Lookup } from "./change-history.js";
 import { REMOVALS_PREFIX, type RecordWriter, removalsKey } from "./system-keys.js";

@@ -19,12 +19,11 @@
  * Numbers are varints, sized is a varint of the length and the bytes, a text is sized UTF-8.
  */
 
+import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 import type { Entry } from "../kv/entry.js";
 import { KvError, type KvErrorCode } from "../kv/kv-error.js";
 import type { TxnStepResult } from "../kv/requests.js";
 import { type Revision, toRevision } from "../kv/revision.js";
-import { ByteReader, MalformedBytes } from "../wire/byte-reader.js";
-import { ByteWriter } from "../wire/byte-writer.js";
 import { KINDS } from "./command-codec.js";
 import { readStage, writeStage } from "./range-codec.js";
 import type { ShardRefusal, ShardResult, TakeResult } from "./shard-command.js";

@@ -18,8 +18,7 @@
  * The answer to a take is kept whatever its size, since it may be the only copy of its entries.
  */
 
-import { ByteReader } from "../wire/byte-reader.js";
-import { ByteWriter } from "../wire/byte-writer.js";
+import { ByteReader, ByteWriter } from "@titan/platform";
 import type { StoreReader } from "./buffered-store.js";
 import { nameOf } from "./name-of.js";
 import { refusal } from "./refusal.js";

@@ -4,8 +4,7 @@
  *     byte 0   version, 1
  *     then     index of the last command, the shard's clock (ms), keys that have an expiry: varints
  */
-import { ByteReader } from "../wire/byte-reader.js";
-import { ByteWriter } from "../wire/byte-writer.js";
+import { ByteReader, ByteWriter } from "@titan/platform";
 
 export interface ShardHead {
   /** Of the last command that the state holds; 0 for none. */

@@ -1,7 +1,7 @@
 /** Steps, expectations and comparisons within commands; `command-codec.ts` has their layout. */
+
+import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
 import type { Compare, CompareOperator, Expectation, TxnOperation } from "../kv/requests.js";
-import { type ByteReader, MalformedBytes } from "../wire/byte-reader.js";
-import type { ByteWriter } from "../wire/byte-writer.js";
 
 const PUT_STEP = 1;
 const DELETE_STEP = 2;

@@ -1,10 +1,10 @@
+import { MalformedBytes } from "@titan/platform";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { KV_ERROR_CODES, KvError } from "../../src/kv/kv-error.js";
 import { toRevision } from "../../src/kv/revision.js";
 import { decodeError, encodeError } from "../../src/peer/error-codec.js";
 import * as bodies from "../../src/routing/peer-bodies.js";
-import { MalformedBytes } from "../../src/wire/byte-reader.js";
 
 const bytes = fc.uint8Array({ maxLength: 20 });
 const natural = fc.maxSafeNat();

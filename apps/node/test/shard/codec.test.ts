@@ -1,3 +1,4 @@
+import { MalformedBytes } from "@titan/platform";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { KvError } from "../../src/kv/kv-error.js";
@@ -5,7 +6,6 @@ import { toRevision } from "../../src/kv/revision.js";
 import { decodeCommand, encodeCommand, stampCommand } from "../../src/shard/command-codec.js";
 import { decodeResult, encodeResult } from "../../src/shard/result-codec.js";
 import type { ShardCommand, ShardResult } from "../../src/shard/shard-command.js";
-import { MalformedBytes } from "../../src/wire/byte-reader.js";
 
 const nat = fc.maxSafeNat();
 const bytes = fc.uint8Array({ maxLength: 40 });
