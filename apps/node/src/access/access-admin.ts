@@ -1,8 +1,9 @@
 /** Takes changes of users, roles and the mode to the meta group, and on to every node. */
+
 import type { ClusterParts } from "../cluster/cluster.js";
 import { type AccessChange, accessChangeSchema } from "../cluster/map/access-state.js";
 import type { ClusterMap } from "../cluster/map/cluster-map.js";
-import { featureLevelOf, OPERATIONS_LEVEL } from "../cluster/map/feature-level.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../cluster/map/feature-level.js";
 import { raiseFeatureLevel } from "../cluster/raise-feature-level.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
 import type { Gate } from "./gate.js";
@@ -79,11 +80,12 @@ export class AccessAdmin {
   /** @throws KvError `CLUSTER_STATE` while a node may not know access control */
   async requireLevel(): Promise<void> {
     const { cluster } = this.#gate;
-    const isReached = (): boolean => featureLevelOf(cluster.map.current) >= OPERATIONS_LEVEL;
+    const isReached = (): boolean =>
+      featureLevelOf(cluster.map.current) >= FEATURE_LEVELS.operations;
     if (!isReached()) await raiseFeatureLevel(cluster);
     if (isReached()) return;
     const message =
-      `access control needs feature level ${OPERATIONS_LEVEL}: upgrade and start every node, ` +
+      `access control needs feature level ${FEATURE_LEVELS.operations}: upgrade and start every node, ` +
       "and resume the balancer if it is paused";
     throw new KvError({ code: "CLUSTER_STATE", message });
   }

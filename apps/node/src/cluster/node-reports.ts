@@ -1,10 +1,11 @@
 /** Asks the other nodes how they are, answers them, and keeps the cluster's clock by it. */
+
 import type { Clock } from "@titan/bitcask";
 import type { DataKeys } from "../encryption/data-keys.js";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { sharedController } from "../routing/shared-end.js";
-import { writesNothing } from "../shard/command-room.js";
+import { writesNothing } from "../shard/commands/command-codec.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
 import { holdersOf, nodeOf } from "./map/cluster-map.js";
 import { FEATURE_LEVEL } from "./map/feature-level.js";

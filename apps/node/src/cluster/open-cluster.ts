@@ -49,7 +49,7 @@ import {
   nodeOf,
   shardOfGroup,
 } from "./map/cluster-map.js";
-import { featureLevelOf, OPERATIONS_LEVEL } from "./map/feature-level.js";
+import { FEATURE_LEVELS, featureLevelOf } from "./map/feature-level.js";
 import { MapSource } from "./map/map-source.js";
 import { DroppedKeyspaces } from "./meta/dropped-keyspaces.js";
 import { MetaGroup } from "./meta/meta-group.js";
@@ -238,7 +238,7 @@ function peerNetwork(init: OpenClusterInit, deps: OpenClusterDeps, map: MapSourc
     random,
     logger: loggerOf(deps.logger, "peer"),
     monitor: deps.monitoring?.calls,
-    mayTrace: () => featureLevelOf(map.current) >= OPERATIONS_LEVEL,
+    mayTrace: () => featureLevelOf(map.current) >= FEATURE_LEVELS.operations,
     transport: deps.transport?.(self) ?? tcpTransport(init, deps),
   });
 }

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { MapCommand } from "../cluster/map/map-command.js";
+import { toRevision } from "../kv/entry.js";
 import { KvError } from "../kv/kv-error.js";
-import { toRevision } from "../kv/revision.js";
-import { encodeResult } from "../shard/result-codec.js";
+import { encodeResult } from "../shard/commands/command-codec.js";
 import { Auditor, type AuditorDeps } from "./auditor.js";
 
 const LEADER = 1;

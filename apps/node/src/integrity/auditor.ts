@@ -7,6 +7,7 @@
  * A replica that cannot read all of its state is replaced in the same way, once the leader's own has been read to its
  * end: so the last good copy of a value is never given up.
  */
+
 import type { Clock } from "@titan/bitcask";
 import { z } from "zod";
 import type { MapCommand } from "../cluster/map/map-command.js";
@@ -16,10 +17,9 @@ import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { sharedController } from "../routing/shared-end.js";
-import { encodeCommand } from "../shard/command-codec.js";
+import { decodeResult, encodeCommand } from "../shard/commands/command-codec.js";
 import { isDamage } from "../shard/damaged-value.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
-import { decodeResult } from "../shard/result-codec.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import { compareDigests, type Verdict } from "./compare-digests.js";
 

@@ -25,3 +25,12 @@ export function toStoreKey(keyspace: number, key: Uint8Array): Buffer {
 export function fromStoreKey(storeKey: Uint8Array): Uint8Array {
   return storeKey.subarray(KEYSPACE_PREFIX_BYTES);
 }
+
+/** The prefix of all store keys of a keyspace. */
+export function keyspacePrefix(keyspace: number): Buffer {
+  return toStoreKey(keyspace, new Uint8Array(0));
+}
+
+export function keyspaceOf(storeKey: Uint8Array): number {
+  return (storeKey[0] ?? 0) * 0x100 + (storeKey[1] ?? 0);
+}

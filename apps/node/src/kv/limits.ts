@@ -1,5 +1,6 @@
 /** Bounds on requests, and the checks that enforce them. */
-import { KvError } from "./kv-error.js";
+import { invalidField, KvError } from "./kv-error.js";
+import type { PutOperation, ScanEntry, Txn, WriteOperation } from "./requests.js";
 
 /** What one request may ask for. Bytes unless the name says otherwise. */
 export interface KvLimits {
@@ -42,16 +43,12 @@ export function checkValue(value: Uint8Array, limits: KvLimits): void {
 /** @throws KvError `FIELD_INVALID` */
 export function checkTtl(ttlMs: number): void {
   if (ttlMs > MAX_TTL_MS) {
-    throw new KvError({
-      code: "FIELD_INVALID",
-      message: `ttl_ms: ${ttlMs} is more than ${MAX_TTL_MS} (100 years)`,
-      metadata: { field: "ttl_ms" },
-    });
+    throw invalidField("ttl_ms", `${ttlMs} is more than ${MAX_TTL_MS} (100 years)`);
   }
 }
 
 /** Adds up what a batch or transaction asks for. */
-export class BatchMeter {
+class BatchMeter {
   readonly #limits: KvLimits;
   #bytes = 0;
 
@@ -91,4 +88,64 @@ function batchTooLarge(unit: "operations" | "bytes", actual: number, limit: numb
     message: `the request has at least ${actual} ${unit}, the limit is ${limit}`,
     metadata: { limit: String(limit), actual: String(actual), unit },
   });
+}
+
+/** The bounds of a take are constants, because all replicas must judge alike. */
+const MAX_TAKE_KEYS = 1000;
+/** Most bytes of one answer, unless it has a single entry. */
+export const MAX_TAKE_BYTES = 1024 * 1024;
+const ENTRY_OVERHEAD_BYTES = 32;
+
+/** The bytes that an entry counts for in an answer. */
+export function takenBytes({ key, value }: ScanEntry): number {
+  return key.length + value.length + ENTRY_OVERHEAD_BYTES;
+}
+
+/** @throws KvError `FIELD_INVALID` */
+export function checkTake(take: { readonly limit: number; readonly holdMs: number }): void {
+  const { limit, holdMs } = take;
+  if (limit > MAX_TAKE_KEYS) throw invalidField("limit", `${limit} is more than ${MAX_TAKE_KEYS}`);
+  if (holdMs > MAX_TTL_MS) {
+    throw invalidField("hold_ms", `${holdMs} is more than ${MAX_TTL_MS} (100 years)`);
+  }
+}
+
+/** @throws KvError `KEY_EMPTY`, `KEY_TOO_LARGE`, `VALUE_TOO_LARGE`, `FIELD_INVALID` (ttl_ms) */
+export function checkPut(
+  { key, value, ttlMs }: Pick<PutOperation, "key" | "value" | "ttlMs">,
+  limits: KvLimits,
+): void {
+  checkKey(key, limits);
+  checkValue(value, limits);
+  checkTtl(ttlMs);
+}
+
+/** @throws KvError `BATCH_TOO_LARGE`, and those of {@link checkPut} */
+export function checkBatch(operations: readonly WriteOperation[], limits: KvLimits): void {
+  const meter = new BatchMeter(limits, operations.length);
+  for (const operation of operations) {
+    if (operation.type === "put") {
+      checkPut(operation, limits);
+      meter.add(operation.key.length + operation.value.length);
+    } else {
+      checkKey(operation.key, limits);
+      meter.add(operation.key.length);
+    }
+  }
+}
+
+/** @throws KvError `BATCH_TOO_LARGE`, and those of {@link checkPut} */
+export function checkTxn({ compares, then, otherwise }: Txn, limits: KvLimits): void {
+  const meter = new BatchMeter(limits, compares.length + then.length + otherwise.length);
+  for (const compare of compares) {
+    checkKey(compare.key, limits);
+    meter.add(compare.key.length + (compare.type === "value" ? compare.value.length : 0));
+  }
+  for (const operation of [...then, ...otherwise]) {
+    checkKey(operation.key, limits);
+    meter.add(operation.key.length);
+    if (operation.type !== "put") continue;
+    checkPut(operation, limits);
+    meter.add(operation.value.length);
+  }
 }

@@ -1,6 +1,5 @@
 /** What may be asked of the key-value layer, and what it answers. The gRPC services translate to these. */
-import type { Entry } from "./entry.js";
-import type { Revision } from "./revision.js";
+import type { Entry, Revision } from "./entry.js";
 
 /** Stores a value. `ttlMs` 0: does not expire. */
 export interface PutOperation {
@@ -90,4 +89,33 @@ export interface TxnResult {
   readonly results: readonly TxnStepResult[];
   /** Of the writes, or of the state that was read when there were none. */
   readonly revision: Revision;
+}
+
+/** Which keys, and how. Empty byte strings and zeros mean "not set". */
+export interface ScanRequest {
+  readonly keyspace: number;
+  readonly prefix: Uint8Array;
+  /** First key, included. */
+  readonly start: Uint8Array;
+  /** End, not included. */
+  readonly end: Uint8Array;
+  readonly reverse: boolean;
+  /** Keys to stop after. */
+  readonly limit: number;
+  readonly keysOnly: boolean;
+  /** Of an earlier page of the same range and direction. */
+  readonly cursor: Uint8Array;
+  /** Keys per page at most. */
+  readonly pageSize: number;
+}
+
+/** One key of a page. The value is empty when only keys were asked for. */
+export interface ScanEntry extends Entry {
+  readonly key: Uint8Array;
+}
+
+/** One page. `cursor` is empty when the range holds no further key. */
+export interface ScanPage {
+  readonly entries: readonly ScanEntry[];
+  readonly cursor: Uint8Array;
 }

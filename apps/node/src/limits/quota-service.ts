@@ -1,7 +1,8 @@
 /** Serves QuotaService. */
+
 import type { QuotaServiceImplementation, SetQuotaRequest } from "@titan/proto";
 import type { ClusterParts } from "../cluster/cluster.js";
-import { featureLevelOf, OPERATIONS_LEVEL } from "../cluster/map/feature-level.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../cluster/map/feature-level.js";
 import { raiseFeatureLevel } from "../cluster/raise-feature-level.js";
 import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
@@ -39,11 +40,11 @@ async function changeQuota(cluster: ClusterParts, request: SetQuotaRequest): Pro
       "a keyspace has at most 64 characters, and a limit is below 2^53",
     );
   }
-  const isKnownToAll = () => featureLevelOf(cluster.map.current) >= OPERATIONS_LEVEL;
+  const isKnownToAll = () => featureLevelOf(cluster.map.current) >= FEATURE_LEVELS.operations;
   if (!isKnownToAll()) await raiseFeatureLevel(cluster);
   if (!isKnownToAll()) {
     const message =
-      `quotas need feature level ${OPERATIONS_LEVEL}: upgrade and start every node, and resume ` +
+      `quotas need feature level ${FEATURE_LEVELS.operations}: upgrade and start every node, and resume ` +
       "the balancer if it is paused";
     throw new KvError({ code: "CLUSTER_STATE", message });
   }

@@ -3,6 +3,7 @@
  * replicas never disagree; the node that a client calls checks rates. While there are quotas, nodes
  * ask each other every second for what they cannot see themselves.
  */
+
 import type { Clock } from "@titan/bitcask";
 import { z } from "zod";
 import type { Quota } from "../cluster/map/cluster-map.js";
@@ -11,8 +12,8 @@ import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
 import { DEFAULT_KEYSPACE, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
-import { decodeCommand } from "../shard/command-codec.js";
-import { growthOf } from "./command-growth.js";
+import { decodeCommand } from "../shard/commands/command-codec.js";
+import { isKeyWrite, keyWriteOf } from "../shard/commands/key-writes.js";
 import { KeyspaceRate } from "./keyspace-rate.js";
 import type { ShardUsage, Usage } from "./shard-usage.js";
 
@@ -95,14 +96,18 @@ export class Quotas {
   refusalOf(shard: number, command: Uint8Array): KvError | undefined {
     if (this.#byNumber.size === 0) return undefined;
     const { body } = decodeCommand(command);
-    const limited = "keyspace" in body ? this.#byNumber.get(body.keyspace) : undefined;
+    if (!isKeyWrite(body)) return undefined;
+    const limited = this.#byNumber.get(body.keyspace);
     if (limited === undefined) return undefined;
     const used = this.#usageOf(limited);
     // Far from the limit there is no need to read what the write replaces.
-    const atMost = growthOf(body, () => 0);
+    const atMost = keyWriteOf(body).growth(body, () => 0);
     if (exceededUnit(limited.quota, used, atMost) === undefined) return undefined;
     const usage = this.#deps.replicas.replica(shard)?.usage;
-    const growth = growthOf(body, (key) => usage?.sizeOf(toStoreKey(limited.number, key)) ?? 0);
+    const growth = keyWriteOf(body).growth(
+      body,
+      (key) => usage?.sizeOf(toStoreKey(limited.number, key)) ?? 0,
+    );
     const unit = exceededUnit(limited.quota, used, growth);
     return unit && quotaExceeded(limited, unit, used[unit]);
   }

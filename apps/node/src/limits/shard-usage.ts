@@ -3,8 +3,9 @@
  * memory only, so they change neither the store nor its digest. A cursor walks over the keys that
  * exist, and every write to a key that it has passed adjusts the count.
  */
+
 import { isBitcaskError } from "@titan/bitcask";
-import { KEYSPACE_PREFIX_BYTES, toStoreKey } from "../kv/keyspace.js";
+import { KEYSPACE_PREFIX_BYTES, keyspaceOf, keyspacePrefix } from "../kv/keyspace.js";
 import { STORED_RECORD_HEADER_BYTES } from "../shard/stored-record.js";
 
 /** `bytes` are those of keys and values as clients see them. */
@@ -41,7 +42,7 @@ export class ShardUsage {
     }
     for (const keyspace of keyspaces) {
       if (this.#counts.has(keyspace)) continue;
-      this.#counts.set(keyspace, { keys: 0, bytes: 0, cursor: prefixOf(keyspace) });
+      this.#counts.set(keyspace, { keys: 0, bytes: 0, cursor: keyspacePrefix(keyspace) });
     }
   }
 
@@ -63,7 +64,7 @@ export class ShardUsage {
   /** To be called before the write shows in the store. `null` removes the key. */
   noteWrite(storeKey: Uint8Array, stored: Uint8Array | null): void {
     if (this.#counts.size === 0) return;
-    const count = this.#counts.get((storeKey[0] ?? 0) * 256 + (storeKey[1] ?? 0));
+    const count = this.#counts.get(keyspaceOf(storeKey));
     if (count === undefined) return;
     if (count.cursor !== undefined && Buffer.compare(storeKey, count.cursor) > 0) return;
     const before = this.sizeOf(storeKey);
@@ -77,7 +78,10 @@ export class ShardUsage {
     const slice = { keys: 0, bytes: 0 };
     for (const [keyspace, count] of this.#counts) {
       if (count.cursor === undefined) continue;
-      for (const key of this.#store.keysSync({ prefix: prefixOf(keyspace), gt: count.cursor })) {
+      for (const key of this.#store.keysSync({
+        prefix: keyspacePrefix(keyspace),
+        gt: count.cursor,
+      })) {
         const size = this.sizeOf(key);
         count.keys += Math.sign(size);
         count.bytes += size;
@@ -90,8 +94,4 @@ export class ShardUsage {
     }
     return false;
   }
-}
-
-function prefixOf(keyspace: number): Uint8Array {
-  return toStoreKey(keyspace, new Uint8Array(0));
 }

@@ -4,10 +4,11 @@
  */
 
 import { MalformedBytes } from "@titan/platform";
+import { toKvError } from "../kv/engine-failure.js";
 import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
 import type { CallLimits } from "../shard/shard-replica.js";
-import { encodeError, toPeerError } from "./error-codec.js";
+import { encodeError } from "./error-codec.js";
 import type { PeerHandler } from "./peer-calls.js";
 import type { PeerLimits, PeerStats } from "./peer-options.js";
 import { type PeerRecord, RECORD } from "./peer-record.js";
@@ -174,7 +175,7 @@ export class IncomingCalls {
   }
 
   #toError(error: unknown): KvError {
-    const known = toPeerError(error);
+    const known = toKvError(error);
     if (known !== undefined) return known;
     this.#deps.logger.error(
       { error, peer: this.#deps.peer },

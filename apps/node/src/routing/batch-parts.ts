@@ -1,7 +1,7 @@
 /** Batches over several shards: what is refused, and what comes of one that need not be atomic. */
+import type { Revision } from "../kv/entry.js";
 import { KvError } from "../kv/kv-error.js";
 import type { WriteOperation } from "../kv/requests.js";
-import type { Revision } from "../kv/revision.js";
 
 /** A position in one shard's history. */
 export interface ShardPosition {

@@ -5,8 +5,7 @@
 
 import { SharedTrace } from "../monitoring/call-trace.js";
 import { isDamage } from "../shard/damaged-value.js";
-import type { ReadEntry } from "../shard/shard-command.js";
-import type { CallLimits } from "../shard/shard-replica.js";
+import type { CallLimits, ReadEntry } from "../shard/shard-replica.js";
 
 /** Reads keys of one keyspace of one shard. */
 export type ReadKeys = (

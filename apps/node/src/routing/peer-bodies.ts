@@ -3,13 +3,21 @@
  * nodes of the same cluster and yet are checked: decoding throws `MalformedBytes` and nothing else.
  */
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
-import type { Entry } from "../kv/entry.js";
-import { type Revision, toRevision } from "../kv/revision.js";
-import type { ScanEntry } from "../kv/scan-request.js";
-import type { ReadEntry } from "../shard/shard-command.js";
+import type { ScanEntry } from "../kv/requests.js";
+import {
+  readEntry,
+  readList,
+  readOptionalEntry,
+  readRange,
+  readRevision,
+  writeEntry,
+  writeOptionalEntry,
+  writeRange,
+} from "../shard/commands/fields.js";
 import type {
   Freshness,
   PageSize,
+  ReadEntry,
   ShardChange,
   ShardHistory,
   ShardPage,
@@ -89,8 +97,7 @@ export function encodeReadEntries(entries: readonly ReadEntry[]): Uint8Array {
   for (const { entry, nowMs, shardRevision } of entries.slice(0, count)) {
     writer.varint(nowMs);
     writer.varint(shardRevision);
-    writer.flag(entry !== undefined);
-    if (entry !== undefined) writeEntry(writer, entry);
+    writeOptionalEntry(writer, entry);
   }
   return writer.finish();
 }
@@ -102,7 +109,7 @@ export function decodeReadEntries(body: Uint8Array): readonly ReadEntry[] {
   for (let at = 0; at < count; at += 1) {
     const nowMs = reader.varint();
     const shardRevision = readRevision(reader);
-    entries.push({ nowMs, shardRevision, entry: reader.flag() ? readEntry(reader) : undefined });
+    entries.push({ nowMs, shardRevision, entry: readOptionalEntry(reader) });
   }
   reader.expectEnd();
   return entries;
@@ -120,11 +127,7 @@ export interface ScanCall {
 export function encodeScan({ shard, range, page, freshness }: ScanCall): Uint8Array {
   const writer = new ByteWriter(HEAD_BYTES + range.from.length + range.to.length);
   writer.varint(shard);
-  writer.varint(range.keyspace);
-  writer.sizedBytes(range.from);
-  writer.flag(range.afterFrom);
-  writer.sizedBytes(range.to);
-  writer.flag(range.reverse);
+  writeRange(writer, range);
   writer.varint(page.maxKeys);
   writer.varint(page.maxBytes);
   writer.flag(page.keysOnly);
@@ -136,13 +139,7 @@ export function encodeScan({ shard, range, page, freshness }: ScanCall): Uint8Ar
 export function decodeScan(body: Uint8Array): ScanCall {
   const reader = new ByteReader(body);
   const shard = reader.varint();
-  const range = {
-    keyspace: reader.varint(),
-    from: reader.sizedBytes(),
-    afterFrom: reader.flag(),
-    to: reader.sizedBytes(),
-    reverse: reader.flag(),
-  };
+  const range = readRange(reader, reader.varint());
   const page = { maxKeys: reader.varint(), maxBytes: reader.varint(), keysOnly: reader.flag() };
   const freshness = readFreshness(reader);
   const freeOnly = reader.remaining > 0;
@@ -171,13 +168,11 @@ export function decodePage(body: Uint8Array): ShardPage {
   const nowMs = reader.varint();
   const shardRevision = readRevision(reader);
   const isMore = reader.flag();
-  const count = reader.count(4);
-  const entries: ScanEntry[] = [];
-  for (let at = 0; at < count; at += 1) {
+  const entries = readList(reader, 4, (): ScanEntry => {
     const key = reader.sizedBytes();
     const { value, revision, expiresAtMs } = readEntry(reader);
-    entries.push({ key, value, revision, expiresAtMs });
-  }
+    return { key, value, revision, expiresAtMs };
+  });
   reader.expectEnd();
   return { nowMs, shardRevision, isMore, entries };
 }
@@ -246,15 +241,11 @@ export function decodeHistory(body: Uint8Array): ShardHistory {
   }
   if (type !== CHANGES) throw new MalformedBytes(`a history of type ${type}`);
   const progress = reader.varint();
-  const count = reader.count(6);
-  const changes: ShardChange[] = [];
-  for (let at = 0; at < count; at += 1) {
+  const changes = readList(reader, 6, (): ShardChange => {
     const kind = KINDS[reader.u8()];
     if (kind === undefined) throw new MalformedBytes("a change of no kind");
-    const keyspace = reader.varint();
-    const key = reader.sizedBytes();
-    changes.push({ kind, keyspace, key, ...readEntry(reader) });
-  }
+    return { kind, keyspace: reader.varint(), key: reader.sizedBytes(), ...readEntry(reader) };
+  });
   reader.expectEnd();
   return { type: "changes", changes, progress };
 }
@@ -271,22 +262,4 @@ function writeFreshness(writer: ByteWriter, freshness: Freshness): void {
 function readFreshness(reader: ByteReader): Freshness {
   if (!reader.flag()) return { type: "linearizable" };
   return { type: "stale", maxStalenessMs: reader.varint(), atLeast: reader.varint() };
-}
-
-function writeEntry(writer: ByteWriter, { value, revision, expiresAtMs }: Entry): void {
-  writer.sizedBytes(value);
-  writer.varint(revision);
-  // A time in the first millisecond of 1970 has long been over.
-  writer.varint(expiresAtMs ?? 0);
-}
-
-function readEntry(reader: ByteReader): Entry {
-  const value = reader.sizedBytes();
-  const revision = readRevision(reader);
-  const expiresAtMs = reader.varint();
-  return { value, revision, expiresAtMs: expiresAtMs === 0 ? undefined : expiresAtMs };
-}
-
-function readRevision(reader: ByteReader): Revision {
-  return toRevision(reader.varint());
 }

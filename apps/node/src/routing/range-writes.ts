@@ -12,10 +12,12 @@
  * Shards remember their answers to a write id, so a retry takes the same path to the same entries.
  * A take that removes keys succeeds only if its answer has every entry that it can have removed.
  */
-import { EXPIRE_AND_TAKE_LEVEL } from "../cluster/map/feature-level.js";
+
+import { FEATURE_LEVELS } from "../cluster/map/feature-level.js";
 import { KvError } from "../kv/kv-error.js";
-import { checkTake, MAX_TAKE_BYTES } from "../kv/take.js";
-import type { ShardTake, TakeResult, TakeShare, WriteId } from "../shard/shard-command.js";
+import { checkTake, MAX_TAKE_BYTES } from "../kv/limits.js";
+import type { WriteId } from "../shard/commands/definition.js";
+import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
 import { opened } from "./attempts.js";
 import type { RoutingClock } from "./cluster-view.js";
 import { Deadline } from "./deadline.js";
@@ -71,7 +73,7 @@ export class RangeWrites {
     const { table, features, clock, responseBytes } = this.#deps;
     checkTake(request);
     const range = toShardRange({ ...request, keyspace: call.keyspace.number, cursor: NOTHING });
-    const limits = await features.require(EXPIRE_AND_TAKE_LEVEL, "take", call.limits);
+    const limits = await features.require(FEATURE_LEVELS.expireAndTake, "take", call.limits);
     if (range === undefined) return [];
     const take: ShardTake = {
       type: "take",
@@ -108,7 +110,7 @@ export class RangeWrites {
   ): Promise<{ readonly deleted: number; readonly cursor: Uint8Array }> {
     const { table, features, writes } = this.#deps;
     const range = toShardRange({ ...request, keyspace: call.keyspace.number, reverse: false });
-    const limits = await features.require(EXPIRE_AND_TAKE_LEVEL, "deleteRange", call.limits);
+    const limits = await features.require(FEATURE_LEVELS.expireAndTake, "deleteRange", call.limits);
     if (range === undefined) return { deleted: 0, cursor: NOTHING };
     const body = { type: "delete-range", range } as const;
     const { answers, failures } = await settle(

@@ -4,14 +4,22 @@
  *
  * All failures are `KvError`s, whose outcome says whether a write may have been applied.
  */
+
 import type { MapKeyspace } from "../cluster/map/cluster-map.js";
-import { EXPIRE_AND_TAKE_LEVEL } from "../cluster/map/feature-level.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
-import { checkKey, checkTtl, type KvLimits } from "../kv/limits.js";
-import type { CompareAndSet, Increment, Txn, WriteOperation } from "../kv/requests.js";
-import type { ScanRequest } from "../kv/scan-request.js";
-import type { ReadEntry } from "../shard/shard-command.js";
-import type { CallLimits, Freshness } from "../shard/shard-replica.js";
+import { checkBatch, checkKey, checkPut, checkTxn, type KvLimits } from "../kv/limits.js";
+import type {
+  CompareAndSet,
+  Increment,
+  PutOperation,
+  ScanRequest,
+  Txn,
+  TxnOperation,
+  WriteOperation,
+} from "../kv/requests.js";
+import type { AnswerTo, CommandBody } from "../shard/commands/command-codec.js";
+import { keyWriteOf, type ShardWrite } from "../shard/commands/key-writes.js";
+import type { CallLimits, Freshness, ReadEntry } from "../shard/shard-replica.js";
 import { Attempts } from "./attempts.js";
 import { crossShard, partsOf, type ShardPosition, settleParts } from "./batch-parts.js";
 import type { ClusterView, RoutingClock, RoutingRandom } from "./cluster-view.js";
@@ -21,23 +29,14 @@ import { HistoryFeeds } from "./history-feed.js";
 import { HistoryReader } from "./history-reader.js";
 import { type MergedPage, mergeScan } from "./merged-scan.js";
 import { RangeWrites } from "./range-writes.js";
-import { checkBatch, checkCompareAndSet, checkPut, checkTxn } from "./request-limits.js";
 import { ShardAccess } from "./shard-access.js";
 import type { FetchPage } from "./shard-cursor.js";
 import { ShardReads } from "./shard-reads.js";
 import { ShardRoutes } from "./shard-routes.js";
 import { ShardTable } from "./shard-table.js";
-import {
-  type AnswerTo,
-  type Body,
-  type Located,
-  ShardWrites,
-  type WriteCall,
-} from "./shard-writes.js";
+import { type Located, ShardWrites, type WriteCall } from "./shard-writes.js";
 import { endOf, type SharedEnd } from "./shared-end.js";
 import { type Watch, type WatchDeps, type WatchRequest, watchShards } from "./watch.js";
-
-export type { WriteCall };
 
 export interface RouterDeps {
   readonly view: ClusterView;
@@ -147,7 +146,7 @@ export class Router {
 
   /** @throws KvError `KEY_EMPTY`, `KEY_TOO_LARGE`, `VALUE_TOO_LARGE`, `FIELD_INVALID` (ttl_ms), and those of routing */
   async put(
-    request: { readonly key: Uint8Array; readonly value: Uint8Array; readonly ttlMs: number },
+    request: Omit<PutOperation, "type">,
     call: WriteCall,
   ): Promise<Located<AnswerTo<"put">>> {
     checkPut(request, this.#limits);
@@ -163,53 +162,56 @@ export class Router {
     return this.#write(key, { type: "delete", keyspace: call.keyspace.number, key }, call);
   }
 
-  /** @throws KvError those of put, and what the shard refuses */
-  async compareAndSet(
-    request: Omit<CompareAndSet, "keyspace">,
+  /**
+   * Checks a write of one key, waits for the feature level that it needs, and has its shard apply it.
+   * @param what names the write in the error about a level that is not reached
+   * @throws KvError `CLUSTER_STATE`, those of the write's checks and of routing, and what the shard refuses
+   */
+  async write<Write extends ShardWrite & { readonly key: Uint8Array }>(
+    body: Write,
     call: WriteCall,
-  ): Promise<Located<AnswerTo<"compare-and-set">>> {
+    what: string = body.type,
+  ): Promise<Located<AnswerTo<Write["type"]>>> {
+    const definition = keyWriteOf(body);
+    definition.check(body, this.#limits);
+    const level = definition.featureLevel(body);
+    // Waiting without need would let later writes of the same pipeline overtake this one.
+    if (this.#features.has(level)) return this.#write(body.key, body, call);
+    const limits = await this.#features.require(level, what, call.limits);
+    return this.#write(body.key, body, { ...call, limits });
+  }
+
+  compareAndSet(request: Omit<CompareAndSet, "keyspace">, call: WriteCall) {
     const keyspace = call.keyspace.number;
     const ttlMs = request.newValue === undefined ? request.ttlMs : this.#ttl(request.ttlMs, call);
     const body = { type: "compare-and-set", ...request, keyspace, ttlMs } as const;
-    checkCompareAndSet(body, this.#limits);
-    if (request.keepTtl !== true || this.#features.has(EXPIRE_AND_TAKE_LEVEL)) {
-      return this.#write(request.key, body, call);
-    }
-    const limits = await this.#features.seek(EXPIRE_AND_TAKE_LEVEL, call.limits);
+    const level = keyWriteOf(body).featureLevel(body);
+    if (this.#features.has(level)) return this.write(body, call);
     // In a cluster with older nodes, `ttlMs` applies to an existing key as well.
-    const keepTtl = this.#features.has(EXPIRE_AND_TAKE_LEVEL);
-    return this.#write(request.key, { ...body, keepTtl }, { ...call, limits });
+    return this.#features
+      .seek(level, call.limits)
+      .then((limits) =>
+        this.write({ ...body, keepTtl: this.#features.has(level) }, { ...call, limits }),
+      );
   }
 
-  /** A `ttlMs` of 0 leaves the counter's time to live as it was. @throws KvError `NOT_A_COUNTER`, and those of put */
-  async increment(
-    request: Omit<Increment, "keyspace">,
-    call: WriteCall,
-  ): Promise<Located<AnswerTo<"increment">>> {
-    const { key, delta, keepTtl = false } = request;
-    const ttlMs = keepTtl ? this.#ttl(request.ttlMs, call) : request.ttlMs;
-    checkKey(key, this.#limits);
-    checkTtl(ttlMs);
-    const body = { type: "increment", keyspace: call.keyspace.number, key, delta, ttlMs } as const;
-    if (!keepTtl || ttlMs === 0) return this.#write(key, body, call);
-    // Waiting would let later writes of the same pipeline overtake this one.
-    if (this.#features.has(EXPIRE_AND_TAKE_LEVEL))
-      return this.#write(key, { ...body, keepTtl }, call);
+  /** A `ttlMs` of 0 leaves the counter's time to live as it was. */
+  increment(request: Omit<Increment, "keyspace">, call: WriteCall) {
+    const { key, delta } = request;
+    const keyspace = call.keyspace.number;
+    const ttlMs = request.keepTtl === true ? this.#ttl(request.ttlMs, call) : request.ttlMs;
+    const keepTtl = request.keepTtl === true && ttlMs > 0;
     const what = "an increment with an initial time to live";
-    const limits = await this.#features.require(EXPIRE_AND_TAKE_LEVEL, what, call.limits);
-    return this.#write(key, { ...body, keepTtl }, { ...call, limits });
+    return this.write({ type: "increment", keyspace, key, delta, ttlMs, keepTtl }, call, what);
   }
 
   /** A `ttlMs` of 0 removes the expiry, whatever the keyspace's default is. */
-  async expire(
-    { key, ttlMs }: { readonly key: Uint8Array; readonly ttlMs: number },
-    call: WriteCall,
-  ): Promise<Located<AnswerTo<"set-ttl">>> {
-    checkKey(key, this.#limits);
-    checkTtl(ttlMs);
-    const limits = await this.#features.require(EXPIRE_AND_TAKE_LEVEL, "expire", call.limits);
-    const body = { type: "set-ttl", keyspace: call.keyspace.number, key, ttlMs } as const;
-    return this.#write(key, body, { ...call, limits });
+  expire({ key, ttlMs }: Pick<PutOperation, "key" | "ttlMs">, call: WriteCall) {
+    return this.write(
+      { type: "set-ttl", keyspace: call.keyspace.number, key, ttlMs },
+      call,
+      "expire",
+    );
   }
 
   /** @throws KvError `CROSS_SHARD`, `BATCH_TOO_LARGE`, `RESPONSE_TOO_LARGE`, and those of put */
@@ -220,22 +222,14 @@ export class Router {
     const keys = [...body.compares, ...body.then, ...body.otherwise].map(({ key }) => key);
     const shards = new Set(keys.map((key) => this.#table.shardOf(key)));
     if (shards.size > 1) throw crossShard("the transaction", shards);
-    const withTtl = (operation: Txn["then"][number]) =>
-      operation.type === "put"
-        ? { ...operation, ttlMs: this.#ttl(operation.ttlMs, call) }
-        : operation;
     const [shard = 0] = shards;
-    return this.#writes.write(
-      shard,
-      {
-        ...body,
-        then: body.then.map(withTtl),
-        otherwise: body.otherwise.map(withTtl),
-        responseBytes: this.#limits.responseBytes,
-      },
-      call.writeId,
-      call.limits,
-    );
+    const [then, otherwise] = [
+      this.#withTtls(body.then, call),
+      this.#withTtls(body.otherwise, call),
+    ];
+    const { responseBytes } = this.#limits;
+    const txn = { ...body, then, otherwise, responseBytes };
+    return this.#writes.write(shard, txn, call.writeId, call.limits);
   }
 
   /**
@@ -253,15 +247,7 @@ export class Router {
     if (parts.size > 1 && !allowNonAtomic) throw crossShard("the batch", parts.keys());
     const keyspace = call.keyspace.number;
     const writes = [...parts].map(([shard, part]) => {
-      const body = {
-        type: "batch" as const,
-        keyspace,
-        operations: part.map((operation) =>
-          operation.type === "put"
-            ? { ...operation, ttlMs: this.#ttl(operation.ttlMs, call) }
-            : operation,
-        ),
-      };
+      const body = { type: "batch", keyspace, operations: this.#withTtls(part, call) } as const;
       const { writeId, limits } = call;
       const done = this.#writes
         .write(shard, body, writeId, limits)
@@ -339,7 +325,7 @@ export class Router {
     await Promise.all(Array.from({ length: this.#table.count }, (_, shard) => run(shard)));
   }
 
-  #write<Command extends Body>(
+  #write<Command extends CommandBody>(
     key: Uint8Array,
     body: Command,
     { writeId, limits }: WriteCall,
@@ -350,6 +336,12 @@ export class Router {
 
   #ttl(ttlMs: number, { keyspace }: WriteCall): number {
     return ttlMs > 0 ? ttlMs : keyspace.defaultTtlMs;
+  }
+
+  #withTtls<Step extends TxnOperation>(steps: readonly Step[], call: WriteCall): Step[] {
+    return steps.map((step) =>
+      step.type === "put" ? { ...step, ttlMs: this.#ttl(step.ttlMs, call) } : step,
+    );
   }
 
   #freshness(level: ReadLevel, shard: number): Freshness {

@@ -4,9 +4,10 @@
  * A cursor is opaque to callers: byte 0 is its version, 1; byte 1 the direction, 0 forward or 1 reverse;
  * then the last key of the page. The next page begins behind that key.
  */
+
 import { invalidField } from "../kv/kv-error.js";
 import { MAX_KEY_BYTES } from "../kv/limits.js";
-import type { ScanRequest } from "../kv/scan-request.js";
+import type { ScanRequest } from "../kv/requests.js";
 import type { ShardRange } from "../shard/shard-replica.js";
 
 const CURSOR_VERSION = 1;

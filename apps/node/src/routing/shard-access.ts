@@ -2,11 +2,11 @@
 
 import { MalformedBytes } from "@titan/platform";
 import { KvError } from "../kv/kv-error.js";
-import type { ReadEntry } from "../shard/shard-command.js";
 import type {
   CallLimits,
   Freshness,
   PageSize,
+  ReadEntry,
   ShardHistory,
   ShardPage,
   ShardRange,

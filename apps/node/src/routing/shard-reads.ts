@@ -1,9 +1,10 @@
 /** Reads of shards, at whichever replica can answer. */
-import type { ReadEntry } from "../shard/shard-command.js";
+
 import type {
   CallLimits,
   Freshness,
   PageSize,
+  ReadEntry,
   ShardPage,
   ShardRange,
 } from "../shard/shard-replica.js";

@@ -1,9 +1,15 @@
 /** Takes commands to the leaders of their shards. */
+
 import type { MapKeyspace } from "../cluster/map/cluster-map.js";
 import { KvError } from "../kv/kv-error.js";
-import { encodeCommand } from "../shard/command-codec.js";
-import { decodeResult, type ShardAnswer } from "../shard/result-codec.js";
-import type { ShardCommand, WriteId } from "../shard/shard-command.js";
+import {
+  type AnswerTo,
+  type CommandBody,
+  decodeResult,
+  definitionOf,
+  encodeCommand,
+} from "../shard/commands/command-codec.js";
+import type { WriteId } from "../shard/commands/definition.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import { type Attempts, type FirstAttempt, opened } from "./attempts.js";
 import type { ClusterView, RoutingClock } from "./cluster-view.js";
@@ -28,16 +34,6 @@ export interface WriteCall {
 /** What one shard answered. */
 export type Located<Answer> = Answer & { readonly shard: number };
 
-export type Body = ShardCommand["body"];
-/** What comes of a command of a type. */
-export type AnswerTo<Type extends Body["type"]> = Extract<ShardAnswer, { readonly type: Type }>;
-
-/** Opening and closing a session twice is as good as once. */
-const REPEATABLE: ReadonlySet<Body["type"]> = new Set<Body["type"]>([
-  "open-session",
-  "close-session",
-]);
-
 /** A refusal speaks of one attempt; one before it may have been applied. @throws KvError with an open outcome */
 function openedRefusal(result: Uint8Array): Uint8Array {
   try {
@@ -56,14 +52,15 @@ export class ShardWrites {
   }
 
   /** @throws KvError; its outcome says whether the command may have been applied */
-  write<Command extends Body>(
+  write<Command extends CommandBody>(
     shard: number,
     body: Command,
     writeId: WriteId | undefined,
     limits: CallLimits,
   ): Promise<Located<AnswerTo<Command["type"]>>> {
     const { type } = body;
-    const isRepeatable = writeId !== undefined || REPEATABLE.has(type);
+    const isRepeatable =
+      writeId !== undefined || (type !== "put" && definitionOf(type).isIdempotent === true);
     const command = encodeCommand({ body, atMs: 0, writeId });
     const toAnswer = (bytes: Uint8Array) => {
       const answer = decodeResult(bytes);

@@ -1,7 +1,8 @@
 /** Works out how many of the first free keys of a range each shard has. It only reads. */
-import type { ScanEntry } from "../kv/scan-request.js";
-import { takenBytes } from "../kv/take.js";
-import type { ShardTake, TakeShare } from "../shard/shard-command.js";
+
+import { takenBytes } from "../kv/limits.js";
+import type { ScanEntry } from "../kv/requests.js";
+import type { ShardTake, TakeShare } from "../shard/commands/range-commands.js";
 import type { PageSize, ShardPage, ShardRange } from "../shard/shard-replica.js";
 import { behind } from "./scan-range.js";
 

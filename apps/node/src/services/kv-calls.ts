@@ -1,4 +1,5 @@
 /** The calls on keys that have one request and one answer, whatever way they come. */
+
 import type {
   BatchRequest,
   BatchResponse,
@@ -18,7 +19,8 @@ import type {
   TxnResponse,
   WriteId,
 } from "@titan/proto";
-import type { Router, WriteCall } from "../routing/router.js";
+import type { Router } from "../routing/router.js";
+import type { WriteCall } from "../routing/shard-writes.js";
 import type { CallLimits } from "../shard/shard-replica.js";
 import * as codec from "./kv-codec.js";
 import { toReadLevel } from "./request-checks.js";

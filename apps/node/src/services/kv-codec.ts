@@ -17,7 +17,7 @@ import {
   type WriteId as WriteIdMessage,
   type WriteOperation as WriteOperationMessage,
 } from "@titan/proto";
-import type { Entry } from "../kv/entry.js";
+import type { Entry, Revision } from "../kv/entry.js";
 import { invalidField } from "../kv/kv-error.js";
 import type {
   Compare,
@@ -27,15 +27,14 @@ import type {
   Expectation,
   GetOperation,
   PutOperation,
+  ScanRequest,
   Txn,
   TxnOperation,
   TxnResult,
   TxnStepResult,
   WriteOperation,
 } from "../kv/requests.js";
-import { NO_REVISION, type Revision } from "../kv/revision.js";
-import type { ScanRequest } from "../kv/scan-request.js";
-import type { WriteId } from "../shard/shard-command.js";
+import type { WriteId } from "../shard/commands/definition.js";
 
 const NOTHING = new Uint8Array(0);
 const MAX_SESSION_ID_BYTES = 32;
@@ -231,12 +230,8 @@ function fromStep(step: TxnStepResult, from: ReadFrom): TxnResultMessage {
       return { result: { $case: "put", value: { revision, shard } } };
     case "delete":
       return { result: { $case: "delete", value: { existed: step.existed, revision, shard } } };
-    case "get": {
-      // A get that saw the transaction's own write has the transaction's revision.
-      const isOwn = step.entry?.revision === NO_REVISION;
-      const entry = isOwn && step.entry !== undefined ? { ...step.entry, revision } : step.entry;
-      return { result: { $case: "get", value: fromRead(entry, from) } };
-    }
+    case "get":
+      return { result: { $case: "get", value: fromRead(step.entry, from) } };
   }
 }
 

@@ -6,16 +6,18 @@
  * first of them, or by one of them. Most commands ask for no value. Where what one did cannot be known, the history begins
  * behind it.
  */
+
 import type { Clock } from "@titan/bitcask";
 import type { Command } from "@titan/raft";
-import type { Entry } from "../kv/entry.js";
+import { type Entry, toRevision } from "../kv/entry.js";
 import { toStoreKey } from "../kv/keyspace.js";
-import { applyWrite, type WritableState } from "./apply-write.js";
+import { KvError } from "../kv/kv-error.js";
 import type { ChangeHistory, ChangeKind, Lookup } from "./change-history.js";
-import { decodeCommand } from "./command-codec.js";
+import { decodeCommand, hasTrait } from "./commands/command-codec.js";
+import type { WritableState } from "./commands/definition.js";
+import { applyWrite, isKeyWrite, type ShardWrite } from "./commands/key-writes.js";
 import { nameOf } from "./name-of.js";
 import { removalsAt } from "./removal-journal.js";
-import type { ShardWrite } from "./shard-command.js";
 import { decodeStoredRecord, encodeStoredRecord, revisionOf } from "./stored-record.js";
 
 /** What is gone through, at most: watches that were at work when the node ended are not far behind. */
@@ -98,7 +100,7 @@ class PastState implements WritableState {
   readonly #left = new Map<string, Uint8Array | undefined>();
   #changes: Change[] = [];
   #nowMs = 0;
-  index = 0;
+  revision = toRevision(0);
 
   constructor(lookup: Lookup, floor: number) {
     this.#lookup = lookup;
@@ -107,15 +109,17 @@ class PastState implements WritableState {
 
   /** @returns undefined when it cannot be known what the command did */
   run({ index, data }: Command): readonly Change[] | undefined {
-    this.index = index;
+    this.revision = toRevision(index);
     this.#changes = [];
     try {
       const { body, atMs, writeId } = decodeCommand(data);
       this.#nowMs = Math.max(this.#nowMs, atMs);
-      if (body.type === "expire" || body.type === "drop-keyspace") throw new Unknowable();
-      const isOfSession = body.type === "open-session" || body.type === "close-session";
-      if (isOfSession || body.type === "checksum") return [];
       if ("range" in body) return this.#findRemoved();
+      if (!isKeyWrite(body)) {
+        // Which keys an expiry or a dropped keyspace removed is recorded nowhere.
+        if (hasTrait(data, "walksKeys")) throw new Unknowable();
+        return [];
+      }
       // One with a write id may be the repetition of an earlier one.
       if (writeId !== undefined || !this.#apply(body)) this.#findWritten(body);
       return this.#changes;
@@ -143,7 +147,7 @@ class PastState implements WritableState {
   }
 
   put(storeKey: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
-    this.#note("put", storeKey, encodeStoredRecord(this.index, expiresAtMs, value));
+    this.#note("put", storeKey, encodeStoredRecord(this.revision, expiresAtMs, value));
   }
 
   remove(storeKey: Uint8Array, kind: "delete" | "expire"): void {
@@ -156,12 +160,13 @@ class PastState implements WritableState {
       return true;
     } catch (error) {
       if (error instanceof Unknowable) return false;
+      if (error instanceof KvError) return true; // It was refused, and changed nothing.
       throw error;
     }
   }
 
   #findRemoved(): readonly Change[] {
-    const removals = removalsAt(this.index, this.#lookup);
+    const removals = removalsAt(this.revision, this.#lookup);
     if (removals === undefined) throw new Unknowable();
     for (const { storeKey, kind } of removals) this.remove(storeKey, kind);
     return this.#changes;
@@ -172,7 +177,7 @@ class PastState implements WritableState {
     if (!("key" in write)) throw new Unknowable();
     const storeKey = toStoreKey(write.keyspace, write.key);
     const stored = this.#lookup(storeKey);
-    if (stored === undefined || revisionOf(stored) !== this.index) throw new Unknowable();
+    if (stored === undefined || revisionOf(stored) !== this.revision) throw new Unknowable();
     this.#note("put", storeKey, stored);
   }
 

@@ -7,8 +7,8 @@
  */
 
 import { MalformedBytes } from "@titan/platform";
-import { fromStoreKey } from "../kv/keyspace.js";
-import { toRevision } from "../kv/revision.js";
+import { toRevision } from "../kv/entry.js";
+import { fromStoreKey, keyspaceOf } from "../kv/keyspace.js";
 import type { ShardChange } from "./shard-replica.js";
 import { decodeStoredRecord, STORED_RECORD_HEADER_BYTES } from "./stored-record.js";
 
@@ -68,7 +68,7 @@ export function toChange(head: RecordHead, stored: Uint8Array | undefined): Shar
   const entry = isPut && stored !== undefined ? decodeStoredRecord(stored) : undefined;
   return {
     kind: kind === "put-apart" ? "put" : kind,
-    keyspace: Buffer.from(storeKey.buffer, storeKey.byteOffset, 2).readUInt16BE(),
+    keyspace: keyspaceOf(storeKey),
     key: fromStoreKey(storeKey),
     value: entry?.value ?? NOTHING,
     revision: toRevision(revision),

@@ -6,6 +6,7 @@
  * past them. The cache may differ between replicas: it changes the cost of a take, never its result.
  */
 import type { StoreReader } from "./buffered-store.js";
+import { isStepFull } from "./commands/definition.js";
 import { nameOf } from "./name-of.js";
 import type { ShardRange } from "./shard-replica.js";
 import { storeRange } from "./store-range.js";
@@ -13,8 +14,6 @@ import { dueOf, HOLD_PREFIX, holdKey, type RecordWriter } from "./system-keys.js
 
 /** Most holds of one shard, which bounds their memory and the keys that one take passes over. */
 export const MAX_HOLDS = 100_000;
-const ENDED_AT_ONCE = 1000;
-const ENDED_BYTES_AT_ONCE = 1024 * 1024;
 const MAX_RUNS = 16;
 const LEAST_RUN_KEYS = 32;
 const NOTHING = new Uint8Array(0);
@@ -87,7 +86,7 @@ export class HoldTable {
     let bytes = 0;
     for (const key of this.#db.keysSync({ prefix: HOLD_PREFIX })) {
       const { storeKey, expiresAtMs } = dueOf(key);
-      if (expiresAtMs > nowMs || count >= ENDED_AT_ONCE || bytes >= ENDED_BYTES_AT_ONCE) {
+      if (expiresAtMs > nowMs || isStepFull(count, bytes)) {
         this.#earliestEndMs = expiresAtMs;
         return expiresAtMs <= nowMs;
       }

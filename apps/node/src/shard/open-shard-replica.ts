@@ -9,21 +9,24 @@ import {
 } from "@titan/raft";
 import { groupOfShard } from "../cluster/map/cluster-map.js";
 import type { ClusterTime } from "../cluster/time/cluster-clock.js";
+import { keyspacePrefix } from "../kv/keyspace.js";
 import type { KvError } from "../kv/kv-error.js";
 import type { ShardUsage } from "../limits/shard-usage.js";
 import { traced } from "../monitoring/call-trace.js";
-import { holdsKeyspace } from "./apply-upkeep.js";
 import { checkLimits, limitsRefusal, timedOut, unlessCancelled, waitFor } from "./call-limits.js";
 import type { ShardChecksum } from "./checksum-book.js";
-import { COMMAND_HEADER_BYTES, stampCommand } from "./command-codec.js";
-import { mayAddKeys, surelyFrees, writesNothing } from "./command-room.js";
-import { GUESS_LOOK_MS, waitsForTime } from "./command-time.js";
+import {
+  COMMAND_HEADER_BYTES,
+  hasTrait,
+  mayAddKeys,
+  stampCommand,
+  writesNothing,
+} from "./commands/command-codec.js";
 import { isDamage } from "./damaged-value.js";
 import { notLeader, toShardError } from "./raft-failure.js";
 import { ReadBarrier } from "./read-barrier.js";
 import { assertRunning, damageOf, lostAnswer, memoryFull, tooShort } from "./replica-refusals.js";
-import { ShardClock } from "./shard-clock.js";
-import type { ReadEntry } from "./shard-command.js";
+import { ShardClock, waitsForTime } from "./shard-clock.js";
 import { removeShardDirectory } from "./shard-directory.js";
 import { ShardMachine } from "./shard-machine.js";
 import { resolveShardOptions, type ShardOptions } from "./shard-options.js";
@@ -32,6 +35,7 @@ import type {
   CallLimits,
   Freshness,
   PageSize,
+  ReadEntry,
   ShardHistory,
   ShardPage,
   ShardRange,
@@ -141,6 +145,8 @@ const CHANGES_PAGE = { changes: 4096, bytes: 1024 * 1024 } as const;
 /** A shard's clock that is further ahead of the cluster's was put ahead by a leader of an older release. */
 const AHEAD_MS = 5_000;
 const MARK_MS = 60_000;
+/** How often a command that waits for the time to be confirmed looks again. */
+const GUESS_LOOK_MS = 50;
 /** What is due for longer waits for a leader. */
 const OVERDUE_MS = 200;
 /** A read waits no longer for what is overdue: the leader may be of a release that sees another time. */
@@ -242,7 +248,7 @@ class RaftShardReplica implements OpenShardReplica {
     if (overLimit !== undefined) return Promise.reject(overLimit);
     const { timeoutMs } = limits;
     const inTimeMs = timeoutMs - Math.min(TICK_MS, timeoutMs * MOST_TICK_SHARE);
-    const result = this.#send(command, inTimeMs, surelyFrees(command));
+    const result = this.#send(command, inTimeMs, hasTrait(command, "freesSpace"));
     return unlessCancelled(traced(limits, "raft.propose", this.shard, result), limits, "unknown");
   }
 
@@ -347,7 +353,10 @@ class RaftShardReplica implements OpenShardReplica {
   }
 
   holdsKeyspace(keyspace: number): boolean {
-    return this.#look(() => holdsKeyspace(this.#machine.db, keyspace));
+    return this.#look(() => {
+      const [first] = this.#machine.db.keysSync({ prefix: keyspacePrefix(keyspace) });
+      return first !== undefined;
+    });
   }
 
   storeStats(): BitcaskStats | undefined {

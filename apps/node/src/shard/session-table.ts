@@ -19,11 +19,11 @@
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
+import { KvError } from "../kv/kv-error.js";
 import type { StoreReader } from "./buffered-store.js";
+import { refusal, type ShardRefusal, type WriteId } from "./commands/definition.js";
+import { isTakeResult } from "./commands/range-commands.js";
 import { nameOf } from "./name-of.js";
-import { refusal } from "./refusal.js";
-import { isTakeResult } from "./result-codec.js";
-import type { ShardRefusal, WriteId } from "./shard-command.js";
 import type { ShardState } from "./shard-state.js";
 import {
   ANSWER_PREFIX,
@@ -120,9 +120,10 @@ export class SessionTable {
   }
 
   /** Opening one that is open only uses it: the call may be a repetition. */
-  open(state: ShardState, sessionId: Uint8Array, idleTimeoutMs: number): ShardRefusal | undefined {
+  open(state: ShardState, sessionId: Uint8Array, idleTimeoutMs: number): void {
     if (sessionId.length === 0 || sessionId.length > MAX_SESSION_ID_BYTES) {
-      return refusal("FIELD_INVALID", `session_id: must have 1 to ${MAX_SESSION_ID_BYTES} bytes`);
+      const message = `session_id: must have 1 to ${MAX_SESSION_ID_BYTES} bytes`;
+      throw new KvError({ code: "FIELD_INVALID", message });
     }
     const name = nameOf(sessionId);
     const known = this.#sessions.get(name);
@@ -139,7 +140,6 @@ export class SessionTable {
     this.#sessions.set(name, session);
     this.#earliestIdleMs = Math.min(this.#earliestIdleMs, idleAt(session));
     putSession(state, session);
-    return undefined;
   }
 
   /** Closing one that is not there is no error. */

@@ -7,6 +7,7 @@
  * How long a replica was closed, its log does not say. That it takes from the cluster's time, once nodes agree on it.
  */
 import type { ClusterTime } from "../cluster/time/cluster-clock.js";
+import { startsTimer } from "./commands/command-codec.js";
 
 export class ShardClock {
   readonly #time: ClusterTime;
@@ -61,4 +62,13 @@ export class ShardClock {
     this.#offsetMs = Math.max(this.#offsetMs + Math.min(0, stepMs), this.#pacedOffsetMs);
     return this.#time.steadyMs() + this.#offsetMs;
   }
+}
+
+/**
+ * Whether a leader has to wait before it stamps a command. Until nodes have confirmed the cluster's
+ * time, a shard's clock lacks the time for which it was closed, and a timer that started before it
+ * leaps would end too early. Commands without a timer go on, since too few nodes may answer for long.
+ */
+export function waitsForTime(time: ClusterTime, command: Uint8Array): boolean {
+  return !time.isAgreed || (time.isGuess && startsTimer(command));
 }

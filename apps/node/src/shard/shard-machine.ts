@@ -17,7 +17,8 @@ import { KvError } from "../kv/kv-error.js";
 import { BufferedStore, type StoreReader } from "./buffered-store.js";
 import { ChangeHistory } from "./change-history.js";
 import { ChecksumBook, type ShardChecksum } from "./checksum-book.js";
-import { CommandRunner } from "./command-runner.js";
+import { hasTrait } from "./commands/command-codec.js";
+import { CommandRunner } from "./commands/command-runner.js";
 import { lostStore } from "./damaged-value.js";
 import { loadEarlier, toHistoryFile } from "./earlier-history.js";
 import { SessionTable } from "./session-table.js";
@@ -342,7 +343,7 @@ export class ShardMachine implements OnDiskStateMachine {
     let mustWrite = false;
     while (!mustWrite && results.length < commands.length) {
       const { index, data } = commands[results.length] as Command;
-      mustWrite = store.bytes >= (runner.walksKeys(data) ? MAX_WALKED_BYTES : flushBytes);
+      mustWrite = store.bytes >= (hasTrait(data, "walksKeys") ? MAX_WALKED_BYTES : flushBytes);
       if (mustWrite) break;
       results.push(runner.run(index, data));
       mustWrite = runner.hasChecksum || state.hasFailedRead;
@@ -407,7 +408,8 @@ export class ShardMachine implements OnDiskStateMachine {
     });
     if (this.#isGivenUp) store.giveUpWaiting();
     const state = new ShardState(store, this.history, head, () => this.#isAlone);
-    this.#opened = { db, store, state, runner: new CommandRunner(store, state, this.#sessions) };
+    const runner = new CommandRunner({ db: store, state, sessions: this.#sessions });
+    this.#opened = { db, store, state, runner };
     this.#appliedIndex = head.index;
     this.#nowMs = head.nowMs;
     this.#latestChange = this.history.latest;

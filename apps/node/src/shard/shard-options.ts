@@ -1,8 +1,8 @@
 /** Settings of a shard's replica. */
+
 import type { BitcaskOptions, BitcaskPorts } from "@titan/bitcask";
 import { KEYSPACE_PREFIX_BYTES } from "../kv/keyspace.js";
-import { MAX_KEY_BYTES } from "../kv/limits.js";
-import { MAX_TAKE_BYTES } from "../kv/take.js";
+import { MAX_KEY_BYTES, MAX_TAKE_BYTES } from "../kv/limits.js";
 import type { HistoryLimits } from "./change-history.js";
 import { RecentValues } from "./recent-values.js";
 import { EXPIRY_KEY_OVERHEAD_BYTES } from "./system-keys.js";

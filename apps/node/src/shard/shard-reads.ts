@@ -1,14 +1,14 @@
 /** Reads of the state of a shard's replica as it is. */
+
 import { isBitcaskError } from "@titan/bitcask";
+import { toRevision } from "../kv/entry.js";
 import { fromStoreKey, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
-import { toRevision } from "../kv/revision.js";
-import type { ScanEntry } from "../kv/scan-request.js";
+import type { ScanEntry } from "../kv/requests.js";
 import type { KeyRange, StoreReader } from "./buffered-store.js";
 import { isDamage, namingKey } from "./damaged-value.js";
-import type { ReadEntry } from "./shard-command.js";
 import type { ShardMachine } from "./shard-machine.js";
-import type { PageSize, ShardPage, ShardRange } from "./shard-replica.js";
+import type { PageSize, ReadEntry, ShardPage, ShardRange } from "./shard-replica.js";
 import { storeRange } from "./store-range.js";
 import { decodeStoredRecord } from "./stored-record.js";
 

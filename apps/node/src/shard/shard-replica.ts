@@ -1,8 +1,8 @@
 /** A shard's replica on this node, for those who route to it. */
-import type { Revision } from "../kv/revision.js";
-import type { ScanEntry } from "../kv/scan-request.js";
+
+import type { Entry, Revision } from "../kv/entry.js";
+import type { ScanEntry } from "../kv/requests.js";
 import type { CallTrace } from "../monitoring/call-trace.js";
-import type { ReadEntry } from "./shard-command.js";
 
 /** Deadline and cancellation of a call. */
 export interface CallLimits {
@@ -127,4 +127,12 @@ export interface ShardReplica {
    */
   changes(from: number | "now", waitMs: number, limits: CallLimits): Promise<ShardHistory>;
   status(): ShardStatus;
+}
+
+/** A key with what it holds, as seen in one shard at `nowMs` of the shard's clock. */
+export interface ReadEntry {
+  readonly entry: Entry | undefined;
+  readonly nowMs: number;
+  /** The shard's revision up to which the answer is current. */
+  readonly shardRevision: Revision;
 }

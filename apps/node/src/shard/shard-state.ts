@@ -1,7 +1,6 @@
 /** A shard's state as its commands see it. Everything here is a function of the commands so far. */
 
-import type { Entry } from "../kv/entry.js";
-import { type Revision, toRevision } from "../kv/revision.js";
+import { type Entry, type Revision, toRevision } from "../kv/entry.js";
 import type { BufferedStore, StoreReader } from "./buffered-store.js";
 import type { ChangeHistory } from "./change-history.js";
 import { isDamage, namingKey } from "./damaged-value.js";

@@ -5,9 +5,8 @@
  * Whoever does not lead only looks at the time. Never two commands at once; what fails is tried again a little later.
  */
 import type { Clock } from "@titan/bitcask";
-import { encodeCommand } from "./command-codec.js";
-import { decodeResult } from "./result-codec.js";
-import type { ShardUpkeep } from "./shard-command.js";
+import { decodeResult, encodeCommand } from "./commands/command-codec.js";
+import type { ShardUpkeep } from "./commands/upkeep-commands.js";
 
 export interface UpkeepDeps {
   readonly clock: Pick<Clock, "schedule" | "monotonicMs">;

@@ -8,7 +8,7 @@ import {
 import { TitanClient } from "@titan/client";
 import { openTelemetry } from "@titan/client/opentelemetry";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { OPERATIONS_LEVEL } from "../../src/cluster/map/feature-level.js";
+import { FEATURE_LEVELS } from "../../src/cluster/map/feature-level.js";
 import { partsOf } from "../../src/running-node.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
 import { needPromtool, promtool } from "./support/deployed.js";
@@ -35,7 +35,7 @@ beforeAll(async () => {
   await cluster.settled();
   const levelOf = (id: string) => partsOf(cluster.node(id)).cluster.map.current.featureLevel ?? 0;
   await cluster.until("peers take traces", () =>
-    cluster.nodes.every((id) => levelOf(id) >= OPERATIONS_LEVEL),
+    cluster.nodes.every((id) => levelOf(id) >= FEATURE_LEVELS.operations),
   );
 }, 60_000);
 

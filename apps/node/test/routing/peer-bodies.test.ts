@@ -1,8 +1,8 @@
 import { MalformedBytes } from "@titan/platform";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { toRevision } from "../../src/kv/entry.js";
 import { KV_ERROR_CODES, KvError } from "../../src/kv/kv-error.js";
-import { toRevision } from "../../src/kv/revision.js";
 import { decodeError, encodeError } from "../../src/peer/error-codec.js";
 import * as bodies from "../../src/routing/peer-bodies.js";
 

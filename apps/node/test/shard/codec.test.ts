@@ -1,11 +1,17 @@
 import { MalformedBytes } from "@titan/platform";
 import fc from "fast-check";
 import { expect, test } from "vitest";
+import { toRevision } from "../../src/kv/entry.js";
 import { KvError } from "../../src/kv/kv-error.js";
-import { toRevision } from "../../src/kv/revision.js";
-import { decodeCommand, encodeCommand, stampCommand } from "../../src/shard/command-codec.js";
-import { decodeResult, encodeResult } from "../../src/shard/result-codec.js";
-import type { ShardCommand, ShardResult } from "../../src/shard/shard-command.js";
+import {
+  decodeCommand,
+  decodeResult,
+  encodeCommand,
+  encodeResult,
+  type ShardCommand,
+  type ShardResult,
+  stampCommand,
+} from "../../src/shard/commands/command-codec.js";
 
 const nat = fc.maxSafeNat();
 const bytes = fc.uint8Array({ maxLength: 40 });

@@ -1,7 +1,7 @@
 import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import { stateMachineConformance } from "@titan/raft/testing";
 import { test } from "vitest";
-import { encodeCommand } from "../../src/shard/command-codec.js";
+import { encodeCommand } from "../../src/shard/commands/command-codec.js";
 import { ShardMachine } from "../../src/shard/shard-machine.js";
 import { resolveShardOptions } from "../../src/shard/shard-options.js";
 import { commandOfEverySort } from "../support/shard-commands.js";

@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
-import { encodeCommand } from "../../src/shard/command-codec.js";
+import { decodeResult, encodeCommand } from "../../src/shard/commands/command-codec.js";
 import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
-import { decodeResult } from "../../src/shard/result-codec.js";
 import { failure, newWorld, nodeOf, others, putCommand, read } from "../support/shard-calls.js";
 import { LIMITS, LINEARIZABLE } from "../support/shard-world.js";
 

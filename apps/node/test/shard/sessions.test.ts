@@ -1,7 +1,8 @@
 import { beforeEach, expect, test } from "vitest";
-import { decodeResult } from "../../src/shard/result-codec.js";
+import { decodeResult } from "../../src/shard/commands/command-codec.js";
+import type { WriteId } from "../../src/shard/commands/definition.js";
+import type { ShardWrite } from "../../src/shard/commands/key-writes.js";
 import { MAX_ANSWER_BYTES, MAX_SESSIONS, MAX_UNCONFIRMED } from "../../src/shard/session-table.js";
-import type { ShardWrite, WriteId } from "../../src/shard/shard-command.js";
 import { MachineBench } from "../support/shard-machine.js";
 
 const SESSION = Buffer.from("s1");

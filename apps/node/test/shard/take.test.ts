@@ -1,10 +1,16 @@
 import fc from "fast-check";
 import { expect, test, vi } from "vitest";
-import { decodeCommand, encodeCommand } from "../../src/shard/command-codec.js";
-import { mayAddKeys, writesNothing } from "../../src/shard/command-room.js";
+import {
+  decodeCommand,
+  decodeResult,
+  encodeCommand,
+  mayAddKeys,
+  type ShardAnswer,
+  type ShardCommand,
+  writesNothing,
+} from "../../src/shard/commands/command-codec.js";
+import type { ShardTake } from "../../src/shard/commands/range-commands.js";
 import { HoldTable, MAX_HOLDS } from "../../src/shard/hold-table.js";
-import { decodeResult, type ShardAnswer } from "../../src/shard/result-codec.js";
-import type { ShardCommand, ShardTake } from "../../src/shard/shard-command.js";
 import { MachineBench } from "../support/shard-machine.js";
 
 type Body = ShardCommand["body"];

@@ -1,7 +1,8 @@
 /** Times to live follow the time that has passed, whatever wall clocks show. */
+
 import { expect, test } from "vitest";
 import { ClusterClock } from "../../src/cluster/time/cluster-clock.js";
-import { encodeCommand } from "../../src/shard/command-codec.js";
+import { encodeCommand } from "../../src/shard/commands/command-codec.js";
 import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
 import { newWorld, nodeOf, read } from "../support/shard-calls.js";
 import { LIMITS, LINEARIZABLE, type ShardWorld } from "../support/shard-world.js";

@@ -2,22 +2,26 @@
  * Nodes that route to each other with shards that are played: each has one state, which all its replicas show, a
  * leader that a test names, and a log. What goes wrong is up to the test.
  */
+
 import { SeededRandom, VirtualClock } from "@titan/raft/testing";
 import { TokenRanges } from "@titan/ring";
 import type { ClusterMap } from "../../src/cluster/map/cluster-map.js";
-import type { Entry } from "../../src/kv/entry.js";
+import { type Entry, toRevision } from "../../src/kv/entry.js";
 import { KvError } from "../../src/kv/kv-error.js";
-import { toRevision } from "../../src/kv/revision.js";
 import type { PeerHandler, PeerMethod } from "../../src/peer/peer-calls.js";
 import type { ClusterView } from "../../src/routing/cluster-view.js";
 import { Router } from "../../src/routing/router.js";
 import { servePeers } from "../../src/routing/serve-peers.js";
-import { decodeCommand } from "../../src/shard/command-codec.js";
-import { encodeResult } from "../../src/shard/result-codec.js";
-import type { ReadEntry, ShardCommand, ShardResult } from "../../src/shard/shard-command.js";
+import {
+  decodeCommand,
+  encodeResult,
+  type ShardCommand,
+  type ShardResult,
+} from "../../src/shard/commands/command-codec.js";
 import type {
   CallLimits,
   Freshness,
+  ReadEntry,
   ShardChange,
   ShardHistory,
   ShardPage,

@@ -1,9 +1,11 @@
 /** A router over real shard states without Raft, whose proposals a test can count and fail. */
+
 import { SeededRandom } from "@titan/bitcask/testing";
 import { FEATURE_LEVEL } from "../../src/cluster/map/feature-level.js";
 import { KvError, type KvErrorCode } from "../../src/kv/kv-error.js";
-import { Router, type WriteCall } from "../../src/routing/router.js";
-import { stampCommand } from "../../src/shard/command-codec.js";
+import { Router } from "../../src/routing/router.js";
+import type { WriteCall } from "../../src/routing/shard-writes.js";
+import { stampCommand } from "../../src/shard/commands/command-codec.js";
 import { readPage } from "../../src/shard/shard-reads.js";
 import type { ShardReplica } from "../../src/shard/shard-replica.js";
 import { FakeCluster } from "./fake-cluster.js";

@@ -1,11 +1,11 @@
 /** A slow, obvious twin of a shard's state machine: a map, and no store. */
 
-import type { Entry } from "../../src/kv/entry.js";
+import { type Entry, toRevision } from "../../src/kv/entry.js";
 import { toStoreKey } from "../../src/kv/keyspace.js";
 import { KvError } from "../../src/kv/kv-error.js";
 import type { Compare, Expectation, TxnOperation } from "../../src/kv/requests.js";
-import { toRevision } from "../../src/kv/revision.js";
-import type { ShardCommand, ShardWrite } from "../../src/shard/shard-command.js";
+import type { ShardCommand } from "../../src/shard/commands/command-codec.js";
+import type { ShardWrite } from "../../src/shard/commands/key-writes.js";
 
 export class ModelShard {
   nowMs = 0;

@@ -1,8 +1,10 @@
 /** A router over one real shard, on one node of this process: disk and log in memory, time virtual. */
+
 import { SeededRandom } from "@titan/bitcask/testing";
 import type { Entry } from "../../src/kv/entry.js";
 import type { KvLimits } from "../../src/kv/limits.js";
-import { LINEARIZABLE, Router, type WriteCall } from "../../src/routing/router.js";
+import { LINEARIZABLE, Router } from "../../src/routing/router.js";
+import type { WriteCall } from "../../src/routing/shard-writes.js";
 import { FakeCluster } from "./fake-cluster.js";
 import { SMALL_LIMITS } from "./kv-limits.js";
 import { ShardWorld, type ShardWorldOptions } from "./shard-world.js";

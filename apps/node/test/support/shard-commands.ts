@@ -1,5 +1,5 @@
 /** Commands of every sort that a shard knows, always the same by their number. */
-import type { ShardCommand } from "../../src/shard/shard-command.js";
+import type { ShardCommand } from "../../src/shard/commands/command-codec.js";
 
 const KEYSPACE = 1;
 const SESSION = Buffer.from("session-1");

@@ -1,9 +1,13 @@
 /** A shard's state on a disk in memory, without a group: commands get indexes one after the other. */
 import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import type { Command } from "@titan/raft";
-import { encodeCommand } from "../../src/shard/command-codec.js";
-import { decodeResult, type ShardAnswer } from "../../src/shard/result-codec.js";
-import type { ShardCommand, WriteId } from "../../src/shard/shard-command.js";
+import {
+  decodeResult,
+  encodeCommand,
+  type ShardAnswer,
+  type ShardCommand,
+} from "../../src/shard/commands/command-codec.js";
+import type { WriteId } from "../../src/shard/commands/definition.js";
 import { ShardMachine } from "../../src/shard/shard-machine.js";
 import { resolveShardOptions, type ShardOptions } from "../../src/shard/shard-options.js";
 

@@ -1,4 +1,5 @@
 /** Replicas of a shard on nodes of one process: disks and logs in memory, one virtual clock. */
+
 import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import {
   type CompactionOptions,
@@ -11,10 +12,14 @@ import {
 import { LossyTransport, MemoryNetwork } from "@titan/raft/transport";
 import { groupOfShard } from "../../src/cluster/map/cluster-map.js";
 import { ClusterClock, type ClusterTime } from "../../src/cluster/time/cluster-clock.js";
-import { encodeCommand } from "../../src/shard/command-codec.js";
+import {
+  decodeResult,
+  encodeCommand,
+  type ShardAnswer,
+  type ShardCommand,
+} from "../../src/shard/commands/command-codec.js";
+import type { WriteId } from "../../src/shard/commands/definition.js";
 import { type OpenShardReplica, openShardReplica } from "../../src/shard/open-shard-replica.js";
-import { decodeResult, type ShardAnswer } from "../../src/shard/result-codec.js";
-import type { ShardCommand, WriteId } from "../../src/shard/shard-command.js";
 import type { ShardOptions } from "../../src/shard/shard-options.js";
 
 export interface ShardNode {

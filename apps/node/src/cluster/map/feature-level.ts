@@ -1,25 +1,27 @@
 /**
- * What the nodes of a cluster may write into what all of them read: the cluster map, its commands, the logs of the
- * shards. Nodes of two releases work in one cluster while it is upgraded node by node, and a node that meets a
- * command which it does not know has to stop. So a release that adds a kind of command, or a field that changes what
- * one does, raises {@link FEATURE_LEVEL}, and uses it only where the map's level says that every node knows it.
- *
- * | level | since then |
- * |---|---|
- * | 0 | the map has no level; fields that are not known stop a node |
- * | 1 | the map has a level; fields that are not known are kept as they are |
- * | 2 | shards know set-ttl, take with its holds, delete-range, and writes that keep an expiry |
- * | 3 | the map has users, roles and quotas; peers know traced calls |
+ * During a rolling upgrade two releases work in one cluster, and a node cannot apply a command that
+ * it does not know. So a release that adds a command, or a field that changes what one does, adds a
+ * level here, and uses the command only once the map says that every node knows that level.
  */
+
 import { NodeError } from "../../node-error.js";
 import type { ClusterMap } from "./cluster-map.js";
 
+export const FEATURE_LEVELS = {
+  /** The map has no level, and a field that a node does not know stops it. */
+  first: 0,
+  /** The map has a level, and unknown fields are kept as they are. */
+  openFields: 1,
+  /** Shards know set-ttl, take with its holds, delete-range, and writes that keep an expiry. */
+  expireAndTake: 2,
+  /** The map has users, roles and quotas, and peers know traced calls. */
+  operations: 3,
+} as const;
+
+export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
+
 /** The highest level that this release knows. */
-export const FEATURE_LEVEL = 3;
-/** The level that Expire, Take, DeleteRange and `keep_ttl` need. */
-export const EXPIRE_AND_TAKE_LEVEL = 2;
-/** The level that access control, quotas and traces across nodes need. */
-export const OPERATIONS_LEVEL = 3;
+export const FEATURE_LEVEL = Math.max(...Object.values(FEATURE_LEVELS));
 
 /** What may be used in the cluster of this map. */
 export function featureLevelOf({ featureLevel }: Pick<ClusterMap, "featureLevel">): number {

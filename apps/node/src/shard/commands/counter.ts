@@ -1,5 +1,5 @@
 /** Counters are values that hold a decimal integer as ASCII text, so that any client can read them. */
-import { KvError } from "./kv-error.js";
+import { KvError } from "../../kv/kv-error.js";
 
 /** "-9007199254740991" */
 const LONGEST_COUNTER_BYTES = 17;

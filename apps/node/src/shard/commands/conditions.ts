@@ -1,10 +1,17 @@
-/** Decides a conditional transaction: pure reading of state, then a list of changes to commit at once. */
-import type { Entry } from "./entry.js";
-import { toStoreKey } from "./keyspace.js";
-import { KvError } from "./kv-error.js";
-import { BatchMeter, checkKey, checkTtl, checkValue, type KvLimits } from "./limits.js";
-import type { Compare, CompareOperator, Txn, TxnOperation, TxnStepResult } from "./requests.js";
-import { NO_REVISION } from "./revision.js";
+/** Decides conditional writes: it only reads the state, and returns the changes to make. */
+
+import type { Entry } from "../../kv/entry.js";
+import { toStoreKey } from "../../kv/keyspace.js";
+import { KvError } from "../../kv/kv-error.js";
+import type {
+  Compare,
+  CompareOperator,
+  Expectation,
+  Txn,
+  TxnOperation,
+  TxnStepResult,
+} from "../../kv/requests.js";
+import type { WritableState } from "./definition.js";
 
 /** What a write leaves under a key. `value` undefined: nothing. `ttlMs` 0: does not expire. */
 interface Change {
@@ -13,11 +20,7 @@ interface Change {
   readonly ttlMs: number;
 }
 
-/** The state of keys that the transaction meets. */
-interface State {
-  entry(storeKey: Buffer): Entry | undefined;
-  nowMs(): number;
-}
+type State = Pick<WritableState, "entry" | "nowMs" | "revision">;
 
 /** What a transaction will do. */
 interface TxnDecision {
@@ -30,33 +33,15 @@ interface TxnDecision {
 /** Bytes that an entry takes in an answer beside its value; an upper bound. */
 const RESULT_OVERHEAD_BYTES = 48;
 
-/** One transaction. Its arguments are checked on construction, its outcome decided later. */
 export class TxnRun {
   readonly #state: State;
-  readonly #request: Txn;
-  readonly #limits: KvLimits;
+  readonly #request: Txn & { readonly responseBytes: number };
   readonly #changes = new Map<string, Change>();
   #responseBytes = 0;
 
-  /** @throws KvError `BATCH_TOO_LARGE`, `KEY_EMPTY`, `KEY_TOO_LARGE`, `VALUE_TOO_LARGE`, `FIELD_INVALID` */
-  constructor(state: State, request: Txn, limits: KvLimits) {
+  constructor(state: State, request: Txn & { readonly responseBytes: number }) {
     this.#state = state;
     this.#request = request;
-    this.#limits = limits;
-    const { compares, then, otherwise } = request;
-    const meter = new BatchMeter(limits, compares.length + then.length + otherwise.length);
-    for (const compare of compares) {
-      checkKey(compare.key, limits);
-      meter.add(compare.key.length + (compare.type === "value" ? compare.value.length : 0));
-    }
-    for (const operation of [...then, ...otherwise]) {
-      checkKey(operation.key, limits);
-      meter.add(operation.key.length);
-      if (operation.type !== "put") continue;
-      checkValue(operation.value, limits);
-      checkTtl(operation.ttlMs);
-      meter.add(operation.value.length);
-    }
   }
 
   /**
@@ -94,9 +79,8 @@ export class TxnRun {
     const own = this.#changes.get(this.#storeKey(key).toString("latin1"));
     if (own === undefined) return this.#stored(key);
     if (own.value === undefined) return undefined;
-    // The revision is not known yet; the answer fills in the transaction's.
     const expiresAtMs = own.ttlMs > 0 ? this.#state.nowMs() + own.ttlMs : undefined;
-    return { value: own.value, revision: NO_REVISION, expiresAtMs };
+    return { value: own.value, revision: this.#state.revision, expiresAtMs };
   }
 
   #stored(key: Uint8Array): Entry | undefined {
@@ -109,11 +93,11 @@ export class TxnRun {
 
   #metered(entry: Entry | undefined): Entry | undefined {
     this.#responseBytes += RESULT_OVERHEAD_BYTES + (entry?.value.length ?? 0);
-    if (this.#responseBytes <= this.#limits.responseBytes) return entry;
+    if (this.#responseBytes <= this.#request.responseBytes) return entry;
     throw new KvError({
       code: "RESPONSE_TOO_LARGE",
-      message: `the values read are more than ${this.#limits.responseBytes} bytes together`,
-      metadata: { limit: String(this.#limits.responseBytes) },
+      message: `the values read are more than ${this.#request.responseBytes} bytes together`,
+      metadata: { limit: String(this.#request.responseBytes) },
     });
   }
 }
@@ -140,5 +124,17 @@ function relates(difference: number, operator: CompareOperator): boolean {
       return difference < 0;
     case "greater":
       return difference > 0;
+  }
+}
+
+/** Whether a key's state is as a conditional write expects it. */
+export function meets(entry: Entry | undefined, expected: Expectation): boolean {
+  switch (expected.type) {
+    case "absent":
+      return (entry === undefined) === expected.absent;
+    case "revision":
+      return (entry?.revision ?? 0) === expected.revision;
+    case "value":
+      return entry !== undefined && Buffer.compare(entry.value, expected.value) === 0;
   }
 }

@@ -1,0 +1,232 @@
+/**
+ * The table of all commands, and what surrounds their bodies and results as bytes
+ * (docs/formats/shard.md):
+ *
+ *     command   version (1 byte), kind (1), time of the leader (8), flag, write id if it is 1, body
+ *     result    kind (1 byte; 0 for a refusal), what the command's definition writes
+ */
+
+import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
+import { toStoreKey } from "../../kv/keyspace.js";
+import { KvError, type KvErrorCode } from "../../kv/kv-error.js";
+import type { BodyIn, CommandDefinition, ResultIn, ShardRefusal, WriteId } from "./definition.js";
+import { readMetadata, writeMetadata } from "./fields.js";
+import { isKeyWrite, KEY_WRITES, keyWriteOf, PUT } from "./key-writes.js";
+import { RANGE_COMMANDS } from "./range-commands.js";
+import { UPKEEP_COMMANDS } from "./upkeep-commands.js";
+
+const COMMANDS = { ...KEY_WRITES, ...RANGE_COMMANDS, ...UPKEEP_COMMANDS };
+
+export type CommandBody = BodyIn<typeof COMMANDS>;
+export type ShardAnswer = ResultIn<typeof COMMANDS>;
+export type ShardResult = ShardAnswer | ShardRefusal;
+export type AnswerTo<Type extends CommandBody["type"]> = Extract<
+  ShardAnswer,
+  { readonly type: Type }
+>;
+type Definition = CommandDefinition<CommandBody, ShardAnswer>;
+
+export interface ShardCommand {
+  readonly body: CommandBody;
+  /** The time of the proposing leader, in ms since the Unix epoch. */
+  readonly atMs: number;
+  readonly writeId: WriteId | undefined;
+}
+
+const VERSION = 1;
+const KIND_AT = 1;
+const TIME_AT = 2;
+/** Bytes before the write id. */
+export const COMMAND_HEADER_BYTES = 11;
+const REFUSED = 0;
+const TWO_TO_32 = 0x1_0000_0000;
+
+const BY_KIND: (Definition | undefined)[] = [];
+for (const definition of Object.values(COMMANDS)) {
+  const { kind } = definition;
+  if (kind === REFUSED || kind in BY_KIND) throw new Error(`assertion: kind ${kind} is taken`);
+  BY_KIND[kind] = definition;
+}
+
+export function definitionOf(type: CommandBody["type"]): Definition {
+  return COMMANDS[type];
+}
+
+/** Whether an encoded command has a trait, as its kind alone says. */
+export function hasTrait(command: Uint8Array, trait: "freesSpace" | "walksKeys"): boolean {
+  const kind = command[KIND_AT] ?? REFUSED;
+  return kind !== PUT.kind && BY_KIND[kind]?.[trait] === true;
+}
+
+/** Encodes a command; the leader may still overwrite its time with {@link stampCommand}. */
+export function encodeCommand(command: ShardCommand): Uint8Array {
+  const { body, writeId } = command;
+  const writer = new ByteWriter(COMMAND_HEADER_BYTES + 64 + sizeHint(body));
+  writer.u8(VERSION);
+  writer.u8(body.type === "put" ? PUT.kind : COMMANDS[body.type].kind);
+  writer.u32(command.atMs % TWO_TO_32);
+  writer.u32(Math.floor(command.atMs / TWO_TO_32));
+  writer.flag(writeId !== undefined);
+  if (writeId !== undefined) {
+    writer.sizedBytes(writeId.sessionId);
+    writer.varint(writeId.sequence);
+    writer.varint(writeId.acknowledgedBelow);
+  }
+  // A put is by far the most frequent command, and a call site of its own stays monomorphic.
+  if (body.type === "put") PUT.writeBody(writer, body);
+  else definitionOf(body.type).writeBody(writer, body);
+  return writer.finish();
+}
+
+/**
+ * Overwrites the time in an encoded command.
+ * @throws MalformedBytes when there is no room for one
+ */
+export function stampCommand(bytes: Uint8Array, atMs: number): void {
+  if (bytes.length < COMMAND_HEADER_BYTES) throw new MalformedBytes("truncated");
+  let low = atMs % TWO_TO_32;
+  let high = Math.floor(atMs / TWO_TO_32);
+  for (let at = TIME_AT; at < TIME_AT + 4; at += 1) {
+    bytes[at] = low & 0xff;
+    bytes[at + 4] = high & 0xff;
+    low = Math.floor(low / 0x100);
+    high = Math.floor(high / 0x100);
+  }
+}
+
+/**
+ * Exact inverse of {@link encodeCommand}. Keys and values are views of `bytes`.
+ * @throws MalformedBytes for whatever else
+ */
+export function decodeCommand(bytes: Uint8Array): ShardCommand {
+  const reader = new ByteReader(bytes);
+  const { kind, atMs, writeId } = readHead(reader);
+  return { body: readBody(reader, kind), atMs, writeId };
+}
+
+/** What stands before a command's body. */
+export interface CommandHead {
+  /** It may be a kind that this release does not know. */
+  readonly kind: number;
+  readonly atMs: number;
+  readonly writeId: WriteId | undefined;
+}
+
+/** Reads up to the body. @throws MalformedBytes */
+export function readHead(reader: ByteReader): CommandHead {
+  const version = reader.u8();
+  if (version !== VERSION) throw new MalformedBytes(`a command of version ${version}`);
+  const kind = reader.u8();
+  const low = reader.u32();
+  const atMs = reader.u32() * TWO_TO_32 + low;
+  if (!Number.isSafeInteger(atMs)) throw new MalformedBytes("a time that is no safe integer");
+  const writeId = reader.flag()
+    ? {
+        sessionId: reader.sizedBytes(),
+        sequence: reader.varint(),
+        acknowledgedBelow: reader.varint(),
+      }
+    : undefined;
+  return { kind, atMs, writeId };
+}
+
+/** @throws MalformedBytes */
+export function readBody(reader: ByteReader, kind: number): CommandBody {
+  const body = BY_KIND[kind]?.readBody(reader);
+  if (body === undefined) throw new MalformedBytes(`a command of kind ${kind}`);
+  reader.expectEnd();
+  return body;
+}
+
+function sizeHint(body: CommandBody): number {
+  if (body.type === "put") return body.key.length + body.value.length;
+  return body.type === "delete" ? body.key.length : 192;
+}
+
+/** The answer to a put, the most frequent one. */
+export function encodePutResult(revision: number): Uint8Array {
+  let length = 2;
+  for (let rest = revision; rest >= 128; rest = Math.floor(rest / 128)) length += 1;
+  // Small enough for V8 to keep it on its own heap, where it costs a fraction of a Buffer.
+  const bytes = new Uint8Array(length);
+  bytes[0] = PUT.kind;
+  let rest = revision;
+  for (let at = 1; at < length - 1; at += 1) {
+    bytes[at] = (rest % 128) + 128;
+    rest = Math.floor(rest / 128);
+  }
+  bytes[length - 1] = rest;
+  return bytes;
+}
+
+export function encodeResult(result: ShardResult): Uint8Array {
+  const writer = new ByteWriter(64);
+  if (result.type === "refused") {
+    writer.u8(REFUSED);
+    writer.text(result.code);
+    writer.text(result.message);
+    writer.flag(result.outcome === "unknown");
+    writeMetadata(writer, result.metadata);
+  } else {
+    const definition = definitionOf(result.type);
+    writer.u8(definition.kind);
+    definition.writeResult(writer, result);
+  }
+  return writer.finish();
+}
+
+/**
+ * The inverse of {@link encodeResult}. Values are views of `bytes`.
+ * @throws KvError for a refusal; MalformedBytes for bytes that are no result
+ */
+export function decodeResult(bytes: Uint8Array): ShardAnswer {
+  const reader = new ByteReader(bytes);
+  const kind = reader.u8();
+  if (kind === REFUSED) throw readRefusal(reader);
+  const result = kind === PUT.kind ? PUT.readResult(reader) : BY_KIND[kind]?.readResult(reader);
+  if (result === undefined) throw new MalformedBytes(`a result of type ${kind}`);
+  reader.expectEnd();
+  return result;
+}
+
+function readRefusal(reader: ByteReader): KvError {
+  // A code that this release does not know is passed on as it is.
+  const code = reader.text() as KvErrorCode;
+  const message = reader.text();
+  const outcome = reader.flag() ? "unknown" : "not-applied";
+  const metadata = readMetadata(reader);
+  reader.expectEnd();
+  return new KvError({ code, message, outcome, metadata });
+}
+
+/** Whether a command stores no value. It decodes the whole command, so it is asked only when room is short. */
+export function writesNothing(command: Uint8Array): boolean {
+  return keysPut(command).length === 0;
+}
+
+/** Whether a command may add a key of which `has` says that it is not in the store. */
+export function mayAddKeys(command: Uint8Array, has: (storeKey: Uint8Array) => boolean): boolean {
+  return (
+    command[KIND_AT] !== KEY_WRITES["set-ttl"].kind && keysPut(command).some((key) => !has(key))
+  );
+}
+
+function keysPut(command: Uint8Array): readonly Uint8Array[] {
+  if (hasTrait(command, "freesSpace")) return [];
+  const { body } = decodeCommand(command);
+  if (!isKeyWrite(body)) return [];
+  return keyWriteOf(body)
+    .keysPut(body)
+    .map((key) => toStoreKey(body.keyspace, key));
+}
+
+/** See {@link CommandDefinition.startsTimer}. */
+export function startsTimer(command: Uint8Array): boolean {
+  try {
+    const { body } = decodeCommand(command);
+    return definitionOf(body.type).startsTimer(body);
+  } catch (error) {
+    if (error instanceof MalformedBytes) return false; // The replicas refuse it.
+    throw error;
+  }
+}

@@ -1,0 +1,116 @@
+/** Runs one command of a shard's log after the other on its state. */
+
+import { ByteReader } from "@titan/platform";
+import type { SessionTable } from "../session-table.js";
+import type { ShardState } from "../shard-state.js";
+import {
+  type CommandBody,
+  type CommandHead,
+  decodeResult,
+  encodePutResult,
+  encodeResult,
+  readBody,
+  readHead,
+  type ShardAnswer,
+} from "./command-codec.js";
+import { type ShardParts, type StoreCommand, toRefusal, type WriteId } from "./definition.js";
+import { readStoreKey } from "./fields.js";
+import { applyDelete, applyPut, applyWrite, DELETE, isKeyWrite, PUT } from "./key-writes.js";
+import { RANGE_COMMANDS, repeatTake, TAKE } from "./range-commands.js";
+import { UPKEEP_COMMANDS } from "./upkeep-commands.js";
+
+const STORE_COMMANDS = { ...RANGE_COMMANDS, ...UPKEEP_COMMANDS };
+
+export class CommandRunner {
+  readonly #shard: ShardParts;
+  readonly #state: ShardState;
+  readonly #sessions: SessionTable;
+  #hasChecksum = false;
+
+  constructor(shard: ShardParts) {
+    this.#shard = shard;
+    this.#state = shard.state;
+    this.#sessions = shard.sessions;
+  }
+
+  get hasChecksum(): boolean {
+    return this.#hasChecksum;
+  }
+
+  /** Whether the last command asked for a checksum, once. */
+  takeChecksum(): boolean {
+    const has = this.#hasChecksum;
+    this.#hasChecksum = false;
+    return has;
+  }
+
+  /** @returns the encoded result; a command that cannot be read is refused, alike on all replicas */
+  run(index: number, data: Uint8Array): Uint8Array {
+    const reader = new ByteReader(data);
+    let head: CommandHead;
+    try {
+      head = readHead(reader);
+    } catch (error) {
+      this.#state.begin(index, 0);
+      return encodeResult(toRefusal(error));
+    }
+    this.#state.begin(index, head.atMs);
+    if (head.writeId !== undefined) return this.#runOnce(head.writeId, head.kind, reader);
+    return this.#apply(head.kind, reader);
+  }
+
+  /** In a session: only the first time. */
+  #runOnce(writeId: WriteId, kind: number, reader: ByteReader): Uint8Array {
+    const verdict = this.#sessions.judge(this.#state, writeId);
+    if (verdict.kind === "again") {
+      return kind === TAKE.kind ? this.#takeAgain(writeId, verdict.answer, reader) : verdict.answer;
+    }
+    if (verdict.kind === "refused") return encodeResult(verdict.refusal);
+    const answer = this.#apply(kind, reader);
+    this.#sessions.keep(this.#state, writeId, answer);
+    return answer;
+  }
+
+  /** The phases of a take share one write id, so a known id may still have work to do. */
+  #takeAgain(writeId: WriteId, kept: Uint8Array, reader: ByteReader): Uint8Array {
+    try {
+      const before = decodeResult(kept);
+      if (before.type !== "take") return kept;
+      const command = TAKE.readBody(reader);
+      reader.expectEnd();
+      const repeated = repeatTake(before, command);
+      if (repeated !== undefined) return encodeResult(repeated);
+      const answer = encodeResult(TAKE.apply(this.#shard, { ...command, plan: before.plan }));
+      // A refusal is thrown before this, so it never replaces the plan.
+      this.#sessions.keep(this.#state, writeId, answer);
+      return answer;
+    } catch (error) {
+      return encodeResult(toRefusal(error));
+    }
+  }
+
+  #apply(kind: number, reader: ByteReader): Uint8Array {
+    try {
+      if (kind !== PUT.kind) return encodeResult(this.#decide(kind, reader));
+      // A put is by far the most frequent command, so no object is made of its body.
+      const storeKey = readStoreKey(reader);
+      const ttlMs = reader.varint();
+      return encodePutResult(applyPut(this.#state, storeKey, reader.rest(), ttlMs).revision);
+    } catch (error) {
+      return encodeResult(toRefusal(error));
+    }
+  }
+
+  #decide(kind: number, reader: ByteReader): ShardAnswer {
+    if (kind === DELETE.kind) {
+      const storeKey = readStoreKey(reader);
+      reader.expectEnd();
+      return applyDelete(this.#state, storeKey);
+    }
+    const body = readBody(reader, kind);
+    if (isKeyWrite(body)) return applyWrite(this.#state, body);
+    if (body.type === "checksum") this.#hasChecksum = true;
+    const definition: StoreCommand<CommandBody, ShardAnswer> = STORE_COMMANDS[body.type];
+    return definition.apply(this.#shard, body);
+  }
+}

@@ -1,0 +1,125 @@
+/** What has to be said about a kind of command in a shard's log, and what all commands share. */
+import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
+import type { FeatureLevel } from "../../cluster/map/feature-level.js";
+import { SYSTEM_KEYSPACE } from "../../kv/keyspace.js";
+import { KvError, type KvErrorCode, type Outcome } from "../../kv/kv-error.js";
+import type { KvLimits } from "../../kv/limits.js";
+import type { Usage } from "../../limits/shard-usage.js";
+import type { StoreReader } from "../buffered-store.js";
+import type { SessionTable } from "../session-table.js";
+import type { ShardState } from "../shard-state.js";
+
+/**
+ * Everything about one kind of command. A body carries all that its effect depends on beside the
+ * shard's state: applying it reads no clock and draws no random number. The bytes are described in
+ * docs/formats/shard.md.
+ */
+export interface CommandDefinition<Body, Result> {
+  /** The command's number in the log, and its result's. It never changes. */
+  readonly kind: number;
+  /** It only ever makes room, so a full disk does not refuse it. */
+  readonly freesSpace: boolean;
+  /** It walks keys in order, which costs more the more of them are buffered. */
+  readonly walksKeys?: true;
+  /** Applying it twice is as good as once, so it may be retried without a write id. */
+  readonly isIdempotent?: true;
+  writeBody(writer: ByteWriter, body: Body): void;
+  /** Keys and values are views of the reader's bytes. @throws MalformedBytes */
+  readBody(reader: ByteReader): Body;
+  writeResult(writer: ByteWriter, result: Result): void;
+  /** @throws MalformedBytes */
+  readResult(reader: ByteReader): Result;
+  /** Whether it may start a time to live, a hold or a timeout, and so needs an agreed time. */
+  startsTimer(body: Body): boolean;
+}
+
+/** A write to keys that it names, all in one keyspace. */
+export interface KeyWrite<Body, Result> extends CommandDefinition<Body, Result> {
+  /** The level that the cluster must have reached, so that every replica can read this body. */
+  featureLevel(body: Body): FeatureLevel;
+  /** Runs before routing and again on each replica. @throws KvError */
+  check(body: Body, limits: KvLimits): void;
+  /** The keys under which it may store a value. */
+  keysPut(body: Body): readonly Uint8Array[];
+  /** What it adds to its keyspace at most, for quotas. */
+  growth(body: Body, sizeOf: SizeOf): Usage;
+  /** @throws KvError to refuse the write, before anything has changed */
+  apply(state: WritableState, body: Body): Result;
+}
+
+/** A command that finds its keys in the store. */
+export interface StoreCommand<Body, Result> extends CommandDefinition<Body, Result> {
+  /** @throws KvError to refuse the command, before anything has changed */
+  apply(shard: ShardParts, body: Body): Result;
+}
+
+export type BodyIn<Table> = {
+  [Type in keyof Table]: Table[Type] extends { readBody(reader: never): infer Body } ? Body : never;
+}[keyof Table];
+
+export type ResultIn<Table> = {
+  [Type in keyof Table]: Table[Type] extends { readResult(reader: never): infer Of } ? Of : never;
+}[keyof Table];
+
+/** The bytes that a key and its value take now; 0 if the key is absent. */
+export type SizeOf = (key: Uint8Array) => number;
+
+export type WritableState = Pick<
+  ShardState,
+  "revision" | "nowMs" | "entry" | "exists" | "put" | "remove"
+>;
+
+export interface ShardParts {
+  readonly db: StoreReader;
+  readonly state: ShardState;
+  readonly sessions: SessionTable;
+}
+
+/** A command that walks keys stops behind the key that reaches one of these bounds. */
+const STEP = { keys: 1000, bytes: 1024 * 1024 };
+
+export function isStepFull(keys: number, bytes: number): boolean {
+  return keys >= STEP.keys || bytes >= STEP.bytes;
+}
+
+/** @throws KvError `FIELD_INVALID` */
+export function checkUserKeyspace(keyspace: number): void {
+  if (keyspace === SYSTEM_KEYSPACE) {
+    throw new KvError({ code: "FIELD_INVALID", message: "keyspace: 0 is the server's own" });
+  }
+}
+
+/** Names a write within a session, so that a repetition is recognised; see `WriteId` in the contract. */
+export interface WriteId {
+  readonly sessionId: Uint8Array;
+  readonly sequence: number;
+  readonly acknowledgedBelow: number;
+}
+
+/** A refusal that all replicas come to alike: the command changed nothing. */
+export interface ShardRefusal {
+  readonly type: "refused";
+  readonly code: KvErrorCode;
+  readonly message: string;
+  /** "unknown" when an earlier proposal of the same write may have been applied. */
+  readonly outcome: Outcome;
+  readonly metadata: Readonly<Record<string, string>>;
+}
+
+export function refusal(
+  code: KvErrorCode,
+  message: string,
+  outcome: Outcome = "not-applied",
+): ShardRefusal {
+  return { type: "refused", code, message, outcome, metadata: {} };
+}
+
+/** Turns a failed check or unreadable bytes into a result. Anything else is thrown on. */
+export function toRefusal(error: unknown): ShardRefusal {
+  if (error instanceof MalformedBytes) {
+    return refusal("FIELD_INVALID", `command: cannot be read: ${error.message}`);
+  }
+  if (!(error instanceof KvError)) throw error;
+  const { code, message, outcome, metadata } = error;
+  return { type: "refused", code, message, outcome, metadata };
+}

@@ -1,0 +1,452 @@
+/** The writes to keys that a command names. A new one is defined here and listed in `KEY_WRITES`. */
+
+import { type ByteWriter, MalformedBytes } from "@titan/platform";
+import { FEATURE_LEVELS, type FeatureLevel } from "../../cluster/map/feature-level.js";
+import type { Revision } from "../../kv/entry.js";
+import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf, toStoreKey } from "../../kv/keyspace.js";
+import {
+  checkBatch,
+  checkKey,
+  checkPut,
+  checkTtl,
+  checkTxn,
+  checkValue,
+  type KvLimits,
+  MAX_KEY_BYTES,
+} from "../../kv/limits.js";
+import type {
+  CompareAndSet,
+  CompareAndSetResult,
+  Increment,
+  PutOperation,
+  Txn,
+  TxnOperation,
+  TxnResult,
+  WriteOperation,
+} from "../../kv/requests.js";
+import type { Usage } from "../../limits/shard-usage.js";
+import { nameOf } from "../name-of.js";
+import { meets, TxnRun } from "./conditions.js";
+import { addToCounter } from "./counter.js";
+import {
+  type BodyIn,
+  checkUserKeyspace,
+  type KeyWrite,
+  type ResultIn,
+  type SizeOf,
+  type WritableState,
+} from "./definition.js";
+import {
+  readCompare,
+  readExpectation,
+  readKeyspace,
+  readList,
+  readOptionalEntry,
+  readRevision,
+  readStepResult,
+  readSteps,
+  readStoreKey,
+  readTtl,
+  splitStoreKey,
+  writeCompare,
+  writeExpectation,
+  writeOptionalEntry,
+  writeStepResult,
+  writeSteps,
+  writeStoreKey,
+  writeTtl,
+} from "./fields.js";
+
+type OnKey<Type> = {
+  readonly type: Type;
+  readonly keyspace: number;
+  readonly key: Uint8Array;
+};
+
+/** `revision` is the command's index in the shard's log. */
+type Written<Type> = {
+  readonly type: Type;
+  readonly revision: Revision;
+};
+
+type Existed<Type> = Written<Type> & { readonly existed: boolean };
+
+/** Replicas check only the contract's bounds: settings may differ between nodes, results must not. */
+const CONTRACT: KvLimits = {
+  keyBytes: MAX_KEY_BYTES,
+  valueBytes: Infinity,
+  batchBytes: Infinity,
+  batchOperations: Infinity,
+  responseBytes: Infinity,
+  scanPageBytes: Infinity,
+  scanPageKeys: Infinity,
+};
+const NO_GROWTH: Usage = { keys: 0, bytes: 0 };
+const LEAST_COMPARE_BYTES = 4;
+
+export const PUT: KeyWrite<OnKey<"put"> & PutOperation, Written<"put">> = {
+  kind: 1,
+  freesSpace: false,
+  featureLevel: () => FEATURE_LEVELS.first,
+  startsTimer: hasTtl,
+  check: checkPut,
+  keysPut: ({ key }) => [key],
+  growth: (put, sizeOf) => growthBy([put], sizeOf),
+  writeBody(writer, { keyspace, key, ttlMs, value }) {
+    writeStoreKey(writer, keyspace, key);
+    writer.varint(ttlMs);
+    writer.bytes(value);
+  },
+  readBody(reader) {
+    const { keyspace, key } = splitStoreKey(readStoreKey(reader));
+    return { type: "put", keyspace, key, ttlMs: reader.varint(), value: reader.rest() };
+  },
+  apply: (state, { keyspace, key, value, ttlMs }) =>
+    applyPut(state, toStoreKey(keyspace, key), value, ttlMs),
+  writeResult: (writer, { revision }) => writer.varint(revision),
+  readResult: (reader) => ({ type: "put", revision: readRevision(reader) }),
+};
+
+export const DELETE: KeyWrite<OnKey<"delete">, Existed<"delete">> = {
+  kind: 2,
+  freesSpace: true,
+  featureLevel: () => FEATURE_LEVELS.first,
+  startsTimer: () => false,
+  check: ({ key }, limits) => checkKey(key, limits),
+  keysPut: () => [],
+  growth: () => NO_GROWTH,
+  writeBody: (writer, { keyspace, key }) => writeStoreKey(writer, keyspace, key),
+  readBody: (reader) => ({ type: "delete", ...splitStoreKey(readStoreKey(reader)) }),
+  apply: (state, { keyspace, key }) => applyDelete(state, toStoreKey(keyspace, key)),
+  writeResult: writeExisted,
+  readResult: (reader) => ({
+    type: "delete",
+    existed: reader.flag(),
+    revision: readRevision(reader),
+  }),
+};
+
+const BATCH: KeyWrite<
+  {
+    readonly type: "batch";
+    readonly keyspace: number;
+    readonly operations: readonly WriteOperation[];
+  },
+  Written<"batch">
+> = {
+  kind: 3,
+  freesSpace: false,
+  featureLevel: () => FEATURE_LEVELS.first,
+  startsTimer: ({ operations }) => operations.some((step) => step.type === "put" && hasTtl(step)),
+  check: ({ operations }, limits) => checkBatch(operations, limits),
+  keysPut: ({ operations }) => keysPutBy(operations),
+  growth: ({ operations }, sizeOf) => growthBy(operations, sizeOf),
+  writeBody(writer, { keyspace, operations }) {
+    writer.varint(keyspace);
+    writeSteps(writer, operations);
+  },
+  readBody(reader) {
+    const keyspace = readKeyspace(reader);
+    const operations = readSteps(reader);
+    if (!operations.every((step) => step.type !== "get"))
+      throw new MalformedBytes("a batch that reads");
+    return { type: "batch", keyspace, operations };
+  },
+  apply(state, { keyspace, operations }) {
+    for (const step of operations) {
+      const storeKey = toStoreKey(keyspace, step.key);
+      if (step.type === "put") state.put(storeKey, step.value, expiryAfter(state, step.ttlMs));
+      else if (state.exists(storeKey)) state.remove(storeKey, "delete");
+    }
+    return { type: "batch", revision: state.revision };
+  },
+  writeResult: (writer, { revision }) => writer.varint(revision),
+  readResult: (reader) => ({ type: "batch", revision: readRevision(reader) }),
+};
+
+const COMPARE_AND_SET: KeyWrite<
+  OnKey<"compare-and-set"> & CompareAndSet,
+  { readonly type: "compare-and-set"; readonly nowMs: number } & CompareAndSetResult
+> = {
+  kind: 4,
+  freesSpace: false,
+  featureLevel: levelOfKeepTtl,
+  startsTimer: hasTtl,
+  check({ key, newValue, ttlMs }, limits) {
+    checkKey(key, limits);
+    if (newValue !== undefined) checkValue(newValue, limits);
+    checkTtl(ttlMs);
+  },
+  keysPut: ({ key, newValue }) => (newValue === undefined ? [] : [key]),
+  growth: ({ type, key, newValue }, sizeOf) => growthBy([{ type, key, value: newValue }], sizeOf),
+  writeBody(writer, body) {
+    writer.varint(body.keyspace);
+    writer.sizedBytes(body.key);
+    writeExpectation(writer, body.expected);
+    writer.flag(body.newValue !== undefined);
+    if (body.newValue !== undefined) writer.sizedBytes(body.newValue);
+    writeTtl(writer, body);
+  },
+  readBody: (reader) => ({
+    type: "compare-and-set",
+    keyspace: readKeyspace(reader),
+    key: reader.sizedBytes(),
+    expected: readExpectation(reader),
+    newValue: reader.flag() ? reader.sizedBytes() : undefined,
+    ...readTtl(reader),
+  }),
+  apply(state, { type, keyspace, key, expected, newValue, ttlMs, keepTtl }) {
+    const storeKey = toStoreKey(keyspace, key);
+    const current = state.entry(storeKey);
+    const nowMs = state.nowMs();
+    if (!meets(current, expected)) return { type, nowMs, applied: false, current };
+    const isKept = keepTtl === true && current !== undefined;
+    const expiresAtMs = isKept ? (current.expiresAtMs ?? 0) : expiryAfter(state, ttlMs);
+    if (newValue !== undefined) state.put(storeKey, newValue, expiresAtMs);
+    else if (current !== undefined) state.remove(storeKey, "delete");
+    return { type, nowMs, applied: true, revision: state.revision };
+  },
+  writeResult(writer, result) {
+    writer.varint(result.nowMs);
+    writer.flag(result.applied);
+    if (result.applied) writer.varint(result.revision);
+    else writeOptionalEntry(writer, result.current);
+  },
+  readResult(reader) {
+    const type = "compare-and-set";
+    const nowMs = reader.varint();
+    if (reader.flag()) return { type, nowMs, applied: true, revision: readRevision(reader) };
+    return { type, nowMs, applied: false, current: readOptionalEntry(reader) };
+  },
+};
+
+const INCREMENT: KeyWrite<
+  OnKey<"increment"> & Increment,
+  Written<"increment"> & { readonly value: number }
+> = {
+  kind: 5,
+  freesSpace: false,
+  featureLevel: levelOfKeepTtl,
+  startsTimer: hasTtl,
+  check: checkKeyAndTtl,
+  keysPut: ({ key }) => [key],
+  growth: ({ key, delta }, sizeOf) =>
+    sizeOf(key) === 0 ? { keys: 1, bytes: key.length + String(delta).length } : NO_GROWTH,
+  writeBody(writer, body) {
+    writer.varint(body.keyspace);
+    writer.sizedBytes(body.key);
+    writer.signed(body.delta);
+    writeTtl(writer, body);
+  },
+  readBody: (reader) => ({
+    type: "increment",
+    keyspace: readKeyspace(reader),
+    key: reader.sizedBytes(),
+    delta: reader.signed(),
+    ...readTtl(reader),
+  }),
+  apply(state, { keyspace, key, delta, ttlMs, keepTtl }) {
+    const storeKey = toStoreKey(keyspace, key);
+    const entry = state.entry(storeKey);
+    const { value, bytes } = addToCounter(entry?.value, delta);
+    const isKept = entry !== undefined && (ttlMs === 0 || keepTtl === true);
+    state.put(storeKey, bytes, isKept ? (entry.expiresAtMs ?? 0) : expiryAfter(state, ttlMs));
+    return { type: "increment", value, revision: state.revision };
+  },
+  writeResult(writer, { value, revision }) {
+    writer.signed(value);
+    writer.varint(revision);
+  },
+  readResult: (reader) => ({
+    type: "increment",
+    value: reader.signed(),
+    revision: readRevision(reader),
+  }),
+};
+
+/** A transaction is refused if the values that it reads have more than `responseBytes` together. */
+const TXN: KeyWrite<
+  { readonly type: "txn"; readonly responseBytes: number } & Txn,
+  { readonly type: "txn"; readonly nowMs: number } & TxnResult
+> = {
+  kind: 6,
+  freesSpace: false,
+  featureLevel: () => FEATURE_LEVELS.first,
+  startsTimer: () => true,
+  check: checkTxn,
+  keysPut: ({ then, otherwise }) => keysPutBy([...then, ...otherwise]),
+  growth({ then, otherwise }, sizeOf) {
+    // Conditions are not evaluated, so the larger branch counts.
+    const [one, other] = [growthBy(then, sizeOf), growthBy(otherwise, sizeOf)];
+    return { keys: Math.max(one.keys, other.keys), bytes: Math.max(one.bytes, other.bytes) };
+  },
+  writeBody(writer, body) {
+    writer.varint(body.keyspace);
+    writer.varint(body.responseBytes);
+    writer.varint(body.compares.length);
+    for (const compare of body.compares) writeCompare(writer, compare);
+    writeSteps(writer, body.then);
+    writeSteps(writer, body.otherwise);
+  },
+  readBody: (reader) => ({
+    type: "txn",
+    keyspace: readKeyspace(reader),
+    responseBytes: reader.varint(),
+    compares: readList(reader, LEAST_COMPARE_BYTES, readCompare),
+    then: readSteps(reader),
+    otherwise: readSteps(reader),
+  }),
+  apply(state, body) {
+    const { succeeded, results, changes } = new TxnRun(state, body).decide();
+    for (const { storeKey, value, ttlMs } of changes) {
+      if (value !== undefined) state.put(storeKey, value, expiryAfter(state, ttlMs));
+      // The key may have existed only within the transaction.
+      else if (state.exists(storeKey)) state.remove(storeKey, "delete");
+    }
+    return { type: "txn", succeeded, results, revision: state.revision, nowMs: state.nowMs() };
+  },
+  writeResult(writer, result) {
+    writer.flag(result.succeeded);
+    writer.varint(result.revision);
+    writer.varint(result.nowMs);
+    writer.varint(result.results.length);
+    for (const step of result.results) writeStepResult(writer, step);
+  },
+  readResult: (reader) => ({
+    type: "txn",
+    succeeded: reader.flag(),
+    revision: readRevision(reader),
+    nowMs: reader.varint(),
+    results: readList(reader, 1, readStepResult),
+  }),
+};
+
+/** Writes a key's value again with another expiry. A `ttlMs` of 0 removes the expiry. */
+const SET_TTL: KeyWrite<OnKey<"set-ttl"> & { readonly ttlMs: number }, Existed<"set-ttl">> = {
+  kind: 7,
+  freesSpace: false,
+  featureLevel: () => FEATURE_LEVELS.expireAndTake,
+  startsTimer: hasTtl,
+  check: checkKeyAndTtl,
+  keysPut: ({ key }) => [key],
+  growth: () => NO_GROWTH,
+  writeBody(writer, { keyspace, key, ttlMs }) {
+    writeStoreKey(writer, keyspace, key);
+    writer.varint(ttlMs);
+  },
+  readBody: (reader) => ({
+    type: "set-ttl",
+    ...splitStoreKey(readStoreKey(reader)),
+    ttlMs: reader.varint(),
+  }),
+  apply(state, { keyspace, key, ttlMs }) {
+    const storeKey = toStoreKey(keyspace, key);
+    const entry = state.entry(storeKey);
+    if (entry !== undefined) state.put(storeKey, entry.value, expiryAfter(state, ttlMs));
+    return { type: "set-ttl", existed: entry !== undefined, revision: state.revision };
+  },
+  writeResult: writeExisted,
+  readResult: (reader) => ({
+    type: "set-ttl",
+    existed: reader.flag(),
+    revision: readRevision(reader),
+  }),
+};
+
+export const KEY_WRITES = {
+  put: PUT,
+  delete: DELETE,
+  batch: BATCH,
+  "compare-and-set": COMPARE_AND_SET,
+  increment: INCREMENT,
+  txn: TXN,
+  "set-ttl": SET_TTL,
+};
+
+export type ShardWrite = BodyIn<typeof KEY_WRITES>;
+type WriteResult = ResultIn<typeof KEY_WRITES>;
+
+export function isKeyWrite(body: { readonly type: string }): body is ShardWrite {
+  return body.type in KEY_WRITES;
+}
+
+export function keyWriteOf({ type }: ShardWrite): KeyWrite<ShardWrite, WriteResult> {
+  return KEY_WRITES[type];
+}
+
+/** @throws KvError to refuse the write, before anything has changed */
+export function applyWrite(state: WritableState, write: ShardWrite): WriteResult {
+  const definition = keyWriteOf(write);
+  checkUserKeyspace(write.keyspace);
+  definition.check(write, CONTRACT);
+  return definition.apply(state, write);
+}
+
+/** As {@link applyWrite} for a put, straight from the store key in the log. */
+export function applyPut(
+  state: WritableState,
+  storeKey: Uint8Array,
+  value: Uint8Array,
+  ttlMs: number,
+): Written<"put"> {
+  checkStoreKey(storeKey);
+  checkTtl(ttlMs);
+  state.put(storeKey, value, expiryAfter(state, ttlMs));
+  return { type: "put", revision: state.revision };
+}
+
+/** As {@link applyWrite} for a delete, straight from the store key in the log. */
+export function applyDelete(state: WritableState, storeKey: Uint8Array): Existed<"delete"> {
+  checkStoreKey(storeKey);
+  const existed = state.exists(storeKey);
+  if (existed) state.remove(storeKey, "delete");
+  return { type: "delete", existed, revision: state.revision };
+}
+
+function checkStoreKey(storeKey: Uint8Array): void {
+  checkUserKeyspace(keyspaceOf(storeKey));
+  const length = storeKey.length - KEYSPACE_PREFIX_BYTES;
+  if (length <= 0 || length > MAX_KEY_BYTES) checkKey(fromStoreKey(storeKey), CONTRACT);
+}
+
+function checkKeyAndTtl(write: Pick<Increment, "key" | "ttlMs">, limits: KvLimits): void {
+  checkKey(write.key, limits);
+  checkTtl(write.ttlMs);
+}
+
+function hasTtl({ ttlMs }: { readonly ttlMs: number }): boolean {
+  return ttlMs > 0;
+}
+
+function levelOfKeepTtl({ keepTtl }: Pick<Increment, "keepTtl">): FeatureLevel {
+  return keepTtl === true ? FEATURE_LEVELS.expireAndTake : FEATURE_LEVELS.first;
+}
+
+function expiryAfter(state: WritableState, ttlMs: number): number {
+  return ttlMs > 0 ? state.nowMs() + ttlMs : 0;
+}
+
+function writeExisted(writer: ByteWriter, { existed, revision }: Existed<string>): void {
+  writer.flag(existed);
+  writer.varint(revision);
+}
+
+function keysPutBy(steps: readonly TxnOperation[]): Uint8Array[] {
+  return steps.filter(({ type }) => type === "put").map(({ key }) => key);
+}
+
+function growthBy(
+  steps: readonly { type: string; key: Uint8Array; value?: Uint8Array | undefined }[],
+  sizeOf: SizeOf,
+): Usage {
+  const growth = { keys: 0, bytes: 0 };
+  const writes = steps.filter(({ type }) => type !== "get");
+  const lastWrites = new Map(writes.map((step) => [nameOf(step.key), step]));
+  for (const { key, value } of lastWrites.values()) {
+    const before = sizeOf(key);
+    const after = value === undefined ? 0 : key.length + value.length;
+    growth.keys += Math.sign(after) - Math.sign(before);
+    growth.bytes += after - before;
+  }
+  return growth;
+}

@@ -1,0 +1,236 @@
+/** Takes and range deletions. Each does a bounded step, and reads all it needs before it writes. */
+
+import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
+import { fromStoreKey, toStoreKey } from "../../kv/keyspace.js";
+import { KvError } from "../../kv/kv-error.js";
+import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../../kv/limits.js";
+import type { ScanEntry } from "../../kv/requests.js";
+import { MAX_HOLDS } from "../hold-table.js";
+import type { Removal } from "../removal-journal.js";
+import type { ShardRange } from "../shard-replica.js";
+import type { ShardState } from "../shard-state.js";
+import { storeRange } from "../store-range.js";
+import { checkUserKeyspace, isStepFull, type ShardParts, type StoreCommand } from "./definition.js";
+import { readEntry, readList, readRange, writeOptionalEntry, writeRange } from "./fields.js";
+
+/** The phases of a take, in order; see `routing/range-writes.ts`. */
+export const TAKE_PHASES = ["plan", "share", "whole"] as const;
+
+/** What one shard is to give to a take over several. */
+export interface TakeShare {
+  readonly shard: number;
+  readonly limit: number;
+  readonly maxBytes: number;
+}
+
+export interface TakeStage {
+  readonly phase: (typeof TAKE_PHASES)[number];
+  /** The shard keeps the first plan of a write id, and returns it with every answer to that id. */
+  readonly plan: readonly TakeShare[];
+}
+
+/** Removes or holds the first keys of a range that are not held. */
+export interface ShardTake extends TakeStage {
+  readonly type: "take";
+  readonly range: ShardRange;
+  readonly limit: number;
+  /** Only the first entry of the phase "whole" may exceed it. */
+  readonly maxBytes: number;
+  /** 0 removes the keys. */
+  readonly holdMs: number;
+}
+
+export interface TakeResult extends TakeStage {
+  readonly type: "take";
+  readonly entries: readonly ScanEntry[];
+  readonly nowMs: number;
+  /** The command met only expired keys within its bound, and has to be proposed again. */
+  readonly isUnfinished: boolean;
+  /** The answer comes from the session's memory. */
+  readonly isRepeated: boolean;
+}
+
+const NOTHING = new Uint8Array(0);
+const LEAST_SHARE_BYTES = 3;
+
+export const TAKE: StoreCommand<ShardTake, TakeResult> = {
+  kind: 8,
+  freesSpace: false,
+  walksKeys: true,
+  startsTimer: ({ holdMs }) => holdMs > 0,
+  writeBody(writer, body) {
+    writeRange(writer, body.range);
+    writer.varint(body.limit);
+    writer.varint(body.maxBytes);
+    writer.varint(body.holdMs);
+    writeStage(writer, body);
+  },
+  readBody: (reader) => ({
+    type: "take",
+    range: readRange(reader),
+    limit: reader.varint(),
+    maxBytes: reader.varint(),
+    holdMs: reader.varint(),
+    ...readStage(reader),
+  }),
+  apply: take,
+  writeResult(writer, result) {
+    writeStage(writer, result);
+    writer.varint(result.nowMs);
+    writer.flag(result.isUnfinished);
+    writer.flag(result.isRepeated);
+    writer.varint(result.entries.length);
+    for (const entry of result.entries) {
+      writer.sizedBytes(entry.key);
+      writeOptionalEntry(writer, entry);
+    }
+  },
+  readResult: (reader) => ({
+    type: "take",
+    ...readStage(reader),
+    nowMs: reader.varint(),
+    isUnfinished: reader.flag(),
+    isRepeated: reader.flag(),
+    entries: readList(reader, 1, () => {
+      const key = reader.sizedBytes();
+      if (!reader.flag()) throw new MalformedBytes("a taken key without an entry");
+      return { key, ...readEntry(reader) };
+    }),
+  }),
+};
+
+/**
+ * Removes the first keys of a range, held or not. Expired keys go too, but are not counted.
+ * `resumeAfter` is the last key removed, or empty when the range has no more.
+ */
+const DELETE_RANGE: StoreCommand<
+  { readonly type: "delete-range"; readonly range: ShardRange },
+  { readonly type: "delete-range"; readonly deleted: number; readonly resumeAfter: Uint8Array }
+> = {
+  kind: 9,
+  freesSpace: true,
+  walksKeys: true,
+  startsTimer: () => false,
+  writeBody: (writer, { range }) => writeRange(writer, range),
+  readBody: (reader) => ({ type: "delete-range", range: readRange(reader) }),
+  apply({ db, state }, { range }) {
+    checkUserKeyspace(range.keyspace);
+    const removals: Removal[] = [];
+    let bytes = 0;
+    let resumeAfter: Uint8Array = NOTHING;
+    for (const key of db.keysSync(storeRange(range))) {
+      if (isStepFull(removals.length, bytes)) {
+        resumeAfter = fromStoreKey(removals.at(-1)?.storeKey ?? NOTHING);
+        break;
+      }
+      removals.push({ kind: state.exists(key) ? "delete" : "expire", storeKey: Buffer.from(key) });
+      bytes += key.length;
+    }
+    removeAll(state, removals);
+    const deleted = removals.filter(({ kind }) => kind === "delete").length;
+    return { type: "delete-range", deleted, resumeAfter };
+  },
+  writeResult(writer, { deleted, resumeAfter }) {
+    writer.varint(deleted);
+    writer.sizedBytes(resumeAfter);
+  },
+  readResult: (reader) => ({
+    type: "delete-range",
+    deleted: reader.varint(),
+    resumeAfter: reader.sizedBytes(),
+  }),
+};
+
+export const RANGE_COMMANDS = { take: TAKE, "delete-range": DELETE_RANGE };
+
+/** Whether an encoded result is that of a take which was not refused. */
+export function isTakeResult(bytes: Uint8Array): boolean {
+  return bytes[0] === TAKE.kind;
+}
+
+function take({ state }: ShardParts, command: ShardTake): TakeResult {
+  checkUserKeyspace(command.range.keyspace);
+  checkTake(command);
+  const { phase, plan, holdMs, range } = command;
+  const nowMs = state.nowMs();
+  const { entries, removals, isUnfinished } = select(state, command);
+  if (holdMs > 0 && state.holds.size + entries.length > MAX_HOLDS) throw tooManyHolds();
+  for (const { key } of entries) {
+    const storeKey = toStoreKey(range.keyspace, key);
+    if (holdMs > 0) state.holds.hold(storeKey, nowMs + holdMs);
+    else removals.push({ kind: "delete", storeKey });
+  }
+  removeAll(state, removals);
+  return { type: "take", phase, plan, entries, nowMs, isUnfinished, isRepeated: false };
+}
+
+/**
+ * The answer to a take whose write id was answered with `before`. A write id moves on to a later
+ * phase only while it has taken nothing, so each phase gives the same entries whenever it is asked.
+ * @returns undefined when the command has to run
+ */
+export function repeatTake(before: TakeResult, { phase }: ShardTake): TakeResult | undefined {
+  const ahead = TAKE_PHASES.indexOf(phase) - TAKE_PHASES.indexOf(before.phase);
+  if (ahead < 0) return { ...before, phase, entries: [], isUnfinished: false, isRepeated: true };
+  if (before.entries.length === 0 && (ahead > 0 || before.isUnfinished)) return undefined;
+  return { ...before, isRepeated: true };
+}
+
+/** Finds the entries to take, and the expired keys on the way to them. */
+function select(state: ShardState, { range, limit, maxBytes, phase }: ShardTake) {
+  const entries: ScanEntry[] = [];
+  const removals: Removal[] = [];
+  let roomBytes = Math.min(maxBytes, MAX_TAKE_BYTES);
+  let expiredBytes = 0;
+  for (const storeKey of limit > 0 ? state.holds.freeKeys(range, state.nowMs(), "command") : []) {
+    if (isStepFull(removals.length, expiredBytes)) {
+      return { entries, removals, isUnfinished: entries.length === 0 };
+    }
+    const stored = state.entry(storeKey);
+    if (stored === undefined) {
+      removals.push({ kind: "expire", storeKey });
+      expiredBytes += storeKey.length;
+      continue;
+    }
+    const entry = { key: fromStoreKey(storeKey), ...stored };
+    roomBytes -= takenBytes(entry);
+    if (roomBytes < 0 && (entries.length > 0 || phase !== "whole")) break;
+    entries.push(entry);
+    if (entries.length === limit) break;
+  }
+  return { entries, removals, isUnfinished: false };
+}
+
+function removeAll(state: ShardState, removals: readonly Removal[]): void {
+  for (const { storeKey, kind } of removals) state.remove(storeKey, kind);
+  state.removals.add(state.index, removals);
+}
+
+function tooManyHolds(): KvError {
+  return new KvError({
+    code: "INDEX_FULL",
+    message: `a shard keeps at most ${MAX_HOLDS} keys on hold: delete those that are done`,
+    metadata: { limit: String(MAX_HOLDS) },
+  });
+}
+
+function writeStage(writer: ByteWriter, { phase, plan }: TakeStage): void {
+  writer.u8(TAKE_PHASES.indexOf(phase));
+  writer.varint(plan.length);
+  for (const { shard, limit, maxBytes } of plan) {
+    writer.varint(shard);
+    writer.varint(limit);
+    writer.varint(maxBytes);
+  }
+}
+
+function readStage(reader: ByteReader): TakeStage {
+  const phase = TAKE_PHASES[reader.u8()];
+  if (phase === undefined) throw new MalformedBytes("an unknown phase of a take");
+  const plan = readList(reader, LEAST_SHARE_BYTES, () => ({
+    shard: reader.varint(),
+    limit: reader.varint(),
+    maxBytes: reader.varint(),
+  }));
+  return { phase, plan };
+}

@@ -1,0 +1,153 @@
+/** The commands that keep a shard in order: expiry, dropped keyspaces, sessions and checksums. */
+
+import type { Revision } from "../../kv/entry.js";
+import { keyspacePrefix } from "../../kv/keyspace.js";
+import type { StoreReader } from "../buffered-store.js";
+import type { ShardState } from "../shard-state.js";
+import { dueOf, EXPIRY_PREFIX } from "../system-keys.js";
+import { type BodyIn, checkUserKeyspace, isStepFull, type StoreCommand } from "./definition.js";
+import { readKeyspace, readRevision } from "./fields.js";
+
+/** The result of a bounded step: while `isMore` is true, the command has to be proposed again. */
+type Step<Type> = {
+  readonly type: Type;
+  readonly isMore: boolean;
+};
+
+const nothing = (): void => undefined;
+
+/** Moves the shard's clock to the command's time, and ends the holds, keys and sessions that are due. */
+const EXPIRE: StoreCommand<{ readonly type: "expire" }, Step<"expire">> = {
+  kind: 16,
+  freesSpace: true,
+  walksKeys: true,
+  startsTimer: () => false,
+  writeBody: nothing,
+  readBody: () => ({ type: "expire" }),
+  apply({ db, state, sessions }) {
+    const hasMoreHolds = state.holds.endLapsed(state.nowMs());
+    const hasMoreKeys = expireKeys(db, state);
+    const hasMoreSessions = sessions.endIdle(state);
+    return { type: "expire", isMore: hasMoreHolds || hasMoreKeys || hasMoreSessions };
+  },
+  writeResult: (writer, { isMore }) => writer.flag(isMore),
+  readResult: (reader) => ({ type: "expire", isMore: reader.flag() }),
+};
+
+const DROP_KEYSPACE: StoreCommand<
+  { readonly type: "drop-keyspace"; readonly keyspace: number },
+  Step<"drop-keyspace">
+> = {
+  kind: 17,
+  freesSpace: true,
+  walksKeys: true,
+  startsTimer: () => false,
+  writeBody: (writer, { keyspace }) => writer.varint(keyspace),
+  readBody: (reader) => ({ type: "drop-keyspace", keyspace: readKeyspace(reader) }),
+  apply({ db, state }, { type, keyspace }) {
+    checkUserKeyspace(keyspace);
+    let removed = 0;
+    let bytes = 0;
+    for (const key of db.keysSync({ prefix: keyspacePrefix(keyspace) })) {
+      if (isStepFull(removed, bytes)) return { type, isMore: true };
+      state.remove(Buffer.from(key), "delete");
+      removed += 1;
+      bytes += key.length;
+    }
+    return { type, isMore: false };
+  },
+  writeResult: (writer, { isMore }) => writer.flag(isMore),
+  readResult: (reader) => ({ type: "drop-keyspace", isMore: reader.flag() }),
+};
+
+const OPEN_SESSION: StoreCommand<
+  { readonly type: "open-session"; readonly sessionId: Uint8Array; readonly idleTimeoutMs: number },
+  { readonly type: "open-session" }
+> = {
+  kind: 18,
+  freesSpace: false,
+  isIdempotent: true,
+  startsTimer: () => true,
+  writeBody(writer, { sessionId, idleTimeoutMs }) {
+    writer.sizedBytes(sessionId);
+    writer.varint(idleTimeoutMs);
+  },
+  readBody: (reader) => ({
+    type: "open-session",
+    sessionId: reader.sizedBytes(),
+    idleTimeoutMs: reader.varint(),
+  }),
+  apply({ state, sessions }, { type, sessionId, idleTimeoutMs }) {
+    sessions.open(state, sessionId, idleTimeoutMs);
+    return { type };
+  },
+  writeResult: nothing,
+  readResult: () => ({ type: "open-session" }),
+};
+
+const CLOSE_SESSION: StoreCommand<
+  { readonly type: "close-session"; readonly sessionId: Uint8Array },
+  { readonly type: "close-session" }
+> = {
+  kind: 19,
+  freesSpace: true,
+  isIdempotent: true,
+  startsTimer: () => false,
+  writeBody: (writer, { sessionId }) => writer.sizedBytes(sessionId),
+  readBody: (reader) => ({ type: "close-session", sessionId: reader.sizedBytes() }),
+  apply({ state, sessions }, { type, sessionId }) {
+    sessions.close(state, sessionId);
+    return { type };
+  },
+  writeResult: nothing,
+  readResult: () => ({ type: "close-session" }),
+};
+
+/** Changes nothing. Each replica works out a digest of its state as of this command. */
+const CHECKSUM: StoreCommand<
+  { readonly type: "checksum" },
+  { readonly type: "checksum"; readonly revision: Revision }
+> = {
+  kind: 20,
+  freesSpace: false,
+  startsTimer: () => false,
+  writeBody: nothing,
+  readBody: () => ({ type: "checksum" }),
+  apply: ({ state }) => ({ type: "checksum", revision: state.revision }),
+  writeResult: (writer, { revision }) => writer.varint(revision),
+  readResult: (reader) => ({ type: "checksum", revision: readRevision(reader) }),
+};
+
+export const UPKEEP_COMMANDS = {
+  expire: EXPIRE,
+  "drop-keyspace": DROP_KEYSPACE,
+  "open-session": OPEN_SESSION,
+  "close-session": CLOSE_SESSION,
+  checksum: CHECKSUM,
+};
+
+export type ShardUpkeep = BodyIn<typeof UPKEEP_COMMANDS>;
+
+/** Removes keys that have expired by the shard's clock, in the order of their expiry. @returns whether more have */
+function expireKeys(db: StoreReader, state: ShardState): boolean {
+  if (state.earliestExpiryMs > state.nowMs()) return false;
+  let removed = 0;
+  let bytes = 0;
+  for (const key of db.keysSync({ prefix: EXPIRY_PREFIX })) {
+    const { expiresAtMs, storeKey } = dueOf(key);
+    if (expiresAtMs > state.nowMs()) {
+      state.noteEarliestExpiry(expiresAtMs);
+      return false;
+    }
+    if (isStepFull(removed, bytes)) {
+      state.noteEarliestExpiry(expiresAtMs);
+      return true;
+    }
+    // Removing the key takes it out of the index of expiries, too.
+    if (state.storedExpiry(storeKey) === expiresAtMs) state.remove(storeKey, "expire");
+    else state.removeExpiry(key);
+    removed += 1;
+    bytes += key.length;
+  }
+  return false;
+}
