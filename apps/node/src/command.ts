@@ -1,4 +1,5 @@
 /** The command line: settings, start, signals, exit code. Everything of the process comes in as an argument. */
+
 import { readFileSync } from "node:fs";
 import type { Clock } from "@titan/bitcask";
 import { ConfigError } from "./config/config-error.js";
@@ -23,10 +24,10 @@ import { createLogger, type Logger, type LogSink } from "./logger.js";
 import { withLevels } from "./monitoring/log-levels.js";
 import { runNode } from "./node.js";
 import { NodeError, type NodeErrorCode } from "./node-error.js";
-import { sharedController } from "./routing/shared-end.js";
 import type { RunningNode } from "./running-node.js";
 import { nodePorts, type StorePorts } from "./store-ports.js";
 import { VERSION } from "./version.js";
+import { sharedController } from "./waiting.js";
 
 /** Signals that ask to stop. SIGHUP: the terminal is gone. */
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;

@@ -1,12 +1,14 @@
 /** What a node shows to clients and to nodes that are not yet of its cluster: the gRPC server and what it serves. */
+
 import { hostname } from "node:os";
-import type { GetStatusResponse } from "@titan/proto";
 import {
   BackupServiceDefinition,
+  type GetStatusResponse,
   KvExtensionServiceDefinition,
   KvServiceDefinition,
 } from "@titan/proto";
 import type { AccessControl } from "./access/access-control.js";
+import type { CallLimits } from "./call-limits.js";
 import type { Cluster } from "./cluster/cluster.js";
 import { ClusterAdmin, serveTransfers } from "./cluster/cluster-admin.js";
 import type { ClusterDialer } from "./cluster/join/cluster-dialer.js";
@@ -38,7 +40,6 @@ import { lateService, starting } from "./services/late-service.js";
 import { createPipelineService } from "./services/pipeline-service.js";
 import { SERVED_NAMES } from "./services/reflection-service.js";
 import { RpcErrors } from "./services/rpc-error.js";
-import type { CallLimits } from "./shard/shard-replica.js";
 import type { StoreFailure } from "./store-failure.js";
 import type { StorePorts } from "./store-ports.js";
 import type { NodeTls } from "./tls/node-tls.js";

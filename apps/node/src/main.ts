@@ -3,7 +3,7 @@ import { setFlagsFromString } from "node:v8";
 import { processIo, runCommand } from "./command.js";
 import { devIo, runDev } from "./dev/run-dev.js";
 import { EXIT_CRASH } from "./exit-code.js";
-import { holdProcess } from "./hold-process.js";
+import { holdProcess } from "./waiting.js";
 
 // V8 leaves a small heap so little room that a busy node runs a full collection every few seconds,
 // and each one drops code that has not run lately. These trade some memory for that time.

@@ -14,7 +14,6 @@ import { withReachableAddress } from "./config/reachable-address.js";
 import type { Settings } from "./config/settings.js";
 import { raftTicksOf } from "./config/timing-settings.js";
 import { type GrpcFrontEnd, openGrpcFrontEnd } from "./grpc-front-end.js";
-import { holdProcess } from "./hold-process.js";
 import type { Logger } from "./logger.js";
 import { maxEntryBytes } from "./message-sizes.js";
 import { serveLogLevels } from "./monitoring/log-level-service.js";
@@ -26,6 +25,7 @@ import { StoreFailure } from "./store-failure.js";
 import type { StorePorts } from "./store-ports.js";
 import { openTls } from "./tls/node-tls.js";
 import { VERSION } from "./version.js";
+import { holdProcess } from "./waiting.js";
 import { whenReady } from "./when-ready.js";
 
 /** What a node asks of the outside world. */

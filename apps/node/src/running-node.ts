@@ -1,14 +1,15 @@
 /** A node that serves, and how it ends. */
+
 import type { Clock } from "@titan/bitcask";
 import type { GetStatusResponse } from "@titan/proto";
 import type { Cluster } from "./cluster/cluster.js";
 import type { Settings } from "./config/settings.js";
 import type { GrpcFrontEnd } from "./grpc-front-end.js";
-import { holdProcess } from "./hold-process.js";
 import type { Logger } from "./logger.js";
 import type { NodeError } from "./node-error.js";
 import type { Router } from "./routing/router.js";
 import type { StoreFailure } from "./store-failure.js";
+import { holdProcess } from "./waiting.js";
 
 export interface RunningNodeParts {
   readonly settings: Settings;

@@ -8,9 +8,9 @@ import { type BackupServiceDeps, createBackupService } from "./backup/backup-ser
 import type { ClusterFoundation } from "./cluster/open-cluster.js";
 import type { Settings } from "./config/settings.js";
 import type { KvLimits } from "./kv/limits.js";
-import type { ClusterView } from "./routing/cluster-view.js";
 import { Router } from "./routing/router.js";
-import { servePeers } from "./routing/serve-peers.js";
+import { servePeers } from "./routing/shard-access.js";
+import type { ClusterView } from "./routing/shard-routes.js";
 import type { Calls } from "./services/calls.js";
 import { createKvCalls, type KvCalls } from "./services/kv-calls.js";
 import { createKvExtensionService } from "./services/kv-extension-service.js";

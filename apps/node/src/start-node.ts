@@ -6,9 +6,9 @@ import { type Logger, silentLogger } from "./logger.js";
 import { withLevels } from "./monitoring/log-levels.js";
 import { runNode } from "./node.js";
 import { NodeError } from "./node-error.js";
-import { sharedController } from "./routing/shared-end.js";
 import type { RunningNode } from "./running-node.js";
 import { nodePorts, type StorePorts } from "./store-ports.js";
+import { sharedController } from "./waiting.js";
 
 /**
  * The settings of `titan-node --help`, in camelCase; sizes in bytes or as `"64KiB"`, times in

@@ -1,8 +1,10 @@
 /** When a node that has opened its part of the cluster may say that it serves. */
+
 import type { Clock } from "@titan/bitcask";
 import type { Cluster } from "./cluster/cluster.js";
 import { raiseFeatureLevel } from "./cluster/raise-feature-level.js";
 import { NodeError } from "./node-error.js";
+import { sleep } from "./waiting.js";
 
 const LOOK_MS = 10;
 /** Longer than elections take. Without a majority there is no leader to wait for, and stale reads can be served. */
@@ -22,9 +24,7 @@ export async function whenReady(
     // Others would go on with their replicas; here there is nobody who has what this node has not.
     if (isAlone(cluster)) for (const failure of cluster.replicas.failures()) throw failure;
     if (signal.aborted) throw new NodeError("NODE_STOPPED", "the node was told to stop");
-    await new Promise<void>((resolve) => {
-      clock.schedule(LOOK_MS, resolve);
-    });
+    await sleep(clock, LOOK_MS);
   }
   // Raising the level needs every node, so a new cluster does it while all founders are there.
   const { epoch, featureLevel } = cluster.map.current;

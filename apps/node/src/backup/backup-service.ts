@@ -1,4 +1,5 @@
 /** BackupService. The format and the files are the client's business: `@titan/client/backup`. */
+
 import type { Clock } from "@titan/bitcask";
 import type {
   BackupServiceImplementation,
@@ -8,14 +9,14 @@ import type {
   RestoreEntriesRequest,
 } from "@titan/proto";
 import type { CallContext } from "nice-grpc";
+import type { CallLimits } from "../call-limits.js";
 import type { ClusterFoundation } from "../cluster/open-cluster.js";
 import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../kv/keyspace.js";
 import { invalidField } from "../kv/kv-error.js";
-import type { ClusterView } from "../routing/cluster-view.js";
 import type { Router } from "../routing/router.js";
+import type { ClusterView } from "../routing/shard-routes.js";
 import { timeLeft } from "../services/call-deadline.js";
 import type { Calls } from "../services/calls.js";
-import type { CallLimits } from "../shard/shard-replica.js";
 import { ClusterPins, servePins } from "./cluster-pins.js";
 import { LocalPins, PAGE_BYTES } from "./local-pins.js";
 

@@ -1,4 +1,5 @@
 /** Takes, renews and reads the pins of a backup on whichever nodes keep the shards. */
+
 import {
   PinShardsRequest,
   ReadPinRequest,
@@ -7,12 +8,12 @@ import {
   RenewPinsResponse,
   ShardPin,
 } from "@titan/proto";
+import type { CallLimits } from "../call-limits.js";
 import { holdersOf } from "../cluster/map/cluster-map.js";
 import { toKvError } from "../kv/engine-failure.js";
 import { invalidField, KvError, type KvErrorCode } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
-import type { ClusterView } from "../routing/cluster-view.js";
-import type { CallLimits } from "../shard/shard-replica.js";
+import type { ClusterView } from "../routing/shard-routes.js";
 import { type LocalPins, lostPin } from "./local-pins.js";
 
 /** A node that hangs holds up a renewal no longer than this. */

@@ -1,14 +1,16 @@
 /** The snapshots that this node holds for running backups. */
 import type { Clock, Snapshot } from "@titan/bitcask";
 import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin } from "@titan/proto";
+import type { CallLimits } from "../call-limits.js";
 import { fromStoreKey, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import { noReplica } from "../routing/shard-access.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 import { decodeHead, EMPTY_HEAD } from "../shard/shard-head.js";
-import type { CallLimits, Freshness } from "../shard/shard-replica.js";
+import type { Freshness } from "../shard/shard-replica.js";
 import { decodeStoredRecord } from "../shard/stored-record.js";
 import { HEAD_KEY } from "../shard/system-keys.js";
+import { sleep } from "../waiting.js";
 
 export interface LocalPinsDeps {
   readonly self: number;
@@ -159,9 +161,7 @@ async function readPage(
     if (sliceBytes < SLICE_BYTES) continue;
     sliceBytes = 0;
     slices += 1;
-    await new Promise<void>((resolve) => {
-      clock.schedule(0, resolve);
-    });
+    await sleep(clock, 0);
   }
   return { entries, more: false, lost: "" };
 }

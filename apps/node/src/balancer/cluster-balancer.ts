@@ -1,5 +1,7 @@
 /** The balancer in a cluster: what it sees are the nodes' reports, what it does are calls to the shards' leaders. */
+
 import type { Clock } from "@titan/bitcask";
+import type { CallLimits } from "../call-limits.js";
 import { encodeTransfer } from "../cluster/cluster-admin.js";
 import type { ClusterMap } from "../cluster/map/cluster-map.js";
 import type { MapCommand } from "../cluster/map/map-command.js";
@@ -10,7 +12,7 @@ import type { Logger } from "../logger.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 import { notLeader } from "../shard/raft-failure.js";
-import type { CallLimits, ShardStatus } from "../shard/shard-replica.js";
+import type { ShardStatus } from "../shard/shard-replica.js";
 import {
   Balancer,
   type BalancerOptions,

@@ -1,11 +1,12 @@
 /** Changes of a shard's members, made at its leader: on this node, or asked of a peer in JSON. */
+
 import { isRaftError, type MemberChange, toNodeId } from "@titan/raft";
 import { z } from "zod";
+import type { CallLimits } from "../call-limits.js";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 import { notLeader, toShardError } from "../shard/raft-failure.js";
-import type { CallLimits } from "../shard/shard-replica.js";
 
 const node = z.int().min(1);
 const changeSchema = z.object({

@@ -1,7 +1,7 @@
 /** What people and joining nodes ask of the cluster, on any node of it. */
-import { KvError } from "../kv/kv-error.js";
+import type { CallLimits } from "../call-limits.js";
+import { KvError, shownName } from "../kv/kv-error.js";
 import { checkTtl } from "../kv/limits.js";
-import type { CallLimits } from "../shard/shard-replica.js";
 import type { ClusterParts } from "./cluster.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "./join/cluster-dialer.js";
 import type { Self } from "./join/introduction.js";
@@ -170,7 +170,7 @@ export class ClusterAdmin {
     const { map, self } = this.#cluster;
     const node = id === "" ? nodeOf(map.current, self) : nodeById(map.current, id);
     if (node !== undefined) return node;
-    const shown = id.slice(0, 64).replace(/[\uD800-\uDBFF]$/u, "…");
+    const shown = shownName(id);
     throw new KvError({
       code: "NODE_UNKNOWN",
       message: `there is no node ${JSON.stringify(shown)}`,

@@ -3,8 +3,10 @@
  * restart Raft waits that long. That is too short if the node comes back with a smaller timeout or
  * without leases, so the file `lease-promise` keeps the length of the promises of the last run.
  */
+
 import { readSmallFile, replaceFile } from "@titan/platform";
 import type { StorePorts } from "../store-ports.js";
+import { sleep } from "../waiting.js";
 
 const FILE = "lease-promise";
 
@@ -18,9 +20,7 @@ export async function outwaitFormerPromises(
   const formerMs = Number(bytes?.toString() ?? 0);
   if (formerMs === promiseMs) return;
   if (formerMs > promiseMs) {
-    await new Promise<void>((resolve) => {
-      clock.schedule(formerMs, resolve);
-    });
+    await sleep(clock, formerMs);
   }
   await replaceFile(fileSystem, dataDir, FILE, Buffer.from(`${promiseMs}\n`));
 }

@@ -1,7 +1,9 @@
 /** Raises the cluster's feature level at once, rather than at the balancer's next look. */
+
 import type { Clock } from "@titan/bitcask";
 import { commonLevel } from "../balancer/cluster-balancer.js";
 import { KvError } from "../kv/kv-error.js";
+import { sleep } from "../waiting.js";
 import type { ClusterParts } from "./cluster.js";
 import { featureLevelOf } from "./map/feature-level.js";
 
@@ -44,7 +46,7 @@ export function whileFounding(
   return async () => {
     await raise();
     while (map.current.epoch === 1 && clock.monotonicMs() < endMs) {
-      await new Promise<void>((resolve) => clock.schedule(FOUNDING.pauseMs, resolve));
+      await sleep(clock, FOUNDING.pauseMs);
       await raise();
     }
   };

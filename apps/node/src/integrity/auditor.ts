@@ -10,17 +10,17 @@
 
 import type { Clock } from "@titan/bitcask";
 import { z } from "zod";
+import type { CallLimits } from "../call-limits.js";
 import type { MapCommand } from "../cluster/map/map-command.js";
 import type { MapView } from "../cluster/map/map-source.js";
 import type { DivergentReplica } from "../cluster/node-report.js";
 import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
-import { sharedController } from "../routing/shared-end.js";
 import { decodeResult, encodeCommand } from "../shard/commands/command-codec.js";
 import { isDamage } from "../shard/damaged-value.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
-import type { CallLimits } from "../shard/shard-replica.js";
+import { sharedController } from "../waiting.js";
 import { compareDigests, type Verdict } from "./compare-digests.js";
 
 export interface AuditorDeps {

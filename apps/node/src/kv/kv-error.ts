@@ -80,3 +80,8 @@ export function invalidField(field: string, problem: string): KvError {
     metadata: { field },
   });
 }
+
+/** Cuts a name that a client gave for a message. Trailers take well-formed text only, so no half of a surrogate pair is left. */
+export function shownName(name: string): string {
+  return name.slice(0, 64).replace(/[\uD800-\uDBFF]$/u, "…");
+}

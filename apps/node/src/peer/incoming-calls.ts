@@ -4,24 +4,12 @@
  */
 
 import { MalformedBytes } from "@titan/platform";
+import type { CallLimits } from "../call-limits.js";
 import { toKvError } from "../kv/engine-failure.js";
 import { KvError } from "../kv/kv-error.js";
-import type { Logger } from "../logger.js";
-import type { CallLimits } from "../shard/shard-replica.js";
-import { encodeError } from "./error-codec.js";
-import type { PeerHandler } from "./peer-calls.js";
-import type { PeerLimits, PeerStats } from "./peer-options.js";
-import { type PeerRecord, RECORD } from "./peer-record.js";
+import type { LinkDeps } from "./peer-calls.js";
+import { encodeError, type PeerRecord, RECORD } from "./peer-record.js";
 import type { QueuedRecord, SendQueue } from "./send-queue.js";
-
-export interface IncomingCallsDeps {
-  readonly peer: number;
-  readonly queue: SendQueue;
-  readonly handlers: ReadonlyMap<number, PeerHandler>;
-  readonly limits: PeerLimits;
-  readonly stats: PeerStats;
-  readonly logger: Pick<Logger, "error">;
-}
 
 /** Refusals that wait to be sent; who causes more does not play by the rules. */
 const MAX_WAITING_REFUSALS = 65_536;
@@ -30,33 +18,30 @@ const MAX_WAITING_REFUSALS = 65_536;
 class IncomingCall implements CallLimits {
   readonly timeoutMs: number;
   #controller: AbortController | undefined;
-  #isCancelled = false;
+  isCancelled = false;
 
   constructor(timeoutMs: number) {
     this.timeoutMs = timeoutMs;
   }
 
-  get isCancelled(): boolean {
-    return this.#isCancelled;
-  }
-
   get signal(): AbortSignal {
     if (this.#controller === undefined) {
       this.#controller = new AbortController();
-      if (this.#isCancelled) this.#controller.abort();
+      if (this.isCancelled) this.#controller.abort();
     }
     return this.#controller.signal;
   }
 
   cancel(): void {
-    this.#isCancelled = true;
+    this.isCancelled = true;
     this.#controller?.abort();
   }
 }
 
 /** Of one stream, as sequences mean nothing beyond it. */
 export class IncomingCalls {
-  readonly #deps: IncomingCallsDeps;
+  readonly #deps: LinkDeps;
+  readonly #queue: SendQueue;
   /** By sequence: one stream is of one life of the calling process. */
   readonly #running = new Map<number, IncomingCall>();
   #epoch: number | undefined;
@@ -65,8 +50,9 @@ export class IncomingCalls {
   #refusals = 0;
   #onIdle: (() => void) | undefined;
 
-  constructor(deps: IncomingCallsDeps) {
+  constructor(deps: LinkDeps, queue: SendQueue) {
     this.#deps = deps;
+    this.#queue = queue;
   }
 
   /** @throws MalformedBytes for a call that no correct node makes */
@@ -162,7 +148,7 @@ export class IncomingCalls {
     body: Uint8Array,
     onGone: () => void,
   ): void {
-    this.#deps.queue.push({
+    this.#queue.push({
       kind,
       epoch,
       sequence,

@@ -1,5 +1,10 @@
-/** Calls from node to node, over the peers' transport. */
-import type { CallLimits } from "../shard/shard-replica.js";
+/** Calls from node to node: the methods, and the bounds on them. */
+
+import type { Random } from "@titan/bitcask";
+import type { Transport } from "@titan/raft/transport";
+import type { CallLimits } from "../call-limits.js";
+import type { Logger } from "../logger.js";
+import type { Timers } from "../waiting.js";
 
 /** What may be asked of a peer. The numbers are on the wire, and below `TRACED_FLAG`. */
 export const PEER_METHODS = {
@@ -49,4 +54,59 @@ export interface PeerCalls {
   call(to: number, method: PeerMethod, body: Uint8Array, limits: CallLimits): Promise<Uint8Array>;
   /** Whether a call has a way to go now. */
   isReachable(to: number): boolean;
+}
+
+/** Each bound is for one peer. */
+export interface PeerLimits {
+  /** Calls to the peer that have no answer. */
+  readonly calls: number;
+  /** Bytes of calls and answers that wait to be sent. */
+  readonly queuedBytes: number;
+  /** The peer's calls that are being worked on, or whose answers wait to be sent. */
+  readonly incomingCalls: number;
+  /** Bytes of those calls and answers. */
+  readonly incomingBytes: number;
+  /** Of one call or answer. */
+  readonly recordBytes: number;
+  /** First pause after a stream could not be opened; it doubles from time to time. */
+  readonly backoffMs: number;
+  /** Longest pause. */
+  readonly maxBackoffMs: number;
+}
+
+export const DEFAULT_PEER_LIMITS: PeerLimits = {
+  calls: 65_536,
+  queuedBytes: 64 * 1024 * 1024,
+  incomingCalls: 16_384,
+  incomingBytes: 64 * 1024 * 1024,
+  recordBytes: 64 * 1024 * 1024,
+  backoffMs: 20,
+  maxBackoffMs: 1_000,
+};
+
+/** Counts since the start, over all peers, for metrics. */
+export class PeerStats {
+  callsSent = 0;
+  callsServed = 0;
+  /** Calls of peers that were refused because too much of theirs was under way. */
+  callsRefused = 0;
+  streamsOpened = 0;
+  /** Streams that ended because of bytes that no correct node sends. */
+  malformedStreams = 0;
+  /** Answers that nobody waited for any more. */
+  strayAnswers = 0;
+}
+
+/** What the link to one peer and its parts share. */
+export interface LinkDeps {
+  readonly peer: number;
+  /** Tells this run of the process from earlier ones. */
+  readonly epoch: number;
+  readonly transport: Pick<Transport, "openStream">;
+  readonly clock: Timers;
+  readonly random: Random;
+  readonly limits: PeerLimits;
+  readonly stats: PeerStats;
+  readonly logger: Pick<Logger, "error" | "warn">;
+  readonly handlers: ReadonlyMap<number, PeerHandler>;
 }

@@ -1,35 +1,18 @@
 /** All that goes on between this node and one peer: calls in both directions. */
 
 import { MalformedBytes } from "@titan/platform";
+import type { CallLimits } from "../call-limits.js";
 import { KvError } from "../kv/kv-error.js";
-import type { Logger } from "../logger.js";
-import type { CallLimits } from "../shard/shard-replica.js";
-import { decodeError } from "./error-codec.js";
 import { IncomingCalls } from "./incoming-calls.js";
-import { OutgoingCall } from "./outgoing-call.js";
-import { type PeerHandler, WAITING_METHODS } from "./peer-calls.js";
-import type { PeerClock, PeerLimits, PeerRandom, PeerStats } from "./peer-options.js";
-import { type PeerRecord, RECORD, RecordReader } from "./peer-record.js";
-import { SendQueue, type SendQueueDeps } from "./send-queue.js";
-
-export interface PeerLinkDeps {
-  readonly peer: number;
-  /** Of this process. */
-  readonly epoch: number;
-  readonly transport: SendQueueDeps["transport"];
-  readonly clock: PeerClock;
-  readonly random: PeerRandom;
-  readonly limits: PeerLimits;
-  readonly stats: PeerStats;
-  readonly logger: Pick<Logger, "error" | "warn">;
-  readonly handlers: ReadonlyMap<number, PeerHandler>;
-}
+import { type LinkDeps, WAITING_METHODS } from "./peer-calls.js";
+import { decodeError, type PeerRecord, RECORD, RecordReader } from "./peer-record.js";
+import { type QueuedRecord, SendQueue } from "./send-queue.js";
 
 const NOTHING = new Uint8Array(0);
 const MAX_U32 = 2 ** 32 - 1;
 
 export class PeerLink {
-  readonly #deps: PeerLinkDeps;
+  readonly #deps: LinkDeps;
   readonly #queue: SendQueue;
   /** By sequence, in the order of the calls. */
   readonly #calls = new Map<number, OutgoingCall>();
@@ -42,20 +25,11 @@ export class PeerLink {
   /** This node is stopping, and waits to hear that the peer will not call any more. */
   #onLastCall: (() => void) | undefined;
 
-  constructor(deps: PeerLinkDeps) {
+  constructor(deps: LinkDeps) {
     this.#deps = deps;
-    const { peer, transport, clock, random, limits, stats } = deps;
-    this.#queue = new SendQueue({
-      peer,
-      transport,
-      clock,
-      random,
-      limits,
-      stats,
-      onCut: (why) => {
-        this.#onLastCall?.();
-        this.#loseSent(why);
-      },
+    this.#queue = new SendQueue(deps, (why) => {
+      this.#onLastCall?.();
+      this.#loseSent(why);
     });
   }
 
@@ -113,7 +87,7 @@ export class PeerLink {
     if (!this.isReachable) return;
     await new Promise<void>((resolve) => {
       this.#onLastCall = resolve;
-      this.#signal(RECORD.stop, resolve);
+      this.#signal(RECORD.stop, 0, resolve);
     });
     await this.#incoming?.idle();
     await this.#queue.end();
@@ -121,9 +95,8 @@ export class PeerLink {
 
   /** Reads a stream of the peer to its end. @throws what ends it */
   async receive(chunks: AsyncIterable<Uint8Array>): Promise<void> {
-    const { peer, handlers, limits, stats, logger } = this.#deps;
-    const queue = this.#queue;
-    const incoming = new IncomingCalls({ peer, queue, handlers, limits, stats, logger });
+    const { peer, limits, stats, logger } = this.#deps;
+    const incoming = new IncomingCalls(this.#deps, this.#queue);
     this.#incoming?.cancelAll();
     this.#incoming = incoming;
     this.#isPeerStopping = false;
@@ -156,7 +129,7 @@ export class PeerLink {
     this.#isUp = false;
     this.#onLastCall?.();
     this.#queue.close();
-    for (const call of this.#calls.values()) call.lose("the node is stopping");
+    for (const call of this.#calls.values()) call.onLost("the node is stopping");
     this.#incoming?.cancelAll();
     this.#incoming = undefined;
   }
@@ -213,29 +186,15 @@ export class PeerLink {
     return undefined;
   }
 
-  #signal(kind: typeof RECORD.stop | typeof RECORD.stopped, onLost?: () => void): void {
+  /** Sends a record without a body. */
+  #signal(kind: PeerRecord["kind"], sequence = 0, onLost?: () => void): void {
     const { epoch } = this.#deps;
-    this.#queue.push({
-      kind,
-      epoch,
-      sequence: 0,
-      method: 0,
-      timeoutMs: 0,
-      body: NOTHING,
-      ...(onLost && { onLost }),
-    });
+    const record = { kind, epoch, sequence, method: 0, timeoutMs: 0, body: NOTHING };
+    this.#queue.push(onLost === undefined ? record : { ...record, onLost });
   }
 
-  #sendCancel({ epoch, sequence }: OutgoingCall): void {
-    if (!this.#queue.isOpen) return;
-    this.#queue.push({
-      kind: RECORD.cancel,
-      epoch,
-      sequence,
-      method: 0,
-      timeoutMs: 0,
-      body: NOTHING,
-    });
+  #sendCancel({ sequence }: OutgoingCall): void {
+    if (this.#queue.isOpen) this.#signal(RECORD.cancel, sequence);
   }
 
   #cut(why: string): void {
@@ -245,6 +204,113 @@ export class PeerLink {
   }
 
   #loseSent(why: string): void {
-    for (const call of this.#calls.values()) if (call.isSent) call.lose(why);
+    for (const call of this.#calls.values()) if (call.isSent) call.onLost(why);
+  }
+}
+
+interface OutgoingCallInit {
+  readonly epoch: number;
+  readonly sequence: number;
+  readonly method: number;
+  readonly body: Uint8Array;
+  readonly limits: CallLimits;
+  readonly deadlineMs: number;
+  readonly resolve: (body: Uint8Array) => void;
+  readonly reject: (error: unknown) => void;
+  /** The call is over, in whatever way. */
+  readonly onOver: (call: OutgoingCall) => void;
+  /** The caller does not wait any more, and the peer may be working on it. */
+  readonly onGivenUp: (call: OutgoingCall) => void;
+}
+
+/** A call of this node to a peer, from the moment that it is queued until it is answered or given up. */
+export class OutgoingCall implements QueuedRecord {
+  readonly kind = RECORD.request;
+  readonly epoch: number;
+  readonly sequence: number;
+  readonly method: number;
+  readonly timeoutMs: number;
+  readonly body: Uint8Array;
+  readonly deadlineMs: number;
+  /** It may have reached the peer. */
+  isSent = false;
+  #isOver = false;
+  readonly #init: OutgoingCallInit;
+  readonly #onAbort: (() => void) | undefined;
+
+  constructor(init: OutgoingCallInit) {
+    this.#init = init;
+    this.epoch = init.epoch;
+    this.sequence = init.sequence;
+    this.method = init.method;
+    this.timeoutMs = init.limits.timeoutMs;
+    this.body = init.body;
+    this.deadlineMs = init.deadlineMs;
+    const { signal } = init.limits;
+    if (signal !== undefined) {
+      this.#onAbort = () => this.#giveUp(signal.reason);
+      signal.addEventListener("abort", this.#onAbort, { once: true });
+    }
+  }
+
+  get isDropped(): boolean {
+    return this.#isOver;
+  }
+
+  onSending(): void {
+    this.isSent = true;
+  }
+
+  answer(body: Uint8Array): void {
+    if (this.#end()) this.#init.resolve(body);
+  }
+
+  fail(error: unknown): void {
+    if (this.#end()) this.#init.reject(error);
+  }
+
+  /** The way to the peer is gone. */
+  onLost(why: string): void {
+    if (!this.#isOver) this.fail(this.#lost(why));
+  }
+
+  /** The peer is about to go, and is not to work on this any more. */
+  giveUp(why: string): void {
+    if (!this.#isOver) this.#giveUp(this.#lost(why));
+  }
+
+  timeOut(): void {
+    if (this.#isOver) return;
+    this.#giveUp(
+      new KvError({
+        code: "TIMED_OUT",
+        message: `no answer within ${Math.ceil(this.timeoutMs)} ms`,
+        outcome: this.isSent ? "unknown" : "not-applied",
+      }),
+    );
+  }
+
+  #lost(why: string): KvError {
+    return new KvError({
+      code: "PEER_UNREACHABLE",
+      message: this.isSent ? `the node was lost during a call: ${why}` : why,
+      outcome: this.isSent ? "unknown" : "not-applied",
+    });
+  }
+
+  #giveUp(error: unknown): void {
+    if (this.#isOver) return;
+    this.fail(error);
+    if (this.isSent) this.#init.onGivenUp(this);
+  }
+
+  #end(): boolean {
+    if (this.#isOver) return false;
+    this.#isOver = true;
+    if (this.#onAbort !== undefined) {
+      this.#init.limits.signal?.removeEventListener("abort", this.#onAbort);
+    }
+    this.#init.onOver(this);
+    return true;
   }
 }

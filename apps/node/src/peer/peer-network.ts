@@ -4,33 +4,34 @@
  *
  * A call is lost, never repeated: who calls knows whether repeating is safe.
  */
-import { toNodeId } from "@titan/raft";
-import type { OutgoingStream, PeerState, Transport, TransportHandler } from "@titan/raft/transport";
+
+import type { Random } from "@titan/bitcask";
+import type { Transport, TransportHandler } from "@titan/raft/transport";
+import type { CallLimits } from "../call-limits.js";
 import { KvError } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
 import type { CallMonitor } from "../monitoring/call-monitor.js";
 import { endWith } from "../monitoring/call-trace.js";
-import type { CallLimits } from "../shard/shard-replica.js";
-import { PEER_METHODS, type PeerCalls, type PeerHandler, type PeerMethod } from "./peer-calls.js";
-import { PeerLink } from "./peer-link.js";
+import type { Timers } from "../waiting.js";
 import {
   DEFAULT_PEER_LIMITS,
-  newPeerStats,
-  type PeerClock,
+  PEER_METHODS,
+  type PeerCalls,
+  type PeerHandler,
   type PeerLimits,
-  type PeerRandom,
-  type PeerStats,
-} from "./peer-options.js";
+  type PeerMethod,
+  PeerStats,
+} from "./peer-calls.js";
+import { PeerLink } from "./peer-link.js";
 import { PEER_STREAM_HEADER } from "./peer-record.js";
-import { handlersOf, TRACED_FLAG, withTraceparent } from "./traced-calls.js";
 
 export interface PeerNetworkDeps {
   /** Of this node. */
   readonly nodeNumber: number;
   /** Not started; see {@link PeerNetwork.transport}. */
   readonly transport: Transport;
-  readonly clock: PeerClock;
-  readonly random: PeerRandom;
+  readonly clock: Timers;
+  readonly random: Random;
   readonly logger: Pick<Logger, "error" | "warn">;
   readonly monitor?: CallMonitor | undefined;
   /** Whether every node of the cluster understands traced calls. @default false */
@@ -39,12 +40,11 @@ export interface PeerNetworkDeps {
 
 /** A call is given up at most so long after its deadline, which lets calls share a timer. */
 const SWEEP_MS = 25;
-const TWO_TO_32 = 2 ** 32;
 
 export class PeerNetwork implements PeerCalls {
   /** To be given to the RaftHost, which starts and closes it. */
   readonly transport: Transport;
-  readonly stats: PeerStats = newPeerStats();
+  readonly stats = new PeerStats();
   readonly #deps: PeerNetworkDeps;
   readonly #limits: PeerLimits;
   readonly #epoch: number;
@@ -57,16 +57,8 @@ export class PeerNetwork implements PeerCalls {
   constructor(deps: PeerNetworkDeps, limits: Partial<PeerLimits> = {}) {
     this.#deps = deps;
     this.#limits = { ...DEFAULT_PEER_LIMITS, ...limits };
-    this.#epoch = deps.random.nextInt(TWO_TO_32);
-    this.transport = new PeerTransport(deps.transport, {
-      onStream: (from, chunks) => this.#link(from).receive(chunks),
-      onPeerState: (peer, state) => {
-        if (state === "up") this.#link(peer).onState(state);
-        else this.#links.get(peer)?.onState(state);
-      },
-      onRemoved: (peer) => this.#forget(peer),
-      onClose: () => this.#close(),
-    });
+    this.#epoch = deps.random.nextInt(2 ** 32);
+    this.transport = this.#wrap(deps.transport);
   }
 
   serve(method: PeerMethod, handler: PeerHandler): void {
@@ -114,6 +106,47 @@ export class PeerNetwork implements PeerCalls {
     return to === this.#deps.nodeNumber || this.#links.get(to)?.isReachable === true;
   }
 
+  /** Takes the streams with our header out of a transport, and passes everything else through. */
+  #wrap(inner: Transport): Transport {
+    return {
+      start: (handler) => inner.start(this.#intercept(handler)),
+      send: (to, frame) => inner.send(to, frame),
+      openStream: (to, header) => inner.openStream(to, header),
+      setPeer: (id, address) => inner.setPeer(id, address),
+      removePeer: (id) => {
+        inner.removePeer(id);
+        this.#links.get(id)?.close();
+        this.#links.delete(id);
+      },
+      maxFrameBytes: inner.maxFrameBytes,
+      queuedBytes: (to) => inner.queuedBytes(to),
+      close: async () => {
+        this.#isClosed = true;
+        this.#cancelSweep?.();
+        for (const link of this.#links.values()) link.close();
+        this.#links.clear();
+        await inner.close();
+      },
+    };
+  }
+
+  #intercept(handler: TransportHandler): TransportHandler {
+    return {
+      onFrame: (from, frame) => handler.onFrame(from, frame),
+      onPeerState: (peer, state, reason) => {
+        if (state === "up" && !this.#isClosed) this.#link(peer);
+        this.#links.get(peer)?.onState(state);
+        handler.onPeerState(peer, state, reason);
+      },
+      onStream: (from, header, chunks) => {
+        const isOurs = Buffer.compare(header, PEER_STREAM_HEADER) === 0;
+        if (!isOurs) return handler.onStream(from, header, chunks);
+        if (this.#isClosed) return Promise.reject(new Error("the node is stopping"));
+        return this.#link(from).receive(chunks);
+      },
+    };
+  }
+
   async #callHere(method: number, body: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
     const handler = this.#handlers.get(method);
     if (handler !== undefined) return handler(this.#deps.nodeNumber, body, limits);
@@ -123,26 +156,11 @@ export class PeerNetwork implements PeerCalls {
   #link(peer: number): PeerLink {
     const known = this.#links.get(peer);
     if (known !== undefined) return known;
-    const { transport, clock, random, logger } = this.#deps;
-    const link = new PeerLink({
-      peer,
-      epoch: this.#epoch,
-      transport,
-      clock,
-      random,
-      logger,
-      limits: this.#limits,
-      stats: this.stats,
-      handlers: this.#handlers,
-    });
+    const shared = { limits: this.#limits, stats: this.stats, handlers: this.#handlers };
+    const link = new PeerLink({ ...this.#deps, ...shared, peer, epoch: this.#epoch });
     // Bounded by the peers that the transport lets in.
     this.#links.set(peer, link);
     return link;
-  }
-
-  #forget(peer: number): void {
-    this.#links.get(peer)?.close();
-    this.#links.delete(peer);
   }
 
   #sweepAfter(deadlineMs: number): void {
@@ -156,83 +174,40 @@ export class PeerNetwork implements PeerCalls {
       for (const link of this.#links.values()) this.#sweepAfter(link.sweep(clock.monotonicMs()));
     });
   }
-
-  #close(): void {
-    this.#isClosed = true;
-    this.#cancelSweep?.();
-    for (const link of this.#links.values()) link.close();
-    this.#links.clear();
-  }
 }
 
-interface PeerTransportHooks {
-  onStream(from: number, chunks: AsyncIterable<Uint8Array>): Promise<void>;
-  onPeerState(peer: number, state: PeerState): void;
-  onRemoved(peer: number): void;
-  onClose(): void;
+/** Marks a method whose body begins with a W3C traceparent. */
+const TRACED_FLAG = 0x80;
+const TRACEPARENT_BYTES = 55;
+/** The calls that do a client's work. */
+const MONITORED: ReadonlySet<PeerMethod> = new Set<PeerMethod>(["propose", "read", "scan"]);
+
+export function withTraceparent(traceparent: string, body: Uint8Array): Uint8Array {
+  return Buffer.concat([Buffer.alloc(TRACEPARENT_BYTES, traceparent, "latin1"), body]);
 }
 
-/** The transport beneath, but for what is ours. */
-class PeerTransport implements Transport {
-  readonly #inner: Transport;
-  readonly #hooks: PeerTransportHooks;
-  #isClosed = false;
-
-  constructor(inner: Transport, hooks: PeerTransportHooks) {
-    this.#inner = inner;
-    this.#hooks = hooks;
-  }
-
-  start(handler: TransportHandler): Promise<void> {
-    return this.#inner.start({
-      onFrame: (from, frame) => handler.onFrame(from, frame),
-      onPeerState: (peer, state, reason) => {
-        if (!this.#isClosed) this.#hooks.onPeerState(peer, state);
-        handler.onPeerState(peer, state, reason);
-      },
-      onStream: (from, header, chunks) => {
-        if (!isOurs(header)) return handler.onStream(from, header, chunks);
-        if (this.#isClosed) return Promise.reject(new Error("the node is stopping"));
-        return this.#hooks.onStream(from, chunks);
-      },
-    });
-  }
-
-  send(to: Parameters<Transport["send"]>[0], frame: Uint8Array): boolean {
-    return this.#inner.send(to, frame);
-  }
-
-  openStream(
-    to: Parameters<Transport["openStream"]>[0],
-    header: Uint8Array,
-  ): Promise<OutgoingStream> {
-    return this.#inner.openStream(to, header);
-  }
-
-  setPeer(id: Parameters<Transport["setPeer"]>[0], address: string): void {
-    this.#inner.setPeer(id, address);
-  }
-
-  removePeer(id: Parameters<Transport["removePeer"]>[0]): void {
-    this.#inner.removePeer(id);
-    this.#hooks.onRemoved(toNodeId(id));
-  }
-
-  get maxFrameBytes(): number {
-    return this.#inner.maxFrameBytes;
-  }
-
-  queuedBytes(to: Parameters<Transport["queuedBytes"]>[0]): number {
-    return this.#inner.queuedBytes(to);
-  }
-
-  async close(): Promise<void> {
-    this.#isClosed = true;
-    this.#hooks.onClose();
-    await this.#inner.close();
-  }
-}
-
-function isOurs(header: Uint8Array): boolean {
-  return Buffer.compare(header, PEER_STREAM_HEADER) === 0;
+/** The handlers of both forms of a method. A node that does not trace still serves both. */
+export function handlersOf(
+  method: PeerMethod,
+  handler: PeerHandler,
+  monitor: CallMonitor | undefined,
+): { readonly plain: PeerHandler; readonly traced: PeerHandler } {
+  const name = `peer.${method}`;
+  const within = (traceparent: string | undefined): PeerHandler => {
+    if (monitor === undefined || !MONITORED.has(method)) return handler;
+    return (from, body, limits) => {
+      const call = monitor.begin(name, "peer", traceparent);
+      // These limits belong to this call alone, and a copy would lose their lazy signal.
+      const answer = handler(from, body, Object.assign(limits, { trace: call.trace }));
+      endWith(call, answer);
+      return answer;
+    };
+  };
+  return {
+    plain: within(undefined),
+    traced: (from, body, limits) => {
+      const traceparent = Buffer.from(body.subarray(0, TRACEPARENT_BYTES)).toString("latin1");
+      return within(traceparent)(from, body.subarray(TRACEPARENT_BYTES), limits);
+    },
+  };
 }

@@ -1,22 +1,14 @@
 /**
- * What nodes say to each other beside Raft: records on a stream of the peers' transport, one stream in each
- * direction. The bytes are described in docs/formats/peer-calls.md.
+ * The records that nodes send each other beside Raft, one stream in each direction
+ * (docs/formats/peer-calls.md):
  *
- *     record   u32 LE  bytes behind this field
- *              u8      kind
- *              u32 LE  epoch     of the calling process, drawn at its start
- *              u32 LE  sequence  of the call in that process
- *              …       by kind:
- *     request  u8 method, u32 LE milliseconds that the call may take, then the body
- *     answer   the body
- *     failure  an error, see error-codec.ts
- *     cancel   nothing: the caller does not wait any more
- *     stop     nothing: the sender is stopping, and asks for no more calls
- *     stopped  nothing: the answer to it; no calls follow it on this stream
+ *     size (u32), kind (u8), epoch (u32), sequence (u32), for a request: method (u8) and timeout (u32), body
  *
- * Epoch and sequence name a call: an answer that was meant for an earlier life of a process finds no call.
+ * Epoch and sequence name a call, so an answer meant for an earlier run of a process finds no call.
  */
-import { MalformedBytes } from "@titan/platform";
+import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
+import { KV_ERROR_CODES, KvError, type KvErrorCode } from "../kv/kv-error.js";
+import { readMetadata, writeMetadata } from "../shard/commands/fields.js";
 
 /** Tells these streams from snapshots, and their version. */
 export const PEER_STREAM_HEADER: Uint8Array = Buffer.from("titan-peer-calls/1", "latin1");
@@ -156,4 +148,36 @@ function decodeRecord(chunk: Uint8Array, from: number, to: number): PeerRecord {
 function u32(bytes: Uint8Array, at: number): number {
   const low = (bytes[at] ?? 0) + (bytes[at + 1] ?? 0) * 2 ** 8 + (bytes[at + 2] ?? 0) * 2 ** 16;
   return low + (bytes[at + 3] ?? 0) * 2 ** 24;
+}
+
+/** Longer words are cut: they are for people. */
+const MAX_MESSAGE_CHARACTERS = 1024;
+const CODES: ReadonlySet<string> = new Set(KV_ERROR_CODES);
+
+export function encodeError(error: KvError): Uint8Array {
+  const writer = new ByteWriter();
+  writer.text(error.code);
+  writer.flag(error.outcome === "unknown");
+  writer.text(error.message.slice(0, MAX_MESSAGE_CHARACTERS));
+  writeMetadata(writer, error.metadata);
+  return writer.finish();
+}
+
+/**
+ * The error of a peer. A code that this version does not know becomes `INTERNAL`, with the outcome kept.
+ * @throws MalformedBytes
+ */
+export function decodeError(bytes: Uint8Array): KvError {
+  const reader = new ByteReader(bytes);
+  const code = reader.text();
+  const outcome = reader.flag() ? "unknown" : "not-applied";
+  const message = reader.text();
+  const metadata = readMetadata(reader);
+  reader.expectEnd();
+  if (isCode(code)) return new KvError({ code, message, outcome, metadata });
+  return new KvError({ code: "INTERNAL", message: `${code}: ${message}`, outcome, metadata });
+}
+
+function isCode(code: string): code is KvErrorCode {
+  return CODES.has(code);
 }

@@ -8,8 +8,9 @@
 
 import { reasonOf } from "@titan/platform";
 import { toNodeId } from "@titan/raft";
-import type { OutgoingStream, Transport } from "@titan/raft/transport";
-import type { PeerClock, PeerLimits, PeerRandom, PeerStats } from "./peer-options.js";
+import type { OutgoingStream } from "@titan/raft/transport";
+import { backoffMs } from "../waiting.js";
+import type { LinkDeps } from "./peer-calls.js";
 import { encodeRecords, PEER_STREAM_HEADER, type PeerRecord, recordBytes } from "./peer-record.js";
 
 /** A record with somebody who wants to know. */
@@ -24,22 +25,12 @@ export interface QueuedRecord extends PeerRecord {
   onLost?(why: string): void;
 }
 
-export interface SendQueueDeps {
-  readonly peer: number;
-  readonly transport: Pick<Transport, "openStream">;
-  readonly clock: PeerClock;
-  readonly random: PeerRandom;
-  readonly limits: PeerLimits;
-  readonly stats: PeerStats;
-  /** The stream was lost: what it had taken may have arrived, or not. */
-  onCut(why: string): void;
-}
-
 /** What is sent in one piece, unless one record is larger. */
 const MAX_PIECE_BYTES = 1024 * 1024;
 
 export class SendQueue {
-  readonly #deps: SendQueueDeps;
+  readonly #deps: LinkDeps;
+  readonly #onCut: (why: string) => void;
   #queue: QueuedRecord[] = [];
   #queuedBytes = 0;
   #stream: OutgoingStream | undefined;
@@ -52,8 +43,10 @@ export class SendQueue {
   /** Grows when the stream is to be given up, so that one that is being opened is, too. */
   #generation = 0;
 
-  constructor(deps: SendQueueDeps) {
+  /** @param onCut called when the stream is lost: what it had taken may or may not have arrived */
+  constructor(deps: LinkDeps, onCut: (why: string) => void) {
     this.#deps = deps;
+    this.#onCut = onCut;
   }
 
   get queuedBytes(): number {
@@ -136,7 +129,7 @@ export class SendQueue {
           if (this.#stream === stream) {
             this.#stream = undefined;
             stream.abort();
-            this.#deps.onCut(reasonOf(error));
+            this.#onCut(reasonOf(error));
           }
           continue;
         }
@@ -169,10 +162,8 @@ export class SendQueue {
       return stream;
     } catch (error) {
       if (generation !== this.#generation) return undefined;
-      const most = Math.min(limits.maxBackoffMs, limits.backoffMs * 2 ** this.#failures);
-      this.#failures = Math.min(this.#failures + 1, 16);
-      // Half of it at least: all nodes that lost the same peer must not come back in one moment.
-      const pauseMs = most / 2 + random.nextInt(Math.ceil(most / 2) + 1);
+      const pauseMs = backoffMs(random, this.#failures, limits.backoffMs, limits.maxBackoffMs);
+      this.#failures += 1;
       this.#retryAtMs = clock.monotonicMs() + pauseMs;
       this.#lose(reasonOf(error));
       return undefined;

@@ -5,18 +5,22 @@
  * A write is tried again only when it was certainly not applied, or when it has a write id, by which a repetition
  * is recognised. When an attempt may have been applied, so may the whole, whatever the last one says.
  */
+
+import type { Random } from "@titan/bitcask";
+import { type CallLimits, Deadline } from "../call-limits.js";
 import { KvError, type KvErrorCode } from "../kv/kv-error.js";
 import { isDamage } from "../shard/damaged-value.js";
-import type { CallLimits } from "../shard/shard-replica.js";
-import type { ClusterView, RoutingClock, RoutingRandom } from "./cluster-view.js";
-import { Deadline } from "./deadline.js";
-import type { ShardRoutes, Tried } from "./shard-routes.js";
+import { backoffMs, type Timers } from "../waiting.js";
+import type { ShardAccess } from "./shard-access.js";
+import type { ClusterView, ShardRoutes, Tried } from "./shard-routes.js";
 
-export interface AttemptsDeps {
+/** What the parts of the router share. */
+export interface RoutingDeps {
   readonly view: ClusterView;
   readonly routes: ShardRoutes;
-  readonly clock: RoutingClock;
-  readonly random: RoutingRandom;
+  readonly access: ShardAccess;
+  readonly clock: Timers;
+  readonly random: Random;
 }
 
 /** One thing to be done about one shard. */
@@ -33,7 +37,9 @@ export interface ShardRequest<Answer> {
 }
 
 /** What the attempts at a request have come to. */
-interface Fate {
+interface Progress {
+  readonly deadline: Deadline;
+  readonly tried: Tried;
   mayBeApplied: boolean;
   last: KvError | undefined;
   /** The answer of a replica that cannot prove to be as fresh as the read asks for. */
@@ -50,7 +56,7 @@ export interface FirstAttempt {
 }
 
 /** Failures that another node, or the same one a moment later, may not have. */
-const PASSING: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
+const TRANSIENT: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
   "NOT_LEADER",
   "NO_LEADER",
   "PEER_UNREACHABLE",
@@ -67,118 +73,99 @@ const SLACK = 4;
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 250;
 
-export class Attempts {
-  readonly #deps: AttemptsDeps;
-
-  constructor(deps: AttemptsDeps) {
-    this.#deps = deps;
-  }
-
-  /**
-   * @param first an attempt that was made already
-   * @throws KvError what the last attempt ended with
-   */
-  async run<Answer>(
-    shardRequest: ShardRequest<Answer>,
-    limits: CallLimits,
-    first?: FirstAttempt,
-  ): Promise<Answer> {
-    const { routes, clock } = this.#deps;
-    const { shard, kind } = shardRequest;
-    const deadline = new Deadline(clock, limits, first?.startedMs);
-    const tried: Tried = { nodes: new Set(), hint: undefined };
-    const fate: Fate = { mayBeApplied: false, last: undefined, stale: undefined };
-    const state = { deadline, tried, fate };
-    if (first !== undefined) this.#judge(shardRequest, first.node, first.error, state);
-    const { electionMs = 0 } = this.#deps.view;
-    let attemptMs = Math.max(electionMs, kind === "write" ? FIRST_WRITE_MS : FIRST_READ_MS);
-    for (let round = 0; ; ) {
-      deadline.throwIfAborted();
-      const node = kind === "write" ? routes.leader(shard, tried) : routes.any(shard, tried);
-      if (node === undefined) {
-        // A read that no replica can serve, or not freshly enough: waiting does not make it so.
-        if (fate.stale !== undefined) throw fate.stale;
-        if (isDamage(fate.last)) throw fate.last;
-        if (!(await deadline.pause(this.#pauseMs(round))))
-          throw this.#over(shardRequest, deadline, fate);
-        round += 1;
-        tried.nodes.clear();
-        tried.hint = undefined;
-        continue;
-      }
-      if (deadline.leftMs <= 0) throw this.#over(shardRequest, deadline, fate);
-      try {
-        const isFinal = kind === "write" && !shardRequest.isRepeatable;
-        const most = isFinal ? Number.POSITIVE_INFINITY : attemptMs;
-        const answer = await shardRequest.attempt(node, deadline.limits(most));
-        if (kind === "write") routes.learn(shard, node);
-        return answer;
-      } catch (error) {
-        this.#judge(shardRequest, node, error, state);
-        if (error instanceof KvError && error.code === "TIMED_OUT") attemptMs *= SLACK;
-      }
+/**
+ * @param first an attempt that was made already
+ * @throws KvError what the last attempt ended with
+ */
+export async function runAttempts<Answer>(
+  { view, routes, clock, random }: RoutingDeps,
+  request: ShardRequest<Answer>,
+  limits: CallLimits,
+  first?: FirstAttempt,
+): Promise<Answer> {
+  const { shard, kind } = request;
+  const deadline = new Deadline(clock, limits, first?.startedMs);
+  const tried: Tried = { nodes: new Set(), hint: undefined };
+  const state: Progress = {
+    deadline,
+    tried,
+    mayBeApplied: false,
+    last: undefined,
+    stale: undefined,
+  };
+  if (first !== undefined) judge(routes, request, state, first.node, first.error);
+  let attemptMs = Math.max(view.electionMs ?? 0, kind === "write" ? FIRST_WRITE_MS : FIRST_READ_MS);
+  for (let round = 0; ; ) {
+    deadline.throwIfAborted();
+    const node = kind === "write" ? routes.leader(shard, tried) : routes.any(shard, tried);
+    if (node === undefined) {
+      // Waiting does not help a read that no replica can serve, or not freshly enough.
+      if (state.stale !== undefined) throw state.stale;
+      if (isDamage(state.last)) throw state.last;
+      const pauseMs = backoffMs(random, round, FIRST_PAUSE_MS, LONGEST_PAUSE_MS);
+      if (!(await deadline.pause(pauseMs))) throw outOfTime(shard, state);
+      round += 1;
+      tried.nodes.clear();
+      tried.hint = undefined;
+      continue;
     }
-  }
-
-  /** Takes in the failure of an attempt. @throws KvError when it is final */
-  #judge(
-    shardRequest: ShardRequest<unknown>,
-    node: number,
-    error: unknown,
-    state: {
-      readonly deadline: Deadline;
-      readonly tried: Tried;
-      readonly fate: Fate;
-    },
-  ): void {
-    if (!(error instanceof KvError)) throw error;
-    const { tried, fate } = state;
-    const isOpen = shardRequest.kind === "write" && error.outcome === "unknown";
-    const mayGoOn = isOpen ? shardRequest.isRepeatable : true;
-    const isPassing =
-      PASSING.has(error.code) ||
-      (error.code === "TIMED_OUT" && state.deadline.leftMs > 0) ||
-      (shardRequest.kind === "stale-read" && error.code === "TOO_STALE") ||
-      (shardRequest.kind !== "write" && isDamage(error));
-    if (isOpen) {
-      fate.mayBeApplied = true;
-      shardRequest.onOpen?.();
+    if (deadline.leftMs <= 0) throw outOfTime(shard, state);
+    try {
+      const isFinal = kind === "write" && !request.isRepeatable;
+      const answer = await request.attempt(node, deadline.limits(isFinal ? Infinity : attemptMs));
+      if (kind === "write") routes.learn(shard, node);
+      return answer;
+    } catch (error) {
+      judge(routes, request, state, node, error);
+      if (error instanceof KvError && error.code === "TIMED_OUT") attemptMs *= SLACK;
     }
-    if (!mayGoOn || !isPassing) throw fate.mayBeApplied ? opened(error) : error;
-    fate.last = error;
-    if (error.code === "TOO_STALE") fate.stale = error;
-    tried.nodes.add(node);
-    this.#deps.routes.forget(shardRequest.shard, node);
-    const named = Number(error.metadata["leader"] ?? 0);
-    // A node that was asked before has changed its mind since, perhaps: the next round asks it again.
-    tried.hint = Number.isSafeInteger(named) && named > 0 ? named : undefined;
-  }
-
-  /** From half to all of what doubles with each round: those who wait for one leader must not all come at once. */
-  #pauseMs(round: number): number {
-    const most = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.min(round, 10));
-    return most / 2 + this.#deps.random.nextInt(Math.ceil(most / 2) + 1);
-  }
-
-  #over({ shard }: ShardRequest<unknown>, deadline: Deadline, fate: Readonly<Fate>): KvError {
-    if (fate.stale !== undefined) return fate.stale;
-    const what = `no leader of shard ${shard} was found`;
-    const error =
-      fate.last === undefined
-        ? deadline.timedOut(what)
-        : new KvError(
-            {
-              code: fate.last.code === "NOT_LEADER" ? "NO_LEADER" : fate.last.code,
-              message: `${what} within ${Math.ceil(deadline.timeoutMs)} ms: ${fate.last.message}`,
-            },
-            { cause: fate.last },
-          );
-    return fate.mayBeApplied ? opened(error) : error;
   }
 }
 
+/** Records the failure of an attempt. @throws KvError when it is final */
+function judge(
+  routes: ShardRoutes,
+  request: ShardRequest<unknown>,
+  state: Progress,
+  node: number,
+  error: unknown,
+): void {
+  if (!(error instanceof KvError)) throw error;
+  const isOpen = request.kind === "write" && error.outcome === "unknown";
+  const mayGoOn = isOpen ? request.isRepeatable : true;
+  const isTransient =
+    TRANSIENT.has(error.code) ||
+    (error.code === "TIMED_OUT" && state.deadline.leftMs > 0) ||
+    (request.kind === "stale-read" && error.code === "TOO_STALE") ||
+    (request.kind !== "write" && isDamage(error));
+  if (isOpen) {
+    state.mayBeApplied = true;
+    request.onOpen?.();
+  }
+  if (!mayGoOn || !isTransient) throw state.mayBeApplied ? withUnknownOutcome(error) : error;
+  state.last = error;
+  if (error.code === "TOO_STALE") state.stale = error;
+  state.tried.nodes.add(node);
+  routes.forget(request.shard, node);
+  const named = Number(error.metadata["leader"] ?? 0);
+  // If the named node was asked already, the next round asks it again.
+  state.tried.hint = Number.isSafeInteger(named) && named > 0 ? named : undefined;
+}
+
+function outOfTime(shard: number, { deadline, stale, last, mayBeApplied }: Progress): KvError {
+  if (stale !== undefined) return stale;
+  const timedOut = deadline.timedOut(`no leader of shard ${shard} was found`);
+  if (last === undefined) return timedOut;
+  const code = last.code === "NOT_LEADER" ? "NO_LEADER" : last.code;
+  const error = new KvError(
+    { code, message: `${timedOut.message}: ${last.message}` },
+    { cause: last },
+  );
+  return mayBeApplied ? withUnknownOutcome(error) : error;
+}
+
 /** The same with an open outcome. */
-export function opened(error: KvError): KvError {
+export function withUnknownOutcome(error: KvError): KvError {
   if (error.outcome === "unknown") return error;
   const { code, message, metadata } = error;
   return new KvError({ code, message, metadata, outcome: "unknown" }, { cause: error });

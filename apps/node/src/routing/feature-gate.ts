@@ -1,21 +1,21 @@
 /** Keeps a command out of the shards' logs until every node of the cluster can apply it. */
+
+import { type CallLimits, Deadline } from "../call-limits.js";
 import { featureLevelOf } from "../cluster/map/feature-level.js";
 import { KvError } from "../kv/kv-error.js";
-import { waitFor } from "../shard/call-limits.js";
-import type { CallLimits } from "../shard/shard-replica.js";
-import type { ClusterView, RoutingClock } from "./cluster-view.js";
-import { Deadline } from "./deadline.js";
+import { type Timers, waitFor } from "../waiting.js";
+import type { ClusterView } from "./shard-routes.js";
 
 /** After an attempt to raise the level, calls go by its result for this long. */
 const RAISE_EVERY_MS = 3_000;
 
 export class FeatureGate {
   readonly #view: ClusterView;
-  readonly #clock: RoutingClock;
+  readonly #clock: Timers;
   #raising: Promise<void> | undefined;
   #nextRaiseMs = Number.NEGATIVE_INFINITY;
 
-  constructor(view: ClusterView, clock: RoutingClock) {
+  constructor(view: ClusterView, clock: Timers) {
     this.#view = view;
     this.#clock = clock;
   }
@@ -35,7 +35,6 @@ export class FeatureGate {
     const raising = this.#raising;
     await waitFor(this.#clock, limits.timeoutMs / 2, limits.signal, (wake) => {
       raising.then(wake, wake);
-      return () => undefined;
     });
     return deadline.limits();
   }

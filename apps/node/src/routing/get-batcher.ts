@@ -3,17 +3,13 @@
  * one call to a peer, and one look at the store.
  */
 
+import type { CallLimits } from "../call-limits.js";
 import { SharedTrace } from "../monitoring/call-trace.js";
 import { isDamage } from "../shard/damaged-value.js";
-import type { CallLimits, ReadEntry } from "../shard/shard-replica.js";
+import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
+import type { ReadCall } from "./peer-bodies.js";
 
-/** Reads keys of one keyspace of one shard. */
-export type ReadKeys = (
-  shard: number,
-  keyspace: number,
-  keys: readonly Uint8Array[],
-  limits: CallLimits,
-) => Promise<readonly ReadEntry[]>;
+type ReadKeys = (call: ReadCall, limits: CallLimits) => Promise<readonly ReadEntry[]>;
 
 interface Waiting {
   readonly resolve: (entry: ReadEntry) => void;
@@ -31,6 +27,7 @@ interface Group {
 
 /** Keys of one read: their values are in memory together. */
 const MAX_KEYS = 128;
+const FRESH: Freshness = { type: "linearizable" };
 const MAX_KEYSPACES = 65_536;
 /** Gets whose times differ by more than twice do not share a read, which has the shortest time of all. */
 const MAX_TIME_CLASSES = 64;
@@ -86,7 +83,10 @@ export class GetBatcher {
   async #run(group: Group): Promise<void> {
     const { shard, keyspace, keys, waiting, timeoutMs, trace } = group;
     try {
-      const entries = await this.#read(shard, keyspace, keys, { timeoutMs, trace });
+      const entries = await this.#read(
+        { shard, keyspace, keys, freshness: FRESH },
+        { timeoutMs, trace },
+      );
       for (const [at, { resolve, reject }] of waiting.entries()) {
         const entry = entries[at];
         if (entry === undefined) reject(new Error("assertion: an entry for each key"));

@@ -1,17 +1,12 @@
 /** Reads a shard's history at whichever replica answers, until one does. */
-import { KvError } from "../kv/kv-error.js";
-import type { CallLimits, ShardHistory } from "../shard/shard-replica.js";
-import type { ClusterView, RoutingClock, RoutingRandom } from "./cluster-view.js";
-import type { ShardAccess } from "./shard-access.js";
-import type { ShardRoutes, Tried } from "./shard-routes.js";
 
-export interface HistoryReaderDeps {
-  readonly view: ClusterView;
-  readonly access: ShardAccess;
-  readonly routes: ShardRoutes;
-  readonly clock: RoutingClock;
-  readonly random: RoutingRandom;
-}
+import type { CallLimits } from "../call-limits.js";
+import { KvError } from "../kv/kv-error.js";
+import type { ShardChange, ShardHistory } from "../shard/shard-replica.js";
+import { backoffMs, waitFor } from "../waiting.js";
+import type { RoutingDeps } from "./attempts.js";
+import type { ChangesCall } from "./peer-bodies.js";
+import type { Tried } from "./shard-routes.js";
 
 /** What a call takes beside its wait. */
 const CALL_MS = 2_000;
@@ -28,11 +23,11 @@ interface Probe {
 }
 
 export class HistoryReader {
-  readonly #deps: HistoryReaderDeps;
+  readonly #deps: RoutingDeps;
   /** The newest for each shard. */
   readonly #probes = new Map<number, Probe>();
 
-  constructor(deps: HistoryReaderDeps) {
+  constructor(deps: RoutingDeps) {
     this.#deps = deps;
   }
 
@@ -61,7 +56,7 @@ export class HistoryReader {
   ): Promise<ShardHistory | undefined> {
     const limits = { timeoutMs: waitMs + CALL_MS, signal };
     for (let round = 0; !signal.aborted; round += 1) {
-      const answer = await this.#ask(shard, { from, waitMs }, limits);
+      const answer = await this.#ask({ shard, from, waitMs }, limits);
       if (answer !== undefined) return answer;
       await this.#pause(round, signal);
     }
@@ -77,7 +72,7 @@ export class HistoryReader {
       probe.hasBegun = true;
       try {
         const limits = { timeoutMs: CALL_MS };
-        const answer = await this.#ask(shard, { from: "now", waitMs: 0 }, limits);
+        const answer = await this.#ask({ shard, from: "now", waitMs: 0 }, limits);
         return answer?.type === "changes" ? answer.progress : undefined;
       } finally {
         if (this.#probes.get(shard) === probe) this.#probes.delete(shard);
@@ -89,24 +84,20 @@ export class HistoryReader {
   }
 
   /** Asks one replica after the other, each once. @returns undefined when none has answered */
-  async #ask(
-    shard: number,
-    what: { readonly from: number | "now"; readonly waitMs: number },
-    limits: CallLimits,
-  ): Promise<ShardHistory | undefined> {
+  async #ask(call: ChangesCall, limits: CallLimits): Promise<ShardHistory | undefined> {
     const { routes, access } = this.#deps;
     const tried: Tried = { nodes: new Set(), hint: undefined };
     let compacted: Compacted | undefined;
     for (;;) {
-      const node = routes.any(shard, tried);
+      const node = routes.any(call.shard, tried);
       if (node === undefined) return compacted;
       tried.nodes.add(node);
       try {
-        const answer = await access.changes(node, shard, what, limits);
+        const answer = await access.changes(node, call, limits);
         if (answer.type === "compacted") {
           // Another replica may remember more: one that was started anew knows little.
           if (compacted === undefined || compacted.oldest > answer.oldest) compacted = answer;
-        } else if (what.from === "now" || answer.progress >= what.from) {
+        } else if (call.from === "now" || answer.progress >= call.from) {
           return answer;
         }
         // Otherwise the replica lags behind what was told already, and has no news.
@@ -117,19 +108,25 @@ export class HistoryReader {
     }
   }
 
-  async #pause(round: number, signal: AbortSignal): Promise<void> {
+  #pause(round: number, signal: AbortSignal): Promise<void> {
     const { clock, random } = this.#deps;
-    const most = Math.min(LONGEST_PAUSE_MS, FIRST_PAUSE_MS * 2 ** Math.min(round, 10));
-    const pauseMs = most / 2 + random.nextInt(Math.ceil(most / 2) + 1);
-    await new Promise<void>((resolve) => {
-      const end = (): void => {
-        cancel();
-        signal.removeEventListener("abort", end);
-        resolve();
-      };
-      const cancel = clock.schedule(pauseMs, end);
-      signal.addEventListener("abort", end, { once: true });
-      if (signal.aborted) end();
-    });
+    return waitFor(clock, backoffMs(random, round, FIRST_PAUSE_MS, LONGEST_PAUSE_MS), signal);
   }
+}
+
+/**
+ * The changes before the first one that is needed and whose value is gone; when there are none, the history is gone to whoever
+ * asks.
+ */
+export function untilGone(
+  history: ShardHistory,
+  isNeeded: (change: ShardChange) => boolean,
+): ShardHistory {
+  if (history.type === "compacted") return history;
+  const gone = history.changes.find((change) => change.isValueGone === true && isNeeded(change));
+  if (gone === undefined) return history;
+  // A revision is told as a whole.
+  const changes = history.changes.filter(({ revision }) => revision < gone.revision);
+  if (changes.length === 0) return { type: "compacted", oldest: history.progress };
+  return { type: "changes", changes, progress: gone.revision - 1 };
 }

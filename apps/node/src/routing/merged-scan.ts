@@ -1,7 +1,7 @@
 /** Pages of a range over all shards, in key order: the shards' pages are fetched in parallel and merged. */
-import type { ScanEntry, ScanPage, ScanRequest } from "../kv/requests.js";
-import { encodeCursor, toShardRange } from "./scan-range.js";
-import { type FetchPage, ShardCursor } from "./shard-cursor.js";
+import type { ScanEntry, ScanPage } from "../kv/requests.js";
+import type { ShardPage, ShardRange } from "../shard/shard-replica.js";
+import { behind, encodeCursor } from "./scan-range.js";
 
 /** An entry with its shard's clock when it was read. */
 export interface MergedEntry extends ScanEntry {
@@ -12,52 +12,32 @@ export interface MergedPage extends ScanPage {
   readonly entries: readonly MergedEntry[];
 }
 
-export interface MergeLimits {
-  readonly pageKeys: number;
-  readonly pageBytes: number;
-}
-
 const NOTHING = new Uint8Array(0);
 /** Bytes that an entry takes in a page beside its key and value; an upper bound. */
 const ENTRY_OVERHEAD_BYTES = 32;
 
 /**
- * The pages of a range; at least one, which may be empty. A page ends at `pageKeys` keys or when it has reached
- * `pageBytes`, so a single entry may exceed that. The generator ends in one of three ways: behind a page without a
- * cursor, behind the page that reaches the request's limit, or by throwing.
+ * The pages of a range; at least one, which may be empty. A page ends at `pageKeys` keys or when it
+ * has reached `pageBytes`, so a single entry may exceed that. The last page has no cursor, unless it
+ * ends at the request's limit.
+ * @param range undefined when no key can be in it
  * @param fetchers one for each shard
- * @throws KvError `FIELD_INVALID` (range, cursor) at the call
  */
-export function mergeScan(
-  request: ScanRequest,
+export async function* mergeScan(
+  range: ShardRange | undefined,
   fetchers: readonly FetchPage[],
-  limits: MergeLimits,
+  { limit, pageKeys, pageBytes }: Readonly<Record<"limit" | "pageKeys" | "pageBytes", number>>,
 ): AsyncGenerator<MergedPage, void, undefined> {
-  const range = toShardRange(request);
-  if (range === undefined) return onePage();
-  return pagesOf(request, () => fetchers.map((fetch) => new ShardCursor(range, fetch)), limits);
-}
-
-async function* onePage(): AsyncGenerator<MergedPage, void, undefined> {
-  yield { entries: [], cursor: NOTHING };
-}
-
-async function* pagesOf(
-  request: ScanRequest,
-  open: () => readonly ShardCursor[],
-  { pageKeys, pageBytes }: MergeLimits,
-): AsyncGenerator<MergedPage, void, undefined> {
-  const { reverse } = request;
-  const heap = new CursorHeap(reverse);
-  const cursors = open();
+  const reverse = range?.reverse === true;
+  const cursors = range === undefined ? [] : fetchers.map((fetch) => new ShardCursor(range, fetch));
   await Promise.all(cursors.map((cursor) => cursor.fill()));
-  for (const cursor of cursors) heap.add(cursor);
-  let left = request.limit > 0 ? request.limit : Number.POSITIVE_INFINITY;
+  const queue: ShardCursor[] = [];
+  for (const cursor of cursors) enqueue(queue, cursor, reverse);
+  let left = limit > 0 ? limit : Infinity;
   let entries: MergedEntry[] = [];
   let bytes = 0;
-  for (let cursor = heap.first; cursor !== undefined; cursor = heap.first) {
+  for (let cursor = queue.pop(); cursor?.entry !== undefined; cursor = queue.pop()) {
     const { entry, nowMs } = cursor;
-    if (entry === undefined) throw new Error("assertion: a cursor in the heap has an entry");
     // A page is sent only when a further key is known, so that the last page can say that it is.
     const last = entries.at(-1);
     if (last !== undefined && (entries.length >= pageKeys || bytes >= pageBytes || left === 0)) {
@@ -65,80 +45,89 @@ async function* pagesOf(
       if (left === 0) return;
       entries = [];
       bytes = 0;
-      await nextTurn();
+      // A long scan of local shards never waits, and would keep everybody else waiting.
+      await new Promise((resolve) => setImmediate(resolve));
     }
     entries.push({ ...entry, nowMs });
     bytes += entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
     left -= 1;
     cursor.advance();
     if (cursor.isWaiting) await cursor.fill();
-    heap.settleFirst();
+    enqueue(queue, cursor, reverse);
   }
   yield { entries, cursor: NOTHING };
 }
 
-/** A long scan of what is at hand never waits; without this it would keep all others waiting. */
-function nextTurn(): Promise<void> {
-  return new Promise((resolve) => {
-    setImmediate(resolve);
-  });
+/** Keeps `queue` sorted so that the cursor with the next entry is last. One at its end is dropped. */
+function enqueue(queue: ShardCursor[], cursor: ShardCursor, reverse: boolean): void {
+  const key = cursor.entry?.key;
+  if (key === undefined) return;
+  let low = 0;
+  let high = queue.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    const isBefore = Buffer.compare(key, queue[middle]?.entry?.key ?? NOTHING) < 0;
+    if (isBefore !== reverse) low = middle + 1;
+    else high = middle;
+  }
+  for (let at = queue.length; at > low; at -= 1) queue[at] = queue[at - 1] as ShardCursor;
+  queue[low] = cursor;
 }
 
-/** Cursors that have an entry, the one whose entry comes first on top. */
-class CursorHeap {
-  readonly #reverse: boolean;
-  readonly #cursors: ShardCursor[] = [];
+export type FetchPage = (range: ShardRange) => Promise<ShardPage>;
 
-  constructor(reverse: boolean) {
-    this.#reverse = reverse;
+/** Holds at most two pages. */
+export class ShardCursor {
+  readonly #fetch: FetchPage;
+  #range: ShardRange;
+  #page: ShardPage | undefined;
+  #at = 0;
+  #next: Promise<ShardPage> | undefined;
+
+  constructor(range: ShardRange, fetch: FetchPage) {
+    this.#fetch = fetch;
+    this.#range = range;
+    this.#fetchBehind(range);
   }
 
-  get first(): ShardCursor | undefined {
-    return this.#cursors[0];
+  /** The entry that is next; undefined when `fill` has to be called first, or when there is none. */
+  get entry(): ScanEntry | undefined {
+    return this.#page?.entries[this.#at];
   }
 
-  /** Passes over one without an entry. */
-  add(cursor: ShardCursor): void {
-    if (cursor.entry === undefined) return;
-    let at = this.#cursors.push(cursor) - 1;
-    while (at > 0) {
-      const parent = (at - 1) >> 1;
-      if (!this.#isBefore(at, parent)) return;
-      this.#swap(at, parent);
-      at = parent;
+  /** The shard's clock when the entry was read. */
+  get nowMs(): number {
+    return this.#page?.nowMs ?? 0;
+  }
+
+  /** Goes on behind the entry. */
+  advance(): void {
+    this.#at += 1;
+  }
+
+  /** Whether there may be an entry that has to be waited for. */
+  get isWaiting(): boolean {
+    return this.entry === undefined && this.#next !== undefined;
+  }
+
+  /** Resolves when there is an entry, or will not be one. @throws what the fetch throws */
+  async fill(): Promise<void> {
+    while (this.isWaiting) {
+      const page = await this.#next;
+      this.#next = undefined;
+      if (page === undefined) return;
+      this.#page = page;
+      this.#at = 0;
+      const last = page.entries.at(-1);
+      const rest = last === undefined || !page.isMore ? undefined : behind(this.#range, last.key);
+      if (rest !== undefined) this.#fetchBehind(rest);
     }
   }
 
-  /** Puts the first into its place anew, after it has moved on; one at its end goes. */
-  settleFirst(): void {
-    if (this.first?.entry === undefined) {
-      const last = this.#cursors.pop();
-      if (last === undefined || this.#cursors.length === 0) return;
-      this.#cursors[0] = last;
-    }
-    let at = 0;
-    for (;;) {
-      let least = at;
-      for (const child of [2 * at + 1, 2 * at + 2]) {
-        if (child < this.#cursors.length && this.#isBefore(child, least)) least = child;
-      }
-      if (least === at) return;
-      this.#swap(at, least);
-      at = least;
-    }
-  }
-
-  #isBefore(a: number, b: number): boolean {
-    const left = this.#cursors[a]?.entry?.key ?? NOTHING;
-    const right = this.#cursors[b]?.entry?.key ?? NOTHING;
-    const order = Buffer.compare(left, right);
-    return this.#reverse ? order > 0 : order < 0;
-  }
-
-  #swap(a: number, b: number): void {
-    const [left, right] = [this.#cursors[a], this.#cursors[b]];
-    if (left === undefined || right === undefined) return;
-    this.#cursors[a] = right;
-    this.#cursors[b] = left;
+  #fetchBehind(range: ShardRange): void {
+    this.#range = range;
+    this.#next = this.#fetch(range);
+    // Whoever fills hears of it; a scan that ends before that does not care.
+    this.#next.catch(() => undefined);
   }
 }

@@ -13,28 +13,27 @@
  * A take that removes keys succeeds only if its answer has every entry that it can have removed.
  */
 
+import { Deadline } from "../call-limits.js";
 import { FEATURE_LEVELS } from "../cluster/map/feature-level.js";
 import { KvError } from "../kv/kv-error.js";
-import { checkTake, MAX_TAKE_BYTES } from "../kv/limits.js";
+import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../kv/limits.js";
+import type { ScanEntry } from "../kv/requests.js";
 import type { WriteId } from "../shard/commands/definition.js";
 import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
-import { opened } from "./attempts.js";
-import type { RoutingClock } from "./cluster-view.js";
-import { Deadline } from "./deadline.js";
+import type { PageSize, ShardPage, ShardRange } from "../shard/shard-replica.js";
+import type { Timers } from "../waiting.js";
+import { withUnknownOutcome } from "./attempts.js";
 import type { FeatureGate } from "./feature-gate.js";
 import type { MergedEntry } from "./merged-scan.js";
-import { encodeCursor, type KeyBounds, toShardRange } from "./scan-range.js";
-import type { ShardReads } from "./shard-reads.js";
+import { behind, encodeCursor, type KeyBounds, toShardRange } from "./scan-range.js";
+import type { ShardRequests, WriteCall } from "./shard-requests.js";
 import type { ShardTable } from "./shard-table.js";
-import type { ShardWrites, WriteCall } from "./shard-writes.js";
-import { planTake } from "./take-plan.js";
 
 interface RangeWritesDeps {
   readonly table: ShardTable;
-  readonly reads: ShardReads;
-  readonly writes: ShardWrites;
+  readonly requests: ShardRequests;
   readonly features: FeatureGate;
-  readonly clock: RoutingClock;
+  readonly clock: Timers;
   readonly responseBytes: number;
 }
 
@@ -108,17 +107,17 @@ export class RangeWrites {
     request: KeyBounds & { readonly cursor: Uint8Array },
     call: WriteCall,
   ): Promise<{ readonly deleted: number; readonly cursor: Uint8Array }> {
-    const { table, features, writes } = this.#deps;
+    const { table, features, requests } = this.#deps;
     const range = toShardRange({ ...request, keyspace: call.keyspace.number, reverse: false });
     const limits = await features.require(FEATURE_LEVELS.expireAndTake, "deleteRange", call.limits);
     if (range === undefined) return { deleted: 0, cursor: NOTHING };
     const body = { type: "delete-range", range } as const;
     const { answers, failures } = await settle(
-      table.shardsOf(request).map((shard) => writes.write(shard, body, undefined, limits)),
+      table.shardsOf(request).map((shard) => requests.write(shard, body, undefined, limits)),
     );
     const deleted = answers.reduce((sum, answer) => sum + answer.deleted, 0);
     const [failure] = failures;
-    if (failure !== undefined) throw deleted > 0 ? opened(failure) : failure;
+    if (failure !== undefined) throw deleted > 0 ? withUnknownOutcome(failure) : failure;
     const [least] = answers
       .map(({ resumeAfter }) => resumeAfter)
       .filter((key) => key.length > 0)
@@ -127,9 +126,12 @@ export class RangeWrites {
   }
 
   async #plan(take: ShardTake, shards: readonly number[], call: TakeCall): Promise<Plan> {
-    const { reads } = this.#deps;
+    const { requests } = this.#deps;
     const plan = await planTake(take, shards, (shard, range, page) =>
-      reads.scan(shard, { range, page }, { type: "linearizable" }, call.deadline.limits()),
+      requests.scan(
+        { shard, range, page, freshness: { type: "linearizable" } },
+        call.deadline.limits(),
+      ),
     ).catch((error: unknown) => {
       throw notApplied(error);
     });
@@ -150,10 +152,11 @@ export class RangeWrites {
     );
     const entries = answers.flatMap(entriesOf);
     const [failure] = failures;
-    if (entries.length === 0 && failure !== undefined) throw isRepeated ? opened(failure) : failure;
+    if (entries.length === 0 && failure !== undefined)
+      throw isRepeated ? withUnknownOutcome(failure) : failure;
     // A partial answer must not hide removed entries. Held ones come back by themselves.
     const doubtful = failures.find((one) => isRepeated || mayTakeShare(one, call));
-    if (take.holdMs === 0 && doubtful !== undefined) throw opened(doubtful);
+    if (take.holdMs === 0 && doubtful !== undefined) throw withUnknownOutcome(doubtful);
     const direction = take.range.reverse ? -1 : 1;
     return entries.sort((a, b) => Buffer.compare(a.key, b.key) * direction);
   }
@@ -162,7 +165,7 @@ export class RangeWrites {
   async #takeFrom(shard: number, take: ShardTake, call: TakeCall): Promise<TakeResult> {
     const { writeId, deadline } = call;
     while (deadline.leftMs > 0) {
-      const result = await this.#deps.writes.write(shard, take, writeId, deadline.limits());
+      const result = await this.#deps.requests.write(shard, take, writeId, deadline.limits());
       if (!result.isUnfinished) return result;
     }
     throw deadline.timedOut(`nothing was taken from shard ${shard}`);
@@ -199,4 +202,68 @@ async function settle<Answer>(parts: readonly Promise<Answer>[]) {
     else failures.push(end.reason);
   }
   return { answers, failures };
+}
+
+type Fetch = (shard: number, range: ShardRange, page: PageSize) => Promise<ShardPage>;
+
+/** A shard with its free entries that were read but not planned yet, and its share so far. */
+interface Source {
+  readonly shard: number;
+  entries: ScanEntry[];
+  unread: ShardRange | undefined;
+  limit: number;
+  bytes: number;
+}
+
+/** Twice a shard's even share is read at once, which spares most second reads. */
+const READ_AHEAD = 2;
+
+/**
+ * Works out how many of the first free keys of a range each shard has. It only reads.
+ * @returns every shard that has a free key, in the order of the keys that are left on them
+ */
+export async function planTake(
+  { range, limit, maxBytes }: ShardTake,
+  shards: readonly number[],
+  fetch: Fetch,
+): Promise<readonly TakeShare[]> {
+  const partOf = (all: number): number => Math.ceil((READ_AHEAD * all) / shards.length);
+  const page = { maxKeys: partOf(limit), maxBytes: partOf(maxBytes), keysOnly: false };
+  const fill = async (source: Source): Promise<Source> => {
+    if (source.entries.length > 0 || source.unread === undefined) return source;
+    const read = await fetch(source.shard, source.unread, { ...page, freeOnly: true });
+    const last = read.entries.at(-1);
+    source.entries = [...read.entries];
+    source.unread = read.isMore && last !== undefined ? behind(range, last.key) : undefined;
+    return source;
+  };
+  const all = shards.map((shard) =>
+    fill({ shard, entries: [], unread: range, limit: 0, bytes: 0 }),
+  );
+  const sources = (await Promise.all(all)).filter(({ entries }) => entries.length > 0);
+  const byNextKey = ({ entries: [a] }: Source, { entries: [b] }: Source): number => {
+    if (a === undefined || b === undefined) return Number(!a) - Number(!b);
+    return Buffer.compare(a.key, b.key) * (range.reverse ? -1 : 1);
+  };
+  let count = 0;
+  let roomBytes = maxBytes;
+  while (count < limit) {
+    const [source] = sources.sort(byNextKey);
+    const entry = source?.entries[0];
+    // If the very first entry is too large, nobody gets a share, and its shard is asked first.
+    if (source === undefined || entry === undefined || takenBytes(entry) > roomBytes) break;
+    source.entries.shift();
+    source.limit += 1;
+    source.bytes += takenBytes(entry);
+    roomBytes -= takenBytes(entry);
+    count += 1;
+    if (count < limit) await fill(source);
+  }
+  // Under contention a shard gives other entries than were read, so the spare room is shared out.
+  const spareBytes = Math.floor(roomBytes / Math.max(1, count));
+  return sources.sort(byNextKey).map((source) => ({
+    shard: source.shard,
+    limit: source.limit,
+    maxBytes: source.bytes + source.limit * spareBytes,
+  }));
 }

@@ -5,6 +5,8 @@
  * All failures are `KvError`s, whose outcome says whether a write may have been applied.
  */
 
+import type { Random } from "@titan/bitcask";
+import type { CallLimits } from "../call-limits.js";
 import type { MapKeyspace } from "../cluster/map/cluster-map.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
 import { checkBatch, checkKey, checkPut, checkTxn, type KvLimits } from "../kv/limits.js";
@@ -19,30 +21,22 @@ import type {
 } from "../kv/requests.js";
 import type { AnswerTo, CommandBody } from "../shard/commands/command-codec.js";
 import { keyWriteOf, type ShardWrite } from "../shard/commands/key-writes.js";
-import type { CallLimits, Freshness, ReadEntry } from "../shard/shard-replica.js";
-import { Attempts } from "./attempts.js";
+import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
+import { endOf, type SharedEnd } from "../waiting.js";
+import type { RoutingDeps } from "./attempts.js";
 import { crossShard, partsOf, type ShardPosition, settleParts } from "./batch-parts.js";
-import type { ClusterView, RoutingClock, RoutingRandom } from "./cluster-view.js";
 import { FeatureGate } from "./feature-gate.js";
 import { GetBatcher } from "./get-batcher.js";
 import { HistoryFeeds } from "./history-feed.js";
 import { HistoryReader } from "./history-reader.js";
-import { type MergedPage, mergeScan } from "./merged-scan.js";
+import { type FetchPage, type MergedPage, mergeScan } from "./merged-scan.js";
 import { RangeWrites } from "./range-writes.js";
+import { toShardRange } from "./scan-range.js";
 import { ShardAccess } from "./shard-access.js";
-import type { FetchPage } from "./shard-cursor.js";
-import { ShardReads } from "./shard-reads.js";
+import { type Located, ShardRequests, type WriteCall } from "./shard-requests.js";
 import { ShardRoutes } from "./shard-routes.js";
 import { ShardTable } from "./shard-table.js";
-import { type Located, ShardWrites, type WriteCall } from "./shard-writes.js";
-import { endOf, type SharedEnd } from "./shared-end.js";
-import { type Watch, type WatchDeps, type WatchRequest, watchShards } from "./watch.js";
-
-export interface RouterDeps {
-  readonly view: ClusterView;
-  readonly clock: RoutingClock;
-  readonly random: RoutingRandom;
-}
+import { ShardWatch, type Watch, type WatchDeps, type WatchRequest } from "./watch.js";
 
 /** How a read is to be served. */
 export interface ReadLevel {
@@ -63,44 +57,37 @@ export const LINEARIZABLE: ReadLevel = {
 const SCAN_BYTES = 4 * 1024 * 1024;
 const LEAST_PAGE_BYTES = 16 * 1024;
 const LEAST_PAGE_KEYS = 16;
+const SESSION_ID_BYTES = 16;
 
 export class Router {
   /** Takes and range deletions. */
   readonly ranges: RangeWrites;
   readonly #features: FeatureGate;
-  readonly #random: RoutingRandom;
+  readonly #random: Random;
   readonly #limits: KvLimits;
   readonly #table: ShardTable;
   readonly #routes: ShardRoutes;
-  readonly #reads: ShardReads;
-  readonly #writes: ShardWrites;
+  readonly #requests: ShardRequests;
   readonly #gets: GetBatcher;
   readonly #watches: WatchDeps;
 
-  constructor({ view, clock, random }: RouterDeps, limits: KvLimits) {
+  constructor(
+    { view, clock, random }: Pick<RoutingDeps, "view" | "clock" | "random">,
+    limits: KvLimits,
+  ) {
     this.#random = random;
     this.#limits = limits;
     this.#table = new ShardTable(view);
-    const access = new ShardAccess(view);
     this.#routes = new ShardRoutes(view);
-    const attempts = new Attempts({ view, routes: this.#routes, clock, random });
-    const reads = new ShardReads({ access, attempts });
-    this.#reads = reads;
-    this.#writes = new ShardWrites({ view, access, attempts, routes: this.#routes, clock });
+    const deps = { view, clock, random, routes: this.#routes, access: new ShardAccess(view) };
+    const requests = new ShardRequests(deps);
+    this.#requests = requests;
     this.#features = new FeatureGate(view, clock);
-    this.ranges = new RangeWrites({
-      table: this.#table,
-      reads,
-      writes: this.#writes,
-      features: this.#features,
-      clock,
-      responseBytes: limits.responseBytes,
-    });
-    const reader = new HistoryReader({ view, access, routes: this.#routes, clock, random });
+    const shared = { table: this.#table, features: this.#features, requests, clock };
+    this.ranges = new RangeWrites({ ...shared, responseBytes: limits.responseBytes });
+    const reader = new HistoryReader(deps);
     this.#watches = { reader, feeds: new HistoryFeeds(reader), clock };
-    this.#gets = new GetBatcher((shard, keyspace, keys, callLimits) =>
-      reads.read(shard, { keyspace, keys }, { type: "linearizable" }, callLimits),
-    );
+    this.#gets = new GetBatcher((call, callLimits) => requests.read(call, callLimits));
   }
 
   get clusterId(): string {
@@ -133,8 +120,8 @@ export class Router {
     const shard = this.#table.shardOf(key);
     if (level.consistency === "stale") {
       const freshness = this.#freshness(level, shard);
-      const what = { keyspace: keyspace.number, keys: [key] };
-      const [entry] = await this.#reads.read(shard, what, freshness, limits);
+      const call = { shard, keyspace: keyspace.number, keys: [key], freshness };
+      const [entry] = await this.#requests.read(call, limits);
       if (entry === undefined) throw new Error("assertion: an entry for each key");
       return { shard, ...entry };
     }
@@ -229,7 +216,7 @@ export class Router {
     ];
     const { responseBytes } = this.#limits;
     const txn = { ...body, then, otherwise, responseBytes };
-    return this.#writes.write(shard, txn, call.writeId, call.limits);
+    return this.#requests.write(shard, txn, call.writeId, call.limits);
   }
 
   /**
@@ -249,7 +236,7 @@ export class Router {
     const writes = [...parts].map(([shard, part]) => {
       const body = { type: "batch", keyspace, operations: this.#withTtls(part, call) } as const;
       const { writeId, limits } = call;
-      const done = this.#writes
+      const done = this.#requests
         .write(shard, body, writeId, limits)
         .then(({ revision }) => revision);
       return { shard, done };
@@ -290,18 +277,18 @@ export class Router {
       const freshness = this.#freshness(level, shard);
       return async (range) => {
         const pageLimits = { timeoutMs: limits.timeoutMs, signal, trace: limits.trace };
-        const fetched = await this.#reads.scan(shard, { range, page }, freshness, pageLimits);
+        const fetched = await this.#requests.scan({ shard, range, page, freshness }, pageLimits);
         this.#checkAtLeast(level, shard, fetched.shardRevision);
         return fetched;
       };
     });
-    const pages = mergeScan(request, fetchers, { pageKeys, pageBytes: scanPageBytes });
-    return endedWith(pages, end);
+    const size = { limit: request.limit, pageKeys, pageBytes: scanPageBytes };
+    return endedWith(mergeScan(toShardRange(request), fetchers, size), end);
   }
 
   /** @throws KvError `FIELD_INVALID` at the call */
   watch(request: WatchRequest, signal: AbortSignal): Watch {
-    return watchShards(this.#watches, { ...request, shards: this.#table.count }, signal);
+    return new ShardWatch(this.#watches, request, this.#table.count).events(signal);
   }
 
   /** Makes a session known to all shards. @returns its id */
@@ -311,14 +298,14 @@ export class Router {
       sessionId.writeUInt32LE(this.#random.nextInt(2 ** 32), at);
     }
     const body = { type: "open-session", sessionId, idleTimeoutMs } as const;
-    await this.#onAllShards((shard) => this.#writes.write(shard, body, undefined, limits));
+    await this.#onAllShards((shard) => this.#requests.write(shard, body, undefined, limits));
     return sessionId;
   }
 
   /** Forgets a session on all shards; one that is not known is forgotten already. */
   async closeSession(sessionId: Uint8Array, limits: CallLimits): Promise<void> {
     const body = { type: "close-session", sessionId } as const;
-    await this.#onAllShards((shard) => this.#writes.write(shard, body, undefined, limits));
+    await this.#onAllShards((shard) => this.#requests.write(shard, body, undefined, limits));
   }
 
   async #onAllShards(run: (shard: number) => Promise<unknown>): Promise<void> {
@@ -331,7 +318,7 @@ export class Router {
     { writeId, limits }: WriteCall,
   ): Promise<Located<AnswerTo<Command["type"]>>> {
     const shard = this.#table.shardOf(key);
-    return this.#writes.write(shard, body, writeId, limits);
+    return this.#requests.write(shard, body, writeId, limits);
   }
 
   #ttl(ttlMs: number, { keyspace }: WriteCall): number {
@@ -367,8 +354,6 @@ export class Router {
     }
   }
 }
-
-const SESSION_ID_BYTES = 16;
 
 /** Ends what works for pages when nobody takes them any more. */
 async function* endedWith<Page>(

@@ -1,27 +1,31 @@
-/** The operations of a shard at a given node: at the replica here, or by a call to a peer. */
+/** Does the operations of a shard at a given node: at the replica here, or by a call to a peer. */
 
 import { MalformedBytes } from "@titan/platform";
+import type { CallLimits } from "../call-limits.js";
 import { KvError } from "../kv/kv-error.js";
-import type {
-  CallLimits,
-  Freshness,
-  PageSize,
-  ReadEntry,
-  ShardHistory,
-  ShardPage,
-  ShardRange,
-  ShardReplica,
-} from "../shard/shard-replica.js";
-import type { ClusterView } from "./cluster-view.js";
+import type { PeerCalls } from "../peer/peer-calls.js";
+import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
+import { untilGone } from "./history-reader.js";
 import {
+  type ChangesCall,
+  decodeChangesCall,
   decodeHistory,
   decodePage,
+  decodeProposal,
+  decodeRead,
   decodeReadEntries,
+  decodeScan,
   encodeChangesCall,
+  encodeHistory,
+  encodePage,
   encodeProposal,
   encodeRead,
+  encodeReadEntries,
   encodeScan,
+  type ReadCall,
+  type ScanCall,
 } from "./peer-bodies.js";
+import type { ClusterView } from "./shard-routes.js";
 
 export class ShardAccess {
   readonly #view: ClusterView;
@@ -40,19 +44,13 @@ export class ShardAccess {
     if (node !== this.#view.nodeNumber) {
       return this.#view.peers.call(node, "propose", encodeProposal(shard, command), limits);
     }
-    return this.#here(shard).propose(command, limits);
+    return replicaOf(this.#view, shard).propose(command, limits);
   }
 
-  async read(
-    node: number,
-    shard: number,
-    what: { readonly keyspace: number; readonly keys: readonly Uint8Array[] },
-    freshness: Freshness,
-    limits: CallLimits,
-  ): Promise<readonly ReadEntry[]> {
-    const { keyspace, keys } = what;
+  async read(node: number, call: ReadCall, limits: CallLimits): Promise<readonly ReadEntry[]> {
+    const { shard, keyspace, keys, freshness } = call;
     if (node === this.#view.nodeNumber) {
-      return this.#here(shard).read(keyspace, keys, freshness, limits);
+      return replicaOf(this.#view, shard).read(keyspace, keys, freshness, limits);
     }
     const entries: ReadEntry[] = [];
     // One answer, unless the values are so large that they come in several.
@@ -67,39 +65,21 @@ export class ShardAccess {
     return entries;
   }
 
-  async scan(
-    node: number,
-    shard: number,
-    what: { readonly range: ShardRange; readonly page: PageSize },
-    freshness: Freshness,
-    limits: CallLimits,
-  ): Promise<ShardPage> {
-    const { range, page } = what;
+  async scan(node: number, call: ScanCall, limits: CallLimits): Promise<ShardPage> {
+    const { shard, range, page, freshness } = call;
     if (node === this.#view.nodeNumber) {
-      return this.#here(shard).scan(range, page, freshness, limits);
+      return replicaOf(this.#view, shard).scan(range, page, freshness, limits);
     }
-    const body = encodeScan({ shard, range, page, freshness });
-    const answer = await this.#view.peers.call(node, "scan", body, limits);
+    const answer = await this.#view.peers.call(node, "scan", encodeScan(call), limits);
     return decoded(node, () => decodePage(answer));
   }
 
-  async changes(
-    node: number,
-    shard: number,
-    what: { readonly from: number | "now"; readonly waitMs: number },
-    limits: CallLimits,
-  ): Promise<ShardHistory> {
-    const { from, waitMs } = what;
-    if (node === this.#view.nodeNumber) return this.#here(shard).changes(from, waitMs, limits);
-    const body = encodeChangesCall({ shard, from, waitMs });
-    const answer = await this.#view.peers.call(node, "changes", body, limits);
+  async changes(node: number, call: ChangesCall, limits: CallLimits): Promise<ShardHistory> {
+    const { shard, from, waitMs } = call;
+    if (node === this.#view.nodeNumber)
+      return replicaOf(this.#view, shard).changes(from, waitMs, limits);
+    const answer = await this.#view.peers.call(node, "changes", encodeChangesCall(call), limits);
     return decoded(node, () => decodeHistory(answer));
-  }
-
-  #here(shard: number): ShardReplica {
-    const replica = this.#view.replica(shard);
-    if (replica === undefined) throw noReplica(shard);
-    return replica;
   }
 }
 
@@ -125,4 +105,62 @@ function decoded<Answer>(node: number, decode: () => Answer): Answer {
 function malformed(node: number, cause?: Error): KvError {
   const message = `node ${node} gave an answer that is none`;
   return new KvError({ code: "INTERNAL", message }, { cause });
+}
+
+function replicaOf(view: Pick<ClusterView, "replica">, shard: number): ShardReplica {
+  const replica = view.replica(shard);
+  if (replica === undefined) throw noReplica(shard);
+  return replica;
+}
+
+/**
+ * Answers the calls of peers about shards from the replicas of this node. What came by a call is never passed
+ * on: where it cannot be answered, the peer is told who leads.
+ * To be called once, before the peers' transport starts.
+ */
+export function servePeers(
+  peers: Pick<PeerCalls, "serve">,
+  view: Pick<ClusterView, "replica">,
+): void {
+  // Writes and reads look at no signal: what they do is short, and making one for each costs more.
+  peers.serve("propose", async (_from, body, { timeoutMs, trace }) => {
+    const { shard, command } = checked(() => decodeProposal(body));
+    const replica = replicaOf(view, shard);
+    if (!replica.isLeader) throw notLeader(replica);
+    return replica.propose(command, { timeoutMs, trace });
+  });
+  peers.serve("read", async (_from, body, { timeoutMs, trace }) => {
+    const { shard, keyspace, keys, freshness } = checked(() => decodeRead(body));
+    return encodeReadEntries(
+      await replicaOf(view, shard).read(keyspace, keys, freshness, { timeoutMs, trace }),
+    );
+  });
+  peers.serve("scan", async (_from, body, limits) => {
+    const { shard, range, page, freshness } = checked(() => decodeScan(body));
+    return encodePage(await replicaOf(view, shard).scan(range, page, freshness, limits));
+  });
+  peers.serve("changes", async (_from, body, limits) => {
+    const { shard, from, waitMs } = checked(() => decodeChangesCall(body));
+    return encodeHistory(
+      untilGone(await replicaOf(view, shard).changes(from, waitMs, limits), () => true),
+    );
+  });
+}
+
+function notLeader({ shard, leader }: ShardReplica): KvError {
+  return new KvError({
+    code: "NOT_LEADER",
+    message: `this node does not lead shard ${shard}`,
+    metadata: { leader: leader === undefined ? "" : String(leader) },
+  });
+}
+
+function checked<Call>(decode: () => Call): Call {
+  try {
+    return decode();
+  } catch (error) {
+    if (!(error instanceof MalformedBytes)) throw error;
+    const message = `a call that is none: ${error.message}`;
+    throw new KvError({ code: "INTERNAL", message }, { cause: error });
+  }
 }

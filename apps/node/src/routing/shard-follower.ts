@@ -4,10 +4,10 @@
  *
  * What has been read and not been taken is bounded: the history that comes next waits in the shard, as long as that remembers it.
  */
+
 import type { ShardChange, ShardHistory } from "../shard/shard-replica.js";
-import { untilGone } from "./gone-values.js";
 import { type FeedMember, type HistoryFeed, type HistoryFeeds, POLL_MS } from "./history-feed.js";
-import type { HistoryReader } from "./history-reader.js";
+import { type HistoryReader, untilGone } from "./history-reader.js";
 
 export interface ShardFollowerDeps {
   readonly reader: HistoryReader;

@@ -1,5 +1,21 @@
-/** Whom to ask about a shard, and in which order. */
-import type { ClusterView } from "./cluster-view.js";
+/** What routing sees of the cluster, and whom it asks about a shard in which order. */
+import type { ClusterMap } from "../cluster/map/cluster-map.js";
+import type { PeerCalls } from "../peer/peer-calls.js";
+import type { ShardReplica } from "../shard/shard-replica.js";
+
+export interface ClusterView {
+  /** Of this node. */
+  readonly nodeNumber: number;
+  /** Tells how far apart the nodes are. @default 0, close together */
+  readonly electionMs?: number;
+  /** The newest map that this node knows. */
+  readonly map: ClusterMap;
+  /** The replica of a shard on this node, if it has one that runs. */
+  replica(shard: number): ShardReplica | undefined;
+  readonly peers: Pick<PeerCalls, "call" | "isReachable">;
+  /** Raises the map's feature level as far as all nodes allow, if it can. Bounded in time. */
+  raiseFeatureLevel(): Promise<void>;
+}
 
 /** What a request has learned so far about one shard. */
 export interface Tried {

@@ -1,10 +1,11 @@
 /** Which shard a key belongs to, and which keyspaces there are, by the newest map. */
+
 import { hashTagOfRange, TokenRanges, toToken } from "@titan/ring";
 import type { ClusterMap, MapKeyspace } from "../cluster/map/cluster-map.js";
 import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
-import { KvError } from "../kv/kv-error.js";
-import type { ClusterView } from "./cluster-view.js";
+import { KvError, shownName } from "../kv/kv-error.js";
 import type { KeyBounds } from "./scan-range.js";
+import type { ClusterView } from "./shard-routes.js";
 
 export class ShardTable {
   readonly #view: Pick<ClusterView, "map">;
@@ -46,9 +47,7 @@ export class ShardTable {
     this.#renew();
     const found = this.#keyspaces.get(name === "" ? DEFAULT_KEYSPACE : name);
     if (found !== undefined) return found;
-    // The name goes into the message and metadata; a long one would only fill logs and trailers.
-    // Cutting must not leave half a surrogate pair: trailers take well-formed text only.
-    const shown = name.length <= 64 ? name : name.slice(0, 64).replace(/[\uD800-\uDBFF]$/u, "…");
+    const shown = shownName(name);
     throw new KvError({
       code: "KEYSPACE_UNKNOWN",
       message: `there is no keyspace ${JSON.stringify(shown)}`,

@@ -5,13 +5,13 @@
  * nothing is left out and nothing comes twice, whoever leads and wherever the shard moves to. A watch whose reader is
  * slow goes on where it stopped; when the history it needs is gone by then, that is said.
  */
+
 import type { ShardChange } from "../shard/shard-replica.js";
-import type { RoutingClock } from "./cluster-view.js";
+import { endOf, type Timers, waitFor } from "../waiting.js";
 import type { FeedSubscription, HistoryFeeds } from "./history-feed.js";
 import type { HistoryReader } from "./history-reader.js";
-import { isWithin, type KeyBounds, type KeySpan, toKeySpan } from "./scan-range.js";
+import { isWithin, type KeyBounds, toKeySpan } from "./scan-range.js";
 import { ShardFollower } from "./shard-follower.js";
-import { endOf } from "./shared-end.js";
 
 export interface WatchRequest extends KeyBounds {
   readonly keyspace: number;
@@ -42,7 +42,7 @@ export type Watch = AsyncGenerator<WatchEvent, void, undefined>;
 export interface WatchDeps {
   readonly reader: HistoryReader;
   readonly feeds: HistoryFeeds;
-  readonly clock: RoutingClock;
+  readonly clock: Timers;
 }
 
 const DEFAULT_PROGRESS_MS = 10_000;
@@ -50,17 +50,7 @@ const LEAST_PROGRESS_MS = 100;
 /** A watch that knows where it begins waits no longer for shards that do not answer before it tells of the others. */
 const LONGEST_BEGIN_MS = 2_000;
 
-/** @throws KvError `FIELD_INVALID` at the call */
-export function watchShards(
-  deps: WatchDeps,
-  request: WatchRequest & { readonly shards: number },
-  signal: AbortSignal,
-): Watch {
-  const span = toKeySpan(request);
-  return new ShardWatch(deps, request, span).events(signal);
-}
-
-class ShardWatch {
+export class ShardWatch {
   readonly #deps: WatchDeps;
   readonly #intervalMs: number;
   readonly #subscription: FeedSubscription;
@@ -70,12 +60,10 @@ class ShardWatch {
   #failure: { readonly error: unknown } | undefined;
   #wake: () => void = () => undefined;
 
-  constructor(
-    deps: WatchDeps,
-    request: WatchRequest & { readonly shards: number },
-    span: KeySpan | undefined,
-  ) {
-    const { shards, from, keyspace, keysOnly = false, progressIntervalMs: asked } = request;
+  /** @throws KvError `FIELD_INVALID` */
+  constructor(deps: WatchDeps, request: WatchRequest, shards: number) {
+    const span = toKeySpan(request);
+    const { from, keyspace, keysOnly = false, progressIntervalMs: asked } = request;
     this.#deps = deps;
     this.#intervalMs = asked === 0 ? DEFAULT_PROGRESS_MS : Math.max(LEAST_PROGRESS_MS, asked);
     const each = {
@@ -99,7 +87,6 @@ class ShardWatch {
   async *events(outer: AbortSignal): Watch {
     const end = endOf(outer);
     const { signal } = end;
-    signal.addEventListener("abort", () => this.#wake(), { once: true });
     this.#deps.feeds.subscribe(this.#subscription);
     for (const follower of this.#followers) {
       follower.run(signal).catch((error: unknown) => {
@@ -170,17 +157,11 @@ class ShardWatch {
     return { type: "changes", shard, changes: held.changes, progress: held.progress };
   }
 
-  /** Until something happens, `delayMs` at most. */
-  async #sleep(delayMs: number, signal: AbortSignal): Promise<void> {
-    await new Promise<void>((resolve) => {
-      const cancel = this.#deps.clock.schedule(Math.max(0, delayMs), resolve);
-      this.#wake = () => {
-        cancel();
-        resolve();
-      };
-      if (signal.aborted) this.#wake();
+  /** Waits until something happens, `delayMs` at most. */
+  #sleep(delayMs: number, signal: AbortSignal): Promise<void> {
+    return waitFor(this.#deps.clock, Math.max(0, delayMs), signal, (wake) => {
+      this.#wake = wake;
     });
-    this.#wake = () => undefined;
   }
 }
 

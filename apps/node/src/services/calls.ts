@@ -5,11 +5,11 @@
  * Plain functions and not nice-grpc middleware, which would wrap each call in an async generator more.
  */
 import type { CallContext } from "nice-grpc";
+import type { CallLimits } from "../call-limits.js";
 import { invalidField } from "../kv/kv-error.js";
 import type { CallMonitor } from "../monitoring/call-monitor.js";
 import { beginCall, withTrace } from "../monitoring/client-calls.js";
-import { endOf } from "../routing/shared-end.js";
-import type { CallLimits } from "../shard/shard-replica.js";
+import { endOf } from "../waiting.js";
 import { type Admission, clientOf } from "./admission.js";
 import { type Caller, type MethodName, unrestrictedCaller } from "./caller.js";
 import type { KvCall } from "./kv-calls.js";

@@ -19,9 +19,9 @@ import type {
   TxnResponse,
   WriteId,
 } from "@titan/proto";
+import type { CallLimits } from "../call-limits.js";
 import type { Router } from "../routing/router.js";
-import type { WriteCall } from "../routing/shard-writes.js";
-import type { CallLimits } from "../shard/shard-replica.js";
+import type { WriteCall } from "../routing/shard-requests.js";
 import * as codec from "./kv-codec.js";
 import { toReadLevel } from "./request-checks.js";
 import { bytesOfBatch, bytesOfCas, bytesOfKey, bytesOfPut, bytesOfTxn } from "./request-weights.js";

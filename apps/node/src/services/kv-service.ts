@@ -1,4 +1,5 @@
 /** KvService: each call as a stream of its own. What the calls do is in `kv-calls.ts`. */
+
 import type {
   CloseSessionRequest,
   KvServiceImplementation,
@@ -8,10 +9,10 @@ import type {
   WatchRequest,
 } from "@titan/proto";
 import type { CallContext } from "nice-grpc";
+import type { CallLimits } from "../call-limits.js";
 import { invalidField } from "../kv/kv-error.js";
 import { traceOf } from "../monitoring/client-calls.js";
 import type { Router } from "../routing/router.js";
-import type { CallLimits } from "../shard/shard-replica.js";
 import { timeLeft } from "./call-deadline.js";
 import type { Calls } from "./calls.js";
 import type { KvCall, KvCalls } from "./kv-calls.js";

@@ -3,7 +3,9 @@
  *
  * Bound: the last eight; a view whose turn comes too late to be among them is let go unread.
  */
+
 import type { Clock, Snapshot } from "@titan/bitcask";
+import { sleep } from "../waiting.js";
 import { digestOf, type ShardDigest } from "./shard-digest.js";
 
 export interface ShardChecksum extends ShardDigest {
@@ -58,7 +60,7 @@ export class ChecksumBook {
   async #digest(index: number, view: Snapshot): Promise<ShardChecksum | undefined> {
     try {
       if (!view.isOpen) return undefined;
-      const digest = await digestOf(view, () => this.#pause());
+      const digest = await digestOf(view, () => sleep(this.#clock, PAUSE_MS));
       return { index, ...digest };
     } catch (error) {
       // Released, or given up by the store, while it was read. Anything else is the disk's word.
@@ -67,11 +69,5 @@ export class ChecksumBook {
     } finally {
       view.release();
     }
-  }
-
-  #pause(): Promise<void> {
-    return new Promise((resolve) => {
-      this.#clock.schedule(PAUSE_MS, resolve);
-    });
   }
 }

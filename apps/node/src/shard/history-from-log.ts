@@ -12,6 +12,7 @@ import type { Command } from "@titan/raft";
 import { type Entry, toRevision } from "../kv/entry.js";
 import { toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
+import { sleep } from "../waiting.js";
 import type { ChangeHistory, ChangeKind, Lookup } from "./change-history.js";
 import { decodeCommand, hasTrait } from "./commands/command-codec.js";
 import type { WritableState } from "./commands/definition.js";
@@ -44,10 +45,7 @@ export async function historyFromLog(
   clock: Pick<Clock, "schedule">,
 ): Promise<void> {
   // Others have their turn in between.
-  const pause = (): Promise<void> =>
-    new Promise((resolve) => {
-      clock.schedule(0, resolve);
-    });
+  const pause = (): Promise<void> => sleep(clock, 0);
   const { latest, isAll } = await latestOf(commands, pause);
   const [oldest] = latest;
   if (oldest === undefined) return;

@@ -7,13 +7,20 @@ import {
   type RaftGroup,
   type RaftHost,
 } from "@titan/raft";
+import {
+  type CallLimits,
+  checkLimits,
+  limitsRefusal,
+  timedOut,
+  unlessCancelled,
+} from "../call-limits.js";
 import { groupOfShard } from "../cluster/map/cluster-map.js";
 import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 import { keyspacePrefix } from "../kv/keyspace.js";
 import type { KvError } from "../kv/kv-error.js";
 import type { ShardUsage } from "../limits/shard-usage.js";
 import { traced } from "../monitoring/call-trace.js";
-import { checkLimits, limitsRefusal, timedOut, unlessCancelled, waitFor } from "./call-limits.js";
+import { sleep, waitFor } from "../waiting.js";
 import type { ShardChecksum } from "./checksum-book.js";
 import {
   COMMAND_HEADER_BYTES,
@@ -32,7 +39,6 @@ import { ShardMachine } from "./shard-machine.js";
 import { resolveShardOptions, type ShardOptions } from "./shard-options.js";
 import { readKeys, readPage } from "./shard-reads.js";
 import type {
-  CallLimits,
   Freshness,
   PageSize,
   ReadEntry,
@@ -280,9 +286,7 @@ class RaftShardReplica implements OpenShardReplica {
     if (freshness.type === "linearizable" && this.#isOverdue()) await this.#passDue(limits);
     const { clock } = this.#init.ports;
     const pause = async (): Promise<void> => {
-      await new Promise<void>((resolve) => {
-        clock.schedule(0, resolve);
-      });
+      await sleep(clock, 0);
       checkLimits(limits);
     };
     const step = limits.trace?.begin("store.read", this.shard);
@@ -423,7 +427,6 @@ class RaftShardReplica implements OpenShardReplica {
     const waitMs = time.isAgreed ? Math.min(GUESS_LOOK_MS, limits.timeoutMs) : limits.timeoutMs;
     await waitFor(ports.clock, waitMs, limits.signal, (wake) => {
       if (!time.isAgreed) void time.agreed.then(wake);
-      return () => undefined;
     });
     return this.propose(command, { ...limits, timeoutMs: endMs - ports.clock.monotonicMs() });
   }

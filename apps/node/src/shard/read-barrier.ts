@@ -5,13 +5,15 @@
  * prove how old its state is at most: whatever was acknowledged before its last successful index read began shows here,
  * so the state is no older than that.
  */
+
 import type { Clock } from "@titan/bitcask";
 import type { RaftGroup } from "@titan/raft";
+import { type CallLimits, checkLimits, unlessCancelled } from "../call-limits.js";
 import { KvError } from "../kv/kv-error.js";
-import { checkLimits, unlessCancelled, waitFor } from "./call-limits.js";
+import { waitFor } from "../waiting.js";
 import { toShardError } from "./raft-failure.js";
 import type { ShardMachine } from "./shard-machine.js";
-import type { CallLimits, Freshness } from "./shard-replica.js";
+import type { Freshness } from "./shard-replica.js";
 
 /** An audit may take minutes, and all that time each write would cost two more messages. */
 const MAX_EXPECTING_MS = 2_000;

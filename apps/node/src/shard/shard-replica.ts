@@ -1,16 +1,8 @@
 /** A shard's replica on this node, for those who route to it. */
 
+import type { CallLimits } from "../call-limits.js";
 import type { Entry, Revision } from "../kv/entry.js";
 import type { ScanEntry } from "../kv/requests.js";
-import type { CallTrace } from "../monitoring/call-trace.js";
-
-/** Deadline and cancellation of a call. */
-export interface CallLimits {
-  /** Milliseconds that the call may take from now on. */
-  readonly timeoutMs: number;
-  readonly signal?: AbortSignal;
-  readonly trace?: CallTrace | undefined;
-}
 
 /** How fresh a read has to be. */
 export type Freshness =

@@ -4,8 +4,8 @@ import { LossyTransport, MemoryNetwork } from "@titan/raft/transport";
 import { afterEach, expect, test, vi } from "vitest";
 import { KvError } from "../../src/kv/kv-error.js";
 import { silentLogger } from "../../src/logger.js";
+import type { PeerLimits } from "../../src/peer/peer-calls.js";
 import { PeerNetwork } from "../../src/peer/peer-network.js";
-import type { PeerLimits } from "../../src/peer/peer-options.js";
 import { PEER_STREAM_HEADER } from "../../src/peer/peer-record.js";
 
 interface Node {

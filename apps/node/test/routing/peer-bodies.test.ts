@@ -3,7 +3,7 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import { toRevision } from "../../src/kv/entry.js";
 import { KV_ERROR_CODES, KvError } from "../../src/kv/kv-error.js";
-import { decodeError, encodeError } from "../../src/peer/error-codec.js";
+import { decodeError, encodeError } from "../../src/peer/peer-record.js";
 import * as bodies from "../../src/routing/peer-bodies.js";
 
 const bytes = fc.uint8Array({ maxLength: 20 });

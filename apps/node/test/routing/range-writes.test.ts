@@ -1,6 +1,6 @@
 import { beforeEach, describe, expect, test } from "vitest";
 import { LINEARIZABLE } from "../../src/routing/router.js";
-import type { WriteCall } from "../../src/routing/shard-writes.js";
+import type { WriteCall } from "../../src/routing/shard-requests.js";
 import { openMachineRouter } from "../support/machine-router.js";
 
 const NOTHING = new Uint8Array(0);

@@ -5,13 +5,14 @@
 
 import { SeededRandom, VirtualClock } from "@titan/raft/testing";
 import { TokenRanges } from "@titan/ring";
+import type { CallLimits } from "../../src/call-limits.js";
 import type { ClusterMap } from "../../src/cluster/map/cluster-map.js";
 import { type Entry, toRevision } from "../../src/kv/entry.js";
 import { KvError } from "../../src/kv/kv-error.js";
 import type { PeerHandler, PeerMethod } from "../../src/peer/peer-calls.js";
-import type { ClusterView } from "../../src/routing/cluster-view.js";
 import { Router } from "../../src/routing/router.js";
-import { servePeers } from "../../src/routing/serve-peers.js";
+import { servePeers } from "../../src/routing/shard-access.js";
+import type { ClusterView } from "../../src/routing/shard-routes.js";
 import {
   decodeCommand,
   encodeResult,
@@ -19,7 +20,6 @@ import {
   type ShardResult,
 } from "../../src/shard/commands/command-codec.js";
 import type {
-  CallLimits,
   Freshness,
   ReadEntry,
   ShardChange,

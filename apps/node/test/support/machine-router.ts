@@ -4,7 +4,7 @@ import { SeededRandom } from "@titan/bitcask/testing";
 import { FEATURE_LEVEL } from "../../src/cluster/map/feature-level.js";
 import { KvError, type KvErrorCode } from "../../src/kv/kv-error.js";
 import { Router } from "../../src/routing/router.js";
-import type { WriteCall } from "../../src/routing/shard-writes.js";
+import type { WriteCall } from "../../src/routing/shard-requests.js";
 import { stampCommand } from "../../src/shard/commands/command-codec.js";
 import { readPage } from "../../src/shard/shard-reads.js";
 import type { ShardReplica } from "../../src/shard/shard-replica.js";

@@ -4,7 +4,7 @@ import { SeededRandom } from "@titan/bitcask/testing";
 import type { Entry } from "../../src/kv/entry.js";
 import type { KvLimits } from "../../src/kv/limits.js";
 import { LINEARIZABLE, Router } from "../../src/routing/router.js";
-import type { WriteCall } from "../../src/routing/shard-writes.js";
+import type { WriteCall } from "../../src/routing/shard-requests.js";
 import { FakeCluster } from "./fake-cluster.js";
 import { SMALL_LIMITS } from "./kv-limits.js";
 import { ShardWorld, type ShardWorldOptions } from "./shard-world.js";

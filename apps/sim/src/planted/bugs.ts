@@ -42,7 +42,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: "router-repeats-a-write-in-doubt",
     part: "node",
     file: "apps/node/src/routing/attempts.ts",
-    before: "isOpen ? shardRequest.isRepeatable : true",
+    before: "isOpen ? request.isRepeatable : true",
     after: "true",
     needs: ["ledger", "overload", "reset connections", "kill"],
     suits: ({ nodes }) => nodes >= 3,

@@ -3,10 +3,11 @@
  * another zone or weight. By the meta group if that can be reached; else by gRPC, as peers that look for this node at
  * its old address may not find it otherwise.
  */
+
 import type { Clock } from "@titan/bitcask";
 import { KvError } from "../../kv/kv-error.js";
 import type { Logger } from "../../logger.js";
-import { sharedController } from "../../routing/shared-end.js";
+import { sharedController } from "../../waiting.js";
 import { nodeOf } from "../map/cluster-map.js";
 import type { MapView } from "../map/map-source.js";
 import type { MetaGroup } from "../meta/meta-group.js";

@@ -1,4 +1,5 @@
 /** Calls to nodes that do not share a cluster with this one yet: over gRPC, as there is no other way to them. */
+
 import { connect } from "node:net";
 import { connectivityState } from "@grpc/grpc-js";
 import { connectionProblem } from "@titan/platform/tls";
@@ -13,8 +14,8 @@ import {
 import { type Channel, ClientError, createClient, Status, waitForChannelReady } from "nice-grpc";
 import { splitAddress } from "../../config/cluster-addresses.js";
 import { openNodeChannel } from "../../node-channel.js";
-import { endOf } from "../../routing/shared-end.js";
 import { explainDial, type NodeTls } from "../../tls/node-tls.js";
+import { endOf } from "../../waiting.js";
 
 /** Why a node could not be asked, or said no. */
 export class DialFailure extends Error {

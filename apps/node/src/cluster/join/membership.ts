@@ -7,11 +7,13 @@
  * tokens; the others fetch it from there. So a node whose directory was wiped is not taken for the one it was: it
  * has another token than the map says.
  */
+
 import type { Clock, Random } from "@titan/bitcask";
 import type { HelloResponse } from "@titan/proto";
 import type { StaticPeer } from "../../config/peer-list.js";
 import type { Logger } from "../../logger.js";
 import { NodeError } from "../../node-error.js";
+import { sleep } from "../../waiting.js";
 import type { ClusterMap } from "../map/cluster-map.js";
 import { FEATURE_LEVEL } from "../map/feature-level.js";
 import { type ClusterShape, type Founder, genesisMap } from "../map/genesis.js";
@@ -177,9 +179,7 @@ function toFounder(peer: StaticPeer, answer: HelloResponse | undefined): Founder
 /** Resolves after a moment. @throws NodeError `NODE_STOPPED`, so that what nobody waits for goes on no further */
 async function pause({ clock, random, signal }: MembershipDeps, times = 1): Promise<void> {
   const delayMs = times * (RETRY_MS.least + random.nextInt(RETRY_MS.spread));
-  await new Promise<void>((resolve) => {
-    clock.schedule(delayMs, resolve);
-  });
+  await sleep(clock, delayMs);
   if (signal.aborted) throw stopped();
 }
 

@@ -3,10 +3,11 @@
  * reach them, and at the addresses of `--join` and `--peers`. So nodes find each other again that all got new addresses, and
  * one that was taken out while it was down hears of it. What answers and is of another cluster is named.
  */
+
 import type { Clock } from "@titan/bitcask";
 import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../logger.js";
-import { sharedController } from "../../routing/shared-end.js";
+import { sharedController } from "../../waiting.js";
 import { type ClusterMap, nodeOf } from "../map/cluster-map.js";
 import { decodeMap } from "../map/map-schema.js";
 import type { MapSource } from "../map/map-source.js";

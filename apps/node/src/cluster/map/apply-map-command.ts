@@ -3,7 +3,9 @@
  * command asks that is so already changes nothing and is done; what cannot be is refused, and changes nothing
  * either.
  */
+
 import { DEFAULT_KEYSPACE, MAX_KEYSPACE_NUMBER } from "../../kv/keyspace.js";
+import { shownName } from "../../kv/kv-error.js";
 import { setQuota } from "../../limits/set-quota.js";
 import { changeAccess, withoutGrantsOn } from "./change-access.js";
 import {
@@ -234,7 +236,7 @@ function dropKeyspace(map: ClusterMap, name: string): MapChange {
   }
   const dropped = map.keyspaces.find((keyspace) => keyspace.name === name);
   if (dropped === undefined) {
-    const shown = name.slice(0, 64).replace(/[\uD800-\uDBFF]$/u, "…");
+    const shown = shownName(name);
     throw refuse("KEYSPACE_UNKNOWN", `there is no keyspace ${JSON.stringify(shown)}`, {
       keyspace: shown,
     });

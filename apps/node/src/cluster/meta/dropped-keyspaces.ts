@@ -5,10 +5,11 @@
  * A router with an older map may have had a write under way. Hence a keyspace is struck off only when two looks, further
  * apart than a call may take, found all nodes at a map without it, all shards led, and no keys.
  */
+
 import type { Clock } from "@titan/bitcask";
+import type { CallLimits } from "../../call-limits.js";
 import { KvError } from "../../kv/kv-error.js";
 import type { Logger } from "../../logger.js";
-import type { CallLimits } from "../../shard/shard-replica.js";
 import type { ClusterMap } from "../map/cluster-map.js";
 import type { MapCommand } from "../map/map-command.js";
 import type { MapView } from "../map/map-source.js";

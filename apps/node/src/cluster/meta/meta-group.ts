@@ -2,14 +2,15 @@
  * Changes of the cluster map from any node: here if this node leads the meta group, else once at the leader. A call
  * that certainly changed nothing is repeated within its time; one whose outcome is not known is not.
  */
+
 import type { Clock, Random } from "@titan/bitcask";
 import type { RaftGroup } from "@titan/raft";
 import { z } from "zod";
+import type { CallLimits } from "../../call-limits.js";
 import { KvError, type KvErrorCode } from "../../kv/kv-error.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
-import { sharedController } from "../../routing/shared-end.js";
 import { notLeader, toShardError } from "../../shard/raft-failure.js";
-import type { CallLimits } from "../../shard/shard-replica.js";
+import { sharedController, sleep } from "../../waiting.js";
 import type { MapCommand, MapResult } from "../map/map-command.js";
 import { decodeMapCommand, encodeMapCommand } from "../map/map-schema.js";
 import type { MapView } from "../map/map-source.js";
@@ -175,9 +176,7 @@ export class MetaGroup {
   #pause(): Promise<void> {
     const { clock, random } = this.#deps;
     const delayMs = RETRY_MS.least + random.nextInt(RETRY_MS.spread);
-    return new Promise((resolve) => {
-      clock.schedule(delayMs, resolve);
-    });
+    return sleep(clock, delayMs);
   }
 }
 

@@ -1,5 +1,6 @@
-/** Takes commands to the leaders of their shards. */
+/** Takes writes to the leaders of their shards, and reads to whichever replica can answer. */
 
+import type { CallLimits } from "../call-limits.js";
 import type { MapKeyspace } from "../cluster/map/cluster-map.js";
 import { KvError } from "../kv/kv-error.js";
 import {
@@ -10,19 +11,15 @@ import {
   encodeCommand,
 } from "../shard/commands/command-codec.js";
 import type { WriteId } from "../shard/commands/definition.js";
-import type { CallLimits } from "../shard/shard-replica.js";
-import { type Attempts, type FirstAttempt, opened } from "./attempts.js";
-import type { ClusterView, RoutingClock } from "./cluster-view.js";
-import type { ShardAccess } from "./shard-access.js";
-import type { ShardRoutes } from "./shard-routes.js";
-
-export interface ShardWritesDeps {
-  readonly view: ClusterView;
-  readonly access: ShardAccess;
-  readonly attempts: Attempts;
-  readonly routes: ShardRoutes;
-  readonly clock: RoutingClock;
-}
+import type { ReadEntry, ShardPage } from "../shard/shard-replica.js";
+import {
+  type FirstAttempt,
+  type RoutingDeps,
+  runAttempts,
+  type ShardRequest,
+  withUnknownOutcome,
+} from "./attempts.js";
+import type { ReadCall, ScanCall } from "./peer-bodies.js";
 
 /** A write with what all writes have. */
 export interface WriteCall {
@@ -35,19 +32,19 @@ export interface WriteCall {
 export type Located<Answer> = Answer & { readonly shard: number };
 
 /** A refusal speaks of one attempt; one before it may have been applied. @throws KvError with an open outcome */
-function openedRefusal(result: Uint8Array): Uint8Array {
+function refuseWithUnknownOutcome(result: Uint8Array): Uint8Array {
   try {
     decodeResult(result);
     return result;
   } catch (error) {
-    throw error instanceof KvError ? opened(error) : error;
+    throw error instanceof KvError ? withUnknownOutcome(error) : error;
   }
 }
 
-export class ShardWrites {
-  readonly #deps: ShardWritesDeps;
+export class ShardRequests {
+  readonly #deps: RoutingDeps;
 
-  constructor(deps: ShardWritesDeps) {
+  constructor(deps: RoutingDeps) {
     this.#deps = deps;
   }
 
@@ -86,20 +83,43 @@ export class ShardWrites {
     );
   }
 
+  /** @returns an entry for each key */
+  read(call: ReadCall, limits: CallLimits): Promise<readonly ReadEntry[]> {
+    return this.#atAnyReplica(call, limits, (node, left) =>
+      this.#deps.access.read(node, call, left),
+    );
+  }
+
+  scan(call: ScanCall, limits: CallLimits): Promise<ShardPage> {
+    return this.#atAnyReplica(call, limits, (node, left) =>
+      this.#deps.access.scan(node, call, left),
+    );
+  }
+
+  #atAnyReplica<Answer>(
+    { shard, freshness }: ReadCall | ScanCall,
+    limits: CallLimits,
+    attempt: ShardRequest<Answer>["attempt"],
+  ): Promise<Answer> {
+    const kind = freshness.type === "stale" ? "stale-read" : "read";
+    return runAttempts(this.#deps, { shard, kind, isRepeatable: true, attempt }, limits);
+  }
+
   #search(
     shard: number,
     { command, isRepeatable }: { readonly command: Uint8Array; readonly isRepeatable: boolean },
     limits: CallLimits,
     first?: FirstAttempt,
   ): Promise<Uint8Array> {
-    const { access, attempts } = this.#deps;
+    const { access } = this.#deps;
     const attempt = (node: number, left: CallLimits) => access.propose(node, shard, command, left);
     let mayBeApplied = false;
     const onOpen = (): void => {
       mayBeApplied = true;
     };
-    return attempts
-      .run({ shard, kind: "write", isRepeatable, attempt, onOpen }, limits, first)
-      .then((result) => (mayBeApplied ? openedRefusal(result) : result));
+    const request = { shard, kind: "write", isRepeatable, attempt, onOpen } as const;
+    return runAttempts(this.#deps, request, limits, first).then((result) =>
+      mayBeApplied ? refuseWithUnknownOutcome(result) : result,
+    );
   }
 }

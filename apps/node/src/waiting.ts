@@ -1,0 +1,94 @@
+/** Pauses, back-off and cancellation, on the injected clock. */
+
+import { setMaxListeners } from "node:events";
+import type { Clock, Random } from "@titan/bitcask";
+
+/** The part of a clock that durations need. */
+export type Timers = Pick<Clock, "monotonicMs" | "schedule">;
+
+export interface SharedEnd {
+  readonly signal: AbortSignal;
+  /** Idempotent. */
+  abort(): void;
+}
+
+/** For as many listeners as there are shards, peers or calls. Each takes its own back, so Node need not warn. */
+export function sharedController(): AbortController {
+  const controller = new AbortController();
+  setMaxListeners(0, controller.signal);
+  return controller;
+}
+
+/** Ends also when `outer` does, with its reason. */
+export function endOf(outer: AbortSignal | undefined): SharedEnd {
+  const controller = sharedController();
+  const { signal } = controller;
+  const onAbort = (): void => end.abort();
+  const end = {
+    signal,
+    abort: (): void => {
+      outer?.removeEventListener("abort", onAbort);
+      controller.abort(outer?.reason);
+    },
+  };
+  if (outer?.aborted === true) end.abort();
+  else outer?.addEventListener("abort", onAbort, { once: true });
+  return end;
+}
+
+export function sleep(clock: Pick<Clock, "schedule">, delayMs: number): Promise<void> {
+  return new Promise((resolve) => {
+    clock.schedule(delayMs, resolve);
+  });
+}
+
+/** Exponential back-off with jitter in [max / 2, max], so that callers do not return together. */
+export function backoffMs(
+  random: Random,
+  round: number,
+  firstMs: number,
+  longestMs: number,
+): number {
+  const mostMs = Math.min(longestMs, firstMs * 2 ** Math.min(round, 16));
+  return mostMs / 2 + random.nextInt(Math.ceil(mostMs / 2) + 1);
+}
+
+/** Resolves after `delayMs`, or when `until` calls what it is given, or the call is cancelled. */
+export function waitFor(
+  clock: Pick<Clock, "schedule">,
+  delayMs: number,
+  signal: AbortSignal | undefined,
+  until?: (wake: () => void) => (() => void) | void,
+): Promise<void> {
+  return new Promise((resolve) => {
+    let isOver = false;
+    const end = (): void => {
+      if (isOver) return;
+      isOver = true;
+      cancelTimer();
+      cancelUntil?.();
+      signal?.removeEventListener("abort", end);
+      resolve();
+    };
+    const cancelTimer = clock.schedule(delayMs, end);
+    const cancelUntil = until?.(end);
+    signal?.addEventListener("abort", end, { once: true });
+    if (signal?.aborted === true) end();
+  });
+}
+
+/** The longest interval that Node knows. */
+const LONGEST_MS = 2 ** 31 - 1;
+
+/**
+ * Keeps the process alive until `work` has settled. Clocks here do not do so, and the connections that a stopping node
+ * waits for may all be gone: without this the process would end in the middle, its data open and its locks taken.
+ */
+export async function holdProcess<Result>(work: Promise<Result>): Promise<Result> {
+  const timer = setInterval(() => undefined, LONGEST_MS);
+  try {
+    return await work;
+  } finally {
+    clearInterval(timer);
+  }
+}
