@@ -19,12 +19,12 @@ import {
   EXIT_STORE_FAILED,
   EXIT_USAGE,
 } from "./exit-code.js";
-import { logGrpcTo } from "./grpc-log.js";
 import { createLogger, type Logger, type LogSink } from "./logger.js";
 import { withLevels } from "./monitoring/log-levels.js";
 import { runNode } from "./node.js";
 import { NodeError, type NodeErrorCode } from "./node-error.js";
 import type { RunningNode } from "./running-node.js";
+import { logGrpcTo } from "./services/grpc-server.js";
 import { nodePorts, type StorePorts } from "./store-ports.js";
 import { VERSION } from "./version.js";
 import { sharedController } from "./waiting.js";

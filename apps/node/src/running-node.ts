@@ -1,24 +1,26 @@
 /** A node that serves, and how it ends. */
 
-import type { Clock } from "@titan/bitcask";
 import type { GetStatusResponse } from "@titan/proto";
 import type { Cluster } from "./cluster/cluster.js";
+import type { ReservedPort } from "./cluster/join/reserved-port.js";
 import type { Settings } from "./config/settings.js";
-import type { GrpcFrontEnd } from "./grpc-front-end.js";
 import type { Logger } from "./logger.js";
+import type { Monitoring } from "./monitoring/monitoring.js";
 import type { NodeError } from "./node-error.js";
 import type { Router } from "./routing/router.js";
+import type { GrpcFrontEnd } from "./services/grpc-front-end.js";
 import type { StoreFailure } from "./store-failure.js";
 import { holdProcess } from "./waiting.js";
 
 export interface RunningNodeParts {
   readonly settings: Settings;
   readonly logger: Logger;
-  readonly clock: Clock;
   readonly cluster: Cluster;
   readonly front: GrpcFrontEnd;
   readonly failure: StoreFailure;
-  readonly httpAddress: string | undefined;
+  readonly raftPort: ReservedPort;
+  readonly monitoring: Monitoring | undefined;
+  readonly left: Promise<"left">;
   readonly closeLog: () => Promise<void>;
 }
 
@@ -61,16 +63,16 @@ export class RunningNode {
     const { front, failure } = parts;
     this.#parts = parts;
     this.address = front.server.address;
-    this.raftAddress = front.raftPort.address;
-    this.httpAddress = parts.httpAddress;
+    this.raftAddress = parts.raftPort.address;
+    this.httpAddress = parts.monitoring?.httpAddress;
     this.nodeId = front.self.id;
     this.storeFailed = failure.happened;
-    this.left = front.left;
+    this.left = parts.left;
   }
 
   /** @internal The way to the shards for what runs in this process, below gRPC and its bounds. */
   get router(): Router {
-    return this.#parts.front.router();
+    return this.#parts.front.router;
   }
 
   /** As ClusterService.GetStatus answers. */
@@ -100,7 +102,8 @@ export class RunningNode {
   }
 
   async #close(): Promise<void> {
-    const { cluster, clock, front, settings, logger, closeLog } = this.#parts;
+    const { cluster, front, settings, logger, closeLog } = this.#parts;
+    const { clock } = cluster;
     const { shutdownTimeout } = settings;
     const cutMs = clock.monotonicMs() + shutdownTimeout;
     logger.info({}, "stopping: calls under way may finish");

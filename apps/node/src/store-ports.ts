@@ -6,7 +6,7 @@ import {
   SystemClock,
   SystemRandom,
 } from "@titan/bitcask";
-import { type MachineTime, systemMachineTime } from "./cluster/time/machine-time.js";
+import { type MachineTime, systemMachineTime } from "./cluster/time/cluster-clock.js";
 
 export interface StorePorts extends BitcaskPorts {
   /** Goes with `clock`; see `ClusterClockDeps`. */

@@ -2,6 +2,7 @@
 
 import type { Clock } from "@titan/bitcask";
 import type { Cluster } from "./cluster/cluster.js";
+import { presentNodes } from "./cluster/map/cluster-map.js";
 import { raiseFeatureLevel } from "./cluster/raise-feature-level.js";
 import { NodeError } from "./node-error.js";
 import { sleep } from "./waiting.js";
@@ -33,7 +34,7 @@ export async function whenReady(
 }
 
 function isAlone({ map }: Cluster): boolean {
-  return map.current.nodes.filter(({ state }) => state !== "left").length === 1;
+  return presentNodes(map.current).length === 1;
 }
 
 function isReady({ replicas, meta }: Cluster): boolean {

@@ -2,7 +2,7 @@
 
 import type { ClusterParts } from "../cluster/cluster.js";
 import { type AccessChange, accessChangeSchema } from "../cluster/map/access-state.js";
-import type { ClusterMap } from "../cluster/map/cluster-map.js";
+import { type ClusterMap, presentNodes } from "../cluster/map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../cluster/map/feature-level.js";
 import { raiseFeatureLevel } from "../cluster/raise-feature-level.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
@@ -93,7 +93,7 @@ export class AccessAdmin {
   /** @returns the ids of the nodes that did not confirm that they have saved the latest map */
   async #syncAll(timeoutMs: number): Promise<string[]> {
     const { map, calls, self } = this.#gate.cluster;
-    const nodes = map.current.nodes.filter(({ state }) => state !== "left");
+    const nodes = presentNodes(map.current);
     const results = await Promise.allSettled(
       nodes.map(async ({ number }) =>
         number === self

@@ -1,4 +1,5 @@
 /** AccessService: translates between the contract and the users and roles of the map. */
+
 import { isDeepStrictEqual } from "node:util";
 import type {
   AccessGrant,
@@ -15,6 +16,7 @@ import {
   tokenIdOf,
   type User,
 } from "../cluster/map/access-state.js";
+import { decodeJson } from "../json.js";
 import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
 import type { Calls } from "../services/calls.js";
@@ -24,7 +26,6 @@ import type { Gate } from "./gate.js";
 
 const EXPORT_VERSION = 1;
 const exportSchema = accessSchema.extend({ version: z.literal(EXPORT_VERSION) });
-const weightless = (): number => 0;
 
 export function createAccessService(
   gate: Gate,
@@ -47,19 +48,19 @@ export function createAccessService(
       users: state().users.map(fromUser),
       roles: allRoles(state()).map(fromRole),
     })),
-    setAccessMode: calls.write(weightless, async ({ mode, adminToken, force }, context) => {
+    setAccessMode: calls.write(async ({ mode, adminToken, force }, context) => {
       await admin.requireLevel();
       if (mode === "on") await requireAdmin(gate, new CheckedCaller(gate, context), adminToken);
       await (mode === "on" && !force ? admin.switchOn() : change({ kind: "set-mode", mode }));
       return {};
     }),
-    changeUser: calls.write(weightless, (request) => change({ ...request, kind: "change-user" })),
-    deleteUser: calls.write(weightless, ({ name }) => change({ kind: "delete-user", name })),
-    changeRole: calls.write(weightless, ({ name, grant, revoke }) =>
+    changeUser: calls.write((request) => change({ ...request, kind: "change-user" })),
+    deleteUser: calls.write(({ name }) => change({ kind: "delete-user", name })),
+    changeRole: calls.write(({ name, grant, revoke }) =>
       change({ kind: "change-role", name, grant: grant.map(toGrant), revoke: revoke.map(toGrant) }),
     ),
-    deleteRole: calls.write(weightless, ({ name }) => change({ kind: "delete-role", name })),
-    addToken: calls.write(weightless, async ({ user, tokenHash, ttlMs }) => {
+    deleteRole: calls.write(({ name }) => change({ kind: "delete-role", name })),
+    addToken: calls.write(async ({ user, tokenHash, ttlMs }) => {
       const hash = Buffer.from(tokenHash).toString("hex");
       const createdAtMs = gate.cluster.clusterClock.nowMs();
       const token = {
@@ -72,9 +73,9 @@ export function createAccessService(
       const { expiresAtMs } = gate.policy.byTokenHash(hash) ?? token;
       return { id: tokenIdOf(hash), expiresAtMs };
     }),
-    revokeToken: calls.write(weightless, ({ id }) => change({ kind: "revoke-token", id })),
+    revokeToken: calls.write(({ id }) => change({ kind: "revoke-token", id })),
     exportAccess: calls.read(() => ({ rules: encodeRules(state()) })),
-    importAccess: calls.write(weightless, async ({ rules }) => {
+    importAccess: calls.write(async ({ rules }) => {
       if (rules.length === 0) return { kept: [] };
       const { users, roles } = decodeRules(rules);
       await change({ kind: "import", users, roles });
@@ -103,7 +104,7 @@ function encodeRules({ users, roles }: AccessState): Uint8Array {
 
 function decodeRules(rules: Uint8Array): AccessState {
   try {
-    return exportSchema.parse(JSON.parse(Buffer.from(rules).toString()));
+    return decodeJson(exportSchema, rules);
   } catch {
     throw invalidField("rules", "are damaged, or were exported by a later release");
   }

@@ -1,12 +1,11 @@
 /** Who may call each method of the contract. A method without a rule does not compile. */
-import type { KeyRange, Methods, TxnOperation } from "@titan/proto";
+
+import type { KeyRange, TxnOperation } from "@titan/proto";
 import { toKeySpan } from "../routing/scan-range.js";
-import type { MethodName } from "../services/caller.js";
+import type { MethodName, RequestOf } from "../services/caller.js";
 import { toBounds } from "../services/kv-codec.js";
 import type { KeySet } from "./key-set.js";
 import type { KeyRights, Rights } from "./policy.js";
-
-export type RequestOf<Name extends MethodName> = ReturnType<Methods[Name]["requestType"]["decode"]>;
 
 export interface UserRule<Request> {
   readonly callers: "users";

@@ -19,7 +19,7 @@ import { type LocalPins, lostPin } from "./local-pins.js";
 /** A node that hangs holds up a renewal no longer than this. */
 const RENEW_MS = 5_000;
 /** Failures which mean that a replica is gone, and not just busy. */
-const GONE: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
+const GONE: ReadonlySet<KvErrorCode> = new Set([
   "PEER_UNREACHABLE",
   "TIMED_OUT",
   "NOT_LEADER",

@@ -1,59 +1,27 @@
 /** The balancer in a cluster: what it sees are the nodes' reports, what it does are calls to the shards' leaders. */
 
-import type { Clock } from "@titan/bitcask";
 import type { CallLimits } from "../call-limits.js";
-import { encodeTransfer } from "../cluster/cluster-admin.js";
-import type { ClusterMap } from "../cluster/map/cluster-map.js";
-import type { MapCommand } from "../cluster/map/map-command.js";
-import type { MapView } from "../cluster/map/map-source.js";
+import type { WorkerDeps } from "../cluster/cluster.js";
+import { type ClusterMap, presentNodes } from "../cluster/map/cluster-map.js";
 import type { NodeReport } from "../cluster/node-report.js";
+import { encodeJson } from "../json.js";
 import { KvError, type KvErrorCode } from "../kv/kv-error.js";
-import type { Logger } from "../logger.js";
-import type { PeerCalls } from "../peer/peer-calls.js";
-import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 import { notLeader } from "../shard/raft-failure.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
-import {
-  Balancer,
-  type BalancerOptions,
-  type BalancerPort,
-  type BalancerStatus,
-} from "./balancer.js";
+import type { BalancerPort, BalancerStatus } from "./balancer.js";
 import type { ClusterFacts, ShardFacts, Step } from "./facts.js";
-import { changeReplicas, encodeReplicaChange, type ReplicaChange } from "./replica-change.js";
+import { changeReplicas, encodeTransfer, type ReplicaChange } from "./replica-change.js";
 import { silenceOf } from "./silence.js";
 
-export interface ClusterBalancerDeps {
-  readonly self: number;
-  readonly map: MapView;
-  readonly meta: {
-    readonly isLeader: boolean;
-    readonly voters: readonly number[];
-    change(command: MapCommand, limits: CallLimits): Promise<unknown>;
-  };
-  readonly reports: { all(): Promise<ReadonlyMap<number, NodeReport>> };
-  readonly replicas: { replica(shard: number): OpenShardReplica | undefined };
-  readonly calls: PeerCalls;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
-
-const PASSING: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
-  ...(["CLUSTER_STATE", "NOT_LEADER", "NO_LEADER"] as const),
-]);
+const PASSING: ReadonlySet<KvErrorCode> = new Set(["CLUSTER_STATE", "NOT_LEADER", "NO_LEADER"]);
 const LIMITS: CallLimits = { timeoutMs: 5_000 };
 
-/** To be started. Looks again at once when the map changes. */
-export function clusterBalancer(deps: ClusterBalancerDeps, options: BalancerOptions): Balancer {
-  return new Balancer(new ClusterPort(deps), options);
-}
-
-class ClusterPort implements BalancerPort {
-  readonly #deps: ClusterBalancerDeps;
+export class ClusterPort implements BalancerPort {
+  readonly #deps: WorkerDeps;
   /** Node that leads each shard, as last seen. */
   readonly #leaders = new Map<number, number>();
 
-  constructor(deps: ClusterBalancerDeps) {
+  constructor(deps: WorkerDeps) {
     this.#deps = deps;
   }
 
@@ -90,7 +58,7 @@ class ClusterPort implements BalancerPort {
     const { map, reports } = this.#deps;
     const byNode = await reports.all();
     const reachable = new Set(byNode.keys());
-    const nodes = map.current.nodes.filter(({ state }) => state !== "left");
+    const nodes = presentNodes(map.current);
     const silentMs = silenceOf(
       nodes.map(({ number }) => number),
       byNode,
@@ -160,7 +128,7 @@ class ClusterPort implements BalancerPort {
     const { self, calls, replicas } = this.#deps;
     const leader = this.#leaderOf(change.shard);
     if (leader === self) await changeReplicas(replicas, change, LIMITS);
-    else await calls.call(leader, "changeReplicas", encodeReplicaChange(change), LIMITS);
+    else await calls.call(leader, "changeReplicas", encodeJson(change), LIMITS);
   }
 
   async #transfer(shard: number, to: number): Promise<void> {

@@ -3,11 +3,15 @@
 import { isRaftError, type MemberChange, toNodeId } from "@titan/raft";
 import { z } from "zod";
 import type { CallLimits } from "../call-limits.js";
+import type { ClusterParts } from "../cluster/cluster.js";
+import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
+import { decodeCall } from "../json.js";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 import { notLeader, toShardError } from "../shard/raft-failure.js";
 
+const NOTHING = new Uint8Array(0);
 const node = z.int().min(1);
 const changeSchema = z.object({
   shard: z.int().min(0),
@@ -19,14 +23,11 @@ const changeSchema = z.object({
 
 export type ReplicaChange = z.infer<typeof changeSchema>;
 
-interface Replicas {
-  replica(shard: number): OpenShardReplica | undefined;
-}
-
 /** Serves peers from now on. To be called before the first call can come. */
-export function serveReplicaChanges(calls: PeerCalls, replicas: Replicas): void {
+export function serveReplicaChanges(calls: PeerCalls, replicas: ReplicaReconciler): void {
   calls.serve("changeReplicas", async (_from, body, limits) => {
-    await changeReplicas(replicas, parse(changeSchema, body), limits);
+    const change = decodeCall(changeSchema, body, "not a call that this version knows");
+    await changeReplicas(replicas, change, limits);
     return NOTHING;
   });
 }
@@ -36,7 +37,7 @@ export function serveReplicaChanges(calls: PeerCalls, replicas: Replicas): void 
  * @throws KvError
  */
 export async function changeReplicas(
-  replicas: Replicas,
+  replicas: ReplicaReconciler,
   { shard, addVoter, addLearner, remove }: ReplicaChange,
   limits: CallLimits,
 ): Promise<void> {
@@ -59,30 +60,44 @@ export async function changeReplicas(
   }
 }
 
-export function encodeReplicaChange(body: ReplicaChange): Uint8Array {
-  return Buffer.from(JSON.stringify(body));
-}
-
 /** A refusal by the group's own rules: another change is under way, or a learner has not caught up yet. */
 function refusal(error: unknown): KvError | undefined {
   if (!isRaftError(error) || error.code !== "RAFT_CONFIG_CHANGE_REFUSED") return undefined;
   return new KvError({ code: "CLUSTER_STATE", message: error.message }, { cause: error });
 }
 
-function leading(replicas: Replicas, shard: number): OpenShardReplica {
+function leading(replicas: ReplicaReconciler, shard: number): OpenShardReplica {
   const replica = replicas.replica(shard);
   if (replica === undefined) throw notLeader(undefined);
   if (!replica.isLeader) throw notLeader(replica.leader);
   return replica;
 }
 
-function parse<Schema extends z.ZodType>(schema: Schema, body: Uint8Array): z.output<Schema> {
-  try {
-    return schema.parse(JSON.parse(Buffer.from(body).toString("utf8")));
-  } catch (error) {
-    const message = "not a call that this version knows";
-    throw new KvError({ code: "FIELD_INVALID", message }, { cause: error });
-  }
+const TRANSFER_BYTES = 8;
+
+export function encodeTransfer(shard: number, to: number): Uint8Array {
+  const body = Buffer.alloc(TRANSFER_BYTES);
+  body.writeUInt32BE(shard, 0);
+  body.writeUInt32BE(to, 4);
+  return body;
 }
 
-const NOTHING = new Uint8Array(0);
+/** Serves the peers' requests for a transfer at this node's replica. */
+export function serveTransfers({
+  calls,
+  replicas,
+}: Pick<ClusterParts, "calls" | "replicas">): void {
+  calls.serve("transferLeader", async (_from, body) => {
+    if (body.length !== TRANSFER_BYTES) {
+      throw new KvError({ code: "FIELD_INVALID", message: "not a transfer" });
+    }
+    const bytes = Buffer.from(body);
+    const shard = bytes.readUInt32BE(0);
+    const replica = replicas.replica(shard);
+    if (replica?.leader === undefined) {
+      throw new KvError({ code: "NO_LEADER", message: `shard ${shard} has no leader here` });
+    }
+    replica.group.transferLeadership(bytes.readUInt32BE(4));
+    return NOTHING;
+  });
+}

@@ -1,11 +1,14 @@
 /** What people and joining nodes ask of the cluster, on any node of it. */
+
+import { encodeTransfer } from "../balancer/replica-change.js";
 import type { CallLimits } from "../call-limits.js";
-import { KvError, shownName } from "../kv/kv-error.js";
+import { invalidField, KvError, shownName } from "../kv/kv-error.js";
 import { checkTtl } from "../kv/limits.js";
+import type { MapAndLeaders } from "../services/cluster-codec.js";
 import type { ClusterParts } from "./cluster.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "./join/cluster-dialer.js";
 import type { Self } from "./join/introduction.js";
-import { type ClusterMap, holdersOf, type MapNode, nodeById, nodeOf } from "./map/cluster-map.js";
+import { holdersOf, type MapNode, nodeById, nodeOf } from "./map/cluster-map.js";
 import { featureLevelOf } from "./map/feature-level.js";
 import { encodeMap } from "./map/map-schema.js";
 
@@ -15,32 +18,25 @@ const CHANGE: CallLimits = { timeoutMs: 10_000 };
 export class ClusterAdmin {
   readonly #cluster: ClusterParts;
   readonly #stopping: AbortSignal;
-  readonly #dialer: Pick<ClusterDialer, "hello" | "reaches">;
+  readonly #dialer: ClusterDialer;
 
   /** @param stopping ends what waits */
-  constructor(
-    cluster: ClusterParts,
-    stopping: AbortSignal,
-    dialer: Pick<ClusterDialer, "hello" | "reaches">,
-  ) {
+  constructor(cluster: ClusterParts, stopping: AbortSignal, dialer: ClusterDialer) {
     this.#cluster = cluster;
     this.#stopping = stopping;
     this.#dialer = dialer;
   }
 
   /** What this node knows, without asking. */
-  view(): {
-    readonly map: ClusterMap;
-    readonly leaderOf: (shard: number) => number | undefined;
-  } {
+  view(): MapAndLeaders {
     const { map, replicas } = this.#cluster;
     return { map: map.current, leaderOf: (shard) => replicas.replica(shard)?.leader };
   }
 
   /** Resolves when there is a map of a later epoch, or after a while. */
   async waitBeyond(epoch: number, waitMs: number): Promise<void> {
-    const signal = AbortSignal.any([this.#stopping, AbortSignal.timeout(waitMs)]);
-    await this.#cluster.map.atLeast(epoch + 1, signal).catch(() => undefined);
+    const { map, clock } = this.#cluster;
+    await map.reach(epoch + 1, clock, waitMs, this.#stopping);
   }
 
   /** @throws KvError `FIELD_INVALID`, `KEYSPACE_EXISTS`, `CLUSTER_STATE`, and as `MetaGroup.change` */
@@ -90,8 +86,7 @@ export class ClusterAdmin {
     const { number } = this.#node(id);
     const place = map.current.shards[shard];
     if (place === undefined) {
-      const message = `shard: there are shards 0 to ${map.current.shards.length - 1}`;
-      throw new KvError({ code: "FIELD_INVALID", message, metadata: { field: "shard" } });
+      throw invalidField("shard", `there are shards 0 to ${map.current.shards.length - 1}`);
     }
     if (!place.replicas.includes(number)) {
       const message = `node ${id} keeps no replica of shard ${shard}`;
@@ -177,33 +172,4 @@ export class ClusterAdmin {
       metadata: { node_id: shown },
     });
   }
-}
-
-const TRANSFER_BYTES = 8;
-
-export function encodeTransfer(shard: number, to: number): Uint8Array {
-  const body = Buffer.alloc(TRANSFER_BYTES);
-  body.writeUInt32BE(shard, 0);
-  body.writeUInt32BE(to, 4);
-  return body;
-}
-
-/** Serves the peers' requests for a transfer at this node's replica. */
-export function serveTransfers({
-  calls,
-  replicas,
-}: Pick<ClusterParts, "calls" | "replicas">): void {
-  calls.serve("transferLeader", async (_from, body) => {
-    if (body.length !== TRANSFER_BYTES) {
-      throw new KvError({ code: "FIELD_INVALID", message: "not a transfer" });
-    }
-    const bytes = Buffer.from(body);
-    const shard = bytes.readUInt32BE(0);
-    const replica = replicas.replica(shard);
-    if (replica?.leader === undefined) {
-      throw new KvError({ code: "NO_LEADER", message: `shard ${shard} has no leader here` });
-    }
-    replica.group.transferLeadership(bytes.readUInt32BE(4));
-    return new Uint8Array(0);
-  });
 }

@@ -1,4 +1,5 @@
 /** A node's part in its cluster, open. */
+import type { Clock } from "@titan/bitcask";
 import type { RaftHost } from "@titan/raft";
 import type { Balancer } from "../balancer/balancer.js";
 import type { Auditor } from "../integrity/auditor.js";
@@ -7,6 +8,7 @@ import type { Logger } from "../logger.js";
 import type { PeerNetwork } from "../peer/peer-network.js";
 import type { PeerAddresses } from "./join/peer-addresses.js";
 import type { KeyMemory } from "./key-memory.js";
+import { presentNodes } from "./map/cluster-map.js";
 import type { MapView } from "./map/map-source.js";
 import type { MetaGroup } from "./meta/meta-group.js";
 import type { NodeReports } from "./node-reports.js";
@@ -17,6 +19,7 @@ import type { WallClocks } from "./time/wall-clocks.js";
 export interface ClusterParts {
   /** Number of this node. */
   readonly self: number;
+  readonly clock: Clock;
   readonly map: MapView;
   /** Changes of the map. */
   readonly meta: MetaGroup;
@@ -36,83 +39,49 @@ export interface ClusterParts {
   readonly host: RaftHost;
 }
 
-/** Works by itself until it is stopped. */
-export interface Stoppable {
-  stop(): void | Promise<void>;
+export interface Cluster extends ClusterParts {
+  /** Begins nothing any more, and hands over all leaderships, so that nobody waits for an election. */
+  resign(timeoutMs: number): Promise<void>;
+  /** Answers what other nodes have asked, and has them ask no more, so that no call is cut off. */
+  drain(timeoutMs: number): Promise<void>;
+  /** Ends the work, and closes the replicas and the host. Idempotent. */
+  close(): Promise<void>;
 }
 
-export class Cluster implements ClusterParts {
-  readonly self: number;
-  readonly map: MapView;
-  readonly meta: MetaGroup;
-  readonly replicas: ReplicaReconciler;
-  readonly reports: NodeReports;
-  readonly clusterClock: ClusterClock;
-  readonly wallClocks: WallClocks;
-  readonly keyMemory: KeyMemory;
-  readonly quotas: Quotas;
-  readonly addresses: PeerAddresses;
-  readonly calls: PeerNetwork;
-  readonly host: RaftHost;
-  readonly balancer: Balancer;
-  readonly auditor: Auditor;
-  readonly #workers: readonly Stoppable[];
-  readonly #logger: Logger;
-  #workEnded: Promise<unknown> | undefined;
-  #closing: Promise<void> | undefined;
+/** What the background workers of a node are given. */
+export interface WorkerDeps
+  extends Pick<ClusterParts, "self" | "clock" | "map" | "meta" | "reports" | "replicas" | "calls"> {
+  readonly logger: Logger;
+}
 
-  constructor(parts: ClusterParts, workers: readonly Stoppable[], logger: Logger) {
-    this.self = parts.self;
-    this.map = parts.map;
-    this.meta = parts.meta;
-    this.replicas = parts.replicas;
-    this.reports = parts.reports;
-    this.clusterClock = parts.clusterClock;
-    this.wallClocks = parts.wallClocks;
-    this.quotas = parts.quotas;
-    this.keyMemory = parts.keyMemory;
-    this.addresses = parts.addresses;
-    this.calls = parts.calls;
-    this.host = parts.host;
-    this.balancer = parts.balancer;
-    this.auditor = parts.auditor;
-    this.#workers = workers;
-    this.#logger = logger;
-  }
-
-  /** Begins nothing any more, and hands over all leaderships, so that nobody waits for an election. */
-  async resign(timeoutMs: number): Promise<void> {
-    void this.#endWork();
-    // Alone there is nobody to hand over to.
-    if (this.map.current.nodes.filter(({ state }) => state !== "left").length < 2) return;
-    const hasHandedOver = await this.host.resign(timeoutMs);
-    if (!hasHandedOver) this.#logger.warn({ timeoutMs }, "not all leaderships were handed over");
-  }
-
-  /** Answers what other nodes have asked, and has them ask no more, so that none of their calls is cut off. */
-  async drain(timeoutMs: number): Promise<void> {
-    const isDrained = await this.calls.drain(timeoutMs);
-    if (!isDrained) this.#logger.warn({ timeoutMs }, "calls of other nodes were cut off");
-  }
-
-  /** Ends the work, closes replicas and host. Idempotent. */
-  close(): Promise<void> {
-    this.#closing ??= this.#close();
-    return this.#closing;
-  }
-
-  async #close(): Promise<void> {
-    this.meta.close();
-    // What they wait for may never come any more; the host's end is an answer, too.
-    const workEnded = this.#endWork();
-    await this.replicas.close();
-    await this.host.close();
+export function runningCluster(
+  parts: ClusterParts,
+  workers: readonly { stop(): void | Promise<void> }[],
+  logger: Logger,
+): Cluster {
+  const { map, meta, calls, replicas, host } = parts;
+  let workEnded: Promise<unknown> | undefined;
+  let closing: Promise<void> | undefined;
+  const endWork = () => (workEnded ??= Promise.all(workers.map(async (worker) => worker.stop())));
+  const close = async (): Promise<void> => {
+    meta.close();
+    // A worker may wait for an answer that only the closing of the host brings.
+    void endWork();
+    await replicas.close();
+    await host.close();
     await workEnded;
-  }
-
-  /** Resolves when no worker has anything under way. */
-  #endWork(): Promise<unknown> {
-    this.#workEnded ??= Promise.all(this.#workers.map(async (worker) => worker.stop()));
-    return this.#workEnded;
-  }
+  };
+  return {
+    ...parts,
+    resign: async (timeoutMs) => {
+      void endWork();
+      if (presentNodes(map.current).length < 2 || (await host.resign(timeoutMs))) return;
+      logger.warn({ timeoutMs }, "not all leaderships were handed over");
+    },
+    drain: async (timeoutMs) => {
+      const isDrained = await calls.drain(timeoutMs);
+      if (!isDrained) logger.warn({ timeoutMs }, "calls of other nodes were cut off");
+    },
+    close: () => (closing ??= close()),
+  };
 }

@@ -1,6 +1,6 @@
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { outwaitFormerPromises } from "./lease-promise.js";
+import { outwaitFormerPromises } from "./open-data.js";
 
 test("a node that restarts with shorter leases, or none, waits out what it has promised", async () => {
   const waits: number[] = [];

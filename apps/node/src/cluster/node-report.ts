@@ -1,51 +1,20 @@
 /** What nodes tell each other of how they are, in JSON: for clocks, for status, for balancing. */
+
+import { reasonOf } from "@titan/platform";
+import type { HostStatus } from "@titan/raft";
 import { z } from "zod";
+import { encodeJson } from "../json.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
-import type { ToldTime } from "./time/cluster-clock.js";
+import type { KeyMemory } from "./key-memory.js";
+import type { ReplicaReconciler } from "./replica-reconciler.js";
 
-export interface DivergentReplica {
-  readonly shard: number;
-  readonly node: number;
-}
-
-/** `clock`: only what costs nothing. */
+/** A report of the kind `clock` leaves out all that takes work: findings, silent nodes and shards. */
 export type ReportKind = "clock" | "all";
 
-export interface NodeReport {
-  readonly version: string;
-  /** Its wall clock when it answered. */
-  readonly wallMs: number;
-  /** The highest that its release knows; see `feature-level.ts`. */
-  readonly featureLevel: number;
-  /** The cluster's time as it knows it; undefined from a node of an older release. */
-  readonly time?: ToldTime | undefined;
-  /** Of the map that it has. */
-  readonly epoch: number;
-  /** Whether its map says that the asking node has left the cluster. */
-  readonly hasAskerLeft: boolean;
-  /** What the balancer does, for people; "" when it is not in charge, and with `clock`. */
-  readonly balancer: string;
-  /** Replicas that its audits found to differ from the majority: none with `clock`. */
-  readonly divergent: readonly DivergentReplica[];
-  /** Dropped keyspaces of which shards that it leads have keys yet; none with `clock`. */
-  readonly fullKeyspaces: readonly number[];
-  /** What keeps it from doing all that it should, for people: none with `clock`. */
-  readonly troubles: readonly string[];
-  /** Whether its disk has room, answers in time and has lost no replica, so that it may lead. */
-  readonly isFit: boolean;
-  /** Whether its keys take all the memory that they may; undefined from a node of an older release. */
-  readonly isMemoryFull?: boolean | undefined;
-  /** Whether its disk is down to `--min-free-bytes`; undefined from a node of an older release. */
-  readonly isDiskLow?: boolean | undefined;
-  /** The id of the key that it encrypts its data with, if it does. */
-  readonly keyId?: number | undefined;
-  /** Nodes that do not answer it, with the milliseconds since it noticed: none with `clock`. */
-  readonly silent: ReadonlyMap<number, number>;
-  /** Its replicas; none with `clock`. */
-  readonly shards: readonly ShardStatus[];
-}
-
 const count = z.int().min(0);
+const countsByNode = z
+  .array(z.tuple([count, count]))
+  .transform((entries): ReadonlyMap<number, number> => new Map(entries));
 const shardSchema = z.object({
   shard: count,
   role: z.enum(["leader", "follower", "candidate", "learner"]),
@@ -60,48 +29,78 @@ const shardSchema = z.object({
   voters: z.array(count),
   votersOutgoing: z.array(count),
   learners: z.array(count),
-  lag: z.array(z.tuple([count, count])).transform((entries) => new Map(entries)),
+  lag: countsByNode,
 });
-const reportSchema = z.object({
+/** A field that may be absent is one that older releases do not send. */
+export const reportSchema = z.object({
   version: z.string(),
+  /** The node's wall clock when it answered. */
   wallMs: z.number(),
-  // Nodes of level 0 do not say it.
+  /** The highest level that its release knows. */
   featureLevel: count.default(0),
+  /** The cluster's time as it knows it. */
   time: z.object({ nowMs: z.number(), isAgreed: z.boolean() }).optional(),
+  /** The epoch of its map. */
   epoch: count,
+  /** Whether its map says that the asking node has left the cluster. */
   hasAskerLeft: z.boolean(),
+  /** What its balancer does, for people; "" when it is not in charge. */
   balancer: z.string(),
-  divergent: z.array(z.object({ shard: count, node: count })),
-  fullKeyspaces: z.array(count),
-  // Nodes of the first release say none of these.
-  troubles: z.array(z.string()).default([]),
+  /** The replicas that its audits found to differ from the majority. */
+  divergent: z.array(z.object({ shard: count, node: count })).readonly(),
+  /** The dropped keyspaces of which shards that it leads still have keys. */
+  fullKeyspaces: z.array(count).readonly(),
+  /** What keeps it from doing all that it should, for people. */
+  troubles: z.array(z.string()).readonly().default([]),
+  /** Whether it may lead: its disk has room, answers in time and has lost no replica. */
   isFit: z.boolean().default(true),
+  /** Whether its keys take all the memory that they may. */
   isMemoryFull: z.boolean().optional(),
+  /** Whether its disk is down to `--min-free-bytes`. */
   isDiskLow: z.boolean().optional(),
+  /** The id of the key that it encrypts its data with, if it does. */
   keyId: count.optional(),
-  silent: z
-    .array(z.tuple([count, count]))
-    .default([])
-    .transform((entries) => new Map(entries)),
-  shards: z.array(shardSchema.transform((shard) => ({ ...shard, leader: shard.leader }))),
-}) satisfies z.ZodType<NodeReport>;
-const requestSchema = z.object({ kind: z.enum(["clock", "all"]) });
+  /** The nodes that do not answer it, with the milliseconds since it noticed. */
+  silent: countsByNode.prefault([]),
+  shards: z
+    .array(shardSchema.transform((shard): ShardStatus => ({ ...shard, leader: shard.leader })))
+    .readonly(),
+});
 
-export function encodeReportRequest(kind: ReportKind): Uint8Array {
-  return Buffer.from(JSON.stringify({ kind }));
-}
+export type NodeReport = Readonly<z.output<typeof reportSchema>>;
 
-/** @throws Error (zod's, or JSON's) */
-export function decodeReportRequest(bytes: Uint8Array): ReportKind {
-  return requestSchema.parse(JSON.parse(Buffer.from(bytes).toString("utf8"))).kind;
-}
+export const reportRequestSchema = z.object({ kind: z.enum(["clock", "all"]) });
 
 export function encodeReport(report: NodeReport): Uint8Array {
   const shards = report.shards.map((shard) => ({ ...shard, lag: [...shard.lag] }));
-  return Buffer.from(JSON.stringify({ ...report, silent: [...report.silent], shards }));
+  return encodeJson({ ...report, silent: [...report.silent], shards });
 }
 
-/** @throws Error (zod's, or JSON's) */
-export function decodeReport(bytes: Uint8Array): NodeReport {
-  return reportSchema.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
+/** Those of a replica, and no others, begin with `shard N `: `titan doctor --wait` waits for them to go. */
+export function troublesOf(
+  host: HostStatus | undefined,
+  replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,
+  keyMemory: Pick<KeyMemory, "isFull">,
+): readonly string[] {
+  const troubles: string[] = [];
+  if (host?.isShortOfSpace === true) {
+    troubles.push(
+      "its disk is full to the reserve (--min-free-bytes): reads and deletes still work",
+    );
+  } else if (host?.isFit === false) {
+    troubles.push("its disk takes long to write, so it leads only where nobody else does");
+  }
+  if (keyMemory.isFull) {
+    troubles.push(
+      "its keys take all the memory that they may (--max-key-memory): no more are added",
+    );
+  }
+  for (const { shard, damage } of replicas.replicas()) {
+    if (damage !== undefined) troubles.push(`shard ${shard} is damaged here: ${damage.message}`);
+  }
+  for (const [shard, failure] of replicas.unopened()) {
+    const words = reasonOf(failure);
+    troubles.push(`shard ${shard} does not open here: ${words}`);
+  }
+  return troubles;
 }

@@ -2,28 +2,28 @@
 
 import type { Clock } from "@titan/bitcask";
 import type { DataKeys } from "../encryption/data-keys.js";
+import { decodeCall, decodeJson, encodeJson } from "../json.js";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { writesNothing } from "../shard/commands/command-codec.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
+import { VERSION } from "../version.js";
 import { sharedController } from "../waiting.js";
-import { holdersOf, nodeOf } from "./map/cluster-map.js";
+import { holdersOf, nodeOf, presentNodes } from "./map/cluster-map.js";
 import { FEATURE_LEVEL } from "./map/feature-level.js";
 import type { MapView } from "./map/map-source.js";
 import {
-  decodeReport,
-  decodeReportRequest,
   encodeReport,
-  encodeReportRequest,
   type NodeReport,
   type ReportKind,
+  reportRequestSchema,
+  reportSchema,
 } from "./node-report.js";
 import type { ClusterClock } from "./time/cluster-clock.js";
 import type { WallClocks } from "./time/wall-clocks.js";
 
 export interface NodeReportsDeps {
   readonly self: number;
-  readonly version: string;
   readonly calls: PeerCalls;
   readonly map: MapView;
   readonly clock: Clock;
@@ -84,15 +84,7 @@ export class NodeReports {
   constructor(deps: NodeReportsDeps) {
     this.#deps = deps;
     deps.calls.serve("nodeStatus", async (from, body) => {
-      let kind: ReportKind;
-      try {
-        kind = decodeReportRequest(body);
-      } catch (error) {
-        throw new KvError(
-          { code: "FIELD_INVALID", message: "not a request for a report" },
-          { cause: error },
-        );
-      }
+      const { kind } = decodeCall(reportRequestSchema, body, "not a request for a report");
       return encodeReport(this.#own(kind, from));
     });
   }
@@ -158,8 +150,8 @@ export class NodeReports {
     clusterClock.noticeSleep();
     const askedMs = clusterClock.steadyMs();
     try {
-      const answer = await calls.call(peer, "nodeStatus", encodeReportRequest(kind), { timeoutMs });
-      const report = decodeReport(answer);
+      const answer = await calls.call(peer, "nodeStatus", encodeJson({ kind }), { timeoutMs });
+      const report = decodeJson(reportSchema, answer);
       const { wallMs, time } = report;
       clusterClock.observe(peer, time ?? { nowMs: wallMs, isAgreed: false }, askedMs);
       wallClocks.take(peer, wallMs - clock.wallMs() + (clusterClock.steadyMs() - askedMs) / 2);
@@ -181,9 +173,9 @@ export class NodeReports {
   }
 
   #own(kind: ReportKind, asker: number): NodeReport {
-    const { version, clock, clusterClock, map, shards } = this.#deps;
+    const { clock, clusterClock, map, shards } = this.#deps;
     return {
-      version,
+      version: VERSION,
       wallMs: clock.wallMs(),
       featureLevel: FEATURE_LEVEL,
       time: { nowMs: clusterClock.nowMs(), isAgreed: !clusterClock.isGuess },
@@ -222,9 +214,7 @@ export class NodeReports {
 
   #others(): readonly number[] {
     const { map, self } = this.#deps;
-    return map.current.nodes
-      .filter(({ number, state }) => number !== self && state !== "left")
-      .map(({ number }) => number);
+    return presentNodes(map.current).flatMap(({ number }) => (number === self ? [] : number));
   }
 
   async #round(): Promise<void> {

@@ -3,45 +3,37 @@
  * with the map, and the replicas that the map gives the node.
  */
 
-import {
-  type GroupLogs,
-  latestCommands,
-  nodeHostPorts,
-  RaftHost,
-  type RaftHostOptions,
-} from "@titan/raft";
+import { type GroupLogs, latestCommands, nodeHostPorts, RaftHost } from "@titan/raft";
 import { isRaftTransportError, TcpTransport, type Transport } from "@titan/raft/transport";
-import { BALANCER_DEFAULTS, type Balancer } from "../balancer/balancer.js";
-import { clusterBalancer, describeBalancer } from "../balancer/cluster-balancer.js";
+import { BALANCER_DEFAULTS, Balancer } from "../balancer/balancer.js";
+import { ClusterPort, describeBalancer } from "../balancer/cluster-balancer.js";
 import { serveReplicaChanges } from "../balancer/replica-change.js";
-import { askTimeoutOf, linkTimeoutsOf } from "../config/timing-settings.js";
-import type { DataKeys } from "../encryption/data-keys.js";
+import type { Settings } from "../config/settings.js";
+import { askTimeoutOf, linkTimeoutsOf, raftTicksOf } from "../config/timing-settings.js";
 import { Auditor, serveAudits } from "../integrity/auditor.js";
 import { Mender } from "../integrity/mender.js";
-import { KvError } from "../kv/kv-error.js";
+import { started } from "../kv/kv-error.js";
 import { Quotas } from "../limits/quotas.js";
 import type { Logger } from "../logger.js";
+import { maxEntryBytes } from "../message-sizes.js";
 import { loggerOf, loggingAs } from "../monitoring/log-levels.js";
 import type { Monitoring } from "../monitoring/monitoring.js";
 import { isDiskError } from "../open-failure.js";
 import { PeerNetwork } from "../peer/peer-network.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
 import { RecentValues } from "../shard/recent-values.js";
-import type { ShardOptions } from "../shard/shard-options.js";
 import type { StoreFailure } from "../store-failure.js";
-import type { StorePorts } from "../store-ports.js";
 import type { NodeTls } from "../tls/node-tls.js";
-import { VERSION } from "../version.js";
-import { Cluster } from "./cluster.js";
+import { type Cluster, runningCluster } from "./cluster.js";
 import { campaignEarly, leadWhenPreferred } from "./first-leader.js";
 import { AddressReconciler } from "./join/address-reconciler.js";
 import type { ClusterDialer } from "./join/cluster-dialer.js";
 import type { Self } from "./join/introduction.js";
-import type { Membership, NodeDirectory } from "./join/node-identity.js";
+import type { Membership } from "./join/node-identity.js";
 import { PeerAddresses } from "./join/peer-addresses.js";
 import { PeerFinder } from "./join/peer-finder.js";
 import { cannotListen, type ReservedPort } from "./join/reserved-port.js";
-import { KeyMemory } from "./key-memory.js";
+import { KeyMemory, usualKeyMemory } from "./key-memory.js";
 import {
   type ClusterMap,
   groupOfShard,
@@ -50,72 +42,43 @@ import {
   shardOfGroup,
 } from "./map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "./map/feature-level.js";
-import { MapSource } from "./map/map-source.js";
+import { MapSource, type MapView } from "./map/map-source.js";
 import { DroppedKeyspaces } from "./meta/dropped-keyspaces.js";
 import { MetaGroup } from "./meta/meta-group.js";
 import { MetaMachine } from "./meta/meta-machine.js";
 import { metaFounders } from "./meta/meta-members.js";
 import { MetaReconciler } from "./meta/meta-reconciler.js";
+import { troublesOf } from "./node-report.js";
 import { NodeReports } from "./node-reports.js";
+import type { NodeData } from "./open-data.js";
 import { hostObserver, transportObserver } from "./raft-observers.js";
 import { ReplicaReconciler } from "./replica-reconciler.js";
-import type { ClockReading } from "./time/clock-file.js";
 import { ClusterClock } from "./time/cluster-clock.js";
 import { WallClocks } from "./time/wall-clocks.js";
-import { troublesOf } from "./troubles.js";
 
-export interface OpenClusterInit {
+export interface ClusterSetup {
+  readonly settings: Settings;
   readonly self: Self;
   readonly member: Membership;
   /** The newest map that is known. */
   readonly map: ClusterMap;
-  readonly directory: NodeDirectory;
-  /** gRPC addresses of other nodes that the command line names. */
-  readonly seeds: readonly string[];
-  /** What the node has kept of the cluster's time. */
-  readonly clockReading: ClockReading | undefined;
-  /** Of all groups; stays the caller's. */
+  readonly data: NodeData;
+  /** The log of all groups, synced as `--sync` says. The caller closes it. */
   readonly log: GroupLogs;
-  /** Makes the log durable, whatever `--sync` says. */
-  readonly syncLog: () => Promise<void>;
-  /** Where to listen for other nodes. */
-  readonly listen: ReservedPort;
-  /** Largest command, encoded. */
-  readonly maxEntryBytes: number;
-  readonly host?: RaftHostOptions;
-  readonly shard?: ShardOptions;
-  readonly keys: DataKeys | undefined;
-  readonly electionMs: number;
-  /** Milliseconds after which a node that does not answer is replaced. 0: never. */
-  readonly replaceAfterMs: number;
-  /** Milliseconds between two audits of shards that this node leads. 0: never. */
-  readonly auditEveryMs: number;
-  /** Bytes of memory that keys may take. */
-  readonly maxKeyMemory: number;
-  /** Milliseconds that a call of a client may take at most. */
-  readonly longestCallMs: number;
+  readonly raftPort: ReservedPort;
+  readonly logger: Logger;
+  readonly dialer: ClusterDialer;
+  readonly tls: NodeTls | undefined;
+  readonly monitoring: Monitoring | undefined;
+  readonly failure: StoreFailure;
+  /** Registers further calls of peers, before the first one can come. */
+  readonly servePeers: (parts: ClusterFoundation) => void;
+  /** Called when the node has left the cluster for good. */
+  readonly onLeft: () => void;
 }
 
 /** What is there before the host starts. */
-export type ClusterFoundation = Pick<
-  Cluster,
-  "calls" | "replicas" | "map" | "self" | "clusterClock"
->;
-
-export interface OpenClusterDeps {
-  readonly ports: StorePorts;
-  readonly logger: Logger;
-  readonly dialer: ClusterDialer;
-  readonly tls?: NodeTls | undefined;
-  /** @default over TCP */
-  readonly transport?: (nodeNumber: number) => Transport;
-  readonly monitoring?: Monitoring | undefined;
-  /** To serve calls of peers beside those of the cluster itself; called before the first can come. */
-  readonly onParts?: (parts: ClusterFoundation) => void;
-  readonly failure: StoreFailure;
-  /** The node has left the cluster for good. */
-  readonly onLeft: () => void;
-}
+export type ClusterFoundation = Pick<Cluster, "calls" | "replicas" | "map" | "self">;
 
 const MIB = 1024 * 1024;
 const LEAST_FRAME_BYTES = 32 * MIB;
@@ -128,119 +91,109 @@ const MESSAGE_DELAYS = {
   readProbeDelayMs: 10,
 };
 
-/** What comes into being one after the other, while others hold on to it already. */
-interface Late {
-  host: RaftHost | undefined;
-  meta: MetaGroup | undefined;
-  balancer: Balancer | undefined;
-  auditor: Auditor | undefined;
-}
+/** The parts that are made after others which already refer to them. */
+type Late = { -readonly [Name in "host" | "meta" | "balancer" | "auditor"]?: Cluster[Name] };
 
 type Foundation = ReturnType<typeof layFoundation>;
 
 /** @throws NodeError `NODE_ADDRESS`; what the transport, the log and the store throw */
-export async function openCluster(init: OpenClusterInit, deps: OpenClusterDeps): Promise<Cluster> {
-  const late: Late = {
-    host: undefined,
-    meta: undefined,
-    balancer: undefined,
-    auditor: undefined,
-  };
-  const foundation = layFoundation(init, deps, late);
-  const { network, replicas, map, self } = foundation;
-  network.serve("meta", (_from, body, limits) => started(late.meta).serve(body, limits));
-  serveReplicaChanges(network, replicas);
-  serveAudits(network, replicas, (shard) => late.auditor?.request(shard));
-  deps.onParts?.({ calls: network, replicas, map, self, clusterClock: foundation.clusterClock });
+export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
+  const late: Late = {};
+  const foundation = layFoundation(setup, await openClock(setup), late);
+  const { calls, replicas } = foundation;
+  calls.serve("meta", (_from, body, limits) => started(late.meta).serve(body, limits));
+  serveReplicaChanges(calls, replicas);
+  serveAudits(calls, replicas, (shard) => late.auditor?.request(shard));
+  setup.servePeers(foundation);
   // The host starts last, as calls come in from then on.
-  const host = await startHost(init, deps, foundation);
+  const host = await startHost(setup, foundation);
   late.host = host;
   try {
-    return await startWork(init, deps, foundation, host, late);
+    return await startWork(setup, foundation, host, late);
   } catch (error) {
     await host.close();
     throw error;
   }
 }
 
-/** All that needs no host yet. */
-function layFoundation(init: OpenClusterInit, deps: OpenClusterDeps, late: Late) {
-  const { ports, logger, dialer } = deps;
-  const { clock, random } = ports;
-  const self = init.member.number;
-  const map = new MapSource(init.map);
-  const network = peerNetwork(init, deps, map);
-  const addresses = new PeerAddresses(self, network.transport, logger);
+/** Makes everything that needs no host yet. */
+function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: Late) {
+  const { settings, data, logger, dialer, onLeft } = setup;
+  const { clock, random } = data.ports;
+  const self = setup.member.number;
+  const map = new MapSource(setup.map);
+  const calls = new PeerNetwork({
+    nodeNumber: self,
+    clock,
+    random,
+    logger: loggerOf(logger, "peer"),
+    monitor: setup.monitoring?.calls,
+    mayTrace: () => featureLevelOf(map.current) >= FEATURE_LEVELS.operations,
+    transport: tcpTransport(setup),
+  });
+  const addresses = new PeerAddresses(self, calls.transport, logger);
   addresses.take(map.current);
   map.onChange((next) => addresses.take(next));
-  const search = { self: init.self, number: self, seeds: init.seeds };
+  const seeds = [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)];
+  const search = { self: setup.self, number: self, seeds };
   const finder = new PeerFinder({ ...search, map, addresses, dialer, clock, logger });
-  const clusterClock = openClock(init, deps);
   const wallClocks = new WallClocks(logger);
-  const recentValues = new RecentValues();
+  const shared = { self, map, calls, clock, clusterClock, wallClocks };
+  const options = { recentValues: new RecentValues(), ...data.shard };
   const replicas: ReplicaReconciler = new ReplicaReconciler({
-    self,
-    map,
-    clock,
+    ...shared,
     random,
     logger: loggerOf(logger, "store"),
     open: (shard, founders) =>
       openShardReplica(started(late.host), {
-        shard,
-        ports,
+        ...replicaInit(setup, map, shard),
         ...(founders && { founders }),
-        directory: ports.fileSystem.join(init.directory.shardsPath, String(shard)),
+        options,
         time: clusterClock,
-        droppedKeyspaces: () => map.current.droppedKeyspaces,
-        isAlone: () => map.current.shards[shard]?.replicas.every((node) => node === self) ?? true,
-        syncLog: init.syncLog,
-        committed: () => committedIn(init.log, groupOfShard(shard)),
-        commands: (through) => latestCommands(init.log.storage(groupOfShard(shard)), through),
         isMemoryFull: () => keyMemory.isFull || reports.hasFullPeer(shard),
         refusalOf: (bytes) => reports.diskRefusalOf(shard, bytes) ?? quotas.refusalOf(shard, bytes),
-        group: { ...MESSAGE_DELAYS, maxEntryBytes: init.maxEntryBytes },
-        options: { recentValues, ...init.shard },
-        onStalled: (error) => logger.error({ error, shard }, "a full disk holds up a replica"),
       }),
     isExpelled: (shard) => isExpelled(reports, map.current, shard, self),
-    onOpened: (replica) => leadWhenPreferred(replica, { self, map, calls: network, clock }),
+    onOpened: (replica) => leadWhenPreferred(replica, shared),
   });
-  const keyMemory: KeyMemory = new KeyMemory(clock, () => replicas.replicas(), init.maxKeyMemory);
-  const askMs = askTimeoutOf(init.electionMs);
-  const quotas: Quotas = new Quotas({ self, map, calls: network, replicas, clock, askMs });
+  const maxKeyMemory = settings.maxKeyMemory ?? usualKeyMemory();
+  const keyMemory: KeyMemory = new KeyMemory(clock, () => replicas.replicas(), maxKeyMemory);
+  const askMs = askTimeoutOf(settings.electionTimeout);
+  const quotas: Quotas = new Quotas({ ...shared, replicas, askMs });
   const reports: NodeReports = new NodeReports({
-    self,
-    version: VERSION,
-    calls: network,
-    map,
-    clock,
-    clusterClock,
-    wallClocks,
+    ...shared,
     shards: () => replicas.replicas().map((replica) => replica.status()),
     isMemoryFull: () => keyMemory.isFull,
     isDiskLow: () => late.host?.status().isShortOfSpace ?? false,
-    keys: init.keys,
+    keys: data.keys,
     askMs,
     findings: () => findingsOf(late, map, replicas, keyMemory),
-    onLeft: deps.onLeft,
+    onLeft,
     onSilence: () => finder.look(),
   });
-  const clocks = { clusterClock, wallClocks };
-  return { self, map, network, addresses, finder, ...clocks, replicas, reports, keyMemory, quotas };
+  return { ...shared, addresses, finder, replicas, reports, keyMemory, quotas };
 }
 
-function peerNetwork(init: OpenClusterInit, deps: OpenClusterDeps, map: MapSource): PeerNetwork {
-  const { clock, random } = deps.ports;
-  const self = init.member.number;
-  return new PeerNetwork({
-    nodeNumber: self,
-    clock,
-    random,
-    logger: loggerOf(deps.logger, "peer"),
-    monitor: deps.monitoring?.calls,
-    mayTrace: () => featureLevelOf(map.current) >= FEATURE_LEVELS.operations,
-    transport: deps.transport?.(self) ?? tcpTransport(init, deps),
-  });
+function replicaInit(
+  { settings, data, log, member, logger }: ClusterSetup,
+  map: MapView,
+  shard: number,
+) {
+  const { ports, directory } = data;
+  const group = groupOfShard(shard);
+  return {
+    shard,
+    ports,
+    directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
+    droppedKeyspaces: () => map.current.droppedKeyspaces,
+    isAlone: () =>
+      map.current.shards[shard]?.replicas.every((node) => node === member.number) ?? true,
+    syncLog: async () => (settings.sync === "always" ? undefined : data.log.sync()),
+    committed: () => committedIn(log, group),
+    commands: (through: number) => latestCommands(log.storage(group), through),
+    group: { ...MESSAGE_DELAYS, maxEntryBytes: maxEntryBytes(settings) },
+    onStalled: (error: unknown) => logger.error({ error, shard }, "a full disk holds up a replica"),
+  };
 }
 
 /** What this node tells the others of its own state. */
@@ -256,16 +209,13 @@ function findingsOf(late: Late, map: MapSource, replicas: ReplicaReconciler, key
   };
 }
 
-function openClock(
-  { directory, clockReading, electionMs }: OpenClusterInit,
-  { ports, logger }: OpenClusterDeps,
-): ClusterClock {
-  const { clock, machineTime } = ports;
+async function openClock({ settings, data, logger }: ClusterSetup): Promise<ClusterClock> {
+  const { directory, ports } = data;
   return new ClusterClock({
-    clock,
-    machine: machineTime,
-    kept: clockReading,
-    maxRoundTripMs: askTimeoutOf(electionMs),
+    clock: ports.clock,
+    machine: ports.machineTime,
+    kept: await directory.readClock(),
+    maxRoundTripMs: askTimeoutOf(settings.electionTimeout),
     keep: (reading) => {
       directory.writeClock(reading).catch((error: unknown) => {
         // Only how long a stop of this machine takes rests on it, and other nodes know that, too.
@@ -276,12 +226,11 @@ function openClock(
 }
 
 async function startHost(
-  { member, log, directory, listen, host }: OpenClusterInit,
-  deps: OpenClusterDeps,
-  { network: { transport }, replicas }: Foundation,
+  { settings, member, data, log, raftPort, logger, monitoring, failure }: ClusterSetup,
+  { calls: { transport }, replicas }: Foundation,
 ): Promise<RaftHost> {
-  const { fileSystem } = deps.ports;
-  const { failure } = deps;
+  const { directory } = data;
+  const { fileSystem } = data.ports;
   const told = {
     onLogFailed: (error: unknown) => failure.fail(error),
     onGroupFailed: (group: number, error: unknown) => {
@@ -292,7 +241,7 @@ async function startHost(
       else replicas.reopen(shardOfGroup(group));
     },
   };
-  await listen.release();
+  await raftPort.release();
   try {
     return await RaftHost.start(
       {
@@ -304,108 +253,87 @@ async function startHost(
         snapshots: { fileSystem, directory: directory.snapshotPath },
       },
       {
-        ...host,
-        observer: hostObserver(loggerOf(deps.logger, "raft"), told, deps.monitoring?.raft),
+        ...raftTicksOf(settings),
+        leaderLease: settings.leaderLease,
+        minFreeBytes: settings.minFreeBytes,
+        observer: hostObserver(loggerOf(logger, "raft"), told, monitoring?.raft),
       },
     );
   } catch (error) {
     await transport.close();
     const isTaken = isRaftTransportError(error) && error.code === "RAFT_TRANSPORT_LISTEN_FAILED";
-    throw isTaken ? cannotListen(listen.address, error.cause ?? error) : error;
+    throw isTaken ? cannotListen(raftPort.address, error.cause ?? error) : error;
   }
 }
 
 /** Opens the meta group, and starts all that works by itself. */
 async function startWork(
-  init: OpenClusterInit,
-  deps: OpenClusterDeps,
-  { self, map, network, replicas, reports, finder, ...parts }: Foundation,
+  setup: ClusterSetup,
+  parts: Foundation,
   host: RaftHost,
   late: Late,
 ): Promise<Cluster> {
-  const { directory, log, member } = init;
-  const { ports, logger } = deps;
-  const { clock, random } = ports;
+  const { settings, data, log, member, dialer, logger } = setup;
+  const { self, map, replicas, reports, finder, quotas } = parts;
   const machine = new MetaMachine((next) => map.offer(next));
   const group = await host.openGroup({
     group: META_GROUP,
     stateMachine: machine,
     // With a later map there is a group already, which knows this node as a member or soon will.
-    ...(init.map.epoch === 1 && { founders: metaFounders(init.map) }),
+    ...(setup.map.epoch === 1 && { founders: metaFounders(setup.map) }),
     options: { compaction: { everyEntries: 10_000, keepEntries: 1_000 } },
   });
-  const meta = new MetaGroup({ group, machine, map, calls: network, self, clock, random });
+  const meta = new MetaGroup({ ...parts, group, machine, random: data.ports.random });
   late.meta = meta;
-  campaignEarly(group, () => group.status().config.voters, { self, calls: network, clock });
-  const keeper = new MetaReconciler({ group, machine, meta, map, clock, logger });
+  campaignEarly(group, () => group.status().config.voters, parts);
+  const deps = { ...parts, meta, logger };
+  const members = new MetaReconciler({ ...deps, group, machine });
   replicas.start(presentShards(log, map.current));
   reports.start();
-  parts.quotas.start();
-  const announcer = new AddressReconciler({
-    self: init.self,
-    number: self,
-    clusterId: member.clusterId,
-    map,
-    meta,
-    finder,
-    dialer: deps.dialer,
-    clock,
-    logger,
-  });
+  quotas.start();
+  const own = { self: setup.self, number: self, clusterId: member.clusterId };
+  const announcer = new AddressReconciler({ ...deps, ...own, dialer });
   finder.start();
   map.onChange((next) => {
-    if (nodeOf(next, self)?.state === "left") deps.onLeft();
-    directory.writeMap(next).catch((error: unknown) => {
+    if (nodeOf(next, self)?.state === "left") setup.onLeft();
+    data.directory.writeMap(next).catch((error: unknown) => {
       // Only where to look for the others at the next start rests on it.
       logger.warn({ error }, "the cluster map could not be saved beside the data");
     });
   });
-  const workings = { self, map, meta, reports, replicas, calls: network, clock, logger };
-  const balancer = clusterBalancer(loggingAs("balancer", workings), {
+  const balancer = new Balancer(new ClusterPort(loggingAs("balancer", deps)), {
     ...BALANCER_DEFAULTS,
-    replaceAfterMs: init.replaceAfterMs === 0 ? Number.POSITIVE_INFINITY : init.replaceAfterMs,
+    replaceAfterMs: settings.replaceAfter === 0 ? Infinity : settings.replaceAfter,
   });
   late.balancer = balancer;
   balancer.start();
   map.onChange(() => balancer.nudge());
-  const integrity = loggingAs("integrity", workings);
-  const auditor = new Auditor(integrity, { everyMs: init.auditEveryMs });
+  const integrity = loggingAs("integrity", deps);
+  const auditor = new Auditor(integrity, { everyMs: settings.auditInterval });
   late.auditor = auditor;
   auditor.start();
   const mender = new Mender({ ...integrity, request: (shard) => auditor.request(shard) });
   mender.start();
-  const { longestCallMs } = init;
-  const dropped = new DroppedKeyspaces({ ...workings, longestCallMs });
+  const dropped = new DroppedKeyspaces({ ...deps, longestCallMs: settings.requestTimeout });
   dropped.start();
-  return new Cluster(
-    { ...parts, self, map, meta, replicas, reports, calls: network, host, balancer, auditor },
-    [finder, announcer, reports, keeper, balancer, auditor, mender, dropped, parts.quotas],
-    logger,
-  );
+  const workers = [finder, announcer, reports, members, balancer, auditor, mender, dropped, quotas];
+  return runningCluster({ ...parts, meta, host, balancer, auditor }, workers, logger);
 }
 
-function tcpTransport(
-  { member, listen, maxEntryBytes, electionMs }: OpenClusterInit,
-  { ports, logger, tls }: OpenClusterDeps,
-): Transport {
-  const { clock, random } = ports;
+function tcpTransport({ settings, member, data, raftPort, logger, tls }: ClusterSetup): Transport {
+  const { clock, random } = data.ports;
+  const maxFrameBytes = Math.max(LEAST_FRAME_BYTES, maxEntryBytes(settings) + FRAME_ROOM_BYTES);
   const { clusterId: cluster, number: nodeId } = member;
   return new TcpTransport(
-    { nodeId, cluster, listen: listen.address, ports: { clock, random } },
+    { nodeId, cluster, listen: raftPort.address, ports: { clock, random } },
     {
       security: tls?.raftSecurity(),
-      ...linkTimeoutsOf(electionMs),
+      ...linkTimeoutsOf(settings.electionTimeout),
       observer: transportObserver(loggerOf(logger, "peer"), clock),
-      maxFrameBytes: Math.max(LEAST_FRAME_BYTES, maxEntryBytes + FRAME_ROOM_BYTES),
-      maxQueuedBytes: 2 * Math.max(LEAST_FRAME_BYTES, maxEntryBytes + FRAME_ROOM_BYTES),
+      maxFrameBytes,
+      maxQueuedBytes: 2 * maxFrameBytes,
     },
   );
-}
-
-/** @throws KvError `NOT_SERVING` while the node is starting */
-function started<Part>(part: Part | undefined): Part {
-  if (part !== undefined) return part;
-  throw new KvError({ code: "NOT_SERVING", message: "the node is starting" });
 }
 
 /** Shards whose group has left something in the log: of one that was removed only its vote stays. */

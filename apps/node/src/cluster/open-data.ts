@@ -1,20 +1,21 @@
 /** Opens a node's data: the log, which keeps other processes out, and the directory, which is held. */
-import { HeldDirectory, syncNames } from "@titan/platform";
+
+import { brotliCodec, deflateCodec } from "@titan/bitcask";
+import { HeldDirectory, readSmallFile, replaceFile, syncNames } from "@titan/platform";
 import type { RaftWal } from "@titan/raft/wal";
 import type { Settings } from "../config/settings.js";
-import { shardOptionsOf } from "../config/store-options.js";
 import type { DataKeys } from "../encryption/data-keys.js";
 import { readKeyFile } from "../encryption/key-file.js";
 import { checkKeysInUse } from "../encryption/keys-in-use.js";
 import { reencrypt } from "../encryption/reencrypt.js";
 import { withSealedFiles } from "../encryption/sealed-files.js";
 import type { Logger } from "../logger.js";
+import { maxEntryBytes } from "../message-sizes.js";
 import type { ShardOptions } from "../shard/shard-options.js";
 import type { StorePorts } from "../store-ports.js";
+import { sleep } from "../waiting.js";
 import { NodeDirectory } from "./join/node-identity.js";
-import { outwaitFormerPromises } from "./lease-promise.js";
-import { openLog } from "./open-log.js";
-import type { SyncableLog } from "./wal-sync.js";
+import { openLog, type SyncableLog } from "./open-log.js";
 
 export interface NodeData {
   /** Absolute. */
@@ -30,13 +31,9 @@ export interface NodeData {
   readonly close: () => Promise<void>;
 }
 
-/**
- * @param maxEntryBytes of the largest command
- * @throws NodeError, RaftWalError
- */
+/** @throws NodeError, RaftWalError */
 export async function openData(
   settings: Settings,
-  maxEntryBytes: number,
   deps: { readonly ports: StorePorts; readonly logger: Logger; readonly signal: AbortSignal },
 ): Promise<NodeData> {
   const { ports, logger } = deps;
@@ -45,13 +42,14 @@ export async function openData(
   const unlocked = new NodeDirectory(ports.fileSystem, path);
   const keys = encryptionKeyFile === undefined ? undefined : await readKeyFile(encryptionKeyFile);
   const shard = shardOptionsOf(settings, keys);
+  const logDeps = { ...deps, maxEntryBytes: maxEntryBytes(settings), keys };
   const used = await checkKeysInUse(ports.fileSystem, path, keys);
   if (keys !== undefined && used.some((id) => id !== keys.currentId)) {
-    await reencrypt({ ...deps, directory: unlocked, maxEntryBytes, keys, shard });
+    await reencrypt({ ...logDeps, directory: unlocked, keys, shard });
   }
   // What cannot be used is left as it is: the log would make its own files there.
   await unlocked.read();
-  const { wal: log, logs } = await openLog(unlocked.logPath, { ...deps, maxEntryBytes, keys });
+  const { wal: log, logs } = await openLog(unlocked.logPath, logDeps);
   let held: HeldDirectory<StorePorts["fileSystem"]> | undefined;
   const close = () => log.close().finally(() => held?.release());
   try {
@@ -83,4 +81,47 @@ export async function openData(
     await close();
     throw error;
   }
+}
+
+const LEASE_FILE = "lease-promise";
+
+/**
+ * With leader leases, a follower promises not to vote for up to its election timeout, and after a
+ * restart Raft waits that long. That is too short if the node comes back with a smaller timeout or
+ * without leases, so the file `lease-promise` keeps the length of the promises of the last run.
+ * @param promiseMs the longest promise that this run may give; 0 without leases
+ */
+export async function outwaitFormerPromises(
+  { fileSystem, clock }: Pick<StorePorts, "fileSystem" | "clock">,
+  dataDir: string,
+  promiseMs: number,
+): Promise<void> {
+  const bytes = await readSmallFile(fileSystem, fileSystem.join(dataDir, LEASE_FILE));
+  const formerMs = Number(bytes?.toString() ?? 0);
+  if (formerMs === promiseMs) return;
+  if (formerMs > promiseMs) {
+    await sleep(clock, formerMs);
+  }
+  await replaceFile(fileSystem, dataDir, LEASE_FILE, Buffer.from(`${promiseMs}\n`));
+}
+
+const CODECS = { deflate: deflateCodec, brotli: brotliCodec };
+
+/** Turns the node's settings into options of its shards' stores. */
+export function shardOptionsOf(settings: Settings, keys: DataKeys | undefined): ShardOptions {
+  const { compression } = settings;
+  // All stores that get this `cacheGroup` share one budget.
+  const cache = { valueCacheBytes: settings.cacheBytes, cacheGroup: {} };
+  return {
+    dataFileMaxBytes: settings.dataFileBytes,
+    store: {
+      ...cache,
+      encryption: keys?.storeEncryption,
+      compression: compression === "none" ? undefined : { codec: CODECS[compression]() },
+      mergeDeadFraction: settings.mergeDeadFraction,
+      mergeDeadBytes: settings.mergeDeadBytes,
+      mergeBytesPerSecond: settings.mergeBytesPerSecond,
+    },
+    maxOpenFiles: settings.maxOpenFiles,
+  };
 }

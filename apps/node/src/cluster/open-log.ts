@@ -1,10 +1,12 @@
-/** Opens the log of all groups. */
-import { RaftWal } from "@titan/raft/wal";
+/** Opens the Raft log of all groups, and syncs it as `--sync` says. */
+
+import type { GroupLogs } from "@titan/raft";
+import { type Clock, RaftWal } from "@titan/raft/wal";
+import type { Settings } from "../config/settings.js";
 import type { DataKeys } from "../encryption/data-keys.js";
 import { SEALED_GROWTH, sealedLog } from "../encryption/sealed-log.js";
 import type { Logger } from "../logger.js";
 import type { StorePorts } from "../store-ports.js";
-import type { SyncableLog } from "./wal-sync.js";
 
 const MIB = 1024 * 1024;
 /** A segment takes four batches, and a batch the largest entry with room to spare. */
@@ -38,4 +40,60 @@ export async function openLog(
     },
   });
   return { wal, logs: keys === undefined ? wal : sealedLog(wal, keys) };
+}
+
+/** A log that can be made durable as a whole. */
+export interface SyncableLog extends GroupLogs {
+  sync(): Promise<void>;
+}
+
+export interface LogSync {
+  readonly logs: GroupLogs;
+  /** Ends the timer, and makes durable what is not. @throws what the log throws */
+  close(): Promise<void>;
+}
+
+/**
+ * What `--sync` means for the log of all groups: `always` makes every batch durable before it is answered;
+ * `interval` and `never` let the operating system have it, and answer at once. Raft rests on what a member has
+ * acknowledged staying there: with those two, a power cut of several machines at once can lose writes that were
+ * answered, and a power cut of one machine can, in the worst case, too. The crash of a process loses nothing.
+ * @param onFailed called when a timed sync fails; the log then refuses every append as well
+ */
+export function withLogSync(
+  log: SyncableLog,
+  { sync: mode, syncInterval }: Pick<Settings, "sync" | "syncInterval">,
+  clock: Clock,
+  onFailed: (error: unknown) => void,
+): LogSync {
+  if (mode === "always") return { logs: log, close: () => Promise.resolve() };
+  let cancelTimer: (() => void) | undefined;
+  let isClosed = false;
+  const syncNow = (): void => {
+    // The log runs one sync at a time; what is written meanwhile starts the timer again.
+    cancelTimer = undefined;
+    log.sync().catch((error: unknown) => {
+      if (!isClosed) onFailed(error);
+    });
+  };
+  const logs: GroupLogs = {
+    get maxBatchBytes() {
+      return log.maxBatchBytes;
+    },
+    groupIds: () => log.groupIds(),
+    storage: (group) => log.storage(group),
+    append: (updates, { sync }) => {
+      const isDue = sync && mode === "interval" && !isClosed;
+      if (isDue) cancelTimer ??= clock.schedule(syncInterval, syncNow);
+      return log.append(updates, { sync: false });
+    },
+  };
+  return {
+    logs,
+    close: async () => {
+      isClosed = true;
+      cancelTimer?.();
+      await log.sync();
+    },
+  };
 }

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
-import { troublesOf } from "./troubles.js";
+import { troublesOf } from "./node-report.js";
 
 test("troubles of a replica begin with its shard, by which doctor knows them", () => {
   const replicas = {

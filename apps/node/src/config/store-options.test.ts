@@ -1,10 +1,10 @@
 import { Bitcask } from "@titan/bitcask";
 import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
+import { shardOptionsOf } from "../cluster/open-data.js";
 import { resolveShardOptions, storeOptions } from "../shard/shard-options.js";
 import { nodePorts } from "../store-ports.js";
 import { settingsSchema } from "./settings.js";
-import { shardOptionsOf } from "./store-options.js";
 
 test("the stores of a node share one cache of --cache-bytes", async () => {
   const processes = new FakeMachine().start(1);

@@ -1,8 +1,9 @@
 /** Copies what is live in a Raft log into an empty one. */
+
 import { deepStrictEqual } from "node:assert";
 import type { GroupLogs } from "@titan/raft";
 import { type LogStorage, toLogIndex } from "@titan/raft/core";
-import type { SyncableLog } from "../cluster/wal-sync.js";
+import type { SyncableLog } from "../cluster/open-log.js";
 
 const STEP_BYTES = 256 * 1024;
 const UNSYNCED = { sync: false };

@@ -2,9 +2,11 @@
  * `encryption.json` lists the ids of the keys that a data directory needs, so that a node without
  * them stops before it touches anything. It lists several until a change of key is complete.
  */
+
 import type { FileSystem } from "@titan/bitcask";
 import { readSmallFile, replaceFile } from "@titan/platform";
 import { z } from "zod";
+import { decodeJson } from "../json.js";
 import { NodeError } from "../node-error.js";
 import type { DataKeys } from "./data-keys.js";
 
@@ -48,7 +50,7 @@ export function writeKeysInUse(
 
 function parse(bytes: Buffer, path: string): readonly number[] {
   try {
-    return schema.parse(JSON.parse(bytes.toString())).keyIds;
+    return decodeJson(schema, bytes).keyIds;
   } catch (cause) {
     const message = `${path} is damaged: remove it, and start with the same --encryption-key-file`;
     throw new NodeError("NODE_DATA_DAMAGED", message, { cause });

@@ -1,7 +1,8 @@
 /** Encrypts commands on their way into the Raft log, whose own format stays as it is. */
+
 import type { Entry, LogStorage } from "@titan/raft/core";
 import { type GroupUpdate, RaftWalError } from "@titan/raft/wal";
-import type { SyncableLog } from "../cluster/wal-sync.js";
+import type { SyncableLog } from "../cluster/open-log.js";
 import { type DataKeys, SEALED_MARK } from "./data-keys.js";
 
 /** Sealing makes even a batch of the smallest entries less than this many times as large. */

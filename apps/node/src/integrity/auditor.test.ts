@@ -1,9 +1,10 @@
 import { expect, test } from "vitest";
+import type { WorkerDeps } from "../cluster/cluster.js";
 import type { MapCommand } from "../cluster/map/map-command.js";
 import { toRevision } from "../kv/entry.js";
 import { KvError } from "../kv/kv-error.js";
 import { encodeResult } from "../shard/commands/command-codec.js";
-import { Auditor, type AuditorDeps } from "./auditor.js";
+import { Auditor } from "./auditor.js";
 
 const LEADER = 1;
 const DAMAGED = 2;
@@ -43,7 +44,7 @@ async function changesFor(
         },
       },
       logger: { error: () => undefined },
-    } as unknown as AuditorDeps,
+    } as unknown as WorkerDeps,
     { everyMs: 0 },
   );
   await auditor.audit(0);

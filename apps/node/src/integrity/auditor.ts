@@ -8,33 +8,19 @@
  * end: so the last good copy of a value is never given up.
  */
 
-import type { Clock } from "@titan/bitcask";
 import { z } from "zod";
 import type { CallLimits } from "../call-limits.js";
-import type { MapCommand } from "../cluster/map/map-command.js";
-import type { MapView } from "../cluster/map/map-source.js";
-import type { DivergentReplica } from "../cluster/node-report.js";
+import type { WorkerDeps } from "../cluster/cluster.js";
+import type { NodeReport } from "../cluster/node-report.js";
+import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
+import { decodeCall, decodeJson, encodeJson } from "../json.js";
 import { KvError } from "../kv/kv-error.js";
-import type { Logger } from "../logger.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { decodeResult, encodeCommand } from "../shard/commands/command-codec.js";
 import { isDamage } from "../shard/damaged-value.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 import { sharedController } from "../waiting.js";
 import { compareDigests, type Verdict } from "./compare-digests.js";
-
-export interface AuditorDeps {
-  readonly self: number;
-  readonly map: MapView;
-  readonly meta: { change(command: MapCommand, limits: CallLimits): Promise<unknown> };
-  readonly replicas: {
-    replica(shard: number): OpenShardReplica | undefined;
-    replicas(): readonly OpenShardReplica[];
-  };
-  readonly calls: PeerCalls;
-  readonly clock: Clock;
-  readonly logger: Logger;
-}
 
 export interface AuditorOptions {
   /** Milliseconds from one shard to the next. 0: never. */
@@ -45,6 +31,7 @@ export interface AuditorOptions {
 const LIMITS: CallLimits = { timeoutMs: 10 * 60_000 };
 const CHANGE: CallLimits = { timeoutMs: 5_000 };
 
+const NOT_A_QUESTION = "not a question about a shard's state";
 const askSchema = z.object({ shard: z.int().min(0), index: z.int().min(1) });
 const requestSchema = z.object({ shard: z.int().min(0) });
 const answerSchema = z.object({
@@ -56,7 +43,7 @@ type Answer = z.output<typeof answerSchema>;
 
 /** See the head of this file. */
 export class Auditor {
-  readonly #deps: AuditorDeps;
+  readonly #deps: WorkerDeps;
   readonly #options: AuditorOptions;
   readonly #divergent = new Map<number, readonly number[]>();
   readonly #stopped = sharedController();
@@ -67,7 +54,7 @@ export class Auditor {
   #cancel: () => void = () => undefined;
   #turn: Promise<unknown> | undefined;
 
-  constructor(deps: AuditorDeps, options: AuditorOptions) {
+  constructor(deps: WorkerDeps, options: AuditorOptions) {
     this.#deps = deps;
     this.#options = options;
   }
@@ -105,7 +92,7 @@ export class Auditor {
   }
 
   /** Replicas that differed when their shard was compared last. */
-  get divergent(): readonly DivergentReplica[] {
+  get divergent(): NodeReport["divergent"] {
     return [...this.#divergent].flatMap(([shard, nodes]) => nodes.map((node) => ({ shard, node })));
   }
 
@@ -171,9 +158,9 @@ export class Auditor {
   /** @returns nothing when the node cannot say */
   async #ask(node: number, shard: number, index: number, limits: CallLimits): Promise<Answer> {
     try {
-      const body = Buffer.from(JSON.stringify({ shard, index }));
+      const body = encodeJson({ shard, index });
       const answer = await this.#deps.calls.call(node, "checksum", body, limits);
-      return answerSchema.parse(JSON.parse(Buffer.from(answer).toString("utf8")));
+      return decodeJson(answerSchema, answer);
     } catch {
       // It is compared another time.
       return {};
@@ -261,26 +248,17 @@ async function digestHere(
  */
 export function serveAudits(
   calls: PeerCalls,
-  replicas: { replica(shard: number): OpenShardReplica | undefined },
+  replicas: ReplicaReconciler,
   request: (shard: number) => void,
 ): void {
   calls.serve("checksum", async (_from, body, limits) => {
-    const { shard, index } = parsed(askSchema, body);
+    const { shard, index } = decodeCall(askSchema, body, NOT_A_QUESTION);
     const replica = replicas.replica(shard);
     const answer = replica === undefined ? {} : await digestHere(replica, index, limits);
-    return Buffer.from(JSON.stringify(answer));
+    return encodeJson(answer);
   });
   calls.serve("audit", async (_from, body) => {
-    request(parsed(requestSchema, body).shard);
+    request(decodeCall(requestSchema, body, NOT_A_QUESTION).shard);
     return Buffer.alloc(0);
   });
-}
-
-function parsed<Schema extends z.ZodType>(schema: Schema, body: Uint8Array): z.output<Schema> {
-  try {
-    return schema.parse(JSON.parse(Buffer.from(body).toString("utf8")));
-  } catch (error) {
-    const message = "not a question about a shard's state";
-    throw new KvError({ code: "FIELD_INVALID", message }, { cause: error });
-  }
 }

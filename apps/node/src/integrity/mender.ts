@@ -4,20 +4,12 @@
  *
  * Bound: a disk that damages what it was given anew is not asked to take it for ever.
  */
-import type { Clock } from "@titan/bitcask";
-import type { MapView } from "../cluster/map/map-source.js";
-import type { Logger } from "../logger.js";
-import type { PeerCalls } from "../peer/peer-calls.js";
+import type { WorkerDeps } from "../cluster/cluster.js";
+import { encodeJson } from "../json.js";
 import { isDamage } from "../shard/damaged-value.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 
-export interface MenderDeps {
-  readonly self: number;
-  readonly map: MapView;
-  readonly replicas: { replicas(): readonly OpenShardReplica[] };
-  readonly calls: PeerCalls;
-  readonly clock: Clock;
-  readonly logger: Logger;
+export interface MenderDeps extends WorkerDeps {
   /** For shards that this node leads. */
   readonly request: (shard: number) => void;
 }
@@ -93,7 +85,7 @@ export class Mender {
   #ask({ shard, isLeader }: OpenShardReplica, others: readonly number[]): void {
     const { calls, request } = this.#deps;
     if (isLeader) request(shard);
-    const body = Buffer.from(JSON.stringify({ shard }));
+    const body = encodeJson({ shard });
     for (const node of others) {
       // One that cannot be asked, or is of a release that does not know the question, is asked again.
       calls.call(node, "audit", body, ASK).catch(() => undefined);

@@ -85,3 +85,17 @@ export function invalidField(field: string, problem: string): KvError {
 export function shownName(name: string): string {
   return name.slice(0, 64).replace(/[\uD800-\uDBFF]$/u, "…");
 }
+
+/** @throws KvError `NOT_SERVING` for a part of the node that does not exist yet */
+export function started<Part>(part: Part | undefined): Part {
+  if (part === undefined) throw starting();
+  return part;
+}
+
+/** The refusal of a node that is not there yet. */
+export function starting(): KvError {
+  return new KvError({
+    code: "NOT_SERVING",
+    message: "the node is starting, or waits to be part of a cluster",
+  });
+}

@@ -16,13 +16,10 @@ export function createQuotaService(
   calls: Calls,
 ): QuotaServiceImplementation {
   return {
-    setQuota: calls.write(
-      () => 0,
-      async (request: SetQuotaRequest) => {
-        await changeQuota(cluster(), request);
-        return {};
-      },
-    ),
+    setQuota: calls.write(async (request: SetQuotaRequest) => {
+      await changeQuota(cluster(), request);
+      return {};
+    }),
     listQuotas: calls.read(async () => {
       const { quotas } = cluster();
       await quotas.refresh();

@@ -9,6 +9,7 @@ import { z } from "zod";
 import type { Quota } from "../cluster/map/cluster-map.js";
 import type { MapView } from "../cluster/map/map-source.js";
 import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
+import { decodeJson, encodeJson } from "../json.js";
 import { DEFAULT_KEYSPACE, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
@@ -59,7 +60,7 @@ export class Quotas {
 
   constructor(deps: QuotasDeps) {
     this.#deps = deps;
-    deps.calls.serve("usage", async () => Buffer.from(JSON.stringify(this.#report())));
+    deps.calls.serve("usage", async () => encodeJson(this.#report()));
   }
 
   start(): void {
@@ -198,7 +199,7 @@ export class Quotas {
     const { calls, askMs } = this.#deps;
     try {
       const answer = await calls.call(peer, "usage", new Uint8Array(0), { timeoutMs: askMs });
-      return reportSchema.parse(JSON.parse(Buffer.from(answer).toString()));
+      return decodeJson(reportSchema, answer);
     } catch {
       // Its last samples stand until another replica reports newer ones.
       return [];

@@ -1,9 +1,11 @@
 /** MonitoringService: reads and changes the log levels of this node and of its peers. */
+
 import { reasonOf } from "@titan/platform";
 import type { MonitoringServiceImplementation, NodeLogLevels } from "@titan/proto";
 import type { CallContext } from "nice-grpc";
 import { z } from "zod";
 import type { ClusterFoundation } from "../cluster/open-cluster.js";
+import { decodeJson, encodeJson } from "../json.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { timeLeft } from "../services/call-deadline.js";
@@ -21,10 +23,10 @@ type Pair = z.output<typeof pairSchema>;
 
 export function serveLogLevels(peers: PeerCalls, levels: LogLevels): void {
   peers.serve("logLevels", async (_from, body) => {
-    for (const { components, level } of decode(body).map(toChange)) {
+    for (const { components, level } of decodeJson(pairsSchema, body).map(toChange)) {
       for (const component of components) levels.set(component, level);
     }
-    return encode(COMPONENTS.map((component) => ({ component, level: levels.get(component) })));
+    return encodeJson(COMPONENTS.map((component) => ({ component, level: levels.get(component) })));
   });
 }
 
@@ -43,8 +45,8 @@ export function createMonitoringService(
     const limits = { timeoutMs: timeLeft(context, PEER_TIMEOUT_MS) };
     const answers = nodes.map(async ({ id, number }): Promise<NodeLogLevels> => {
       try {
-        const answer = await peers.call(number, "logLevels", encode(changes), limits);
-        return { nodeId: id, levels: decode(answer), failure: "" };
+        const answer = await peers.call(number, "logLevels", encodeJson(changes), limits);
+        return { nodeId: id, levels: decodeJson(pairsSchema, answer), failure: "" };
       } catch (error) {
         const isOld = error instanceof KvError && error.code === "NOT_IMPLEMENTED";
         const failure = isOld ? "it runs an older release; upgrade it" : reasonOf(error);
@@ -55,13 +57,10 @@ export function createMonitoringService(
   };
   return {
     getLogLevels: calls.read(({ nodeId }, context) => ask(nodeId, [], context)),
-    setLogLevel: calls.write(
-      () => 0,
-      ({ nodeId, ...change }, context) => {
-        toChange(change);
-        return ask(nodeId, [change], context);
-      },
-    ),
+    setLogLevel: calls.write(({ nodeId, ...change }, context) => {
+      toChange(change);
+      return ask(nodeId, [change], context);
+    }),
   };
 }
 
@@ -74,12 +73,4 @@ function toChange(asked: Pair) {
   const level = LEVELS.find((name) => name === asked.level);
   if (level === undefined) throw invalidField("level", `expected one of ${LEVELS.join(", ")}`);
   return { components, level };
-}
-
-function encode(pairs: readonly Pair[]): Uint8Array {
-  return Buffer.from(JSON.stringify(pairs));
-}
-
-function decode(bytes: Uint8Array): Pair[] {
-  return pairsSchema.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
 }

@@ -56,7 +56,7 @@ export interface FirstAttempt {
 }
 
 /** Failures that another node, or the same one a moment later, may not have. */
-const TRANSIENT: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
+const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
   "NOT_LEADER",
   "NO_LEADER",
   "PEER_UNREACHABLE",

@@ -37,3 +37,9 @@ export function unrestrictedCaller({ peer, metadata }: CallContext): Caller {
     audit: () => undefined,
   };
 }
+
+export type RequestOf<Name extends MethodName> = ReturnType<Methods[Name]["requestType"]["decode"]>;
+
+export type ResponseOf<Name extends MethodName> = ReturnType<
+  Methods[Name]["responseType"]["decode"]
+>;

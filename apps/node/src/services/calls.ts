@@ -11,6 +11,7 @@ import type { CallMonitor } from "../monitoring/call-monitor.js";
 import { beginCall, withTrace } from "../monitoring/client-calls.js";
 import { endOf } from "../waiting.js";
 import { type Admission, clientOf } from "./admission.js";
+import { timeLeft } from "./call-deadline.js";
 import { type Caller, type MethodName, unrestrictedCaller } from "./caller.js";
 import type { KvCall } from "./kv-calls.js";
 import { type FailureStatus, type RpcErrors, raiseFailure } from "./rpc-error.js";
@@ -126,20 +127,19 @@ export class Calls {
     return this.#unary({ kind: "read", serve }, (context) => context);
   }
 
-  /** A write. `weigh`: bytes that the request holds while it is under way. */
+  /** An administrative write, whose request is too small to be weighed. */
   write<Request, Response>(
-    weigh: (request: Request) => number,
     serve: (request: Request, context: CallContext, caller: Caller) => Promise<Response>,
   ): Unary<Request, Response> {
-    return this.#unary({ kind: "write", weigh, serve }, (context) => context);
+    return this.#unary({ kind: "write", weigh: () => 0, serve }, (context) => context);
   }
 
-  /** A call on keys. */
+  /** A call on keys. @param mostMs the longest that it may take, whatever its client allows */
   unary<Request, Response>(
     call: KvCall<Request, Response>,
-    limitsOf: (context: CallContext) => CallLimits,
+    mostMs: number,
   ): Unary<Request, Response> {
-    return this.#unary(call, limitsOf);
+    return this.#unary(call, (context) => ({ timeoutMs: timeLeft(context, mostMs) }));
   }
 
   /** A call on keys that came with others. Never rejects. */
@@ -217,13 +217,6 @@ export class Calls {
         await raiseOfStream(errors, error, context);
       }
     };
-  }
-
-  /** A stream that is refused. */
-  refusedStream<Request, Response>(why: () => Error): Streaming<Request, Response> {
-    return this.pages(() => {
-      throw why();
-    });
   }
 
   #unary<Request, Response, Given>(

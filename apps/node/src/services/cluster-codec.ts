@@ -1,4 +1,5 @@
 /** The cluster as the contract has it. */
+
 import {
   type ClusterNode,
   type ClusterStatus,
@@ -7,12 +8,14 @@ import {
   type ReplicaStatus,
   type ShardStatus as WireShardStatus,
 } from "@titan/proto";
+import type { Cluster } from "../cluster/cluster.js";
 import type { Self } from "../cluster/join/introduction.js";
 import {
   type ClusterMap,
   holdersOf,
   type MapNode,
   type MapShard,
+  presentNodes,
 } from "../cluster/map/cluster-map.js";
 import type { NodeReport } from "../cluster/node-report.js";
 import {
@@ -32,21 +35,12 @@ export interface MapAndLeaders {
   readonly leaderOf: (shard: number) => number | undefined;
 }
 
-/** The cluster, and what its nodes reported just now. */
-export interface ClusterFindings extends MapAndLeaders {
-  readonly self: number;
-  readonly metaLeader: number | undefined;
-  readonly reports: ReadonlyMap<number, NodeReport>;
-  readonly clockOffsetOf: (node: number) => number | undefined;
-  readonly clockCorrectionMs: number;
-}
-
 export function toMapResponse({ map, leaderOf }: MapAndLeaders): GetClusterMapResponse {
   const { clusterId, epoch } = map;
   return {
     clusterId,
     epoch,
-    nodes: present(map).map(toNode),
+    nodes: presentNodes(map).map(toNode),
     shards: map.shards.map(({ shard, start, replicas }) => ({
       shard,
       start,
@@ -59,27 +53,42 @@ export function toMapResponse({ map, leaderOf }: MapAndLeaders): GetClusterMapRe
   };
 }
 
-export function toClusterStatus(findings: ClusterFindings): ClusterStatus {
-  const { map, self, metaLeader, reports, clockOffsetOf, clockCorrectionMs } = findings;
+/** Sums up this node's replicas. */
+export function toStoreStatus(cluster: Cluster | undefined) {
+  const store = { keys: 0, liveBytes: 0, deadBytes: 0, dataFiles: 0 };
+  for (const replica of cluster?.replicas.replicas() ?? []) {
+    const { keys, liveBytes, deadBytes, dataFiles } = replica.status();
+    store.keys += keys;
+    store.liveBytes += liveBytes;
+    store.deadBytes += deadBytes;
+    store.dataFiles += dataFiles;
+  }
+  return { ...store, keyMemoryBytes: cluster?.keyMemory.usedBytes ?? 0 };
+}
+
+/** Asks all nodes for their reports. */
+export async function toClusterStatus(cluster: Cluster): Promise<ClusterStatus> {
+  const reports = await cluster.reports.all();
+  const map = cluster.map.current;
   const { clusterId, epoch, isBalancerPaused, replicationFactor } = map;
   return {
     clusterId,
     epoch,
     replicationFactor,
     balancerPaused: isBalancerPaused,
-    nodeNumber: self,
-    metaLeader: metaLeader ?? 0,
-    clockCorrectionMs: Math.round(clockCorrectionMs),
+    nodeNumber: cluster.self,
+    metaLeader: cluster.meta.leader ?? 0,
+    clockCorrectionMs: Math.round(cluster.clusterClock.correctionMs),
     balancer: [...reports.values()].find(({ balancer }) => balancer !== "")?.balancer ?? "",
     divergent: [...reports.values()].flatMap(({ divergent }) =>
       divergent.map(({ shard, node }) => ({ shard, nodeNumber: node })),
     ),
-    nodes: present(map).map((node) => {
+    nodes: presentNodes(map).map((node) => {
       const report = reports.get(node.number);
       return {
         node: toNode(node),
         reachable: report !== undefined,
-        clockOffsetMs: Math.round(clockOffsetOf(node.number) ?? 0),
+        clockOffsetMs: Math.round(cluster.wallClocks.offsetOf(node.number) ?? 0),
         leads: report?.shards.filter(({ role }) => role === "leader").length ?? 0,
         replicas: report?.shards.length ?? 0,
         version: report?.version ?? "",
@@ -122,10 +131,6 @@ const STATES = {
 function toNode({ number, id, grpcAddr, raftAddr, zone, weight, state }: MapNode): ClusterNode {
   const weightPercent = Math.round(weight * 100);
   return { number, nodeId: id, grpcAddr, raftAddr, zone, weightPercent, state: STATES[state] };
-}
-
-function present({ nodes }: ClusterMap): readonly MapNode[] {
-  return nodes.filter(({ state }) => state !== "left");
 }
 
 function toShard(place: MapShard, reports: ReadonlyMap<number, NodeReport>): WireShardStatus {

@@ -3,62 +3,54 @@ import type {
   ClusterServiceImplementation,
   GetClusterMapResponse,
   GetStatusResponse,
+  HelloRequest,
+  HelloResponse,
 } from "@titan/proto";
 import type { ClusterAdmin } from "../cluster/cluster-admin.js";
-import type { Introduction } from "../cluster/join/introduction.js";
 import type { Calls } from "./calls.js";
 import { fromClusterNode, toMapResponse } from "./cluster-codec.js";
 
 export interface ClusterServiceDeps {
   readonly status: () => Promise<GetStatusResponse>;
-  /** Who this node says it is. @throws KvError `NOT_SERVING` before it knows */
-  readonly introduction: () => Introduction;
+  readonly hello: (request: HelloRequest) => HelloResponse;
   /** @throws KvError `NOT_SERVING` as long as the node belongs to no cluster */
   readonly admin: () => ClusterAdmin;
 }
 
 const MAX_WAIT_MS = 60_000;
-/** What such requests hold in memory is not worth counting. */
-const weightless = (): number => 0;
 
 export function createClusterService(
-  { status, introduction, admin }: ClusterServiceDeps,
+  { status, hello, admin }: ClusterServiceDeps,
   calls: Calls,
 ): ClusterServiceImplementation {
   return {
     getStatus: calls.read(status),
-    listKeyspaces: calls.read(() => {
-      const { keyspaces } = toMapResponse(admin().view());
-      return { keyspaces };
-    }),
-    createKeyspace: calls.write(weightless, async ({ keyspace }) => {
+    listKeyspaces: calls.read(() => ({ keyspaces: toMapResponse(admin().view()).keyspaces })),
+    createKeyspace: calls.write(async ({ keyspace }) => {
       await admin().createKeyspace(keyspace?.name ?? "", keyspace?.defaultTtlMs ?? 0);
       return {};
     }),
-    dropKeyspace: calls.write(weightless, async ({ name }) => {
+    dropKeyspace: calls.write(async ({ name }) => {
       await admin().dropKeyspace(name);
       return {};
     }),
-    getClusterMap: calls.write(
-      weightless,
-      async ({ knownEpoch, waitMs }): Promise<GetClusterMapResponse> => {
-        if (waitMs > 0) await admin().waitBeyond(knownEpoch, Math.min(waitMs, MAX_WAIT_MS));
-        return toMapResponse(admin().view());
-      },
-    ),
-    leave: calls.write(weightless, async ({ nodeId, cancel }) => ({
+    getClusterMap: calls.write(async ({ knownEpoch, waitMs }): Promise<GetClusterMapResponse> => {
+      if (waitMs > 0) await admin().waitBeyond(knownEpoch, Math.min(waitMs, MAX_WAIT_MS));
+      return toMapResponse(admin().view());
+    }),
+    leave: calls.write(async ({ nodeId, cancel }) => ({
       replicas: await admin().leave(nodeId, cancel),
     })),
-    setBalancer: calls.write(weightless, async ({ paused }) => {
+    setBalancer: calls.write(async ({ paused }) => {
       await admin().pauseBalancer(paused);
       return {};
     }),
-    transferLeader: calls.write(weightless, async ({ shard, nodeId }) => {
+    transferLeader: calls.write(async ({ shard, nodeId }) => {
       await admin().transferLeader(shard, nodeId);
       return {};
     }),
-    hello: calls.read((request) => introduction().answer(request)),
-    join: calls.write(weightless, ({ joinToken, node, clusterId, featureLevel }) =>
+    hello: calls.read(hello),
+    join: calls.write(({ joinToken, node, clusterId, featureLevel }) =>
       admin().join(fromClusterNode(node, joinToken), clusterId, featureLevel),
     ),
   };

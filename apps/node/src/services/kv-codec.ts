@@ -3,13 +3,12 @@ import {
   type CompareAndSetRequest,
   type Compare as CompareMessage,
   CompareOperator as CompareOperatorMessage,
-  type DeleteOperation as DeleteMessage,
-  type GetOperation as GetMessage,
+  Consistency,
   type GetResponse,
   type KeyRange,
   type KeyValue,
-  type PutOperation as PutMessage,
-  type ScanRequest as ScanMessage,
+  type ReadOptions,
+  type ShardRevision,
   type TxnOperation as TxnOperationMessage,
   type TxnRequest,
   type TxnResponse,
@@ -23,17 +22,14 @@ import type {
   Compare,
   CompareAndSet,
   CompareOperator,
-  DeleteOperation,
   Expectation,
-  GetOperation,
-  PutOperation,
-  ScanRequest,
   Txn,
   TxnOperation,
   TxnResult,
   TxnStepResult,
   WriteOperation,
 } from "../kv/requests.js";
+import { LINEARIZABLE, type ReadLevel, type Router } from "../routing/router.js";
 import type { WriteId } from "../shard/commands/definition.js";
 
 const NOTHING = new Uint8Array(0);
@@ -43,7 +39,7 @@ const MAX_SESSION_ID_BYTES = 32;
 export function toWriteOperation(message: WriteOperationMessage, index: number): WriteOperation {
   const { operation } = message;
   if (operation === undefined) throw unset(`operations[${index}].operation`);
-  return operation.$case === "put" ? toPut(operation.value) : toDelete(operation.value);
+  return toOperation(operation);
 }
 
 /** @throws KvError `FIELD_INVALID` */
@@ -83,16 +79,16 @@ export function toTxn(message: TxnRequest): Omit<Txn, "keyspace"> {
 }
 
 function toTxnOperation({ operation }: TxnOperationMessage, field: string): TxnOperation {
-  switch (operation?.$case) {
-    case "put":
-      return toPut(operation.value);
-    case "delete":
-      return toDelete(operation.value);
-    case "get":
-      return toGet(operation.value);
-    case undefined:
-      throw unset(`${field}.operation`);
-  }
+  if (operation === undefined) throw unset(`${field}.operation`);
+  return operation.$case === "get"
+    ? { type: "get", key: operation.value.key }
+    : toOperation(operation);
+}
+
+function toOperation(operation: NonNullable<WriteOperationMessage["operation"]>): WriteOperation {
+  if (operation.$case === "delete") return { type: "delete", key: operation.value.key };
+  const { key, value, ttlMs } = operation.value;
+  return { type: "put", key, value, ttlMs };
 }
 
 const OPERATORS: ReadonlyMap<CompareOperatorMessage, CompareOperator> = new Map([
@@ -119,31 +115,6 @@ function toCompare(message: CompareMessage, index: number): Compare {
     case undefined:
       throw unset(`compares[${index}].target`);
   }
-}
-
-function toPut({ key, value, ttlMs }: PutMessage): PutOperation {
-  return { type: "put", key, value, ttlMs };
-}
-
-function toDelete({ key }: DeleteMessage): DeleteOperation {
-  return { type: "delete", key };
-}
-
-function toGet({ key }: GetMessage): GetOperation {
-  return { type: "get", key };
-}
-
-export function toScan(message: ScanMessage, keyspace: number): ScanRequest {
-  const { reverse, limit, keysOnly, cursor, pageSize } = message;
-  return {
-    keyspace,
-    ...toBounds(message.range),
-    reverse,
-    limit,
-    keysOnly,
-    cursor,
-    pageSize,
-  };
 }
 
 /** What is not set is empty. */
@@ -237,4 +208,42 @@ function fromStep(step: TxnStepResult, from: ReadFrom): TxnResultMessage {
 
 function unset(field: string): Error {
   return invalidField(field, "is not set");
+}
+
+const CONSISTENCIES: ReadonlySet<number> = new Set(Object.values(Consistency));
+
+/**
+ * How a read is to be served; linearizable where nothing is said.
+ * @throws KvError `FIELD_INVALID`
+ */
+export function toReadLevel(
+  read: ReadOptions | undefined,
+  router: Pick<Router, "checkShards">,
+): ReadLevel {
+  if (read === undefined) return LINEARIZABLE;
+  if (!CONSISTENCIES.has(read.consistency)) {
+    throw invalidField("read.consistency", `${String(read.consistency)} is not known`);
+  }
+  return {
+    consistency: read.consistency === Consistency.STALE ? "stale" : "linearizable",
+    maxStalenessMs: read.maxStalenessMs,
+    atLeast: toPositions("read.at_least", read.atLeast, router),
+  };
+}
+
+/**
+ * Positions by shard; the highest counts where one is named twice.
+ * @throws KvError `FIELD_INVALID` for a shard that does not exist
+ */
+export function toPositions(
+  field: string,
+  positions: readonly ShardRevision[],
+  router: Pick<Router, "checkShards">,
+): ReadonlyMap<number, number> {
+  const found = new Map<number, number>();
+  for (const { shard, revision } of positions) {
+    found.set(shard, Math.max(revision, found.get(shard) ?? 0));
+  }
+  router.checkShards(field, found.keys());
+  return found;
 }

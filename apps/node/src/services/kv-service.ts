@@ -1,109 +1,148 @@
-/** KvService: each call as a stream of its own. What the calls do is in `kv-calls.ts`. */
+/** The gRPC handlers of the calls on keys: those of `kv-calls.ts`, and the two streams. */
 
-import type {
-  CloseSessionRequest,
-  KvServiceImplementation,
-  OpenSessionRequest,
-  ScanRequest,
-  ScanResponse,
-  WatchRequest,
+import {
+  ChangeKind,
+  type ShardRevision,
+  type WatchRequest,
+  type WatchResponse,
 } from "@titan/proto";
-import type { CallContext } from "nice-grpc";
 import type { CallLimits } from "../call-limits.js";
+import type { Settings } from "../config/settings.js";
 import { invalidField } from "../kv/kv-error.js";
 import { traceOf } from "../monitoring/client-calls.js";
-import type { Router } from "../routing/router.js";
-import { timeLeft } from "./call-deadline.js";
-import type { Calls } from "./calls.js";
-import type { KvCall, KvCalls } from "./kv-calls.js";
-import * as codec from "./kv-codec.js";
-import { toReadLevel } from "./request-checks.js";
-import { watchResponses } from "./watch-service.js";
+import type { WatchEvent } from "../routing/watch.js";
+import type { ShardChange } from "../shard/shard-replica.js";
+import type { RequestOf, ResponseOf } from "./caller.js";
+import type { Calls, Unary } from "./calls.js";
+import type { ContractHandlers } from "./grpc-server.js";
+import type { KvCall, KvCallTable, KvMethod, Shards } from "./kv-calls.js";
+import { fromEntry, toBounds, toPositions, toReadLevel } from "./kv-codec.js";
 
-export interface KvServiceOptions {
-  /** Longest time for a call whose client names none, and for a page of a scan. */
-  readonly requestTimeoutMs: number;
-  /** See `createKvCalls`. */
-  readonly clusterNowMs: () => number;
-  /** Keys and values of one frame of a watch, about. */
-  readonly watchFrameBytes: number;
-}
+const KINDS: Readonly<Record<ShardChange["kind"], ChangeKind>> = {
+  put: ChangeKind.PUT,
+  delete: ChangeKind.DELETE,
+  expire: ChangeKind.EXPIRE,
+};
+const LONGEST_PROGRESS_MS = 3_600_000;
+const NOTHING = new Uint8Array(0);
 
-const DEFAULT_SESSION_IDLE_MS = 60_000;
-const LEAST_SESSION_IDLE_MS = 1_000;
-const LONGEST_SESSION_IDLE_MS = 24 * 3_600_000;
+type UnaryHandlers = { [Name in KvMethod]: Unary<RequestOf<Name>, ResponseOf<Name>> };
 
-/** The service over `router`. */
-export function createKvService(
-  { router, kvCalls }: { readonly router: Router; readonly kvCalls: KvCalls },
+export function kvHandlers(
+  shards: () => Shards,
+  kvCalls: KvCallTable,
   calls: Calls,
-  options: KvServiceOptions,
-): KvServiceImplementation {
-  const limitsOf = (context: CallContext): CallLimits => ({
-    timeoutMs: timeLeft(context, options.requestTimeoutMs),
-    trace: traceOf(context),
-  });
-  const unary = <Request, Response>(call: KvCall<Request, Response>) => calls.unary(call, limitsOf);
+  { requestTimeout, scanPageBytes }: Settings,
+): Pick<ContractHandlers, KvMethod | "scan" | "watch"> {
+  const unary = Object.entries<KvCall<never, unknown>>(kvCalls).map(([name, call]) => [
+    name,
+    calls.unary(call, requestTimeout),
+  ]);
   return {
-    put: unary(kvCalls.put),
-    get: unary(kvCalls.get),
-    delete: unary(kvCalls.delete),
-    batch: unary(kvCalls.batch),
-    compareAndSet: unary(kvCalls.compareAndSet),
-    increment: unary(kvCalls.increment),
-    txn: unary(kvCalls.txn),
-    scan: calls.pages((request: ScanRequest, context) => {
-      const limits = {
-        timeoutMs: options.requestTimeoutMs,
-        signal: context.signal,
-        trace: traceOf(context),
-      };
-      return scan(router, request, { limits, clusterNowMs: options.clusterNowMs });
+    ...(Object.fromEntries(unary) as UnaryHandlers),
+    scan: calls.pages((request: RequestOf<"scan">, context) => {
+      const limits = { timeoutMs: requestTimeout, signal: context.signal, trace: traceOf(context) };
+      return scanResponses(shards(), request, limits);
     }),
     watch: calls.watch((request: WatchRequest, signal) =>
-      watchResponses(router, request, { signal, ...options }),
+      watchResponses(shards(), request, signal, scanPageBytes),
     ),
-    openSession: calls.write(nothing, async (request: OpenSessionRequest, context) => {
-      const idleTimeoutMs = toIdleTimeout(request.idleTimeoutMs);
-      const sessionId = await router.openSession(idleTimeoutMs, limitsOf(context));
-      return { sessionId, idleTimeoutMs };
-    }),
-    closeSession: calls.write(nothing, async (request: CloseSessionRequest, context) => {
-      codec.checkSessionId("session_id", request.sessionId);
-      await router.closeSession(request.sessionId, limitsOf(context));
-      return {};
-    }),
   };
 }
 
-async function* scan(
-  router: Router,
-  request: ScanRequest,
-  {
-    limits,
-    clusterNowMs,
-  }: {
-    readonly limits: { readonly timeoutMs: number; readonly signal: AbortSignal };
-    readonly clusterNowMs: () => number;
-  },
-): AsyncGenerator<ScanResponse, void, undefined> {
-  const keyspace = router.keyspace(request.keyspace);
+async function* scanResponses(
+  { router, clusterClock }: Shards,
+  request: RequestOf<"scan">,
+  limits: CallLimits,
+): AsyncGenerator<ResponseOf<"scan">, void, undefined> {
+  const keyspace = router.keyspace(request.keyspace).number;
   const level = toReadLevel(request.read, router);
-  for await (const page of router.scan(codec.toScan(request, keyspace.number), level, limits)) {
+  const scan = { ...request, ...toBounds(request.range), keyspace };
+  for await (const page of router.scan(scan, level, limits)) {
     const entries = page.entries.map((entry) =>
-      codec.fromEntry(entry.key, entry, Math.max(entry.nowMs, clusterNowMs())),
+      fromEntry(entry.key, entry, Math.max(entry.nowMs, clusterClock.nowMs())),
     );
     yield { entries, cursor: page.cursor };
   }
 }
 
-function toIdleTimeout(askedMs: number): number {
-  if (askedMs > LONGEST_SESSION_IDLE_MS) {
-    throw invalidField("idle_timeout_ms", `${askedMs} is more than ${LONGEST_SESSION_IDLE_MS}`);
+/**
+ * A keyspace that is dropped takes its watches with it: they end, and what goes on under its name is another history.
+ * @throws KvError `FIELD_INVALID`, `KEYSPACE_UNKNOWN`
+ */
+async function* watchResponses(
+  { router, clusterClock }: Shards,
+  request: WatchRequest,
+  signal: AbortSignal,
+  frameBytes: number,
+): AsyncGenerator<WatchResponse, void, undefined> {
+  const { progressIntervalMs, keysOnly } = request;
+  if (progressIntervalMs > LONGEST_PROGRESS_MS) {
+    throw invalidField("progress_interval_ms", `is more than ${LONGEST_PROGRESS_MS}`);
   }
-  return askedMs === 0 ? DEFAULT_SESSION_IDLE_MS : Math.max(LEAST_SESSION_IDLE_MS, askedMs);
+  const { number } = router.keyspace(request.keyspace);
+  const { keyspaceNumber = number } = request;
+  let told = toPositions("from", request.from, router);
+  const watch = {
+    keyspace: number,
+    ...toBounds(request.range),
+    from: told,
+    progressIntervalMs,
+    keysOnly,
+  };
+  for await (const event of router.watch(watch, signal)) {
+    if (router.keyspace(request.keyspace).number !== keyspaceNumber) {
+      yield compactedTo(told);
+      return;
+    }
+    switch (event.type) {
+      case "progress":
+        told = event.progress;
+        yield {
+          changes: [],
+          progress: toRevisions(told),
+          compacted: undefined,
+          keyspaceNumber,
+          clusterId: router.clusterId,
+        };
+        break;
+      case "compacted":
+        yield compactedTo(event.oldest);
+        break;
+      case "changes":
+        yield* framesOf(event, keysOnly, frameBytes, clusterClock.nowMs());
+    }
+  }
 }
 
-function nothing(): number {
-  return 0;
+function compactedTo(oldest: ReadonlyMap<number, number>): WatchResponse {
+  return { changes: [], progress: [], compacted: { oldest: toRevisions(oldest) } };
+}
+
+/** Only the last frame says how far it goes: before that, not all of it has been sent. */
+function* framesOf(
+  event: Extract<WatchEvent, { readonly type: "changes" }>,
+  keysOnly: boolean,
+  frameBytes: number,
+  nowMs: number,
+): Generator<WatchResponse, void, undefined> {
+  const { shard } = event;
+  let changes: WatchResponse["changes"] = [];
+  let bytes = 0;
+  for (const { kind, key, value, revision, expiresAtMs } of event.changes) {
+    if (bytes >= frameBytes) {
+      yield { changes, progress: [], compacted: undefined };
+      changes = [];
+      bytes = 0;
+    }
+    const shown = keysOnly ? NOTHING : value;
+    const entry = fromEntry(key, { value: shown, revision, expiresAtMs }, nowMs);
+    changes.push({ kind: KINDS[kind], entry, shard });
+    bytes += key.length + shown.length;
+  }
+  yield { changes, progress: [{ shard, revision: event.progress }], compacted: undefined };
+}
+
+function toRevisions(positions: ReadonlyMap<number, number>): ShardRevision[] {
+  return [...positions].map(([shard, revision]) => ({ shard, revision }));
 }

@@ -13,13 +13,12 @@ import type {
   PipelineServiceImplementation,
   ShardLeader,
 } from "@titan/proto";
-import { invalidField } from "../kv/kv-error.js";
+import { invalidField, starting } from "../kv/kv-error.js";
 import type { Router } from "../routing/router.js";
 import { spare } from "./call-deadline.js";
 import type { Caller } from "./caller.js";
 import { type Calls, checkForm } from "./calls.js";
-import type { KvCall, KvCalls } from "./kv-calls.js";
-import { starting } from "./late-service.js";
+import { bytesOfAnswer, type KvCall, type KvCallTable } from "./kv-calls.js";
 import type { FailureStatus } from "./rpc-error.js";
 
 type Answer = NonNullable<PipelineAnswer["answer"]>;
@@ -35,7 +34,7 @@ const FRAME_ANSWERS = 1024;
 
 /** What serves the calls. */
 export interface PipelinedShards {
-  readonly kvCalls: KvCalls;
+  readonly kvCalls: KvCallTable;
   readonly router: Pick<Router, "leaderElsewhere">;
 }
 
@@ -173,7 +172,7 @@ class PipelineStream {
   #finish(id: number, answer: Answer): void {
     this.#calls -= 1;
     this.#answers.push({ id, answer });
-    this.#waitingBytes += bytesOf(answer);
+    this.#waitingBytes += bytesOfAnswer(answer);
     if (this.#isWakeDue) return;
     this.#isWakeDue = true;
     // Behind all answers that come in the same turn.
@@ -190,7 +189,7 @@ class PipelineStream {
     for (const { answer } of this.#answers) {
       if (count >= FRAME_ANSWERS || bytes >= FRAME_BYTES) break;
       count += 1;
-      bytes += bytesOf(answer);
+      bytes += bytesOfAnswer(answer);
     }
     this.#waitingBytes -= bytes;
     if (count === this.#answers.length) {
@@ -218,20 +217,8 @@ function shardOf(answer: Answer): number | undefined {
 }
 
 function toAnswer(answer: Answer): Answer {
-  const isTooLarge = answer.$case === "get" && bytesOf(answer) > LARGEST_ANSWER_BYTES;
+  const isTooLarge = answer.$case === "get" && bytesOfAnswer(answer) > LARGEST_ANSWER_BYTES;
   return isTooLarge ? { $case: "tooLarge", value: true } : answer;
-}
-
-/** Of values: all else is small. */
-function bytesOf(answer: Answer | undefined): number {
-  if (answer?.$case === "get") return answer.value.value.length;
-  if (answer?.$case === "compareAndSet") return answer.value.current?.value.length ?? 0;
-  if (answer?.$case !== "txn") return 0;
-  let bytes = 0;
-  for (const { result } of answer.value.results) {
-    if (result?.$case === "get") bytes += result.value.value.length;
-  }
-  return bytes;
 }
 
 function toFailure({ status, message, reason, metadata, retryMs }: FailureStatus): Answer {

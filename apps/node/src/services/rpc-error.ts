@@ -1,6 +1,8 @@
 /** The one place where errors become gRPC statuses with google.rpc details. */
+
+import { Metadata as GrpcMetadata } from "@grpc/grpc-js";
 import { ERROR_DOMAIN, type ErrorReason, type PolicyReason } from "@titan/proto";
-import { type CallContext, Status } from "nice-grpc";
+import { type CallContext, Metadata, Status } from "nice-grpc";
 import {
   type ErrorDetails,
   ErrorInfo,
@@ -191,4 +193,18 @@ function withOutcome(
   outcome: Outcome,
 ): Readonly<Record<string, string>> {
   return kind === "write" ? { ...metadata, outcome } : metadata;
+}
+
+/** Where gRPC carries google.rpc.Status. */
+const DETAILS_KEY = "grpc-status-details-bin";
+
+/** An error with its details as grpc-js sends it, for a call that no code of ours answers. */
+export async function richStatus(init: FailureStatus) {
+  const trailer = Metadata();
+  await putDetails(toRichError(init), { trailer });
+  const details = trailer.get(DETAILS_KEY);
+  if (details === undefined) throw new Error("assertion: an error with details has a trailer");
+  const metadata = new GrpcMetadata();
+  metadata.set(DETAILS_KEY, Buffer.from(details));
+  return { code: Number(init.status), details: init.message, metadata };
 }

@@ -6,7 +6,7 @@ import { fromStoreKey } from "../kv/keyspace.js";
 import { KvError, type KvErrorCode } from "../kv/kv-error.js";
 
 /** What one replica's disk has lost, and another's has. */
-const DAMAGE: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>(["CORRUPT", "READ_FAILED"]);
+const DAMAGE: ReadonlySet<KvErrorCode> = new Set(["CORRUPT", "READ_FAILED"]);
 const LONGEST_NAME = 64;
 
 /** What every read is told of a replica whose store has lost something that its commands need. */

@@ -3,7 +3,7 @@
 import { Buffer } from "node:buffer";
 import { setTimeout as pause } from "node:timers/promises";
 import { TitanClient } from "@titan/client";
-import { systemMachineTime } from "../cluster/time/machine-time.js";
+import { systemMachineTime } from "../cluster/time/cluster-clock.js";
 import { freeAddresses } from "../dev/free-addresses.js";
 import { ShardTable } from "../routing/shard-table.js";
 import { abandon, partsOf, type RunningNode, type RunningNodeParts } from "../running-node.js";

@@ -1,4 +1,5 @@
 /** The gRPC port with TLS. It owns the listening sockets and hands connections to grpc-js. */
+
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Server, type Socket } from "node:net";
@@ -7,12 +8,11 @@ import {
   Server as GrpcJsServer,
   ServerCredentials,
   type ServerInterceptor,
-  status,
 } from "@grpc/grpc-js";
 import { posixCode } from "@titan/platform";
 import { type Server as NiceServer, Status } from "nice-grpc";
 import { splitAddress } from "../config/cluster-addresses.js";
-import { richStatus } from "../services/oversized-requests.js";
+import { richStatus } from "../services/rpc-error.js";
 import type { ConnectionVerdict } from "./connection-policy.js";
 import { hostOf, type NodeTls } from "./node-tls.js";
 
@@ -108,7 +108,7 @@ export class SecureGrpcPort {
 
 function refuse(message: string) {
   const reason = "UNAUTHENTICATED";
-  return richStatus(status[reason], {
+  return richStatus({
     status: Status[reason],
     message,
     reason,

@@ -1,8 +1,7 @@
 /** What the matrix test sends, and who must get through. */
 import type { Grant } from "@titan/client";
 import type { DeepPartial } from "@titan/proto";
-import type { RequestOf } from "../../src/access/rules.js";
-import type { MethodName } from "../../src/services/caller.js";
+import type { MethodName, RequestOf } from "../../src/services/caller.js";
 
 const onPrefix = (permission: Grant["permission"]) => ({
   permission,

@@ -5,9 +5,9 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "log-is-not-synced",
     part: "node",
-    file: "apps/node/src/cluster/wal-sync.ts",
-    before: 'if (sync.mode === "always") return',
-    after: 'if (sync.mode === "never") return',
+    file: "apps/node/src/cluster/open-log.ts",
+    before: 'if (mode === "always") return',
+    after: 'if (mode === "never") return',
     needs: ["ledger", "queue", "power cut", "all stop", "crash in a write"],
     suits: ({ nodes }) => nodes === 1,
   },
@@ -32,8 +32,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: "moved-nodes-look-only-at-old-addresses",
     part: "node",
     file: "apps/node/src/cluster/open-cluster.ts",
-    before: "seeds: init.seeds",
-    after: "seeds: []",
+    before: "number: self, seeds }",
+    after: "number: self, seeds: [] }",
     needs: ["new address"],
     suits: ({ nodes }) => nodes === 2 || nodes === 3,
     wasReal: true, // 08c3f24

@@ -2,7 +2,6 @@
 import type { Settings } from "../../config/settings.js";
 import { NodeError } from "../../node-error.js";
 import type { ClusterMap } from "../map/cluster-map.js";
-import { randomHex } from "../random-hex.js";
 import type { Self } from "./introduction.js";
 import {
   foundAlone,
@@ -11,7 +10,12 @@ import {
   type MembershipDeps,
   unlessStopped,
 } from "./membership.js";
-import type { Membership, NodeDirectory, NodeIdentity } from "./node-identity.js";
+import {
+  type Membership,
+  type NodeDirectory,
+  type NodeIdentity,
+  randomHex,
+} from "./node-identity.js";
 
 const TOKEN_DIGITS = 32;
 const ID_DIGITS = 8;

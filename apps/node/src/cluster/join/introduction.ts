@@ -41,33 +41,28 @@ export function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
   };
 }
 
-export class Introduction {
-  readonly self: Self;
-  readonly peersDigest: string;
-  /** The map of the cluster that this node belongs to. */
-  readonly #map: () => ClusterMap | undefined;
-
-  constructor(self: Self, peersDigest: string, map: () => ClusterMap | undefined) {
-    this.self = self;
-    this.peersDigest = peersDigest;
-    this.#map = map;
-  }
-
-  answer({ nodeId, joinToken }: HelloRequest): HelloResponse {
-    const { self, peersDigest } = this;
-    const map = this.#map();
-    // One that has left, too: from the map it learns that it has.
-    const isKnown =
-      joinToken !== "" &&
-      map?.nodes.some((node) => node.id === nodeId && node.joinToken === joinToken) === true;
-    return {
-      nodeId: self.id,
-      // Who belongs to a cluster has no use for it but to be mistaken for somebody else.
-      joinToken: map === undefined ? self.joinToken : "",
-      peersDigest,
-      clusterId: map?.clusterId ?? "",
-      map: map !== undefined && isKnown ? encodeMap(map) : new Uint8Array(0),
-      self: toClusterNode(self),
-    };
-  }
+/**
+ * The answer to Hello. The join token opens the cluster map, so only a founder that has yet to found
+ * tells it.
+ * @param founders the peers with which this node is still to found a cluster; otherwise none
+ * @param map of the cluster that this node belongs to
+ */
+export function answerHello(
+  { nodeId, joinToken }: HelloRequest,
+  self: Self,
+  founders: readonly StaticPeer[],
+  map: ClusterMap | undefined,
+): HelloResponse {
+  // A node that has left counts as known, so that it learns this from the map.
+  const isKnown =
+    joinToken !== "" &&
+    map?.nodes.some((node) => node.id === nodeId && node.joinToken === joinToken);
+  return {
+    nodeId: self.id,
+    joinToken: map === undefined && founders.length > 0 ? self.joinToken : "",
+    peersDigest: digestOfPeers(founders),
+    clusterId: map?.clusterId ?? "",
+    map: map !== undefined && isKnown === true ? encodeMap(map) : new Uint8Array(0),
+    self: toClusterNode(self),
+  };
 }

@@ -18,9 +18,9 @@ import type { ClusterMap } from "../map/cluster-map.js";
 import { FEATURE_LEVEL } from "../map/feature-level.js";
 import { type ClusterShape, type Founder, genesisMap } from "../map/genesis.js";
 import { decodeMap } from "../map/map-schema.js";
-import { randomHex } from "../random-hex.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "./cluster-dialer.js";
 import { digestOfPeers, joinRequest, type Self } from "./introduction.js";
+import { randomHex } from "./node-identity.js";
 
 export interface MembershipDeps {
   readonly self: Self;

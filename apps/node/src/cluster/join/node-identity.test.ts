@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { test } from "vitest";
 import { genesisMap } from "../map/genesis.js";
-import { readClockFile, writeClockFile } from "../time/clock-file.js";
 import { NodeDirectory } from "./node-identity.js";
 
 test("a flipped low bit in any byte gives a node no other identity, map or time", async () => {
@@ -18,11 +17,11 @@ test("a flipped low bit in any byte gives a node no other identity, map or time"
   await directory.write({ nodeId: "n2", joinToken: "2".repeat(16), member });
   await directory.writeMap({ ...genesisMap("c1", shape, founders), featureLevel: 3 });
   const reading = { clusterMs: 1_234, wallMs: 2_345, bootId: "b", awakeMs: 5, uptimeMs: 6 };
-  await writeClockFile(files, "/data", reading);
+  await directory.writeClock(reading);
   const read = async () => {
     const [identity, map] = [(await directory.read())!, (await directory.readMap())!];
     directory.assertMemberOf(map, identity);
-    const time = (await readClockFile(files, "/data")) ?? reading;
+    const time = (await directory.readClock()) ?? reading;
     return [identity, map.epoch, map.nodes, map.shards, map.keyspaces, time];
   };
   const sound = await read();

@@ -10,14 +10,15 @@
  * of format 2, and marks a directory that release e77ed7d cannot use. That release knows no feature
  * levels, and would take the map for damaged; a later format it refuses with the reason.
  */
-import type { FileSystem } from "@titan/bitcask";
+
+import type { FileSystem, Random } from "@titan/bitcask";
 import { readSmallFile, replaceFile } from "@titan/platform";
 import { z } from "zod";
+import { decodeJson, withChecksum, withoutChecksum } from "../../json.js";
 import { NodeError } from "../../node-error.js";
-import { withChecksum, withoutChecksum } from "../checked-json.js";
 import type { ClusterMap } from "../map/cluster-map.js";
 import { decodeMap, encodeMap } from "../map/map-schema.js";
-import { type ClockReading, writeClockFile } from "../time/clock-file.js";
+import { type ClockReading, clockReadingSchema } from "../time/cluster-clock.js";
 
 const OLDEST_FORMAT = 2;
 const FORMAT = 3;
@@ -25,6 +26,8 @@ const IDENTITY_FILE = "node.json";
 const MAP_FILE = "cluster-map.json";
 /** Made when the node has left its cluster, for whoever starts it again unasked; its text is for people. */
 const LEFT_FILE = "left-cluster";
+/** The cluster's time beside the machine's clocks, from which a restart works out how long it took. */
+const CLOCK_FILE = "clock.json";
 /** Of the server that had one node. */
 const OLD_STORE_DIRECTORY = "store";
 const LOG_DIRECTORIES = ["raft", "log"] as const;
@@ -168,9 +171,19 @@ export class NodeDirectory {
     });
   }
 
-  /** Resolves once it is durable. */
+  /** @returns undefined when there is none that can be read: then the other nodes know the time */
+  async readClock(): Promise<ClockReading | undefined> {
+    const bytes = await readSmallFile(this.#fileSystem, this.#join(CLOCK_FILE));
+    try {
+      return bytes && decodeJson(clockReadingSchema, withoutChecksum(bytes));
+    } catch {
+      return undefined;
+    }
+  }
+
   writeClock(reading: ClockReading): Promise<void> {
-    return this.#inTurn(() => writeClockFile(this.#fileSystem, this.path, reading));
+    const content = withChecksum(Buffer.from(`${JSON.stringify(reading)}\n`));
+    return this.#inTurn(() => replaceFile(this.#fileSystem, this.path, CLOCK_FILE, content));
   }
 
   /** Waits for the writes under way and takes no more, since another process may get the lock next. */
@@ -248,4 +261,15 @@ export class NodeDirectory {
       cause === undefined ? undefined : { cause },
     );
   }
+}
+
+/** `digits` hex digits; 8 or a multiple of it. */
+export function randomHex(random: Random, digits: number): string {
+  let text = "";
+  while (text.length < digits)
+    text += random
+      .nextInt(2 ** 32)
+      .toString(16)
+      .padStart(8, "0");
+  return text.slice(0, digits);
 }

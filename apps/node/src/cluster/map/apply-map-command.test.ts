@@ -1,12 +1,13 @@
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
+import { decodeJson, encodeJson } from "../../json.js";
 import { applyMapCommand } from "./apply-map-command.js";
 import type { ClusterMap } from "./cluster-map.js";
 import { FEATURE_LEVEL } from "./feature-level.js";
 import { type ClusterShape, genesisMap } from "./genesis.js";
 import type { MapCommand } from "./map-command.js";
 import { assertMap } from "./map-invariants.js";
-import { decodeMap, decodeMapCommand, encodeMap, encodeMapCommand } from "./map-schema.js";
+import { decodeMap, encodeMap, mapCommandSchema } from "./map-schema.js";
 
 const SHAPE: ClusterShape = { shards: 4, replicationFactor: 3, virtualNodes: 20 };
 
@@ -256,7 +257,7 @@ test("whatever is commanded, the invariants hold, and a refusal changes nothing"
       expect(decodeMap(encodeMap(map))).toEqual(map);
       const replayed = commands.reduce<ClusterMap | undefined>(
         (current, command) =>
-          applyMapCommand(current, decodeMapCommand(encodeMapCommand(command))).map,
+          applyMapCommand(current, decodeJson(mapCommandSchema, encodeJson(command))).map,
         mapOf(...founders),
       );
       expect(replayed).toEqual(map);
@@ -274,7 +275,7 @@ test("bytes that are no map and no command are refused", () => {
   const good = mapOf("ada");
   for (const text of ["", "{", "null", "[]", "{}", JSON.stringify({ ...good, epoch: 0 })]) {
     expect(() => decodeMap(Buffer.from(text))).toThrow();
-    expect(() => decodeMapCommand(Buffer.from(text))).toThrow();
+    expect(() => decodeJson(mapCommandSchema, Buffer.from(text))).toThrow();
   }
 });
 

@@ -114,3 +114,8 @@ export function holdersOf({ replicas, move }: MapShard): readonly number[] {
 export function holdsReplicas(map: ClusterMap, node: number): boolean {
   return map.shards.some((shard) => holdersOf(shard).includes(node));
 }
+
+/** The nodes that have not left. */
+export function presentNodes({ nodes }: Pick<ClusterMap, "nodes">): readonly MapNode[] {
+  return nodes.filter((node) => node.state !== "left");
+}

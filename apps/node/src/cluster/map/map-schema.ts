@@ -3,6 +3,7 @@
  * releases are kept as they are; those that change what a command does wait for a feature level.
  */
 import { z } from "zod";
+import { decodeJson, encodeJson } from "../../json.js";
 import { quotaSchema, setQuotaSchema } from "../../limits/set-quota.js";
 import { accessChangeSchema, accessSchema } from "./access-state.js";
 import type { ClusterMap } from "./cluster-map.js";
@@ -19,13 +20,16 @@ const moveSchema = z
   .transform(({ add, remove }) => ({ add, remove }));
 const nodeState = z.enum(["active", "draining", "left"]);
 
-const nodeSchema = z.looseObject({
-  number: count,
-  id: text,
+const nodeFacts = {
   grpcAddr: text,
   raftAddr: text,
   zone: z.string().max(255),
   weight: z.number().min(0.01).max(1000),
+};
+const nodeSchema = z.looseObject({
+  number: count,
+  id: text,
+  ...nodeFacts,
   state: nodeState,
   joinToken: text,
 });
@@ -64,15 +68,9 @@ const mapSchema = z.looseObject({
 }) satisfies z.ZodType<ClusterMap>;
 
 const ifEpoch = count.optional();
-const nodeFacts = {
-  grpcAddr: text,
-  raftAddr: text,
-  zone: z.string().max(255),
-  weight: z.number().min(0.01).max(1000),
-};
 const movesShard = { shard: z.int().min(0), move: moveSchema, ifEpoch };
 
-const commandSchema = z.discriminatedUnion("type", [
+export const mapCommandSchema = z.discriminatedUnion("type", [
   z.looseObject({ type: z.literal("found"), map: mapSchema }),
   z.looseObject({
     type: z.literal("add-node"),
@@ -121,7 +119,7 @@ const commandSchema = z.discriminatedUnion("type", [
 
 /** The inverse of {@link decodeMap}. */
 export function encodeMap(map: ClusterMap): Uint8Array {
-  return Buffer.from(JSON.stringify(map));
+  return encodeJson(map);
 }
 
 /**
@@ -129,17 +127,7 @@ export function encodeMap(map: ClusterMap): Uint8Array {
  *   JSON's) for bytes that are no map
  */
 export function decodeMap(bytes: Uint8Array): ClusterMap {
-  const map = mapSchema.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
+  const map = decodeJson(mapSchema, bytes);
   assertKnownLevel(map);
   return map;
-}
-
-/** The inverse of {@link decodeMapCommand}. */
-export function encodeMapCommand(command: MapCommand): Uint8Array {
-  return Buffer.from(JSON.stringify(command));
-}
-
-/** @throws Error (zod's, or JSON's) for bytes that are no command of a version known here */
-export function decodeMapCommand(bytes: Uint8Array): MapCommand {
-  return commandSchema.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
 }

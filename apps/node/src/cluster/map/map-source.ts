@@ -1,18 +1,13 @@
 /** The newest map that this node knows, for all who work by it. */
+
+import { type Timers, waitFor } from "../../waiting.js";
 import type { ClusterMap } from "./cluster-map.js";
 
 /** Told of a newer map; must not throw. */
 export type MapListener = (map: ClusterMap) => void;
 
 /** What the map's readers see. */
-export interface MapView {
-  /** The newest that this node knows; others may know a newer one. */
-  readonly current: ClusterMap;
-  /** @returns a function that ends it; idempotent */
-  onChange(listener: MapListener): () => void;
-  /** Resolves with the first map of at least this epoch; rejects when the signal says so. */
-  atLeast(epoch: number, signal: AbortSignal): Promise<ClusterMap>;
-}
+export type MapView = Pick<MapSource, "current" | "onChange" | "reach">;
 
 export class MapSource implements MapView {
   #current: ClusterMap;
@@ -23,6 +18,7 @@ export class MapSource implements MapView {
     this.#current = first;
   }
 
+  /** Other nodes may know a newer one. */
   get current(): ClusterMap {
     return this.#current;
   }
@@ -34,29 +30,19 @@ export class MapSource implements MapView {
     for (const listener of [...this.#listeners]) listener(map);
   }
 
+  /** @returns a function that ends the calls */
   onChange(listener: MapListener): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  atLeast(epoch: number, signal: AbortSignal): Promise<ClusterMap> {
-    if (this.#current.epoch >= epoch) return Promise.resolve(this.#current);
-    return new Promise((resolve, reject) => {
-      const end = (): void => {
-        stop();
-        signal.removeEventListener("abort", onAbort);
-      };
-      const onAbort = (): void => {
-        end();
-        reject(new Error("the map did not come in time", { cause: signal.reason }));
-      };
-      const stop = this.onChange((map) => {
-        if (map.epoch < epoch) return;
-        end();
-        resolve(map);
-      });
-      if (signal.aborted) onAbort();
-      else signal.addEventListener("abort", onAbort, { once: true });
-    });
+  /** Resolves when the map has reached an epoch, after `timeoutMs`, or when `signal` aborts. */
+  async reach(epoch: number, clock: Timers, timeoutMs: number, signal: AbortSignal): Promise<void> {
+    if (this.#current.epoch >= epoch) return;
+    await waitFor(clock, timeoutMs, signal, (wake) =>
+      this.onChange((map) => {
+        if (map.epoch >= epoch) wake();
+      }),
+    );
   }
 }

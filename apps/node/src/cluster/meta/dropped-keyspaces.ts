@@ -10,7 +10,7 @@ import type { Clock } from "@titan/bitcask";
 import type { CallLimits } from "../../call-limits.js";
 import { KvError } from "../../kv/kv-error.js";
 import type { Logger } from "../../logger.js";
-import type { ClusterMap } from "../map/cluster-map.js";
+import { type ClusterMap, presentNodes } from "../map/cluster-map.js";
 import type { MapCommand } from "../map/map-command.js";
 import type { MapView } from "../map/map-source.js";
 import type { NodeReport } from "../node-report.js";
@@ -89,7 +89,7 @@ export function emptyKeyspaces(
   map: ClusterMap,
   reports: ReadonlyMap<number, NodeReport>,
 ): readonly number[] {
-  const present = map.nodes.filter(({ state }) => state !== "left");
+  const present = presentNodes(map);
   if (present.some(({ number }) => (reports.get(number)?.epoch ?? -1) < map.epoch)) return [];
   const all = [...reports.values()];
   const led = new Set(

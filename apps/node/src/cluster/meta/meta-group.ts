@@ -7,12 +7,13 @@ import type { Clock, Random } from "@titan/bitcask";
 import type { RaftGroup } from "@titan/raft";
 import { z } from "zod";
 import type { CallLimits } from "../../call-limits.js";
+import { decodeCall, decodeJson, encodeJson } from "../../json.js";
 import { KvError, type KvErrorCode } from "../../kv/kv-error.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
 import { notLeader, toShardError } from "../../shard/raft-failure.js";
 import { sharedController, sleep } from "../../waiting.js";
 import type { MapCommand, MapResult } from "../map/map-command.js";
-import { decodeMapCommand, encodeMapCommand } from "../map/map-schema.js";
+import { mapCommandSchema } from "../map/map-schema.js";
 import type { MapView } from "../map/map-source.js";
 import type { MetaMachine } from "./meta-machine.js";
 
@@ -34,8 +35,12 @@ export interface MapDone {
 
 const RETRY_MS = { least: 25, spread: 75 };
 /** Codes that say: elsewhere, or later. */
-const PASSING: ReadonlySet<KvErrorCode> = new Set<KvErrorCode>([
-  ...(["NOT_LEADER", "NO_LEADER", "PEER_UNREACHABLE", "NOT_SERVING", "OVERLOADED"] as const),
+const PASSING: ReadonlySet<KvErrorCode> = new Set([
+  "NOT_LEADER",
+  "NO_LEADER",
+  "PEER_UNREACHABLE",
+  "NOT_SERVING",
+  "OVERLOADED",
 ]);
 
 const resultSchema = z.union([
@@ -89,16 +94,10 @@ export class MetaGroup {
   async change(command: MapCommand, limits: CallLimits): Promise<MapDone> {
     const { clock, map } = this.#deps;
     const endMs = clock.monotonicMs() + limits.timeoutMs;
-    const body = encodeMapCommand(command);
+    const body = encodeJson(command);
     const { epoch, number } = await this.#done(body, endMs, limits.signal);
-    const timeout = deadline(clock, endMs, this.#closing.signal);
-    try {
-      await map.atLeast(epoch, timeout.signal);
-    } catch {
-      // It is done, and this node will hear of it.
-    } finally {
-      timeout.cancel();
-    }
+    // The change is done even if this node does not hear of it in time.
+    await map.reach(epoch, clock, Math.max(1, endMs - clock.monotonicMs()), this.#closing.signal);
     return { epoch, number };
   }
 
@@ -120,7 +119,7 @@ export class MetaGroup {
   async #done(body: Uint8Array, endMs: number, signal: AbortSignal | undefined) {
     for (;;) {
       const answer = await this.#propose(body, endMs, signal);
-      const result = resultSchema.parse(JSON.parse(answer));
+      const result = decodeJson(resultSchema, answer);
       if (result.type === "done") return result;
       const { code, message, metadata } = result;
       const isTooEarly = code === "NO_LEADER" && this.#deps.clock.monotonicMs() < endMs;
@@ -138,11 +137,9 @@ export class MetaGroup {
       const to = this.isLeader ? self : (hint ?? this.leader);
       try {
         if (to === undefined) throw ofMap(notLeader(undefined));
-        const answer =
-          to === self
-            ? await this.#proposeHere(body, limits)
-            : await calls.call(to, "meta", body, limits);
-        return Buffer.from(answer).toString("utf8");
+        return await (to === self
+          ? this.#proposeHere(body, limits)
+          : calls.call(to, "meta", body, limits));
       } catch (error) {
         if (!(error instanceof KvError) || !PASSING.has(error.code)) throw error;
         const isLate = clock.monotonicMs() + RETRY_MS.least >= endMs;
@@ -161,7 +158,11 @@ export class MetaGroup {
 
   /** What is no command must not get into the log, where it would stop all members: be it a peer's or this node's. */
   async #proposeHere(command: Uint8Array, { timeoutMs }: CallLimits): Promise<Uint8Array> {
-    assertCommand(command);
+    decodeCall(
+      mapCommandSchema,
+      command,
+      "not a change of the cluster map that this version knows",
+    );
     const { group } = this.#deps;
     if (!this.isLeader) throw ofMap(notLeader(this.leader));
     try {
@@ -175,17 +176,7 @@ export class MetaGroup {
 
   #pause(): Promise<void> {
     const { clock, random } = this.#deps;
-    const delayMs = RETRY_MS.least + random.nextInt(RETRY_MS.spread);
-    return sleep(clock, delayMs);
-  }
-}
-
-function assertCommand(bytes: Uint8Array): void {
-  try {
-    decodeMapCommand(bytes);
-  } catch (error) {
-    const message = "not a change of the cluster map that this version knows";
-    throw new KvError({ code: "FIELD_INVALID", message }, { cause: error });
+    return sleep(clock, RETRY_MS.least + random.nextInt(RETRY_MS.spread));
   }
 }
 
@@ -195,19 +186,4 @@ function ofMap(error: unknown): unknown {
   const { code, outcome, metadata } = error;
   const message = `the cluster map could not be changed or read: ${error.message.replaceAll("the shard", "its group")}`;
   return new KvError({ code, message, outcome, metadata }, { cause: error });
-}
-
-/** A signal of `endMs`, or of `closing` if that comes first. */
-function deadline(clock: Clock, endMs: number, closing: AbortSignal) {
-  const controller = new AbortController();
-  const abort = (): void => controller.abort();
-  const leftMs = Math.max(1, endMs - clock.monotonicMs());
-  const cancelTimer = clock.schedule(leftMs, abort);
-  if (closing.aborted) abort();
-  closing.addEventListener("abort", abort);
-  const cancel = (): void => {
-    cancelTimer();
-    closing.removeEventListener("abort", abort);
-  };
-  return { signal: controller.signal, cancel };
 }

@@ -3,10 +3,11 @@
  * `MapResult` in JSON, and a snapshot the map in JSON, or nothing before there is one.
  */
 import type { ApplyResults, Command, InMemoryStateMachine } from "@titan/raft";
+import { decodeJson, encodeJson } from "../../json.js";
 import { applyMapCommand } from "../map/apply-map-command.js";
 import type { ClusterMap } from "../map/cluster-map.js";
 import { assertKnownLevel } from "../map/feature-level.js";
-import { decodeMap, decodeMapCommand, encodeMap } from "../map/map-schema.js";
+import { decodeMap, encodeMap, mapCommandSchema } from "../map/map-schema.js";
 
 /** A map in memory and as JSON is some hundred KiB; what is far beyond is none. */
 const MAX_SNAPSHOT_BYTES = 64 * 1024 * 1024;
@@ -29,10 +30,10 @@ export class MetaMachine implements InMemoryStateMachine {
   apply(commands: readonly Command[]): ApplyResults {
     const before = this.#map;
     const results = commands.map(({ data }) => {
-      const { map, result } = applyMapCommand(this.#map, decodeMapCommand(data));
+      const { map, result } = applyMapCommand(this.#map, decodeJson(mapCommandSchema, data));
       if (map !== undefined) assertKnownLevel(map);
       this.#map = map;
-      return Buffer.from(JSON.stringify(result));
+      return encodeJson(result);
     });
     if (this.#map !== undefined && this.#map !== before) this.#onMap(this.#map);
     return results;

@@ -2,9 +2,9 @@
  * Who should be in the meta group, and the next step towards it: the first few active nodes as voters, all other
  * nodes as learners, so that each node has the map at hand. Members that vote already stay voters where they may.
  */
-import type { ConfigState, MemberChange } from "@titan/raft";
-import { toNodeId } from "@titan/raft";
-import type { ClusterMap } from "../map/cluster-map.js";
+
+import { type ConfigState, type MemberChange, toNodeId } from "@titan/raft";
+import { type ClusterMap, presentNodes } from "../map/cluster-map.js";
 
 const MAX_META_VOTERS = 5;
 
@@ -41,7 +41,7 @@ export function nextMetaChange(
   if (config.votersOutgoing.length > 0) return undefined;
   const voters = new Set<number>(config.voters);
   const learners = new Set<number>(config.learners);
-  const present = map.nodes.filter(({ state }) => state !== "left").map(({ number }) => number);
+  const present = presentNodes(map).map(({ number }) => number);
   const missing = present.find((number) => !voters.has(number) && !learners.has(number));
   if (missing !== undefined) return [{ operation: "add-learner", node: toNodeId(missing) }];
 

@@ -1,7 +1,6 @@
 import { expect, test } from "vitest";
 import { ShardClock } from "../../shard/shard-clock.js";
-import type { ClockReading } from "./clock-file.js";
-import { ClusterClock } from "./cluster-clock.js";
+import { type ClockReading, ClusterClock } from "./cluster-clock.js";
 
 const HOUR = 3_600_000;
 const YEAR = 8_760 * HOUR;

@@ -9,9 +9,11 @@
  * started anew has it nothing but the wall clock for that, and then it asks the other nodes before it trusts its time.
  * Nodes compare their times and go by the middle one, so that the drift of their quartzes does not add up.
  */
+
+import { uptime } from "node:os";
 import type { Clock } from "@titan/bitcask";
-import type { ClockReading } from "./clock-file.js";
-import type { MachineTime } from "./machine-time.js";
+import { bootId } from "@titan/platform";
+import { z } from "zod";
 
 /** Time as the replicas of shards need it. */
 export interface ClusterTime {
@@ -218,4 +220,38 @@ export class ClusterClock implements ClusterTime {
 function middleOf(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   return sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
+}
+
+export const clockReadingSchema = z.object({
+  clusterMs: z.number(),
+  wallMs: z.number(),
+  bootId: z.string(),
+  awakeMs: z.number(),
+  uptimeMs: z.number(),
+});
+
+/** Readings of one moment. */
+export type ClockReading = Readonly<z.output<typeof clockReadingSchema>>;
+
+/**
+ * What a machine knows of time that no wall clock moves: how long it has been running, asleep or awake. Linux's
+ * monotonic clock stands still while the machine sleeps; its uptime does not.
+ */
+export interface MachineTime {
+  /** Another one after each start of the machine; "" where the system has none. */
+  readonly bootId: string;
+  /** Milliseconds since the machine started, those in which it slept perhaps left out. */
+  awakeMs(): number;
+  /** Milliseconds since the machine started. A container may count from its own start. */
+  uptimeMs(): number;
+}
+
+const NANOSECONDS = 1_000_000n;
+
+export function systemMachineTime(): MachineTime {
+  return {
+    bootId: bootId(),
+    awakeMs: () => Number(process.hrtime.bigint() / NANOSECONDS),
+    uptimeMs: () => uptime() * 1_000,
+  };
 }

@@ -1,18 +1,11 @@
-/**
- * Bounds the memory of requests that have come in part. grpc-js gathers each until it is whole, before any code of ours
- * sees it; so a client that begins many large ones and finishes none would take as much memory as it likes. When all of
- * them together hold too much, the one that has waited longest for its next bytes is refused.
- *
- * What it looks at are fields of grpc-js that are not its interface: without them there is no bound, and nothing else
- * changes.
- */
+/** Interceptors of grpc-js that bound the memory of requests before any of our code sees them. */
 import {
   type ServerInterceptingCallInterface,
   type ServerInterceptor,
   status,
 } from "@grpc/grpc-js";
 import { Status } from "nice-grpc";
-import { richStatus } from "./oversized-requests.js";
+import { richStatus } from "./rpc-error.js";
 
 /** Reads the frames of one call. */
 interface Decoder {
@@ -27,9 +20,14 @@ interface Internals {
   readonly stream?: { once(event: "close", listener: () => void): void };
 }
 
-/** An interceptor for a server whose requests hold at most `limitBytes` before they are whole, unless one is larger. */
+/**
+ * Bounds the memory of requests that have arrived in part. grpc-js gathers each until it is whole, so
+ * a client that begins many and finishes none could take any amount. Beyond `limitBytes` in all, the
+ * request that has waited longest is refused. This reads internal fields of grpc-js; should they go
+ * away, only the bound is lost.
+ */
 export async function boundHalfReceived(limitBytes: number): Promise<ServerInterceptor> {
-  const refusal = await richStatus(status.RESOURCE_EXHAUSTED, {
+  const refusal = await richStatus({
     status: Status.RESOURCE_EXHAUSTED,
     message:
       `requests that have come in part hold ${limitBytes} bytes, which is all that they may; nothing was done: ` +
@@ -75,4 +73,37 @@ export async function boundHalfReceived(limitBytes: number): Promise<ServerInter
     };
     return base;
   };
+}
+
+/** grpc-js's words for it: "Received message larger than max (…)", "… that decompresses to a size larger …". */
+const IS_OVERSIZED = /^Received message .*larger than/;
+
+/**
+ * A request over gRPC's limit is refused by grpc-js before any code of ours sees it, with a bare status. The
+ * limit must stand there, because it bounds what is held in memory; this puts our words in its place.
+ * An interceptor for a server that reads messages of up to `limitBytes`.
+ */
+export async function explainOversizedRequests(limitBytes: number): Promise<ServerInterceptor> {
+  const message =
+    `the request has more than ${limitBytes} bytes, which is all that the server reads; nothing was done: ` +
+    "send less at once, or raise --max-value-bytes and --max-batch-bytes";
+  const refusal = await richStatus({
+    status: Status.INVALID_ARGUMENT,
+    message,
+    reason: "REQUEST_TOO_LARGE",
+    metadata: { limit: String(limitBytes), outcome: "not-applied" },
+    retryMs: undefined,
+  });
+
+  return (_method, call) => {
+    const sendStatus = call.sendStatus.bind(call);
+    // The innermost call refuses by itself and asks no interceptor, so its own method is what to replace. It
+    // also spares every other call a wrapper.
+    call.sendStatus = (sent) => sendStatus(isOversized(sent) ? refusal : sent);
+    return call as ReturnType<ServerInterceptor>;
+  };
+}
+
+function isOversized({ code, details }: { readonly code: status; readonly details: string }) {
+  return code === status.RESOURCE_EXHAUSTED && IS_OVERSIZED.test(details);
 }

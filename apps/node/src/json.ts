@@ -1,0 +1,48 @@
+/** JSON in the calls between nodes and in the files of a data directory. */
+
+import { crc32 } from "node:zlib";
+import type { z } from "zod";
+import { KvError } from "./kv/kv-error.js";
+
+const HEAD = /^\{"crc32":(\d{1,10}),/;
+const MAX_HEAD_BYTES = 20;
+
+export function encodeJson(value: unknown): Buffer {
+  return Buffer.from(JSON.stringify(value));
+}
+
+/** @throws what JSON and zod throw */
+export function decodeJson<Value>(schema: z.ZodType<Value>, bytes: Uint8Array): Value {
+  return schema.parse(JSON.parse(Buffer.from(bytes).toString("utf8")));
+}
+
+/** Decodes the body of a peer's call. @throws KvError `FIELD_INVALID` with `message` */
+export function decodeCall<Value>(
+  schema: z.ZodType<Value>,
+  body: Uint8Array,
+  message: string,
+): Value {
+  try {
+    return decodeJson(schema, body);
+  } catch (error) {
+    throw new KvError({ code: "FIELD_INVALID", message }, { cause: error });
+  }
+}
+
+/**
+ * Puts a checksum of an object in front of its fields: `{"crc32":N,…}`. One changed digit would
+ * otherwise give another valid time or shard range.
+ * @param json an object with at least one field
+ */
+export function withChecksum(json: Uint8Array): Buffer {
+  return Buffer.concat([Buffer.from(`{"crc32":${crc32(json)},`), json.subarray(1)]);
+}
+
+/** A file without a checksum, as older releases write them, comes back as it is. @throws on a mismatch */
+export function withoutChecksum(file: Buffer): Buffer {
+  const head = HEAD.exec(file.toString("latin1", 0, MAX_HEAD_BYTES));
+  if (head === null) return file;
+  const json = Buffer.concat([Buffer.from("{"), file.subarray(head[0].length)]);
+  if (crc32(json) !== Number(head[1])) throw new Error("its checksum does not match");
+  return json;
+}

@@ -1,0 +1,189 @@
+/** The gRPC server: which services, which bounds, where it listens, how it stops. */
+
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import { isIP, type Socket } from "node:net";
+import { setLogger } from "@grpc/grpc-js";
+import { reasonOf } from "@titan/platform";
+import { type Methods, SERVICES, ServerReflectionDefinition } from "@titan/proto";
+import { createServer, type ServiceImplementation } from "nice-grpc";
+import { HealthDefinition } from "nice-grpc-server-health";
+import { splitAddress } from "../config/cluster-addresses.js";
+import type { Settings } from "../config/settings.js";
+import type { Logger } from "../logger.js";
+import { maxMessageBytes } from "../message-sizes.js";
+import { NodeError } from "../node-error.js";
+import type { NodeTls } from "../tls/node-tls.js";
+import { SecureGrpcPort } from "../tls/secure-grpc-port.js";
+import { tellTimeLeft } from "./call-deadline.js";
+import type { MethodName } from "./caller.js";
+import { type Unary, withMalformedRequests } from "./calls.js";
+import type { HealthState } from "./health-service.js";
+import { reflectionService } from "./reflection-service.js";
+import { boundHalfReceived, explainOversizedRequests } from "./request-bounds.js";
+
+/** A handler for each method of the contract. All must be made by `Calls`, which checks access. */
+export type ContractHandlers = ServiceImplementation<{
+  name: string;
+  fullName: string;
+  methods: Methods;
+}>;
+
+/** A server that listens. */
+export interface GrpcServer {
+  /** `HOST:PORT` with the actual port. */
+  readonly address: string;
+  /**
+   * Takes no new connection, waits for calls under way, and cuts off what is left after `timeoutMs`. No connection is
+   * open afterwards.
+   * @returns whether all calls ended by themselves
+   */
+  close(timeoutMs: number): Promise<boolean>;
+}
+
+/** A peer that answers no ping for this long is gone, and its calls are freed. */
+const KEEPALIVE_INTERVAL_MS = 30_000;
+const KEEPALIVE_TIMEOUT_MS = 10_000;
+
+/**
+ * Listens on `address` (`HOST:PORT`).
+ * @throws NodeError `NODE_ADDRESS`
+ */
+export async function listenGrpc(
+  address: string,
+  handlers: ContractHandlers,
+  health: HealthState,
+  settings: Settings,
+  tls?: NodeTls,
+): Promise<GrpcServer> {
+  const messageBytes = maxMessageBytes(settings);
+  const secure = tls && new SecureGrpcPort(tls);
+  const server = createServer({
+    interceptors: [
+      await explainOversizedRequests(messageBytes),
+      await boundHalfReceived(Math.max(messageBytes, settings.maxRequestBytes / 2)),
+      tellTimeLeft(Date.now),
+      ...(secure === undefined ? [] : [secure.interceptor]),
+    ],
+    "grpc.max_receive_message_length": messageBytes,
+    "grpc.max_send_message_length": -1,
+    "grpc.max_concurrent_streams": settings.maxStreamsPerConnection,
+    "grpc.keepalive_time_ms": KEEPALIVE_INTERVAL_MS,
+    "grpc.keepalive_timeout_ms": KEEPALIVE_TIMEOUT_MS,
+    // Statistics for each call and message that nobody reads.
+    "grpc.enable_channelz": 0,
+  });
+  addServices(server, handlers);
+  server.add(HealthDefinition, health.service());
+  server.add(ServerReflectionDefinition, reflectionService);
+  const sockets = new ServerSockets(address);
+  let port: number;
+  try {
+    port = await (secure?.listen(server, address) ?? server.listen(address));
+  } catch (error) {
+    sockets.destroy();
+    await secure?.close();
+    throw cannotListen(address, error);
+  }
+  sockets.listensAt(port);
+  return {
+    address: `${address.slice(0, address.lastIndexOf(":"))}:${port}`,
+    close: async (timeoutMs) => {
+      const isDrained = await stop(server, secure, timeoutMs);
+      sockets.destroy();
+      return isDrained;
+    },
+  };
+}
+
+function cannotListen(address: string, cause: unknown): NodeError {
+  const message = reasonOf(cause);
+  // grpc-js wraps the system's words: "No address added out of total 1 resolved errors: [listen …]".
+  const why = /errors: \[(.+)\]$/.exec(message)?.[1] ?? message;
+  const advice = why.includes("EADDRINUSE")
+    ? "another server runs there: stop it, or choose another address with --grpc-addr"
+    : "choose an address of this machine with --grpc-addr";
+  return new NodeError("NODE_ADDRESS", `cannot listen on ${address}: ${why}; ${advice}`, { cause });
+}
+
+async function stop(
+  server: ReturnType<typeof createServer>,
+  secure: SecureGrpcPort | undefined,
+  timeoutMs: number,
+): Promise<boolean> {
+  let timer: NodeJS.Timeout | undefined;
+  const timeout = new Promise<false>((resolve) => {
+    timer = setTimeout(() => resolve(false), timeoutMs);
+  });
+  const drained = Promise.all([secure?.close(), server.shutdown()]);
+  const isDrained = await Promise.race([drained.then(() => true as const), timeout]);
+  clearTimeout(timer);
+  if (!isDrained) server.forceShutdown();
+  return isDrained;
+}
+
+/** Adds all services, and puts the name of the method into each call's context for `Calls`. */
+function addServices(server: ReturnType<typeof createServer>, handlers: ContractHandlers): void {
+  for (const definition of Object.values(SERVICES)) {
+    const named = Object.keys(definition.methods).map((method) => {
+      const handle = handlers[method as MethodName] as Unary<unknown, unknown>;
+      const withName: typeof handle = (request, context) =>
+        handle(request, Object.assign(context, { method }));
+      return [method, withName] as const;
+    });
+    server.add(withMalformedRequests(definition), Object.fromEntries(named) as never);
+  }
+}
+
+/**
+ * For the whole process: gRPC has one logger. Its errors also reach whoever called it, so they are no more
+ * than a detail here.
+ */
+export function logGrpcTo(logger: Logger): void {
+  const say = (...words: unknown[]): void => logger.debug({ grpc: words.join(" ") }, "gRPC");
+  setLogger({ error: say, info: say, debug: say });
+}
+
+const ACCEPTED = "net.server.socket";
+const ALL_ADDRESSES: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
+
+/**
+ * The connections of a server that keeps them to itself, by the channel on which Node tells of each. `@grpc/grpc-js` ends
+ * connections by force only with its statistics on, which cost each call something.
+ * What is connected to one address of this process.
+ */
+export class ServerSockets {
+  readonly #sockets = new Set<Socket>();
+  readonly #host: string | undefined;
+  #port: number;
+
+  /** Counts from the first connection on, so it is made before the server listens. */
+  constructor(address: string) {
+    const { host, port } = splitAddress(address);
+    const plain = host.replace(/^\[|\]$/g, "");
+    // A name may stand for several addresses.
+    this.#host = isIP(plain) > 0 && !ALL_ADDRESSES.has(plain) ? plain : undefined;
+    this.#port = port;
+    subscribe(ACCEPTED, this.#onAccepted);
+  }
+
+  /** Where the server listens, if the system chose the port. */
+  listensAt(port: number): void {
+    this.#port = port;
+  }
+
+  /** Cuts all connections off, and looks for no more. Idempotent. */
+  destroy(): void {
+    unsubscribe(ACCEPTED, this.#onAccepted);
+    for (const socket of this.#sockets) socket.destroy();
+  }
+
+  readonly #onAccepted = (message: unknown): void => {
+    const { socket } = message as { readonly socket: Socket };
+    const isOurs =
+      socket.localPort === this.#port &&
+      (this.#host === undefined || socket.localAddress === this.#host);
+    if (!isOurs) return;
+    this.#sockets.add(socket);
+    socket.once("close", () => this.#sockets.delete(socket));
+  };
+}
