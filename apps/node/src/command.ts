@@ -2,10 +2,14 @@
 
 import { readFileSync } from "node:fs";
 import type { Clock } from "@titan/bitcask";
-import { ConfigError } from "./config/config-error.js";
 import { helpText } from "./config/help.js";
-import { type Command, loadConfig, type ServeCommand } from "./config/load-config.js";
-import { decodeText } from "./config/text-file.js";
+import {
+  type Command,
+  ConfigError,
+  decodeText,
+  loadConfig,
+  type ServeCommand,
+} from "./config/load-config.js";
 import {
   EXIT_ADDRESS,
   EXIT_CLUSTER_REFUSED,
@@ -19,8 +23,7 @@ import {
   EXIT_STORE_FAILED,
   EXIT_USAGE,
 } from "./exit-code.js";
-import { createLogger, type Logger, type LogSink } from "./logger.js";
-import { withLevels } from "./monitoring/log-levels.js";
+import { createLogger, type Logger, type LogSink, withLevels } from "./logger.js";
 import { runNode } from "./node.js";
 import { NodeError, type NodeErrorCode } from "./node-error.js";
 import type { RunningNode } from "./running-node.js";
@@ -31,7 +34,7 @@ import { sharedController } from "./waiting.js";
 
 /** Signals that ask to stop. SIGHUP: the terminal is gone. */
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
-export type StopSignal = keyof typeof SIGNAL_NUMBERS;
+type StopSignal = keyof typeof SIGNAL_NUMBERS;
 
 /** The process around the command. */
 export interface ProcessIo {
@@ -64,7 +67,7 @@ const EXIT_BY_ERROR: Readonly<Record<NodeErrorCode, number>> = {
  * Signals within this time are one request to stop: a terminal and npm, or a supervisor that signals a process
  * and then its group, each deliver the same one twice.
  */
-const SAME_REQUEST_MS = 300;
+export const SAME_REQUEST_MS = 300;
 
 /**
  * Runs `titan-node` with these arguments until it is told to stop.

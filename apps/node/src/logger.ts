@@ -10,7 +10,8 @@ export interface Logger {
 }
 
 /** From most to least; `"silent"` logs nothing. */
-export type LogLevel = "debug" | "info" | "warn" | "error" | "silent";
+export const LOG_LEVELS = ["debug", "info", "warn", "error", "silent"] as const;
+type LogLevel = (typeof LOG_LEVELS)[number];
 
 /** How a log line looks. */
 export type LogFormat = "json" | "pretty";
@@ -61,4 +62,103 @@ function toPretty(line: string): string {
 
 function shown(value: unknown): string {
   return typeof value === "string" ? value : JSON.stringify(value);
+}
+
+export const COMPONENTS = [
+  "node",
+  "grpc",
+  "cluster",
+  "raft",
+  "peer",
+  "store",
+  "balancer",
+  "integrity",
+  "tls",
+  "audit",
+  "slow",
+] as const;
+
+type Component = (typeof COMPONENTS)[number];
+
+interface LevelSettings {
+  readonly logLevel: LogLevel;
+  readonly logLevels?: Readonly<Partial<Record<Component, LogLevel>>> | undefined;
+}
+
+/** A log level for each component of a node, which can be changed while the node runs. */
+export class LogLevels {
+  readonly #settings: LevelSettings;
+  readonly #changed = new Map<Component, LogLevel>();
+
+  constructor(settings: LevelSettings) {
+    this.#settings = settings;
+  }
+
+  get(component: Component): LogLevel {
+    const { logLevel, logLevels } = this.#settings;
+    return this.#changed.get(component) ?? logLevels?.[component] ?? logLevel;
+  }
+
+  /** `"default"` goes back to the level that the node was started with. */
+  set(component: Component, level: LogLevel | "default"): void {
+    if (level === "default") this.#changed.delete(component);
+    else this.#changed.set(component, level);
+  }
+}
+
+/** Drops the lines below its component's level, and names the component in the others. */
+export class ComponentLogger implements Logger {
+  readonly levels: LogLevels;
+  readonly #output: Logger;
+  readonly #component: Component;
+
+  constructor(output: Logger, levels: LogLevels, component: Component) {
+    this.levels = levels;
+    this.#output = output;
+    this.#component = component;
+  }
+
+  of(component: Component): ComponentLogger {
+    return new ComponentLogger(this.#output, this.levels, component);
+  }
+
+  debug(fields: object, message: string): void {
+    this.#log("debug", fields, message);
+  }
+
+  info(fields: object, message: string): void {
+    this.#log("info", fields, message);
+  }
+
+  warn(fields: object, message: string): void {
+    this.#log("warn", fields, message);
+  }
+
+  error(fields: object, message: string): void {
+    this.#log("error", fields, message);
+  }
+
+  #log(level: keyof Logger, fields: object, message: string): void {
+    const component = this.#component;
+    if (LOG_LEVELS.indexOf(level) < LOG_LEVELS.indexOf(this.levels.get(component))) return;
+    this.#output[level](component === "node" ? fields : { component, ...fields }, message);
+  }
+}
+
+/** The root logger of a node. `output` should let every level through. */
+export function withLevels(output: Logger, settings: LevelSettings): ComponentLogger {
+  return new ComponentLogger(output, new LogLevels(settings), "node");
+}
+
+/** The logger of a component, given any logger of the same node. */
+export function loggerOf(logger: Logger, component: Component): Logger {
+  return logger instanceof ComponentLogger ? logger.of(component) : logger;
+}
+
+/** A copy of `deps` that logs as `component`. */
+export function loggingAs<Deps extends { readonly logger: Logger }>(
+  component: Component,
+  deps: Deps,
+): Deps {
+  return { ...deps, logger: loggerOf(deps.logger, component) };
 }

@@ -1,7 +1,7 @@
 /** The command `titan-node`. */
 import { setFlagsFromString } from "node:v8";
 import { processIo, runCommand } from "./command.js";
-import { devIo, runDev } from "./dev/run-dev.js";
+import { runDev } from "./dev/run-dev.js";
 import { EXIT_CRASH } from "./exit-code.js";
 import { holdProcess } from "./waiting.js";
 
@@ -15,10 +15,11 @@ for (const [flag, isGiven] of [
 }
 
 const words = process.argv.slice(2);
+const io = processIo(process);
 const running =
   words[0] === "dev"
-    ? runDev(words.slice(1), devIo(process))
-    : runCommand(words, processIo(process));
+    ? runDev(words.slice(1), { ...io, bin: process.argv[1] ?? "" })
+    : runCommand(words, io);
 holdProcess(running).then(
   // Nothing is under way any more; an IPC channel or an idle timer must not keep the process alive.
   (code) => process.exit(code),

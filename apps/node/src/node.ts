@@ -1,31 +1,84 @@
 /** The composition root: makes every part of a node, in order, and takes them down again. */
 
+import type { z } from "zod";
 import { AccessControl } from "./access/access-control.js";
+import type { Cluster } from "./cluster/cluster.js";
 import { createDialer } from "./cluster/join/cluster-dialer.js";
 import { enterCluster, knowSelf } from "./cluster/join/enter-cluster.js";
 import { callerFromFormerCluster } from "./cluster/join/former-cluster.js";
 import { reservePort } from "./cluster/join/reserved-port.js";
+import { presentNodes } from "./cluster/map/cluster-map.js";
 import { openCluster } from "./cluster/open-cluster.js";
 import { openData } from "./cluster/open-data.js";
 import { withLogSync } from "./cluster/open-log.js";
-import { raftListenAddress } from "./config/cluster-addresses.js";
-import { withReachableAddress } from "./config/reachable-address.js";
-import type { Settings } from "./config/settings.js";
+import { raiseFeatureLevel } from "./cluster/raise-feature-level.js";
+import { raftListenAddress, withReachableAddress } from "./config/addresses.js";
+import { type Settings, settingsConflict, settingsSchema } from "./config/settings.js";
+import {
+  type ComponentLogger,
+  type Logger,
+  loggingAs,
+  silentLogger,
+  withLevels,
+} from "./logger.js";
 import { serveLogLevels } from "./monitoring/log-level-service.js";
-import { type ComponentLogger, loggingAs } from "./monitoring/log-levels.js";
 import { openMonitoring } from "./monitoring/monitoring.js";
-import { toNodeError } from "./open-failure.js";
+import { NodeError, toNodeError } from "./node-error.js";
 import { RunningNode } from "./running-node.js";
 import { GrpcFrontEnd } from "./services/grpc-front-end.js";
 import { StoreFailure } from "./store-failure.js";
-import type { StorePorts } from "./store-ports.js";
+import { nodePorts, type StorePorts } from "./store-ports.js";
 import { openTls } from "./tls/node-tls.js";
 import { VERSION } from "./version.js";
-import { holdProcess } from "./waiting.js";
-import { whenReady } from "./when-ready.js";
+import { holdProcess, sharedController, sleep } from "./waiting.js";
+
+/**
+ * The settings of `titan-node --help`, in camelCase; sizes in bytes or as `"64KiB"`, times in
+ * milliseconds or as `"10s"`. Beside them, what a node asks of the outside world.
+ */
+export type NodeOptions = z.input<typeof settingsSchema> & {
+  /** Disk, clock, dice and processes. @default the real ones, each by itself */
+  readonly ports?: Partial<StorePorts>;
+  /** @default drops everything */
+  readonly logger?: Logger;
+  /** Ends a start that waits for other nodes, with `NODE_STOPPED`. @default never */
+  readonly signal?: AbortSignal;
+};
+
+/**
+ * Resolves once the node serves: with `peers` or `join` when it belongs to the cluster. With `grpcAddr: "127.0.0.1:0"` the system chooses the port; read it
+ * from `address`.
+ * @throws NodeError
+ */
+export async function startNode(options: NodeOptions = {}): Promise<RunningNode> {
+  const { ports, logger, signal, ...settings } = options;
+  const result = settingsSchema.safeParse(settings);
+  if (!result.success) {
+    const problems = result.error.issues.map(
+      ({ path, message }) => `${path.join(".")}: ${message}`,
+    );
+    throw new NodeError("NODE_CONFIG_INVALID", problems.join("; "), { cause: result.error });
+  }
+  const conflict = settingsConflict(result.data);
+  if (conflict !== undefined) throw new NodeError("NODE_CONFIG_INVALID", conflict);
+  return runNode(result.data, {
+    ports: {
+      ...nodePorts(),
+      // The machine's own time says nothing of a clock that somebody else made.
+      ...(ports?.clock !== undefined && { machineTime: undefined }),
+      ...ports,
+    },
+    // A logger from outside has a level of its own, so it gets everything unless told otherwise.
+    logger: withLevels(logger ?? silentLogger, {
+      ...result.data,
+      logLevel: settings.logLevel ?? "debug",
+    }),
+    signal: signal ?? sharedController().signal,
+  });
+}
 
 /** What a node asks of the outside world. */
-export interface NodeDeps {
+interface NodeDeps {
   readonly ports: StorePorts;
   readonly logger: ComponentLogger;
   /** Ends a start that waits for other nodes. */
@@ -66,7 +119,6 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const { cluster, sync, left } = await joinCluster(local, deps, opened);
   const { settings, data, front, tls, monitoring } = local;
   const { path: dataDir, ports } = data;
-  const { clock } = ports;
   front.open(cluster);
   monitoring?.watch({ cluster, freeBytes: () => ports.fileSystem.freeBytes(dataDir) });
   const closeLog = async (): Promise<void> => {
@@ -81,7 +133,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const node = new RunningNode({ ...local, logger, cluster, left, closeLog });
   // It may lead by now: one that is told to stop from here on ends as one that has served.
   opened.add(() => node.close());
-  await whenReady(cluster, clock, signal);
+  await whenReady(cluster, signal);
   front.health.set("serving");
   const { address, raftAddress: raft, nodeId } = node;
   const { clusterId } = cluster.map.current;
@@ -163,4 +215,33 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
   });
   opened.add(() => cluster.close());
   return { cluster, sync, left };
+}
+
+const LOOK_MS = 10;
+/** Longer than elections take. Without a majority there is no leader to wait for, and stale reads can be served. */
+const LONGEST_MS = 5_000;
+
+/**
+ * Resolves when this node's replicas are open and know their leaders, or after a while.
+ * @throws NodeError `NODE_STOPPED` when the signal says so; of a node that is alone, what keeps a replica from opening
+ */
+async function whenReady(cluster: Cluster, signal: AbortSignal): Promise<void> {
+  const { clock } = cluster;
+  const endMs = clock.monotonicMs() + LONGEST_MS;
+  while (!isReady(cluster) && clock.monotonicMs() < endMs) {
+    // Others would go on with their replicas; here there is nobody who has what this node has not.
+    const isAlone = presentNodes(cluster.map.current).length === 1;
+    if (isAlone) for (const failure of cluster.replicas.unopened().values()) throw failure;
+    if (signal.aborted) throw new NodeError("NODE_STOPPED", "the node was told to stop");
+    await sleep(clock, LOOK_MS);
+  }
+  // Raising the level needs every node, so a new cluster does it while all founders are there.
+  const { epoch, featureLevel } = cluster.map.current;
+  if (epoch === 1 && featureLevel === undefined && isReady(cluster))
+    await raiseFeatureLevel(cluster);
+}
+
+function isReady({ replicas, meta }: Cluster): boolean {
+  if (!replicas.isSettled || !meta.isFounded || meta.leader === undefined) return false;
+  return replicas.replicas().every(({ leader }) => leader !== undefined);
 }

@@ -92,3 +92,46 @@ export async function holdProcess<Result>(work: Promise<Result>): Promise<Result
     clearInterval(timer);
   }
 }
+
+/** Runs a task in the background again and again, and never twice at once. */
+export class BackgroundLoop<Result> {
+  readonly #clock: Pick<Clock, "schedule">;
+  readonly #task: () => Promise<Result>;
+  readonly #pauseAfter: (result: Result) => number | undefined;
+  #cancel: (() => void) | undefined;
+  #running: Promise<void> | undefined;
+  isStopped = false;
+
+  /**
+   * @param task must not reject
+   * @param pauseAfter gives the milliseconds until the next run; undefined waits for `runIn`
+   */
+  constructor(
+    clock: Pick<Clock, "schedule">,
+    task: () => Promise<Result>,
+    pauseAfter: (result: Result) => number | undefined,
+  ) {
+    this.#clock = clock;
+    this.#task = task;
+    this.#pauseAfter = pauseAfter;
+  }
+
+  /** Moves the next run to `delayMs` from now. It does nothing while the task runs. */
+  runIn(delayMs: number | undefined): void {
+    if (delayMs === undefined || this.isStopped || this.#running !== undefined) return;
+    this.#cancel?.();
+    this.#cancel = this.#clock.schedule(delayMs, () => {
+      this.#running = this.#task().then((result) => {
+        this.#running = undefined;
+        this.runIn(this.#pauseAfter(result));
+      });
+    });
+  }
+
+  /** Resolves when the run under way has ended. Idempotent. */
+  async stop(): Promise<void> {
+    this.isStopped = true;
+    this.#cancel?.();
+    await this.#running;
+  }
+}

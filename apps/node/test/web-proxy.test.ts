@@ -1,6 +1,6 @@
 import { createServer } from "node:net";
 import { expect, test, vi } from "vitest";
-import { grpcDialer } from "../src/cluster/join/cluster-dialer.js";
+import { createDialer } from "../src/cluster/join/cluster-dialer.js";
 import { withNode } from "./support/test-node.js";
 
 test("a proxy for the way out of the network does not come between nodes", async () => {
@@ -20,7 +20,7 @@ test("a proxy for the way out of the network does not come between nodes", async
       for (const name of ["grpc_proxy", "http_proxy", "https_proxy"]) {
         vi.stubEnv(name, `http://127.0.0.1:${port}`);
       }
-      const hello = await grpcDialer.hello(node.address, {});
+      const hello = await createDialer(undefined).hello(node.address, {});
       expect(hello.clusterId).not.toBe("");
     });
     expect(asked).not.toHaveBeenCalled();

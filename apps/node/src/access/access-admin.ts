@@ -3,10 +3,9 @@
 import type { ClusterParts } from "../cluster/cluster.js";
 import { type AccessChange, accessChangeSchema } from "../cluster/map/access-state.js";
 import { type ClusterMap, presentNodes } from "../cluster/map/cluster-map.js";
-import { FEATURE_LEVELS, featureLevelOf } from "../cluster/map/feature-level.js";
-import { raiseFeatureLevel } from "../cluster/raise-feature-level.js";
+import { requireOperationsLevel } from "../cluster/raise-feature-level.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
-import type { Gate } from "./gate.js";
+import type { Authorizer } from "./authorizer.js";
 
 const CHANGE = { timeoutMs: 10_000 };
 /** A node that takes longer learns of a change through Raft, or loses its lease. */
@@ -26,11 +25,11 @@ export function toAccessChange(
 }
 
 export class AccessAdmin {
-  readonly #gate: Gate;
+  readonly #authorizer: Authorizer;
   readonly #saveMap: (map: ClusterMap) => Promise<void>;
 
-  constructor(gate: Gate, saveMap: (map: ClusterMap) => Promise<void>) {
-    this.#gate = gate;
+  constructor(authorizer: Authorizer, saveMap: (map: ClusterMap) => Promise<void>) {
+    this.#authorizer = authorizer;
     this.#saveMap = saveMap;
   }
 
@@ -72,27 +71,19 @@ export class AccessAdmin {
 
   async #commit(change: AccessChange): Promise<void> {
     await this.requireLevel();
-    const { cluster, hasRootToken } = this.#gate;
+    const { cluster, hasRootToken } = this.#authorizer;
     const nowMs = cluster.clusterClock.nowMs();
     await cluster.meta.change({ type: "change-access", change, nowMs, hasRootToken }, CHANGE);
   }
 
   /** @throws KvError `CLUSTER_STATE` while a node may not know access control */
   async requireLevel(): Promise<void> {
-    const { cluster } = this.#gate;
-    const isReached = (): boolean =>
-      featureLevelOf(cluster.map.current) >= FEATURE_LEVELS.operations;
-    if (!isReached()) await raiseFeatureLevel(cluster);
-    if (isReached()) return;
-    const message =
-      `access control needs feature level ${FEATURE_LEVELS.operations}: upgrade and start every node, ` +
-      "and resume the balancer if it is paused";
-    throw new KvError({ code: "CLUSTER_STATE", message });
+    await requireOperationsLevel(this.#authorizer.cluster, "access control needs");
   }
 
   /** @returns the ids of the nodes that did not confirm that they have saved the latest map */
   async #syncAll(timeoutMs: number): Promise<string[]> {
-    const { map, calls, self } = this.#gate.cluster;
+    const { map, calls, self } = this.#authorizer.cluster;
     const nodes = presentNodes(map.current);
     const results = await Promise.allSettled(
       nodes.map(async ({ number }) =>
@@ -105,7 +96,7 @@ export class AccessAdmin {
   }
 
   async #syncHere(timeoutMs: number): Promise<void> {
-    const { meta, map } = this.#gate.cluster;
+    const { meta, map } = this.#authorizer.cluster;
     await meta.refresh({ timeoutMs });
     await this.#saveMap(map.current);
   }

@@ -1,19 +1,22 @@
 /** A node's access control, put together. See docs/access-control.md. */
+
+import { readFile } from "node:fs/promises";
+import { reasonOf } from "@titan/platform";
 import type { AccessServiceImplementation } from "@titan/proto";
 import type { CallContext } from "nice-grpc";
 import type { ClusterParts } from "../cluster/cluster.js";
 import type { ClusterDialer } from "../cluster/join/cluster-dialer.js";
 import type { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { Settings } from "../config/settings.js";
+import { NodeError } from "../node-error.js";
 import type { Caller } from "../services/caller.js";
 import type { Calls } from "../services/calls.js";
 import { AccessAdmin } from "./access-admin.js";
 import { createAccessService } from "./access-service.js";
+import { Authorizer, type AuthorizerDeps } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
-import { Gate, type GateDeps } from "./gate.js";
-import { readTokenFile } from "./tokens.js";
 
-interface AccessControlDeps extends GateDeps {
+interface AccessControlDeps extends AuthorizerDeps {
   readonly directory: Pick<NodeDirectory, "readMap" | "writeMap">;
 }
 
@@ -22,17 +25,21 @@ const RETRY_MS = { first: 250, last: 30_000 };
 
 export class AccessControl {
   readonly #deps: AccessControlDeps;
-  readonly #gate: Gate;
+  readonly #authorizer: Authorizer;
   readonly #admin: AccessAdmin;
   readonly #adminToken: string | undefined;
   #isExposed = false;
   #isStopped = false;
   #cancelRetry: (() => void) | undefined;
 
-  private constructor(deps: AccessControlDeps, gate: Gate, adminToken: string | undefined) {
+  private constructor(
+    deps: AccessControlDeps,
+    authorizer: Authorizer,
+    adminToken: string | undefined,
+  ) {
     this.#deps = deps;
-    this.#gate = gate;
-    this.#admin = new AccessAdmin(gate, (map) => deps.directory.writeMap(map));
+    this.#authorizer = authorizer;
+    this.#admin = new AccessAdmin(authorizer, (map) => deps.directory.writeMap(map));
     this.#adminToken = adminToken;
   }
 
@@ -42,20 +49,21 @@ export class AccessControl {
     const joinToken = await readTokenFile("--join-token-file", settings.joinTokenFile);
     const savedMap = await deps.directory.readMap();
     const maxStalenessMs = settings.accessMaxStaleness;
-    const gate = new Gate(deps, { rootToken, savedMap, maxStalenessMs });
-    return new AccessControl(deps, gate, joinToken ?? rootToken);
+    const authorizer = new Authorizer(deps, { rootToken, savedMap, maxStalenessMs });
+    return new AccessControl(deps, authorizer, joinToken ?? rootToken);
   }
 
-  readonly callerOf = (context: CallContext): Caller => new CheckedCaller(this.#gate, context);
+  readonly callerOf = (context: CallContext): Caller =>
+    new CheckedCaller(this.#authorizer, context);
 
   service(calls: Calls): AccessServiceImplementation {
-    return createAccessService(this.#gate, this.#admin, calls);
+    return createAccessService(this.#authorizer, this.#admin, calls);
   }
 
   /** The dialer for a node's first join, which needs a token where it has no certificate. */
   joining(dialer: ClusterDialer): ClusterDialer {
     const adminToken = this.#adminToken;
-    if (adminToken === undefined || this.#gate.verifiesPeers) return dialer;
+    if (adminToken === undefined || this.#authorizer.verifiesPeers) return dialer;
     return {
       ...dialer,
       join: (to, request, end) => dialer.join(to, { ...request, adminToken }, end),
@@ -68,8 +76,8 @@ export class AccessControl {
 
   /** @param addresses where the node listens */
   open(cluster: ClusterParts, addresses: readonly string[]): void {
-    this.#gate.open(cluster);
-    if (this.#gate.hasRootToken) this.#closeCluster(RETRY_MS.first);
+    this.#authorizer.open(cluster);
+    if (this.#authorizer.hasRootToken) this.#closeCluster(RETRY_MS.first);
     this.#isExposed = !addresses.every((address) => LOOPBACK.test(address));
     const warning = exposureWarning(this.status());
     if (warning !== undefined) this.#deps.logger.warn({ addresses }, warning);
@@ -77,19 +85,19 @@ export class AccessControl {
 
   /** The fields of GetStatus that `titan doctor` judges. */
   status() {
-    const { mode, verifiesPeers } = this.#gate;
+    const { mode, verifiesPeers } = this.#authorizer;
     return { accessMode: mode, exposed: this.#isExposed, verifiesPeers };
   }
 
   stop(): void {
     this.#isStopped = true;
     this.#cancelRetry?.();
-    this.#gate.stop();
+    this.#authorizer.stop();
   }
 
   /** A root token closes this node. This closes those that run, join or restart without one. */
   #closeCluster(retryMs: number): void {
-    if (this.#gate.policy.state.mode !== undefined) return;
+    if (this.#authorizer.policy.state.mode !== undefined) return;
     const { clock, logger } = this.#deps;
     this.#admin.change({ kind: "set-mode", mode: "on", ifUnset: true }).catch((error: unknown) => {
       if (this.#isStopped) return;
@@ -114,5 +122,26 @@ export function exposureWarning(status: ReturnType<AccessControl["status"]>): st
   return (
     "access control is on, but TLS is not required: tokens can be overheard, and anybody who " +
     "reaches the Raft port can act as a node; see docs/tls.md"
+  );
+}
+
+/** @throws NodeError `NODE_CONFIG_INVALID`, which never quotes the file's content */
+export async function readTokenFile(
+  flag: string,
+  path: string | undefined,
+): Promise<string | undefined> {
+  if (path === undefined) return undefined;
+  const bytes = await readFile(path).catch((cause: unknown) => {
+    throw new NodeError("NODE_CONFIG_INVALID", `${flag}: cannot read it: ${reasonOf(cause)}`, {
+      cause,
+    });
+  });
+  // Windows PowerShell redirects output as UTF-16. `trim` removes a byte order mark too.
+  const token = bytes.toString(bytes[0] === 0xff ? "utf16le" : "utf8").trim();
+  if (/^[!-~]{32,512}$/.test(token)) return token;
+  throw new NodeError(
+    "NODE_CONFIG_INVALID",
+    `${flag}: ${path} must hold one token of 32 to 512 ASCII characters without blanks; ` +
+      "`openssl rand -hex 32` makes a good one",
   );
 }

@@ -21,14 +21,14 @@ import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
 import type { Calls } from "../services/calls.js";
 import { type AccessAdmin, toAccessChange } from "./access-admin.js";
+import type { Authorizer } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
-import type { Gate } from "./gate.js";
 
 const EXPORT_VERSION = 1;
 const exportSchema = accessSchema.extend({ version: z.literal(EXPORT_VERSION) });
 
 export function createAccessService(
-  gate: Gate,
+  authorizer: Authorizer,
   admin: AccessAdmin,
   calls: Calls,
 ): AccessServiceImplementation {
@@ -36,21 +36,22 @@ export function createAccessService(
     await admin.change(toAccessChange(given));
     return {};
   };
-  const state = (): AccessState => gate.cluster.map.current.access ?? gate.policy.state;
+  const state = (): AccessState => authorizer.cluster.map.current.access ?? authorizer.policy.state;
   return {
     whoAmI: calls.read((_request, context) => {
-      const identity = new CheckedCaller(gate, context).authenticate();
+      const identity = new CheckedCaller(authorizer, context).authenticate();
       const { roles = [], isAdmin = false } = identity?.rights() ?? {};
-      return { user: identity?.user, roles: roles.map(fromRole), isAdmin, mode: gate.mode };
+      return { user: identity?.user, roles: roles.map(fromRole), isAdmin, mode: authorizer.mode };
     }),
     getAccess: calls.read(() => ({
-      mode: gate.mode,
+      mode: authorizer.mode,
       users: state().users.map(fromUser),
       roles: allRoles(state()).map(fromRole),
     })),
     setAccessMode: calls.write(async ({ mode, adminToken, force }, context) => {
       await admin.requireLevel();
-      if (mode === "on") await requireAdmin(gate, new CheckedCaller(gate, context), adminToken);
+      if (mode === "on")
+        await requireAdmin(authorizer, new CheckedCaller(authorizer, context), adminToken);
       await (mode === "on" && !force ? admin.switchOn() : change({ kind: "set-mode", mode }));
       return {};
     }),
@@ -62,7 +63,7 @@ export function createAccessService(
     deleteRole: calls.write(({ name }) => change({ kind: "delete-role", name })),
     addToken: calls.write(async ({ user, tokenHash, ttlMs }) => {
       const hash = Buffer.from(tokenHash).toString("hex");
-      const createdAtMs = gate.cluster.clusterClock.nowMs();
+      const createdAtMs = authorizer.cluster.clusterClock.nowMs();
       const token = {
         hash,
         createdAtMs,
@@ -70,7 +71,7 @@ export function createAccessService(
       };
       await change({ kind: "add-token", user, token });
       // A repeated call keeps the end that the first one set.
-      const { expiresAtMs } = gate.policy.byTokenHash(hash) ?? token;
+      const { expiresAtMs } = authorizer.policy.byTokenHash(hash) ?? token;
       return { id: tokenIdOf(hash), expiresAtMs };
     }),
     revokeToken: calls.write(({ id }) => change({ kind: "revoke-token", id })),
@@ -88,9 +89,14 @@ export function createAccessService(
 }
 
 /** Whoever switches access control on must be able to get in afterwards. */
-async function requireAdmin(gate: Gate, caller: CheckedCaller, adminToken: string): Promise<void> {
-  await gate.confirm("catchUp");
-  if (caller.authenticate()?.rights().isAdmin === true || gate.isAdminToken(adminToken)) return;
+async function requireAdmin(
+  authorizer: Authorizer,
+  caller: CheckedCaller,
+  adminToken: string,
+): Promise<void> {
+  await authorizer.confirm("catchUp");
+  if (caller.authenticate()?.rights().isAdmin === true || authorizer.isAdminToken(adminToken))
+    return;
   const message =
     "this would lock you out: call as a user with the role admin, or give such a user's token; " +
     "titan access enable makes one";

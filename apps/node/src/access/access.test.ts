@@ -12,12 +12,11 @@ import { genesisMap } from "../cluster/map/genesis.js";
 import type { MapCommand } from "../cluster/map/map-command.js";
 import { MapSource } from "../cluster/map/map-source.js";
 import { silentLogger } from "../logger.js";
-import { exposureWarning } from "./access-control.js";
+import { exposureWarning, readTokenFile } from "./access-control.js";
+import { Authorizer } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
-import { Gate } from "./gate.js";
-import { KeySet } from "./key-set.js";
+import { hashToken, KeySet } from "./policy.js";
 import { RULES } from "./rules.js";
-import { hashToken, readTokenFile } from "./tokens.js";
 
 test("every method in the contract's files has a rule of its own", async () => {
   const folder = new URL("../../../../proto/titan/v1/", import.meta.url);
@@ -55,7 +54,7 @@ test("a union of prefixes holds exactly the keys and ranges that a plain search 
 const GET = { keyspace: "app", key: Buffer.from("k") };
 const READ_APP = { permission: "read", keyspace: "app", prefix: "" } as const;
 
-/** A gate whose node learns of changes only when it asks. A user's token is its name. */
+/** An authorizer whose node learns of changes only when it asks. A user's token is its name. */
 async function rig() {
   vi.useFakeTimers({ now: 0 });
   onTestFinished(() => void vi.useRealTimers());
@@ -92,20 +91,20 @@ async function rig() {
     return () => clearTimeout(timer);
   };
   const logger = { ...silentLogger, warn: (fields: object) => void warnings.push(fields) };
-  const gate = new Gate(
+  const authorizer = new Authorizer(
     { clock: { schedule }, logger, tls: undefined },
     { rootToken: undefined, maxStalenessMs: 10_000, savedMap: undefined },
   );
   const map = new MapSource(latest);
   const meta = { refresh: async () => map.offer(await Promise.resolve(latest)) };
-  gate.open({
+  authorizer.open({
     map,
     meta,
     clusterClock: { nowMs: Date.now, steadyMs: Date.now },
   } as unknown as ClusterParts);
-  await gate.confirm("renew");
+  await authorizer.confirm("renew");
   const caller = (token: string) =>
-    new CheckedCaller(gate, {
+    new CheckedCaller(authorizer, {
       metadata: Metadata({ authorization: `Bearer ${token}` }),
     } as CallContext);
   return { apply, change, addUser, caller, meta, warnings };

@@ -2,6 +2,7 @@
  * Judges the calls of one gRPC call or pipeline. The token is hashed once, and looked up again only
  * when the rules change, so an allowed call on a key allocates nothing.
  */
+
 import type { JoinRequest } from "@titan/proto";
 import type { CallContext, Metadata } from "nice-grpc";
 import { ROOT_USER } from "../cluster/map/access-state.js";
@@ -9,10 +10,9 @@ import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import type { Caller, MethodName } from "../services/caller.js";
 import type { AuditEntry } from "./audit-log.js";
-import type { Gate } from "./gate.js";
-import type { Identity, Policy } from "./policy.js";
+import type { Authorizer } from "./authorizer.js";
+import { hashToken, type Identity, type Policy } from "./policy.js";
 import { RULES, type Rule, type UserRule } from "./rules.js";
-import { hashToken } from "./tokens.js";
 
 interface Denial {
   readonly code: "UNAUTHENTICATED" | "PERMISSION_DENIED";
@@ -42,17 +42,17 @@ const MAY_NOT_JOIN: Denial = {
 export class CheckedCaller implements Caller {
   readonly address: string;
   readonly metadata: Metadata;
-  readonly #gate: Gate;
+  readonly #authorizer: Authorizer;
   #tokenHash: string | undefined;
   /** The version of the rules in which `#identity` was looked up. */
   #policy: Policy | undefined;
   #identity: Identity | undefined;
   #wasAllowed = false;
 
-  constructor(gate: Gate, context: CallContext) {
+  constructor(authorizer: Authorizer, context: CallContext) {
     this.address = context.peer;
     this.metadata = context.metadata;
-    this.#gate = gate;
+    this.#authorizer = authorizer;
   }
 
   get user(): string | undefined {
@@ -61,7 +61,7 @@ export class CheckedCaller implements Caller {
 
   /** Whom the credentials stand for, if they are valid. Works in every mode. */
   authenticate(): Identity | undefined {
-    const { policy, tls } = this.#gate;
+    const { policy, tls } = this.#authorizer;
     if (policy !== this.#policy) {
       this.#policy = policy;
       const header = this.metadata.get("authorization");
@@ -73,15 +73,15 @@ export class CheckedCaller implements Caller {
       }
     }
     const identity = this.#identity;
-    return identity === undefined || this.#gate.hasExpired(identity) ? undefined : identity;
+    return identity === undefined || this.#authorizer.hasExpired(identity) ? undefined : identity;
   }
 
   authorize(method: MethodName, request: unknown): Promise<void> | undefined {
     const rule = RULES[method] as Rule<unknown>;
     if (rule.callers === "nodes") return this.#authorizeNode(method, request);
-    if (rule.callers === "users" && this.#gate.mode !== "off") {
+    if (rule.callers === "users" && this.#authorizer.mode !== "off") {
       const denial = this.#judge(method, rule, request);
-      if (this.#gate.mode === "permissive") this.#conclude(method, denial);
+      if (this.#authorizer.mode === "permissive") this.#conclude(method, denial);
       else if (denial !== undefined || !this.#trustsRules(rule)) {
         return this.#reconsider(method, rule, request, denial);
       }
@@ -97,18 +97,18 @@ export class CheckedCaller implements Caller {
       await this.authorize(method, request);
       isJudging = false;
     };
-    return this.#gate.supervise(() => {
+    return this.#authorizer.supervise(() => {
       if (!isJudging) judge().catch(onDenied);
     });
   }
 
   audit(method: MethodName, request: unknown, code: string): void {
     if (!this.#wasAllowed || RULES[method].isAudited !== true) return;
-    this.#gate.audit.administered(this.#entry(method, code), request);
+    this.#authorizer.audit.administered(this.#entry(method, code), request);
   }
 
   #trustsRules({ worksCutOff }: UserRule<unknown>): boolean {
-    return this.#gate.isCurrent || worksCutOff === true || this.user === ROOT_USER;
+    return this.#authorizer.isCurrent || worksCutOff === true || this.user === ROOT_USER;
   }
 
   /** This node's rules may be too old to be trusted, or lack a token that was just made. */
@@ -118,9 +118,10 @@ export class CheckedCaller implements Caller {
     request: unknown,
     denial: Denial | undefined,
   ): Promise<void> {
-    const gate = this.#gate;
-    if (denial === undefined) await gate.confirm("renew");
-    else if (denial !== NO_CREDENTIALS && !gate.isCrowded) await gate.confirm("catchUp");
+    const authorizer = this.#authorizer;
+    if (denial === undefined) await authorizer.confirm("renew");
+    else if (denial !== NO_CREDENTIALS && !authorizer.isCrowded)
+      await authorizer.confirm("catchUp");
     else return this.#conclude(method, denial);
     this.#conclude(method, this.#judge(method, rule, request));
   }
@@ -144,7 +145,7 @@ export class CheckedCaller implements Caller {
       return { code: "UNAUTHENTICATED", message };
     }
     if (this.#tokenHash !== undefined) return UNKNOWN_TOKEN;
-    const [name] = this.#gate.tls?.clientCertificateOf(this.address)?.names ?? [];
+    const [name] = this.#authorizer.tls?.clientCertificateOf(this.address)?.names ?? [];
     if (name === undefined) return NO_CREDENTIALS;
     const message =
       `no user has the certificate name ${JSON.stringify(name)}: send a token, or ask an ` +
@@ -154,39 +155,39 @@ export class CheckedCaller implements Caller {
 
   /** Without TLS anybody may say Hello, which gives the map only to those who are in it. */
   async #authorizeNode(method: MethodName, request: unknown): Promise<void> {
-    const gate = this.#gate;
-    const isNode = gate.tls?.clientCertificateOf(this.address)?.isNode === true;
-    const refusal = gate.tls?.grpcConnections.get(this.address)?.nodeRefusal;
-    if (refusal !== undefined || (!isNode && gate.verifiesPeers)) {
+    const authorizer = this.#authorizer;
+    const isNode = authorizer.tls?.clientCertificateOf(this.address)?.isNode === true;
+    const refusal = authorizer.tls?.grpcConnections.get(this.address)?.nodeRefusal;
+    if (refusal !== undefined || (!isNode && authorizer.verifiesPeers)) {
       const message = refusal ?? NOT_A_NODE;
       return this.#conclude(method, { code: "PERMISSION_DENIED", message }, true);
     }
     const isAllowed =
       isNode ||
-      gate.mode !== "on" ||
+      authorizer.mode !== "on" ||
       method === "hello" ||
       (await this.#mayJoin(request as JoinRequest));
     this.#conclude(method, isAllowed ? undefined : MAY_NOT_JOIN);
   }
 
   async #mayJoin({ joinToken, adminToken }: JoinRequest): Promise<boolean> {
-    const gate = this.#gate;
+    const authorizer = this.#authorizer;
     // A member that has moved must be heard without a majority, which may depend on it.
-    const { nodes } = gate.cluster.map.current;
+    const { nodes } = authorizer.cluster.map.current;
     if (nodes.some((node) => node.joinToken === joinToken && node.state !== "left")) return true;
     if (adminToken === undefined) return false;
-    await gate.confirm("catchUp");
-    return gate.isAdminToken(adminToken);
+    await authorizer.confirm("catchUp");
+    return authorizer.isAdminToken(adminToken);
   }
 
   /** @throws KvError for a denial that is enforced */
   #conclude(
     method: MethodName,
     denial: Denial | undefined,
-    isEnforced = this.#gate.mode === "on",
+    isEnforced = this.#authorizer.mode === "on",
   ): void {
     if (denial !== undefined) {
-      this.#gate.audit.denied(this.#entry(method, denial.code), denial.message, isEnforced);
+      this.#authorizer.audit.denied(this.#entry(method, denial.code), denial.message, isEnforced);
       if (isEnforced) throw new KvError(denial);
     }
     this.#wasAllowed = true;

@@ -4,8 +4,7 @@ import type { KeyRange, TxnOperation } from "@titan/proto";
 import { toKeySpan } from "../routing/scan-range.js";
 import type { MethodName, RequestOf } from "../services/caller.js";
 import { toBounds } from "../services/kv-codec.js";
-import type { KeySet } from "./key-set.js";
-import type { KeyRights, Rights } from "./policy.js";
+import type { KeyRights, KeySet, Rights } from "./policy.js";
 
 export interface UserRule<Request> {
   readonly callers: "users";

@@ -6,13 +6,12 @@ import { fromStoreKey, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import { noReplica } from "../routing/shard-access.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
-import { decodeHead, EMPTY_HEAD } from "../shard/shard-head.js";
 import type { Freshness } from "../shard/shard-replica.js";
 import { decodeStoredRecord } from "../shard/stored-record.js";
-import { HEAD_KEY } from "../shard/system-keys.js";
+import { readShardHead } from "../shard/system-keys.js";
 import { sleep } from "../waiting.js";
 
-export interface LocalPinsDeps {
+interface LocalPinsDeps {
   readonly self: number;
   readonly clock: Clock;
   readonly replica: (shard: number) => Pick<OpenShardReplica, "pin" | "status"> | undefined;
@@ -65,8 +64,7 @@ export class LocalPins {
         view.release();
         return earlier.pin;
       }
-      const stored = view.getSync(HEAD_KEY);
-      const head = stored === undefined ? EMPTY_HEAD : decodeHead(stored);
+      const head = readShardHead(view);
       const pinnedAtMs = Math.floor(clock.wallMs());
       const pin = { shard, node, revision: head.index, pinnedAtMs, keys: replica.status().keys };
       shards.set(shard, { pin, view, nowMs: Math.max(nowMs, head.nowMs), logMs: head.nowMs });

@@ -3,23 +3,20 @@
  * that matters: whoever leads next looks afresh. Two that both think they lead do no harm, as every step is checked
  * by the group that it changes, and repeats itself harmlessly.
  */
+
 import { reasonOf } from "@titan/platform";
+import { BackgroundLoop, type Timers } from "../waiting.js";
 import type { ClusterFacts, Plan, PlanOptions, Step } from "./facts.js";
 import { planNext } from "./plan.js";
 
 /** What the balancer sees and does with. */
-export interface BalancerPort {
+export interface BalancerPort extends Timers {
   /** Whether this node leads the meta group. */
   readonly isInCharge: boolean;
   /** Looks around. Bounded in time; what does not answer is left out. */
   look(): Promise<Omit<ClusterFacts, "settling">>;
   /** Does one step. Rejects when it was refused, or when its outcome is not known. */
   perform(step: Step): Promise<void>;
-  /** Calls back once, after `delayMs` or more; the result cancels that. */
-  schedule(delayMs: number, callback: () => void): () => void;
-  monotonicMs(): number;
-  /** This node has not been in charge until now: what was seen before is old. */
-  onTakingOver?(): void;
   /** Whether an error of `perform` only says that the step came too early. @default none does */
   isPassing?(error: unknown): boolean;
   /** Told of each step that was done, and of each that failed. */
@@ -28,7 +25,7 @@ export interface BalancerPort {
   onDefect?(error: unknown): void;
 }
 
-export interface BalancerOptions extends PlanOptions {
+interface BalancerOptions extends PlanOptions {
   /** Milliseconds between looks when there is nothing to do. */
   readonly idleMs: number;
   /** Milliseconds between steps: what throttles them. */
@@ -77,34 +74,35 @@ export class Balancer {
   /** Looks in a row after which there was only waiting to do. */
   #waits = 0;
   #failure: string | undefined;
-  #cancel: (() => void) | undefined;
-  #turn: Promise<void> | undefined;
-  #wasInCharge = false;
-  #isStopped = false;
+  readonly #loop: BackgroundLoop<number>;
 
   constructor(port: BalancerPort, options: BalancerOptions) {
     this.#port = port;
     this.#options = options;
+    const run = () =>
+      this.#run().catch((error: unknown) => {
+        port.onDefect?.(error);
+        return options.idleMs;
+      });
+    // If the map changed during a run, the next one comes after `stepMs` at the latest.
+    this.#loop = new BackgroundLoop(port, run, (pauseMs) =>
+      this.#isOutdated ? Math.min(pauseMs, options.stepMs) : pauseMs,
+    );
   }
 
   start(): void {
     this.#plan = undefined;
-    this.#next(0);
+    this.#loop.runIn(0);
   }
 
-  /** Resolves when the step under way has ended; none follows. Idempotent. */
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#cancel?.();
-    await this.#turn;
+  stop(): Promise<void> {
+    return this.#loop.stop();
   }
 
   /** Looks again soon: something has changed. */
   nudge(): void {
     this.#isOutdated = true;
-    if (this.#turn !== undefined || this.#isStopped) return;
-    this.#cancel?.();
-    this.#next(0);
+    this.#loop.runIn(0);
   }
 
   status(): BalancerStatus {
@@ -113,29 +111,12 @@ export class Balancer {
     return { isInCharge, plan, steps: this.#steps, failure: this.#failure };
   }
 
-  #next(delayMs: number): void {
-    if (this.#isStopped) return;
-    this.#cancel = this.#port.schedule(delayMs, () => {
-      this.#turn = this.#run()
-        .catch((error: unknown) => {
-          this.#port.onDefect?.(error);
-          return this.#options.idleMs;
-        })
-        .then((pauseMs) => {
-          this.#turn = undefined;
-          // Told during the turn of what it may not have seen; its own steps tell of themselves, too.
-          this.#next(this.#isOutdated ? Math.min(pauseMs, this.#options.stepMs) : pauseMs);
-        });
-    });
-  }
-
   /** @returns milliseconds until the next look */
   async #run(): Promise<number> {
     const { idleMs, stepMs, failureMs } = this.#options;
     if (this.#isOutdated) this.#plan = undefined;
     this.#isOutdated = false;
     if (!this.#port.isInCharge) {
-      this.#wasInCharge = false;
       this.#plan = undefined;
       this.#steps = 0;
       this.#earlySteps = 0;
@@ -143,10 +124,8 @@ export class Balancer {
       this.#transfers.clear();
       return idleMs;
     }
-    if (!this.#wasInCharge) this.#port.onTakingOver?.();
-    this.#wasInCharge = true;
     const facts = await this.#port.look();
-    if (this.#isStopped || !this.#port.isInCharge) return idleMs;
+    if (this.#loop.isStopped || !this.#port.isInCharge) return idleMs;
     const plan = planNext({ ...facts, settling: this.#settling() }, this.#options);
     this.#plan = plan;
     this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;

@@ -6,20 +6,19 @@ import { type ClusterMap, presentNodes } from "../cluster/map/cluster-map.js";
 import type { NodeReport } from "../cluster/node-report.js";
 import { encodeJson } from "../json.js";
 import { KvError, type KvErrorCode } from "../kv/kv-error.js";
-import { notLeader } from "../shard/raft-failure.js";
+import { notLeader } from "../shard/replica-errors.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
 import type { BalancerPort, BalancerStatus } from "./balancer.js";
 import type { ClusterFacts, ShardFacts, Step } from "./facts.js";
 import { changeReplicas, encodeTransfer, type ReplicaChange } from "./replica-change.js";
-import { silenceOf } from "./silence.js";
 
 const PASSING: ReadonlySet<KvErrorCode> = new Set(["CLUSTER_STATE", "NOT_LEADER", "NO_LEADER"]);
 const LIMITS: CallLimits = { timeoutMs: 5_000 };
 
 export class ClusterPort implements BalancerPort {
   readonly #deps: WorkerDeps;
-  /** Node that leads each shard, as last seen. */
-  readonly #leaders = new Map<number, number>();
+  /** The shards as of the last look. */
+  #shards: ClusterFacts["shards"] = new Map();
 
   constructor(deps: WorkerDeps) {
     this.#deps = deps;
@@ -58,18 +57,13 @@ export class ClusterPort implements BalancerPort {
     const { map, reports } = this.#deps;
     const byNode = await reports.all();
     const reachable = new Set(byNode.keys());
-    const nodes = presentNodes(map.current);
-    const silentMs = silenceOf(
-      nodes.map(({ number }) => number),
-      byNode,
-    );
+    const nodes = presentNodes(map.current).map(({ number }) => number);
+    const silentMs = silenceOf(nodes, byNode);
     const unfit = new Set([...byNode].flatMap(([node, { isFit }]) => (isFit ? [] : [node])));
-    const shards = leadersOf(byNode);
-    this.#leaders.clear();
-    for (const [shard, { leader }] of shards) this.#leaders.set(shard, leader);
+    this.#shards = leadersOf(byNode);
     return {
       map: map.current,
-      shards,
+      shards: this.#shards,
       reachable,
       silentMs,
       unfit,
@@ -139,7 +133,7 @@ export class ClusterPort implements BalancerPort {
   }
 
   #leaderOf(shard: number): number {
-    const leader = this.#leaders.get(shard);
+    const leader = this.#shards.get(shard)?.leader;
     if (leader === undefined) throw notLeader(undefined);
     return leader;
   }
@@ -170,28 +164,42 @@ function describeStep(step: Step): string {
 
 /** The lowest of the levels that the nodes know; undefined unless all of them have answered. */
 export function commonLevel(
-  { nodes }: ClusterMap,
+  map: ClusterMap,
   reports: ReadonlyMap<number, NodeReport>,
 ): number | undefined {
-  const present = nodes.filter(({ state }) => state !== "left");
-  const levels = present.map(({ number }) => reports.get(number)?.featureLevel);
+  const levels = presentNodes(map).map(({ number }) => reports.get(number)?.featureLevel);
   return levels.includes(undefined) ? undefined : Math.min(...levels.map((level) => level ?? 0));
 }
 
-/** The shards' groups as those say that lead them; of two that say so, the one of the later term. */
+/** Each shard's group as its leader reports it. Of two leaders, that of the later term counts. */
 function leadersOf(reports: ReadonlyMap<number, NodeReport>): ReadonlyMap<number, ShardFacts> {
-  const latest = new Map<number, readonly [leader: number, status: ShardStatus]>();
-  for (const [node, { shards }] of reports) {
+  const latest = new Map<number, ShardStatus & ShardFacts>();
+  for (const [leader, { shards }] of reports) {
     for (const status of shards) {
-      if (status.role !== "leader") continue;
-      const known = latest.get(status.shard);
-      if (known === undefined || known[1].term < status.term)
-        latest.set(status.shard, [node, status]);
+      const isLater = status.term > (latest.get(status.shard)?.term ?? -1);
+      if (status.role === "leader" && isLater) latest.set(status.shard, { ...status, leader });
     }
   }
-  const facts = new Map<number, ShardFacts>();
-  for (const [shard, [leader, { voters, votersOutgoing, learners, lag }]] of latest) {
-    facts.set(shard, { leader, voters, votersOutgoing, learners, lag });
+  return latest;
+}
+
+/**
+ * Who is gone, and not only out of one node's reach: a broken link between two healthy nodes is no reason to empty one.
+ * @param nodes all that have not left
+ * @param reports of those that answer, by node number
+ * @returns for nodes that a majority of all has no answer from: the milliseconds for which that has been so
+ */
+export function silenceOf(
+  nodes: readonly number[],
+  reports: ReadonlyMap<number, Pick<NodeReport, "silent">>,
+): ReadonlyMap<number, number> {
+  const majority = Math.floor(nodes.length / 2) + 1;
+  const found = new Map<number, number>();
+  for (const node of nodes) {
+    const heard = [...reports].filter(([witness]) => witness !== node);
+    const silences = heard.flatMap(([, { silent }]) => silent.get(node) ?? []);
+    const ms = silences.toSorted((a, b) => b - a)[majority - 1];
+    if (ms !== undefined) found.set(node, ms);
   }
-  return facts;
+  return found;
 }

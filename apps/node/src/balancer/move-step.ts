@@ -3,7 +3,7 @@
  * configuration, never remembered, so a balancer that takes over in the middle goes on where the last one stopped.
  */
 import type { MapShard, ShardMove } from "../cluster/map/cluster-map.js";
-import type { ClusterFacts, Plan, PlanOptions, ShardFacts } from "./facts.js";
+import type { ClusterFacts, Plan, PlanOptions, ShardFacts, Step } from "./facts.js";
 
 /** The next step of a shard's move. */
 export function moveStep(
@@ -104,7 +104,7 @@ function isMember({ voters, learners }: ShardFacts, node: number): boolean {
   return voters.includes(node) || learners.includes(node);
 }
 
-function step(next: (Plan & { readonly type: "step" })["step"]): Plan {
+export function step(next: Step): Plan {
   return { type: "step", step: next };
 }
 

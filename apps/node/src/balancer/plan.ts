@@ -5,14 +5,17 @@
  * that are leaving first, then to shards that lack some, then to even the load; let nodes go that keep nothing any
  * more; even the leaders.
  */
+
 import { planReplicaMoves } from "@titan/ring";
-import type { ClusterMap, MapNode } from "../cluster/map/cluster-map.js";
+import { type ClusterMap, type MapNode, nodeOf } from "../cluster/map/cluster-map.js";
 import { featureLevelOf } from "../cluster/map/feature-level.js";
+import { placeReplicas } from "../cluster/map/genesis.js";
 import type { ClusterFacts, Plan, PlanOptions, Step } from "./facts.js";
-import { keepsMajority, moveStep } from "./move-step.js";
-import { type Target, targetReplicas } from "./target.js";
+import { keepsMajority, moveStep, step } from "./move-step.js";
 
 const EVEN: Plan = { type: "even" };
+/** Entries that a successor may be behind: what is under way at any moment, and soon caught up with. */
+const TRANSFER_LAG = 1000;
 
 /** See the head of this file. At most one shard is moved at a time. */
 export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
@@ -137,15 +140,8 @@ function nextTransfer({ map, shards, reachable, settling, unfit }: ClusterFacts)
   return undefined;
 }
 
-/** Entries that a successor may be behind: what is under way at any moment, and soon caught up with. */
-const TRANSFER_LAG = 1000;
-
-function step(next: Step): Plan {
-  return { type: "step", step: next };
-}
-
 function stateOf(map: ClusterMap, number: number): MapNode["state"] {
-  return map.nodes.find((node) => node.number === number)?.state ?? "left";
+  return nodeOf(map, number)?.state ?? "left";
 }
 
 function isSameSet(a: readonly number[], b: readonly number[]): boolean {
@@ -159,3 +155,21 @@ function asPlacement(replicas: readonly (readonly number[])[]): readonly (readon
 function toNumber(id: string | undefined): number | undefined {
   return id === undefined ? undefined : Number(id);
 }
+
+/** Replicas by shard, as node numbers. */
+type Target = readonly (readonly number[])[];
+
+/**
+ * Replicas by shard, as node numbers, the one that should lead first: on active nodes only, what can stay stays.
+ * `undefined` when there is no active node.
+ */
+function targetReplicas(map: ClusterMap): Target | undefined {
+  // Looked at many times per map, and dear: it hashes every virtual node.
+  const active = map.nodes.filter(({ state }) => state === "active");
+  if (active.length > 0 && !targets.has(map)) {
+    targets.set(map, placeReplicas(active, { ...map, shards: map.shards.length }, map.shards));
+  }
+  return targets.get(map);
+}
+
+const targets = new WeakMap<ClusterMap, Target>();

@@ -9,7 +9,7 @@ import { decodeCall } from "../json.js";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
-import { notLeader, toShardError } from "../shard/raft-failure.js";
+import { notLeader, toShardError } from "../shard/replica-errors.js";
 
 const NOTHING = new Uint8Array(0);
 const node = z.int().min(1);

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { silenceOf } from "./silence.js";
+import { silenceOf } from "./cluster-balancer.js";
 
 const NODES = [1, 2, 3];
 

@@ -7,9 +7,10 @@ import { checkTtl } from "../kv/limits.js";
 import type { MapAndLeaders } from "../services/cluster-codec.js";
 import type { ClusterParts } from "./cluster.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "./join/cluster-dialer.js";
-import type { Self } from "./join/introduction.js";
 import { holdersOf, type MapNode, nodeById, nodeOf } from "./map/cluster-map.js";
 import { featureLevelOf } from "./map/feature-level.js";
+import type { Self } from "./map/genesis.js";
+import { factsOf } from "./map/map-command.js";
 import { encodeMap } from "./map/map-schema.js";
 
 /** Changes of the map take a round of its group; what takes longer has no majority. */
@@ -122,8 +123,8 @@ export class ClusterAdmin {
       });
     }
     await this.#assertReachable(node);
-    const { id, joinToken, grpcAddr, raftAddr, zone, weight } = node;
-    const facts = { grpcAddr, raftAddr, zone, weight };
+    const { id, joinToken } = node;
+    const facts = factsOf(node);
     const known = map.current.nodes.find((one) => one.joinToken === joinToken);
     // Without it there may be no leader who could change the map.
     if (known !== undefined && clusterId === own) addresses.hear(known.number, facts);

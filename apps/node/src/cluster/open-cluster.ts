@@ -8,27 +8,25 @@ import { isRaftTransportError, TcpTransport, type Transport } from "@titan/raft/
 import { BALANCER_DEFAULTS, Balancer } from "../balancer/balancer.js";
 import { ClusterPort, describeBalancer } from "../balancer/cluster-balancer.js";
 import { serveReplicaChanges } from "../balancer/replica-change.js";
+import { maxEntryBytes } from "../config/message-sizes.js";
 import type { Settings } from "../config/settings.js";
 import { askTimeoutOf, linkTimeoutsOf, raftTicksOf } from "../config/timing-settings.js";
 import { Auditor, serveAudits } from "../integrity/auditor.js";
 import { Mender } from "../integrity/mender.js";
 import { started } from "../kv/kv-error.js";
 import { Quotas } from "../limits/quotas.js";
-import type { Logger } from "../logger.js";
-import { maxEntryBytes } from "../message-sizes.js";
-import { loggerOf, loggingAs } from "../monitoring/log-levels.js";
+import { type Logger, loggerOf, loggingAs } from "../logger.js";
 import type { Monitoring } from "../monitoring/monitoring.js";
-import { isDiskError } from "../open-failure.js";
+import { isDiskError } from "../node-error.js";
 import { PeerNetwork } from "../peer/peer-network.js";
+import { RecentValues } from "../shard/change-history.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
-import { RecentValues } from "../shard/recent-values.js";
 import type { StoreFailure } from "../store-failure.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { type Cluster, runningCluster } from "./cluster.js";
 import { campaignEarly, leadWhenPreferred } from "./first-leader.js";
 import { AddressReconciler } from "./join/address-reconciler.js";
 import type { ClusterDialer } from "./join/cluster-dialer.js";
-import type { Self } from "./join/introduction.js";
 import type { Membership } from "./join/node-identity.js";
 import { PeerAddresses } from "./join/peer-addresses.js";
 import { PeerFinder } from "./join/peer-finder.js";
@@ -42,6 +40,7 @@ import {
   shardOfGroup,
 } from "./map/cluster-map.js";
 import { FEATURE_LEVELS, featureLevelOf } from "./map/feature-level.js";
+import type { Self } from "./map/genesis.js";
 import { MapSource, type MapView } from "./map/map-source.js";
 import { DroppedKeyspaces } from "./meta/dropped-keyspaces.js";
 import { MetaGroup } from "./meta/meta-group.js";
@@ -56,7 +55,7 @@ import { ReplicaReconciler } from "./replica-reconciler.js";
 import { ClusterClock } from "./time/cluster-clock.js";
 import { WallClocks } from "./time/wall-clocks.js";
 
-export interface ClusterSetup {
+interface ClusterSetup {
   readonly settings: Settings;
   readonly self: Self;
   readonly member: Membership;

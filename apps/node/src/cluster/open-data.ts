@@ -3,14 +3,13 @@
 import { brotliCodec, deflateCodec } from "@titan/bitcask";
 import { HeldDirectory, readSmallFile, replaceFile, syncNames } from "@titan/platform";
 import type { RaftWal } from "@titan/raft/wal";
+import { maxEntryBytes } from "../config/message-sizes.js";
 import type { Settings } from "../config/settings.js";
 import type { DataKeys } from "../encryption/data-keys.js";
-import { readKeyFile } from "../encryption/key-file.js";
-import { checkKeysInUse } from "../encryption/keys-in-use.js";
+import { checkKeysInUse, readKeyFile } from "../encryption/key-file.js";
 import { reencrypt } from "../encryption/reencrypt.js";
 import { withSealedFiles } from "../encryption/sealed-files.js";
 import type { Logger } from "../logger.js";
-import { maxEntryBytes } from "../message-sizes.js";
 import type { ShardOptions } from "../shard/shard-options.js";
 import type { StorePorts } from "../store-ports.js";
 import { sleep } from "../waiting.js";

@@ -47,7 +47,7 @@ export interface SyncableLog extends GroupLogs {
   sync(): Promise<void>;
 }
 
-export interface LogSync {
+interface LogSync {
   readonly logs: GroupLogs;
   /** Ends the timer, and makes durable what is not. @throws what the log throws */
   close(): Promise<void>;

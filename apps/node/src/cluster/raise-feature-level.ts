@@ -5,7 +5,7 @@ import { commonLevel } from "../balancer/cluster-balancer.js";
 import { KvError } from "../kv/kv-error.js";
 import { sleep } from "../waiting.js";
 import type { ClusterParts } from "./cluster.js";
-import { featureLevelOf } from "./map/feature-level.js";
+import { FEATURE_LEVELS, featureLevelOf } from "./map/feature-level.js";
 
 const LIMITS = { timeoutMs: 2_000 };
 const ATTEMPTS = 3;
@@ -50,4 +50,15 @@ export function whileFounding(
       await raise();
     }
   };
+}
+
+/** @param need begins the error's message, as in "quotas need" @throws KvError `CLUSTER_STATE` */
+export async function requireOperationsLevel(cluster: ClusterParts, need: string): Promise<void> {
+  const isReached = () => featureLevelOf(cluster.map.current) >= FEATURE_LEVELS.operations;
+  if (!isReached()) await raiseFeatureLevel(cluster);
+  if (isReached()) return;
+  const message =
+    `${need} feature level ${FEATURE_LEVELS.operations}: upgrade and start every node, and resume ` +
+    "the balancer if it is paused";
+  throw new KvError({ code: "CLUSTER_STATE", message });
 }

@@ -3,14 +3,14 @@
  * not its own any more, but only once their group says that this node is no member. Each shard is worked on by
  * itself, one thing after the other; what fails is tried again, later and later.
  */
+
 import type { Clock, Random } from "@titan/bitcask";
 import type { Logger } from "../logger.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 import { type ClusterMap, holdersOf } from "./map/cluster-map.js";
 import type { MapView } from "./map/map-source.js";
-import { Semaphore } from "./semaphore.js";
 
-export interface ReplicaReconcilerDeps {
+interface ReplicaReconcilerDeps {
   readonly self: number;
   readonly map: MapView;
   readonly clock: Clock;
@@ -27,12 +27,12 @@ export interface ReplicaReconcilerDeps {
   readonly onOpened: (replica: OpenShardReplica) => void;
 }
 
-interface Slot {
+class Slot {
   replica: OpenShardReplica | undefined;
-  /** What is being done. */
+  /** The work under way. */
   turn: Promise<void> | undefined;
-  failures: number;
-  /** Why it could not be opened the last time. */
+  failures = 0;
+  /** Why the last attempt to open the replica failed. */
   failure: unknown;
   cancel: (() => void) | undefined;
 }
@@ -50,12 +50,12 @@ export class ReplicaReconciler {
   readonly #leftOver = new Set<number>();
   /** What cancels the timers of {@link ReplicaReconciler.reopen}, by shard. */
   readonly #reopenings = new Map<number, () => void>();
-  readonly #gate = new Semaphore(AT_ONCE);
+  readonly #semaphore = new Semaphore(AT_ONCE);
   #endListening: () => void = () => undefined;
   #isStopped = false;
   #reopenMs = REOPEN.leastMs;
   /** Until then, by the monotonic clock, the disk is not trusted. */
-  #sickUntilMs = -Infinity;
+  #suspectUntilMs = -Infinity;
 
   constructor(deps: ReplicaReconcilerDeps) {
     this.#deps = deps;
@@ -92,18 +92,20 @@ export class ReplicaReconciler {
   /** A shard takes no writes while it is being handed to a replica that cannot serve them. */
   get canAllLead(): boolean {
     const works = (one: OpenShardReplica) => one.hasState && one.group.status().state === "running";
-    return !this.#isSick && this.unopened().size === 0 && this.replicas().every(works);
+    return !this.#isDiskSuspect && this.unopened().size === 0 && this.replicas().every(works);
   }
 
   /** A replica has stopped for a reason that may pass: after a pause, opens it again from its log. */
   reopen(shard: number): void {
-    this.#reopenMs = this.#isSick ? Math.min(REOPEN.mostMs, 2 * this.#reopenMs) : REOPEN.leastMs;
-    this.#sickUntilMs = this.#deps.clock.monotonicMs() + REOPEN.calmMs;
+    this.#reopenMs = this.#isDiskSuspect
+      ? Math.min(REOPEN.mostMs, 2 * this.#reopenMs)
+      : REOPEN.leastMs;
+    this.#suspectUntilMs = this.#deps.clock.monotonicMs() + REOPEN.calmMs;
     this.#reopenIn(this.#reopenMs, shard);
   }
 
-  get #isSick(): boolean {
-    return this.#deps.clock.monotonicMs() < this.#sickUntilMs;
+  get #isDiskSuspect(): boolean {
+    return this.#deps.clock.monotonicMs() < this.#suspectUntilMs;
   }
 
   #reopenIn(delayMs: number, shard: number): void {
@@ -121,11 +123,6 @@ export class ReplicaReconciler {
     this.#reopenings.set(shard, cancel);
   }
 
-  /** Why replicas are not open that should be, of those that were tried. */
-  failures(): readonly unknown[] {
-    return [...this.unopened().values()];
-  }
-
   /** Shards whose replicas could not be opened the last time, and why. */
   unopened(): ReadonlyMap<number, unknown> {
     const failed = [...this.#slots].filter(([, { failure }]) => failure !== undefined);
@@ -140,7 +137,7 @@ export class ReplicaReconciler {
     for (const slot of this.#slots.values()) slot.cancel?.();
     for (const slot of this.#slots.values()) await slot.turn;
     // Each syncs files of its own, which a disk does best several at a time.
-    const close = (slot: Slot) => this.#gate.run(() => this.#closeReplica(slot));
+    const close = (slot: Slot) => this.#semaphore.run(() => this.#closeReplica(slot));
     await Promise.all([...this.#slots.values()].map(close));
   }
 
@@ -163,13 +160,7 @@ export class ReplicaReconciler {
     const slot = this.#slots.get(shard);
     if (this.#isStopped || slot?.turn !== undefined) return;
     if (slot === undefined && !this.#isWanted(shard) && !this.#leftOver.has(shard)) return;
-    const known = slot ?? {
-      replica: undefined,
-      turn: undefined,
-      failures: 0,
-      failure: undefined,
-      cancel: undefined,
-    };
+    const known = slot ?? new Slot();
     this.#slots.set(shard, known);
     known.cancel?.();
     known.turn = this.#work(shard, known)
@@ -193,7 +184,7 @@ export class ReplicaReconciler {
     if (slot.replica === undefined) {
       const { founders, replicas } = this.#place(shard);
       const isFounder = replicas.includes(self) && founders.includes(self);
-      const replica = await this.#gate.run(async () =>
+      const replica = await this.#semaphore.run(async () =>
         this.#isStopped ? undefined : open(shard, isFounder ? founders : undefined),
       );
       if (replica === undefined) return false;
@@ -239,5 +230,32 @@ export class ReplicaReconciler {
     const place = this.#deps.map.current.shards[shard];
     if (place === undefined) throw new Error(`the map has no shard ${shard}`);
     return place;
+  }
+}
+
+/** Lets a few at a time do something. */
+class Semaphore {
+  #free: number;
+  readonly #waiting: (() => void)[] = [];
+
+  /** @param places how many at a time */
+  constructor(places: number) {
+    this.#free = places;
+  }
+
+  async run<Result>(work: () => Promise<Result>): Promise<Result> {
+    if (this.#free > 0) this.#free -= 1;
+    else
+      await new Promise<void>((resolve) => {
+        this.#waiting.push(resolve);
+      });
+    try {
+      return await work();
+    } finally {
+      // The place goes from hand to hand, or is free.
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#free += 1;
+      else next();
+    }
   }
 }

@@ -1,17 +1,16 @@
 /** Reads settings from flags, environment and a config file, in this order of precedence. */
 
-import { DEFAULT_GRPC_ADDR } from "./cluster-settings.js";
-import { ConfigError, didYouMean } from "./config-error.js";
-import { parseFlags } from "./flags.js";
 import {
+  DEFAULT_GRPC_ADDR,
   flagOf,
+  helpOf,
   SETTING_NAMES,
   type SettingName,
   type Settings,
+  settingsConflict,
   settingsSchema,
   variableOf,
 } from "./settings.js";
-import { settingsConflict } from "./settings-conflict.js";
 
 /** What the command line asks for. */
 export type Command =
@@ -130,4 +129,115 @@ function misspeltVariables(environment: ConfigInput["environment"]): string[] {
     .map((name) => ({ name, hint: didYouMean(name, known) }))
     .filter(({ hint }) => hint !== "")
     .map(({ name, hint }) => `environment variable ${name} is not a setting${hint}`);
+}
+
+/** Flags without a value. */
+type Switch = "help" | "version" | "print-config";
+
+/** A command line taken apart; values are not checked yet. */
+interface Flags {
+  readonly switches: ReadonlySet<Switch>;
+  readonly values: ReadonlyMap<SettingName, string>;
+  readonly configFile: string | undefined;
+}
+
+const SWITCHES: ReadonlyMap<string, Switch> = new Map([
+  ["--help", "help"],
+  ["-h", "help"],
+  ["--version", "version"],
+  ["-v", "version"],
+  ["--print-config", "print-config"],
+]);
+const CONFIG_FLAG = "--config";
+const SETTINGS: ReadonlyMap<string, SettingName> = new Map(
+  SETTING_NAMES.map((name) => [flagOf(name), name]),
+);
+const ALL_FLAGS = [...SETTINGS.keys(), ...SWITCHES.keys(), CONFIG_FLAG];
+
+/**
+ * Splits a command line into settings and switches. `--name value` and `--name=value` are the same; what is on or
+ * off takes a value in the second form only.
+ * @throws ConfigError for unknown flags, flags given twice, missing and superfluous values
+ */
+function parseFlags(args: readonly string[]): Flags {
+  const switches = new Set<Switch>();
+  const values = new Map<SettingName, string>();
+  let configFile: string | undefined;
+  const queue = [...args];
+  for (let argument = queue.shift(); argument !== undefined; argument = queue.shift()) {
+    if (!argument.startsWith("-")) {
+      throw new ConfigError(`unexpected argument "${argument}"; settings are given as flags`);
+    }
+    const [flag, inline] = splitOnce(argument);
+    const found = SWITCHES.get(flag);
+    if (found !== undefined) {
+      if (inline !== undefined) throw new ConfigError(`${flag} takes no value`);
+      switches.add(found);
+      continue;
+    }
+    const name = SETTINGS.get(flag);
+    if (name === undefined && flag !== CONFIG_FLAG) {
+      throw new ConfigError(`unknown flag ${flag}${didYouMean(flag, ALL_FLAGS)}`);
+    }
+    const isOnOff = name !== undefined && helpOf(name).placeholder === "";
+    const value = inline ?? (isOnOff ? "true" : queue.shift());
+    if (value === undefined || (inline === undefined && value.startsWith("--"))) {
+      throw new ConfigError(`${flag} needs a value`);
+    }
+    const before = name === undefined ? configFile : values.get(name);
+    const isList = name !== undefined && helpOf(name).placeholder.endsWith("...");
+    if (before !== undefined && !isList) throw new ConfigError(`${flag} is given twice`);
+    if (name === undefined) configFile = value;
+    else values.set(name, before === undefined ? value : `${before},${value}`);
+  }
+  return { switches, values, configFile };
+}
+
+function splitOnce(argument: string): readonly [string, string | undefined] {
+  const at = argument.indexOf("=");
+  return at < 0 ? [argument, undefined] : [argument.slice(0, at), argument.slice(at + 1)];
+}
+
+/** A setting, flag or file that is not understood; the message is meant for the person who gave it. */
+export class ConfigError extends Error {
+  override readonly name: string = "ConfigError";
+  readonly code = "NODE_CONFIG_INVALID";
+}
+
+/** `; did you mean "x"?`, or nothing when no candidate is near. */
+function didYouMean(name: string, candidates: readonly string[]): string {
+  const nearest = nearestName(name, candidates);
+  return nearest === undefined ? "" : `; did you mean "${nearest}"?`;
+}
+
+/** The candidate with the fewest edits from `name`, when few enough to be a slip. */
+function nearestName(name: string, candidates: readonly string[]): string | undefined {
+  let best: string | undefined;
+  let bestDistance = Math.max(2, Math.floor(name.length / 4)) + 1;
+  for (const candidate of candidates) {
+    const distance = editDistance(name, candidate);
+    if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
+  }
+  return best;
+}
+
+/** Insertions, deletions and substitutions that turn `a` into `b` (Wagner and Fischer 1974). */
+function editDistance(a: string, b: string): number {
+  let previous = Array.from({ length: b.length + 1 }, (_, index) => index);
+  for (let i = 1; i <= a.length; i += 1) {
+    const current = [i];
+    for (let j = 1; j <= b.length; j += 1) {
+      const substitution = (previous[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
+      current.push(Math.min(substitution, (previous[j] ?? 0) + 1, (current[j - 1] ?? 0) + 1));
+    }
+    previous = current;
+  }
+  return previous[b.length] ?? 0;
+}
+
+/** Decodes a file that a person wrote: UTF-8, or UTF-16 with a byte order mark. */
+export function decodeText(bytes: Uint8Array): string {
+  if (bytes[0] === 0xff && bytes[1] === 0xfe) return new TextDecoder("utf-16le").decode(bytes);
+  if (bytes[0] === 0xfe && bytes[1] === 0xff) return new TextDecoder("utf-16be").decode(bytes);
+  return new TextDecoder().decode(bytes);
 }

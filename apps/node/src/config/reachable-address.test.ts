@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { type Routes, withReachableAddress } from "./reachable-address.js";
+import { type Routes, withReachableAddress } from "./addresses.js";
 import { settingsSchema } from "./settings.js";
 
 const lan: Routes = {

@@ -1,7 +1,10 @@
 /** Kinds of settings: each takes text (flags, environment) or JSON values (file) and gives one type. */
 import { z } from "zod";
+import { COMPONENTS, LOG_LEVELS } from "../logger.js";
 
 export const MiB = 1024 ** 2;
+const NODE_ID = /^[a-z0-9][a-z0-9._-]{0,62}$/;
+const HOST_PORT = /^(\[[0-9a-fA-F:.]+\]|[^\s:[\]]+):([0-9]{1,5})$/;
 
 export interface SettingHelp {
   /**
@@ -58,28 +61,28 @@ function withUnit(units: Readonly<Record<string, number>>, text: string): number
   return factor === undefined ? Number.NaN : Number(match?.[1]) * factor;
 }
 
+function integer(units: Record<string, number>, min: number, max: number, problem: string) {
+  return z
+    .union([z.number(), z.string().transform((text) => withUnit(units, text))], problem)
+    .refine((value) => Number.isSafeInteger(value) && value >= min && value <= max, problem);
+}
+
 /** Whole numbers in `[min, max]`. */
 export function wholeNumber(min: number, max: number) {
   const problem = `expected a whole number from ${min} to ${max}`;
-  return z
-    .union([z.number(), z.string().transform((text) => withUnit({ "": 1 }, text))], problem)
-    .refine((value) => Number.isSafeInteger(value) && value >= min && value <= max, problem);
+  return integer({ "": 1 }, min, max, problem);
 }
 
 /** Bytes in `[min, max]`, as a number or with a unit: `"64KiB"`. */
 export function byteSize(min: number, max: number) {
   const problem = `expected ${min} to ${max} bytes, for example "64KiB" or "1MiB"`;
-  return z
-    .union([z.number(), z.string().transform((text) => withUnit(SIZE_UNITS, text))], problem)
-    .refine((value) => Number.isSafeInteger(value) && value >= min && value <= max, problem);
+  return integer(SIZE_UNITS, min, max, problem);
 }
 
 /** Milliseconds in `[min, max]`; text needs a unit: `"250ms"`, `"10s"`. */
 export function duration(min: number, max: number) {
   const problem = `expected ${min} to ${max} milliseconds, for example "250ms" or "10s"`;
-  return z
-    .union([z.number(), z.string().transform((text) => withUnit(DURATION_UNITS, text))], problem)
-    .refine((value) => Number.isSafeInteger(value) && value >= min && value <= max, problem);
+  return integer(DURATION_UNITS, min, max, problem);
 }
 
 /** One of some words. */
@@ -91,7 +94,7 @@ export function choice<const Words extends readonly [string, ...string[]]>(...wo
 export function hostPort() {
   const problem = 'expected HOST:PORT, for example "127.0.0.1:7420" or "[::1]:7420"';
   return z.string(problem).refine((text) => {
-    const match = /^(\[[0-9a-fA-F:.]+\]|[^\s:[\]]+):([0-9]{1,5})$/.exec(text);
+    const match = HOST_PORT.exec(text);
     return match !== null && Number(match[2]) <= 65_535;
   }, problem);
 }
@@ -145,5 +148,85 @@ export function path() {
 /** What may name a node. */
 export function nodeId() {
   const problem = "expected 1 to 63 of a-z, 0-9, '.', '_', '-'";
-  return z.string(problem).regex(/^[a-z0-9][a-z0-9._-]{0,62}$/, problem);
+  return z.string(problem).regex(NODE_ID, problem);
+}
+
+/** A node of the list. */
+export interface StaticPeer {
+  readonly id: string;
+  readonly grpcAddr: string;
+  readonly raftAddr: string;
+}
+
+const EXAMPLE = 'for example "node1@10.0.0.1:7420@10.0.0.1:7421"';
+/** `|` is what the first such lists had, and what shells take for a pipe. */
+const SEPARATORS = /[@|]/;
+const MAX_PEERS = 100;
+
+const peerSchema = z.strictObject({
+  id: z.string(),
+  grpcAddr: z.string(),
+  raftAddr: z.string(),
+});
+
+/** Peers as text (`id@grpc@raft`, or `id|grpc|raft`, separated by commas), a list of such, or a list of objects. */
+export function peerList() {
+  const problem = `expected ID@GRPC@RAFT,..., ${EXAMPLE}`;
+  return z
+    .union([z.string().transform(splitList), z.array(z.union([z.string(), peerSchema]))], problem)
+    .transform((entries, context): readonly StaticPeer[] => {
+      const peers: StaticPeer[] = [];
+      for (const entry of entries) {
+        const peer = typeof entry === "string" ? parsePeer(entry) : entry;
+        const flaw = peer === undefined ? problem : flawOf(peer);
+        if (flaw !== undefined) context.addIssue({ code: "custom", message: flaw });
+        else if (peer !== undefined) peers.push(peer);
+      }
+      const flaw = flawOfList(peers);
+      if (flaw !== undefined) context.addIssue({ code: "custom", message: flaw });
+      return peers;
+    });
+}
+
+function parsePeer(text: string): StaticPeer | undefined {
+  const [id, grpcAddr, raftAddr, ...rest] = text.split(SEPARATORS);
+  if (id === undefined || grpcAddr === undefined || raftAddr === undefined) return undefined;
+  return rest.length === 0 ? { id, grpcAddr, raftAddr } : undefined;
+}
+
+function flawOf({ id, grpcAddr, raftAddr }: StaticPeer): string | undefined {
+  if (!NODE_ID.test(id)) return `"${id}" is no node id: 1 to 63 of a-z, 0-9, '.', '_', '-'`;
+  for (const address of [grpcAddr, raftAddr]) {
+    const port = Number(HOST_PORT.exec(address)?.[2]);
+    if (!(port >= 1 && port <= 65_535)) return `"${address}" of ${id} is no HOST:PORT; ${EXAMPLE}`;
+  }
+  return undefined;
+}
+
+function flawOfList(peers: readonly StaticPeer[]): string | undefined {
+  if (peers.length > MAX_PEERS) return `more than ${MAX_PEERS} peers`;
+  const twice = (values: readonly string[]) => values.find((one, at) => values.indexOf(one) !== at);
+  const id = twice(peers.map((peer) => peer.id));
+  if (id !== undefined) return `node id ${id} is given twice`;
+  const address = twice(peers.flatMap(({ grpcAddr, raftAddr }) => [grpcAddr, raftAddr]));
+  return address === undefined ? undefined : `address ${address} is given twice`;
+}
+
+/** `raft=debug,slow=silent`, or an object of the same. */
+export function componentLevels() {
+  const problem =
+    `expected NAME=LEVEL,... with the names ${COMPONENTS.join(", ")} ` +
+    `and the levels ${LOG_LEVELS.join(", ")}`;
+  const levels = z.partialRecord(z.enum(COMPONENTS), z.enum(LOG_LEVELS));
+  const parse = (text: string): unknown =>
+    Object.fromEntries(
+      splitList(text).map((pair) => {
+        const [name = "", ...level] = pair.split("=");
+        return [name, level.join("=")];
+      }),
+    );
+  return z
+    .union([z.string().transform(parse), z.record(z.string(), z.string())], problem)
+    .refine((value) => levels.safeParse(value).success, problem)
+    .pipe(levels);
 }

@@ -1,7 +1,8 @@
 /** How a local cluster is, in one line. */
+
 import { ClusterServiceDefinition, type GetStatusResponse } from "@titan/proto";
 import { ClientError, createClient, Status } from "nice-grpc";
-import { openNodeChannel } from "../node-channel.js";
+import { openNodeChannel } from "../cluster/join/cluster-dialer.js";
 import type { NodeTls } from "../tls/node-tls.js";
 
 const ASK_MS = 1_000;
@@ -30,7 +31,7 @@ function whyUnknown(error: unknown): string {
 }
 
 /** `3/3 nodes up | 16/16 shards led | n1 6, n2 5, n3 5 | 12 keys`. */
-export function statusLine({ cluster }: GetStatusResponse): string {
+function statusLine({ cluster }: GetStatusResponse): string {
   if (cluster === undefined) return "the cluster is being founded";
   const { nodes, shards, balancer, balancerPaused, divergent } = cluster;
   const up = nodes.filter(({ reachable }) => reachable);

@@ -1,38 +1,28 @@
 /** The command `titan-node dev`. */
+
 import { readFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { SystemClock } from "@titan/bitcask";
-import { splitAddress } from "../config/cluster-addresses.js";
-import { ConfigError } from "../config/config-error.js";
-import { loadConfig } from "../config/load-config.js";
-import type { Settings } from "../config/settings.js";
+import { type ProcessIo, SAME_REQUEST_MS } from "../command.js";
+import { hostOf, splitAddress } from "../config/addresses.js";
+import { ConfigError, loadConfig } from "../config/load-config.js";
+import { DEFAULT_GRPC_ADDR, type Settings } from "../config/settings.js";
 import { EXIT_ADDRESS, EXIT_OK, EXIT_SIGNAL_BASE, EXIT_USAGE } from "../exit-code.js";
 import { silentLogger } from "../logger.js";
 import { NodeError } from "../node-error.js";
 import { type NodeTls, openTls } from "../tls/node-tls.js";
 import { DevCluster } from "./dev-cluster.js";
-import { DEV_HELP, parseDevOptions } from "./dev-options.js";
-import { type DevNode, planDevCluster } from "./dev-plan.js";
+import { DEV_HELP, type DevNode, parseDevOptions, planDevCluster } from "./dev-plan.js";
 import { DevScreen, type Terminal } from "./dev-screen.js";
 import { watchStatus } from "./dev-status.js";
-import { portInUse } from "./port-in-use.js";
 
-/** What it asks of its process. */
-export interface DevIo {
-  readonly environment: Readonly<Record<string, string | undefined>>;
+interface DevIo extends ProcessIo {
   readonly stdout: Terminal;
-  readonly stderr: Terminal;
   /** The script titan-node, for the nodes' processes. */
   readonly bin: string;
-  /** Calls back for each SIGINT, SIGTERM and SIGHUP. */
-  onSignal(callback: () => void): void;
-  /** Calls back when the parent that listens on an IPC channel is gone; never without such a parent. */
-  onParentGone(callback: () => void): void;
 }
 
-/** A terminal and npm both deliver one Ctrl-C. */
-const SAME_REQUEST_MS = 300;
 const SIGINT = 2;
-const DEFAULT_ENDPOINT = "127.0.0.1:7420";
 const LOG_FORMAT = "--log-format";
 
 /** Runs until it is told to stop. @returns the exit code */
@@ -130,7 +120,7 @@ function welcome(
   dataDir: string,
 ): string {
   const [first] = nodes;
-  const at = first?.grpcAddr === DEFAULT_ENDPOINT ? "" : ` --endpoint ${first?.grpcAddr}`;
+  const at = first?.grpcAddr === DEFAULT_GRPC_ADDR ? "" : ` --endpoint ${first?.grpcAddr}`;
   const second = nodes[1];
   const name = nodes.length === 1 ? "A node serves" : `A cluster of ${nodes.length} nodes serves`;
   const list = nodes.map((node, index) => {
@@ -160,19 +150,28 @@ Ctrl-C stops ${nodes.length === 1 ? "it" : "all of them"}; the data stays.
 `;
 }
 
-/** The real process. */
-export function devIo(process: NodeJS.Process): DevIo {
-  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
-  return {
-    environment: process.env,
-    stdout: process.stdout,
-    stderr: process.stderr,
-    bin: process.argv[1] ?? "",
-    onSignal: (callback) => {
-      for (const name of ["SIGINT", "SIGTERM", "SIGHUP"] as const) process.on(name, callback);
-    },
-    onParentGone: (callback) => {
-      if (process.send !== undefined) process.once("disconnect", callback);
-    },
-  };
+/** @returns what to tell the user; `undefined` when all ports can be had */
+async function portInUse(nodes: readonly DevNode[]): Promise<string | undefined> {
+  for (const { id, grpcAddr, raftAddr } of nodes) {
+    for (const address of [grpcAddr, raftAddr]) {
+      const code = await refusalOf(address);
+      if (code === undefined) continue;
+      if (code !== "EADDRINUSE") return `cannot listen on ${address} for ${id}: ${code}`;
+      return (
+        `${address}, which ${id} needs, is in use: perhaps this cluster runs already, in another terminal. Stop what ` +
+        "runs there, or run another cluster beside it, such as --grpc-addr 127.0.0.1:7520 --data-dir .titan/other"
+      );
+    }
+  }
+  return undefined;
+}
+
+function refusalOf(address: string): Promise<string | undefined> {
+  const server = createServer();
+  return new Promise((resolve) => {
+    server.once("error", (error) => resolve("code" in error ? String(error.code) : error.message));
+    server.listen(splitAddress(address).port, hostOf(address), () => {
+      server.close(() => resolve(undefined));
+    });
+  });
 }

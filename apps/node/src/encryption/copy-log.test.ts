@@ -3,8 +3,8 @@ import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
 import { type Entry, toLogIndex, toNodeId, toTerm } from "@titan/raft/core";
 import { nodePorts, RaftWal } from "@titan/raft/wal";
 import { expect, test } from "vitest";
-import { copyLog } from "./copy-log.js";
 import { DataKeys } from "./data-keys.js";
+import { copyLog } from "./reencrypt.js";
 import { sealedLog } from "./sealed-log.js";
 
 test("the encrypted copy of a compacted log has its votes, snapshot and entries", async () => {

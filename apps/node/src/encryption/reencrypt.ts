@@ -2,18 +2,25 @@
  * Brings a whole data directory under the current key before the node starts. Every step can be
  * repeated, and the former keys stay listed until the last one, so a crash only costs time.
  */
+
+import { deepStrictEqual } from "node:assert";
 import { Bitcask, type FileSystem } from "@titan/bitcask";
 import { DirectoryInUse, DirectoryLock, syncNames, unlinkIfPresent } from "@titan/platform";
+import type { GroupLogs } from "@titan/raft";
+import { type LogStorage, toLogIndex } from "@titan/raft/core";
 import type { NodeDirectory } from "../cluster/join/node-identity.js";
-import { type OpenLogDeps, openLog } from "../cluster/open-log.js";
+import { type OpenLogDeps, openLog, type SyncableLog } from "../cluster/open-log.js";
 import { NodeError } from "../node-error.js";
+import { isLoss } from "../shard/replica-errors.js";
 import { removeTree, ShardDirectory } from "../shard/shard-directory.js";
-import { resolveShardOptions, type ShardOptions, storeOptions } from "../shard/shard-options.js";
-import { isLoss } from "../shard/store-failure.js";
-import { copyLog } from "./copy-log.js";
+import {
+  reencryptStore,
+  resolveShardOptions,
+  type ShardOptions,
+  storeOptions,
+} from "../shard/shard-options.js";
 import type { DataKeys } from "./data-keys.js";
-import { checkKeysInUse, writeKeysInUse } from "./keys-in-use.js";
-import { reencryptStore } from "./reencrypt-store.js";
+import { checkKeysInUse, writeKeysInUse } from "./key-file.js";
 import { withSealedFiles } from "./sealed-files.js";
 
 interface Job extends OpenLogDeps {
@@ -170,4 +177,46 @@ async function move(fileSystem: FileSystem, from: string, to: string): Promise<v
 async function pathsIn(fileSystem: FileSystem, directory: string): Promise<readonly string[]> {
   if ((await fileSystem.stat(directory)) === undefined) return [];
   return (await fileSystem.list(directory)).map((name) => fileSystem.join(directory, name));
+}
+
+const STEP_BYTES = 256 * 1024;
+const UNSYNCED = { sync: false };
+
+/** Resolves once the copy is durable. */
+export async function copyLog(from: GroupLogs, to: SyncableLog): Promise<void> {
+  for (const group of from.groupIds()) {
+    await copyGroup(from.storage(group), to, group);
+    deepStrictEqual(outline(to.storage(group)), outline(from.storage(group)));
+  }
+  await to.sync();
+}
+
+async function copyGroup(source: LogStorage, to: GroupLogs, group: number): Promise<void> {
+  const { hardState, config, compacted, term, last } = outline(source);
+  const snapshot = source.snapshot();
+  if (snapshot !== undefined && term !== undefined && compacted > 0) {
+    // Only a snapshot lets a log start beyond index 1. The real one follows if it is newer.
+    const meta = { ...snapshot.meta, index: compacted, term };
+    await to.append([{ group, installSnapshot: { meta, data: snapshot.data } }], UNSYNCED);
+  }
+  for (let next = compacted + 1; next <= last; ) {
+    const entries = source.entries(toLogIndex(next), toLogIndex(last + 1), STEP_BYTES);
+    await to.append([{ group, entries }], UNSYNCED);
+    next += entries.length;
+  }
+  if (snapshot !== undefined && snapshot.meta.index > compacted) {
+    await to.append([{ group, saveSnapshot: snapshot }], UNSYNCED);
+  }
+  await to.append([{ group, hardState, config }], UNSYNCED);
+}
+
+function outline(storage: LogStorage) {
+  const compacted = toLogIndex(storage.firstIndex() - 1);
+  return {
+    ...storage.initialState(),
+    compacted,
+    term: storage.term(compacted),
+    last: storage.lastIndex(),
+    snapshotIndex: storage.snapshot()?.meta.index,
+  };
 }

@@ -11,21 +11,16 @@
 import { z } from "zod";
 import type { CallLimits } from "../call-limits.js";
 import type { WorkerDeps } from "../cluster/cluster.js";
+import { nodeOf } from "../cluster/map/cluster-map.js";
 import type { NodeReport } from "../cluster/node-report.js";
 import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
 import { decodeCall, decodeJson, encodeJson } from "../json.js";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { decodeResult, encodeCommand } from "../shard/commands/command-codec.js";
-import { isDamage } from "../shard/damaged-value.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
-import { sharedController } from "../waiting.js";
-import { compareDigests, type Verdict } from "./compare-digests.js";
-
-export interface AuditorOptions {
-  /** Milliseconds from one shard to the next. 0: never. */
-  readonly everyMs: number;
-}
+import { isDamage } from "../shard/replica-errors.js";
+import { BackgroundLoop, sharedController } from "../waiting.js";
 
 /** Reading a large shard takes its time. */
 const LIMITS: CallLimits = { timeoutMs: 10 * 60_000 };
@@ -44,37 +39,33 @@ type Answer = z.output<typeof answerSchema>;
 /** See the head of this file. */
 export class Auditor {
   readonly #deps: WorkerDeps;
-  readonly #options: AuditorOptions;
+  readonly #everyMs: number;
   readonly #divergent = new Map<number, readonly number[]>();
   readonly #stopped = sharedController();
   /** Shards that are not to wait for their turn. */
   readonly #requested = new Set<number>();
   /** Shard that was looked at last. */
   #last = -1;
-  #cancel: () => void = () => undefined;
-  #turn: Promise<unknown> | undefined;
+  readonly #loop: BackgroundLoop<void>;
 
-  constructor(deps: WorkerDeps, options: AuditorOptions) {
+  /** @param options `everyMs` is the time from one shard to the next; 0 means never */
+  constructor(deps: WorkerDeps, options: { readonly everyMs: number }) {
     this.#deps = deps;
-    this.#options = options;
+    this.#everyMs = options.everyMs;
+    const audit = () =>
+      this.#auditNext().catch((error: unknown) => {
+        deps.logger.warn({ error }, "audit: a shard could not be compared");
+      });
+    this.#loop = new BackgroundLoop(deps.clock, audit, () => this.#pauseMs);
   }
 
   start(): void {
-    const { everyMs } = this.#options;
-    if (this.#stopped.signal.aborted || this.#turn !== undefined) return;
-    this.#cancel();
-    if (everyMs === 0 && this.#requested.size === 0) return;
-    const delayMs = this.#requested.size > 0 ? 0 : everyMs;
-    this.#cancel = this.#deps.clock.schedule(delayMs, () => {
-      this.#turn = this.#auditNext()
-        .catch((error: unknown) => {
-          this.#deps.logger.warn({ error }, "audit: a shard could not be compared");
-        })
-        .then(() => {
-          this.#turn = undefined;
-          this.start();
-        });
-    });
+    this.#loop.runIn(this.#pauseMs);
+  }
+
+  get #pauseMs(): number | undefined {
+    if (this.#requested.size > 0) return 0;
+    return this.#everyMs === 0 ? undefined : this.#everyMs;
   }
 
   /** A replica of a shard is known to be damaged: if this node leads the shard, it is compared next. */
@@ -85,10 +76,9 @@ export class Auditor {
   }
 
   /** Resolves when nothing is under way. Idempotent. */
-  async stop(): Promise<void> {
+  stop(): Promise<void> {
     this.#stopped.abort(new KvError({ code: "NOT_SERVING", message: "the node is stopping" }));
-    this.#cancel();
-    await this.#turn;
+    return this.#loop.stop();
   }
 
   /** Replicas that differed when their shard was compared last. */
@@ -174,7 +164,7 @@ export class Auditor {
   ): Promise<void> {
     const { map, logger } = this.#deps;
     this.#divergent.set(shard, nodes);
-    const names = nodes.map((number) => map.current.nodes.find((one) => one.number === number)?.id);
+    const names = nodes.map((number) => nodeOf(map.current, number)?.id);
     logger.error(
       { shard, nodes: names, digests: Object.fromEntries(digests) },
       "audit: a replica holds other data than the majority: a disk or a defect changed it. It is replaced by " +
@@ -197,8 +187,8 @@ export class Auditor {
       return;
     }
     // A snapshot comes from the leader: it has to be one that has everything.
-    const heir = whole.find((node) => replica.status().voters.includes(node));
-    if (heir !== undefined) group.transferLeadership(heir);
+    const successor = whole.find((node) => replica.status().voters.includes(node));
+    if (successor !== undefined) group.transferLeadership(successor);
   }
 
   /** The shard gets another replica: on a node that has none of it, if there is one, before this one goes. */
@@ -261,4 +251,30 @@ export function serveAudits(
     request(decodeCall(requestSchema, body, NOT_A_QUESTION).shard);
     return Buffer.alloc(0);
   });
+}
+
+type Verdict =
+  /** All that answered agree. */
+  | { readonly type: "same"; readonly compared: number }
+  /** More than half of all replicas agree, and these hold something else. */
+  | { readonly type: "divergent"; readonly nodes: readonly number[] }
+  /** They differ, and no majority says what is right. */
+  | { readonly type: "undecided"; readonly groups: readonly (readonly number[])[] };
+
+/**
+ * @param digests of the replicas that answered, by node number
+ * @param replicas how many there are
+ */
+export function compareDigests(digests: ReadonlyMap<number, string>, replicas: number): Verdict {
+  const holders = new Map<string, number[]>();
+  for (const [node, digest] of digests) {
+    const same = holders.get(digest);
+    if (same === undefined) holders.set(digest, [node]);
+    else same.push(node);
+  }
+  const groups = [...holders.values()].toSorted((a, b) => b.length - a.length);
+  const [largest = [], ...others] = groups;
+  if (others.length === 0) return { type: "same", compared: digests.size };
+  if (largest.length * 2 > replicas) return { type: "divergent", nodes: others.flat() };
+  return { type: "undecided", groups };
 }

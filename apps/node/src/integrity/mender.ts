@@ -6,15 +6,15 @@
  */
 import type { WorkerDeps } from "../cluster/cluster.js";
 import { encodeJson } from "../json.js";
-import { isDamage } from "../shard/damaged-value.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
+import { isDamage } from "../shard/replica-errors.js";
 
 export interface MenderDeps extends WorkerDeps {
   /** For shards that this node leads. */
   readonly request: (shard: number) => void;
 }
 
-interface Patient {
+interface DamageRecord {
   replica: OpenShardReplica;
   /** Replicas of the shard that were found damaged, this one included. */
   count: number;
@@ -34,7 +34,7 @@ const ASK = { timeoutMs: 5_000 };
 export class Mender {
   readonly #deps: MenderDeps;
   /** By shard. */
-  readonly #patients = new Map<number, Patient>();
+  readonly #records = new Map<number, DamageRecord>();
   #cancel: () => void = () => undefined;
 
   constructor(deps: MenderDeps) {
@@ -59,25 +59,25 @@ export class Mender {
     const { shard } = replica;
     const { map, self, logger } = this.#deps;
     const others = (map.current.shards[shard]?.replicas ?? []).filter((node) => node !== self);
-    const known = this.#patients.get(shard);
-    const patient = known ?? { replica, count: 0, looksLeft: 0, looks: 1, handOvers: 0 };
+    const known = this.#records.get(shard);
+    const record = known ?? { replica, count: 0, looksLeft: 0, looks: 1, handOvers: 0 };
     if (known?.replica !== replica) {
-      Object.assign(patient, { replica, count: patient.count + 1, looksLeft: 0, looks: 1 });
-      this.#patients.set(shard, patient);
-      logger.error({ shard, error: damage }, wordsFor(others.length, patient.count));
+      Object.assign(record, { replica, count: record.count + 1, looksLeft: 0, looks: 1 });
+      this.#records.set(shard, record);
+      logger.error({ shard, error: damage }, describeDamage(others.length, record.count));
     }
     if (replica.isLeader && !replica.hasState) {
       // Nobody can write while it leads, so the others are asked in turn, one with each look.
-      const heir = others[patient.handOvers % others.length];
-      patient.handOvers += 1;
-      if (heir !== undefined) replica.group.transferLeadership(heir);
+      const successor = others[record.handOvers % others.length];
+      record.handOvers += 1;
+      if (successor !== undefined) replica.group.transferLeadership(successor);
       return;
     }
-    if (others.length === 0 || patient.count > MOST_REPLACED) return;
-    patient.looksLeft -= 1;
-    if (patient.looksLeft > 0) return;
-    patient.looks = Math.min(MOST_LOOKS, patient.looks * 2);
-    patient.looksLeft = patient.looks;
+    if (others.length === 0 || record.count > MOST_REPLACED) return;
+    record.looksLeft -= 1;
+    if (record.looksLeft > 0) return;
+    record.looks = Math.min(MOST_LOOKS, record.looks * 2);
+    record.looksLeft = record.looks;
     this.#ask(replica, others);
   }
 
@@ -93,7 +93,7 @@ export class Mender {
   }
 }
 
-function wordsFor(others: number, count: number): string {
+function describeDamage(others: number, count: number): string {
   const found = "a replica on this node has lost data: ";
   if (others === 0) return `${found}there is no other that has it`;
   if (count > MOST_REPLACED) return `${found}its disk did so before. Replace the node`;

@@ -45,7 +45,7 @@ export type KvErrorCode = (typeof KV_ERROR_CODES)[number];
 export type Outcome = "not-applied" | "unknown";
 
 /** What a {@link KvError} is made of. */
-export interface KvErrorInit {
+interface KvErrorInit {
   readonly code: KvErrorCode;
   readonly message: string;
   /** @default "not-applied" */

@@ -22,7 +22,7 @@ export interface KvLimits {
 export const MAX_KEY_BYTES = 65_535;
 
 /** Longest time to live: 100 years. It keeps every expiry a safe integer and any date representable. */
-export const MAX_TTL_MS = 100 * 365 * 24 * 3_600_000;
+const MAX_TTL_MS = 100 * 365 * 24 * 3_600_000;
 
 /** @throws KvError `KEY_EMPTY`, `KEY_TOO_LARGE` */
 export function checkKey(key: Uint8Array, limits: KvLimits): void {

@@ -10,13 +10,13 @@ export interface PutOperation {
 }
 
 /** Removes a key. */
-export interface DeleteOperation {
+interface DeleteOperation {
   readonly type: "delete";
   readonly key: Uint8Array;
 }
 
 /** Reads a key inside a transaction; sees the writes before it. */
-export interface GetOperation {
+interface GetOperation {
   readonly type: "get";
   readonly key: Uint8Array;
 }

@@ -1,13 +1,11 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { toStoreKey } from "../kv/keyspace.js";
+import { nameOf, toStoreKey } from "../kv/keyspace.js";
 import { Admission } from "../services/admission.js";
-import { nameOf } from "../shard/name-of.js";
 import { encodeStoredRecord } from "../shard/stored-record.js";
-import { ClientRates } from "./client-rates.js";
 import { FairShare } from "./fair-share.js";
-import { KeyspaceRate } from "./keyspace-rate.js";
+import { ClientRates, KeyspaceRate } from "./rates.js";
 import { ShardUsage } from "./shard-usage.js";
 
 test("clients get equal shares, even if the noisiest one always asks first", () => {

@@ -15,7 +15,7 @@ import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { decodeCommand } from "../shard/commands/command-codec.js";
 import { isKeyWrite, keyWriteOf } from "../shard/commands/key-writes.js";
-import { KeyspaceRate } from "./keyspace-rate.js";
+import { KeyspaceRate } from "./rates.js";
 import type { ShardUsage, Usage } from "./shard-usage.js";
 
 interface QuotasDeps {

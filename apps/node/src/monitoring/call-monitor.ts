@@ -1,20 +1,21 @@
 /** Times each call once, for the metrics, the slow log and traces alike. */
 import type { Clock } from "@titan/bitcask";
 import type { HostObserver } from "@titan/raft";
+import type { CallContext } from "nice-grpc";
 import { groupOfShard } from "../cluster/map/cluster-map.js";
 import { toKvError } from "../kv/engine-failure.js";
-import type { Caller } from "../services/caller.js";
+import type { Logger } from "../logger.js";
+import type { Caller, MethodName } from "../services/caller.js";
 import type { CallTrace, StepName, TraceStep } from "./call-trace.js";
-import type { SlowLog } from "./slow-log.js";
 import type { OpenSpan, Spans } from "./spans.js";
 
 /**
  * The client sets the pace of a scan, watch or long poll, so only the time that shards work on it
  * can make it slow. A call from a peer is already counted in the metrics of that peer.
  */
-export type CallKind = "unary" | "scan" | "watch" | "poll" | "peer";
+type CallKind = "unary" | "scan" | "watch" | "poll" | "peer";
 
-export interface CallMonitorDeps {
+interface CallMonitorDeps {
   readonly clock: Pick<Clock, "monotonicMs">;
   /** @param ms undefined for a stream */
   readonly count: ((method: string, code: string, ms: number | undefined) => void) | undefined;
@@ -57,7 +58,7 @@ export class CallMonitor {
   }
 }
 
-export class MonitoredCall implements CallTrace {
+class MonitoredCall implements CallTrace {
   readonly #monitor: CallMonitor;
   readonly #method: string;
   readonly #kind: CallKind;
@@ -161,4 +162,76 @@ function codeOf(error: unknown): string {
   if (error === undefined) return "OK";
   if (error instanceof Error && error.name === "AbortError") return "CANCELLED";
   return toKvError(error)?.code ?? "INTERNAL";
+}
+
+const KINDS: Readonly<Partial<Record<MethodName, CallKind>>> = {
+  scan: "scan",
+  watch: "watch",
+  getClusterMap: "poll",
+};
+/** No keyspace has a longer name, but a request that is refused may. */
+const MAX_NAME_LENGTH = 64;
+
+/** @param given the limits or the context of the call; a pipelined call has its own traceparent */
+export function beginCall(
+  monitor: CallMonitor | undefined,
+  method: MethodName,
+  caller: Caller,
+  request: unknown,
+  given: unknown,
+): MonitoredCall | undefined {
+  if (monitor === undefined) return undefined;
+  const own = (given as { readonly traceparent?: string }).traceparent;
+  const traceparent = monitor.deps.spans && (own ?? caller.metadata.get("traceparent"));
+  const call = monitor.begin(method, KINDS[method] ?? "unary", traceparent);
+  const { keyspace } = request as { readonly keyspace?: unknown };
+  if (typeof keyspace === "string") call.keyspace = keyspace.slice(0, MAX_NAME_LENGTH) || "default";
+  call.caller = caller;
+  return call;
+}
+
+/** Puts the trace of a call into its limits or its context. */
+export function withTrace<Given>(given: Given, call: MonitoredCall | undefined): Given {
+  const trace = call?.trace;
+  return trace === undefined ? given : { ...given, trace };
+}
+
+export function traceOf(context: CallContext): CallTrace | undefined {
+  return (context as CallContext & { readonly trace?: CallTrace }).trace;
+}
+
+const WINDOW_MS = 1_000;
+const LINES_PER_WINDOW = 10;
+
+/** Logs slow calls. Under overload every call is slow, so the number of lines is bounded. */
+export class SlowLog {
+  readonly thresholdMs: number;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  #inWindow = 0;
+  #total = 0;
+
+  constructor(thresholdMs: number, clock: Clock, logger: Logger) {
+    this.thresholdMs = thresholdMs;
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** Slow calls so far, logged or not. */
+  get total(): number {
+    return this.#total;
+  }
+
+  add(fields: object): void {
+    this.#total += 1;
+    this.#inWindow += 1;
+    if (this.#inWindow === 1) this.#clock.schedule(WINDOW_MS, () => this.#endWindow());
+    if (this.#inWindow <= LINES_PER_WINDOW) this.#logger.warn(fields, "slow call");
+  }
+
+  #endWindow(): void {
+    const omitted = this.#inWindow - LINES_PER_WINDOW;
+    this.#inWindow = 0;
+    if (omitted > 0) this.#logger.warn({ omitted }, "more slow calls in the last second");
+  }
 }

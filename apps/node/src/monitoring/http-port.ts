@@ -3,11 +3,13 @@
  * handshake to reading the answer. At the limit of connections the oldest one makes room, so
  * silent connections cannot keep probes and scrapes out.
  */
+
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { type AddressInfo, createServer as createListener, type Socket } from "node:net";
 import type { Clock } from "@titan/bitcask";
 import { reasonOf } from "@titan/platform";
+import { hostOf, splitAddress } from "../config/addresses.js";
 import type { Logger } from "../logger.js";
 import { NodeError } from "../node-error.js";
 import type { NodeTls } from "../tls/node-tls.js";
@@ -23,7 +25,7 @@ export interface Page {
   readonly contentType?: string;
 }
 
-export interface HttpPortDeps {
+interface HttpPortDeps {
   /** By path. */
   readonly pages: ReadonlyMap<string, () => Page | Promise<Page>>;
   readonly clock: Pick<Clock, "schedule">;
@@ -59,8 +61,8 @@ export async function openHttpPort(address: string, deps: HttpPortDeps): Promise
     });
     http.emit("connection", socket);
   });
-  const host = address.slice(0, address.lastIndexOf(":"));
-  listener.listen(Number(address.slice(host.length + 1)), host.replace(/^\[|\]$/g, ""));
+  const { host, port } = splitAddress(address);
+  listener.listen(port, hostOf(address));
   await once(listener, "listening").catch((cause: unknown) => {
     const message = `cannot listen on ${address}: ${reasonOf(cause)}. Choose another --http-addr`;
     throw new NodeError("NODE_ADDRESS", message, { cause });

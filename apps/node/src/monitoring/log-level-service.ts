@@ -7,10 +7,10 @@ import { z } from "zod";
 import type { ClusterFoundation } from "../cluster/open-cluster.js";
 import { decodeJson, encodeJson } from "../json.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
+import { COMPONENTS, LOG_LEVELS, type LogLevels } from "../logger.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import { timeLeft } from "../services/call-deadline.js";
 import type { Calls } from "../services/calls.js";
-import { COMPONENTS, LOG_LEVELS, type LogLevels } from "./log-levels.js";
 
 const PEER_TIMEOUT_MS = 3_000;
 const LEVELS = [...LOG_LEVELS, "default"] as const;

@@ -1,14 +1,13 @@
 /** Puts together the monitoring that the settings ask for. What is off is not even loaded. */
+
 import type { Clock } from "@titan/bitcask";
 import type { HostObserver } from "@titan/raft";
 import type { Settings } from "../config/settings.js";
-import type { Logger } from "../logger.js";
+import { type Logger, loggerOf } from "../logger.js";
 import type { NodeTls } from "../tls/node-tls.js";
-import { CallMonitor } from "./call-monitor.js";
+import { CallMonitor, SlowLog } from "./call-monitor.js";
 import type { HttpPort, Page } from "./http-port.js";
-import { loggerOf } from "./log-levels.js";
 import { liveness, readiness, type WatchedParts } from "./probes.js";
-import { SlowLog } from "./slow-log.js";
 import type { Spans } from "./spans.js";
 
 const DEFAULT_SLOW_MS = 500;

@@ -1,10 +1,10 @@
 /** All metrics of one node. This file and prom-client are loaded only with `--http-addr`. */
+
 import type { Clock } from "@titan/bitcask";
 import { Registry } from "prom-client";
 import { VERSION } from "../version.js";
 import type { CallMonitor } from "./call-monitor.js";
 import { clusterMetrics } from "./cluster-metrics.js";
-import { DiskSpace } from "./disk-space.js";
 import { callMetrics, probeEventLoop, raftMetrics } from "./event-metrics.js";
 import type { Page } from "./http-port.js";
 import { readiness, type WatchedParts } from "./probes.js";
@@ -128,4 +128,32 @@ function declareProcess(add: Sampler<Watched>): void {
     "Time that the event loop was not idle.",
     () => performance.eventLoopUtilization().active / 1000,
   );
+}
+
+const READ_EVERY_MS = 2_000;
+
+/** Reads the free disk space in the background, so that a disk that hangs cannot hang a scrape. */
+class DiskSpace {
+  /** Undefined before the first reading, and after one that failed. */
+  freeBytes: number | undefined;
+  readonly #clock: Clock;
+  #cancel: (() => void) | undefined;
+  #isStopped = false;
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  /** Keeps reading until stopped. Never rejects. */
+  async follow(read: () => Promise<number>): Promise<void> {
+    const bytes = await read().catch(() => undefined);
+    this.freeBytes = bytes && Math.min(bytes, Number.MAX_SAFE_INTEGER);
+    if (this.#isStopped) return;
+    this.#cancel = this.#clock.schedule(READ_EVERY_MS, () => void this.follow(read));
+  }
+
+  stop(): void {
+    this.#isStopped = true;
+    this.#cancel?.();
+  }
 }

@@ -224,7 +224,7 @@ interface OutgoingCallInit {
 }
 
 /** A call of this node to a peer, from the moment that it is queued until it is answered or given up. */
-export class OutgoingCall implements QueuedRecord {
+class OutgoingCall implements QueuedRecord {
   readonly kind = RECORD.request;
   readonly epoch: number;
   readonly sequence: number;

@@ -25,7 +25,7 @@ import {
 import { PeerLink } from "./peer-link.js";
 import { PEER_STREAM_HEADER } from "./peer-record.js";
 
-export interface PeerNetworkDeps {
+interface PeerNetworkDeps {
   /** Of this node. */
   readonly nodeNumber: number;
   /** Not started; see {@link PeerNetwork.transport}. */
@@ -182,12 +182,12 @@ const TRACEPARENT_BYTES = 55;
 /** The calls that do a client's work. */
 const MONITORED: ReadonlySet<PeerMethod> = new Set<PeerMethod>(["propose", "read", "scan"]);
 
-export function withTraceparent(traceparent: string, body: Uint8Array): Uint8Array {
+function withTraceparent(traceparent: string, body: Uint8Array): Uint8Array {
   return Buffer.concat([Buffer.alloc(TRACEPARENT_BYTES, traceparent, "latin1"), body]);
 }
 
 /** The handlers of both forms of a method. A node that does not trace still serves both. */
-export function handlersOf(
+function handlersOf(
   method: PeerMethod,
   handler: PeerHandler,
   monitor: CallMonitor | undefined,

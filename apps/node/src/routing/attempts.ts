@@ -9,7 +9,7 @@
 import type { Random } from "@titan/bitcask";
 import { type CallLimits, Deadline } from "../call-limits.js";
 import { KvError, type KvErrorCode } from "../kv/kv-error.js";
-import { isDamage } from "../shard/damaged-value.js";
+import { isDamage } from "../shard/replica-errors.js";
 import { backoffMs, type Timers } from "../waiting.js";
 import type { ShardAccess } from "./shard-access.js";
 import type { ClusterView, ShardRoutes, Tried } from "./shard-routes.js";

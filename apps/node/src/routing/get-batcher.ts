@@ -5,7 +5,7 @@
 
 import type { CallLimits } from "../call-limits.js";
 import { SharedTrace } from "../monitoring/call-trace.js";
-import { isDamage } from "../shard/damaged-value.js";
+import { isDamage } from "../shard/replica-errors.js";
 import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
 import type { ReadCall } from "./peer-bodies.js";
 

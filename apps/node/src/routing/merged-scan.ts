@@ -77,7 +77,7 @@ function enqueue(queue: ShardCursor[], cursor: ShardCursor, reverse: boolean): v
 export type FetchPage = (range: ShardRange) => Promise<ShardPage>;
 
 /** Holds at most two pages. */
-export class ShardCursor {
+class ShardCursor {
   readonly #fetch: FetchPage;
   #range: ShardRange;
   #page: ShardPage | undefined;

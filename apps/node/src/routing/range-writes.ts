@@ -222,7 +222,7 @@ const READ_AHEAD = 2;
  * Works out how many of the first free keys of a range each shard has. It only reads.
  * @returns every shard that has a free key, in the order of the keys that are left on them
  */
-export async function planTake(
+async function planTake(
   { range, limit, maxBytes }: ShardTake,
   shards: readonly number[],
   fetch: Fetch,

@@ -9,7 +9,7 @@ import type { ShardChange, ShardHistory } from "../shard/shard-replica.js";
 import { type FeedMember, type HistoryFeed, type HistoryFeeds, POLL_MS } from "./history-feed.js";
 import { type HistoryReader, untilGone } from "./history-reader.js";
 
-export interface ShardFollowerDeps {
+interface ShardFollowerDeps {
   readonly reader: HistoryReader;
   readonly feeds: HistoryFeeds;
   /** Whether the watch is of a change's key. */

@@ -5,7 +5,8 @@
  * Those of a single key are found by it. The others are an interval tree: the spans in the order of their first keys, read as
  * a balanced binary tree whose middle is the root, with the furthest end below each node.
  */
-import { nameOf } from "../shard/name-of.js";
+
+import { nameOf } from "../kv/keyspace.js";
 import { isWithin, type KeySpan } from "./scan-range.js";
 
 interface Placed<Item> {

@@ -1,13 +1,14 @@
 /** Bounds the work that is under way at once, and shares it fairly among clients. */
+
 import { setMaxListeners } from "node:events";
 import { KvError } from "../kv/kv-error.js";
-import type { ClientRates } from "../limits/client-rates.js";
 import { FairShare } from "../limits/fair-share.js";
 import type { Quotas } from "../limits/quotas.js";
+import type { ClientRates } from "../limits/rates.js";
 import type { Caller } from "./caller.js";
 
 /** How much may be under way. {@link FairShare} adds a reserve to the limits of the node. */
-export interface AdmissionLimits {
+interface AdmissionLimits {
   readonly concurrentRequests: number;
   /** Of `concurrentRequests`, how many may be scans. */
   readonly concurrentScans: number;

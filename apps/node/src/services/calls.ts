@@ -7,8 +7,7 @@
 import type { CallContext } from "nice-grpc";
 import type { CallLimits } from "../call-limits.js";
 import { invalidField } from "../kv/kv-error.js";
-import type { CallMonitor } from "../monitoring/call-monitor.js";
-import { beginCall, withTrace } from "../monitoring/client-calls.js";
+import { beginCall, type CallMonitor, withTrace } from "../monitoring/call-monitor.js";
 import { endOf } from "../waiting.js";
 import { type Admission, clientOf } from "./admission.js";
 import { timeLeft } from "./call-deadline.js";
@@ -23,19 +22,19 @@ export type Unary<Request, Response> = (
 ) => Promise<Response>;
 
 /** A server-streaming method as nice-grpc takes it. */
-export type Streaming<Request, Response> = (
+type Streaming<Request, Response> = (
   request: Request,
   context: CallContext,
 ) => AsyncGenerator<Response, void, undefined>;
 
 /** A method with streams in both directions as nice-grpc takes it. */
-export type Duplex<Request, Response> = (
+type Duplex<Request, Response> = (
   requests: AsyncIterable<Request>,
   context: CallContext,
 ) => AsyncGenerator<Response, void, undefined>;
 
 /** What came of a call that came with others. */
-export type PipelinedResult<Answer> =
+type PipelinedResult<Answer> =
   | { readonly type: "answer"; readonly answer: Answer }
   | { readonly type: "failure"; readonly failure: FailureStatus };
 

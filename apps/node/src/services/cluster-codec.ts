@@ -9,7 +9,6 @@ import {
   type ShardStatus as WireShardStatus,
 } from "@titan/proto";
 import type { Cluster } from "../cluster/cluster.js";
-import type { Self } from "../cluster/join/introduction.js";
 import {
   type ClusterMap,
   holdersOf,
@@ -17,6 +16,7 @@ import {
   type MapShard,
   presentNodes,
 } from "../cluster/map/cluster-map.js";
+import type { Self } from "../cluster/map/genesis.js";
 import type { NodeReport } from "../cluster/node-report.js";
 import {
   addressList,

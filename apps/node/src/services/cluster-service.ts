@@ -10,7 +10,7 @@ import type { ClusterAdmin } from "../cluster/cluster-admin.js";
 import type { Calls } from "./calls.js";
 import { fromClusterNode, toMapResponse } from "./cluster-codec.js";
 
-export interface ClusterServiceDeps {
+interface ClusterServiceDeps {
   readonly status: () => Promise<GetStatusResponse>;
   readonly hello: (request: HelloRequest) => HelloResponse;
   /** @throws KvError `NOT_SERVING` as long as the node belongs to no cluster */

@@ -10,22 +10,22 @@ import { serveTransfers } from "../balancer/replica-change.js";
 import type { Cluster } from "../cluster/cluster.js";
 import { ClusterAdmin } from "../cluster/cluster-admin.js";
 import type { ClusterDialer } from "../cluster/join/cluster-dialer.js";
-import { answerHello, type Self } from "../cluster/join/introduction.js";
+import { answerHello } from "../cluster/join/introduction.js";
 import { type NodeIdentity, randomHex } from "../cluster/join/node-identity.js";
 import type { ReservedPort } from "../cluster/join/reserved-port.js";
 import { usualKeyMemory } from "../cluster/key-memory.js";
+import type { Self } from "../cluster/map/genesis.js";
 import type { ClusterFoundation } from "../cluster/open-cluster.js";
 import { raiseFeatureLevel, whileFounding } from "../cluster/raise-feature-level.js";
-import { advertisedAddress } from "../config/cluster-addresses.js";
+import { advertisedAddress } from "../config/addresses.js";
 import type { PlacedSettings, Settings } from "../config/settings.js";
 import { KvError, started } from "../kv/kv-error.js";
 import type { KvLimits } from "../kv/limits.js";
-import { ClientRates } from "../limits/client-rates.js";
 import { createQuotaService } from "../limits/quota-service.js";
-import type { Logger } from "../logger.js";
+import { ClientRates } from "../limits/rates.js";
+import { type Logger, loggerOf } from "../logger.js";
 import type { CallMonitor } from "../monitoring/call-monitor.js";
 import { createMonitoringService } from "../monitoring/log-level-service.js";
-import { loggerOf } from "../monitoring/log-levels.js";
 import { Router } from "../routing/router.js";
 import { servePeers } from "../routing/shard-access.js";
 import type { StoreFailure } from "../store-failure.js";
@@ -45,7 +45,7 @@ import { createPipelineService, type PipelinedShards } from "./pipeline-service.
 import { SERVED_NAMES } from "./reflection-service.js";
 import { RpcErrors } from "./rpc-error.js";
 
-export interface GrpcFrontEndDeps {
+interface GrpcFrontEndDeps {
   readonly access: AccessControl;
   readonly ports: StorePorts;
   readonly logger: Logger;

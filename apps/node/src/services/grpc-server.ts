@@ -7,10 +7,10 @@ import { reasonOf } from "@titan/platform";
 import { type Methods, SERVICES, ServerReflectionDefinition } from "@titan/proto";
 import { createServer, type ServiceImplementation } from "nice-grpc";
 import { HealthDefinition } from "nice-grpc-server-health";
-import { splitAddress } from "../config/cluster-addresses.js";
+import { hostOf, splitAddress } from "../config/addresses.js";
+import { maxMessageBytes } from "../config/message-sizes.js";
 import type { Settings } from "../config/settings.js";
 import type { Logger } from "../logger.js";
-import { maxMessageBytes } from "../message-sizes.js";
 import { NodeError } from "../node-error.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { SecureGrpcPort } from "../tls/secure-grpc-port.js";
@@ -151,18 +151,17 @@ const ALL_ADDRESSES: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
  * connections by force only with its statistics on, which cost each call something.
  * What is connected to one address of this process.
  */
-export class ServerSockets {
+class ServerSockets {
   readonly #sockets = new Set<Socket>();
   readonly #host: string | undefined;
   #port: number;
 
   /** Counts from the first connection on, so it is made before the server listens. */
   constructor(address: string) {
-    const { host, port } = splitAddress(address);
-    const plain = host.replace(/^\[|\]$/g, "");
+    const plain = hostOf(address);
     // A name may stand for several addresses.
     this.#host = isIP(plain) > 0 && !ALL_ADDRESSES.has(plain) ? plain : undefined;
-    this.#port = port;
+    this.#port = splitAddress(address).port;
     subscribe(ACCEPTED, this.#onAccepted);
   }
 

@@ -6,7 +6,7 @@ import { type CallContext, ServerError, type ServiceImplementation, Status } fro
 import { HealthDefinition } from "nice-grpc-server-health";
 
 /** What the node says of a service. */
-export type Health = "serving" | "not-serving";
+type Health = "serving" | "not-serving";
 
 type CheckResponse = (typeof HealthDefinition)["methods"]["check"]["responseType"];
 type ServingStatus = ReturnType<CheckResponse["decode"]>["status"];

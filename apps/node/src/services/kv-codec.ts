@@ -158,7 +158,7 @@ export function fromEntry(key: Uint8Array, entry: Entry, nowMs: number): KeyValu
 }
 
 /** What an answer was read from: a shard, up to a revision, by its clock. */
-export interface ReadFrom {
+interface ReadFrom {
   readonly shard: number;
   readonly shardRevision: Revision;
   readonly nowMs: number;

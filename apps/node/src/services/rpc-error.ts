@@ -149,7 +149,7 @@ const NO_METHOD = {
  * Puts the details of `error` into the trailer of `context`. The package offers that as a middleware only,
  * which wraps a call in two generators; run on failures only, it costs nothing else.
  */
-export async function putDetails(
+async function putDetails(
   error: RichServerError,
   context: Pick<CallContext, "trailer">,
 ): Promise<void> {
@@ -174,7 +174,7 @@ export async function putDetails(
 }
 
 /** An error as it travels with a call of its own. */
-export function toRichError(init: FailureStatus): RichServerError {
+function toRichError(init: FailureStatus): RichServerError {
   const { reason, metadata, retryMs } = init;
   const details: ErrorDetails[] = [
     ErrorInfo.fromPartial({ reason, domain: ERROR_DOMAIN, metadata: { ...metadata } }),

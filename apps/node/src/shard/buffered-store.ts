@@ -9,12 +9,12 @@
  * Bound: `bufferBytes` and one batch of commands, because no batch starts while `mustWrite` is set.
  */
 import type { BatchOperation, Bitcask, Clock, ScanOptions, Snapshot } from "@titan/bitcask";
+import { MAX_KEYSPACE_NUMBER, nameOf, toStoreKey } from "../kv/keyspace.js";
 import { ShardUsage } from "../limits/shard-usage.js";
-import { nameOf } from "./name-of.js";
-import { encodeHead, type ShardHead } from "./shard-head.js";
+import { isRetryableWrite } from "./replica-errors.js";
 import type { ResolvedShardOptions } from "./shard-options.js";
-import { isPassing } from "./store-failure.js";
-import { HEAD_KEY } from "./system-keys.js";
+import type { ShardRange } from "./shard-replica.js";
+import { encodeHead, HEAD_KEY, type ShardHead } from "./system-keys.js";
 
 const RETRY_MS = 500;
 /** Approximate bytes that a record takes beside its key and value. */
@@ -178,7 +178,7 @@ export class BufferedStore {
       await this.#db.batch(operations);
       return true;
     } catch (error) {
-      if (!isPassing(error) || this.#isGivenUp) {
+      if (!isRetryableWrite(error) || this.#isGivenUp) {
         this.#failure ??= { error };
         if (!this.#isGivenUp) this.#deps.onFailed(error);
         throw error;
@@ -259,4 +259,20 @@ function namesIn(range: KeyRange, names: Iterable<string>): string[] {
   }
   found.sort();
   return range.reverse === true ? found.reverse() : found;
+}
+
+const NOTHING = new Uint8Array(0);
+
+/** @param after a store key to continue after, in the range's direction */
+export function storeRange(range: ShardRange, after?: Uint8Array): KeyRange {
+  const { keyspace, from, afterFrom, reverse } = range;
+  if (after !== undefined && !reverse) return { gt: after, lt: endOf(range) };
+  const first = toStoreKey(keyspace, from);
+  const lt = after ?? endOf(range);
+  return afterFrom ? { gt: first, lt, reverse } : { gte: first, lt, reverse };
+}
+
+function endOf({ keyspace, to }: ShardRange): Uint8Array | undefined {
+  if (to.length > 0) return toStoreKey(keyspace, to);
+  return keyspace < MAX_KEYSPACE_NUMBER ? toStoreKey(keyspace + 1, NOTHING) : undefined;
 }

@@ -12,6 +12,7 @@
  */
 
 import { MalformedBytes } from "@titan/platform";
+import { nameOf } from "../kv/keyspace.js";
 import {
   checkRecords,
   headAt,
@@ -23,8 +24,6 @@ import {
   toChange,
   writeHead,
 } from "./history-record.js";
-import { nameOf } from "./name-of.js";
-import { type RecentValue, RecentValues } from "./recent-values.js";
 import type { ShardChange, ShardHistory } from "./shard-replica.js";
 import { revisionOf } from "./stored-record.js";
 
@@ -218,13 +217,9 @@ export class ChangeHistory {
       if (kind === "put-apart") this.#addLarge(head, undefined);
       else {
         const stored = bytes.subarray(end - storedBytes, end);
-        // Not a view, which would keep all of the bytes.
-        this.add(
-          kind,
-          revision,
-          storeKey,
-          storedBytes < LARGE_BYTES ? stored : Buffer.from(stored),
-        );
+        // A large value is kept as it is given, and a view would keep all of `bytes` alive.
+        const own = storedBytes < LARGE_BYTES ? stored : Buffer.from(stored);
+        this.add(kind, revision, storeKey, own);
       }
       at = end;
     }
@@ -353,4 +348,44 @@ function encodeRecord(place: Place, lookup: Lookup, withReferences: boolean): Bu
   const whole = Buffer.allocUnsafe(record.length + stored.length);
   whole.set(stored, writeHead(whole, 0, { ...headAt(segment.bytes, at), kind: "put" }));
   return whole;
+}
+
+/** A value of a history, while it is kept here. */
+interface RecentValue {
+  /** The stored record; undefined once newer ones took its place. */
+  stored: Uint8Array | undefined;
+}
+
+const RECENT_BYTES = 64 * 1024 * 1024;
+
+/**
+ * Values that are too large to be copied into histories, as long as they are new: of all shards of a node together, within a
+ * bound. An older one is in the store of its shard, unless its key has been written again.
+ */
+export class RecentValues {
+  readonly #maxBytes: number;
+  /** The oldest first. */
+  readonly #values = new Set<RecentValue>();
+  #bytes = 0;
+
+  constructor(maxBytes = RECENT_BYTES) {
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Keeps the newest value, whatever its size. */
+  add(value: RecentValue): void {
+    this.#values.add(value);
+    this.#bytes += value.stored?.length ?? 0;
+    for (const oldest of this.#values) {
+      if (this.#bytes <= this.#maxBytes || oldest === value) return;
+      this.drop(oldest);
+    }
+  }
+
+  /** Nobody asks for it any more. */
+  drop(value: RecentValue): void {
+    if (!this.#values.delete(value)) return;
+    this.#bytes -= value.stored?.length ?? 0;
+    value.stored = undefined;
+  }
 }

@@ -6,8 +6,16 @@
 import type { Clock, Snapshot } from "@titan/bitcask";
 import { MalformedBytes } from "@titan/platform";
 import type { Command } from "@titan/raft";
-import type { ChangeHistory } from "./change-history.js";
-import { historyFromLog } from "./history-from-log.js";
+import { type Entry, toRevision } from "../kv/entry.js";
+import { nameOf, toStoreKey } from "../kv/keyspace.js";
+import { KvError } from "../kv/kv-error.js";
+import { sleep } from "../waiting.js";
+import type { ChangeHistory, ChangeKind, Lookup } from "./change-history.js";
+import { decodeCommand, hasTrait } from "./commands/command-codec.js";
+import type { WritableState } from "./commands/definition.js";
+import { applyWrite, isKeyWrite, type ShardWrite } from "./commands/key-writes.js";
+import { removalsAt } from "./removal-journal.js";
+import { encodeStoredRecord, liveEntry, revisionOf } from "./stored-record.js";
 
 const INDEX_BYTES = 8;
 
@@ -53,5 +61,178 @@ function loadFile(history: ChangeHistory, index: number, file: Uint8Array): bool
   } catch (error) {
     if (!(error instanceof MalformedBytes)) throw error;
     return false; // Another release wrote it.
+  }
+}
+
+/** What is gone through, at most: watches that were at work when the node ended are not far behind. */
+const MOST = { commands: 4_096, bytes: 4 * 1024 * 1024 } as const;
+const COMMANDS_AT_ONCE = 64;
+
+interface Change {
+  readonly kind: ChangeKind;
+  readonly storeKey: Uint8Array;
+  /** Of a put. */
+  readonly stored: Uint8Array | undefined;
+}
+
+/**
+ * The history of a shard after a crash, which takes what was in memory: from the latest commands of the group's log, which are
+ * run again on what the store tells of the past.
+ *
+ * The store is as it is after all of them. So a key's value as of a command is known when the key was last written before the
+ * first of them, or by one of them. Most commands ask for no value. Where what one did cannot be known, the history begins
+ * behind it.
+ * Fills an empty history, as far as it can.
+ * @param commands up to the one that the store stands at, the newest first; their iterator
+ *   returns `true` if the shard never had an earlier one
+ * @param lookup into the store
+ */
+export async function historyFromLog(
+  history: ChangeHistory,
+  commands: Iterable<Command>,
+  lookup: Lookup,
+  clock: Pick<Clock, "schedule">,
+): Promise<void> {
+  const { latest, isAll } = await latestOf(commands, clock);
+  const [oldest] = latest;
+  if (oldest === undefined) return;
+  // A watch of a shard without commands stands at 0, before the entries that founded the group.
+  history.reset(isAll ? 0 : oldest.index - 1);
+  const past = new PastState(lookup, history.floor);
+  for (const [at, command] of latest.entries()) {
+    const { index } = command;
+    const changes = past.run(command);
+    if (changes === undefined) history.reset(index);
+    for (const { kind, storeKey, stored } of changes ?? []) {
+      history.add(kind, index, storeKey, stored);
+    }
+    if ((at + 1) % COMMANDS_AT_ONCE === 0) await sleep(clock, 0);
+  }
+}
+
+/** @returns in the order of the log */
+async function latestOf(
+  commands: Iterable<Command>,
+  clock: Pick<Clock, "schedule">,
+): Promise<{ readonly latest: readonly Command[]; readonly isAll: boolean }> {
+  const latest: Command[] = [];
+  let bytes = 0;
+  let isAll = false;
+  function* noteEnd(): Generator<Command> {
+    isAll = (yield* commands) === true;
+  }
+  try {
+    for (const command of noteEnd()) {
+      bytes += command.data.length;
+      latest.push(command);
+      if (latest.length >= MOST.commands || bytes >= MOST.bytes) break;
+      if (latest.length % COMMANDS_AT_ONCE === 0) await sleep(clock, 0);
+    }
+  } catch {
+    // What the log cannot read keeps no store from opening: whoever needs it will say so.
+  }
+  return { latest: latest.reverse(), isAll };
+}
+
+/** What a command asks for cannot be known any more. */
+class Unknowable extends Error {}
+
+class PastState implements WritableState {
+  readonly #lookup: Lookup;
+  /** Keys that were last written up to here are in the store as they were. */
+  #floor: number;
+  /** What the commands behind the floor have left; undefined: nothing. */
+  readonly #left = new Map<string, Uint8Array | undefined>();
+  #changes: Change[] = [];
+  #nowMs = 0;
+  revision = toRevision(0);
+
+  constructor(lookup: Lookup, floor: number) {
+    this.#lookup = lookup;
+    this.#floor = floor;
+  }
+
+  /** @returns undefined when it cannot be known what the command did */
+  run({ index, data }: Command): readonly Change[] | undefined {
+    this.revision = toRevision(index);
+    this.#changes = [];
+    try {
+      const { body, atMs, writeId } = decodeCommand(data);
+      this.#nowMs = Math.max(this.#nowMs, atMs);
+      if ("range" in body) return this.#findRemoved();
+      if (!isKeyWrite(body)) {
+        // Which keys an expiry or a dropped keyspace removed is recorded nowhere.
+        if (hasTrait(data, "walksKeys")) throw new Unknowable();
+        return [];
+      }
+      // One with a write id may be the repetition of an earlier one.
+      if (writeId !== undefined || !this.#apply(body)) this.#findWritten(body);
+      return this.#changes;
+    } catch {
+      // Be it that the disk cannot read a value.
+      this.#floor = index;
+      this.#left.clear();
+      return undefined;
+    }
+  }
+
+  nowMs(): number {
+    return this.#nowMs;
+  }
+
+  entry(storeKey: Uint8Array): Entry | undefined {
+    return liveEntry(this.#storedAt(storeKey), this.#nowMs);
+  }
+
+  exists(storeKey: Uint8Array): boolean {
+    return this.entry(storeKey) !== undefined;
+  }
+
+  put(storeKey: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
+    this.#note("put", storeKey, encodeStoredRecord(this.revision, expiresAtMs, value));
+  }
+
+  remove(storeKey: Uint8Array, kind: "delete" | "expire"): void {
+    this.#note(kind, storeKey, undefined);
+  }
+
+  #apply(write: ShardWrite): boolean {
+    try {
+      applyWrite(this, write);
+      return true;
+    } catch (error) {
+      if (error instanceof Unknowable) return false;
+      if (error instanceof KvError) return true; // It was refused, and changed nothing.
+      throw error;
+    }
+  }
+
+  #findRemoved(): readonly Change[] {
+    const removals = removalsAt(this.revision, this.#lookup);
+    if (removals === undefined) throw new Unknowable();
+    for (const { storeKey, kind } of removals) this.remove(storeKey, kind);
+    return this.#changes;
+  }
+
+  /** A write of one key shows in the store when it was the key's last. */
+  #findWritten(write: ShardWrite): void {
+    if (!("key" in write)) throw new Unknowable();
+    const storeKey = toStoreKey(write.keyspace, write.key);
+    const stored = this.#lookup(storeKey);
+    if (stored === undefined || revisionOf(stored) !== this.revision) throw new Unknowable();
+    this.#note("put", storeKey, stored);
+  }
+
+  #note(kind: ChangeKind, storeKey: Uint8Array, stored: Uint8Array | undefined): void {
+    this.#changes.push({ kind, storeKey, stored });
+    this.#left.set(nameOf(storeKey), stored);
+  }
+
+  #storedAt(storeKey: Uint8Array): Uint8Array | undefined {
+    const name = nameOf(storeKey);
+    if (this.#left.has(name)) return this.#left.get(name);
+    const stored = this.#lookup(storeKey);
+    if (stored === undefined || revisionOf(stored) > this.#floor) throw new Unknowable();
+    return stored;
   }
 }

@@ -12,8 +12,8 @@ import { fromStoreKey, keyspaceOf } from "../kv/keyspace.js";
 import type { ShardChange } from "./shard-replica.js";
 import { decodeStoredRecord, STORED_RECORD_HEADER_BYTES } from "./stored-record.js";
 
-export const HISTORY_KINDS = ["put", "delete", "expire", "put-apart"] as const;
-export type HistoryKind = (typeof HISTORY_KINDS)[number];
+const HISTORY_KINDS = ["put", "delete", "expire", "put-apart"] as const;
+type HistoryKind = (typeof HISTORY_KINDS)[number];
 
 export const RECORD_HEADER_BYTES = 17;
 const PUT_APART = HISTORY_KINDS.indexOf("put-apart");

@@ -5,11 +5,11 @@
  * The head of a busy queue is a long run of held keys. Such runs are cached, so that a take can seek
  * past them. The cache may differ between replicas: it changes the cost of a take, never its result.
  */
-import type { StoreReader } from "./buffered-store.js";
+
+import { nameOf } from "../kv/keyspace.js";
+import { type StoreReader, storeRange } from "./buffered-store.js";
 import { isStepFull } from "./commands/definition.js";
-import { nameOf } from "./name-of.js";
 import type { ShardRange } from "./shard-replica.js";
-import { storeRange } from "./store-range.js";
 import { dueOf, HOLD_PREFIX, holdKey, type RecordWriter } from "./system-keys.js";
 
 /** Most holds of one shard, which bounds their memory and the keys that one take passes over. */

@@ -1,12 +1,7 @@
 /** A shard's replica on this node: its group, its state, and what its leader does unasked. */
-import type { BitcaskPorts, BitcaskStats, Snapshot } from "@titan/bitcask";
-import {
-  type Command,
-  type GroupOptions,
-  isRaftHostError,
-  type RaftGroup,
-  type RaftHost,
-} from "@titan/raft";
+
+import type { BitcaskStats, Snapshot } from "@titan/bitcask";
+import { type GroupOptions, isRaftHostError, type RaftGroup, type RaftHost } from "@titan/raft";
 import {
   type CallLimits,
   checkLimits,
@@ -21,7 +16,6 @@ import type { KvError } from "../kv/kv-error.js";
 import type { ShardUsage } from "../limits/shard-usage.js";
 import { traced } from "../monitoring/call-trace.js";
 import { sleep, waitFor } from "../waiting.js";
-import type { ShardChecksum } from "./checksum-book.js";
 import {
   COMMAND_HEADER_BYTES,
   hasTrait,
@@ -29,88 +23,49 @@ import {
   stampCommand,
   writesNothing,
 } from "./commands/command-codec.js";
-import { isDamage } from "./damaged-value.js";
-import { notLeader, toShardError } from "./raft-failure.js";
 import { ReadBarrier } from "./read-barrier.js";
-import { assertRunning, damageOf, lostAnswer, memoryFull, tooShort } from "./replica-refusals.js";
+import {
+  assertRunning,
+  damageOf,
+  isDamage,
+  lostAnswer,
+  memoryFull,
+  notLeader,
+  tooShort,
+  toShardError,
+} from "./replica-errors.js";
+import type { ShardChecksum } from "./shard-checksums.js";
 import { ShardClock, waitsForTime } from "./shard-clock.js";
 import { removeShardDirectory } from "./shard-directory.js";
-import { ShardMachine } from "./shard-machine.js";
+import { ShardMachine, type ShardMachineDeps } from "./shard-machine.js";
 import { resolveShardOptions, type ShardOptions } from "./shard-options.js";
 import { readKeys, readPage } from "./shard-reads.js";
-import type {
-  Freshness,
-  PageSize,
-  ReadEntry,
-  ShardHistory,
-  ShardPage,
-  ShardRange,
-  ShardReplica,
-  ShardStatus,
+import {
+  type Freshness,
+  type PageSize,
+  type ReadEntry,
+  type ShardHistory,
+  type ShardPage,
+  type ShardRange,
+  type ShardReplica,
+  type ShardStatus,
+  shardStatus,
 } from "./shard-replica.js";
-import { shardStatus } from "./shard-status.js";
 import { ShardUpkeeper } from "./shard-upkeep.js";
 
-export interface ShardReplicaInit {
+interface ShardReplicaInit extends Omit<ShardMachineDeps, "options" | "lostBy"> {
   readonly shard: number;
-  /** The replica's own, made if it is not there. */
-  readonly directory: string;
   /** The nodes that found the group, if this node is one of them; see `GroupInit.founders`. */
   readonly founders?: readonly number[];
-  readonly ports: BitcaskPorts;
   readonly time: ClusterTime;
   /** Keyspaces whose keys are to be removed, by the cluster map. @default none */
   readonly droppedKeyspaces?: () => readonly number[];
   readonly options?: ShardOptions;
   readonly group?: GroupOptions;
-  /** Whether the shard has no other replica. @default it has */
-  readonly isAlone?: () => boolean;
-  /** Index up to which the group's log knows its entries to be committed. @default 0 */
-  readonly committed?: () => number;
-  /** See `ShardMachineDeps.commands`. */
-  readonly commands?: (through: number) => Iterable<Command>;
-  /** See `ShardMachineDeps.syncLog`. */
-  readonly syncLog?: () => Promise<void>;
   /** Whether keys take all the memory that they may on this node. @default never */
   readonly isMemoryFull?: () => boolean;
   /** Why the leader must not propose a command, such as a quota. @default nothing */
   readonly refusalOf?: (command: Uint8Array) => KvError | undefined;
-  /** Told when a full disk holds up the replica, with each try. */
-  readonly onStalled?: (error: unknown) => void;
-  /** Told when the store could not be closed in good order. Nothing is lost: the group's log has it. */
-  readonly onCloseFailed?: (error: unknown) => void;
-}
-
-/** What the node that keeps a replica has of it. */
-export interface OpenShardReplica extends ShardReplica {
-  /** For changes of members and of the leader. */
-  readonly group: RaftGroup;
-  /** How old this replica's state is at most, as far as it can prove. */
-  readonly stalenessMs: number;
-  /**
-   * The digest of the state as of a `checksum` command, whose revision is `index`. Waits until this replica has applied it.
-   * @returns undefined when it cannot say: it did not see the command, or not since it was opened
-   */
-  checksum(index: number, limits: CallLimits): Promise<ShardChecksum | undefined>;
-  /** A frozen view of the store, which the caller releases, and the shard's time. */
-  pin(freshness: Freshness, limits: CallLimits): Promise<{ view: Snapshot; nowMs: number }>;
-  /** What this replica's disk has lost: another one is to take its place. `undefined` as long as nothing is known. */
-  readonly damage: KvError | undefined;
-  /** Undefined while the store is not open. */
-  storeStats(): BitcaskStats | undefined;
-  /** Memory that the store's keys take. */
-  readonly keydirBytes: number;
-  /** What keyspaces hold as of `appliedIndex`; undefined while the store is not open. */
-  readonly usage: ShardUsage | undefined;
-  readonly appliedIndex: number;
-  /** False when the damage is such that this replica answers nothing any more. */
-  readonly hasState: boolean;
-  /** Whether this replica holds a key of a keyspace. */
-  holdsKeyspace(keyspace: number): boolean;
-  /** Closes group and state, which stay on disk. */
-  close(): Promise<void>;
-  /** Closes the group, which this node has been removed from, and removes all of it from disk. */
-  destroy(): Promise<void>;
 }
 
 /** A checkpoint costs a sync of the store, and bounds the entries that a start reads again. */
@@ -143,7 +98,7 @@ export async function openShardReplica(
     if (isBehind && !lostBy && !init.isAlone?.()) return openShardReplica(host, init, error);
     throw error;
   }
-  return new RaftShardReplica({ host, init, machine, group });
+  return new OpenShardReplica(host, init, machine, group);
 }
 
 /** Changes, and bytes of them, in one answer: it ends behind the revision that reaches them. */
@@ -165,7 +120,7 @@ const TICK_MS = 100;
 const MOST_TICK_SHARE = 0.1;
 const UPKEEP_LIMITS: CallLimits = { timeoutMs: 5_000 };
 
-class RaftShardReplica implements OpenShardReplica {
+export class OpenShardReplica implements ShardReplica {
   readonly shard: number;
   readonly group: RaftGroup;
   readonly #host: RaftHost;
@@ -177,13 +132,7 @@ class RaftShardReplica implements OpenShardReplica {
   /** What a read has met. */
   #damage: KvError | undefined;
 
-  constructor(parts: {
-    readonly host: RaftHost;
-    readonly init: ShardReplicaInit;
-    readonly machine: ShardMachine;
-    readonly group: RaftGroup;
-  }) {
-    const { host, init, machine, group } = parts;
+  constructor(host: RaftHost, init: ShardReplicaInit, machine: ShardMachine, group: RaftGroup) {
     this.shard = init.shard;
     this.group = group;
     this.#host = host;
@@ -218,6 +167,7 @@ class RaftShardReplica implements OpenShardReplica {
     return this.#barrier.stalenessMs;
   }
 
+  /** What this replica's disk has lost, if anything: another replica is to take its place. */
   get damage(): KvError | undefined {
     return this.#machine.loss ?? this.#damage ?? damageOf(this.group);
   }
@@ -226,6 +176,7 @@ class RaftShardReplica implements OpenShardReplica {
     return this.#machine.stats()?.keydirBytes ?? 0;
   }
 
+  /** What keyspaces hold as of `appliedIndex`; undefined while the store is not open. */
   get usage(): ShardUsage | undefined {
     return this.#machine.usage;
   }
@@ -234,6 +185,7 @@ class RaftShardReplica implements OpenShardReplica {
     return this.#machine.appliedIndex;
   }
 
+  /** False when the damage is such that this replica answers nothing any more. */
   get hasState(): boolean {
     return this.#machine.loss === undefined;
   }
@@ -285,10 +237,7 @@ class RaftShardReplica implements OpenShardReplica {
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
     if (freshness.type === "linearizable" && this.#isOverdue()) await this.#passDue(limits);
     const { clock } = this.#init.ports;
-    const pause = async (): Promise<void> => {
-      await sleep(clock, 0);
-      checkLimits(limits);
-    };
+    const pause = () => sleep(clock, 0).then(() => checkLimits(limits));
     const step = limits.trace?.begin("store.read", this.shard);
     try {
       const page = await readPage(this.#machine, range, size, pause, this.#clock.nowMs());
@@ -322,6 +271,7 @@ class RaftShardReplica implements OpenShardReplica {
     return this.#look(() => machine.changes(from, CHANGES_PAGE));
   }
 
+  /** The digest as of the checksum command at `index`; undefined if this run has not applied it. */
   async checksum(index: number, limits: CallLimits): Promise<ShardChecksum | undefined> {
     assertRunning(this.group, this.#machine.loss);
     const known = this.#damage;
@@ -337,6 +287,7 @@ class RaftShardReplica implements OpenShardReplica {
     }
   }
 
+  /** A frozen view of the store, which the caller releases, and the shard's time. */
   async pin(freshness: Freshness, limits: CallLimits): Promise<{ view: Snapshot; nowMs: number }> {
     this.#assertState();
     await this.#barrier.pass(freshness, limits);
@@ -376,6 +327,7 @@ class RaftShardReplica implements OpenShardReplica {
     await this.#end(this.#host.closeGroup(this.group.id));
   }
 
+  /** Closes a group that this node has been removed from, and deletes all of it from disk. */
   async destroy(): Promise<void> {
     this.#upkeep.stop();
     await this.#end(this.#host.removeGroup(this.group.id));

@@ -11,7 +11,7 @@ import type { RaftGroup } from "@titan/raft";
 import { type CallLimits, checkLimits, unlessCancelled } from "../call-limits.js";
 import { KvError } from "../kv/kv-error.js";
 import { waitFor } from "../waiting.js";
-import { toShardError } from "./raft-failure.js";
+import { toShardError } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness } from "./shard-replica.js";
 

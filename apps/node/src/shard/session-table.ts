@@ -19,11 +19,11 @@
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
+import { nameOf } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import type { StoreReader } from "./buffered-store.js";
 import { refusal, type ShardRefusal, type WriteId } from "./commands/definition.js";
 import { isTakeResult } from "./commands/range-commands.js";
-import { nameOf } from "./name-of.js";
 import type { ShardState } from "./shard-state.js";
 import {
   ANSWER_PREFIX,
@@ -37,9 +37,9 @@ import {
 export const MAX_SESSIONS = 4096;
 export const MAX_UNCONFIRMED = 256;
 export const MAX_ANSWER_BYTES = 65_536;
-export const MAX_SESSION_ID_BYTES = 64;
-export const MAX_ANSWERS = 65_536;
-export const MAX_ANSWERS_BYTES = 64 * 1024 * 1024;
+const MAX_SESSION_ID_BYTES = 64;
+const MAX_ANSWERS = 65_536;
+const MAX_ANSWERS_BYTES = 64 * 1024 * 1024;
 const VERSION = 1;
 /** Sessions that one command ends for their idleness; each may have 256 records. */
 const EXPIRED_AT_ONCE = 16;
@@ -61,7 +61,7 @@ interface Answer {
 }
 
 /** What to do with a write of a session. */
-export type Verdict =
+type Verdict =
   | { readonly kind: "fresh" }
   | { readonly kind: "again"; readonly answer: Uint8Array }
   | { readonly kind: "refused"; readonly refusal: ShardRefusal };

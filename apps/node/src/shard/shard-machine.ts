@@ -12,25 +12,21 @@ import {
   type Snapshot,
 } from "@titan/bitcask";
 import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@titan/raft";
-import { reencryptStore } from "../encryption/reencrypt-store.js";
 import { KvError } from "../kv/kv-error.js";
 import { BufferedStore, type StoreReader } from "./buffered-store.js";
 import { ChangeHistory } from "./change-history.js";
-import { ChecksumBook, type ShardChecksum } from "./checksum-book.js";
 import { hasTrait } from "./commands/command-codec.js";
 import { CommandRunner } from "./commands/command-runner.js";
-import { lostStore } from "./damaged-value.js";
 import { loadEarlier, toHistoryFile } from "./earlier-history.js";
+import { isLoss, lostStore } from "./replica-errors.js";
 import { SessionTable } from "./session-table.js";
+import { type ShardChecksum, ShardChecksums } from "./shard-checksums.js";
 import { ShardDirectory } from "./shard-directory.js";
-import { decodeHead, EMPTY_HEAD, encodeHead, type ShardHead } from "./shard-head.js";
-import { type ResolvedShardOptions, storeOptions } from "./shard-options.js";
+import { type ResolvedShardOptions, reencryptStore, storeOptions } from "./shard-options.js";
 import type { ShardHistory } from "./shard-replica.js";
+import { readSnapshot, takeSnapshot } from "./shard-snapshot.js";
 import { ShardState } from "./shard-state.js";
-import { readSnapshot } from "./snapshot-stream.js";
-import { isLoss } from "./store-failure.js";
-import { HEAD_KEY } from "./system-keys.js";
-import { takeSnapshot } from "./take-snapshot.js";
+import { encodeHead, HEAD_KEY, readShardHead } from "./system-keys.js";
 
 export interface ShardMachineDeps {
   /** The replica's own, made if it is not there. */
@@ -47,8 +43,6 @@ export interface ShardMachineDeps {
   readonly commands?: (through: number) => Iterable<Command>;
   /** Syncs a log that does not sync each write, so that a synced store is never ahead of it. */
   readonly syncLog?: () => Promise<void>;
-  /** Told when the replica has lost what it needs to go on. */
-  readonly onLost?: (error: unknown) => void;
   /** Told when a full disk holds up the shard, with each try. */
   readonly onStalled?: (error: unknown) => void;
   /** Told when the store could not be closed in good order. Nothing is lost: the group's log has it. */
@@ -77,7 +71,7 @@ export class ShardMachine implements OnDiskStateMachine {
   readonly #deps: ShardMachineDeps;
   readonly #directory: ShardDirectory;
   readonly #sessions = new SessionTable();
-  readonly #checksums: ChecksumBook;
+  readonly #checksums: ShardChecksums;
   readonly #listeners = new Set<() => void>();
   #opened: Opened | undefined;
   #appliedIndex = 0;
@@ -95,7 +89,7 @@ export class ShardMachine implements OnDiskStateMachine {
     this.#deps = deps;
     this.#directory = new ShardDirectory(deps.ports.fileSystem, deps.directory);
     this.history = new ChangeHistory(deps.options.history, deps.options.recentValues);
-    this.#checksums = new ChecksumBook(deps.ports.clock);
+    this.#checksums = new ShardChecksums(deps.ports.clock);
   }
 
   /** Revision of the last change that shows in reads; the history's floor when none is known. */
@@ -264,7 +258,7 @@ export class ShardMachine implements OnDiskStateMachine {
       const history = await readSnapshot(this.#deps.ports.fileSystem, path, snapshot.chunks);
       db = await this.#openStore(path);
       await reencryptStore(db, this.#deps.options.store.encryption);
-      const head = { ...headOf(db), index: snapshot.index };
+      const head = { ...readShardHead(db), index: snapshot.index };
       await db.batch([{ type: "put", key: HEAD_KEY, value: encodeHead(head) }], { sync: "always" });
       this.history.load(history);
       await this.#directory.take(number);
@@ -388,7 +382,6 @@ export class ShardMachine implements OnDiskStateMachine {
     this.#checksums.forget();
     const opened = this.#opened;
     this.#opened = undefined;
-    this.#deps.onLost?.(cause);
     await opened?.db.close().catch(() => undefined);
   }
 
@@ -398,7 +391,7 @@ export class ShardMachine implements OnDiskStateMachine {
 
   /** Goes on from what `db` holds. @returns the index that it stands at */
   #use(db: Bitcask): number {
-    const head = headOf(db);
+    const head = readShardHead(db);
     this.#sessions.load(db);
     const store = new BufferedStore(db, {
       clock: this.#deps.ports.clock,
@@ -422,7 +415,7 @@ export class ShardMachine implements OnDiskStateMachine {
 
   async #prepareRecall(db: Bitcask): Promise<void> {
     const { options, ports, commands } = this.#deps;
-    const { index } = headOf(db);
+    const { index } = readShardHead(db);
     this.history.reset(index);
     const most = 2 * options.history.bytes + HISTORY_FILE_OVERHEAD_BYTES;
     const file = await this.#directory.takeHistory(most);
@@ -451,9 +444,4 @@ export class ShardMachine implements OnDiskStateMachine {
 
 function notOpen(): KvError {
   return new KvError({ code: "NOT_SERVING", message: "the shard's store is not open" });
-}
-
-function headOf(db: Bitcask): ShardHead {
-  const bytes = db.getSync(HEAD_KEY);
-  return bytes === undefined ? EMPTY_HEAD : decodeHead(bytes);
 }

@@ -1,13 +1,15 @@
 /** Settings of a shard's replica. */
 
-import type { BitcaskOptions, BitcaskPorts } from "@titan/bitcask";
+import type { Bitcask, BitcaskOptions, BitcaskPorts, EncryptionOptions } from "@titan/bitcask";
 import { KEYSPACE_PREFIX_BYTES } from "../kv/keyspace.js";
 import { MAX_KEY_BYTES, MAX_TAKE_BYTES } from "../kv/limits.js";
-import type { HistoryLimits } from "./change-history.js";
-import { RecentValues } from "./recent-values.js";
+import { type HistoryLimits, RecentValues } from "./change-history.js";
 import { EXPIRY_KEY_OVERHEAD_BYTES } from "./system-keys.js";
 
 const MIB = 1024 * 1024;
+
+/** A batch is at most `flushBytes` and what one command adds; that is bounded by the size of an entry of the log. */
+const MAX_STORE_BATCH_BYTES = 1024 * MIB;
 
 export interface ShardOptions {
   /** Largest value of a user. The same as, or more than, what nodes admit. @default 67_108_864 (64 MiB) */
@@ -73,5 +75,15 @@ export function storeOptions(options: ResolvedShardOptions, ports: BitcaskPorts)
   };
 }
 
-/** A batch is at most `flushBytes` and what one command adds; that is bounded by the size of an entry of the log. */
-const MAX_STORE_BATCH_BYTES = 1024 * MIB;
+/**
+ * Rewrites the files of a store that are in the clear or under another key.
+ * @returns whether none is left; a damaged file cannot be rewritten
+ */
+export async function reencryptStore(
+  db: Bitcask,
+  encryption: EncryptionOptions | undefined,
+): Promise<boolean> {
+  const isDone = () => db.stats().files.every((file) => file.encryptionKeyId === encryption?.keyId);
+  if (!isDone()) await db.merge();
+  return isDone();
+}

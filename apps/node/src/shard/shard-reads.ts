@@ -5,12 +5,11 @@ import { toRevision } from "../kv/entry.js";
 import { fromStoreKey, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import type { ScanEntry } from "../kv/requests.js";
-import type { KeyRange, StoreReader } from "./buffered-store.js";
-import { isDamage, namingKey } from "./damaged-value.js";
+import { type KeyRange, type StoreReader, storeRange } from "./buffered-store.js";
+import { isDamage, isLoss, namingKey } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { PageSize, ReadEntry, ShardPage, ShardRange } from "./shard-replica.js";
-import { storeRange } from "./store-range.js";
-import { decodeStoredRecord } from "./stored-record.js";
+import { decodeStoredRecord, liveEntry } from "./stored-record.js";
 
 const NOTHING = new Uint8Array(0);
 /** Bytes that an entry takes in a page beside its key and value; an upper bound. */
@@ -31,10 +30,7 @@ export function readKeys(
   const shardRevision = toRevision(machine.appliedIndex);
   return keys.map((key) => {
     const stored = storedUnder(db, toStoreKey(keyspace, key));
-    if (stored === undefined) return { entry: undefined, nowMs, shardRevision };
-    const entry = decodeStoredRecord(stored);
-    const isExpired = entry.expiresAtMs !== undefined && entry.expiresAtMs <= machine.nowMs;
-    return { entry: isExpired ? undefined : entry, nowMs, shardRevision };
+    return { entry: liveEntry(stored, machine.nowMs), nowMs, shardRevision };
   });
 }
 
@@ -114,7 +110,7 @@ function keyBehind(db: StoreReader, options: KeyRange, last: Uint8Array | undefi
 
 function toPageError(error: unknown, stoppedAt: () => Uint8Array | undefined): unknown {
   if (!isBitcaskError(error)) return error;
-  if (error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED") {
+  if (isLoss(error)) {
     const key = stoppedAt();
     return key === undefined ? error : namingKey(error, key);
   }

@@ -1,8 +1,10 @@
 /** A shard's replica on this node, for those who route to it. */
 
+import type { NodeStatus } from "@titan/raft";
 import type { CallLimits } from "../call-limits.js";
 import type { Entry, Revision } from "../kv/entry.js";
 import type { ScanEntry } from "../kv/requests.js";
+import type { ShardMachine } from "./shard-machine.js";
 
 /** How fresh a read has to be. */
 export type Freshness =
@@ -127,4 +129,39 @@ export interface ReadEntry {
   readonly nowMs: number;
   /** The shard's revision up to which the answer is current. */
   readonly shardRevision: Revision;
+}
+
+/** What there is to see of a shard's replica. */
+export function shardStatus(
+  shard: number,
+  status: NodeStatus,
+  machine: Pick<ShardMachine, "stats" | "ownRecords">,
+): ShardStatus {
+  // A replica that has failed still says so.
+  const store = machine.stats();
+  const { voters, votersOutgoing, learners } = status.config;
+  return {
+    shard,
+    role: roleOf(status),
+    leader: status.leader,
+    term: status.term,
+    commitIndex: status.commitIndex,
+    appliedIndex: status.appliedIndex,
+    keys: Math.max(0, (store?.keys ?? 0) - machine.ownRecords),
+    liveBytes: store?.liveBytes ?? 0,
+    deadBytes: store?.deadBytes ?? 0,
+    dataFiles: store?.files.length ?? 0,
+    voters,
+    votersOutgoing,
+    learners,
+    lag: new Map(
+      status.members.map(({ id, match }) => [id, Math.max(0, status.lastIndex - match)]),
+    ),
+  };
+}
+
+function roleOf({ id, role, config }: NodeStatus): ShardStatus["role"] {
+  if (role === "leader") return "leader";
+  if (config.learners.includes(id)) return "learner";
+  return role === "follower" ? "follower" : "candidate";
 }

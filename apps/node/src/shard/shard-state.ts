@@ -3,13 +3,11 @@
 import { type Entry, type Revision, toRevision } from "../kv/entry.js";
 import type { BufferedStore, StoreReader } from "./buffered-store.js";
 import type { ChangeHistory } from "./change-history.js";
-import { isDamage, namingKey } from "./damaged-value.js";
 import { HoldTable } from "./hold-table.js";
 import { RemovalJournal } from "./removal-journal.js";
-import type { ShardHead } from "./shard-head.js";
-import { isLoss } from "./store-failure.js";
-import { decodeStoredRecord, encodeStoredRecord, expiryOf } from "./stored-record.js";
-import { dueOf, EXPIRY_PREFIX, expiryKey } from "./system-keys.js";
+import { isDamage, isLoss, namingKey } from "./replica-errors.js";
+import { encodeStoredRecord, expiryOf, liveEntry } from "./stored-record.js";
+import { dueOf, EXPIRY_PREFIX, expiryKey, type ShardHead } from "./system-keys.js";
 
 const NOTHING = new Uint8Array(0);
 const NO_EXPIRY = Number.POSITIVE_INFINITY;
@@ -19,24 +17,18 @@ export class ShardState {
   readonly removals: RemovalJournal;
   readonly #db: BufferedStore;
   readonly #history: ChangeHistory;
+  readonly #isAlone: () => boolean;
   #hasFailedRead = false;
   #index: number;
   #nowMs: number;
   #expiring: number;
   #earliestExpiryMs: number;
 
-  readonly #isAlone: () => boolean;
-
   /**
    * @param head where the store stands
    * @param isAlone whether there is no other replica, whose state would have to be the same
    */
-  constructor(
-    db: BufferedStore,
-    history: ChangeHistory,
-    head: ShardHead,
-    isAlone: () => boolean = () => false,
-  ) {
+  constructor(db: BufferedStore, history: ChangeHistory, head: ShardHead, isAlone: () => boolean) {
     this.#db = db;
     this.holds = new HoldTable(db, this);
     this.removals = new RemovalJournal(db, this);
@@ -112,10 +104,7 @@ export class ShardState {
 
   /** What a user's key holds by the shard's clock. */
   entry(storeKey: Uint8Array): Entry | undefined {
-    const stored = this.stored(storeKey);
-    if (stored === undefined) return undefined;
-    const entry = decodeStoredRecord(stored);
-    return entry.expiresAtMs !== undefined && entry.expiresAtMs <= this.#nowMs ? undefined : entry;
+    return liveEntry(this.stored(storeKey), this.#nowMs);
   }
 
   /** Whether a user's key is there by the shard's clock. */

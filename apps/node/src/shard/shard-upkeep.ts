@@ -8,7 +8,7 @@ import type { Clock } from "@titan/bitcask";
 import { decodeResult, encodeCommand } from "./commands/command-codec.js";
 import type { ShardUpkeep } from "./commands/upkeep-commands.js";
 
-export interface UpkeepDeps {
+interface UpkeepDeps {
   readonly clock: Pick<Clock, "schedule" | "monotonicMs">;
   readonly now: () => number;
   readonly isLeader: () => boolean;

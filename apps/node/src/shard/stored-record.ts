@@ -56,6 +56,13 @@ export function decodeStoredRecord(bytes: Uint8Array): Entry {
   };
 }
 
+/** The entry of a stored record, unless there is none or it has expired by `nowMs`. */
+export function liveEntry(stored: Uint8Array | undefined, nowMs: number): Entry | undefined {
+  if (stored === undefined) return undefined;
+  const entry = decodeStoredRecord(stored);
+  return entry.expiresAtMs !== undefined && entry.expiresAtMs <= nowMs ? undefined : entry;
+}
+
 /** Seven bytes behind one that is left 0. */
 function writeNumber(bytes: Uint8Array, at: number, value: number): void {
   let high = Math.floor(value / TWO_TO_32);

@@ -8,7 +8,10 @@
  *     5  hold               when it ends, and the store key of what is held, as in an expiry
  *     6  removals           slot (1 byte); see `removal-journal.ts`
  */
+
+import { ByteReader, ByteWriter } from "@titan/platform";
 import { SYSTEM_KEYSPACE } from "../kv/keyspace.js";
+import type { StoreReader } from "./buffered-store.js";
 
 const HEAD = 1;
 const SESSION = 2;
@@ -95,4 +98,37 @@ export function dueOf(key: Uint8Array): {
 
 function prefixOf(kind: number): Buffer {
   return Buffer.from([SYSTEM_KEYSPACE >> 8, SYSTEM_KEYSPACE & 0xff, kind]);
+}
+
+/** How far a shard's state is. It is written in the same atomic batch as the commands' effects. */
+export interface ShardHead {
+  /** Of the last command that the state holds; 0 for none. */
+  readonly index: number;
+  /** The latest time that any command carried. */
+  readonly nowMs: number;
+  /** Keys that have an expiry: records of the expiry index. */
+  readonly expiring: number;
+}
+
+const HEAD_VERSION = 1;
+
+export function encodeHead(head: ShardHead): Uint8Array {
+  const writer = new ByteWriter(32);
+  writer.u8(HEAD_VERSION);
+  writer.varint(head.index);
+  writer.varint(head.nowMs);
+  writer.varint(head.expiring);
+  return writer.finish();
+}
+
+/** @throws MalformedBytes; Error for a version of a later release */
+export function readShardHead(store: Pick<StoreReader, "getSync">): ShardHead {
+  const bytes = store.getSync(HEAD_KEY);
+  if (bytes === undefined) return { index: 0, nowMs: 0, expiring: 0 };
+  const reader = new ByteReader(bytes);
+  const version = reader.u8();
+  if (version !== HEAD_VERSION) throw new Error(`the shard's head has unknown version ${version}`);
+  const head = { index: reader.varint(), nowMs: reader.varint(), expiring: reader.varint() };
+  reader.expectEnd();
+  return head;
 }

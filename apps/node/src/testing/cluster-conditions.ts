@@ -28,10 +28,7 @@ function shardsOf(nodes: Parts): readonly number[] {
 
 function newestMap(nodes: Parts) {
   const maps = nodes.map(({ cluster }) => cluster.map.current);
-  return maps.reduce<(typeof maps)[number] | undefined>(
-    (newest, map) => (newest === undefined || map.epoch > newest.epoch ? map : newest),
-    undefined,
-  );
+  return maps.toSorted((a, b) => b.epoch - a.epoch)[0];
 }
 
 /** Every shard and the map's group have a leader that all their running replicas know. */

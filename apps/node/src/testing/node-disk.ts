@@ -13,8 +13,6 @@ export interface NodeDisk {
   crash(): void;
   /** Loses everything. */
   wipe(): Promise<void>;
-  /** Frees what it takes. */
-  remove(): Promise<void>;
 }
 
 class MemoryDisk implements NodeDisk {
@@ -39,30 +37,6 @@ class MemoryDisk implements NodeDisk {
     this.#fileSystem = new MemoryFileSystem();
     return Promise.resolve();
   }
-
-  remove(): Promise<void> {
-    return this.wipe();
-  }
-}
-
-class DirectoryDisk implements NodeDisk {
-  constructor(readonly dataDir: string) {}
-
-  ports(): Partial<StorePorts> {
-    return {};
-  }
-
-  crash(): void {
-    // The system still has what was written, as after kill -9.
-  }
-
-  wipe(): Promise<void> {
-    return rm(this.dataDir, { recursive: true, force: true });
-  }
-
-  remove(): Promise<void> {
-    return this.wipe();
-  }
 }
 
 export function memoryDisk(): NodeDisk {
@@ -70,5 +44,8 @@ export function memoryDisk(): NodeDisk {
 }
 
 export async function temporaryDisk(id: string): Promise<NodeDisk> {
-  return new DirectoryDisk(await mkdtemp(join(tmpdir(), `titan-${id}-`)));
+  const dataDir = await mkdtemp(join(tmpdir(), `titan-${id}-`));
+  const wipe = () => rm(dataDir, { recursive: true, force: true });
+  // As after kill -9, the system keeps what was written.
+  return { dataDir, wipe, ports: () => ({}), crash: () => undefined };
 }

@@ -2,22 +2,47 @@
 
 import { Buffer } from "node:buffer";
 import { setTimeout as pause } from "node:timers/promises";
-import { TitanClient } from "@titan/client";
+import { SystemClock } from "@titan/bitcask";
+import { TitanClient, type TlsOptions } from "@titan/client";
+import { z } from "zod";
+import { freeAddresses } from "../cluster/join/reserved-port.js";
 import { systemMachineTime } from "../cluster/time/cluster-clock.js";
-import { freeAddresses } from "../dev/free-addresses.js";
+import { TLS_SETTINGS, usesTls } from "../config/tls-settings.js";
+import { type NodeOptions, startNode } from "../node.js";
 import { ShardTable } from "../routing/shard-table.js";
 import { abandon, partsOf, type RunningNode, type RunningNodeParts } from "../running-node.js";
-import { startNode } from "../start-node.js";
 import { isCaughtUp, isLed, isSettled, leaderOf } from "./cluster-conditions.js";
 import { memoryDisk, type NodeDisk, temporaryDisk } from "./node-disk.js";
-import {
-  clientTlsOf,
-  DEFAULT_NODES,
-  DEFAULT_WAIT_MS,
-  MAX_NODES,
-  type TestClusterOptions,
-} from "./test-cluster-options.js";
-import { SettableClock } from "./wall-clock.js";
+
+/** Settings of all nodes, as of `startNode`, and those of the test cluster itself. */
+export interface TestClusterOptions
+  extends Omit<
+    NodeOptions,
+    | ("nodeId" | "dataDir" | "grpcAddr" | "raftAddr" | "peers" | "join" | "bootstrap" | "ports")
+    | ("advertiseGrpcAddr" | "advertiseRaftAddr" | "signal")
+  > {
+  /** Nodes at the start: 1 to 9. @default 3 */
+  readonly nodes?: number | undefined;
+  /**
+   * Where nodes keep their data. `"memory"`: nothing is left behind, and a crash loses what was not synced, as a
+   * power cut does. `"temporary"`: in directories of the system's for such; a crash loses nothing that was written,
+   * as `kill -9`. @default "memory"
+   */
+  readonly storage?: "memory" | "temporary" | undefined;
+  /** Longest that a wait takes before it fails, in milliseconds. @default 30_000 */
+  readonly waitTimeoutMs?: number | undefined;
+}
+
+const DEFAULT_WAIT_MS = 30_000;
+const DEFAULT_NODES = 3;
+const MAX_NODES = 9;
+
+/** With TLS, the cluster's own clients use the nodes' certificate. */
+function clientTlsOf(options: TestClusterOptions): TlsOptions | undefined {
+  const { tlsCertFile: certFile, tlsKeyFile: keyFile, tlsCaFile: caFile = certFile } = options;
+  if (!usesTls(z.object(TLS_SETTINGS).parse(options))) return undefined;
+  return { certFile, keyFile, caFile, serverName: options.tlsServerName };
+}
 
 interface Member {
   readonly id: string;
@@ -231,7 +256,7 @@ export class TestCluster implements AsyncDisposable {
     const members = this.#members.splice(0);
     // Nothing of it is needed any more: there is no point in a graceful end.
     await Promise.all(members.map(async ({ running }) => running && abandon(running)));
-    await Promise.all(members.map(({ disk }) => disk.remove()));
+    await Promise.all(members.map(({ disk }) => disk.wipe()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -299,5 +324,15 @@ export class TestCluster implements AsyncDisposable {
 
   #parts(): readonly RunningNodeParts[] {
     return this.#members.flatMap(({ running }) => (running === undefined ? [] : partsOf(running)));
+  }
+}
+
+/** The clock of a node of a test cluster: its wall clock can be put ahead or back. */
+class SettableClock extends SystemClock {
+  /** How far the wall clock is ahead of the machine's. */
+  aheadMs = 0;
+
+  override wallMs(): number {
+    return super.wallMs() + this.aheadMs;
   }
 }

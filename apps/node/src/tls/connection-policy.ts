@@ -1,8 +1,9 @@
 /** Decides whether a connection is served, as a client's or as a node's. */
+
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
 import type { TlsSettings } from "../config/tls-settings.js";
-import { type ClientCertificate, identify, nodeProblem } from "./certificate-checks.js";
+import { type ClientCertificate, identify, nodeProblem } from "./certificates.js";
 
 export interface ConnectionVerdict {
   readonly isPlaintext: boolean;

@@ -1,4 +1,5 @@
 /** A node's TLS: its current certificates, and how each port and each dialer uses them. */
+
 import { readFile } from "node:fs/promises";
 import type { Server, Socket } from "node:net";
 import { checkServerIdentity, type PeerCertificate, type SecureContext, TLSSocket } from "node:tls";
@@ -6,16 +7,20 @@ import type { Clock } from "@titan/bitcask";
 import { reasonOf } from "@titan/platform";
 import { explainHandshake, serverNameIndication } from "@titan/platform/tls";
 import type { TcpSecurity } from "@titan/raft/transport";
-import { splitAddress } from "../config/cluster-addresses.js";
+import { hostOf } from "../config/addresses.js";
 import { type TlsSettings, usesTls } from "../config/tls-settings.js";
 import type { Logger } from "../logger.js";
 import { NodeError } from "../node-error.js";
-import { type ClientCertificate, hostProblem, nodeProblem } from "./certificate-checks.js";
-import { type CertificatePorts, type Certificates, loadCertificates } from "./certificate-files.js";
+import {
+  type CertificatePorts,
+  type Certificates,
+  type ClientCertificate,
+  hostProblem,
+  loadCertificates,
+  nodeProblem,
+} from "./certificates.js";
 import { type ConnectionVerdict, judgeConnection } from "./connection-policy.js";
-import { Handshakes } from "./handshakes.js";
-import { NewConnections } from "./new-connections.js";
-import { VerifiedConnections } from "./verified-connections.js";
+import { Handshakes, NewConnections, VerifiedConnections } from "./connections.js";
 
 export interface NodeTlsDeps {
   readonly clock: Pick<Clock, "schedule" | "monotonicMs">;
@@ -24,7 +29,7 @@ export interface NodeTlsDeps {
   readonly files?: CertificatePorts;
 }
 
-export interface TlsStats {
+interface TlsStats {
   readonly certificateExpiresAtMs: number;
   /** When the chain above the node's certificate ends. */
   readonly caExpiresAtMs: number | undefined;
@@ -32,7 +37,7 @@ export interface TlsStats {
   readonly refusedConnections: number;
 }
 
-export interface DialOptions {
+interface DialOptions {
   readonly secureContext: SecureContext;
   readonly servername: string;
   readonly rejectUnauthorized: true;
@@ -277,9 +282,4 @@ export class NodeTls {
 /** Says what to do about a failed handshake with a node; undefined for other failures. */
 export function explainDial(message: string): string | undefined {
   return message.startsWith("TLS failed") ? message : explainHandshake(message);
-}
-
-/** The host of `HOST:PORT`, without the brackets of IPv6. */
-export function hostOf(address: string): string {
-  return splitAddress(address).host.replace(/^\[|\]$/g, "");
 }

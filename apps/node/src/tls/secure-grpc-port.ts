@@ -11,10 +11,10 @@ import {
 } from "@grpc/grpc-js";
 import { posixCode } from "@titan/platform";
 import { type Server as NiceServer, Status } from "nice-grpc";
-import { splitAddress } from "../config/cluster-addresses.js";
+import { hostOf, splitAddress } from "../config/addresses.js";
 import { richStatus } from "../services/rpc-error.js";
 import type { ConnectionVerdict } from "./connection-policy.js";
-import { hostOf, type NodeTls } from "./node-tls.js";
+import type { NodeTls } from "./node-tls.js";
 
 /** It is answered in plaintext too, because the gRPC probes of Kubernetes cannot use TLS. */
 const HEALTH_CHECK = "/grpc.health.v1.Health/Check";

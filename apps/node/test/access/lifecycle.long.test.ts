@@ -1,15 +1,16 @@
 /** One plaintext cluster from open to closed, and through faults. The tests build on each other. */
+
 import { mkdtemp, rename, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { TitanClient } from "@titan/client";
 import type { Channel } from "nice-grpc";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { hashToken } from "../../src/access/tokens.js";
+import { hashToken } from "../../src/access/policy.js";
+import { openNodeChannel } from "../../src/cluster/join/cluster-dialer.js";
 import { createLogger } from "../../src/logger.js";
-import { openNodeChannel } from "../../src/node-channel.js";
+import { type NodeOptions, startNode } from "../../src/node.js";
 import { partsOf } from "../../src/running-node.js";
-import { type NodeOptions, startNode } from "../../src/start-node.js";
 import { TestCluster } from "../../src/testing/index.js";
 import { rawClient, statusOf } from "./raw-client.js";
 

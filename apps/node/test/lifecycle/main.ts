@@ -2,12 +2,13 @@
  * A cluster that is written to grows and shrinks by chance, and is stopped and started as a whole in any order, also in the
  * middle of a change. After each round every node has to be back by itself, in the one cluster, with every key.
  */
+
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { TitanClient } from "@titan/client";
 import { waitUntil, withTemporaryDirectory } from "@titan/testkit";
-import { freeAddresses } from "../../src/dev/free-addresses.js";
+import { freeAddresses } from "../../src/cluster/join/reserved-port.js";
 import { type Ending, Host } from "./host.js";
 
 const { values: flags } = parseArgs({

@@ -1,7 +1,7 @@
 import { VirtualClock } from "@titan/raft/testing";
 import { expect, test } from "vitest";
+import { COMPONENTS } from "../../src/logger.js";
 import { CallMonitor } from "../../src/monitoring/call-monitor.js";
-import { COMPONENTS } from "../../src/monitoring/log-levels.js";
 import { createNodeMetrics } from "../../src/monitoring/node-metrics.js";
 import { dashboardQueries, repositoryFile } from "./support/deployed.js";
 

@@ -1,7 +1,7 @@
 import { VirtualClock } from "@titan/raft/testing";
 import { expect, test } from "vitest";
 import { settingsSchema } from "../../src/config/settings.js";
-import { withLevels } from "../../src/monitoring/log-levels.js";
+import { withLevels } from "../../src/logger.js";
 import { openMonitoring } from "../../src/monitoring/monitoring.js";
 import { recordedLog } from "./support/recorded-log.js";
 

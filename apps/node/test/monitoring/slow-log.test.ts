@@ -2,8 +2,7 @@ import { VirtualClock } from "@titan/raft/testing";
 import { expect, test } from "vitest";
 import { groupOfShard } from "../../src/cluster/map/cluster-map.js";
 import { KvError } from "../../src/kv/kv-error.js";
-import { CallMonitor } from "../../src/monitoring/call-monitor.js";
-import { SlowLog } from "../../src/monitoring/slow-log.js";
+import { CallMonitor, SlowLog } from "../../src/monitoring/call-monitor.js";
 import { recordedLog } from "./support/recorded-log.js";
 
 function setUp() {

@@ -1,7 +1,7 @@
 import type { Command } from "@titan/raft";
 import { beforeEach, describe, expect, test } from "vitest";
-import { historyFromLog } from "../../src/shard/history-from-log.js";
-import { RecentValues } from "../../src/shard/recent-values.js";
+import { RecentValues } from "../../src/shard/change-history.js";
+import { historyFromLog } from "../../src/shard/earlier-history.js";
 import type { ShardHistory } from "../../src/shard/shard-replica.js";
 import { commandOfEverySort } from "../support/shard-commands.js";
 import { MachineBench } from "../support/shard-machine.js";

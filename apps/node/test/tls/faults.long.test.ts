@@ -19,7 +19,7 @@ import { settingsSchema } from "../../src/config/settings.js";
 import { partsOf, type RunningNode } from "../../src/running-node.js";
 import { nodePorts } from "../../src/store-ports.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
-import { MAX_NEW_CONNECTIONS, NEW_CONNECTION_MS } from "../../src/tls/new-connections.js";
+import { MAX_NEW_CONNECTIONS, NEW_CONNECTION_MS } from "../../src/tls/connections.js";
 import { DRAIN_MS, type NodeTlsDeps, openTls } from "../../src/tls/node-tls.js";
 import { loggerInto, PATIENCE_MS, TlsRig, until } from "./rig.js";
 

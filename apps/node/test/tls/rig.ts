@@ -1,12 +1,13 @@
 /** Nodes in this process with settings of their own, and their clients. */
+
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ClientOptions, TitanClient } from "@titan/client";
 import { vi } from "vitest";
 import { type Logger, silentLogger } from "../../src/logger.js";
+import { type NodeOptions, startNode } from "../../src/node.js";
 import { abandon, type RunningNode } from "../../src/running-node.js";
-import { type NodeOptions, startNode } from "../../src/start-node.js";
 import { memoryDisk } from "../../src/testing/node-disk.js";
 
 export const PATIENCE_MS = 60_000;

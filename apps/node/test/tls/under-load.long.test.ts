@@ -1,11 +1,12 @@
 /** One cluster moves from plaintext to TLS, and then replaces its certificates and its CA. */
+
 import assert from "node:assert/strict";
 import { copyFileSync, writeFileSync } from "node:fs";
 import { setTimeout as pause } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import { freeAddresses, TestAuthority } from "@titan/testkit";
 import { afterAll, expect, test } from "vitest";
-import type { NodeOptions } from "../../src/start-node.js";
+import type { NodeOptions } from "../../src/node.js";
 import { memoryDisk } from "../../src/testing/node-disk.js";
 import { TlsRig, until } from "./rig.js";
 

@@ -15,7 +15,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: "unanswered-join-founds-a-cluster",
     part: "node",
     file: "apps/node/src/cluster/join/membership.ts",
-    before: "waiting.report(problems);",
+    before: "reportWaiting(problems);",
     after: "return foundAlone(deps);",
     suits: ({ founding }) => founding === "join",
   },
@@ -50,7 +50,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "timed-out-proposal-counts-as-not-applied",
     part: "node",
-    file: "apps/node/src/shard/raft-failure.ts",
+    file: "apps/node/src/shard/replica-errors.ts",
     before: "outcome: toOutcome(error.outcome)",
     after: 'outcome: code === "TIMED_OUT" ? "not-applied" : toOutcome(error.outcome)',
     needs: ["ledger", "queue", "slow disk", "slow links"],
@@ -217,7 +217,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "damage-stops-a-replica-for-good",
     part: "state machine",
-    file: "apps/node/src/shard/store-failure.ts",
+    file: "apps/node/src/shard/replica-errors.ts",
     before: 'return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";',
     after: "return false;",
     needs: ["damaged byte"],

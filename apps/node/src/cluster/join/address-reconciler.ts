@@ -4,18 +4,21 @@
  * its old address may not find it otherwise.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import type { Clock } from "@titan/bitcask";
 import { KvError } from "../../kv/kv-error.js";
 import type { Logger } from "../../logger.js";
-import { sharedController } from "../../waiting.js";
+import { BackgroundLoop, sharedController } from "../../waiting.js";
 import { nodeOf } from "../map/cluster-map.js";
+import type { Self } from "../map/genesis.js";
+import { factsOf } from "../map/map-command.js";
 import type { MapView } from "../map/map-source.js";
 import type { MetaGroup } from "../meta/meta-group.js";
 import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
-import { joinRequest, type Self } from "./introduction.js";
+import { joinRequest } from "./introduction.js";
 import type { PeerFinder } from "./peer-finder.js";
 
-export interface AddressReconcilerDeps {
+interface AddressReconcilerDeps {
   readonly self: Self;
   readonly number: number;
   readonly clusterId: string;
@@ -34,31 +37,24 @@ const CALL = { timeoutMs: 3_000 };
 
 export class AddressReconciler {
   readonly #deps: AddressReconcilerDeps;
-  #cancel: () => void = () => undefined;
-  #turn: Promise<void> | undefined;
+  readonly #loop: BackgroundLoop<boolean>;
   #isRefused = false;
   readonly #stopping = sharedController();
 
   constructor(deps: AddressReconcilerDeps) {
     this.#deps = deps;
-    if (!this.#isKnown()) this.#lookIn(0);
+    const retryMs = (): number => (this.#isRefused ? AFTER_REFUSAL_MS : RETRY_MS);
+    const announce = () => this.#announce();
+    this.#loop = new BackgroundLoop(deps.clock, announce, (isDone) =>
+      isDone ? undefined : retryMs(),
+    );
+    if (!this.#isKnown()) this.#loop.runIn(0);
   }
 
   /** Waits for no other node: that may be stopping, too, and wait for this one. */
-  async stop(): Promise<void> {
+  stop(): Promise<void> {
     this.#stopping.abort();
-    this.#cancel();
-    await this.#turn;
-  }
-
-  #lookIn(delayMs: number): void {
-    this.#cancel = this.#deps.clock.schedule(delayMs, () => {
-      this.#turn = this.#announce().then((isSettled) => {
-        this.#turn = undefined;
-        if (!isSettled && !this.#stopping.signal.aborted)
-          this.#lookIn(this.#isRefused ? AFTER_REFUSAL_MS : RETRY_MS);
-      });
-    });
+    return this.#loop.stop();
   }
 
   /** @returns whether there is nothing more to do */
@@ -67,10 +63,8 @@ export class AddressReconciler {
     const { self, number, meta } = this.#deps;
     // Without a leader it would be in vain.
     if (meta.leader === undefined && (await this.#announceByGrpc())) return true;
-    const { grpcAddr, raftAddr, zone, weight } = self;
-    const facts = { grpcAddr, raftAddr, zone, weight };
     try {
-      await meta.change({ type: "update-node", node: number, ...facts }, CALL);
+      await meta.change({ type: "update-node", node: number, ...factsOf(self) }, CALL);
       return true;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
@@ -116,11 +110,6 @@ export class AddressReconciler {
   #isKnown(): boolean {
     const { self, number, map } = this.#deps;
     const known = nodeOf(map.current, number);
-    return (
-      known?.grpcAddr === self.grpcAddr &&
-      known.raftAddr === self.raftAddr &&
-      known.zone === self.zone &&
-      known.weight === self.weight
-    );
+    return known !== undefined && isDeepStrictEqual(factsOf(known), factsOf(self));
   }
 }

@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { createServer } from "node:http2";
 import type { AddressInfo } from "node:net";
 import { expect, test, vi } from "vitest";
-import { DialFailure, grpcDialer } from "./cluster-dialer.js";
+import { createDialer, DialFailure } from "./cluster-dialer.js";
 
 test("a node that stops waits for no answer of another one, which may be stopping, too", async () => {
   const server = createServer().listen(0, "127.0.0.1");
@@ -13,7 +13,7 @@ test("a node that stops waits for no answer of another one, which may be stoppin
   vi.useFakeTimers({ toFake: ["setTimeout"] });
   try {
     const { port } = server.address() as AddressInfo;
-    const answer = grpcDialer.hello(`127.0.0.1:${port}`, {}, stopping.signal);
+    const answer = createDialer(undefined).hello(`127.0.0.1:${port}`, {}, stopping.signal);
     await asked;
     stopping.abort();
     await expect(answer).rejects.toBeInstanceOf(DialFailure);

@@ -11,9 +11,16 @@ import {
   type JoinRequest,
   type JoinResponse,
 } from "@titan/proto";
-import { type Channel, ClientError, createClient, Status, waitForChannelReady } from "nice-grpc";
-import { splitAddress } from "../../config/cluster-addresses.js";
-import { openNodeChannel } from "../../node-channel.js";
+import {
+  type Channel,
+  ChannelCredentials,
+  ClientError,
+  createChannel,
+  createClient,
+  Status,
+  waitForChannelReady,
+} from "nice-grpc";
+import { hostOf, splitAddress } from "../../config/addresses.js";
 import { explainDial, type NodeTls } from "../../tls/node-tls.js";
 import { endOf } from "../../waiting.js";
 
@@ -80,12 +87,9 @@ export function createDialer(tls: NodeTls | undefined): ClusterDialer {
   };
 }
 
-/** Dials in plaintext. */
-export const grpcDialer: ClusterDialer = createDialer(undefined);
-
 function reaches(address: string): Promise<boolean> {
-  const { host, port } = splitAddress(address);
-  const socket = connect({ host: host.replace(/^\[|\]$/g, ""), port, timeout: CONNECT_MS });
+  const { port } = splitAddress(address);
+  const socket = connect({ host: hostOf(address), port, timeout: CONNECT_MS });
   return new Promise<boolean>((resolve) => {
     socket.on("connect", () => resolve(true));
     socket.on("error", () => resolve(false));
@@ -128,4 +132,22 @@ async function call<Response>(
     end.abort();
     channel.close();
   }
+}
+
+const CHANNEL_OPTIONS = {
+  // Statistics for each call and message that nobody reads.
+  "grpc.enable_channelz": 0,
+  // Nodes are on an internal network, for which the proxy in http_proxy is not meant.
+  "grpc.enable_http_proxy": 0,
+} as const;
+
+export function openNodeChannel(address: string, tls: NodeTls | undefined): Channel {
+  const dial = tls?.dialOptions(hostOf(address));
+  if (dial === undefined) return createChannel(address, undefined, CHANNEL_OPTIONS);
+  const { secureContext, servername, ...verify } = dial;
+  return createChannel(address, ChannelCredentials.createFromSecureContext(secureContext, verify), {
+    ...CHANNEL_OPTIONS,
+    "grpc.ssl_target_name_override": servername,
+    "grpc.use_local_subchannel_pool": 1,
+  });
 }

@@ -1,8 +1,9 @@
 /** Makes a node part of a cluster, or finds that it is one: what its directory says wins over the command line. */
+
 import type { Settings } from "../../config/settings.js";
 import { NodeError } from "../../node-error.js";
-import type { ClusterMap } from "../map/cluster-map.js";
-import type { Self } from "./introduction.js";
+import { type ClusterMap, presentNodes } from "../map/cluster-map.js";
+import type { Self } from "../map/genesis.js";
 import {
   foundAlone,
   foundWithPeers,
@@ -19,12 +20,6 @@ import {
 
 const TOKEN_DIGITS = 32;
 const ID_DIGITS = 8;
-
-/** What of the settings decides. */
-export type EntrySettings = Pick<
-  Settings,
-  "nodeId" | "peers" | "join" | "shards" | "replicationFactor" | "virtualNodes"
->;
 
 /**
  * Who this node is; drawn and stored at its first start.
@@ -61,7 +56,7 @@ export async function knowSelf(
 export async function enterCluster(
   directory: NodeDirectory,
   identity: NodeIdentity,
-  settings: EntrySettings,
+  settings: Settings,
   deps: MembershipDeps,
 ): Promise<{ readonly member: Membership; readonly map: ClusterMap }> {
   const { member } = identity;
@@ -95,7 +90,7 @@ export async function enterCluster(
 /** What the data says wins, and whoever started the node is told; of `--join` that is up to `PeerFinder`. */
 function tellOfUnknownPeers(
   { clusterId, nodes }: ClusterMap,
-  { peers }: EntrySettings,
+  { peers }: Settings,
   { logger }: MembershipDeps,
 ): void {
   const unknown = peers.filter(({ id }) => !nodes.some((node) => node.id === id));
@@ -109,11 +104,11 @@ function tellOfUnknownPeers(
     "--peers names nodes that the cluster of this data directory does not know. It founds clusters and changes none: start " +
     "those nodes with an empty --data-dir and --join";
   // Alone it keeps the only copy of what its user believes to be on several nodes.
-  if (nodes.filter(({ state }) => state !== "left").length === 1) logger.error(fields, message);
+  if (presentNodes({ nodes }).length === 1) logger.error(fields, message);
   else logger.warn(fields, message);
 }
 
-function firstMap({ peers, join }: EntrySettings, deps: MembershipDeps): Promise<ClusterMap> {
+function firstMap({ peers, join }: Settings, deps: MembershipDeps): Promise<ClusterMap> {
   if (join.length > 0) return joinCluster(join, deps);
   return peers.length > 1 ? foundWithPeers(peers, deps) : foundAlone(deps);
 }

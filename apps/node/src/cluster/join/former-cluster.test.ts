@@ -1,6 +1,6 @@
 import { TcpTransport } from "@titan/raft/transport";
 import { expect, test } from "vitest";
-import { splitAddress } from "../../config/cluster-addresses.js";
+import { splitAddress } from "../../config/addresses.js";
 import { silentLogger } from "../../logger.js";
 import { nodePorts } from "../../store-ports.js";
 import { callerFromFormerCluster } from "./former-cluster.js";

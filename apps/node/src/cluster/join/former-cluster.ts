@@ -2,11 +2,11 @@
  * Whether there is a cluster that this node belonged to before its disk was emptied. Such a node knows nothing but its own
  * address; the others do, and go on dialling it. So whoever listens there for a while hears of them.
  */
-import type { Clock, Random } from "@titan/bitcask";
+
 import { TcpTransport } from "@titan/raft/transport";
-import { splitAddress } from "../../config/cluster-addresses.js";
-import type { Logger } from "../../logger.js";
+import { splitAddress } from "../../config/addresses.js";
 import type { NodeTls } from "../../tls/node-tls.js";
+import type { MembershipDeps } from "./membership.js";
 import type { ReservedPort } from "./reserved-port.js";
 
 /** Nodes dial a lost one at least every two seconds, and up to three may pass until an address is known to be dead. */
@@ -14,14 +14,9 @@ const LISTEN_MS = 5_000;
 const NO_CLUSTER = "none";
 const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\])$/;
 
-export interface FormerClusterDeps {
-  readonly clock: Clock;
-  readonly random: Random;
-  readonly logger: Logger;
+type FormerClusterDeps = Pick<MembershipDeps, "clock" | "random" | "logger" | "signal"> & {
   readonly tls?: NodeTls | undefined;
-  /** Ends the listening. */
-  readonly signal: AbortSignal;
-}
+};
 
 /**
  * Listens at the port for other nodes, in the place of what reserves it, until one of them calls.

@@ -1,19 +1,14 @@
 /** What a node says of itself to nodes that it shares no cluster with yet. */
+
 import { createHash } from "node:crypto";
 import type { HelloRequest, HelloResponse, NodeState } from "@titan/proto";
-import type { StaticPeer } from "../../config/peer-list.js";
+import type { StaticPeer } from "../../config/value-types.js";
 import type { ClusterMap } from "../map/cluster-map.js";
 import { FEATURE_LEVEL } from "../map/feature-level.js";
-import type { NodeFacts } from "../map/map-command.js";
+import type { Self } from "../map/genesis.js";
 import { encodeMap } from "../map/map-schema.js";
 
 const STATE_UNSPECIFIED: NodeState = 0;
-
-/** This node, as it may be taken into a map. */
-export interface Self extends NodeFacts {
-  readonly id: string;
-  readonly joinToken: string;
-}
 
 /** A name for a list of peers: the same for the same peers, in whatever order they are given. */
 export function digestOfPeers(peers: readonly StaticPeer[]): string {
@@ -29,7 +24,7 @@ export function joinRequest(self: Self, clusterId: string) {
 }
 
 /** `self` as it goes over the wire; number and state are left to the cluster. */
-export function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
+function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
   return {
     number: 0,
     nodeId: id,

@@ -10,16 +10,16 @@
 
 import type { Clock, Random } from "@titan/bitcask";
 import type { HelloResponse } from "@titan/proto";
-import type { StaticPeer } from "../../config/peer-list.js";
+import type { StaticPeer } from "../../config/value-types.js";
 import type { Logger } from "../../logger.js";
 import { NodeError } from "../../node-error.js";
 import { sleep } from "../../waiting.js";
 import type { ClusterMap } from "../map/cluster-map.js";
 import { FEATURE_LEVEL } from "../map/feature-level.js";
-import { type ClusterShape, type Founder, genesisMap } from "../map/genesis.js";
+import { type ClusterShape, genesisMap, type Self } from "../map/genesis.js";
 import { decodeMap } from "../map/map-schema.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "./cluster-dialer.js";
-import { digestOfPeers, joinRequest, type Self } from "./introduction.js";
+import { digestOfPeers, joinRequest } from "./introduction.js";
 import { randomHex } from "./node-identity.js";
 
 export interface MembershipDeps {
@@ -73,7 +73,7 @@ export async function foundWithPeers(
   const others = peers.filter(({ id }) => id !== self.id);
   const digest = digestOfPeers(peers);
   const isFirst = others.every(({ id }) => self.id < id);
-  const waiting = new WaitingLog(deps, "waiting for the other founders of the cluster");
+  const reportWaiting = waitingLog(deps, "waiting for the other founders of the cluster");
   for (;;) {
     const answers = await Promise.all(others.map((peer) => greet(peer, digest, deps)));
     const known = answers.find(({ answer }) => answer !== undefined && answer.clusterId !== "");
@@ -84,7 +84,7 @@ export async function foundWithPeers(
       const clusterId = randomHex(deps.random, CLUSTER_ID_DIGITS);
       return genesisMap(clusterId, deps.shape, [self, ...founders]);
     }
-    waiting.report(
+    reportWaiting(
       missing.map(({ peer, answer, problem }) => ({
         node: peer.id,
         address: peer.grpcAddr,
@@ -105,7 +105,7 @@ export async function joinCluster(
   deps: MembershipDeps,
 ): Promise<ClusterMap> {
   const { self, dialer } = deps;
-  const waiting = new WaitingLog(deps, "waiting to be admitted to the cluster");
+  const reportWaiting = waitingLog(deps, "waiting to be admitted to the cluster");
   for (let round = 1; ; round++) {
     const problems: object[] = [];
     for (const address of addresses) {
@@ -121,7 +121,7 @@ export async function joinCluster(
         problems.push({ address, problem: error.message });
       }
     }
-    waiting.report(problems);
+    reportWaiting(problems);
     // Each refusal may be an entry in the meta group's log.
     await pause(deps, Math.min(round, MOST_PAUSES));
   }
@@ -165,7 +165,7 @@ function adopt(peer: StaticPeer, answer: HelloResponse, { self }: MembershipDeps
 }
 
 /** Of a peer that has answered, and belongs to no cluster. */
-function toFounder(peer: StaticPeer, answer: HelloResponse | undefined): Founder {
+function toFounder(peer: StaticPeer, answer: HelloResponse | undefined): Self {
   return {
     id: peer.id,
     joinToken: answer?.joinToken ?? "",
@@ -209,28 +209,15 @@ function stopped(): NodeError {
 }
 
 function refused(message: string, cause?: unknown): NodeError {
-  return new NodeError(
-    "NODE_CLUSTER_REFUSED",
-    message,
-    cause === undefined ? undefined : { cause },
-  );
+  return new NodeError("NODE_CLUSTER_REFUSED", message, cause === undefined ? {} : { cause });
 }
 
-/** Says now and then what is waited for. */
-class WaitingLog {
-  readonly #deps: MembershipDeps;
-  readonly #message: string;
-  #lastMs = Number.NEGATIVE_INFINITY;
-
-  constructor(deps: MembershipDeps, message: string) {
-    this.#deps = deps;
-    this.#message = message;
-  }
-
-  report(missing: readonly object[]): void {
-    const nowMs = this.#deps.clock.monotonicMs();
-    if (nowMs - this.#lastMs < REPORT_MS) return;
-    this.#lastMs = nowMs;
-    this.#deps.logger.info({ missing }, this.#message);
-  }
+/** @returns a function that logs what the node is waiting for, at most once in `REPORT_MS` */
+function waitingLog({ clock, logger }: MembershipDeps, message: string) {
+  let lastMs = -Infinity;
+  return (missing: readonly object[]): void => {
+    if (clock.monotonicMs() - lastMs < REPORT_MS) return;
+    lastMs = clock.monotonicMs();
+    logger.info({ missing }, message);
+  };
 }

@@ -9,13 +9,14 @@ import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../logger.js";
 import { sharedController } from "../../waiting.js";
 import { type ClusterMap, nodeOf } from "../map/cluster-map.js";
+import type { Self } from "../map/genesis.js";
 import { decodeMap } from "../map/map-schema.js";
 import type { MapSource } from "../map/map-source.js";
 import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
-import { joinRequest, type Self } from "./introduction.js";
+import { joinRequest } from "./introduction.js";
 import type { PeerAddresses } from "./peer-addresses.js";
 
-export interface PeerFinderDeps {
+interface PeerFinderDeps {
   readonly self: Self;
   readonly number: number;
   readonly map: MapSource;

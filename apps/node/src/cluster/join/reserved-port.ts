@@ -5,7 +5,7 @@
 
 import { createServer } from "node:net";
 import { reasonOf } from "@titan/platform";
-import { splitAddress } from "../../config/cluster-addresses.js";
+import { hostOf, splitAddress } from "../../config/addresses.js";
 import { NodeError } from "../../node-error.js";
 
 export interface ReservedPort {
@@ -21,7 +21,7 @@ export async function reservePort(address: string): Promise<ReservedPort> {
   const server = createServer((socket) => socket.destroy());
   const found = await new Promise<number>((resolve, reject) => {
     server.once("error", reject);
-    server.listen({ port, host: host.replace(/^\[|\]$/g, ""), exclusive: true }, () => {
+    server.listen({ port, host: hostOf(address), exclusive: true }, () => {
       const bound = server.address();
       resolve(typeof bound === "object" && bound !== null ? bound.port : 0);
     });
@@ -47,4 +47,15 @@ export function cannotListen(address: string, cause: unknown): NodeError {
     ? "another program listens there: stop it, or choose another address with --raft-addr"
     : "choose an address of this machine with --raft-addr";
   return new NodeError("NODE_ADDRESS", `cannot listen on ${address}: ${why}; ${advice}`, { cause });
+}
+
+/**
+ * Different addresses of a host where nothing listens now.
+ * @throws NodeError `NODE_ADDRESS`
+ */
+export async function freeAddresses(host: string, count: number): Promise<readonly string[]> {
+  // All are held before the first is given back: the system would give the same one twice.
+  const ports = await Promise.all(Array.from({ length: count }, () => reservePort(`${host}:0`)));
+  await Promise.all(ports.map((port) => port.release()));
+  return ports.map(({ address }) => address);
 }

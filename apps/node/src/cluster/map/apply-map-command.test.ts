@@ -2,11 +2,10 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { decodeJson, encodeJson } from "../../json.js";
 import { applyMapCommand } from "./apply-map-command.js";
-import type { ClusterMap } from "./cluster-map.js";
+import { assertMap, type ClusterMap } from "./cluster-map.js";
 import { FEATURE_LEVEL } from "./feature-level.js";
 import { type ClusterShape, genesisMap } from "./genesis.js";
 import type { MapCommand } from "./map-command.js";
-import { assertMap } from "./map-invariants.js";
 import { decodeMap, encodeMap, mapCommandSchema } from "./map-schema.js";
 
 const SHAPE: ClusterShape = { shards: 4, replicationFactor: 3, virtualNodes: 20 };

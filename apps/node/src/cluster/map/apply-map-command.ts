@@ -4,11 +4,12 @@
  * either.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { DEFAULT_KEYSPACE, MAX_KEYSPACE_NUMBER } from "../../kv/keyspace.js";
 import { shownName } from "../../kv/kv-error.js";
-import { setQuota } from "../../limits/set-quota.js";
 import { changeAccess, withoutGrantsOn } from "./change-access.js";
 import {
+  assertMap,
   type ClusterMap,
   holdersOf,
   holdsReplicas,
@@ -19,9 +20,18 @@ import {
   type ShardMove,
 } from "./cluster-map.js";
 import { featureLevelOf } from "./feature-level.js";
-import type { MapCommand, MapResult, NodeFacts } from "./map-command.js";
-import { assertMap } from "./map-invariants.js";
-import { changed, done, type MapChange, MapRefusal, type PartOf, refuse } from "./map-refusal.js";
+import {
+  changed,
+  done,
+  factsOf,
+  type MapChange,
+  type MapCommand,
+  MapRefusal,
+  type MapResult,
+  type NodeFacts,
+  type PartOf,
+  refuse,
+} from "./map-command.js";
 
 const KEYSPACE_NAME = /^[a-z][a-z0-9_-]{0,63}$/;
 const MAX_KEYSPACES = 1024;
@@ -137,31 +147,15 @@ function addNode(
     throw refuse("CLUSTER_STATE", `a cluster has at most ${MAX_NODES} nodes in its life`);
   }
   const number = map.nextNodeNumber;
-  const { grpcAddr, raftAddr, zone, weight } = facts;
-  const node: MapNode = {
-    number,
-    id,
-    grpcAddr,
-    raftAddr,
-    zone,
-    weight,
-    state: "active",
-    joinToken,
-  };
+  const node: MapNode = { number, id, ...factsOf(facts), state: "active", joinToken };
   return changed(map, { nodes: [...map.nodes, node], nextNodeNumber: number + 1 }, number);
 }
 
 function updateNode(map: ClusterMap, node: MapNode, facts: NodeFacts): MapChange {
-  const { grpcAddr, raftAddr, zone, weight } = facts;
-  const isSame =
-    node.grpcAddr === grpcAddr &&
-    node.raftAddr === raftAddr &&
-    node.zone === zone &&
-    node.weight === weight;
-  if (isSame) return done(map);
+  if (isDeepStrictEqual(factsOf(node), factsOf(facts))) return done(map);
   if (node.state === "left") throw refuse("CLUSTER_STATE", `node ${node.id} has left the cluster`);
   requireFreeAddresses(map, node.number, facts);
-  return withNode(map, { ...node, grpcAddr, raftAddr, zone, weight });
+  return withNode(map, { ...node, ...factsOf(facts) });
 }
 
 /** Two nodes at one address would each be taken for the other. */
@@ -281,7 +275,7 @@ function finishMove(
   { shard: number, move, replicas }: PartOf<MapCommand, "finish-move">,
 ): MapChange {
   const shard = requireShard(map, number);
-  if (shard.move === undefined && isSameList(shard.replicas, replicas)) return done(map);
+  if (shard.move === undefined && isDeepStrictEqual(shard.replicas, replicas)) return done(map);
   if (shard.move === undefined || !isSameMove(shard.move, move)) {
     throw refuse("CLUSTER_STATE", `no such move of shard ${number} is under way`);
   }
@@ -298,7 +292,7 @@ function finishMove(
 
 function setReplicaOrder(map: ClusterMap, number: number, replicas: readonly number[]): MapChange {
   const shard = requireShard(map, number);
-  if (isSameList(shard.replicas, replicas)) return done(map);
+  if (isDeepStrictEqual(shard.replicas, replicas)) return done(map);
   const isPermutation =
     replicas.length === shard.replicas.length &&
     new Set(replicas).size === replicas.length &&
@@ -325,10 +319,6 @@ function isSameMove(a: ShardMove, b: ShardMove): boolean {
   return a.add === b.add && a.remove === b.remove;
 }
 
-function isSameList(a: readonly number[], b: readonly number[]): boolean {
-  return a.length === b.length && a.every((node, at) => node === b[at]);
-}
-
 function withNode(map: ClusterMap, node: MapNode): MapChange {
   const nodes = map.nodes.map((one) => (one.number === node.number ? node : one));
   return changed(map, { nodes });
@@ -337,4 +327,20 @@ function withNode(map: ClusterMap, node: MapNode): MapChange {
 function withShard(map: ClusterMap, shard: MapShard): MapChange {
   const shards = map.shards.map((one) => (one.shard === shard.shard ? shard : one));
   return changed(map, { shards });
+}
+
+function setQuota(map: ClusterMap, command: PartOf<MapCommand, "set-quota">): MapChange {
+  const { keyspace } = command;
+  const target = map.keyspaces.find(({ name }) => name === keyspace);
+  if (target === undefined) {
+    const message = `there is no keyspace ${JSON.stringify(keyspace)}`;
+    throw refuse("KEYSPACE_UNKNOWN", message, { keyspace });
+  }
+  const { quota: old = { maxBytes: 0, maxKeys: 0, maxRate: 0 }, ...rest } = target;
+  const { maxBytes = old.maxBytes, maxKeys = old.maxKeys, maxRate = old.maxRate } = command;
+  const isSame = maxBytes === old.maxBytes && maxKeys === old.maxKeys && maxRate === old.maxRate;
+  if (isSame) return done(map);
+  const isLimited = maxBytes + maxKeys + maxRate > 0;
+  const next = isLimited ? { ...rest, quota: { maxBytes, maxKeys, maxRate } } : rest;
+  return changed(map, { keyspaces: map.keyspaces.map((one) => (one === target ? next : one)) });
 }

@@ -12,8 +12,14 @@ import {
   type User,
 } from "./access-state.js";
 import type { ClusterMap } from "./cluster-map.js";
-import type { MapCommand } from "./map-command.js";
-import { changed, done, type MapChange, type PartOf, refuse } from "./map-refusal.js";
+import {
+  changed,
+  done,
+  type MapChange,
+  type MapCommand,
+  type PartOf,
+  refuse,
+} from "./map-command.js";
 
 /** Of all users and roles as JSON. An import has to fit into one entry of the log. */
 const MAX_ACCESS_BYTES = 512 * 1024;

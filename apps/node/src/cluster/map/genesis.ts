@@ -11,8 +11,8 @@ export interface ClusterShape {
   readonly virtualNodes: number;
 }
 
-/** A node that founds a cluster. */
-export interface Founder extends NodeFacts {
+/** A node as it describes itself, before it has a number in a map. */
+export interface Self extends NodeFacts {
   readonly id: string;
   readonly joinToken: string;
 }
@@ -21,13 +21,13 @@ export interface Founder extends NodeFacts {
 export function genesisMap(
   clusterId: string,
   shape: ClusterShape,
-  founders: readonly Founder[],
+  founders: readonly Self[],
 ): ClusterMap {
   const nodes = founders
     .toSorted((a, b) => (a.id < b.id ? -1 : 1))
     .map((founder, at): MapNode => ({ ...founder, number: at + 1, state: "active" }));
   const { replicationFactor, virtualNodes } = shape;
-  const placement = place(nodes, shape);
+  const placement = placeReplicas(nodes, shape);
   const shards = TokenRanges.even(shape.shards).starts.map((token, shard): MapShard => {
     const replicas = placement[shard] ?? [];
     const start = token.toString(16).padStart(16, "0");
@@ -48,15 +48,22 @@ export function genesisMap(
   };
 }
 
-function place(
+/**
+ * Places the replicas of all shards on these nodes: for each shard their numbers, the preferred
+ * leader first. What can stay as in `previous` stays.
+ */
+export function placeReplicas(
   nodes: readonly MapNode[],
   { shards, replicationFactor, virtualNodes }: ClusterShape,
+  previous?: readonly MapShard[],
 ): readonly (readonly number[])[] {
   const ring = new Ring(
     nodes.map(({ id, weight, zone }) => ({ id, weight, zone: zone === "" ? undefined : zone })),
     { virtualNodes },
   );
-  const numbers = new Map(nodes.map(({ number, id }) => [id, number]));
-  const placement = placeShards(ring, { shards, replicas: replicationFactor });
-  return placement.map((replicas) => replicas.flatMap((id) => numbers.get(id) ?? []));
+  const idOf = new Map(nodes.map(({ number, id }) => [number, id]));
+  const numberOf = new Map(nodes.map(({ number, id }) => [id, number]));
+  const before = previous?.map(({ replicas }) => replicas.flatMap((node) => idOf.get(node) ?? []));
+  const wanted = { shards, replicas: replicationFactor, ...(before && { previous: before }) };
+  return placeShards(ring, wanted).map((ids) => ids.flatMap((id) => numberOf.get(id) ?? []));
 }

@@ -4,7 +4,6 @@
  */
 import { z } from "zod";
 import { decodeJson, encodeJson } from "../../json.js";
-import { quotaSchema, setQuotaSchema } from "../../limits/set-quota.js";
 import { accessChangeSchema, accessSchema } from "./access-state.js";
 import type { ClusterMap } from "./cluster-map.js";
 import { assertKnownLevel } from "./feature-level.js";
@@ -43,6 +42,15 @@ const shardSchema = z
     move: moveSchema.optional(),
   })
   .transform((shard) => ({ ...shard, move: shard.move }));
+
+/** 0 means no limit. */
+const limit = z.int().min(0);
+const quotaSchema = z.object({ maxBytes: limit, maxKeys: limit, maxRate: limit });
+
+/** A limit that is left out stays as it is. */
+export const setQuotaSchema = quotaSchema
+  .partial()
+  .extend({ type: z.literal("set-quota"), keyspace: z.string().max(64) });
 
 const keyspaceSchema = z.looseObject({
   name: text,

@@ -4,7 +4,7 @@ import { type Timers, waitFor } from "../../waiting.js";
 import type { ClusterMap } from "./cluster-map.js";
 
 /** Told of a newer map; must not throw. */
-export type MapListener = (map: ClusterMap) => void;
+type MapListener = (map: ClusterMap) => void;
 
 /** What the map's readers see. */
 export type MapView = Pick<MapSource, "current" | "onChange" | "reach">;

@@ -10,12 +10,13 @@ import type { Clock } from "@titan/bitcask";
 import type { CallLimits } from "../../call-limits.js";
 import { KvError } from "../../kv/kv-error.js";
 import type { Logger } from "../../logger.js";
+import { BackgroundLoop } from "../../waiting.js";
 import { type ClusterMap, presentNodes } from "../map/cluster-map.js";
 import type { MapCommand } from "../map/map-command.js";
 import type { MapView } from "../map/map-source.js";
 import type { NodeReport } from "../node-report.js";
 
-export interface DroppedKeyspacesDeps {
+interface DroppedKeyspacesDeps {
   readonly map: MapView;
   readonly meta: {
     readonly isLeader: boolean;
@@ -38,34 +39,27 @@ export class DroppedKeyspaces {
   readonly #deps: DroppedKeyspacesDeps;
   /** Found without keys by the last look. */
   #empty: ReadonlySet<number> = new Set();
-  #cancel: () => void = () => undefined;
-  #turn: Promise<void> | undefined;
-  #isStopped = false;
+  readonly #loop: BackgroundLoop<void>;
+  readonly #lookMs: number;
 
   constructor(deps: DroppedKeyspacesDeps) {
     this.#deps = deps;
+    this.#lookMs = Math.max(LEAST_LOOK_MS, deps.longestCallMs + SLACK_MS);
+    const look = () =>
+      this.#look().catch((error: unknown) => {
+        // A KvError means that the lead or the majority is lost, and the next leader looks again.
+        if (error instanceof KvError) return;
+        deps.logger.warn({ error }, "a dropped keyspace stays on the map");
+      });
+    this.#loop = new BackgroundLoop(deps.clock, look, () => this.#lookMs);
   }
 
   start(): void {
-    if (this.#isStopped) return;
-    const { clock, logger, longestCallMs } = this.#deps;
-    const lookMs = Math.max(LEAST_LOOK_MS, longestCallMs + SLACK_MS);
-    this.#cancel = clock.schedule(lookMs, () => {
-      this.#turn = this.#look()
-        .catch((error: unknown) => {
-          // Not the leader any more, or no majority: somebody looks again.
-          if (!(error instanceof KvError))
-            logger.warn({ error }, "a dropped keyspace stays on the map");
-        })
-        .then(() => this.start());
-    });
+    this.#loop.runIn(this.#lookMs);
   }
 
-  /** Resolves when nothing is under way. Idempotent. */
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#cancel();
-    await this.#turn;
+  stop(): Promise<void> {
+    return this.#loop.stop();
   }
 
   async #look(): Promise<void> {
@@ -75,7 +69,7 @@ export class DroppedKeyspaces {
     if (!meta.isLeader || map.current.droppedKeyspaces.length === 0) return;
     const { current } = map;
     const empty = emptyKeyspaces(current, await reports.all());
-    if (this.#isStopped) return;
+    if (this.#loop.isStopped) return;
     this.#empty = new Set(empty);
     for (const keyspace of empty) {
       if (before.has(keyspace))

@@ -10,7 +10,7 @@ import type { CallLimits } from "../../call-limits.js";
 import { decodeCall, decodeJson, encodeJson } from "../../json.js";
 import { KvError, type KvErrorCode } from "../../kv/kv-error.js";
 import type { PeerCalls } from "../../peer/peer-calls.js";
-import { notLeader, toShardError } from "../../shard/raft-failure.js";
+import { notLeader, toShardError } from "../../shard/replica-errors.js";
 import { sharedController, sleep } from "../../waiting.js";
 import type { MapCommand, MapResult } from "../map/map-command.js";
 import { mapCommandSchema } from "../map/map-schema.js";
@@ -28,7 +28,7 @@ export interface MetaGroupDeps {
 }
 
 /** What came of a change; the map of that epoch holds it, and this node has it. */
-export interface MapDone {
+interface MapDone {
   readonly epoch: number;
   readonly number: number | undefined;
 }

@@ -24,7 +24,7 @@ export function metaFounders(map: ClusterMap): {
 }
 
 /** What the meta leader knows of its group. */
-export interface MetaMembers {
+interface MetaMembers {
   readonly config: ConfigState;
   /** Members that have all but the last of the log, and answer. */
   readonly caughtUp: ReadonlySet<number>;

@@ -2,21 +2,16 @@
  * What the leader of the meta group does unasked: brings in the first map, and keeps the group's members as the map
  * says. One change at a time, each from what is there, so that a new leader goes on where the old one stopped.
  */
-import type { Clock } from "@titan/bitcask";
+
 import { isRaftError, isRaftHostError, type RaftGroup } from "@titan/raft";
-import type { Logger } from "../../logger.js";
-import type { MapView } from "../map/map-source.js";
-import type { MetaGroup } from "./meta-group.js";
+import { BackgroundLoop } from "../../waiting.js";
+import type { WorkerDeps } from "../cluster.js";
 import type { MetaMachine } from "./meta-machine.js";
 import { nextMetaChange } from "./meta-members.js";
 
-export interface MetaReconcilerDeps {
+interface MetaReconcilerDeps extends WorkerDeps {
   readonly group: RaftGroup;
   readonly machine: MetaMachine;
-  readonly meta: MetaGroup;
-  readonly map: MapView;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 /**
@@ -30,41 +25,26 @@ const MAX_LAG = 500;
 
 export class MetaReconciler {
   readonly #deps: MetaReconcilerDeps;
-  #cancel: (() => void) | undefined;
-  #turn: Promise<void> | undefined;
-  #isStopped = false;
+  readonly #loop: BackgroundLoop<boolean>;
   readonly #endListening: () => void;
 
   constructor(deps: MetaReconcilerDeps) {
     this.#deps = deps;
-    this.#endListening = deps.map.onChange(() => this.#lookIn(0));
-    this.#lookIn(0);
+    const look = () =>
+      this.#look().catch((error: unknown) => {
+        // Raft refuses while another change is under way, or when the lead is lost.
+        if (isRaftError(error) || isRaftHostError(error) || this.#loop.isStopped) return false;
+        deps.logger.warn({ error }, "the members of the meta group could not be changed");
+        return false;
+      });
+    this.#loop = new BackgroundLoop(deps.clock, look, (hasChanged) => (hasChanged ? 0 : LOOK_MS));
+    this.#endListening = deps.map.onChange(() => this.#loop.runIn(0));
+    this.#loop.runIn(0);
   }
 
-  /** Resolves when nothing is under way. Idempotent. */
-  async stop(): Promise<void> {
-    this.#isStopped = true;
-    this.#cancel?.();
+  stop(): Promise<void> {
     this.#endListening();
-    await this.#turn;
-  }
-
-  #lookIn(delayMs: number): void {
-    if (this.#isStopped || this.#turn !== undefined) return;
-    this.#cancel?.();
-    this.#cancel = this.#deps.clock.schedule(delayMs, () => {
-      this.#turn = this.#look()
-        .catch((error: unknown) => {
-          // Refusals are part of the game: another change under way, a leader that lost the lead.
-          if (isRaftError(error) || isRaftHostError(error) || this.#isStopped) return false;
-          this.#deps.logger.warn({ error }, "the members of the meta group could not be changed");
-          return false;
-        })
-        .then((hasChanged) => {
-          this.#turn = undefined;
-          this.#lookIn(hasChanged ? 0 : LOOK_MS);
-        });
-    });
+    return this.#loop.stop();
   }
 
   /** @returns whether something was changed */

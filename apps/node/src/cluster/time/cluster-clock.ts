@@ -32,12 +32,12 @@ export interface ClusterTime {
 }
 
 /** What a node says of its time. */
-export interface ToldTime {
+interface ToldTime {
   readonly nowMs: number;
   readonly isAgreed: boolean;
 }
 
-export interface ClusterClockDeps {
+interface ClusterClockDeps {
   /** Slower answers are ignored. @default 1_000 */
   readonly maxRoundTripMs?: number;
   readonly clock: Clock;

@@ -3,7 +3,13 @@
 import { type ByteWriter, MalformedBytes } from "@titan/platform";
 import { FEATURE_LEVELS, type FeatureLevel } from "../../cluster/map/feature-level.js";
 import type { Revision } from "../../kv/entry.js";
-import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf, toStoreKey } from "../../kv/keyspace.js";
+import {
+  fromStoreKey,
+  KEYSPACE_PREFIX_BYTES,
+  keyspaceOf,
+  nameOf,
+  toStoreKey,
+} from "../../kv/keyspace.js";
 import {
   checkBatch,
   checkKey,
@@ -25,7 +31,6 @@ import type {
   WriteOperation,
 } from "../../kv/requests.js";
 import type { Usage } from "../../limits/shard-usage.js";
-import { nameOf } from "../name-of.js";
 import { meets, TxnRun } from "./conditions.js";
 import { addToCounter } from "./counter.js";
 import {

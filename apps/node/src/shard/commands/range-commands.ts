@@ -5,16 +5,16 @@ import { fromStoreKey, toStoreKey } from "../../kv/keyspace.js";
 import { KvError } from "../../kv/kv-error.js";
 import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../../kv/limits.js";
 import type { ScanEntry } from "../../kv/requests.js";
+import { storeRange } from "../buffered-store.js";
 import { MAX_HOLDS } from "../hold-table.js";
 import type { Removal } from "../removal-journal.js";
 import type { ShardRange } from "../shard-replica.js";
 import type { ShardState } from "../shard-state.js";
-import { storeRange } from "../store-range.js";
 import { checkUserKeyspace, isStepFull, type ShardParts, type StoreCommand } from "./definition.js";
 import { readEntry, readList, readRange, writeOptionalEntry, writeRange } from "./fields.js";
 
 /** The phases of a take, in order; see `routing/range-writes.ts`. */
-export const TAKE_PHASES = ["plan", "share", "whole"] as const;
+const TAKE_PHASES = ["plan", "share", "whole"] as const;
 
 /** What one shard is to give to a take over several. */
 export interface TakeShare {
@@ -23,7 +23,7 @@ export interface TakeShare {
   readonly maxBytes: number;
 }
 
-export interface TakeStage {
+interface TakeStage {
   readonly phase: (typeof TAKE_PHASES)[number];
   /** The shard keeps the first plan of a write id, and returns it with every answer to that id. */
   readonly plan: readonly TakeShare[];

@@ -1,10 +1,11 @@
 /** Nodes in this process, each with a data directory of its own, on free ports. */
+
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { reservePort } from "../../../src/cluster/join/reserved-port.js";
-import type { StaticPeer } from "../../../src/config/peer-list.js";
+import type { StaticPeer } from "../../../src/config/value-types.js";
+import { type NodeOptions, startNode } from "../../../src/node.js";
 import type { RunningNode } from "../../../src/running-node.js";
-import { type NodeOptions, startNode } from "../../../src/start-node.js";
 import { withDirectory } from "../../support/test-node.js";
 
 const ANY = "127.0.0.1:0";

@@ -6,22 +6,19 @@ import type { Clock } from "@titan/bitcask";
 import type { ClusterParts } from "../cluster/cluster.js";
 import { type AccessMode, NO_ACCESS_STATE } from "../cluster/map/access-state.js";
 import type { ClusterMap } from "../cluster/map/cluster-map.js";
-import { KvError, starting } from "../kv/kv-error.js";
-import type { Logger } from "../logger.js";
-import { loggerOf } from "../monitoring/log-levels.js";
+import { KvError, started, starting } from "../kv/kv-error.js";
+import { type Logger, loggerOf } from "../logger.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { AuditLog } from "./audit-log.js";
-import { MapLease } from "./map-lease.js";
-import { type Identity, Policy } from "./policy.js";
-import { hashToken } from "./tokens.js";
+import { hashToken, type Identity, Policy } from "./policy.js";
 
-export interface GateDeps {
+export interface AuthorizerDeps {
   readonly clock: Pick<Clock, "schedule">;
   readonly logger: Logger;
   readonly tls: Pick<NodeTls, "mode" | "clientCertificateOf" | "grpcConnections"> | undefined;
 }
 
-export interface GateOptions {
+interface AuthorizerOptions {
   readonly rootToken: string | undefined;
   readonly maxStalenessMs: number;
   /** The map of the node's last run. */
@@ -35,9 +32,9 @@ const MAX_WAITING = 16_384;
 /** With more waiting than this, a call is denied without looking for newer rules first. */
 const MAX_WAITING_DENIED = 256;
 
-export class Gate {
+export class Authorizer {
   readonly audit: AuditLog;
-  readonly tls: GateDeps["tls"];
+  readonly tls: AuthorizerDeps["tls"];
   readonly #clock: Pick<Clock, "schedule">;
   readonly #rootTokenHash: string | undefined;
   readonly #maxStalenessMs: number;
@@ -50,7 +47,7 @@ export class Gate {
   #cancelTick: (() => void) | undefined;
   #isStopped = false;
 
-  constructor({ clock, logger, tls }: GateDeps, options: GateOptions) {
+  constructor({ clock, logger, tls }: AuthorizerDeps, options: AuthorizerOptions) {
     const { rootToken, savedMap, maxStalenessMs } = options;
     this.audit = new AuditLog(loggerOf(logger, "audit"), clock);
     this.tls = tls;
@@ -86,19 +83,15 @@ export class Gate {
     return this.#waiting >= MAX_WAITING_DENIED;
   }
 
-  /** @throws KvError `NOT_SERVING` before {@link Gate.open} */
+  /** @throws KvError `NOT_SERVING` before {@link Authorizer.open} */
   get cluster(): ClusterParts {
-    if (this.#cluster === undefined) throw starting();
-    return this.#cluster;
+    return started(this.#cluster);
   }
 
   open(cluster: ClusterParts): void {
-    const { map, meta, clusterClock } = cluster;
+    const { map } = cluster;
     this.#cluster = cluster;
-    this.#lease = new MapLease(
-      { refresh: () => meta.refresh(CONFIRM), steadyMs: () => clusterClock.steadyMs() },
-      this.#maxStalenessMs,
-    );
+    this.#lease = new MapLease(cluster, this.#maxStalenessMs);
     const follow = ({ access = NO_ACCESS_STATE }: ClusterMap): void => {
       if (access !== this.#policy.state) this.#policy = new Policy(access, this.#rootTokenHash);
       this.#tick();
@@ -155,5 +148,47 @@ export class Gate {
     this.#cancelTick = this.#clock.schedule(delayMs, () => this.#tick());
     void this.#lease?.renew();
     for (const judge of this.#streams) judge();
+  }
+}
+
+/** How recently a majority of the meta group has confirmed that this node's map is current. */
+class MapLease {
+  readonly #cluster: ClusterParts;
+  readonly #durationMs: number;
+  #endMs = Number.NEGATIVE_INFINITY;
+  #round: Promise<boolean> | undefined;
+
+  constructor(cluster: ClusterParts, durationMs: number) {
+    this.#cluster = cluster;
+    this.#durationMs = durationMs;
+  }
+
+  get isValid(): boolean {
+    return this.#cluster.clusterClock.steadyMs() < this.#endMs;
+  }
+
+  /** Joins the round under way, or starts one. @returns whether it succeeded */
+  renew(): Promise<boolean> {
+    this.#round ??= this.#ask().finally(() => {
+      this.#round = undefined;
+    });
+    return this.#round;
+  }
+
+  /** As {@link MapLease.renew}, by a round that starts after this call. */
+  async catchUp(): Promise<boolean> {
+    return (await this.#round) !== false && this.renew();
+  }
+
+  async #ask(): Promise<boolean> {
+    // Counted from the question, since the answer may have been on its way for long.
+    const askedMs = this.#cluster.clusterClock.steadyMs();
+    try {
+      await this.#cluster.meta.refresh(CONFIRM);
+    } catch {
+      return false;
+    }
+    this.#endMs = askedMs + this.#durationMs;
+    return true;
   }
 }

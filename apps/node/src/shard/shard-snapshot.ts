@@ -12,9 +12,16 @@
  */
 
 import { crc32 } from "node:zlib";
-import type { FileSystem } from "@titan/bitcask";
+import {
+  type BatchOperation,
+  Bitcask,
+  type BitcaskOptions,
+  type FileSystem,
+  isBitcaskError,
+  type Snapshot,
+} from "@titan/bitcask";
 import { syncNames } from "@titan/platform";
-import { ByteSource, DamagedSnapshot } from "./byte-source.js";
+import type { ShardDirectory } from "./shard-directory.js";
 
 const MAGIC = Buffer.from("TSHD\u0001", "latin1");
 const END = 0;
@@ -22,19 +29,18 @@ const FILE = 1;
 const HISTORY = 2;
 const CHUNK_BYTES = 256 * 1024;
 const CRC_BYTES = 4;
-const TWO_TO_32 = 0x1_0000_0000;
 const NAME = /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,127}$/u;
 /** No history is larger; files are not kept in memory and may be. */
 const MAX_HISTORY_BYTES = 1024 * 1024 * 1024;
 
 /** A frozen store and its history as chunks. `directory` has to stay until they are read. */
-export async function* writeSnapshot(
+async function* writeSnapshot(
   fileSystem: FileSystem,
   directory: string,
   history: Uint8Array,
 ): AsyncGenerator<Uint8Array, void, undefined> {
   yield MAGIC;
-  yield* section(HISTORY, "", history.length, [history]);
+  yield* section(HISTORY, history);
   for (const name of [...(await fileSystem.list(directory))].sort()) {
     const path = fileSystem.join(directory, name);
     const handle = await fileSystem.open(path, "read");
@@ -57,7 +63,7 @@ export async function* writeSnapshot(
       await handle.close();
     }
   }
-  yield* section(END, "", 0, []);
+  yield* section(END, new Uint8Array(0));
 }
 
 /**
@@ -103,8 +109,7 @@ async function readHead(source: ByteSource): Promise<Head> {
   const first = await source.take(2);
   const kind = first[0] ?? 0;
   const name = (await source.take(first[1] ?? 0)).toString("latin1");
-  const lengths = await source.take(8);
-  const length = lengths.readUInt32LE(4) * TWO_TO_32 + lengths.readUInt32LE(0);
+  const length = Number((await source.take(8)).readBigUInt64LE());
   if (!Number.isSafeInteger(length)) throw new DamagedSnapshot("a length too large");
   return { kind, name, length, crc: crc32(headOf(kind, name, length)) };
 }
@@ -144,29 +149,12 @@ async function expectCrc(source: ByteSource, crc: number): Promise<void> {
   if (bytes.readUInt32LE(0) !== crc) throw new DamagedSnapshot("a checksum that does not fit");
 }
 
-function* section(
-  kind: number,
-  name: string,
-  length: number,
-  content: readonly Uint8Array[],
-): Generator<Uint8Array, void, undefined> {
-  const head = headOf(kind, name, length);
-  let crc = crc32(head);
-  yield head;
-  for (const bytes of content) {
-    crc = crc32(bytes, crc);
-    if (bytes.length > 0) yield bytes;
-  }
-  yield crcBytes(crc);
-}
-
 function headOf(kind: number, name: string, length: number): Buffer {
   const head = Buffer.alloc(2 + name.length + 8);
   head[0] = kind;
   head[1] = name.length;
   head.write(name, 2, "latin1");
-  head.writeUInt32LE(length % TWO_TO_32, 2 + name.length);
-  head.writeUInt32LE(Math.floor(length / TWO_TO_32), 2 + name.length + 4);
+  head.writeBigUInt64LE(BigInt(length), 2 + name.length);
   return head;
 }
 
@@ -174,4 +162,141 @@ function crcBytes(crc: number): Buffer {
   const bytes = Buffer.alloc(CRC_BYTES);
   bytes.writeUInt32LE(crc);
   return bytes;
+}
+
+function* section(kind: number, content: Uint8Array): Generator<Uint8Array, void, undefined> {
+  const head = headOf(kind, "", content.length);
+  yield head;
+  if (content.length > 0) yield content;
+  yield crcBytes(crc32(content, crc32(head)));
+}
+
+/** What came is not a whole snapshot. */
+class DamagedSnapshot extends Error {
+  override readonly name: string = "DamagedSnapshot";
+  readonly code = "SHARD_SNAPSHOT_DAMAGED";
+
+  constructor(what: string) {
+    super(`the snapshot of a shard is damaged: ${what}`);
+  }
+}
+
+class ByteSource {
+  readonly #iterator: AsyncIterator<Uint8Array>;
+  #chunk: Uint8Array = new Uint8Array(0);
+  #at = 0;
+
+  constructor(chunks: AsyncIterable<Uint8Array>) {
+    this.#iterator = chunks[Symbol.asyncIterator]();
+  }
+
+  /** Exactly `length` bytes, as a copy. @throws DamagedSnapshot at the end */
+  async take(length: number): Promise<Buffer> {
+    const parts: Uint8Array[] = [];
+    // Gathered as they come: a length that is a lie costs no memory.
+    for (let left = length; left > 0; ) {
+      const part = await this.takeSome(left);
+      parts.push(part);
+      left -= part.length;
+    }
+    return Buffer.concat(parts, length);
+  }
+
+  /** One byte at least, `most` at most, as a view that is valid until the next call. @throws DamagedSnapshot at the end */
+  async takeSome(most: number): Promise<Uint8Array> {
+    while (this.#at >= this.#chunk.length) {
+      const next = await this.#iterator.next();
+      if (next.done === true) throw new DamagedSnapshot("it ends too soon");
+      this.#chunk = next.value;
+      this.#at = 0;
+    }
+    const part = this.#chunk.subarray(this.#at, this.#at + most);
+    this.#at += part.length;
+    return part;
+  }
+
+  /** @throws DamagedSnapshot when more comes; what the chunks throw at their end */
+  async expectEnd(): Promise<void> {
+    if (this.#at < this.#chunk.length) throw new DamagedSnapshot("bytes behind its end");
+    for (;;) {
+      const next = await this.#iterator.next();
+      if (next.done === true) return;
+      if (next.value.length > 0) throw new DamagedSnapshot("bytes behind its end");
+    }
+  }
+
+  /** Lets go of the chunks. */
+  async close(): Promise<void> {
+    await this.#iterator.return?.();
+  }
+}
+
+/** Keys and values that are copied at once. */
+const BATCH_BYTES = 256 * 1024;
+/** By a node's disk. Trying a shard's files takes the memory of a second index, so one is tried at a time. */
+const lastTrials = new WeakMap<FileSystem, Promise<boolean>>();
+
+interface SnapshotDeps {
+  readonly fileSystem: FileSystem;
+  readonly directory: ShardDirectory;
+  /** Of the shard's store. */
+  readonly options: BitcaskOptions;
+}
+
+/**
+ * A snapshot of a shard is its store's files as they are. Those hold overwritten records too, and
+ * a damaged one may keep the receiver from opening them: then what is live goes into new files.
+ * Nothing may be written to `db` until it resolves; the chunks are read beside later writes.
+ */
+export async function takeSnapshot(
+  { fileSystem, directory, options }: SnapshotDeps,
+  db: Bitcask,
+  history: Uint8Array,
+): Promise<AsyncIterable<Uint8Array>> {
+  const path = directory.beginCheckpoint();
+  await db.checkpoint(path);
+  const view = db.snapshot();
+  async function* chunks(): AsyncGenerator<Uint8Array, void, undefined> {
+    try {
+      const trial = Promise.resolve(lastTrials.get(fileSystem)).then(() =>
+        isRefused(path, options),
+      );
+      lastTrials.set(fileSystem, trial);
+      if (await trial) {
+        await directory.remove(path);
+        await copyLive(view, path, options);
+      }
+      view.release();
+      yield* writeSnapshot(fileSystem, path, history);
+    } finally {
+      view.release();
+      await directory.remove(path);
+    }
+  }
+  return chunks();
+}
+
+async function isRefused(path: string, options: BitcaskOptions): Promise<boolean> {
+  try {
+    const copy = await Bitcask.openReadOnly(path, { ...options, ordered: false });
+    await copy.close();
+    return false;
+  } catch (error) {
+    return isBitcaskError(error) && error.code === "BITCASK_CORRUPT";
+  }
+}
+
+async function copyLive(view: Snapshot, path: string, options: BitcaskOptions): Promise<void> {
+  await using copy = await Bitcask.open(path, { ...options, indexImage: false });
+  let batch: BatchOperation[] = [];
+  let bytes = 0;
+  for await (const { key, value } of view.entries()) {
+    batch.push({ type: "put", key, value });
+    bytes += key.length + value.length;
+    if (bytes < BATCH_BYTES) continue;
+    await copy.batch(batch);
+    batch = [];
+    bytes = 0;
+  }
+  await copy.batch(batch);
 }

@@ -4,9 +4,9 @@
  * Bound: the last eight; a view whose turn comes too late to be among them is let go unread.
  */
 
+import { createHash } from "node:crypto";
 import type { Clock, Snapshot } from "@titan/bitcask";
 import { sleep } from "../waiting.js";
-import { digestOf, type ShardDigest } from "./shard-digest.js";
 
 export interface ShardChecksum extends ShardDigest {
   /** The command's index: the state up to it, included. */
@@ -17,7 +17,7 @@ const KEPT = 8;
 /** Between two slices of `digestOf`: it then reads some 25 MB in a second. */
 const PAUSE_MS = 10;
 
-export class ChecksumBook {
+export class ShardChecksums {
   readonly #clock: Pick<Clock, "schedule">;
   readonly #byIndex = new Map<
     number,
@@ -70,4 +70,47 @@ export class ChecksumBook {
       view.release();
     }
   }
+}
+
+interface ShardDigest {
+  /** In hex digits. */
+  readonly sha256: string;
+  readonly records: number;
+  readonly bytes: number;
+}
+
+const HEADER_BYTES = 8;
+/** Bytes that are hashed at once; then others have their turn. */
+const SLICE_BYTES = 256 * 1024;
+
+/**
+ * A digest of all that a shard's store holds, for replicas to compare: SHA-256 over its records in byte order, each as
+ * length of the key, length of the value (u32, little-endian), key, value. The shard's own records are in it, too: they
+ * are replicated like any other.
+ * Reads a view to its end, in slices.
+ * @param pause between two slices; rejects to give up
+ */
+async function digestOf(view: Snapshot, pause: () => Promise<void>): Promise<ShardDigest> {
+  const hash = createHash("sha256");
+  let records = 0;
+  let bytes = 0;
+  let slice: Uint8Array[] = [];
+  let sliceBytes = 0;
+  for (const { key, value } of view.entriesSync()) {
+    const header = Buffer.allocUnsafe(HEADER_BYTES);
+    header.writeUInt32LE(key.length, 0);
+    header.writeUInt32LE(value.length, 4);
+    slice.push(header, key, value);
+    sliceBytes += HEADER_BYTES + key.length + value.length;
+    records += 1;
+    if (sliceBytes < SLICE_BYTES) continue;
+    hash.update(Buffer.concat(slice, sliceBytes));
+    bytes += sliceBytes;
+    slice = [];
+    sliceBytes = 0;
+    await pause();
+  }
+  hash.update(Buffer.concat(slice, sliceBytes));
+  bytes += sliceBytes;
+  return { sha256: hash.digest("hex"), records, bytes };
 }

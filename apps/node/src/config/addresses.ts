@@ -1,13 +1,52 @@
-/** Where a node listens that has others and was not told where: at the address by which this machine reaches them. */
+/** Where a node listens, and where it tells others to dial. */
+
 import { createSocket } from "node:dgram";
 import { lookup } from "node:dns/promises";
 import { once } from "node:events";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { NodeError } from "../node-error.js";
-import { splitAddress } from "./cluster-addresses.js";
-import { DEFAULT_GRPC_ADDR } from "./cluster-settings.js";
-import { type Settings } from "./settings.js";
+import { DEFAULT_GRPC_ADDR, type PlacedSettings, type Settings } from "./settings.js";
+
+const WILDCARD_HOSTS: ReadonlySet<string> = new Set(["0.0.0.0", "[::]", "[::0]"]);
+
+/** `HOST:PORT` in two; the host of IPv6 keeps its brackets. */
+export function splitAddress(address: string): { readonly host: string; readonly port: number } {
+  const at = address.lastIndexOf(":");
+  return { host: address.slice(0, at), port: Number(address.slice(at + 1)) };
+}
+
+/** Where to listen for other nodes: beside the port for clients unless told otherwise. */
+export function raftListenAddress({ grpcAddr, raftAddr }: PlacedSettings): string {
+  if (raftAddr !== undefined) return raftAddr;
+  const { host, port } = splitAddress(grpcAddr);
+  if (port === 0) return `${host}:0`;
+  // The last port of all has none after it.
+  return `${host}:${port === 65_535 ? port - 1 : port + 1}`;
+}
+
+/**
+ * What to tell others to dial.
+ * @param bound the address listened on, with its actual port
+ * @param given what the person who runs the node said; port 0 in it stands for the actual port
+ */
+export function advertisedAddress(
+  bound: string,
+  given: string | undefined,
+  hostname: string,
+): string {
+  const { host, port } = splitAddress(bound);
+  if (given !== undefined) {
+    const wanted = splitAddress(given);
+    return wanted.port === 0 ? `${wanted.host}:${port}` : given;
+  }
+  return WILDCARD_HOSTS.has(host) ? `${hostname}:${port}` : bound;
+}
+
+/** The host of `HOST:PORT`, without the brackets of IPv6. */
+export function hostOf(address: string): string {
+  return splitAddress(address).host.replace(/^\[|\]$/g, "");
+}
 
 /** What of the settings decides, and changes. */
 type ListenSettings = Pick<Settings, "grpcAddr" | "raftAddr" | "nodeId" | "peers" | "join">;
@@ -37,11 +76,11 @@ export async function withReachableAddress<Given extends ListenSettings>(
   const seeds = [...join, ...others, ...known];
   if (settings.grpcAddr !== undefined || seeds.length === 0) return { ...settings, grpcAddr };
   const listed = peers.find(({ id }) => id === nodeId);
-  if (listed !== undefined && routes.isOwn(plainHost(listed.grpcAddr))) {
+  if (listed !== undefined && routes.isOwn(hostOf(listed.grpcAddr))) {
     return { ...settings, grpcAddr: listed.grpcAddr, raftAddr: raftAddr ?? listed.raftAddr };
   }
   for (const seed of seeds) {
-    const source = await routes.sourceOf(plainHost(seed), splitAddress(seed).port);
+    const source = await routes.sourceOf(hostOf(seed), splitAddress(seed).port);
     if (source === undefined) continue;
     const own = source.includes(":") ? `[${source}]` : source;
     const at = (address: string): string => `${own}:${splitAddress(address).port}`;
@@ -56,11 +95,6 @@ export async function withReachableAddress<Given extends ListenSettings>(
     `there is no way from here to ${seeds.join(", ")}, so it is not known where others reach this node: check the ` +
       "network and the names, or say where to listen with --grpc-addr",
   );
-}
-
-/** Without the brackets of IPv6. */
-function plainHost(address: string): string {
-  return splitAddress(address).host.replace(/^\[|\]$/g, "");
 }
 
 const systemRoutes: Routes = {

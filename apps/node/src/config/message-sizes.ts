@@ -1,5 +1,5 @@
 /** How large messages and log entries get, as the limits on requests say. */
-import type { Settings } from "./config/settings.js";
+import type { Settings } from "./settings.js";
 
 type SizeSettings = Pick<Settings, "maxBatchBytes" | "maxBatchOperations">;
 

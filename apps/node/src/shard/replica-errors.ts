@@ -1,0 +1,151 @@
+/** What the failures of a Raft group and of a store mean for a replica and its callers. */
+
+import { isBitcaskError } from "@titan/bitcask";
+import { reasonOf } from "@titan/platform";
+import { isRaftError, isRaftHostError, type ProposalOutcome, type RaftGroup } from "@titan/raft";
+import { toKvError } from "../kv/engine-failure.js";
+import { fromStoreKey } from "../kv/keyspace.js";
+import { KvError, type KvErrorCode, type Outcome } from "../kv/kv-error.js";
+import { DamagedDirectory } from "./shard-directory.js";
+
+type Meaning = readonly [code: KvErrorCode, message: string];
+
+const NOT_LEADER: Meaning = ["NOT_LEADER", "another node leads the shard, or is about to"];
+const NO_LEADER: Meaning = ["NO_LEADER", "the shard has no leader at the moment"];
+const OVERLOADED: Meaning = ["OVERLOADED", "the shard has too much to do; nothing was done"];
+const FAILED: Meaning = ["STORE_FAILED", "the shard has stopped on this node; its log says why"];
+const CLOSED: Meaning = ["NOT_SERVING", "the shard's replica on this node is closed"];
+const LOST_SIGHT: Meaning = ["NOT_LEADER", "the node lost the lead before the outcome was known"];
+
+const MEANINGS: ReadonlyMap<string, Meaning> = new Map<string, Meaning>([
+  ["RAFT_NOT_LEADER", NOT_LEADER],
+  ["RAFT_NO_LEADER", NO_LEADER],
+  ["RAFT_TRANSFER_IN_PROGRESS", NOT_LEADER],
+  ["RAFT_REMOVED", NOT_LEADER],
+  ["RAFT_BACKLOG_FULL", OVERLOADED],
+  ["RAFT_READ_BACKLOG_FULL", OVERLOADED],
+  ["RAFT_ENTRY_TOO_LARGE", ["BATCH_TOO_LARGE", "the write is larger than the shard's log takes"]],
+  ["RAFT_HOST_OVERLOADED", OVERLOADED],
+  [
+    "RAFT_HOST_NO_SPACE",
+    ["DISK_FULL", "no space is left on the node's disk: free some; reads go on"],
+  ],
+  ["RAFT_HOST_SUPERSEDED", NOT_LEADER],
+  ["RAFT_HOST_LOST_SIGHT", LOST_SIGHT],
+  ["RAFT_HOST_TIMEOUT", ["TIMED_OUT", "the shard did not answer in the time that was given"]],
+  ["RAFT_HOST_GROUP_FAILED", FAILED],
+  ["RAFT_HOST_LOG_FAILED", FAILED],
+  ["RAFT_HOST_CLOSED", CLOSED],
+  ["RAFT_HOST_UNKNOWN_GROUP", CLOSED],
+]);
+
+/**
+ * The error to answer with; what is none that raft or the store throws on purpose comes back as it is.
+ * @param leader who leads, as far as this node knows now
+ */
+export function toShardError(error: unknown, leader: number | undefined): unknown {
+  if (!isRaftError(error) && !isRaftHostError(error)) return toKvError(error) ?? error;
+  const meaning = MEANINGS.get(error.code);
+  if (meaning === undefined) return error;
+  const [code, message] = meaning;
+  const named = (isRaftError(error) ? error.leader : undefined) ?? leader;
+  const metadata =
+    code === "NOT_LEADER" ? { leader: named === undefined ? "" : String(named) } : {};
+  return new KvError(
+    { code, message, metadata, outcome: toOutcome(error.outcome) },
+    { cause: error },
+  );
+}
+
+/** The refusal of a call that has to be made at the leader. */
+export function notLeader(leader: number | undefined): KvError {
+  if (leader === undefined) return new KvError({ code: "NO_LEADER", message: NO_LEADER[1] });
+  return new KvError({
+    code: "NOT_LEADER",
+    message: NOT_LEADER[1],
+    metadata: { leader: String(leader) },
+  });
+}
+
+function toOutcome(outcome: ProposalOutcome): Outcome {
+  return outcome === "not-applied" ? "not-applied" : "unknown";
+}
+
+export function memoryFull(): KvError {
+  const message =
+    "the keys take all the memory that they may on a node that keeps this shard (--max-key-memory): delete some, or add nodes; " +
+    "writes to keys that exist go on";
+  return new KvError({ code: "INDEX_FULL", message });
+}
+
+export function tooShort(): KvError {
+  return new KvError({ code: "FIELD_INVALID", message: "command: too short to be one" });
+}
+
+/** Why a replica's group has stopped on this node. */
+export function damageOf(group: RaftGroup): KvError | undefined {
+  if (group.status().state !== "failed") return undefined;
+  const message = "the shard has stopped on this node; its log says why";
+  return new KvError({ code: "STORE_FAILED", message });
+}
+
+/** Not to wait for what a replica that has stopped, or has no state, never learns: others do. */
+export function assertRunning(group: RaftGroup, loss: KvError | undefined): void {
+  const reason = loss ?? damageOf(group);
+  if (reason !== undefined) throw reason;
+}
+
+export function lostAnswer(cause: unknown): KvError {
+  const message = "the node lost the shard's state before it could answer";
+  return new KvError({ code: "STORE_FAILED", message, outcome: "unknown" }, { cause });
+}
+
+/** What one replica's disk has lost, and another's has. */
+const DAMAGE: ReadonlySet<KvErrorCode> = new Set(["CORRUPT", "READ_FAILED"]);
+const LONGEST_NAME = 64;
+
+/** What every read is told of a replica whose store has lost something that its commands need. */
+export function lostStore(cause: unknown): KvError {
+  const words = reasonOf(cause);
+  const message = `this replica cannot go on from what its disk has kept, and is replaced: ${words}`;
+  return new KvError({ code: "CORRUPT", message }, { cause });
+}
+
+/** Whether a read failed for what is wrong with one replica's disk only. */
+export function isDamage(error: unknown): error is KvError {
+  return error instanceof KvError && DAMAGE.has(error.code);
+}
+
+/**
+ * The same error with the key that it is about, as text in the message and in base64 in the metadata. What is no damage
+ * comes back as it is.
+ */
+export function namingKey(error: unknown, storeKey: Uint8Array): unknown {
+  const damage = toKvError(error);
+  if (!isDamage(damage)) return error;
+  const key = Buffer.from(fromStoreKey(storeKey));
+  const text = JSON.stringify(key.toString("utf8").slice(0, LONGEST_NAME));
+  const { code, outcome, metadata } = damage;
+  return new KvError(
+    {
+      code,
+      outcome,
+      message: `the value of the key ${text} cannot be read: ${damage.message}`,
+      metadata: { ...metadata, key: key.toString("base64") },
+    },
+    { cause: error },
+  );
+}
+
+/** What is on disk cannot be read: another replica has it. */
+export function isLoss(error: unknown): boolean {
+  if (error instanceof DamagedDirectory) return true;
+  if (!isBitcaskError(error)) return false;
+  return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";
+}
+
+/** A write that has left no trace, and may succeed later. */
+export function isRetryableWrite(error: unknown): boolean {
+  if (!isBitcaskError(error) || error.outcome !== "not-applied") return false;
+  return error.code === "BITCASK_DISK_FULL" || error.code === "BITCASK_OVERLOADED";
+}

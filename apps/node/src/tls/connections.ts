@@ -1,0 +1,172 @@
+/** The life of the connections to a port with TLS: handshakes, limits, and checking them again. */
+
+import type { Socket } from "node:net";
+import {
+  createServer,
+  type DetailedPeerCertificate,
+  type SecureContextOptions,
+  type Server,
+  type TLSSocket,
+} from "node:tls";
+import type { Clock } from "@titan/bitcask";
+
+/** The content type of a TLS handshake record (RFC 8446, 5.1). */
+const HANDSHAKE_RECORD = 0x16;
+
+/** Tells TLS from plaintext by a connection's first byte, and performs the server's handshake. */
+export class Handshakes {
+  /** It never listens; connections are handed to it. */
+  readonly #server: Server;
+  readonly #waiting = new Map<string, (socket: Socket) => void>();
+
+  constructor(
+    options: SecureContextOptions,
+    protocol: { readonly alpn: string; readonly requestCert: boolean },
+    onFailure: (reason: string) => void,
+  ) {
+    // Certificates are judged after the handshake, when the other end can be told what is wrong.
+    const { alpn, requestCert } = protocol;
+    this.#server = createServer(
+      { ...options, ALPNProtocols: [alpn], requestCert, rejectUnauthorized: false },
+      (socket) => {
+        socket.on("error", () => socket.destroy());
+        const onReady = this.#waiting.get(keyOf(socket));
+        if (onReady === undefined) socket.destroy();
+        else onReady(socket);
+      },
+    );
+    this.#server.on("tlsClientError", (error: NodeJS.ErrnoException, socket) => {
+      socket.destroy();
+      if (error.code !== "ECONNRESET") onFailure(`TLS failed: ${error.code ?? error.message}`);
+    });
+  }
+
+  /** Applies to new connections. */
+  use(options: SecureContextOptions): void {
+    this.#server.setSecureContext(options);
+  }
+
+  /**
+   * Calls `onReady` with a TLS socket, or with `raw`, paused, if that is plaintext. If the
+   * handshake fails, `raw` is closed instead. The caller limits how long it may take.
+   */
+  accept(raw: Socket, onReady: (socket: Socket) => void): void {
+    raw.on("error", () => raw.destroy());
+    raw.once("data", (first: Buffer) => {
+      raw.pause();
+      raw.unshift(first);
+      if (first[0] !== HANDSHAKE_RECORD) {
+        onReady(raw);
+        return;
+      }
+      const key = keyOf(raw);
+      this.#waiting.set(key, onReady);
+      raw.once("close", () => this.#waiting.delete(key));
+      this.#server.emit("connection", raw);
+    });
+  }
+}
+
+function keyOf({ remoteAddress, remotePort, localAddress, localPort }: Socket): string {
+  return `${remoteAddress} ${remotePort} ${localAddress} ${localPort}`;
+}
+
+export const MAX_NEW_CONNECTIONS = 1024;
+export const NEW_CONNECTION_MS = 10_000;
+
+interface NewConnection {
+  readonly cancelTimer: () => void;
+  accepted?: Socket;
+}
+
+/** Limits the number and lifetime of connections that are silent, in a handshake or refused. */
+export class NewConnections {
+  readonly #clock: Pick<Clock, "schedule">;
+  /** By TCP socket, the oldest first. */
+  readonly #entries = new Map<Socket, NewConnection>();
+
+  constructor(clock: Pick<Clock, "schedule">) {
+    this.#clock = clock;
+  }
+
+  /** The oldest one makes room, so that idle connections cannot lock out a real client. */
+  add(raw: Socket): void {
+    const cancelTimer = this.#clock.schedule(NEW_CONNECTION_MS, () => this.#settle(raw));
+    this.#entries.set(raw, { cancelTimer });
+    raw.once("close", () => this.#settle(raw));
+    if (this.#entries.size <= MAX_NEW_CONNECTIONS) return;
+    const [oldest = raw] = this.#entries.keys();
+    this.#settle(oldest);
+  }
+
+  /** Lets `raw` stay, provided that something arrives on `socket` in time. */
+  accept(raw: Socket, socket: Socket): void {
+    const entry = this.#entries.get(raw);
+    if (entry !== undefined) entry.accepted = socket;
+  }
+
+  /** Closes all that are not being served. */
+  close(): void {
+    for (const raw of this.#entries.keys()) this.#settle(raw);
+  }
+
+  #settle(raw: Socket): void {
+    const entry = this.#entries.get(raw);
+    if (entry === undefined) return;
+    this.#entries.delete(raw);
+    entry.cancelTimer();
+    if ((entry.accepted?.bytesRead ?? 0) === 0) raw.destroy();
+  }
+}
+
+interface VerifiedConnection {
+  readonly generation: number;
+  readonly untilMs: number;
+  readonly drain: () => void;
+}
+
+/** Finds the open connections whose client certificate may no longer be valid. */
+export class VerifiedConnections {
+  readonly #wallMs: () => number;
+  readonly #entries = new Set<VerifiedConnection>();
+  #generation = 0;
+
+  constructor(wallMs: () => number) {
+    this.#wallMs = wallMs;
+  }
+
+  /** Changes whenever a CA is removed. */
+  get generation(): number {
+    return this.#generation;
+  }
+
+  /** @param generation from before the handshake, during which a CA may have been removed */
+  add(socket: TLSSocket, generation: number, drain: () => void): void {
+    const entry = { generation, untilMs: this.#endOf(socket.getPeerCertificate(true)), drain };
+    this.#entries.add(entry);
+    socket.once("close", () => this.#entries.delete(entry));
+  }
+
+  /** Only a new handshake can tell for certain who depended on that CA, so all must make one. */
+  noteRemovedAuthority(): void {
+    this.#generation += 1;
+  }
+
+  drainOutdated(): void {
+    const nowMs = this.#wallMs();
+    for (const entry of this.#entries) {
+      if (entry.generation === this.#generation && nowMs <= entry.untilMs) continue;
+      this.#entries.delete(entry);
+      entry.drain();
+    }
+  }
+
+  #endOf(leaf: DetailedPeerCertificate): number {
+    const chain = new Set([leaf]);
+    for (const { issuerCertificate } of chain) chain.add(issuerCertificate ?? leaf);
+    // An issuer that has expired already cannot be one that the handshake relied on.
+    const nowMs = this.#wallMs();
+    const ends = [...chain].map((one) => Date.parse(one.valid_to)).filter((end) => end >= nowMs);
+    return Math.min(Date.parse(leaf.valid_to), ...ends);
+  }
+}
