@@ -7,8 +7,8 @@ import { KvError } from "../kv/kv-error.js";
 import { noReplica } from "../routing/shard-access.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 import type { Freshness } from "../shard/shard-replica.js";
-import { decodeStoredRecord } from "../shard/stored-record.js";
-import { readShardHead } from "../shard/system-keys.js";
+import { decodeStoredRecord } from "../shard/state/stored-record.js";
+import { readShardHead } from "../shard/state/system-keys.js";
 import { sleep } from "../waiting.js";
 
 interface LocalPinsDeps {

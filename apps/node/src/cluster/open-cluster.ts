@@ -19,7 +19,7 @@ import { type Logger, loggerOf, loggingAs } from "../logger.js";
 import type { Monitoring } from "../monitoring/monitoring.js";
 import { isDiskError } from "../node-error.js";
 import { PeerNetwork } from "../peer/peer-network.js";
-import { RecentValues } from "../shard/change-history.js";
+import { RecentValues } from "../shard/history/change-history.js";
 import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
 import type { StoreFailure } from "../store-failure.js";
 import type { NodeTls } from "../tls/node-tls.js";

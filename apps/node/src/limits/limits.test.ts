@@ -3,7 +3,7 @@ import { SeededRandom } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { nameOf, toStoreKey } from "../kv/keyspace.js";
 import { Admission } from "../services/admission.js";
-import { encodeStoredRecord } from "../shard/stored-record.js";
+import { encodeStoredRecord } from "../shard/state/stored-record.js";
 import { FairShare } from "./fair-share.js";
 import { ClientRates, KeyspaceRate } from "./rates.js";
 import { ShardUsage } from "./shard-usage.js";

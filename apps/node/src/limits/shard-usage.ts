@@ -6,7 +6,7 @@
 
 import { isBitcaskError } from "@titan/bitcask";
 import { KEYSPACE_PREFIX_BYTES, keyspaceOf, keyspacePrefix } from "../kv/keyspace.js";
-import { STORED_RECORD_HEADER_BYTES } from "../shard/stored-record.js";
+import { STORED_RECORD_HEADER_BYTES } from "../shard/state/stored-record.js";
 
 /** `bytes` are those of keys and values as clients see them. */
 export interface Usage {

@@ -27,8 +27,6 @@ import type { RoutingDeps } from "./attempts.js";
 import { crossShard, partsOf, type ShardPosition, settleParts } from "./batch-parts.js";
 import { FeatureGate } from "./feature-gate.js";
 import { GetBatcher } from "./get-batcher.js";
-import { HistoryFeeds } from "./history-feed.js";
-import { HistoryReader } from "./history-reader.js";
 import { type FetchPage, type MergedPage, mergeScan } from "./merged-scan.js";
 import { RangeWrites } from "./range-writes.js";
 import { toShardRange } from "./scan-range.js";
@@ -36,7 +34,9 @@ import { ShardAccess } from "./shard-access.js";
 import { type Located, ShardRequests, type WriteCall } from "./shard-requests.js";
 import { ShardRoutes } from "./shard-routes.js";
 import { ShardTable } from "./shard-table.js";
-import { ShardWatch, type Watch, type WatchDeps, type WatchRequest } from "./watch.js";
+import { HistoryFeeds } from "./watch/history-feed.js";
+import { HistoryReader } from "./watch/history-reader.js";
+import { ShardWatch, type Watch, type WatchDeps, type WatchRequest } from "./watch/watch.js";
 
 /** How a read is to be served. */
 export interface ReadLevel {

@@ -5,7 +5,6 @@ import type { CallLimits } from "../call-limits.js";
 import { KvError } from "../kv/kv-error.js";
 import type { PeerCalls } from "../peer/peer-calls.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
-import { untilGone } from "./history-reader.js";
 import {
   type ChangesCall,
   decodeChangesCall,
@@ -26,6 +25,7 @@ import {
   type ScanCall,
 } from "./peer-bodies.js";
 import type { ClusterView } from "./shard-routes.js";
+import { untilGone } from "./watch/history-reader.js";
 
 export class ShardAccess {
   readonly #view: ClusterView;

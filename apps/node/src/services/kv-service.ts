@@ -10,7 +10,7 @@ import type { CallLimits } from "../call-limits.js";
 import type { Settings } from "../config/settings.js";
 import { invalidField } from "../kv/kv-error.js";
 import { traceOf } from "../monitoring/call-monitor.js";
-import type { WatchEvent } from "../routing/watch.js";
+import type { WatchEvent } from "../routing/watch/watch.js";
 import type { ShardChange } from "../shard/shard-replica.js";
 import type { RequestOf, ResponseOf } from "./caller.js";
 import type { Calls, Unary } from "./calls.js";

@@ -13,20 +13,20 @@ import {
 } from "@titan/bitcask";
 import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@titan/raft";
 import { KvError } from "../kv/kv-error.js";
-import { BufferedStore, type StoreReader } from "./buffered-store.js";
-import { ChangeHistory } from "./change-history.js";
 import { hasTrait } from "./commands/command-codec.js";
 import { CommandRunner } from "./commands/command-runner.js";
-import { loadEarlier, toHistoryFile } from "./earlier-history.js";
+import { ChangeHistory } from "./history/change-history.js";
+import { loadEarlier, toHistoryFile } from "./history/earlier-history.js";
 import { isLoss, lostStore } from "./replica-errors.js";
-import { SessionTable } from "./session-table.js";
 import { type ShardChecksum, ShardChecksums } from "./shard-checksums.js";
 import { ShardDirectory } from "./shard-directory.js";
 import { type ResolvedShardOptions, reencryptStore, storeOptions } from "./shard-options.js";
 import type { ShardHistory } from "./shard-replica.js";
 import { readSnapshot, takeSnapshot } from "./shard-snapshot.js";
-import { ShardState } from "./shard-state.js";
-import { encodeHead, HEAD_KEY, readShardHead } from "./system-keys.js";
+import { BufferedStore, type StoreReader } from "./state/buffered-store.js";
+import { SessionTable } from "./state/session-table.js";
+import { ShardState } from "./state/shard-state.js";
+import { encodeHead, HEAD_KEY, readShardHead } from "./state/system-keys.js";
 
 export interface ShardMachineDeps {
   /** The replica's own, made if it is not there. */

@@ -5,11 +5,11 @@ import { toRevision } from "../kv/entry.js";
 import { fromStoreKey, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
 import type { ScanEntry } from "../kv/requests.js";
-import { type KeyRange, type StoreReader, storeRange } from "./buffered-store.js";
 import { isDamage, isLoss, namingKey } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { PageSize, ReadEntry, ShardPage, ShardRange } from "./shard-replica.js";
-import { decodeStoredRecord, liveEntry } from "./stored-record.js";
+import { type KeyRange, type StoreReader, storeRange } from "./state/buffered-store.js";
+import { decodeStoredRecord, liveEntry } from "./state/stored-record.js";
 
 const NOTHING = new Uint8Array(0);
 /** Bytes that an entry takes in a page beside its key and value; an upper bound. */

@@ -1,7 +1,7 @@
 import { SeededRandom } from "@titan/raft/testing";
 import { expect, test } from "vitest";
 import { KvError } from "../../src/kv/kv-error.js";
-import type { WatchEvent, WatchRequest } from "../../src/routing/watch.js";
+import type { WatchEvent, WatchRequest } from "../../src/routing/watch/watch.js";
 import { FakeCluster, nextTurn } from "../support/fake-cluster.js";
 
 const NOTHING = new Uint8Array(0);

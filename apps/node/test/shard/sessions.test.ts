@@ -2,7 +2,11 @@ import { beforeEach, expect, test } from "vitest";
 import { decodeResult } from "../../src/shard/commands/command-codec.js";
 import type { WriteId } from "../../src/shard/commands/definition.js";
 import type { ShardWrite } from "../../src/shard/commands/key-writes.js";
-import { MAX_ANSWER_BYTES, MAX_SESSIONS, MAX_UNCONFIRMED } from "../../src/shard/session-table.js";
+import {
+  MAX_ANSWER_BYTES,
+  MAX_SESSIONS,
+  MAX_UNCONFIRMED,
+} from "../../src/shard/state/session-table.js";
 import { MachineBench } from "../support/shard-machine.js";
 
 const SESSION = Buffer.from("s1");

@@ -10,7 +10,7 @@ import {
   writesNothing,
 } from "../../src/shard/commands/command-codec.js";
 import type { ShardTake } from "../../src/shard/commands/range-commands.js";
-import { HoldTable, MAX_HOLDS } from "../../src/shard/hold-table.js";
+import { HoldTable, MAX_HOLDS } from "../../src/shard/state/hold-table.js";
 import { MachineBench } from "../support/shard-machine.js";
 
 type Body = ShardCommand["body"];

@@ -175,7 +175,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "repeated-write-is-applied-again",
     part: "state machine",
-    file: "apps/node/src/shard/session-table.ts",
+    file: "apps/node/src/shard/state/session-table.ts",
     before: "session.slots.get(slot)?.sequence === sequence && sequence >=",
     after: "session.slots.get(slot)?.sequence === sequence && sequence >",
     needs: ["ledger", "slow links", "slow disk"],
@@ -201,7 +201,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "buffered-removal-is-not-seen",
     part: "state machine",
-    file: "apps/node/src/shard/buffered-store.ts",
+    file: "apps/node/src/shard/state/buffered-store.ts",
     before: "value === undefined ? this.#db.getSync(key) : (value ?? undefined)",
     after: "value ?? this.#db.getSync(key)",
     needs: ["registers"],
@@ -236,7 +236,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "resumed-watch-begins-now",
     part: "watches",
-    file: "apps/node/src/routing/shard-follower.ts",
+    file: "apps/node/src/routing/watch/shard-follower.ts",
     before: "this.#at ??= now;",
     after: "this.#at = now;",
     needs: ["watches", "kill"],
@@ -261,7 +261,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "expiry-is-not-told-to-watches",
     part: "watches",
-    file: "apps/node/src/shard/shard-state.ts",
+    file: "apps/node/src/shard/state/shard-state.ts",
     before: "this.#history.add(kind,",
     after: 'if (kind === "delete") this.#history.add(kind,',
     needs: ["mirrors"],
@@ -287,7 +287,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "expiries-are-forgotten-at-a-restart",
     part: "leases",
-    file: "apps/node/src/shard/shard-state.ts",
+    file: "apps/node/src/shard/state/shard-state.ts",
     before: "head.expiring > 0 ? earliestExpiry(db) : NO_EXPIRY",
     after: "NO_EXPIRY",
     needs: ["ttl", "all stop"],

@@ -1,8 +1,8 @@
 /** Runs one command of a shard's log after the other on its state. */
 
 import { ByteReader } from "@titan/platform";
-import type { SessionTable } from "../session-table.js";
-import type { ShardState } from "../shard-state.js";
+import type { SessionTable } from "../state/session-table.js";
+import type { ShardState } from "../state/shard-state.js";
 import {
   type CommandBody,
   type CommandHead,

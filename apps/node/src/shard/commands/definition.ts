@@ -5,9 +5,9 @@ import { SYSTEM_KEYSPACE } from "../../kv/keyspace.js";
 import { KvError, type KvErrorCode, type Outcome } from "../../kv/kv-error.js";
 import type { KvLimits } from "../../kv/limits.js";
 import type { Usage } from "../../limits/shard-usage.js";
-import type { StoreReader } from "../buffered-store.js";
-import type { SessionTable } from "../session-table.js";
-import type { ShardState } from "../shard-state.js";
+import type { StoreReader } from "../state/buffered-store.js";
+import type { SessionTable } from "../state/session-table.js";
+import type { ShardState } from "../state/shard-state.js";
 
 /**
  * Everything about one kind of command. A body carries all that its effect depends on beside the

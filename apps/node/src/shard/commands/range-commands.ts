@@ -5,11 +5,11 @@ import { fromStoreKey, toStoreKey } from "../../kv/keyspace.js";
 import { KvError } from "../../kv/kv-error.js";
 import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../../kv/limits.js";
 import type { ScanEntry } from "../../kv/requests.js";
-import { storeRange } from "../buffered-store.js";
-import { MAX_HOLDS } from "../hold-table.js";
-import type { Removal } from "../removal-journal.js";
 import type { ShardRange } from "../shard-replica.js";
-import type { ShardState } from "../shard-state.js";
+import { storeRange } from "../state/buffered-store.js";
+import { MAX_HOLDS } from "../state/hold-table.js";
+import type { Removal } from "../state/removal-journal.js";
+import type { ShardState } from "../state/shard-state.js";
 import { checkUserKeyspace, isStepFull, type ShardParts, type StoreCommand } from "./definition.js";
 import { readEntry, readList, readRange, writeOptionalEntry, writeRange } from "./fields.js";
 

@@ -2,9 +2,9 @@
 
 import type { Revision } from "../../kv/entry.js";
 import { keyspacePrefix } from "../../kv/keyspace.js";
-import type { StoreReader } from "../buffered-store.js";
-import type { ShardState } from "../shard-state.js";
-import { dueOf, EXPIRY_PREFIX } from "../system-keys.js";
+import type { StoreReader } from "../state/buffered-store.js";
+import type { ShardState } from "../state/shard-state.js";
+import { dueOf, EXPIRY_PREFIX } from "../state/system-keys.js";
 import { type BodyIn, checkUserKeyspace, isStepFull, type StoreCommand } from "./definition.js";
 import { readKeyspace, readRevision } from "./fields.js";
 

@@ -5,7 +5,7 @@
  * What has been read and not been taken is bounded: the history that comes next waits in the shard, as long as that remembers it.
  */
 
-import type { ShardChange, ShardHistory } from "../shard/shard-replica.js";
+import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
 import { type FeedMember, type HistoryFeed, type HistoryFeeds, POLL_MS } from "./history-feed.js";
 import { type HistoryReader, untilGone } from "./history-reader.js";
 

@@ -7,10 +7,10 @@
  */
 
 import { MalformedBytes } from "@titan/platform";
-import { toRevision } from "../kv/entry.js";
-import { fromStoreKey, keyspaceOf } from "../kv/keyspace.js";
-import type { ShardChange } from "./shard-replica.js";
-import { decodeStoredRecord, STORED_RECORD_HEADER_BYTES } from "./stored-record.js";
+import { toRevision } from "../../kv/entry.js";
+import { fromStoreKey, keyspaceOf } from "../../kv/keyspace.js";
+import type { ShardChange } from "../shard-replica.js";
+import { decodeStoredRecord, STORED_RECORD_HEADER_BYTES } from "../state/stored-record.js";
 
 const HISTORY_KINDS = ["put", "delete", "expire", "put-apart"] as const;
 type HistoryKind = (typeof HISTORY_KINDS)[number];

@@ -6,16 +6,16 @@
 import type { Clock, Snapshot } from "@titan/bitcask";
 import { MalformedBytes } from "@titan/platform";
 import type { Command } from "@titan/raft";
-import { type Entry, toRevision } from "../kv/entry.js";
-import { nameOf, toStoreKey } from "../kv/keyspace.js";
-import { KvError } from "../kv/kv-error.js";
-import { sleep } from "../waiting.js";
+import { type Entry, toRevision } from "../../kv/entry.js";
+import { nameOf, toStoreKey } from "../../kv/keyspace.js";
+import { KvError } from "../../kv/kv-error.js";
+import { sleep } from "../../waiting.js";
+import { decodeCommand, hasTrait } from "../commands/command-codec.js";
+import type { WritableState } from "../commands/definition.js";
+import { applyWrite, isKeyWrite, type ShardWrite } from "../commands/key-writes.js";
+import { removalsAt } from "../state/removal-journal.js";
+import { encodeStoredRecord, liveEntry, revisionOf } from "../state/stored-record.js";
 import type { ChangeHistory, ChangeKind, Lookup } from "./change-history.js";
-import { decodeCommand, hasTrait } from "./commands/command-codec.js";
-import type { WritableState } from "./commands/definition.js";
-import { applyWrite, isKeyWrite, type ShardWrite } from "./commands/key-writes.js";
-import { removalsAt } from "./removal-journal.js";
-import { encodeStoredRecord, liveEntry, revisionOf } from "./stored-record.js";
 
 const INDEX_BYTES = 8;
 

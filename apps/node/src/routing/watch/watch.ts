@@ -6,11 +6,11 @@
  * slow goes on where it stopped; when the history it needs is gone by then, that is said.
  */
 
-import type { ShardChange } from "../shard/shard-replica.js";
-import { endOf, type Timers, waitFor } from "../waiting.js";
+import type { ShardChange } from "../../shard/shard-replica.js";
+import { endOf, type Timers, waitFor } from "../../waiting.js";
+import { isWithin, type KeyBounds, toKeySpan } from "../scan-range.js";
 import type { FeedSubscription, HistoryFeeds } from "./history-feed.js";
 import type { HistoryReader } from "./history-reader.js";
-import { isWithin, type KeyBounds, toKeySpan } from "./scan-range.js";
 import { ShardFollower } from "./shard-follower.js";
 
 export interface WatchRequest extends KeyBounds {

@@ -12,7 +12,9 @@
  */
 
 import { MalformedBytes } from "@titan/platform";
-import { nameOf } from "../kv/keyspace.js";
+import { nameOf } from "../../kv/keyspace.js";
+import type { ShardChange, ShardHistory } from "../shard-replica.js";
+import { revisionOf } from "../state/stored-record.js";
 import {
   checkRecords,
   headAt,
@@ -24,8 +26,6 @@ import {
   toChange,
   writeHead,
 } from "./history-record.js";
-import type { ShardChange, ShardHistory } from "./shard-replica.js";
-import { revisionOf } from "./stored-record.js";
 
 export interface HistoryLimits {
   readonly changes: number;

@@ -19,11 +19,11 @@
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
-import { nameOf } from "../kv/keyspace.js";
-import { KvError } from "../kv/kv-error.js";
+import { nameOf } from "../../kv/keyspace.js";
+import { KvError } from "../../kv/kv-error.js";
+import { refusal, type ShardRefusal, type WriteId } from "../commands/definition.js";
+import { isTakeResult } from "../commands/range-commands.js";
 import type { StoreReader } from "./buffered-store.js";
-import { refusal, type ShardRefusal, type WriteId } from "./commands/definition.js";
-import { isTakeResult } from "./commands/range-commands.js";
 import type { ShardState } from "./shard-state.js";
 import {
   ANSWER_PREFIX,

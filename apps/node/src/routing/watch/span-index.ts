@@ -6,8 +6,8 @@
  * a balanced binary tree whose middle is the root, with the furthest end below each node.
  */
 
-import { nameOf } from "../kv/keyspace.js";
-import { isWithin, type KeySpan } from "./scan-range.js";
+import { nameOf } from "../../kv/keyspace.js";
+import { isWithin, type KeySpan } from "../scan-range.js";
 
 interface Placed<Item> {
   readonly span: KeySpan;

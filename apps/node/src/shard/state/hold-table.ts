@@ -6,10 +6,10 @@
  * past them. The cache may differ between replicas: it changes the cost of a take, never its result.
  */
 
-import { nameOf } from "../kv/keyspace.js";
+import { nameOf } from "../../kv/keyspace.js";
+import { isStepFull } from "../commands/definition.js";
+import type { ShardRange } from "../shard-replica.js";
 import { type StoreReader, storeRange } from "./buffered-store.js";
-import { isStepFull } from "./commands/definition.js";
-import type { ShardRange } from "./shard-replica.js";
 import { dueOf, HOLD_PREFIX, holdKey, type RecordWriter } from "./system-keys.js";
 
 /** Most holds of one shard, which bounds their memory and the keys that one take passes over. */

@@ -3,9 +3,9 @@
  * members, and are told only of changes of their keys. A change that concerns nobody costs the same whether one watch waits or a
  * thousand.
  */
-import type { ShardChange, ShardHistory } from "../shard/shard-replica.js";
+import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
+import type { KeySpan } from "../scan-range.js";
 import type { HistoryReader } from "./history-reader.js";
-import type { KeySpan } from "./scan-range.js";
 import { SpanIndex } from "./span-index.js";
 
 /** What one watch reads of one shard. */

@@ -9,11 +9,11 @@
  * Bound: `bufferBytes` and one batch of commands, because no batch starts while `mustWrite` is set.
  */
 import type { BatchOperation, Bitcask, Clock, ScanOptions, Snapshot } from "@titan/bitcask";
-import { MAX_KEYSPACE_NUMBER, nameOf, toStoreKey } from "../kv/keyspace.js";
-import { ShardUsage } from "../limits/shard-usage.js";
-import { isRetryableWrite } from "./replica-errors.js";
-import type { ResolvedShardOptions } from "./shard-options.js";
-import type { ShardRange } from "./shard-replica.js";
+import { MAX_KEYSPACE_NUMBER, nameOf, toStoreKey } from "../../kv/keyspace.js";
+import { ShardUsage } from "../../limits/shard-usage.js";
+import { isRetryableWrite } from "../replica-errors.js";
+import type { ResolvedShardOptions } from "../shard-options.js";
+import type { ShardRange } from "../shard-replica.js";
 import { encodeHead, HEAD_KEY, type ShardHead } from "./system-keys.js";
 
 const RETRY_MS = 500;
