@@ -6,6 +6,7 @@ import type { Cluster } from "./cluster/cluster.js";
 import { createDialer } from "./cluster/join/cluster-dialer.js";
 import { enterCluster, knowSelf } from "./cluster/join/enter-cluster.js";
 import { callerFromFormerCluster } from "./cluster/join/former-cluster.js";
+import type { NodeDirectory } from "./cluster/join/node-identity.js";
 import { reservePort } from "./cluster/join/reserved-port.js";
 import { presentNodes } from "./cluster/map/cluster-map.js";
 import { openCluster } from "./cluster/open-cluster.js";
@@ -195,12 +196,7 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
   const entered = await enterCluster(directory, identity, settings, entryDeps);
   const sync = withLogSync(data.logs, settings, clock, (error) => failure.fail(error));
   opened.add(() => sync.close());
-  let onLeft = (): void => undefined;
-  // The departure is written down first, or the node would have to be told again at its next start.
-  const left = new Promise<void>((resolve) => (onLeft = resolve))
-    .then(() => directory.writeLeft())
-    .catch((error: unknown) => logger.warn({ error }, "that it has left could not be noted"))
-    .then(() => "left" as const);
+  const { left, onLeft } = departure(directory, logger);
   const cluster = await openCluster({
     ...local,
     ...entered,
@@ -244,4 +240,18 @@ async function whenReady(cluster: Cluster, signal: AbortSignal): Promise<void> {
 function isReady({ replicas, meta }: Cluster): boolean {
   if (!replicas.isSettled || !meta.isFounded || meta.leader === undefined) return false;
   return replicas.replicas().every(({ leader }) => leader !== undefined);
+}
+
+/** `left` resolves once the departure is on disk, or the node would have to be told again at its next start. */
+function departure(directory: NodeDirectory, logger: Logger) {
+  let noting: Promise<void> | undefined;
+  let resolve: (value: "left") => void;
+  const left = new Promise<"left">((resolveLeft) => (resolve = resolveLeft));
+  const onLeft = (): void => {
+    noting ??= directory
+      .writeLeft()
+      .catch((error: unknown) => logger.warn({ error }, "that it has left could not be noted"))
+      .finally(() => resolve("left"));
+  };
+  return { left, onLeft };
 }

@@ -206,5 +206,7 @@ export async function richStatus(init: FailureStatus) {
   if (details === undefined) throw new Error("assertion: an error with details has a trailer");
   const metadata = new GrpcMetadata();
   metadata.set(DETAILS_KEY, Buffer.from(details));
-  return { code: Number(init.status), details: init.message, metadata };
+  // The two libraries have an enumeration each, with the same numbers.
+  const code: number = init.status;
+  return { code, details: init.message, metadata };
 }

@@ -1,9 +1,10 @@
 /** What has to be said about a kind of command in a shard's log, and what all commands share. */
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
 import type { FeatureLevel } from "../../cluster/map/feature-level.js";
-import { SYSTEM_KEYSPACE } from "../../kv/keyspace.js";
+import { nameOf, SYSTEM_KEYSPACE } from "../../kv/keyspace.js";
 import { KvError, type KvErrorCode, type Outcome } from "../../kv/kv-error.js";
 import type { KvLimits } from "../../kv/limits.js";
+import type { TxnOperation } from "../../kv/requests.js";
 import type { Usage } from "../../limits/shard-usage.js";
 import type { StoreReader } from "../state/buffered-store.js";
 import type { SessionTable } from "../state/session-table.js";
@@ -122,4 +123,28 @@ export function toRefusal(error: unknown): ShardRefusal {
   if (!(error instanceof KvError)) throw error;
   const { code, message, outcome, metadata } = error;
   return { type: "refused", code, message, outcome, metadata };
+}
+
+export function expiryAfter(state: WritableState, ttlMs: number): number {
+  return ttlMs > 0 ? state.nowMs() + ttlMs : 0;
+}
+
+export function keysPutBy(steps: readonly TxnOperation[]): Uint8Array[] {
+  return steps.filter(({ type }) => type === "put").map(({ key }) => key);
+}
+
+export function growthBy(
+  steps: readonly { type: string; key: Uint8Array; value?: Uint8Array | undefined }[],
+  sizeOf: SizeOf,
+): Usage {
+  const growth = { keys: 0, bytes: 0 };
+  const writes = steps.filter(({ type }) => type !== "get");
+  const lastWrites = new Map(writes.map((step) => [nameOf(step.key), step]));
+  for (const { key, value } of lastWrites.values()) {
+    const before = sizeOf(key);
+    const after = value === undefined ? 0 : key.length + value.length;
+    growth.keys += Math.sign(after) - Math.sign(before);
+    growth.bytes += after - before;
+  }
+  return growth;
 }

@@ -2,20 +2,13 @@
 
 import { type ByteWriter, MalformedBytes } from "@titan/platform";
 import { FEATURE_LEVELS, type FeatureLevel } from "../../cluster/map/feature-level.js";
-import type { Revision } from "../../kv/entry.js";
-import {
-  fromStoreKey,
-  KEYSPACE_PREFIX_BYTES,
-  keyspaceOf,
-  nameOf,
-  toStoreKey,
-} from "../../kv/keyspace.js";
+import type { Entry, Revision } from "../../kv/entry.js";
+import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf, toStoreKey } from "../../kv/keyspace.js";
 import {
   checkBatch,
   checkKey,
   checkPut,
   checkTtl,
-  checkTxn,
   checkValue,
   type KvLimits,
   MAX_KEY_BYTES,
@@ -23,44 +16,39 @@ import {
 import type {
   CompareAndSet,
   CompareAndSetResult,
+  Expectation,
   Increment,
   PutOperation,
-  Txn,
-  TxnOperation,
-  TxnResult,
   WriteOperation,
 } from "../../kv/requests.js";
 import type { Usage } from "../../limits/shard-usage.js";
-import { meets, TxnRun } from "./conditions.js";
 import { addToCounter } from "./counter.js";
 import {
   type BodyIn,
   checkUserKeyspace,
+  expiryAfter,
+  growthBy,
   type KeyWrite,
+  keysPutBy,
   type ResultIn,
-  type SizeOf,
   type WritableState,
 } from "./definition.js";
 import {
-  readCompare,
   readExpectation,
   readKeyspace,
-  readList,
   readOptionalEntry,
   readRevision,
-  readStepResult,
   readSteps,
   readStoreKey,
   readTtl,
   splitStoreKey,
-  writeCompare,
   writeExpectation,
   writeOptionalEntry,
-  writeStepResult,
   writeSteps,
   writeStoreKey,
   writeTtl,
 } from "./fields.js";
+import { TXN } from "./txn.js";
 
 type OnKey<Type> = {
   readonly type: Type;
@@ -87,7 +75,6 @@ const CONTRACT: KvLimits = {
   scanPageKeys: Infinity,
 };
 const NO_GROWTH: Usage = { keys: 0, bytes: 0 };
-const LEAST_COMPARE_BYTES = 4;
 
 export const PUT: KeyWrite<OnKey<"put"> & PutOperation, Written<"put">> = {
   kind: 1,
@@ -269,63 +256,6 @@ const INCREMENT: KeyWrite<
   }),
 };
 
-/** A transaction is refused if the values that it reads have more than `responseBytes` together. */
-const TXN: KeyWrite<
-  { readonly type: "txn"; readonly responseBytes: number } & Txn,
-  { readonly type: "txn"; readonly nowMs: number } & TxnResult
-> = {
-  kind: 6,
-  freesSpace: false,
-  featureLevel: () => FEATURE_LEVELS.first,
-  startsTimer: () => true,
-  check: checkTxn,
-  keysPut: ({ then, otherwise }) => keysPutBy([...then, ...otherwise]),
-  growth({ then, otherwise }, sizeOf) {
-    // Conditions are not evaluated, so the larger branch counts.
-    const [one, other] = [growthBy(then, sizeOf), growthBy(otherwise, sizeOf)];
-    return { keys: Math.max(one.keys, other.keys), bytes: Math.max(one.bytes, other.bytes) };
-  },
-  writeBody(writer, body) {
-    writer.varint(body.keyspace);
-    writer.varint(body.responseBytes);
-    writer.varint(body.compares.length);
-    for (const compare of body.compares) writeCompare(writer, compare);
-    writeSteps(writer, body.then);
-    writeSteps(writer, body.otherwise);
-  },
-  readBody: (reader) => ({
-    type: "txn",
-    keyspace: readKeyspace(reader),
-    responseBytes: reader.varint(),
-    compares: readList(reader, LEAST_COMPARE_BYTES, readCompare),
-    then: readSteps(reader),
-    otherwise: readSteps(reader),
-  }),
-  apply(state, body) {
-    const { succeeded, results, changes } = new TxnRun(state, body).decide();
-    for (const { storeKey, value, ttlMs } of changes) {
-      if (value !== undefined) state.put(storeKey, value, expiryAfter(state, ttlMs));
-      // The key may have existed only within the transaction.
-      else if (state.exists(storeKey)) state.remove(storeKey, "delete");
-    }
-    return { type: "txn", succeeded, results, revision: state.revision, nowMs: state.nowMs() };
-  },
-  writeResult(writer, result) {
-    writer.flag(result.succeeded);
-    writer.varint(result.revision);
-    writer.varint(result.nowMs);
-    writer.varint(result.results.length);
-    for (const step of result.results) writeStepResult(writer, step);
-  },
-  readResult: (reader) => ({
-    type: "txn",
-    succeeded: reader.flag(),
-    revision: readRevision(reader),
-    nowMs: reader.varint(),
-    results: readList(reader, 1, readStepResult),
-  }),
-};
-
 /** Writes a key's value again with another expiry. A `ttlMs` of 0 removes the expiry. */
 const SET_TTL: KeyWrite<OnKey<"set-ttl"> & { readonly ttlMs: number }, Existed<"set-ttl">> = {
   kind: 7,
@@ -427,31 +357,19 @@ function levelOfKeepTtl({ keepTtl }: Pick<Increment, "keepTtl">): FeatureLevel {
   return keepTtl === true ? FEATURE_LEVELS.expireAndTake : FEATURE_LEVELS.first;
 }
 
-function expiryAfter(state: WritableState, ttlMs: number): number {
-  return ttlMs > 0 ? state.nowMs() + ttlMs : 0;
-}
-
 function writeExisted(writer: ByteWriter, { existed, revision }: Existed<string>): void {
   writer.flag(existed);
   writer.varint(revision);
 }
 
-function keysPutBy(steps: readonly TxnOperation[]): Uint8Array[] {
-  return steps.filter(({ type }) => type === "put").map(({ key }) => key);
-}
-
-function growthBy(
-  steps: readonly { type: string; key: Uint8Array; value?: Uint8Array | undefined }[],
-  sizeOf: SizeOf,
-): Usage {
-  const growth = { keys: 0, bytes: 0 };
-  const writes = steps.filter(({ type }) => type !== "get");
-  const lastWrites = new Map(writes.map((step) => [nameOf(step.key), step]));
-  for (const { key, value } of lastWrites.values()) {
-    const before = sizeOf(key);
-    const after = value === undefined ? 0 : key.length + value.length;
-    growth.keys += Math.sign(after) - Math.sign(before);
-    growth.bytes += after - before;
+/** Whether a key's state is as a conditional write expects it. */
+function meets(entry: Entry | undefined, expected: Expectation): boolean {
+  switch (expected.type) {
+    case "absent":
+      return (entry === undefined) === expected.absent;
+    case "revision":
+      return (entry?.revision ?? 0) === expected.revision;
+    case "value":
+      return entry !== undefined && Buffer.compare(entry.value, expected.value) === 0;
   }
-  return growth;
 }

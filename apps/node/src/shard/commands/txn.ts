@@ -1,17 +1,36 @@
-/** Decides conditional writes: it only reads the state, and returns the changes to make. */
+/** The command of a conditional transaction. */
 
+import { FEATURE_LEVELS } from "../../cluster/map/feature-level.js";
 import type { Entry } from "../../kv/entry.js";
 import { toStoreKey } from "../../kv/keyspace.js";
 import { KvError } from "../../kv/kv-error.js";
+import { checkTxn } from "../../kv/limits.js";
 import type {
   Compare,
   CompareOperator,
-  Expectation,
   Txn,
   TxnOperation,
+  TxnResult,
   TxnStepResult,
 } from "../../kv/requests.js";
-import type { WritableState } from "./definition.js";
+import {
+  expiryAfter,
+  growthBy,
+  type KeyWrite,
+  keysPutBy,
+  type WritableState,
+} from "./definition.js";
+import {
+  readCompare,
+  readKeyspace,
+  readList,
+  readRevision,
+  readStepResult,
+  readSteps,
+  writeCompare,
+  writeStepResult,
+  writeSteps,
+} from "./fields.js";
 
 /** What a write leaves under a key. `value` undefined: nothing. `ttlMs` 0: does not expire. */
 interface Change {
@@ -20,26 +39,75 @@ interface Change {
   readonly ttlMs: number;
 }
 
-type State = Pick<WritableState, "entry" | "nowMs" | "revision">;
-
-/** What a transaction will do. */
-interface TxnDecision {
-  readonly succeeded: boolean;
-  readonly results: readonly TxnStepResult[];
-  /** At most one for each key. */
-  readonly changes: readonly Change[];
-}
-
 /** Bytes that an entry takes in an answer beside its value; an upper bound. */
 const RESULT_OVERHEAD_BYTES = 48;
+const LEAST_COMPARE_BYTES = 4;
 
-export class TxnRun {
-  readonly #state: State;
+/** A transaction is refused if the values that it reads have more than `responseBytes` together. */
+export const TXN: KeyWrite<
+  { readonly type: "txn"; readonly responseBytes: number } & Txn,
+  { readonly type: "txn"; readonly nowMs: number } & TxnResult
+> = {
+  kind: 6,
+  freesSpace: false,
+  featureLevel: () => FEATURE_LEVELS.first,
+  startsTimer: () => true,
+  check: checkTxn,
+  keysPut: ({ then, otherwise }) => keysPutBy([...then, ...otherwise]),
+  growth({ then, otherwise }, sizeOf) {
+    // Conditions are not evaluated, so the larger branch counts.
+    const [one, other] = [growthBy(then, sizeOf), growthBy(otherwise, sizeOf)];
+    return { keys: Math.max(one.keys, other.keys), bytes: Math.max(one.bytes, other.bytes) };
+  },
+  writeBody(writer, body) {
+    writer.varint(body.keyspace);
+    writer.varint(body.responseBytes);
+    writer.varint(body.compares.length);
+    for (const compare of body.compares) writeCompare(writer, compare);
+    writeSteps(writer, body.then);
+    writeSteps(writer, body.otherwise);
+  },
+  readBody: (reader) => ({
+    type: "txn",
+    keyspace: readKeyspace(reader),
+    responseBytes: reader.varint(),
+    compares: readList(reader, LEAST_COMPARE_BYTES, readCompare),
+    then: readSteps(reader),
+    otherwise: readSteps(reader),
+  }),
+  apply(state, body) {
+    const { succeeded, results, changes } = new TxnRun(state, body).decide();
+    for (const { storeKey, value, ttlMs } of changes) {
+      if (value !== undefined) state.put(storeKey, value, expiryAfter(state, ttlMs));
+      // The key may have existed only within the transaction.
+      else if (state.exists(storeKey)) state.remove(storeKey, "delete");
+    }
+    return { type: "txn", succeeded, results, revision: state.revision, nowMs: state.nowMs() };
+  },
+  writeResult(writer, result) {
+    writer.flag(result.succeeded);
+    writer.varint(result.revision);
+    writer.varint(result.nowMs);
+    writer.varint(result.results.length);
+    for (const step of result.results) writeStepResult(writer, step);
+  },
+  readResult: (reader) => ({
+    type: "txn",
+    succeeded: reader.flag(),
+    revision: readRevision(reader),
+    nowMs: reader.varint(),
+    results: readList(reader, 1, readStepResult),
+  }),
+};
+
+/** Decides one transaction by reading the state, and gathers the changes that it is to make. */
+class TxnRun {
+  readonly #state: WritableState;
   readonly #request: Txn & { readonly responseBytes: number };
   readonly #changes = new Map<string, Change>();
   #responseBytes = 0;
 
-  constructor(state: State, request: Txn & { readonly responseBytes: number }) {
+  constructor(state: WritableState, request: Txn & { readonly responseBytes: number }) {
     this.#state = state;
     this.#request = request;
   }
@@ -48,7 +116,7 @@ export class TxnRun {
    * The outcome on the state as it is. Call once.
    * @throws KvError `RESPONSE_TOO_LARGE`
    */
-  decide(): TxnDecision {
+  decide() {
     const { compares, then, otherwise } = this.#request;
     const succeeded = compares.every((compare) => holds(compare, this.#stored(compare.key)));
     const results = (succeeded ? then : otherwise).map((operation) => this.#step(operation));
@@ -124,17 +192,5 @@ function relates(difference: number, operator: CompareOperator): boolean {
       return difference < 0;
     case "greater":
       return difference > 0;
-  }
-}
-
-/** Whether a key's state is as a conditional write expects it. */
-export function meets(entry: Entry | undefined, expected: Expectation): boolean {
-  switch (expected.type) {
-    case "absent":
-      return (entry === undefined) === expected.absent;
-    case "revision":
-      return (entry?.revision ?? 0) === expected.revision;
-    case "value":
-      return entry !== undefined && Buffer.compare(entry.value, expected.value) === 0;
   }
 }
