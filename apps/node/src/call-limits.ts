@@ -64,7 +64,7 @@ export class Deadline {
   }
 
   /** For what is tried next, which may take no more than `mostMs`. */
-  limits(mostMs: number = Number.POSITIVE_INFINITY): CallLimits {
+  limits(mostMs: number = Infinity): CallLimits {
     const { signal, trace } = this.#limits;
     const timeoutMs = Math.min(mostMs, Math.max(0, this.leftMs));
     return signal === undefined ? { timeoutMs, trace } : { timeoutMs, signal, trace };

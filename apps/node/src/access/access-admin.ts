@@ -1,13 +1,13 @@
 /** Takes changes of users, roles and the mode to the meta group, and on to every node. */
 
 import type { ClusterParts } from "../cluster/cluster.js";
+import { ADMIN_CHANGE } from "../cluster/cluster-admin.js";
 import { type AccessChange, accessChangeSchema } from "../cluster/map/access-state.js";
 import { type ClusterMap, presentNodes } from "../cluster/map/cluster-map.js";
 import { requireOperationsLevel } from "../cluster/raise-feature-level.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
 import type { Authorizer } from "./authorizer.js";
 
-const CHANGE = { timeoutMs: 10_000 };
 /** A node that takes longer learns of a change through Raft, or loses its lease. */
 const SPREAD_MS = 1_000;
 const SWITCH_ON_MS = 4_000;
@@ -73,7 +73,7 @@ export class AccessAdmin {
     await this.requireLevel();
     const { cluster, hasRootToken } = this.#authorizer;
     const nowMs = cluster.clusterClock.nowMs();
-    await cluster.meta.change({ type: "change-access", change, nowMs, hasRootToken }, CHANGE);
+    await cluster.meta.change({ type: "change-access", change, nowMs, hasRootToken }, ADMIN_CHANGE);
   }
 
   /** @throws KvError `CLUSTER_STATE` while a node may not know access control */

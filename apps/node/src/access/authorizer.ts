@@ -155,7 +155,7 @@ export class Authorizer {
 class MapLease {
   readonly #cluster: ClusterParts;
   readonly #durationMs: number;
-  #endMs = Number.NEGATIVE_INFINITY;
+  #endMs = -Infinity;
   #round: Promise<boolean> | undefined;
 
   constructor(cluster: ClusterParts, durationMs: number) {

@@ -8,7 +8,7 @@ import type { CallContext, Metadata } from "nice-grpc";
 import { ROOT_USER } from "../cluster/map/access-state.js";
 import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
-import type { Caller, MethodName } from "../services/caller.js";
+import type { Caller, MethodName } from "../services/calls.js";
 import type { AuditEntry } from "./audit-log.js";
 import type { Authorizer } from "./authorizer.js";
 import { hashToken, type Identity, type Policy } from "./policy.js";

@@ -2,7 +2,7 @@
 
 import type { KeyRange, TxnOperation } from "@titan/proto";
 import { toKeySpan } from "../routing/scan-range.js";
-import type { MethodName, RequestOf } from "../services/caller.js";
+import type { MethodName, RequestOf } from "../services/calls.js";
 import { toBounds } from "../services/kv-codec.js";
 import type { KeyRights, KeySet, Rights } from "./policy.js";
 

@@ -6,7 +6,7 @@
 
 import { reasonOf } from "@titan/platform";
 import { BackgroundLoop, type Timers } from "../waiting.js";
-import type { ClusterFacts, Plan, PlanOptions, Step } from "./facts.js";
+import type { ClusterFacts, Plan, Step } from "./facts.js";
 import { planNext } from "./plan.js";
 
 /** What the balancer sees and does with. */
@@ -25,25 +25,20 @@ export interface BalancerPort extends Timers {
   onDefect?(error: unknown): void;
 }
 
-interface BalancerOptions extends PlanOptions {
-  /** Milliseconds between looks when there is nothing to do. */
-  readonly idleMs: number;
-  /** Milliseconds between steps: what throttles them. */
-  readonly stepMs: number;
-  /** Milliseconds after a step that failed. */
-  readonly failureMs: number;
-  /** Milliseconds for which a shard whose leader was changed is left alone. */
-  readonly settleMs: number;
-}
-
-export const BALANCER_DEFAULTS: BalancerOptions = {
+export const BALANCER_DEFAULTS = {
   caughtUpLag: 1000,
   replaceAfterMs: 30 * 60_000,
+  /** The pause between looks when there is nothing to do. */
   idleMs: 3_000,
+  /** The pause between steps, which throttles them. */
   stepMs: 100,
+  /** The pause after a step that failed. */
   failureMs: 300,
+  /** How long a shard whose leader was changed is left alone. */
   settleMs: 10_000,
 };
+
+type BalancerOptions = Readonly<typeof BALANCER_DEFAULTS>;
 
 /** A step that comes too early as often as that in a row does not only come too early. */
 const MOST_EARLY_STEPS = 5;

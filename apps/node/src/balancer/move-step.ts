@@ -51,7 +51,7 @@ function handOverStep(
   { reachable, settling }: ClusterFacts,
   { caughtUpLag }: PlanOptions,
 ): Plan | undefined {
-  const behind = (node: number): number => lag.get(node) ?? Number.POSITIVE_INFINITY;
+  const behind = (node: number): number => lag.get(node) ?? Infinity;
   const [to] = voters
     .filter((node) => node !== leader && reachable.has(node) && behind(node) <= caughtUpLag)
     .toSorted((a, b) => behind(a) - behind(b) || a - b);

@@ -134,7 +134,7 @@ function nextTransfer({ map, shards, reachable, settling, unfit }: ClusterFacts)
     if (group.votersOutgoing.length > 0 || !group.voters.includes(to) || !reachable.has(to))
       continue;
     if (unfit?.has(to) === true) continue;
-    if ((group.lag.get(to) ?? Number.POSITIVE_INFINITY) > TRANSFER_LAG) continue;
+    if ((group.lag.get(to) ?? Infinity) > TRANSFER_LAG) continue;
     return step({ type: "transfer-leader", shard, to });
   }
   return undefined;

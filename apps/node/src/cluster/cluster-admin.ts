@@ -3,8 +3,6 @@
 import { encodeTransfer } from "../balancer/replica-change.js";
 import type { CallLimits } from "../call-limits.js";
 import { invalidField, KvError, shownName } from "../kv/kv-error.js";
-import { checkTtl } from "../kv/limits.js";
-import type { MapAndLeaders } from "../services/cluster-codec.js";
 import type { ClusterParts } from "./cluster.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "./join/cluster-dialer.js";
 import { holdersOf, type MapNode, nodeById, nodeOf } from "./map/cluster-map.js";
@@ -14,163 +12,137 @@ import { factsOf } from "./map/map-command.js";
 import { encodeMap } from "./map/map-schema.js";
 
 /** Changes of the map take a round of its group; what takes longer has no majority. */
-const CHANGE: CallLimits = { timeoutMs: 10_000 };
+export const ADMIN_CHANGE: CallLimits = { timeoutMs: 10_000 };
 
-export class ClusterAdmin {
-  readonly #cluster: ClusterParts;
-  readonly #stopping: AbortSignal;
-  readonly #dialer: ClusterDialer;
+/**
+ * Has a node emptied and taken out, or takes that back.
+ * @param id "" for this node
+ * @returns replicas that it keeps at the moment
+ * @throws KvError `NODE_UNKNOWN`, `CLUSTER_STATE`, and as `MetaGroup.change`
+ */
+export async function leave(
+  cluster: ClusterParts,
+  id: string,
+  isCancelled: boolean,
+): Promise<number> {
+  const { map, meta } = cluster;
+  // A call that is repeated for a lost answer may find its work done.
+  const hasLeft =
+    nodeById(map.current, id) === undefined && map.current.nodes.some((node) => node.id === id);
+  if (hasLeft && !isCancelled) return 0;
+  const { number } = requireNode(cluster, id);
+  const [state, ifState] = isCancelled
+    ? (["active", "draining"] as const)
+    : (["draining", "active"] as const);
+  await meta.change({ type: "set-node-state", node: number, state, ifState }, ADMIN_CHANGE);
+  return map.current.shards.filter((shard) => holdersOf(shard).includes(number)).length;
+}
 
-  /** @param stopping ends what waits */
-  constructor(cluster: ClusterParts, stopping: AbortSignal, dialer: ClusterDialer) {
-    this.#cluster = cluster;
-    this.#stopping = stopping;
-    this.#dialer = dialer;
+/**
+ * Asks a shard's leader to hand over; whether it does, the status says.
+ * @throws KvError `FIELD_INVALID`, `NODE_UNKNOWN`, `CLUSTER_STATE`, `NO_LEADER`, `PEER_UNREACHABLE`
+ */
+export async function transferLeader(
+  cluster: ClusterParts,
+  shard: number,
+  id: string,
+): Promise<void> {
+  const { map, replicas, calls, self } = cluster;
+  const { number } = requireNode(cluster, id);
+  const place = map.current.shards[shard];
+  if (place === undefined) {
+    throw invalidField("shard", `there are shards 0 to ${map.current.shards.length - 1}`);
   }
-
-  /** What this node knows, without asking. */
-  view(): MapAndLeaders {
-    const { map, replicas } = this.#cluster;
-    return { map: map.current, leaderOf: (shard) => replicas.replica(shard)?.leader };
+  if (!place.replicas.includes(number)) {
+    const message = `node ${id} keeps no replica of shard ${shard}`;
+    throw new KvError({ code: "CLUSTER_STATE", message });
   }
-
-  /** Resolves when there is a map of a later epoch, or after a while. */
-  async waitBeyond(epoch: number, waitMs: number): Promise<void> {
-    const { map, clock } = this.#cluster;
-    await map.reach(epoch + 1, clock, waitMs, this.#stopping);
-  }
-
-  /** @throws KvError `FIELD_INVALID`, `KEYSPACE_EXISTS`, `CLUSTER_STATE`, and as `MetaGroup.change` */
-  async createKeyspace(name: string, defaultTtlMs: number): Promise<void> {
-    checkTtl(defaultTtlMs);
-    await this.#cluster.meta.change({ type: "create-keyspace", name, defaultTtlMs }, CHANGE);
-  }
-
-  /**
-   * From now on nobody finds the keyspace; its keys are removed in the background.
-   * @throws KvError `FIELD_INVALID`, `KEYSPACE_UNKNOWN`, and as `MetaGroup.change`
-   */
-  async dropKeyspace(name: string): Promise<void> {
-    await this.#cluster.meta.change({ type: "drop-keyspace", name }, CHANGE);
-  }
-
-  /**
-   * Has a node emptied and taken out, or takes that back.
-   * @param id "" for this node
-   * @returns replicas that it keeps at the moment
-   * @throws KvError `NODE_UNKNOWN`, `CLUSTER_STATE`, and as `MetaGroup.change`
-   */
-  async leave(id: string, isCancelled: boolean): Promise<number> {
-    const { map, meta } = this.#cluster;
-    // A call that is repeated for a lost answer may find its work done.
-    const hasLeft =
-      nodeById(map.current, id) === undefined && map.current.nodes.some((node) => node.id === id);
-    if (hasLeft && !isCancelled) return 0;
-    const { number } = this.#node(id);
-    const [state, ifState] = isCancelled
-      ? (["active", "draining"] as const)
-      : (["draining", "active"] as const);
-    await meta.change({ type: "set-node-state", node: number, state, ifState }, CHANGE);
-    return map.current.shards.filter((shard) => holdersOf(shard).includes(number)).length;
-  }
-
-  async pauseBalancer(isPaused: boolean): Promise<void> {
-    await this.#cluster.meta.change({ type: "pause-balancer", isPaused }, CHANGE);
-  }
-
-  /**
-   * Asks a shard's leader to hand over; whether it does, the status says.
-   * @throws KvError `FIELD_INVALID`, `NODE_UNKNOWN`, `CLUSTER_STATE`, `NO_LEADER`, `PEER_UNREACHABLE`
-   */
-  async transferLeader(shard: number, id: string): Promise<void> {
-    const { map, replicas, calls, self } = this.#cluster;
-    const { number } = this.#node(id);
-    const place = map.current.shards[shard];
-    if (place === undefined) {
-      throw invalidField("shard", `there are shards 0 to ${map.current.shards.length - 1}`);
+  const here = replicas.replica(shard);
+  if (here !== undefined) {
+    if (here.leader === undefined) {
+      throw new KvError({ code: "NO_LEADER", message: `shard ${shard} has no leader` });
     }
-    if (!place.replicas.includes(number)) {
-      const message = `node ${id} keeps no replica of shard ${shard}`;
-      throw new KvError({ code: "CLUSTER_STATE", message });
-    }
-    const here = replicas.replica(shard);
-    if (here !== undefined) {
-      if (here.leader === undefined) {
-        throw new KvError({ code: "NO_LEADER", message: `shard ${shard} has no leader` });
-      }
-      here.group.transferLeadership(number);
-      return;
-    }
-    const body = encodeTransfer(shard, number);
-    const holders = place.replicas.filter((node) => node !== self && calls.isReachable(node));
-    await calls.call(holders[0] ?? number, "transferLeader", body, CHANGE);
+    here.group.transferLeadership(number);
+    return;
   }
+  const body = encodeTransfer(shard, number);
+  const holders = place.replicas.filter((node) => node !== self && calls.isReachable(node));
+  await calls.call(holders[0] ?? number, "transferLeader", body, ADMIN_CHANGE);
+}
 
-  /**
-   * Takes a node in, or brings what is known of one up to date, if it can be reached from here where it says that it is.
-   * @param clusterId the cluster that it says it belongs to; "" for none
-   * @param featureLevel the highest that it knows
-   * @throws KvError `WRONG_CLUSTER`, `NODE_ID_IN_USE`, `CLUSTER_STATE`, `PEER_UNREACHABLE`, and as `MetaGroup.change`
-   */
-  async join(node: Self, clusterId: string, featureLevel: number) {
-    const { map, meta, addresses } = this.#cluster;
-    const own = map.current.clusterId;
-    if (clusterId !== "" && clusterId !== own) {
-      throw new KvError({
-        code: "WRONG_CLUSTER",
-        message: `this node belongs to cluster ${own}, the joining one to ${clusterId}`,
-        metadata: { cluster_id: own, expected: clusterId },
-      });
-    }
-    await this.#assertReachable(node);
-    const { id, joinToken } = node;
-    const facts = factsOf(node);
-    const known = map.current.nodes.find((one) => one.joinToken === joinToken);
-    // Without it there may be no leader who could change the map.
-    if (known !== undefined && clusterId === own) addresses.hear(known.number, facts);
-    // Nodes of level 0 do not know the field.
-    const level = featureLevelOf(map.current) > 0 ? { featureLevel } : {};
-    const add = { type: "add-node", id, joinToken, ...facts, ...level } as const;
-    const { epoch } = await meta.change(add, CHANGE);
-    const current = map.current;
-    const added = current.nodes.find((one) => one.joinToken === joinToken);
-    if (current.epoch < epoch || added === undefined) {
-      // It is done, and asking again is harmless.
-      const message = "this node is behind: ask again";
-      throw new KvError({ code: "NO_LEADER", message, outcome: "unknown" });
-    }
-    return { clusterId: own, number: added.number, map: encodeMap(current) };
-  }
-
-  /** A node that others cannot reach would be given replicas that never answer. */
-  async #assertReachable({ id, grpcAddr, raftAddr }: Self): Promise<void> {
-    const claim = `node ${id} says that it is at ${grpcAddr}`;
-    const advice = "tell it with --grpc-addr or --advertise-grpc-addr where other nodes reach it";
-    let answer: { readonly nodeId: string };
-    try {
-      answer = await this.#dialer.hello(grpcAddr, { nodeId: id });
-    } catch (error) {
-      if (!(error instanceof DialFailure)) throw error;
-      const message = `${claim}, where it does not answer this node: ${advice}`;
-      throw new KvError({ code: "PEER_UNREACHABLE", message }, { cause: error });
-    }
-    if (answer.nodeId !== id) {
-      const message = `${claim}, but node ${answer.nodeId} answers there: ${advice}`;
-      throw new KvError({ code: "CLUSTER_STATE", message });
-    }
-    if (await this.#dialer.reaches(raftAddr)) return;
-    throw new KvError({ code: "PEER_UNREACHABLE", message: raftUnreachable(id, raftAddr) });
-  }
-
-  #node(id: string): MapNode {
-    const { map, self } = this.#cluster;
-    const node = id === "" ? nodeOf(map.current, self) : nodeById(map.current, id);
-    if (node !== undefined) return node;
-    const shown = shownName(id);
+/**
+ * Takes a node in, or brings what is known of one up to date, if it can be reached from here where it says that it is.
+ * @param clusterId the cluster that it says it belongs to; "" for none
+ * @param featureLevel the highest that it knows
+ * @throws KvError `WRONG_CLUSTER`, `NODE_ID_IN_USE`, `CLUSTER_STATE`, `PEER_UNREACHABLE`, and as `MetaGroup.change`
+ */
+export async function admitNode(
+  cluster: ClusterParts,
+  dialer: ClusterDialer,
+  node: Self,
+  clusterId: string,
+  featureLevel: number,
+) {
+  const { map, meta, addresses } = cluster;
+  const own = map.current.clusterId;
+  if (clusterId !== "" && clusterId !== own) {
     throw new KvError({
-      code: "NODE_UNKNOWN",
-      message: `there is no node ${JSON.stringify(shown)}`,
-      metadata: { node_id: shown },
+      code: "WRONG_CLUSTER",
+      message: `this node belongs to cluster ${own}, the joining one to ${clusterId}`,
+      metadata: { cluster_id: own, expected: clusterId },
     });
   }
+  await assertReachable(dialer, node);
+  const { id, joinToken } = node;
+  const facts = factsOf(node);
+  const known = map.current.nodes.find((one) => one.joinToken === joinToken);
+  // Without it there may be no leader who could change the map.
+  if (known !== undefined && clusterId === own) addresses.hear(known.number, facts);
+  // Nodes of level 0 do not know the field.
+  const level = featureLevelOf(map.current) > 0 ? { featureLevel } : {};
+  const add = { type: "add-node", id, joinToken, ...facts, ...level } as const;
+  const { epoch } = await meta.change(add, ADMIN_CHANGE);
+  const current = map.current;
+  const added = current.nodes.find((one) => one.joinToken === joinToken);
+  if (current.epoch < epoch || added === undefined) {
+    // It is done, and asking again is harmless.
+    const message = "this node is behind: ask again";
+    throw new KvError({ code: "NO_LEADER", message, outcome: "unknown" });
+  }
+  return { clusterId: own, number: added.number, map: encodeMap(current) };
+}
+
+/** A node that others cannot reach would be given replicas that never answer. */
+async function assertReachable(
+  dialer: ClusterDialer,
+  { id, grpcAddr, raftAddr }: Self,
+): Promise<void> {
+  const claim = `node ${id} says that it is at ${grpcAddr}`;
+  const advice = "tell it with --grpc-addr or --advertise-grpc-addr where other nodes reach it";
+  let answer: { readonly nodeId: string };
+  try {
+    answer = await dialer.hello(grpcAddr, { nodeId: id });
+  } catch (error) {
+    if (!(error instanceof DialFailure)) throw error;
+    const message = `${claim}, where it does not answer this node: ${advice}`;
+    throw new KvError({ code: "PEER_UNREACHABLE", message }, { cause: error });
+  }
+  if (answer.nodeId !== id) {
+    const message = `${claim}, but node ${answer.nodeId} answers there: ${advice}`;
+    throw new KvError({ code: "CLUSTER_STATE", message });
+  }
+  if (await dialer.reaches(raftAddr)) return;
+  throw new KvError({ code: "PEER_UNREACHABLE", message: raftUnreachable(id, raftAddr) });
+}
+
+function requireNode(cluster: ClusterParts, id: string): MapNode {
+  const { map, self } = cluster;
+  const node = id === "" ? nodeOf(map.current, self) : nodeById(map.current, id);
+  if (node !== undefined) return node;
+  const shown = shownName(id);
+  throw new KvError({
+    code: "NODE_UNKNOWN",
+    message: `there is no node ${JSON.stringify(shown)}`,
+    metadata: { node_id: shown },
+  });
 }

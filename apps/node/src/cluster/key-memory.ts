@@ -27,7 +27,7 @@ export class KeyMemory {
   /** The most keys that each was seen with. */
   readonly #places = new WeakMap<KeyHolder, number>();
   #usedBytes = 0;
-  #lookedMs = Number.NEGATIVE_INFINITY;
+  #lookedMs = -Infinity;
 
   constructor(clock: Clock, replicas: () => readonly KeyHolder[], maxBytes: number) {
     this.#clock = clock;

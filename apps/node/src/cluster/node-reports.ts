@@ -1,17 +1,15 @@
 /** Asks the other nodes how they are, answers them, and keeps the cluster's clock by it. */
 
-import type { Clock } from "@titan/bitcask";
 import type { DataKeys } from "../encryption/data-keys.js";
 import { decodeCall, decodeJson, encodeJson } from "../json.js";
 import { KvError } from "../kv/kv-error.js";
-import type { PeerCalls } from "../peer/peer-calls.js";
 import { writesNothing } from "../shard/commands/command-codec.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
 import { VERSION } from "../version.js";
 import { sharedController } from "../waiting.js";
+import type { WorkerDeps } from "./cluster.js";
 import { holdersOf, nodeOf, presentNodes } from "./map/cluster-map.js";
 import { FEATURE_LEVEL } from "./map/feature-level.js";
-import type { MapView } from "./map/map-source.js";
 import {
   encodeReport,
   type NodeReport,
@@ -22,11 +20,7 @@ import {
 import type { ClusterClock } from "./time/cluster-clock.js";
 import type { WallClocks } from "./time/wall-clocks.js";
 
-export interface NodeReportsDeps {
-  readonly self: number;
-  readonly calls: PeerCalls;
-  readonly map: MapView;
-  readonly clock: Clock;
+export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "map" | "clock"> {
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
   readonly shards: () => readonly ShardStatus[];

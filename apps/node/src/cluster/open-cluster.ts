@@ -8,8 +8,7 @@ import { isRaftTransportError, TcpTransport, type Transport } from "@titan/raft/
 import { BALANCER_DEFAULTS, Balancer } from "../balancer/balancer.js";
 import { ClusterPort, describeBalancer } from "../balancer/cluster-balancer.js";
 import { serveReplicaChanges } from "../balancer/replica-change.js";
-import { maxEntryBytes } from "../config/message-sizes.js";
-import type { Settings } from "../config/settings.js";
+import { maxEntryBytes, type Settings } from "../config/settings.js";
 import { askTimeoutOf, linkTimeoutsOf, raftTicksOf } from "../config/timing-settings.js";
 import { Auditor, serveAudits } from "../integrity/auditor.js";
 import { Mender } from "../integrity/mender.js";
@@ -43,10 +42,8 @@ import { FEATURE_LEVELS, featureLevelOf } from "./map/feature-level.js";
 import type { Self } from "./map/genesis.js";
 import { MapSource, type MapView } from "./map/map-source.js";
 import { DroppedKeyspaces } from "./meta/dropped-keyspaces.js";
-import { MetaGroup } from "./meta/meta-group.js";
-import { MetaMachine } from "./meta/meta-machine.js";
-import { metaFounders } from "./meta/meta-members.js";
-import { MetaReconciler } from "./meta/meta-reconciler.js";
+import { MetaGroup, MetaMachine } from "./meta/meta-group.js";
+import { MetaReconciler, metaFounders } from "./meta/meta-reconciler.js";
 import { troublesOf } from "./node-report.js";
 import { NodeReports } from "./node-reports.js";
 import type { NodeData } from "./open-data.js";
@@ -272,7 +269,7 @@ async function startWork(
   host: RaftHost,
   late: Late,
 ): Promise<Cluster> {
-  const { settings, data, log, member, dialer, logger } = setup;
+  const { settings, data, log, dialer, logger } = setup;
   const { self, map, replicas, reports, finder, quotas } = parts;
   const machine = new MetaMachine((next) => map.offer(next));
   const group = await host.openGroup({
@@ -290,8 +287,7 @@ async function startWork(
   replicas.start(presentShards(log, map.current));
   reports.start();
   quotas.start();
-  const own = { self: setup.self, number: self, clusterId: member.clusterId };
-  const announcer = new AddressReconciler({ ...deps, ...own, dialer });
+  const announcer = new AddressReconciler({ ...deps, self: setup.self, number: self, dialer });
   finder.start();
   map.onChange((next) => {
     if (nodeOf(next, self)?.state === "left") setup.onLeft();

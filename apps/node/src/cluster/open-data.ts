@@ -3,8 +3,7 @@
 import { brotliCodec, deflateCodec } from "@titan/bitcask";
 import { HeldDirectory, readSmallFile, replaceFile, syncNames } from "@titan/platform";
 import type { RaftWal } from "@titan/raft/wal";
-import { maxEntryBytes } from "../config/message-sizes.js";
-import type { Settings } from "../config/settings.js";
+import { maxEntryBytes, type Settings } from "../config/settings.js";
 import type { DataKeys } from "../encryption/data-keys.js";
 import { checkKeysInUse, readKeyFile } from "../encryption/key-file.js";
 import { reencrypt } from "../encryption/reencrypt.js";

@@ -20,11 +20,7 @@ const LATE_MS = 1_000;
 
 export function hostObserver(
   logger: Logger,
-  told: {
-    /** The log of all groups failed: the node cannot go on. */
-    readonly onLogFailed: (error: unknown) => void;
-    readonly onGroupFailed: (group: number, error: unknown) => void;
-  },
+  told: Required<Pick<HostObserver, "onLogFailed" | "onGroupFailed">>,
   metrics: HostObserver = {},
 ): HostObserver {
   return {
@@ -72,7 +68,7 @@ export function transportObserver(logger: Logger, clock: Clock): TcpTransportObs
   return {
     onFault: (fault, detail) => {
       const nowMs = clock.monotonicMs();
-      if (nowMs - (toldMs.get(fault) ?? Number.NEGATIVE_INFINITY) < QUIET_MS) return;
+      if (nowMs - (toldMs.get(fault) ?? -Infinity) < QUIET_MS) return;
       toldMs.set(fault, nowMs);
       const fields = { fault, ...detail };
       if (fault === "wrong-cluster") {

@@ -4,18 +4,13 @@
  * itself, one thing after the other; what fails is tried again, later and later.
  */
 
-import type { Clock, Random } from "@titan/bitcask";
-import type { Logger } from "../logger.js";
+import type { Random } from "@titan/bitcask";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
+import type { WorkerDeps } from "./cluster.js";
 import { type ClusterMap, holdersOf } from "./map/cluster-map.js";
-import type { MapView } from "./map/map-source.js";
 
-interface ReplicaReconcilerDeps {
-  readonly self: number;
-  readonly map: MapView;
-  readonly clock: Clock;
+interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock" | "logger"> {
   readonly random: Random;
-  readonly logger: Logger;
   /** @param founders those of the group, if this node is one of them */
   readonly open: (
     shard: number,

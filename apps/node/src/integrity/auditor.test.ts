@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import type { WorkerDeps } from "../cluster/cluster.js";
 import type { MapCommand } from "../cluster/map/map-command.js";
-import { toRevision } from "../kv/entry.js";
 import { KvError } from "../kv/kv-error.js";
+import { toRevision } from "../kv/requests.js";
 import { encodeResult } from "../shard/commands/command-codec.js";
 import { Auditor } from "./auditor.js";
 

@@ -9,51 +9,29 @@ interface StoreFailure extends Error {
   readonly offset?: number | undefined;
 }
 
-/** What a store code means to a caller. */
-interface Meaning {
-  readonly code: KvErrorCode;
-  readonly message: string;
-}
+export type Meaning = readonly [code: KvErrorCode, message: string];
 
-const POISONED: Meaning = {
-  code: "STORE_FAILED",
-  message: "a write to the node's disk failed; it refuses everything until it is restarted",
+const POISONED: Meaning = [
+  "STORE_FAILED",
+  "a write to the node's disk failed; it refuses everything until it is restarted",
+];
+
+/** A code of the store that is not listed is a defect of the server. */
+const MEANINGS: Readonly<Record<string, Meaning>> = {
+  BITCASK_DISK_FULL: ["DISK_FULL", "no space is left on the node's disk: free some; reads go on"],
+  BITCASK_OVERLOADED: ["OVERLOADED", "too many writes wait for the disk; nothing was done"],
+  BITCASK_TOO_MANY_SNAPSHOTS: [
+    "OVERLOADED",
+    "too many scans are open in the store; nothing was done",
+  ],
+  BITCASK_TOO_MANY_FILES: ["OVERLOADED", "the node is out of file descriptors; nothing was done"],
+  BITCASK_INDEX_FULL: ["INDEX_FULL", "the store holds as many keys as it can: delete some"],
+  BITCASK_READ_FAILED: ["READ_FAILED", "a read of the node's disk failed; its log says where"],
+  BITCASK_WRITE_FAILED: POISONED,
+  BITCASK_SYNC_FAILED: POISONED,
+  BITCASK_CLOSED: ["NOT_SERVING", "the node is stopping"],
+  BITCASK_CORRUPT: ["CORRUPT", "a record on the node's disk is damaged; its log says where"],
 };
-
-/** What is not here is a defect of the server. */
-const MEANINGS: ReadonlyMap<string, Meaning> = new Map<string, Meaning>([
-  [
-    "BITCASK_DISK_FULL",
-    { code: "DISK_FULL", message: "no space is left on the node's disk: free some; reads go on" },
-  ],
-  [
-    "BITCASK_OVERLOADED",
-    { code: "OVERLOADED", message: "too many writes wait for the disk; nothing was done" },
-  ],
-  [
-    "BITCASK_TOO_MANY_SNAPSHOTS",
-    { code: "OVERLOADED", message: "too many scans are open in the store; nothing was done" },
-  ],
-  [
-    "BITCASK_TOO_MANY_FILES",
-    { code: "OVERLOADED", message: "the node is out of file descriptors; nothing was done" },
-  ],
-  [
-    "BITCASK_INDEX_FULL",
-    { code: "INDEX_FULL", message: "the store holds as many keys as it can: delete some" },
-  ],
-  [
-    "BITCASK_READ_FAILED",
-    { code: "READ_FAILED", message: "a read of the node's disk failed; its log says where" },
-  ],
-  ["BITCASK_WRITE_FAILED", POISONED],
-  ["BITCASK_SYNC_FAILED", POISONED],
-  ["BITCASK_CLOSED", { code: "NOT_SERVING", message: "the node is stopping" }],
-  [
-    "BITCASK_CORRUPT",
-    { code: "CORRUPT", message: "a record on the node's disk is damaged; its log says where" },
-  ],
-]);
 
 /**
  * The error to answer with, or `undefined` when `error` is none that the store throws on purpose.
@@ -62,15 +40,14 @@ const MEANINGS: ReadonlyMap<string, Meaning> = new Map<string, Meaning>([
 export function toKvError(error: unknown): KvError | undefined {
   if (error instanceof KvError) return error;
   if (!isStoreFailure(error)) return undefined;
-  const meaning = MEANINGS.get(error.code);
+  const meaning = MEANINGS[error.code];
   if (meaning === undefined) return undefined;
+  const [code, message] = meaning;
   const metadata: Record<string, string> = {};
   if (error.file !== undefined) metadata["file"] = baseName(error.file);
   if (error.offset !== undefined) metadata["offset"] = String(error.offset);
-  return new KvError(
-    { ...meaning, metadata, outcome: error.outcome === "not-applied" ? "not-applied" : "unknown" },
-    { cause: error },
-  );
+  const outcome = error.outcome === "not-applied" ? "not-applied" : "unknown";
+  return new KvError({ code, message, metadata, outcome }, { cause: error });
 }
 
 function isStoreFailure(error: unknown): error is StoreFailure {

@@ -1,45 +1,48 @@
-/** Why a request on keys and values could not be served, in words that know no transport. */
+/** Why a request on keys and values could not be served. */
 
-/** Stable codes; each has a reason of the same name in the contract (proto/titan/v1/error.proto). */
-export const KV_ERROR_CODES = [
-  "KEY_EMPTY",
-  "KEY_TOO_LARGE",
-  "VALUE_TOO_LARGE",
-  "BATCH_TOO_LARGE",
-  "FIELD_INVALID",
-  "KEYSPACE_UNKNOWN",
-  "NOT_A_COUNTER",
-  "OVERLOADED",
-  "DISK_FULL",
-  "INDEX_FULL",
-  "READ_FAILED",
-  "STORE_FAILED",
-  "CORRUPT",
-  "NOT_SERVING",
-  "NOT_IMPLEMENTED",
-  "RESPONSE_TOO_LARGE",
-  "TOO_STALE",
-  "CROSS_SHARD",
-  "SESSION_EXPIRED",
-  "ALREADY_ANSWERED",
-  "NO_LEADER",
-  "NOT_LEADER",
-  "TIMED_OUT",
-  "PEER_UNREACHABLE",
-  "WATCH_LAGGED",
-  "KEYSPACE_EXISTS",
-  "NODE_ID_IN_USE",
-  "NODE_UNKNOWN",
-  "WRONG_CLUSTER",
-  "CLUSTER_STATE",
-  "UNAUTHENTICATED",
-  "PERMISSION_DENIED",
-  "QUOTA_EXCEEDED",
-  "RATE_LIMITED",
-  "INTERNAL",
-] as const;
+/**
+ * The stable codes, each a reason of the same name in proto/titan/v1/error.proto, with the gRPC status
+ * that it travels as, and the milliseconds after which asking again makes sense.
+ */
+export const KV_ERRORS = {
+  KEY_EMPTY: { status: "INVALID_ARGUMENT" },
+  KEY_TOO_LARGE: { status: "INVALID_ARGUMENT" },
+  VALUE_TOO_LARGE: { status: "INVALID_ARGUMENT" },
+  BATCH_TOO_LARGE: { status: "INVALID_ARGUMENT" },
+  FIELD_INVALID: { status: "INVALID_ARGUMENT" },
+  KEYSPACE_UNKNOWN: { status: "NOT_FOUND" },
+  NOT_A_COUNTER: { status: "FAILED_PRECONDITION" },
+  OVERLOADED: { status: "RESOURCE_EXHAUSTED", retryMs: 50 },
+  DISK_FULL: { status: "RESOURCE_EXHAUSTED", retryMs: 5_000 },
+  RESPONSE_TOO_LARGE: { status: "RESOURCE_EXHAUSTED" },
+  INDEX_FULL: { status: "RESOURCE_EXHAUSTED" },
+  READ_FAILED: { status: "UNAVAILABLE", retryMs: 1_000 },
+  STORE_FAILED: { status: "UNAVAILABLE" },
+  NOT_SERVING: { status: "UNAVAILABLE", retryMs: 1_000 },
+  CORRUPT: { status: "DATA_LOSS" },
+  TOO_STALE: { status: "FAILED_PRECONDITION" },
+  NOT_IMPLEMENTED: { status: "UNIMPLEMENTED" },
+  CROSS_SHARD: { status: "FAILED_PRECONDITION" },
+  SESSION_EXPIRED: { status: "FAILED_PRECONDITION" },
+  ALREADY_ANSWERED: { status: "FAILED_PRECONDITION" },
+  NO_LEADER: { status: "UNAVAILABLE", retryMs: 200 },
+  NOT_LEADER: { status: "UNAVAILABLE", retryMs: 50 },
+  TIMED_OUT: { status: "DEADLINE_EXCEEDED" },
+  PEER_UNREACHABLE: { status: "UNAVAILABLE", retryMs: 100 },
+  WATCH_LAGGED: { status: "RESOURCE_EXHAUSTED" },
+  KEYSPACE_EXISTS: { status: "ALREADY_EXISTS" },
+  NODE_ID_IN_USE: { status: "ALREADY_EXISTS" },
+  NODE_UNKNOWN: { status: "NOT_FOUND" },
+  WRONG_CLUSTER: { status: "FAILED_PRECONDITION" },
+  CLUSTER_STATE: { status: "FAILED_PRECONDITION" },
+  UNAUTHENTICATED: { status: "UNAUTHENTICATED" },
+  PERMISSION_DENIED: { status: "PERMISSION_DENIED" },
+  QUOTA_EXCEEDED: { status: "RESOURCE_EXHAUSTED" },
+  RATE_LIMITED: { status: "RESOURCE_EXHAUSTED", retryMs: 100 },
+  INTERNAL: { status: "INTERNAL" },
+} as const;
 
-export type KvErrorCode = (typeof KV_ERROR_CODES)[number];
+export type KvErrorCode = keyof typeof KV_ERRORS;
 
 /** Whether a failed write happened: certainly not, or perhaps. */
 export type Outcome = "not-applied" | "unknown";

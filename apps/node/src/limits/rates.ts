@@ -5,7 +5,7 @@ import { KvError } from "../kv/kv-error.js";
 /** Limits a rate, and allows a burst of one second's worth. It starts full. */
 class TokenBucket {
   #tokens = 0;
-  #filledMs = Number.NEGATIVE_INFINITY;
+  #filledMs = -Infinity;
 
   /** @returns whether there was a token */
   take(perSecond: number, nowMs: number): boolean {
@@ -27,7 +27,7 @@ export class ClientRates {
   readonly #clock: Pick<Clock, "monotonicMs">;
   #recent = new Map<string, TokenBucket>();
   #earlier = new Map<string, TokenBucket>();
-  #recentSinceMs = Number.NEGATIVE_INFINITY;
+  #recentSinceMs = -Infinity;
 
   constructor(perSecond: number, clock: Pick<Clock, "monotonicMs">) {
     this.#perSecond = perSecond;

@@ -5,7 +5,7 @@ import type { CallContext } from "nice-grpc";
 import { groupOfShard } from "../cluster/map/cluster-map.js";
 import { toKvError } from "../kv/engine-failure.js";
 import type { Logger } from "../logger.js";
-import type { Caller, MethodName } from "../services/caller.js";
+import type { Caller, MethodName } from "../services/calls.js";
 import type { CallTrace, StepName, TraceStep } from "./call-trace.js";
 import type { OpenSpan, Spans } from "./spans.js";
 

@@ -28,7 +28,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
   const stopProbe = probeEventLoop(registry, clock);
   const sampleCluster = clusterMetrics(registry);
   let body = Promise.resolve("");
-  let reuseUntilMs = Number.NEGATIVE_INFINITY;
+  let reuseUntilMs = -Infinity;
   const render = async (watched: Watched): Promise<string> => {
     const startMs = clock.monotonicMs();
     node.sample(watched);

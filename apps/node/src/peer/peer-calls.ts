@@ -56,33 +56,25 @@ export interface PeerCalls {
   isReachable(to: number): boolean;
 }
 
-/** Each bound is for one peer. */
-export interface PeerLimits {
-  /** Calls to the peer that have no answer. */
-  readonly calls: number;
-  /** Bytes of calls and answers that wait to be sent. */
-  readonly queuedBytes: number;
-  /** The peer's calls that are being worked on, or whose answers wait to be sent. */
-  readonly incomingCalls: number;
-  /** Bytes of those calls and answers. */
-  readonly incomingBytes: number;
-  /** Of one call or answer. */
-  readonly recordBytes: number;
-  /** First pause after a stream could not be opened; it doubles from time to time. */
-  readonly backoffMs: number;
-  /** Longest pause. */
-  readonly maxBackoffMs: number;
-}
+const MIB = 1024 * 1024;
 
-export const DEFAULT_PEER_LIMITS: PeerLimits = {
+/** Each bound is for one peer. */
+export const DEFAULT_PEER_LIMITS = {
+  /** Calls to the peer that have no answer yet. */
   calls: 65_536,
-  queuedBytes: 64 * 1024 * 1024,
+  /** Bytes of calls and answers that wait to be sent. */
+  queuedBytes: 64 * MIB,
+  /** The peer's calls that are being worked on or whose answers wait to be sent, and their bytes. */
   incomingCalls: 16_384,
-  incomingBytes: 64 * 1024 * 1024,
-  recordBytes: 64 * 1024 * 1024,
+  incomingBytes: 64 * MIB,
+  /** Bytes of one call or answer. */
+  recordBytes: 64 * MIB,
+  /** The first and the longest pause after a stream could not be opened. */
   backoffMs: 20,
   maxBackoffMs: 1_000,
 };
+
+export type PeerLimits = Readonly<typeof DEFAULT_PEER_LIMITS>;
 
 /** Counts since the start, over all peers, for metrics. */
 export class PeerStats {

@@ -7,7 +7,7 @@
  * Epoch and sequence name a call, so an answer meant for an earlier run of a process finds no call.
  */
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
-import { KV_ERROR_CODES, KvError, type KvErrorCode } from "../kv/kv-error.js";
+import { KV_ERRORS, KvError, type KvErrorCode } from "../kv/kv-error.js";
 import { readMetadata, writeMetadata } from "../shard/commands/fields.js";
 
 /** Tells these streams from snapshots, and their version. */
@@ -152,7 +152,6 @@ function u32(bytes: Uint8Array, at: number): number {
 
 /** Longer words are cut: they are for people. */
 const MAX_MESSAGE_CHARACTERS = 1024;
-const CODES: ReadonlySet<string> = new Set(KV_ERROR_CODES);
 
 export function encodeError(error: KvError): Uint8Array {
   const writer = new ByteWriter();
@@ -179,5 +178,5 @@ export function decodeError(bytes: Uint8Array): KvError {
 }
 
 function isCode(code: string): code is KvErrorCode {
-  return CODES.has(code);
+  return Object.hasOwn(KV_ERRORS, code);
 }

@@ -36,7 +36,7 @@ export class SendQueue {
   #stream: OutgoingStream | undefined;
   #isPumping = false;
   #failures = 0;
-  #retryAtMs = Number.NEGATIVE_INFINITY;
+  #retryAtMs = -Infinity;
   #isClosed = false;
   /** Waits for all that is queued to be sent. */
   #onEmpty: (() => void) | undefined;
@@ -78,7 +78,7 @@ export class SendQueue {
   /** The peer has come back: no need to wait. */
   hurry(): void {
     this.#failures = 0;
-    this.#retryAtMs = Number.NEGATIVE_INFINITY;
+    this.#retryAtMs = -Infinity;
   }
 
   /** Gives up the stream and what waits for it. */

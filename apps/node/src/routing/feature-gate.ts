@@ -13,7 +13,7 @@ export class FeatureGate {
   readonly #view: ClusterView;
   readonly #clock: Timers;
   #raising: Promise<void> | undefined;
-  #nextRaiseMs = Number.NEGATIVE_INFINITY;
+  #nextRaiseMs = -Infinity;
 
   constructor(view: ClusterView, clock: Timers) {
     this.#view = view;

@@ -28,8 +28,6 @@ import type {
 const HEAD_BYTES = 48;
 const ENTRY_BYTES = 24;
 
-// ── writes ─────────────────────────────────────────────────────────────────
-
 /** A command for a shard. The answer is the encoded result as it is. */
 export function encodeProposal(shard: number, command: Uint8Array): Uint8Array {
   const writer = new ByteWriter(command.length + 8);
@@ -45,8 +43,6 @@ export function decodeProposal(body: Uint8Array): {
   const reader = new ByteReader(body);
   return { shard: reader.varint(), command: reader.rest() };
 }
-
-// ── reads ──────────────────────────────────────────────────────────────────
 
 export interface ReadCall {
   readonly shard: number;
@@ -115,8 +111,6 @@ export function decodeReadEntries(body: Uint8Array): readonly ReadEntry[] {
   return entries;
 }
 
-// ── scans ──────────────────────────────────────────────────────────────────
-
 export interface ScanCall {
   readonly shard: number;
   readonly range: ShardRange;
@@ -176,8 +170,6 @@ export function decodePage(body: Uint8Array): ShardPage {
   reader.expectEnd();
   return { nowMs, shardRevision, isMore, entries };
 }
-
-// ── changes ────────────────────────────────────────────────────────────────
 
 export interface ChangesCall {
   readonly shard: number;
@@ -249,8 +241,6 @@ export function decodeHistory(body: Uint8Array): ShardHistory {
   reader.expectEnd();
   return { type: "changes", changes, progress };
 }
-
-// ── parts ──────────────────────────────────────────────────────────────────
 
 function writeFreshness(writer: ByteWriter, freshness: Freshness): void {
   writer.flag(freshness.type === "stale");

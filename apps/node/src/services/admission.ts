@@ -5,7 +5,7 @@ import { KvError } from "../kv/kv-error.js";
 import { FairShare } from "../limits/fair-share.js";
 import type { Quotas } from "../limits/quotas.js";
 import type { ClientRates } from "../limits/rates.js";
-import type { Caller } from "./caller.js";
+import type { Caller } from "./calls.js";
 
 /** How much may be under way. {@link FairShare} adds a reserve to the limits of the node. */
 interface AdmissionLimits {

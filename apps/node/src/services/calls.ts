@@ -4,16 +4,58 @@
  *
  * Plain functions and not nice-grpc middleware, which would wrap each call in an async generator more.
  */
-import type { CallContext } from "nice-grpc";
+import type { Methods } from "@titan/proto";
+import type { CallContext, Metadata } from "nice-grpc";
 import type { CallLimits } from "../call-limits.js";
 import { invalidField } from "../kv/kv-error.js";
 import { beginCall, type CallMonitor, withTrace } from "../monitoring/call-monitor.js";
 import { endOf } from "../waiting.js";
 import { type Admission, clientOf } from "./admission.js";
 import { timeLeft } from "./call-deadline.js";
-import { type Caller, type MethodName, unrestrictedCaller } from "./caller.js";
 import type { KvCall } from "./kv-calls.js";
 import { type FailureStatus, type RpcErrors, raiseFailure } from "./rpc-error.js";
+
+/** A method of the contract, such as `"compareAndSet"`. */
+export type MethodName = keyof Methods;
+
+/** The client of one gRPC call. All calls in a pipeline share one. */
+export interface Caller {
+  /** `HOST:PORT` of the client's end of the connection. */
+  readonly address: string;
+  readonly metadata: Metadata;
+  /** Known once {@link Caller.authorize} has run. Undefined without valid credentials. */
+  readonly user: string | undefined;
+  /**
+   * Judges a request by the current access rules.
+   * @returns undefined if it is allowed at once; otherwise a promise that rejects if it is denied
+   */
+  authorize(method: MethodName, request: unknown): Promise<void> | undefined;
+  /**
+   * Calls `onDenied` when a running stream is no longer allowed.
+   * @returns a function to call when the stream ends
+   */
+  supervise(method: MethodName, request: unknown, onDenied: (error: unknown) => void): () => void;
+  /** Records how an allowed call ended, if it is administrative. `code` is "OK" or a reason. */
+  audit(method: MethodName, request: unknown, code: string): void;
+}
+
+/** A caller who may do everything. */
+function unrestrictedCaller({ peer, metadata }: CallContext): Caller {
+  return {
+    address: peer,
+    metadata,
+    user: undefined,
+    authorize: () => undefined,
+    supervise: () => () => undefined,
+    audit: () => undefined,
+  };
+}
+
+export type RequestOf<Name extends MethodName> = ReturnType<Methods[Name]["requestType"]["decode"]>;
+
+export type ResponseOf<Name extends MethodName> = ReturnType<
+  Methods[Name]["responseType"]["decode"]
+>;
 
 /** A unary method as nice-grpc takes it. */
 export type Unary<Request, Response> = (

@@ -8,9 +8,8 @@ import {
   type ReplicaStatus,
   type ShardStatus as WireShardStatus,
 } from "@titan/proto";
-import type { Cluster } from "../cluster/cluster.js";
+import type { Cluster, ClusterParts } from "../cluster/cluster.js";
 import {
-  type ClusterMap,
   holdersOf,
   type MapNode,
   type MapShard,
@@ -29,13 +28,8 @@ import { invalidField } from "../kv/kv-error.js";
 import type { ShardStatus } from "../shard/shard-replica.js";
 
 /** What this node knows of the cluster without asking anybody. */
-export interface MapAndLeaders {
-  readonly map: ClusterMap;
-  /** @returns undefined when it is not known here */
-  readonly leaderOf: (shard: number) => number | undefined;
-}
-
-export function toMapResponse({ map, leaderOf }: MapAndLeaders): GetClusterMapResponse {
+export function toMapResponse(cluster: ClusterParts): GetClusterMapResponse {
+  const map = cluster.map.current;
   const { clusterId, epoch } = map;
   return {
     clusterId,
@@ -44,7 +38,7 @@ export function toMapResponse({ map, leaderOf }: MapAndLeaders): GetClusterMapRe
     shards: map.shards.map(({ shard, start, replicas }) => ({
       shard,
       start,
-      leader: leaderOf(shard) ?? 0,
+      leader: cluster.replicas.replica(shard)?.leader ?? 0,
       replicas: replicas.map((nodeNumber) => ({ nodeNumber })),
     })),
     keyspaces: map.keyspaces

@@ -1,57 +1,64 @@
 /** ClusterService: what the node and its cluster are and how they are, and what administers them. */
 import type {
   ClusterServiceImplementation,
-  GetClusterMapResponse,
   GetStatusResponse,
   HelloRequest,
   HelloResponse,
 } from "@titan/proto";
-import type { ClusterAdmin } from "../cluster/cluster-admin.js";
+import type { ClusterParts } from "../cluster/cluster.js";
+import { ADMIN_CHANGE, admitNode, leave, transferLeader } from "../cluster/cluster-admin.js";
+import type { ClusterDialer } from "../cluster/join/cluster-dialer.js";
+import type { MapCommand } from "../cluster/map/map-command.js";
+import { checkTtl } from "../kv/limits.js";
 import type { Calls } from "./calls.js";
 import { fromClusterNode, toMapResponse } from "./cluster-codec.js";
+
+const MAX_WAIT_MS = 60_000;
 
 interface ClusterServiceDeps {
   readonly status: () => Promise<GetStatusResponse>;
   readonly hello: (request: HelloRequest) => HelloResponse;
   /** @throws KvError `NOT_SERVING` as long as the node belongs to no cluster */
-  readonly admin: () => ClusterAdmin;
+  readonly cluster: () => ClusterParts;
+  readonly dialer: ClusterDialer;
+  /** Ends the calls that wait for a newer map. */
+  readonly stopping: AbortSignal;
 }
 
-const MAX_WAIT_MS = 60_000;
-
 export function createClusterService(
-  { status, hello, admin }: ClusterServiceDeps,
+  { status, hello, cluster, dialer, stopping }: ClusterServiceDeps,
   calls: Calls,
 ): ClusterServiceImplementation {
+  const change = async (command: MapCommand) => {
+    await cluster().meta.change(command, ADMIN_CHANGE);
+    return {};
+  };
   return {
     getStatus: calls.read(status),
-    listKeyspaces: calls.read(() => ({ keyspaces: toMapResponse(admin().view()).keyspaces })),
-    createKeyspace: calls.write(async ({ keyspace }) => {
-      await admin().createKeyspace(keyspace?.name ?? "", keyspace?.defaultTtlMs ?? 0);
-      return {};
+    listKeyspaces: calls.read(() => ({ keyspaces: toMapResponse(cluster()).keyspaces })),
+    createKeyspace: calls.write(({ keyspace }) => {
+      const { name = "", defaultTtlMs = 0 } = keyspace ?? {};
+      checkTtl(defaultTtlMs);
+      return change({ type: "create-keyspace", name, defaultTtlMs });
     }),
-    dropKeyspace: calls.write(async ({ name }) => {
-      await admin().dropKeyspace(name);
-      return {};
-    }),
-    getClusterMap: calls.write(async ({ knownEpoch, waitMs }): Promise<GetClusterMapResponse> => {
-      if (waitMs > 0) await admin().waitBeyond(knownEpoch, Math.min(waitMs, MAX_WAIT_MS));
-      return toMapResponse(admin().view());
+    dropKeyspace: calls.write(({ name }) => change({ type: "drop-keyspace", name })),
+    getClusterMap: calls.write(async ({ knownEpoch, waitMs }) => {
+      const { map, clock } = cluster();
+      if (waitMs > 0)
+        await map.reach(knownEpoch + 1, clock, Math.min(waitMs, MAX_WAIT_MS), stopping);
+      return toMapResponse(cluster());
     }),
     leave: calls.write(async ({ nodeId, cancel }) => ({
-      replicas: await admin().leave(nodeId, cancel),
+      replicas: await leave(cluster(), nodeId, cancel),
     })),
-    setBalancer: calls.write(async ({ paused }) => {
-      await admin().pauseBalancer(paused);
-      return {};
-    }),
+    setBalancer: calls.write(({ paused }) => change({ type: "pause-balancer", isPaused: paused })),
     transferLeader: calls.write(async ({ shard, nodeId }) => {
-      await admin().transferLeader(shard, nodeId);
+      await transferLeader(cluster(), shard, nodeId);
       return {};
     }),
     hello: calls.read(hello),
     join: calls.write(({ joinToken, node, clusterId, featureLevel }) =>
-      admin().join(fromClusterNode(node, joinToken), clusterId, featureLevel),
+      admitNode(cluster(), dialer, fromClusterNode(node, joinToken), clusterId, featureLevel),
     ),
   };
 }

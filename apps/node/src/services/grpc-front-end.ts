@@ -8,9 +8,7 @@ import { ClusterPins, servePins } from "../backup/cluster-pins.js";
 import { LocalPins } from "../backup/local-pins.js";
 import { serveTransfers } from "../balancer/replica-change.js";
 import type { Cluster } from "../cluster/cluster.js";
-import { ClusterAdmin } from "../cluster/cluster-admin.js";
-import type { ClusterDialer } from "../cluster/join/cluster-dialer.js";
-import { answerHello } from "../cluster/join/introduction.js";
+import { answerHello, type ClusterDialer } from "../cluster/join/cluster-dialer.js";
 import { type NodeIdentity, randomHex } from "../cluster/join/node-identity.js";
 import type { ReservedPort } from "../cluster/join/reserved-port.js";
 import { usualKeyMemory } from "../cluster/key-memory.js";
@@ -21,7 +19,7 @@ import { advertisedAddress } from "../config/addresses.js";
 import type { PlacedSettings, Settings } from "../config/settings.js";
 import { KvError, started } from "../kv/kv-error.js";
 import type { KvLimits } from "../kv/limits.js";
-import { createQuotaService } from "../limits/quota-service.js";
+import { createQuotaService } from "../limits/quotas.js";
 import { ClientRates } from "../limits/rates.js";
 import { type Logger, loggerOf } from "../logger.js";
 import type { CallMonitor } from "../monitoring/call-monitor.js";
@@ -73,7 +71,7 @@ export class GrpcFrontEnd {
   readonly #startedMs: number;
   #listening: { readonly server: GrpcServer; readonly self: Self } | undefined;
   #routing: { readonly router: Router; readonly pins: ClusterPins } | undefined;
-  #open: (Cluster & Shards & { pins: ClusterPins; admin: ClusterAdmin }) | undefined;
+  #open: (Cluster & Shards & { pins: ClusterPins }) | undefined;
 
   constructor(settings: PlacedSettings, deps: GrpcFrontEndDeps) {
     this.#settings = settings;
@@ -139,11 +137,10 @@ export class GrpcFrontEnd {
   }
 
   open(cluster: Cluster): void {
-    const { access, dialer, raftPort } = this.#deps;
+    const { access, raftPort } = this.#deps;
     access.open(cluster, [this.server.address, raftPort.address]);
     this.#admission.quotas = cluster.quotas;
-    const admin = new ClusterAdmin(cluster, this.#stopping.signal, dialer);
-    this.#open = { ...cluster, ...started(this.#routing), admin };
+    this.#open = { ...cluster, ...started(this.#routing) };
   }
 
   /** Takes no new calls. */
@@ -180,7 +177,7 @@ export class GrpcFrontEnd {
   }
 
   #handlers(): ContractHandlers {
-    const { access, identity, logger, monitor, ports } = this.#deps;
+    const { access, dialer, identity, logger, monitor, ports } = this.#deps;
     const { requestTimeout, peers } = this.#settings;
     const errors = new RpcErrors({
       logger: loggerOf(logger, "grpc"),
@@ -197,12 +194,12 @@ export class GrpcFrontEnd {
     const founders = identity.member === undefined && peers.length > 1 ? peers : [];
     const hello = (request: HelloRequest) =>
       answerHello(request, this.self, founders, this.#open?.map.current);
-    const cluster = { hello, status: () => this.status(), admin: () => opened().admin };
+    const own = { hello, status: () => this.status(), stopping: this.#stopping.signal };
     return {
       ...kvHandlers(opened, kvCalls, calls, this.#settings),
       ...createPipelineService(shards, calls, requestTimeout),
       ...createBackupService(opened, calls, requestTimeout),
-      ...createClusterService(cluster, adminCalls),
+      ...createClusterService({ ...own, cluster: opened, dialer }, adminCalls),
       ...createQuotaService(opened, adminCalls),
       ...createMonitoringService(opened, adminCalls),
       ...access.service(adminCalls),

@@ -8,15 +8,13 @@ import { type Methods, SERVICES, ServerReflectionDefinition } from "@titan/proto
 import { createServer, type ServiceImplementation } from "nice-grpc";
 import { HealthDefinition } from "nice-grpc-server-health";
 import { hostOf, splitAddress } from "../config/addresses.js";
-import { maxMessageBytes } from "../config/message-sizes.js";
-import type { Settings } from "../config/settings.js";
+import { maxMessageBytes, type Settings } from "../config/settings.js";
 import type { Logger } from "../logger.js";
 import { NodeError } from "../node-error.js";
 import type { NodeTls } from "../tls/node-tls.js";
 import { SecureGrpcPort } from "../tls/secure-grpc-port.js";
 import { tellTimeLeft } from "./call-deadline.js";
-import type { MethodName } from "./caller.js";
-import { type Unary, withMalformedRequests } from "./calls.js";
+import { type MethodName, type Unary, withMalformedRequests } from "./calls.js";
 import type { HealthState } from "./health-service.js";
 import { reflectionService } from "./reflection-service.js";
 import { boundHalfReceived, explainOversizedRequests } from "./request-bounds.js";

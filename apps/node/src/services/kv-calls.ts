@@ -13,7 +13,7 @@ import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 import { invalidField } from "../kv/kv-error.js";
 import type { Router } from "../routing/router.js";
 import type { WriteCall } from "../routing/shard-requests.js";
-import type { RequestOf, ResponseOf } from "./caller.js";
+import type { RequestOf, ResponseOf } from "./calls.js";
 import {
   checkSessionId,
   fromEntry,

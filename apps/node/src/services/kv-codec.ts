@@ -16,13 +16,14 @@ import {
   type WriteId as WriteIdMessage,
   type WriteOperation as WriteOperationMessage,
 } from "@titan/proto";
-import type { Entry, Revision } from "../kv/entry.js";
 import { invalidField } from "../kv/kv-error.js";
 import type {
   Compare,
   CompareAndSet,
   CompareOperator,
+  Entry,
   Expectation,
+  Revision,
   Txn,
   TxnOperation,
   TxnResult,

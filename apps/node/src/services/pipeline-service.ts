@@ -16,8 +16,7 @@ import type {
 import { invalidField, starting } from "../kv/kv-error.js";
 import type { Router } from "../routing/router.js";
 import { spare } from "./call-deadline.js";
-import type { Caller } from "./caller.js";
-import { type Calls, checkForm } from "./calls.js";
+import { type Caller, type Calls, checkForm } from "./calls.js";
 import { bytesOfAnswer, type KvCall, type KvCallTable } from "./kv-calls.js";
 import type { FailureStatus } from "./rpc-error.js";
 

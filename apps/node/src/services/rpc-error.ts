@@ -11,52 +11,13 @@ import {
   RichServerError,
 } from "nice-grpc-error-details";
 import { toKvError } from "../kv/engine-failure.js";
-import type { KvErrorCode, Outcome } from "../kv/kv-error.js";
+import { KV_ERRORS, type KvErrorCode, type Outcome } from "../kv/kv-error.js";
 import type { Logger } from "../logger.js";
 
-/** How a code travels. `retryMs`: after how long asking again makes sense, with jitter of its own. */
-interface Mapping {
-  readonly status: Status;
+interface ErrorMapping {
+  readonly status: keyof typeof Status;
   readonly retryMs?: number;
 }
-
-const MAPPINGS: Readonly<Record<KvErrorCode, Mapping>> = {
-  KEY_EMPTY: { status: Status.INVALID_ARGUMENT },
-  KEY_TOO_LARGE: { status: Status.INVALID_ARGUMENT },
-  VALUE_TOO_LARGE: { status: Status.INVALID_ARGUMENT },
-  BATCH_TOO_LARGE: { status: Status.INVALID_ARGUMENT },
-  FIELD_INVALID: { status: Status.INVALID_ARGUMENT },
-  KEYSPACE_UNKNOWN: { status: Status.NOT_FOUND },
-  NOT_A_COUNTER: { status: Status.FAILED_PRECONDITION },
-  OVERLOADED: { status: Status.RESOURCE_EXHAUSTED, retryMs: 50 },
-  DISK_FULL: { status: Status.RESOURCE_EXHAUSTED, retryMs: 5_000 },
-  RESPONSE_TOO_LARGE: { status: Status.RESOURCE_EXHAUSTED },
-  INDEX_FULL: { status: Status.RESOURCE_EXHAUSTED },
-  READ_FAILED: { status: Status.UNAVAILABLE, retryMs: 1_000 },
-  STORE_FAILED: { status: Status.UNAVAILABLE },
-  NOT_SERVING: { status: Status.UNAVAILABLE, retryMs: 1_000 },
-  CORRUPT: { status: Status.DATA_LOSS },
-  TOO_STALE: { status: Status.FAILED_PRECONDITION },
-  NOT_IMPLEMENTED: { status: Status.UNIMPLEMENTED },
-  CROSS_SHARD: { status: Status.FAILED_PRECONDITION },
-  SESSION_EXPIRED: { status: Status.FAILED_PRECONDITION },
-  ALREADY_ANSWERED: { status: Status.FAILED_PRECONDITION },
-  NO_LEADER: { status: Status.UNAVAILABLE, retryMs: 200 },
-  NOT_LEADER: { status: Status.UNAVAILABLE, retryMs: 50 },
-  TIMED_OUT: { status: Status.DEADLINE_EXCEEDED },
-  PEER_UNREACHABLE: { status: Status.UNAVAILABLE, retryMs: 100 },
-  WATCH_LAGGED: { status: Status.RESOURCE_EXHAUSTED },
-  KEYSPACE_EXISTS: { status: Status.ALREADY_EXISTS },
-  NODE_ID_IN_USE: { status: Status.ALREADY_EXISTS },
-  NODE_UNKNOWN: { status: Status.NOT_FOUND },
-  WRONG_CLUSTER: { status: Status.FAILED_PRECONDITION },
-  CLUSTER_STATE: { status: Status.FAILED_PRECONDITION },
-  UNAUTHENTICATED: { status: Status.UNAUTHENTICATED },
-  PERMISSION_DENIED: { status: Status.PERMISSION_DENIED },
-  QUOTA_EXCEEDED: { status: Status.RESOURCE_EXHAUSTED },
-  RATE_LIMITED: { status: Status.RESOURCE_EXHAUSTED, retryMs: 100 },
-  INTERNAL: { status: Status.INTERNAL },
-};
 
 /** What an operator must hear of, and how it is logged. */
 const DISK_DEFECTS: ReadonlyMap<KvErrorCode, string> = new Map<KvErrorCode, string>([
@@ -109,10 +70,10 @@ export class RpcErrors {
     if (known.code === "STORE_FAILED") this.#onStoreFailed(error);
     const defect = DISK_DEFECTS.get(known.code);
     if (defect !== undefined) this.#logger.error({ error: known.cause, ...known.metadata }, defect);
-    const { status, retryMs } = MAPPINGS[known.code];
+    const { status, retryMs }: ErrorMapping = KV_ERRORS[known.code];
     const metadata = withOutcome(known.metadata, kind, known.outcome);
     const { code: reason, message } = known;
-    return { status, message, reason, metadata, retryMs };
+    return { status: Status[status], message, reason, metadata, retryMs };
   }
 
   #toDefect(error: unknown, kind: "read" | "write"): FailureStatus {

@@ -3,12 +3,10 @@
 import { isBitcaskError } from "@titan/bitcask";
 import { reasonOf } from "@titan/platform";
 import { isRaftError, isRaftHostError, type ProposalOutcome, type RaftGroup } from "@titan/raft";
-import { toKvError } from "../kv/engine-failure.js";
+import { type Meaning, toKvError } from "../kv/engine-failure.js";
 import { fromStoreKey } from "../kv/keyspace.js";
 import { KvError, type KvErrorCode, type Outcome } from "../kv/kv-error.js";
 import { DamagedDirectory } from "./shard-directory.js";
-
-type Meaning = readonly [code: KvErrorCode, message: string];
 
 const NOT_LEADER: Meaning = ["NOT_LEADER", "another node leads the shard, or is about to"];
 const NO_LEADER: Meaning = ["NO_LEADER", "the shard has no leader at the moment"];
@@ -17,27 +15,24 @@ const FAILED: Meaning = ["STORE_FAILED", "the shard has stopped on this node; it
 const CLOSED: Meaning = ["NOT_SERVING", "the shard's replica on this node is closed"];
 const LOST_SIGHT: Meaning = ["NOT_LEADER", "the node lost the lead before the outcome was known"];
 
-const MEANINGS: ReadonlyMap<string, Meaning> = new Map<string, Meaning>([
-  ["RAFT_NOT_LEADER", NOT_LEADER],
-  ["RAFT_NO_LEADER", NO_LEADER],
-  ["RAFT_TRANSFER_IN_PROGRESS", NOT_LEADER],
-  ["RAFT_REMOVED", NOT_LEADER],
-  ["RAFT_BACKLOG_FULL", OVERLOADED],
-  ["RAFT_READ_BACKLOG_FULL", OVERLOADED],
-  ["RAFT_ENTRY_TOO_LARGE", ["BATCH_TOO_LARGE", "the write is larger than the shard's log takes"]],
-  ["RAFT_HOST_OVERLOADED", OVERLOADED],
-  [
-    "RAFT_HOST_NO_SPACE",
-    ["DISK_FULL", "no space is left on the node's disk: free some; reads go on"],
-  ],
-  ["RAFT_HOST_SUPERSEDED", NOT_LEADER],
-  ["RAFT_HOST_LOST_SIGHT", LOST_SIGHT],
-  ["RAFT_HOST_TIMEOUT", ["TIMED_OUT", "the shard did not answer in the time that was given"]],
-  ["RAFT_HOST_GROUP_FAILED", FAILED],
-  ["RAFT_HOST_LOG_FAILED", FAILED],
-  ["RAFT_HOST_CLOSED", CLOSED],
-  ["RAFT_HOST_UNKNOWN_GROUP", CLOSED],
-]);
+const MEANINGS: Readonly<Record<string, Meaning>> = {
+  RAFT_NOT_LEADER: NOT_LEADER,
+  RAFT_NO_LEADER: NO_LEADER,
+  RAFT_TRANSFER_IN_PROGRESS: NOT_LEADER,
+  RAFT_REMOVED: NOT_LEADER,
+  RAFT_BACKLOG_FULL: OVERLOADED,
+  RAFT_READ_BACKLOG_FULL: OVERLOADED,
+  RAFT_ENTRY_TOO_LARGE: ["BATCH_TOO_LARGE", "the write is larger than the shard's log takes"],
+  RAFT_HOST_OVERLOADED: OVERLOADED,
+  RAFT_HOST_NO_SPACE: ["DISK_FULL", "no space is left on the node's disk: free some; reads go on"],
+  RAFT_HOST_SUPERSEDED: NOT_LEADER,
+  RAFT_HOST_LOST_SIGHT: LOST_SIGHT,
+  RAFT_HOST_TIMEOUT: ["TIMED_OUT", "the shard did not answer in the time that was given"],
+  RAFT_HOST_GROUP_FAILED: FAILED,
+  RAFT_HOST_LOG_FAILED: FAILED,
+  RAFT_HOST_CLOSED: CLOSED,
+  RAFT_HOST_UNKNOWN_GROUP: CLOSED,
+};
 
 /**
  * The error to answer with; what is none that raft or the store throws on purpose comes back as it is.
@@ -45,7 +40,7 @@ const MEANINGS: ReadonlyMap<string, Meaning> = new Map<string, Meaning>([
  */
 export function toShardError(error: unknown, leader: number | undefined): unknown {
   if (!isRaftError(error) && !isRaftHostError(error)) return toKvError(error) ?? error;
-  const meaning = MEANINGS.get(error.code);
+  const meaning = MEANINGS[error.code];
   if (meaning === undefined) return error;
   const [code, message] = meaning;
   const named = (isRaftError(error) ? error.leader : undefined) ?? leader;
@@ -60,11 +55,8 @@ export function toShardError(error: unknown, leader: number | undefined): unknow
 /** The refusal of a call that has to be made at the leader. */
 export function notLeader(leader: number | undefined): KvError {
   if (leader === undefined) return new KvError({ code: "NO_LEADER", message: NO_LEADER[1] });
-  return new KvError({
-    code: "NOT_LEADER",
-    message: NOT_LEADER[1],
-    metadata: { leader: String(leader) },
-  });
+  const metadata = { leader: String(leader) };
+  return new KvError({ code: "NOT_LEADER", message: NOT_LEADER[1], metadata });
 }
 
 function toOutcome(outcome: ProposalOutcome): Outcome {
@@ -85,8 +77,7 @@ export function tooShort(): KvError {
 /** Why a replica's group has stopped on this node. */
 export function damageOf(group: RaftGroup): KvError | undefined {
   if (group.status().state !== "failed") return undefined;
-  const message = "the shard has stopped on this node; its log says why";
-  return new KvError({ code: "STORE_FAILED", message });
+  return new KvError({ code: FAILED[0], message: FAILED[1] });
 }
 
 /** Not to wait for what a replica that has stopped, or has no state, never learns: others do. */

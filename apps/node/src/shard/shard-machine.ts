@@ -145,13 +145,13 @@ export class ShardMachine implements OnDiskStateMachine {
 
   /** Before this time of the shard's clock no key expires. */
   get earliestExpiryMs(): number {
-    return this.#opened?.state.earliestExpiryMs ?? Number.POSITIVE_INFINITY;
+    return this.#opened?.state.earliestExpiryMs ?? Infinity;
   }
 
   /** Before this time of the shard's clock no key, hold or session ends. */
   get earliestDueMs(): number {
     const opened = this.#opened;
-    if (opened === undefined) return Number.POSITIVE_INFINITY;
+    if (opened === undefined) return Infinity;
     const { earliestExpiryMs, holds } = opened.state;
     return Math.min(earliestExpiryMs, holds.earliestEndMs, this.#sessions.earliestIdleMs);
   }

@@ -11,42 +11,26 @@ const MIB = 1024 * 1024;
 /** A batch is at most `flushBytes` and what one command adds; that is bounded by the size of an entry of the log. */
 const MAX_STORE_BATCH_BYTES = 1024 * MIB;
 
-export interface ShardOptions {
-  /** Largest value of a user. The same as, or more than, what nodes admit. @default 67_108_864 (64 MiB) */
-  readonly maxValueBytes?: number;
-  /** Changes that are kept for watches. @default 16_384, and 4 MiB of keys and values */
-  readonly history?: HistoryLimits;
-  /** Large values that are kept for watches, of all replicas that are given the same. @default its own, up to 64 MiB */
-  readonly recentValues?: RecentValues;
-  /** Bytes of buffered writes at which they go to the store. @default 65_536 (64 KiB) */
-  readonly bufferBytes?: number;
-  /** The longest time that a write stays in the buffer. @default 1_000 */
-  readonly bufferMs?: number;
-  /** Bytes at which what commands have written goes to the store before the next one runs. @default 8_388_608 (8 MiB) */
-  readonly flushBytes?: number;
-  /** Of Bitcask. @default 67_108_864 (64 MiB) */
-  readonly dataFileMaxBytes?: number;
-  /** Of Bitcask. @default 0 */
-  readonly valueCacheBytes?: number;
-  /** Descriptors of data files that the replica holds open. @default 32 */
-  readonly maxOpenFiles?: number;
-  /** Further options of Bitcask, such as encryption. @default none */
-  readonly store?: BitcaskOptions;
-}
-
-export type ResolvedShardOptions = Required<ShardOptions>;
-
-const DEFAULTS: Omit<ResolvedShardOptions, "recentValues"> = {
+const DEFAULTS = {
+  /** The largest value of a user; at least what any node admits. */
   maxValueBytes: 64 * MIB,
-  history: { changes: 16_384, bytes: 4 * MIB },
+  /** How many changes are kept for watches. */
+  history: { changes: 16_384, bytes: 4 * MIB } as HistoryLimits,
+  /** Buffered writes go to the store at this size, or after this time. */
   bufferBytes: 64 * 1024,
   bufferMs: 1_000,
+  /** At this size the buffer goes to the store before the next command runs. */
   flushBytes: 8 * MIB,
   dataFileMaxBytes: 64 * MIB,
   valueCacheBytes: 0,
   maxOpenFiles: 32,
-  store: {},
+  /** Further options of the store, such as encryption. */
+  store: {} as BitcaskOptions,
 };
+
+/** Replicas that are given the same `recentValues` share its bound. */
+export type ResolvedShardOptions = Readonly<typeof DEFAULTS & { recentValues: RecentValues }>;
+export type ShardOptions = Partial<ResolvedShardOptions>;
 
 export function resolveShardOptions(options: ShardOptions = {}): ResolvedShardOptions {
   return { ...DEFAULTS, recentValues: new RecentValues(), ...options };

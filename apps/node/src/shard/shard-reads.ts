@@ -1,10 +1,9 @@
 /** Reads of the state of a shard's replica as it is. */
 
 import { isBitcaskError } from "@titan/bitcask";
-import { toRevision } from "../kv/entry.js";
 import { fromStoreKey, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
-import type { ScanEntry } from "../kv/requests.js";
+import { type ScanEntry, toRevision } from "../kv/requests.js";
 import { isDamage, isLoss, namingKey } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { PageSize, ReadEntry, ShardPage, ShardRange } from "./shard-replica.js";

@@ -2,8 +2,7 @@
 
 import type { NodeStatus } from "@titan/raft";
 import type { CallLimits } from "../call-limits.js";
-import type { Entry, Revision } from "../kv/entry.js";
-import type { ScanEntry } from "../kv/requests.js";
+import type { Entry, Revision, ScanEntry } from "../kv/requests.js";
 import type { ShardMachine } from "./shard-machine.js";
 
 /** How fresh a read has to be. */

@@ -36,7 +36,7 @@ export class ShardUpkeeper {
   #isBusy = false;
   #isStopped = false;
   /** Monotonic: what is due by then the next look finds. */
-  #coveredMs = Number.POSITIVE_INFINITY;
+  #coveredMs = Infinity;
 
   constructor(deps: UpkeepDeps) {
     this.#deps = deps;

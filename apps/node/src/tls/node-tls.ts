@@ -19,8 +19,13 @@ import {
   loadCertificates,
   nodeProblem,
 } from "./certificates.js";
-import { type ConnectionVerdict, judgeConnection } from "./connection-policy.js";
-import { Handshakes, NewConnections, VerifiedConnections } from "./connections.js";
+import {
+  type ConnectionVerdict,
+  Handshakes,
+  judgeConnection,
+  NewConnections,
+  VerifiedConnections,
+} from "./connections.js";
 
 export interface NodeTlsDeps {
   readonly clock: Pick<Clock, "schedule" | "monotonicMs">;
@@ -273,7 +278,7 @@ export class NodeTls {
 
   #warnEvery(intervalMs: number, fields: object, message: string): void {
     const nowMs = this.#deps.clock.monotonicMs();
-    if (nowMs - (this.#warnedAtMs.get(message) ?? Number.NEGATIVE_INFINITY) < intervalMs) return;
+    if (nowMs - (this.#warnedAtMs.get(message) ?? -Infinity) < intervalMs) return;
     this.#warnedAtMs.set(message, nowMs);
     this.#deps.logger.warn(fields, message);
   }

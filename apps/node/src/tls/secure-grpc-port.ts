@@ -13,7 +13,7 @@ import { posixCode } from "@titan/platform";
 import { type Server as NiceServer, Status } from "nice-grpc";
 import { hostOf, splitAddress } from "../config/addresses.js";
 import { richStatus } from "../services/rpc-error.js";
-import type { ConnectionVerdict } from "./connection-policy.js";
+import type { ConnectionVerdict } from "./connections.js";
 import type { NodeTls } from "./node-tls.js";
 
 /** It is answered in plaintext too, because the gRPC probes of Kubernetes cannot use TLS. */

@@ -1,8 +1,8 @@
 import { MalformedBytes } from "@titan/platform";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { toRevision } from "../../src/kv/entry.js";
-import { KV_ERROR_CODES, KvError } from "../../src/kv/kv-error.js";
+import { KV_ERRORS, KvError, type KvErrorCode } from "../../src/kv/kv-error.js";
+import { toRevision } from "../../src/kv/requests.js";
 import { decodeError, encodeError } from "../../src/peer/peer-record.js";
 import * as bodies from "../../src/routing/peer-bodies.js";
 
@@ -151,7 +151,7 @@ test("values that are too large for one answer come in several", () => {
 test("errors keep code, outcome, words and metadata; a code of a later version is an internal error", () => {
   fc.assert(
     fc.property(
-      fc.constantFrom(...KV_ERROR_CODES),
+      fc.constantFrom(...(Object.keys(KV_ERRORS) as KvErrorCode[])),
       fc.constantFrom("not-applied" as const, "unknown" as const),
       fc.string({ maxLength: 100, unit: "grapheme" }),
       fc.dictionary(

@@ -209,7 +209,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "transaction-needs-only-one-condition",
     part: "state machine",
-    file: "apps/node/src/shard/commands/conditions.ts",
+    file: "apps/node/src/shard/commands/txn.ts",
     before: "compares.every(",
     after: "compares.length === 0 || compares.some(",
     needs: ["transactions"],

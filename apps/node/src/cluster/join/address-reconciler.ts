@@ -5,29 +5,17 @@
  */
 
 import { isDeepStrictEqual } from "node:util";
-import type { Clock } from "@titan/bitcask";
 import { KvError } from "../../kv/kv-error.js";
-import type { Logger } from "../../logger.js";
 import { BackgroundLoop, sharedController } from "../../waiting.js";
 import { nodeOf } from "../map/cluster-map.js";
-import type { Self } from "../map/genesis.js";
 import { factsOf } from "../map/map-command.js";
-import type { MapView } from "../map/map-source.js";
 import type { MetaGroup } from "../meta/meta-group.js";
-import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
-import { joinRequest } from "./introduction.js";
-import type { PeerFinder } from "./peer-finder.js";
+import { DialFailure, joinRequest } from "./cluster-dialer.js";
+import type { PeerFinder, PeerFinderDeps } from "./peer-finder.js";
 
-interface AddressReconcilerDeps {
-  readonly self: Self;
-  readonly number: number;
-  readonly clusterId: string;
-  readonly map: MapView;
+interface AddressReconcilerDeps extends Omit<PeerFinderDeps, "addresses" | "seeds"> {
   readonly meta: MetaGroup;
   readonly finder: Pick<PeerFinder, "candidates" | "look">;
-  readonly dialer: ClusterDialer;
-  readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 const RETRY_MS = 1_000;
@@ -91,9 +79,9 @@ export class AddressReconciler {
 
   /** @returns whether that settles it */
   async #tell(address: string): Promise<boolean> {
-    const { self, clusterId, dialer } = this.#deps;
+    const { self, map, dialer } = this.#deps;
     try {
-      await dialer.join(address, joinRequest(self, clusterId), this.#stopping.signal);
+      await dialer.join(address, joinRequest(self, map.current.clusterId), this.#stopping.signal);
       return true;
     } catch (error) {
       if (error instanceof DialFailure && error.isFinal) this.#noteRefusal(error);

@@ -1,5 +1,6 @@
-/** Calls to nodes that do not share a cluster with this one yet: over gRPC, as there is no other way to them. */
+/** How nodes talk over gRPC while they share no cluster, or have lost each other: both ends of it. */
 
+import { createHash } from "node:crypto";
 import { connect } from "node:net";
 import { connectivityState } from "@grpc/grpc-js";
 import { connectionProblem } from "@titan/platform/tls";
@@ -10,6 +11,7 @@ import {
   type HelloResponse,
   type JoinRequest,
   type JoinResponse,
+  type NodeState,
 } from "@titan/proto";
 import {
   type Channel,
@@ -21,8 +23,13 @@ import {
   waitForChannelReady,
 } from "nice-grpc";
 import { hostOf, splitAddress } from "../../config/addresses.js";
+import type { StaticPeer } from "../../config/value-types.js";
 import { explainDial, type NodeTls } from "../../tls/node-tls.js";
 import { endOf } from "../../waiting.js";
+import type { ClusterMap } from "../map/cluster-map.js";
+import { FEATURE_LEVEL } from "../map/feature-level.js";
+import type { Self } from "../map/genesis.js";
+import { encodeMap } from "../map/map-schema.js";
 
 /** Why a node could not be asked, or said no. */
 export class DialFailure extends Error {
@@ -150,4 +157,58 @@ export function openNodeChannel(address: string, tls: NodeTls | undefined): Chan
     "grpc.ssl_target_name_override": servername,
     "grpc.use_local_subchannel_pool": 1,
   });
+}
+
+const STATE_UNSPECIFIED: NodeState = 0;
+
+/** A name for a list of peers: the same for the same peers, in whatever order they are given. */
+export function digestOfPeers(peers: readonly StaticPeer[]): string {
+  if (peers.length === 0) return "";
+  const lines = peers.map(({ id, grpcAddr, raftAddr }) => `${id} ${grpcAddr} ${raftAddr}\n`);
+  return createHash("sha256").update(lines.sort().join("")).digest("hex");
+}
+
+/** @param clusterId that it belongs to; "" for none */
+export function joinRequest(self: Self, clusterId: string) {
+  const { joinToken } = self;
+  return { joinToken, node: toClusterNode(self), clusterId, featureLevel: FEATURE_LEVEL };
+}
+
+/** `self` as it goes over the wire; number and state are left to the cluster. */
+function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
+  return {
+    number: 0,
+    nodeId: id,
+    grpcAddr,
+    raftAddr,
+    zone,
+    state: STATE_UNSPECIFIED,
+    weightPercent: Math.round(weight * 100),
+  };
+}
+
+/**
+ * The answer to Hello. The join token opens the cluster map, so only a founder that has yet to found
+ * tells it.
+ * @param founders the peers with which this node is still to found a cluster; otherwise none
+ * @param map of the cluster that this node belongs to
+ */
+export function answerHello(
+  { nodeId, joinToken }: HelloRequest,
+  self: Self,
+  founders: readonly StaticPeer[],
+  map: ClusterMap | undefined,
+): HelloResponse {
+  // A node that has left counts as known, so that it learns this from the map.
+  const isKnown =
+    joinToken !== "" &&
+    map?.nodes.some((node) => node.id === nodeId && node.joinToken === joinToken);
+  return {
+    nodeId: self.id,
+    joinToken: map === undefined && founders.length > 0 ? self.joinToken : "",
+    peersDigest: digestOfPeers(founders),
+    clusterId: map?.clusterId ?? "",
+    map: map !== undefined && isKnown === true ? encodeMap(map) : new Uint8Array(0),
+    self: toClusterNode(self),
+  };
 }

@@ -1,7 +1,10 @@
 /** Makes a node part of a cluster, or finds that it is one: what its directory says wins over the command line. */
 
+import { TcpTransport } from "@titan/raft/transport";
+import { splitAddress } from "../../config/addresses.js";
 import type { Settings } from "../../config/settings.js";
 import { NodeError } from "../../node-error.js";
+import type { NodeTls } from "../../tls/node-tls.js";
 import { type ClusterMap, presentNodes } from "../map/cluster-map.js";
 import type { Self } from "../map/genesis.js";
 import {
@@ -17,6 +20,7 @@ import {
   type NodeIdentity,
   randomHex,
 } from "./node-identity.js";
+import type { ReservedPort } from "./reserved-port.js";
 
 const TOKEN_DIGITS = 32;
 const ID_DIGITS = 8;
@@ -128,4 +132,59 @@ function hasLeft(id: string, clusterId: string): NodeError {
     `node ${id} was taken out of cluster ${clusterId}: to take part again, start it with an empty --data-dir, another ` +
       "--node-id and --join",
   );
+}
+
+/** Nodes dial a lost one at least every two seconds, and up to three may pass until an address is known to be dead. */
+const LISTEN_MS = 5_000;
+const NO_CLUSTER = "none";
+const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\])$/;
+
+type FormerClusterDeps = Pick<MembershipDeps, "clock" | "random" | "logger" | "signal"> & {
+  readonly tls?: NodeTls | undefined;
+};
+
+/**
+ * Whether there is a cluster that this node belonged to before its disk was emptied. Such a node knows nothing but its own
+ * address; the others do, and go on dialling it. So whoever listens there for a while hears of them.
+ * Listens at the port for other nodes, in the place of what reserves it, until one of them calls.
+ * @returns that node's IP address; undefined when none has called, and at once where only this machine could
+ * @throws RaftTransportError `RAFT_TRANSPORT_LISTEN_FAILED`
+ */
+export async function callerFromFormerCluster(
+  port: ReservedPort,
+  { clock, random, logger, signal, tls }: FormerClusterDeps,
+): Promise<string | undefined> {
+  const listen = port.address;
+  if (LOOPBACK.test(splitAddress(listen).host)) return undefined;
+  await port.release();
+  logger.info({ listen }, "listens for nodes of a cluster that exists before it founds one");
+  let end: (caller?: string) => void = () => undefined;
+  const heard = new Promise<string | undefined>((resolve) => {
+    end = resolve;
+  });
+  const observer = {
+    onFault: (fault: string, { address = "an unknown address" }: { readonly address?: string }) => {
+      if (fault === "wrong-cluster") end(address);
+    },
+  };
+  const ports = { clock, random };
+  const transport = new TcpTransport(
+    { nodeId: 1, cluster: NO_CLUSTER, listen, ports },
+    { observer, security: tls?.raftSecurity() },
+  );
+  const onStop = (): void => end();
+  signal.addEventListener("abort", onStop);
+  const cancel = clock.schedule(LISTEN_MS, onStop);
+  try {
+    await transport.start({
+      onFrame: () => undefined,
+      onPeerState: () => undefined,
+      onStream: () => Promise.reject(new Error("this node belongs to no cluster")),
+    });
+    return signal.aborted ? undefined : await heard;
+  } finally {
+    cancel();
+    signal.removeEventListener("abort", onStop);
+    await transport.close();
+  }
 }

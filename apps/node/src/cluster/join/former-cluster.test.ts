@@ -3,7 +3,7 @@ import { expect, test } from "vitest";
 import { splitAddress } from "../../config/addresses.js";
 import { silentLogger } from "../../logger.js";
 import { nodePorts } from "../../store-ports.js";
-import { callerFromFormerCluster } from "./former-cluster.js";
+import { callerFromFormerCluster } from "./enter-cluster.js";
 import { reservePort } from "./reserved-port.js";
 
 const { clock, random } = nodePorts();

@@ -18,8 +18,13 @@ import type { ClusterMap } from "../map/cluster-map.js";
 import { FEATURE_LEVEL } from "../map/feature-level.js";
 import { type ClusterShape, genesisMap, type Self } from "../map/genesis.js";
 import { decodeMap } from "../map/map-schema.js";
-import { type ClusterDialer, DialFailure, raftUnreachable } from "./cluster-dialer.js";
-import { digestOfPeers, joinRequest } from "./introduction.js";
+import {
+  type ClusterDialer,
+  DialFailure,
+  digestOfPeers,
+  joinRequest,
+  raftUnreachable,
+} from "./cluster-dialer.js";
 import { randomHex } from "./node-identity.js";
 
 export interface MembershipDeps {

@@ -8,15 +8,14 @@ import type { Clock } from "@titan/bitcask";
 import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../logger.js";
 import { sharedController } from "../../waiting.js";
-import { type ClusterMap, nodeOf } from "../map/cluster-map.js";
+import { type ClusterMap, nodeById, nodeOf, presentNodes } from "../map/cluster-map.js";
 import type { Self } from "../map/genesis.js";
 import { decodeMap } from "../map/map-schema.js";
 import type { MapSource } from "../map/map-source.js";
-import { type ClusterDialer, DialFailure } from "./cluster-dialer.js";
-import { joinRequest } from "./introduction.js";
+import { type ClusterDialer, DialFailure, joinRequest } from "./cluster-dialer.js";
 import type { PeerAddresses } from "./peer-addresses.js";
 
-interface PeerFinderDeps {
+export interface PeerFinderDeps {
   readonly self: Self;
   readonly number: number;
   readonly map: MapSource;
@@ -60,9 +59,7 @@ export class PeerFinder {
   /** gRPC addresses at which other nodes may be; not those where another cluster was found. */
   get candidates(): readonly string[] {
     const { seeds, map, number, self } = this.#deps;
-    const known = map.current.nodes.filter(
-      (node) => node.state !== "left" && node.number !== number,
-    );
+    const known = presentNodes(map.current).filter((node) => node.number !== number);
     const all = new Set([...known.map(({ grpcAddr }) => grpcAddr), ...seeds]);
     for (const address of this.#deps.addresses.announced.values()) all.add(address);
     all.delete(self.grpcAddr);
@@ -121,7 +118,7 @@ export class PeerFinder {
       return;
     }
     this.#strange.delete(address);
-    const node = known.nodes.find(({ id, state }) => id === nodeId && state !== "left");
+    const node = nodeById(known, nodeId);
     if (node !== undefined && there !== undefined) addresses.hear(node.number, there);
     if (bytes.length === 0) return;
     const newer = decodeMap(bytes);

@@ -1,8 +1,9 @@
 /** What changes the map: commands of the meta group, and what comes of them. */
 
+import type { z } from "zod";
 import type { KvErrorCode } from "../../kv/kv-error.js";
-import type { AccessChange } from "./access-state.js";
-import type { ClusterMap, NodeState, ShardMove } from "./cluster-map.js";
+import type { ClusterMap } from "./cluster-map.js";
+import type { mapCommandSchema } from "./map-schema.js";
 
 /** What a node says of itself, and may change from start to start. */
 export interface NodeFacts {
@@ -16,72 +17,7 @@ export function factsOf({ grpcAddr, raftAddr, zone, weight }: NodeFacts): NodeFa
   return { grpcAddr, raftAddr, zone, weight };
 }
 
-interface OfMove {
-  readonly shard: number;
-  readonly move: ShardMove;
-  /** Refused when the map has another epoch. */
-  readonly ifEpoch?: number | undefined;
-}
-
-export type MapCommand =
-  /** The first map. Does nothing once there is one of the same cluster. */
-  | { readonly type: "found"; readonly map: ClusterMap }
-  /** Of a node that joins; repeated by the same node it only brings the facts up to date. */
-  | ({
-      readonly type: "add-node";
-      readonly id: string;
-      readonly joinToken: string;
-      /** The highest that its release knows; only said where the map has a level. */
-      readonly featureLevel?: number | undefined;
-    } & NodeFacts)
-  | ({ readonly type: "update-node"; readonly node: number } & NodeFacts)
-  | {
-      readonly type: "set-node-state";
-      readonly node: number;
-      readonly state: NodeState;
-      /** Refused when it is in another one. */
-      readonly ifState?: NodeState | undefined;
-    }
-  | { readonly type: "create-keyspace"; readonly name: string; readonly defaultTtlMs: number }
-  | { readonly type: "drop-keyspace"; readonly name: string }
-  | {
-      readonly type: "set-quota";
-      readonly keyspace: string;
-      readonly maxBytes?: number | undefined;
-      readonly maxKeys?: number | undefined;
-      readonly maxRate?: number | undefined;
-    }
-  /** All shards have removed its keys. */
-  | { readonly type: "finish-drop-keyspace"; readonly keyspace: number }
-  /** From now on `move.add` may keep a replica. */
-  | ({ readonly type: "begin-move" } & OfMove)
-  /**
-   * The move is over, and these keep the shard now: what its group's configuration says, whether it changed or not.
-   * Refused unless that very move is under way.
-   */
-  | ({ readonly type: "finish-move"; readonly replicas: readonly number[] } & OfMove)
-  | {
-      readonly type: "change-access";
-      readonly change: AccessChange;
-      /** The cluster's time, which tells which tokens have expired. */
-      readonly nowMs: number;
-      /** Whether the proposing node has a root token, and so needs no other administrator. */
-      readonly hasRootToken: boolean;
-    }
-  /** Who should lead: the first. The same replicas in another order. */
-  | {
-      readonly type: "set-replica-order";
-      readonly shard: number;
-      readonly replicas: readonly number[];
-      readonly ifEpoch?: number | undefined;
-    }
-  | { readonly type: "pause-balancer"; readonly isPaused: boolean }
-  /** Every node of the map of that epoch knows this level. */
-  | {
-      readonly type: "raise-feature-level";
-      readonly level: number;
-      readonly ifEpoch: number;
-    };
+export type MapCommand = z.output<typeof mapCommandSchema>;
 
 /** The same on all members. `epoch`: of the map that holds the change. */
 export type MapResult =

@@ -5,18 +5,15 @@
 import { z } from "zod";
 import { decodeJson, encodeJson } from "../../json.js";
 import { accessChangeSchema, accessSchema } from "./access-state.js";
-import type { ClusterMap } from "./cluster-map.js";
+import type { ClusterMap, ShardMove } from "./cluster-map.js";
 import { assertKnownLevel } from "./feature-level.js";
-import type { MapCommand } from "./map-command.js";
 
 const count = z.int().min(1);
 const text = z.string().min(1).max(1024);
-/** Absent in JSON where it is undefined. */
-const optionalNode = count.optional().transform((value) => value);
 
 const moveSchema = z
-  .looseObject({ add: optionalNode, remove: optionalNode })
-  .transform(({ add, remove }) => ({ add, remove }));
+  .looseObject({ add: count.optional(), remove: count.optional() })
+  .transform(({ add, remove }): ShardMove => ({ add, remove }));
 const nodeState = z.enum(["active", "draining", "left"]);
 
 const nodeFacts = {
@@ -47,11 +44,6 @@ const shardSchema = z
 const limit = z.int().min(0);
 const quotaSchema = z.object({ maxBytes: limit, maxKeys: limit, maxRate: limit });
 
-/** A limit that is left out stays as it is. */
-export const setQuotaSchema = quotaSchema
-  .partial()
-  .extend({ type: z.literal("set-quota"), keyspace: z.string().max(64) });
-
 const keyspaceSchema = z.looseObject({
   name: text,
   number: count,
@@ -59,7 +51,7 @@ const keyspaceSchema = z.looseObject({
   quota: quotaSchema.loose().optional(),
 });
 
-const mapSchema = z.looseObject({
+const mapSchema: z.ZodType<ClusterMap> = z.looseObject({
   clusterId: text,
   epoch: count,
   replicationFactor: count,
@@ -73,57 +65,57 @@ const mapSchema = z.looseObject({
   access: accessSchema.optional(),
   isBalancerPaused: z.boolean(),
   featureLevel: count.optional(),
-}) satisfies z.ZodType<ClusterMap>;
+});
 
-const ifEpoch = count.optional();
-const movesShard = { shard: z.int().min(0), move: moveSchema, ifEpoch };
+/** Unknown fields pass at run time, but not in the type, so that the compiler finds a misspelt one. */
+function command<Type extends string, Fields extends z.ZodRawShape>(type: Type, fields: Fields) {
+  const shape = { type: z.literal(type), ...fields };
+  return z.looseObject(shape) as unknown as z.ZodObject<{ type: z.ZodLiteral<Type> } & Fields>;
+}
+
+/** A command with `ifEpoch` is refused when the map has another epoch. */
+const ofShard = { shard: z.int().min(0), ifEpoch: count.optional() };
+const replicas = z.array(count).min(1).readonly();
+
+/** A limit that is left out stays as it is. */
+export const setQuotaSchema = quotaSchema
+  .partial()
+  .extend({ type: z.literal("set-quota"), keyspace: z.string().max(64) });
 
 export const mapCommandSchema = z.discriminatedUnion("type", [
-  z.looseObject({ type: z.literal("found"), map: mapSchema }),
-  z.looseObject({
-    type: z.literal("add-node"),
+  // Brings in the first map, and does nothing once there is one of the same cluster.
+  command("found", { map: mapSchema }),
+  // Repeated by the same node, it only updates the facts. `featureLevel` is the highest that the
+  // node's release knows, and is given only where the map has a level.
+  command("add-node", {
     id: text,
     joinToken: text,
     ...nodeFacts,
-    // 0 for a node of a release that has no levels.
     featureLevel: z.int().min(0).optional(),
   }),
-  z.looseObject({ type: z.literal("update-node"), node: count, ...nodeFacts }),
-  z.looseObject({
-    type: z.literal("set-node-state"),
-    node: count,
-    state: nodeState,
-    ifState: nodeState.optional(),
-  }),
-  z.looseObject({
-    type: z.literal("create-keyspace"),
-    name: text,
-    defaultTtlMs: z.int().min(0),
-  }),
+  command("update-node", { node: count, ...nodeFacts }),
+  command("set-node-state", { node: count, state: nodeState, ifState: nodeState.optional() }),
+  command("create-keyspace", { name: text, defaultTtlMs: z.int().min(0) }),
   setQuotaSchema,
-  z.looseObject({ type: z.literal("drop-keyspace"), name: text }),
-  z.looseObject({ type: z.literal("finish-drop-keyspace"), keyspace: count }),
-  z.looseObject({
-    type: z.literal("change-access"),
+  command("drop-keyspace", { name: text }),
+  // All shards have removed the keyspace's keys.
+  command("finish-drop-keyspace", { keyspace: count }),
+  // `nowMs` tells which tokens have expired. A node with a root token needs no other administrator.
+  command("change-access", {
     change: accessChangeSchema,
     nowMs: z.int(),
     hasRootToken: z.boolean(),
   }),
-  z.looseObject({ type: z.literal("begin-move"), ...movesShard }),
-  z.looseObject({
-    type: z.literal("finish-move"),
-    ...movesShard,
-    replicas: z.array(count).min(1),
-  }),
-  z.looseObject({
-    type: z.literal("set-replica-order"),
-    shard: z.int().min(0),
-    replicas: z.array(count).min(1),
-    ifEpoch,
-  }),
-  z.looseObject({ type: z.literal("pause-balancer"), isPaused: z.boolean() }),
-  z.looseObject({ type: z.literal("raise-feature-level"), level: count, ifEpoch: count }),
-]) satisfies z.ZodType<MapCommand>;
+  // From now on `move.add` may keep a replica.
+  command("begin-move", { ...ofShard, move: moveSchema }),
+  // That very move is over, and `replicas` is what the configuration of the shard's group says.
+  command("finish-move", { ...ofShard, move: moveSchema, replicas }),
+  // The same replicas in another order; the first one should lead.
+  command("set-replica-order", { ...ofShard, replicas }),
+  command("pause-balancer", { isPaused: z.boolean() }),
+  // Every node in the map of that epoch knows this level.
+  command("raise-feature-level", { level: count, ifEpoch: count }),
+]);
 
 /** The inverse of {@link decodeMap}. */
 export function encodeMap(map: ClusterMap): Uint8Array {

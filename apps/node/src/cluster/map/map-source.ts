@@ -37,12 +37,13 @@ export class MapSource implements MapView {
   }
 
   /** Resolves when the map has reached an epoch, after `timeoutMs`, or when `signal` aborts. */
-  async reach(epoch: number, clock: Timers, timeoutMs: number, signal: AbortSignal): Promise<void> {
-    if (this.#current.epoch >= epoch) return;
-    await waitFor(clock, timeoutMs, signal, (wake) =>
-      this.onChange((map) => {
-        if (map.epoch >= epoch) wake();
-      }),
-    );
+  reach(epoch: number, clock: Timers, timeoutMs: number, signal: AbortSignal): Promise<void> {
+    return waitFor(clock, timeoutMs, signal, (wake) => {
+      const look = (): void => {
+        if (this.#current.epoch >= epoch) wake();
+      };
+      queueMicrotask(look);
+      return this.onChange(look);
+    });
   }
 }

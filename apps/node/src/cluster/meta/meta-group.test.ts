@@ -1,8 +1,7 @@
 import type { Command } from "@titan/raft";
 import { expect, test } from "vitest";
 import { genesisMap } from "../map/genesis.js";
-import { MetaGroup, type MetaGroupDeps } from "./meta-group.js";
-import { MetaMachine } from "./meta-machine.js";
+import { MetaGroup, type MetaGroupDeps, MetaMachine } from "./meta-group.js";
 
 test("a change that waits for a leader is given up when the node stops, and says that nothing was applied", async () => {
   let looks = 0;
@@ -52,7 +51,7 @@ function leadingMeta() {
         return { index, result };
       },
     },
-    map: { atLeast: async () => undefined },
+    map: { reach: async () => undefined },
     clock: { monotonicMs: () => 0, wallMs: () => 0, schedule: () => () => undefined },
     random: { nextInt: () => 0 },
   } as unknown as MetaGroupDeps;

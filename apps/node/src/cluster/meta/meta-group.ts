@@ -3,27 +3,24 @@
  * that certainly changed nothing is repeated within its time; one whose outcome is not known is not.
  */
 
-import type { Clock, Random } from "@titan/bitcask";
-import type { RaftGroup } from "@titan/raft";
+import type { Random } from "@titan/bitcask";
+import type { ApplyResults, Command, InMemoryStateMachine, RaftGroup } from "@titan/raft";
 import { z } from "zod";
 import type { CallLimits } from "../../call-limits.js";
 import { decodeCall, decodeJson, encodeJson } from "../../json.js";
 import { KvError, type KvErrorCode } from "../../kv/kv-error.js";
-import type { PeerCalls } from "../../peer/peer-calls.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
 import { sharedController, sleep } from "../../waiting.js";
+import type { WorkerDeps } from "../cluster.js";
+import { applyMapCommand } from "../map/apply-map-command.js";
+import type { ClusterMap } from "../map/cluster-map.js";
+import { assertKnownLevel } from "../map/feature-level.js";
 import type { MapCommand, MapResult } from "../map/map-command.js";
-import { mapCommandSchema } from "../map/map-schema.js";
-import type { MapView } from "../map/map-source.js";
-import type { MetaMachine } from "./meta-machine.js";
+import { decodeMap, encodeMap, mapCommandSchema } from "../map/map-schema.js";
 
-export interface MetaGroupDeps {
+export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "clock"> {
   readonly group: RaftGroup;
   readonly machine: Pick<MetaMachine, "map">;
-  readonly map: MapView;
-  readonly calls: PeerCalls;
-  readonly self: number;
-  readonly clock: Clock;
   readonly random: Random;
 }
 
@@ -186,4 +183,56 @@ function ofMap(error: unknown): unknown {
   const { code, outcome, metadata } = error;
   const message = `the cluster map could not be changed or read: ${error.message.replaceAll("the shard", "its group")}`;
   return new KvError({ code, message, outcome, metadata }, { cause: error });
+}
+
+/** A map in memory and as JSON is some hundred KiB; what is far beyond is none. */
+const MAX_SNAPSHOT_BYTES = 64 * 1024 * 1024;
+
+/**
+ * The state machine of the meta group: the cluster map. A command is a `MapCommand` in JSON, its answer a
+ * `MapResult` in JSON, and a snapshot the map in JSON, or nothing before there is one.
+ */
+export class MetaMachine implements InMemoryStateMachine {
+  readonly kind = "in-memory";
+  readonly #onMap: (map: ClusterMap) => void;
+  #map: ClusterMap | undefined;
+
+  /** @param onMap told of each map, once it is committed; must not throw */
+  constructor(onMap: (map: ClusterMap) => void) {
+    this.#onMap = onMap;
+  }
+
+  /** As of the last command applied here; undefined before the cluster's first one. */
+  get map(): ClusterMap | undefined {
+    return this.#map;
+  }
+
+  apply(commands: readonly Command[]): ApplyResults {
+    const before = this.#map;
+    const results = commands.map(({ data }) => {
+      const { map, result } = applyMapCommand(this.#map, decodeJson(mapCommandSchema, data));
+      if (map !== undefined) assertKnownLevel(map);
+      this.#map = map;
+      return encodeJson(result);
+    });
+    if (this.#map !== undefined && this.#map !== before) this.#onMap(this.#map);
+    return results;
+  }
+
+  snapshot(): readonly Uint8Array[] {
+    return this.#map === undefined ? [] : [encodeMap(this.#map)];
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const parts: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const chunk of chunks) {
+      bytes += chunk.length;
+      if (bytes > MAX_SNAPSHOT_BYTES)
+        throw new Error("the snapshot of the cluster map is too large");
+      parts.push(chunk);
+    }
+    this.#map = bytes === 0 ? undefined : decodeMap(Buffer.concat(parts));
+    if (this.#map !== undefined) this.#onMap(this.#map);
+  }
 }

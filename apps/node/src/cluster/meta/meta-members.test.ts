@@ -2,7 +2,7 @@ import type { ConfigState } from "@titan/raft";
 import { expect, test } from "vitest";
 import type { ClusterMap, NodeState } from "../map/cluster-map.js";
 import { genesisMap } from "../map/genesis.js";
-import { metaFounders, metaVoterCount, nextMetaChange } from "./meta-members.js";
+import { metaFounders, metaVoterCount, nextMetaChange } from "./meta-reconciler.js";
 
 /** Nodes numbered from 1, in these states. */
 function mapOf(...states: readonly NodeState[]): ClusterMap {

@@ -63,7 +63,7 @@ export type ResultIn<Table> = {
 }[keyof Table];
 
 /** The bytes that a key and its value take now; 0 if the key is absent. */
-export type SizeOf = (key: Uint8Array) => number;
+type SizeOf = (key: Uint8Array) => number;
 
 export type WritableState = Pick<
   ShardState,

@@ -1,16 +1,18 @@
 /** Encodes the fields that several commands, results and peer calls share. */
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
-import { type Entry, type Revision, toRevision } from "../../kv/entry.js";
 import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf } from "../../kv/keyspace.js";
 import type { KvError } from "../../kv/kv-error.js";
-import type {
-  Compare,
-  CompareOperator,
-  Expectation,
-  Increment,
-  TxnOperation,
-  TxnStepResult,
+import {
+  type Compare,
+  type CompareOperator,
+  type Entry,
+  type Expectation,
+  type Increment,
+  type Revision,
+  type TxnOperation,
+  type TxnStepResult,
+  toRevision,
 } from "../../kv/requests.js";
 import type { ShardRange } from "../shard-replica.js";
 

@@ -2,7 +2,6 @@
 
 import { type ByteWriter, MalformedBytes } from "@titan/platform";
 import { FEATURE_LEVELS, type FeatureLevel } from "../../cluster/map/feature-level.js";
-import type { Entry, Revision } from "../../kv/entry.js";
 import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf, toStoreKey } from "../../kv/keyspace.js";
 import {
   checkBatch,
@@ -16,9 +15,11 @@ import {
 import type {
   CompareAndSet,
   CompareAndSetResult,
+  Entry,
   Expectation,
   Increment,
   PutOperation,
+  Revision,
   WriteOperation,
 } from "../../kv/requests.js";
 import type { Usage } from "../../limits/shard-usage.js";

@@ -1,13 +1,13 @@
 /** The command of a conditional transaction. */
 
 import { FEATURE_LEVELS } from "../../cluster/map/feature-level.js";
-import type { Entry } from "../../kv/entry.js";
 import { toStoreKey } from "../../kv/keyspace.js";
 import { KvError } from "../../kv/kv-error.js";
 import { checkTxn } from "../../kv/limits.js";
 import type {
   Compare,
   CompareOperator,
+  Entry,
   Txn,
   TxnOperation,
   TxnResult,

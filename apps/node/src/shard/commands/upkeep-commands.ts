@@ -1,7 +1,7 @@
 /** The commands that keep a shard in order: expiry, dropped keyspaces, sessions and checksums. */
 
-import type { Revision } from "../../kv/entry.js";
 import { keyspacePrefix } from "../../kv/keyspace.js";
+import type { Revision } from "../../kv/requests.js";
 import type { StoreReader } from "../state/buffered-store.js";
 import type { ShardState } from "../state/shard-state.js";
 import { dueOf, EXPIRY_PREFIX } from "../state/system-keys.js";

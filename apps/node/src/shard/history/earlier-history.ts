@@ -6,9 +6,9 @@
 import type { Clock, Snapshot } from "@titan/bitcask";
 import { MalformedBytes } from "@titan/platform";
 import type { Command } from "@titan/raft";
-import { type Entry, toRevision } from "../../kv/entry.js";
 import { nameOf, toStoreKey } from "../../kv/keyspace.js";
 import { KvError } from "../../kv/kv-error.js";
+import { type Entry, toRevision } from "../../kv/requests.js";
 import { sleep } from "../../waiting.js";
 import { decodeCommand, hasTrait } from "../commands/command-codec.js";
 import type { WritableState } from "../commands/definition.js";

@@ -7,8 +7,8 @@
  */
 
 import { MalformedBytes } from "@titan/platform";
-import { toRevision } from "../../kv/entry.js";
 import { fromStoreKey, keyspaceOf } from "../../kv/keyspace.js";
+import { toRevision } from "../../kv/requests.js";
 import type { ShardChange } from "../shard-replica.js";
 import { decodeStoredRecord, STORED_RECORD_HEADER_BYTES } from "../state/stored-record.js";
 

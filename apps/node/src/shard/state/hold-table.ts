@@ -31,7 +31,7 @@ export class HoldTable {
   /** When each hold ends, by the name of its store key. */
   readonly #ends = new Map<string, number>();
   #runs: readonly Run[] = [];
-  #earliestEndMs = Number.POSITIVE_INFINITY;
+  #earliestEndMs = Infinity;
 
   constructor(db: StoreReader, writer: RecordWriter) {
     this.#db = db;
@@ -66,7 +66,7 @@ export class HoldTable {
     this.#writer.removeRecord(holdKey(untilMs, storeKey));
     this.#ends.delete(name);
     if (this.#ends.size > 0) return;
-    this.#earliestEndMs = Number.POSITIVE_INFINITY;
+    this.#earliestEndMs = Infinity;
     this.#runs = [];
   }
 

@@ -71,7 +71,7 @@ const FRESH: Verdict = { kind: "fresh" };
 export class SessionTable {
   /** By id, the one that was not used for longest first. */
   readonly #sessions = new Map<string, Session>();
-  #earliestIdleMs = Number.POSITIVE_INFINITY;
+  #earliestIdleMs = Infinity;
   #answers = 0;
   #answerBytes = 0;
 
@@ -307,7 +307,7 @@ function idleAt(session: Session): number {
 }
 
 function earliestIdle(sessions: Iterable<Session>): number {
-  let earliest = Number.POSITIVE_INFINITY;
+  let earliest = Infinity;
   for (const session of sessions) earliest = Math.min(earliest, idleAt(session));
   return earliest;
 }

@@ -1,6 +1,6 @@
 /** A shard's state as its commands see it. Everything here is a function of the commands so far. */
 
-import { type Entry, type Revision, toRevision } from "../../kv/entry.js";
+import { type Entry, type Revision, toRevision } from "../../kv/requests.js";
 import type { ChangeHistory } from "../history/change-history.js";
 import { isDamage, isLoss, namingKey } from "../replica-errors.js";
 import type { BufferedStore, StoreReader } from "./buffered-store.js";
@@ -10,7 +10,7 @@ import { encodeStoredRecord, expiryOf, liveEntry } from "./stored-record.js";
 import { dueOf, EXPIRY_PREFIX, expiryKey, type ShardHead } from "./system-keys.js";
 
 const NOTHING = new Uint8Array(0);
-const NO_EXPIRY = Number.POSITIVE_INFINITY;
+const NO_EXPIRY = Infinity;
 
 export class ShardState {
   readonly holds: HoldTable;
