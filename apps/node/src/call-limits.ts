@@ -3,7 +3,6 @@ import { KvError, type Outcome } from "./kv/kv-error.js";
 import type { CallTrace } from "./monitoring/call-trace.js";
 import { type Timers, waitFor } from "./waiting.js";
 
-/** The error of a call whose time is up. */
 export function timedOut(outcome: Outcome): KvError {
   const message = "the shard did not answer in the time that was given";
   return new KvError({ code: "TIMED_OUT", message, outcome });
@@ -14,7 +13,6 @@ export function limitsRefusal({ timeoutMs, signal }: CallLimits): KvError | unde
   return timeoutMs > 0 && signal?.aborted !== true ? undefined : timedOut("not-applied");
 }
 
-/** @throws KvError as {@link limitsRefusal} says */
 export function checkLimits(limits: CallLimits): void {
   const refusal = limitsRefusal(limits);
   if (refusal !== undefined) throw refusal;
@@ -34,7 +32,6 @@ export function unlessCancelled<Result>(
   });
 }
 
-/** Deadline and cancellation of a call. */
 export interface CallLimits {
   /** Milliseconds that the call may take from now on. */
   readonly timeoutMs: number;
@@ -42,7 +39,7 @@ export interface CallLimits {
   readonly trace?: CallTrace | undefined;
 }
 
-/** How long a request may take, over all that is tried for it. */
+/** The time that a request has for all its attempts together. */
 export class Deadline {
   readonly #clock: Timers;
   readonly #endMs: number;
@@ -63,7 +60,7 @@ export class Deadline {
     return this.#endMs - this.#clock.monotonicMs();
   }
 
-  /** For what is tried next, which may take no more than `mostMs`. */
+  /** The limits of the next attempt, which may take at most `mostMs`. */
   limits(mostMs: number = Infinity): CallLimits {
     const { signal, trace } = this.#limits;
     const timeoutMs = Math.min(mostMs, Math.max(0, this.leftMs));
@@ -74,10 +71,7 @@ export class Deadline {
     this.#limits.signal?.throwIfAborted();
   }
 
-  /**
-   * Waits, no longer than to the deadline, and no longer than the caller does.
-   * @returns false when the time is over
-   */
+  /** Waits, but not beyond the deadline or a cancellation. @returns false when the time is over */
   async pause(pauseMs: number): Promise<boolean> {
     const { signal } = this.#limits;
     const leftMs = this.leftMs;

@@ -1,4 +1,4 @@
-/** The command line: settings, start, signals, exit code. Everything of the process comes in as an argument. */
+/** The command line: settings, start, signals and exit code. */
 
 import { readFileSync } from "node:fs";
 import type { Clock } from "@titan/bitcask";
@@ -32,22 +32,19 @@ import { nodePorts, type StorePorts } from "./store-ports.js";
 import { VERSION } from "./version.js";
 import { sharedController } from "./waiting.js";
 
-/** Signals that ask to stop. SIGHUP: the terminal is gone. */
+/** The signals that ask to stop. SIGHUP means that the terminal is gone. */
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
 type StopSignal = keyof typeof SIGNAL_NUMBERS;
 
-/** The process around the command. */
 export interface ProcessIo {
   readonly environment: Readonly<Record<string, string | undefined>>;
   readonly stdout: LogSink;
   readonly stderr: LogSink;
   /** Calls back for each signal that asks to stop. */
   onSignal(callback: (name: StopSignal) => void): void;
-  /** Calls back when the parent that listens on an IPC channel is gone; never without such a parent. */
+  /** Calls back when a parent with an IPC channel is gone. */
   onParentGone(callback: () => void): void;
-  /** Tells the parent, if one listens. */
   tellParent(message: object): void;
-  /** Ends the process at once. */
   exit(code: number): void;
 }
 
@@ -64,8 +61,8 @@ const EXIT_BY_ERROR: Readonly<Record<NodeErrorCode, number>> = {
   NODE_STOPPED: EXIT_OK,
 };
 /**
- * Signals within this time are one request to stop: a terminal and npm, or a supervisor that signals a process
- * and then its group, each deliver the same one twice.
+ * Signals within this time count as one: a terminal and npm, or a supervisor that signals a process
+ * and then its group, deliver the same one twice.
  */
 export const SAME_REQUEST_MS = 300;
 
@@ -154,7 +151,7 @@ function whenAskedToStop(io: ProcessIo, logger: Logger, clock: Clock): Promise<"
   });
 }
 
-/** @param log for programs that read the log; a person would read everything twice */
+/** @param log is given only when programs read it, since a person would read everything twice */
 function reportStartFailure(error: unknown, log: Logger | undefined, io: ProcessIo): number {
   if (error instanceof NodeError) {
     log?.error({ code: error.code, reason: error.message }, "titan-node cannot start");
@@ -166,7 +163,6 @@ function reportStartFailure(error: unknown, log: Logger | undefined, io: Process
   return EXIT_CRASH;
 }
 
-/** The real process. */
 export function processIo(process: NodeJS.Process): ProcessIo {
   // Whoever reads the log may go away, and its disk may be full: neither may take the store down.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);

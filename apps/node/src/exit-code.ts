@@ -1,6 +1,5 @@
 /** How the process ends, for scripts and supervisors. Codes are API. */
 
-/** Stopped as asked. */
 export const EXIT_OK = 0;
 export const EXIT_CRASH = 1;
 export const EXIT_USAGE = 2;
@@ -14,7 +13,6 @@ export const EXIT_CLUSTER_REFUSED = 9;
 /** A signal's number is added, as shells do. */
 export const EXIT_SIGNAL_BASE = 128;
 
-/** Every code, for the help and the README. */
 export const EXIT_CODES: readonly { readonly code: number; readonly meaning: string }[] = [
   { code: EXIT_OK, meaning: "stopped as asked" },
   { code: EXIT_CRASH, meaning: "a defect of the server" },

@@ -1,4 +1,4 @@
-/** Structured logs: JSON lines by pino, or the same lines for a terminal. Keys and values are never logged. */
+/** Structured logs, as JSON lines or for a terminal. Keys and values are never logged. */
 import pino from "pino";
 
 /** What the server asks of a logger; pino's loggers are such. */
@@ -9,21 +9,18 @@ export interface Logger {
   error(fields: object, message: string): void;
 }
 
-/** From most to least; `"silent"` logs nothing. */
+/** The levels from most to least verbose. */
 export const LOG_LEVELS = ["debug", "info", "warn", "error", "silent"] as const;
 type LogLevel = (typeof LOG_LEVELS)[number];
 
-/** How a log line looks. */
 export type LogFormat = "json" | "pretty";
 
-/** Takes finished log lines. */
 export interface LogSink {
   write(line: string): unknown;
 }
 
 const NOTHING = () => undefined;
 
-/** A logger that drops everything. */
 export const silentLogger: Logger = {
   debug: NOTHING,
   info: NOTHING,
@@ -31,7 +28,6 @@ export const silentLogger: Logger = {
   error: NOTHING,
 };
 
-/** A logger that writes lines of `format` at `level` and above to `sink`. */
 export function createLogger(
   options: { readonly level: LogLevel; readonly format: LogFormat },
   sink: LogSink,

@@ -3,7 +3,6 @@ import { isBitcaskError } from "@titan/bitcask";
 import { isRaftHostError } from "@titan/raft";
 import { isRaftWalError } from "@titan/raft/wal";
 
-/** Stable codes. */
 export type NodeErrorCode =
   | "NODE_CONFIG_INVALID"
   | "NODE_DATA_IN_USE"
@@ -73,7 +72,7 @@ const DISK_HINTS: ReadonlyMap<string, string> = new Map([
   ["EEXIST", CHECK],
 ]);
 
-/** `undefined` for what is no trouble of disk and data. */
+/** Explains a failure of disk or data and what to do about it; undefined for other errors. */
 export function toNodeError(error: unknown, dataDir: string): NodeError | undefined {
   if (error instanceof NodeError) return error;
   if (!(error instanceof Error)) return undefined;
@@ -93,7 +92,7 @@ export function isDiskError(error: unknown): boolean {
 function hintOf(error: Error): readonly [NodeErrorCode, string] | undefined {
   if (isBitcaskError(error) || isRaftWalError(error)) return HINTS.get(error.code);
   if (isRaftHostError(error)) {
-    // What the host says of a state machine, a log or a file rests on what that said itself.
+    // The host wraps the errors of state machines, logs and files, so their causes decide.
     return (
       HINTS.get(error.code) ?? (error.cause instanceof Error ? hintOf(error.cause) : undefined)
     );

@@ -37,7 +37,7 @@ import { holdProcess, sharedController, sleep } from "./waiting.js";
  * milliseconds or as `"10s"`. Beside them, what a node asks of the outside world.
  */
 export type NodeOptions = z.input<typeof settingsSchema> & {
-  /** Disk, clock, dice and processes. @default the real ones, each by itself */
+  /** Disk, clock, randomness and processes. @default the real one of each */
   readonly ports?: Partial<StorePorts>;
   /** @default drops everything */
   readonly logger?: Logger;
@@ -46,8 +46,8 @@ export type NodeOptions = z.input<typeof settingsSchema> & {
 };
 
 /**
- * Resolves once the node serves: with `peers` or `join` when it belongs to the cluster. With `grpcAddr: "127.0.0.1:0"` the system chooses the port; read it
- * from `address`.
+ * Resolves once the node serves, which with `peers` or `join` is once it belongs to the cluster.
+ * With port 0 in `grpcAddr` the system chooses the port; read it from `address`.
  * @throws NodeError
  */
 export async function startNode(options: NodeOptions = {}): Promise<RunningNode> {
@@ -64,7 +64,7 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
   return runNode(result.data, {
     ports: {
       ...nodePorts(),
-      // The machine's own time says nothing of a clock that somebody else made.
+      // The machine's uptime says nothing about a clock that was injected.
       ...(ports?.clock !== undefined && { machineTime: undefined }),
       ...ports,
     },
@@ -77,7 +77,6 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
   });
 }
 
-/** What a node asks of the outside world. */
 interface NodeDeps {
   readonly ports: StorePorts;
   readonly logger: ComponentLogger;
@@ -93,7 +92,7 @@ class Opened {
     this.#closers.unshift(close);
   }
 
-  /** For a start that failed: why it failed is what counts. */
+  /** Undoes a failed start. Errors are ignored, so that the reason of the failure is reported. */
   async close(): Promise<void> {
     for (const close of this.#closers) await close().catch(() => undefined);
   }
@@ -131,7 +130,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
     }
   };
   const node = new RunningNode({ ...local, logger, cluster, left, closeLog });
-  // It may lead by now: one that is told to stop from here on ends as one that has served.
+  // The node may lead by now, so from here on a stop has to be a graceful one.
   opened.add(() => node.close());
   await whenReady(cluster, signal);
   front.health.set("serving");
@@ -156,7 +155,7 @@ async function openLocalParts(given: Settings, deps: NodeDeps, opened: Opened) {
   const data = await openData(given, loggingAs("store", deps));
   opened.add(() => data.close());
   const { path: dataDir, directory, log, ports } = data;
-  // Read once more: only now nobody else writes there.
+  // The identity is read again, since only now the lock keeps other writers out.
   const found = await directory.read();
   if (found?.member === undefined) directory.assertUnused(log.groupIds());
   const identity = await knowSelf(directory, found, given.nodeId, random);
@@ -213,18 +212,18 @@ async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, open
 }
 
 const LOOK_MS = 10;
-/** Longer than elections take. Without a majority there is no leader to wait for, and stale reads can be served. */
+/** This is longer than elections take. Without a majority, stale reads can still be served. */
 const LONGEST_MS = 5_000;
 
 /**
  * Resolves when this node's replicas are open and know their leaders, or after a while.
- * @throws NodeError `NODE_STOPPED` when the signal says so; of a node that is alone, what keeps a replica from opening
+ * @throws NodeError `NODE_STOPPED`; on a node alone, what keeps a replica from opening
  */
 async function whenReady(cluster: Cluster, signal: AbortSignal): Promise<void> {
   const { clock } = cluster;
   const endMs = clock.monotonicMs() + LONGEST_MS;
   while (!isReady(cluster) && clock.monotonicMs() < endMs) {
-    // Others would go on with their replicas; here there is nobody who has what this node has not.
+    // A node alone has the only replicas, so it cannot serve without one of them.
     const isAlone = presentNodes(cluster.map.current).length === 1;
     if (isAlone) for (const failure of cluster.replicas.unopened().values()) throw failure;
     if (signal.aborted) throw new NodeError("NODE_STOPPED", "the node was told to stop");
@@ -241,7 +240,7 @@ function isReady({ replicas, meta }: Cluster): boolean {
   return replicas.replicas().every(({ leader }) => leader !== undefined);
 }
 
-/** `left` resolves once the departure is on disk, or the node would have to be told again at its next start. */
+/** The departure is written to disk first, or the next start would have to be told again. */
 function departure(directory: NodeDirectory, logger: Logger) {
   let noting: Promise<void> | undefined;
   let resolve: (value: "left") => void;

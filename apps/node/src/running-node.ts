@@ -24,19 +24,18 @@ export interface RunningNodeParts {
   readonly closeLog: () => Promise<void>;
 }
 
-/** Handing over takes a moment; who waits longer waits for nodes that are not there, or stop as well. */
+/** A handover takes a moment, so a longer wait is for nodes that are gone or stopping too. */
 const MAX_RESIGN_MS = 1_000;
 
-/** What other nodes have asked is a matter of milliseconds, unless they hang. */
+/** The calls of other nodes take milliseconds, unless they hang. */
 const MAX_DRAIN_MS = 1_000;
 
-/** What a node is made of. */
 export let partsOf: (node: RunningNode) => RunningNodeParts;
-/** Drops a node as if its process had ended: says nothing to anybody and hands nothing over. Never rejects. */
+/** Drops a node as if its process had died, without a word to anybody. Never rejects. */
 export let abandon: (node: RunningNode) => Promise<void>;
 
 export class RunningNode {
-  /** For this package's own tools. */
+  /** This gives the package's own tools access to the private parts. */
   static {
     partsOf = (node) => node.#parts;
     abandon = (node) => (node.#closing ??= node.#abandon());
@@ -50,8 +49,8 @@ export class RunningNode {
   readonly httpAddress: string | undefined;
   readonly nodeId: string;
   /**
-   * Resolves when the disk has failed a write: the node then refuses every call and should be closed
-   * and its process ended. Never rejects.
+   * Resolves when the disk has failed. The node then refuses every call, and should be closed and
+   * its process ended. Never rejects.
    */
   readonly storeFailed: Promise<NodeError>;
   /** Resolves when the node has left its cluster for good, and should be closed. Never rejects. */
@@ -81,9 +80,9 @@ export class RunningNode {
   }
 
   /**
-   * Says NOT_SERVING, hands its leaderships over while it still serves, takes no new calls, waits for those
-   * under way up to the shutdown timeout, answers other nodes' calls, makes durable what is not, and closes.
-   * The process stays alive until that is done. Idempotent.
+   * Stops gracefully: reports NOT_SERVING, hands over its leaderships, refuses new calls, waits for
+   * running ones up to the shutdown timeout, then syncs and closes. The process stays alive until
+   * that is done. Idempotent.
    * @throws what the log throws when it cannot be closed cleanly
    */
   close(): Promise<void> {
@@ -95,7 +94,7 @@ export class RunningNode {
     const { cluster, front, closeLog } = this.#parts;
     front.stop();
     front.health.close();
-    // What its disk refuses, or its peers, is what a crash is about.
+    // A crash ignores whatever the disk or the peers refuse.
     const ignore = (): undefined => undefined;
     await Promise.all([front.server.close(0).catch(ignore), cluster.close().catch(ignore)]);
     await closeLog().catch(ignore);

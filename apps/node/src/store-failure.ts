@@ -1,4 +1,4 @@
-/** A disk that failed a write ends the node: nothing more is acknowledged, and the process should end. */
+/** A failed write or sync ends the node: nothing more is acknowledged. */
 import { isBitcaskError } from "@titan/bitcask";
 import { KvError } from "./kv/kv-error.js";
 import type { Logger } from "./logger.js";
@@ -31,13 +31,12 @@ export class StoreFailure {
     return this.#hasFailed;
   }
 
-  /** What is to refuse from then on. */
+  /** Names what has to refuse calls after a failure. */
   guard(health: HealthState, admissions: readonly Admission[]): void {
     this.#health = health;
     this.#admissions = admissions;
   }
 
-  /** The disk failed a write. */
   fail(cause: unknown): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
@@ -48,7 +47,7 @@ export class StoreFailure {
     this.#resolve(new NodeError("NODE_STORE_FAILED", MESSAGE, { cause }));
   }
 
-  /** A group has stopped: if the disk is why, so has the node. */
+  /** Fails the node if a group has stopped because a write or sync of its store failed. */
   failBy(error: unknown): void {
     for (let cause = error; cause instanceof Error; cause = cause.cause) {
       if (isBitcaskError(cause) && POISONED.has(cause.code)) {

@@ -1,4 +1,4 @@
-/** Disk, clock, dice and processes: what stores and logs ask of the outside world. */
+/** Disk, clock, randomness and processes: what stores and logs ask of the outside world. */
 import {
   type BitcaskPorts,
   NodeFileSystem,
@@ -9,11 +9,10 @@ import {
 import { type MachineTime, systemMachineTime } from "./cluster/time/cluster-clock.js";
 
 export interface StorePorts extends BitcaskPorts {
-  /** Goes with `clock`; see `ClusterClockDeps`. */
+  /** It must be of the same machine as `clock`. */
   readonly machineTime?: MachineTime | undefined;
 }
 
-/** The real ones. */
 export function nodePorts(): StorePorts {
   return {
     fileSystem: new NodeFileSystem(),

@@ -1,4 +1,3 @@
-/** The version of this package. */
 import packageJson from "../package.json" with { type: "json" };
 
 export const VERSION: string = packageJson.version;

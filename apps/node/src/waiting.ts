@@ -12,14 +12,14 @@ export interface SharedEnd {
   abort(): void;
 }
 
-/** For as many listeners as there are shards, peers or calls. Each takes its own back, so Node need not warn. */
+/** A controller whose signal may have any number of listeners without a warning from Node. */
 export function sharedController(): AbortController {
   const controller = new AbortController();
   setMaxListeners(0, controller.signal);
   return controller;
 }
 
-/** Ends also when `outer` does, with its reason. */
+/** A shared signal that also aborts when `outer` does, with its reason. */
 export function endOf(outer: AbortSignal | undefined): SharedEnd {
   const controller = sharedController();
   const { signal } = controller;
@@ -53,7 +53,7 @@ export function backoffMs(
   return mostMs / 2 + random.nextInt(Math.ceil(mostMs / 2) + 1);
 }
 
-/** Resolves after `delayMs`, or when `until` calls what it is given, or the call is cancelled. */
+/** Resolves after `delayMs`, when `signal` aborts, or when `until` calls `wake`. */
 export function waitFor(
   clock: Pick<Clock, "schedule">,
   delayMs: number,
@@ -81,8 +81,8 @@ export function waitFor(
 const LONGEST_MS = 2 ** 31 - 1;
 
 /**
- * Keeps the process alive until `work` has settled. Clocks here do not do so, and the connections that a stopping node
- * waits for may all be gone: without this the process would end in the middle, its data open and its locks taken.
+ * Keeps the process alive until `work` has settled. The clock's timers do not, so a stopping node
+ * without connections would otherwise end halfway, with its data open and its locks taken.
  */
 export async function holdProcess<Result>(work: Promise<Result>): Promise<Result> {
   const timer = setInterval(() => undefined, LONGEST_MS);

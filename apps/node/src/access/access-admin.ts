@@ -33,7 +33,7 @@ export class AccessAdmin {
     this.#saveMap = saveMap;
   }
 
-  /** To be called before the transport starts. */
+  /** Registers the peers' calls. It must be called before the transport starts. */
   servePeers({ calls }: Pick<ClusterParts, "calls">): void {
     calls.serve("syncMap", async (_from, _body, { timeoutMs }) => {
       await this.#syncHere(timeoutMs);

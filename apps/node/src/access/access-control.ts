@@ -94,7 +94,7 @@ export class AccessControl {
     this.#authorizer.stop();
   }
 
-  /** A root token closes this node. This closes those that run, join or restart without one. */
+  /** A root token protects only this node, so the mode is switched on for the whole cluster. */
   #closeCluster(retryMs: number): void {
     if (this.#authorizer.policy.state.mode !== undefined) return;
     const { clock, logger } = this.#deps;

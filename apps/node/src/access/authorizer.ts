@@ -27,7 +27,7 @@ interface AuthorizerOptions {
 
 const TICK_MS = 1_000;
 const CONFIRM = { timeoutMs: 2_000 };
-/** Calls that wait for the rules to be confirmed. */
+/** The most calls that may wait for the rules to be confirmed. */
 const MAX_WAITING = 16_384;
 /** With more waiting than this, a call is denied without looking for newer rules first. */
 const MAX_WAITING_DENIED = 256;
@@ -38,7 +38,7 @@ export class Authorizer {
   readonly #clock: Pick<Clock, "schedule">;
   readonly #rootTokenHash: string | undefined;
   readonly #maxStalenessMs: number;
-  /** Bounded by the limits on scans and watches. */
+  /** The limits on scans and watches bound this set. */
   readonly #streams = new Set<() => void>();
   #policy: Policy;
   #cluster: ClusterParts | undefined;
@@ -181,7 +181,7 @@ class MapLease {
   }
 
   async #ask(): Promise<boolean> {
-    // Counted from the question, since the answer may have been on its way for long.
+    // The lease counts from the question, since the answer may have been on its way for long.
     const askedMs = this.#cluster.clusterClock.steadyMs();
     try {
       await this.#cluster.meta.refresh(CONFIRM);

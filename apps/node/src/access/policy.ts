@@ -88,12 +88,12 @@ export class Policy {
     });
   }
 
-  /** The time that this takes can only tell something about a hash, never about a token. */
+  /** The timing of this lookup can reveal something about a hash, but never about a token. */
   byTokenHash(hash: string): Identity | undefined {
     return this.#byHash.get(hash);
   }
 
-  /** By the first of the names that a user has. */
+  /** The first of the names that belongs to a user decides. */
   byCertificate(names: readonly string[]): Identity | undefined {
     const name = names.find((one) => this.#byCertificateName.has(one));
     return name === undefined ? undefined : this.#byCertificateName.get(name);
@@ -118,7 +118,9 @@ const NOTHING = new Uint8Array(0);
 
 /** The keys that begin with any of some prefixes. */
 export class KeySet {
-  /** Sorted. No two overlap or touch, so a range is in the set only if it is in one of them. */
+  /**
+   * The spans are sorted and never touch, so a range is in the set only if it is in one of them.
+   */
   readonly #spans: KeySpan[] = [];
   readonly isAll: boolean;
 

@@ -8,7 +8,6 @@ import type { KeyRights, KeySet, Rights } from "./policy.js";
 
 export interface UserRule<Request> {
   readonly callers: "users";
-  /** For the error message. */
   readonly needs: string;
   readonly allows: (rights: Rights, request: Request) => boolean;
   /** Whether calls that are allowed go to the audit log too. */
@@ -56,11 +55,11 @@ type OfRange = { readonly range: KeyRange | undefined };
 
 const ANY_USER = users<unknown>("a user", () => true);
 const STATUS = { ...ANY_USER, worksCutOff: true };
-/** For the many steps of a job whose start is audited. */
+/** The many steps of a job are not audited, since its start is. */
 const ADMIN_STEP = users<unknown>("the role admin", (rights) => rights.isAdmin);
 const ADMIN = { ...ADMIN_STEP, isAudited: true };
 const WRITE_KEY = onKeys<OfKey>("write on the key", ({ write }, { key }) => write.has(key));
-/** For writes whose answers reveal the value. */
+/** A write whose answer reveals the value needs the read permission too. */
 const UPDATE_KEY = onKeys<OfKey>(
   "read and write on the key",
   ({ read, write }, { key }) => read.has(key) && write.has(key),
@@ -97,7 +96,7 @@ export const RULES: { readonly [Name in MethodName]: Rule<RequestOf<Name>> } = {
   scan: READ_RANGE,
   watch: READ_RANGE,
   take: UPDATE_RANGE,
-  // Its cursor names a key.
+  // The cursor in its answer reveals a key.
   deleteRange: UPDATE_RANGE,
   openSession: SESSION,
   closeSession: SESSION,

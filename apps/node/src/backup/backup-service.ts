@@ -45,7 +45,7 @@ export function createBackupService(
     pinShards: read(0, async (request: PinShardsRequest, timeoutMs) => {
       const { pins, map, meta } = parts();
       const taken = await pins.pin(request, timeoutMs);
-      // After the pins, so that the list has every keyspace of which they hold keys.
+      // The map is read after pinning, so that it lists every keyspace that the pins hold keys of.
       if (!request.stale) await meta.refresh({ timeoutMs });
       const keyspaces = map.current.keyspaces.map(({ name, number, defaultTtlMs }) => {
         return { name, id: number, defaultTtlMs };

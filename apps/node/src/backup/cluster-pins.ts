@@ -29,7 +29,7 @@ const GONE: ReadonlySet<KvErrorCode> = new Set([
   "CORRUPT",
 ]);
 
-/** To be called once, before the peers' transport starts. */
+/** Registers the peers' calls. It must be called once, before the transport starts. */
 export function servePins(peers: Pick<PeerCalls, "serve">, local: LocalPins): void {
   peers.serve("pinShard", async (_from, body, limits) => {
     const { backupId, shards, stale } = PinShardsRequest.decode(body);

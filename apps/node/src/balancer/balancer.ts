@@ -1,7 +1,7 @@
 /**
- * Carries the plan out, on the node that leads the meta group: look, decide, do one step, look again. Holds no state
- * that matters: whoever leads next looks afresh. Two that both think they lead do no harm, as every step is checked
- * by the group that it changes, and repeats itself harmlessly.
+ * Runs on the leader of the meta group: look, decide, do one step, look again. It keeps no state
+ * that a successor would need. Two balancers at once do no harm, since every step is idempotent and
+ * is checked by the group that it changes.
  */
 
 import { reasonOf } from "@titan/platform";
@@ -9,19 +9,18 @@ import { BackgroundLoop, type Timers } from "../waiting.js";
 import type { ClusterFacts, Plan, Step } from "./facts.js";
 import { planNext } from "./plan.js";
 
-/** What the balancer sees and does with. */
 export interface BalancerPort extends Timers {
   /** Whether this node leads the meta group. */
   readonly isInCharge: boolean;
-  /** Looks around. Bounded in time; what does not answer is left out. */
+  /** Gathers the facts within a bounded time, leaving out nodes that do not answer. */
   look(): Promise<Omit<ClusterFacts, "settling">>;
   /** Does one step. Rejects when it was refused, or when its outcome is not known. */
   perform(step: Step): Promise<void>;
   /** Whether an error of `perform` only says that the step came too early. @default none does */
   isPassing?(error: unknown): boolean;
-  /** Told of each step that was done, and of each that failed. */
+  /** Called after each step, with the error if it failed. */
   onStep?(step: Step, error: unknown): void;
-  /** The balancer itself failed: a defect. It goes on. */
+  /** Called when the balancer itself has a defect. It goes on afterwards. */
   onDefect?(error: unknown): void;
 }
 
@@ -40,10 +39,9 @@ export const BALANCER_DEFAULTS = {
 
 type BalancerOptions = Readonly<typeof BALANCER_DEFAULTS>;
 
-/** A step that comes too early as often as that in a row does not only come too early. */
+/** A step that comes too early this many times in a row is reported as a failure. */
 const MOST_EARLY_STEPS = 5;
 
-/** What there is to see of the balancer. */
 export interface BalancerStatus {
   readonly isInCharge: boolean;
   /** The last decision; undefined when none was made since the map has changed. */
@@ -54,7 +52,6 @@ export interface BalancerStatus {
   readonly failure: string | undefined;
 }
 
-/** See the head of this file. */
 export class Balancer {
   readonly #port: BalancerPort;
   readonly #options: BalancerOptions;
@@ -66,7 +63,7 @@ export class Balancer {
   #steps = 0;
   /** Steps in a row that came too early. */
   #earlySteps = 0;
-  /** Looks in a row after which there was only waiting to do. */
+  /** How many looks in a row ended in waiting. */
   #waits = 0;
   #failure: string | undefined;
   readonly #loop: BackgroundLoop<number>;
@@ -125,7 +122,7 @@ export class Balancer {
     this.#plan = plan;
     this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;
     if (plan.type === "even") return idleMs;
-    // Each look asks every node, and a wait may last for hours.
+    // The pause grows, because each look asks every node and a wait may last for hours.
     if (plan.type === "wait") return Math.min(idleMs, stepMs * Math.ceil(this.#waits / 2));
     const { step } = plan;
     if (step.type === "transfer-leader") this.#transfers.set(step.shard, this.#port.monotonicMs());

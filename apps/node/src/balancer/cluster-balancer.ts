@@ -1,4 +1,6 @@
-/** The balancer in a cluster: what it sees are the nodes' reports, what it does are calls to the shards' leaders. */
+/**
+ * Connects the balancer to a cluster: it reads the nodes' reports and calls the shards' leaders.
+ */
 
 import type { CallLimits } from "../call-limits.js";
 import type { WorkerDeps } from "../cluster/cluster.js";
@@ -36,7 +38,7 @@ export class ClusterPort implements BalancerPort {
     return this.#deps.clock.schedule(delayMs, callback);
   }
 
-  /** What the look did not show, or has changed since: nothing is wrong. */
+  /** These errors only mean that the cluster has changed since the look. */
   isPassing(error: unknown): boolean {
     return error instanceof KvError && PASSING.has(error.code);
   }
@@ -184,10 +186,8 @@ function leadersOf(reports: ReadonlyMap<number, NodeReport>): ReadonlyMap<number
 }
 
 /**
- * Who is gone, and not only out of one node's reach: a broken link between two healthy nodes is no reason to empty one.
- * @param nodes all that have not left
- * @param reports of those that answer, by node number
- * @returns for nodes that a majority of all has no answer from: the milliseconds for which that has been so
+ * For each node that a majority of all `nodes` gets no answer from, the milliseconds for which that
+ * has been so. One broken link between healthy nodes is no reason to empty one of them.
  */
 export function silenceOf(
   nodes: readonly number[],

@@ -3,9 +3,8 @@ import type { ClusterMap } from "../cluster/map/cluster-map.js";
 
 /** A shard's group, as its leader sees it. */
 export interface ShardFacts {
-  /** Number of the node that leads. */
   readonly leader: number;
-  /** Of the applied configuration; while it is joint also those of the outgoing half. */
+  /** The members in the applied configuration. `votersOutgoing` is empty unless it is joint. */
   readonly voters: readonly number[];
   readonly votersOutgoing: readonly number[];
   readonly learners: readonly number[];
@@ -18,7 +17,7 @@ export interface ClusterFacts {
   /** Nodes whose votes the meta group counts. @default none */
   readonly metaVoters?: readonly number[];
   readonly map: ClusterMap;
-  /** By number; a shard whose leader did not answer is not there. */
+  /** A shard whose leader did not answer is missing. */
   readonly shards: ReadonlyMap<number, ShardFacts>;
   /** Numbers of the nodes that answer. */
   readonly reachable: ReadonlySet<number>;
@@ -26,15 +25,15 @@ export interface ClusterFacts {
   readonly silentMs: ReadonlyMap<number, number>;
   /** The highest feature level that all nodes know; undefined as long as one does not answer. */
   readonly commonLevel: number | undefined;
-  /** Numbers of nodes that would rather not lead: their disks are full or slow. @default none */
+  /** The nodes that should not lead, because their disks are full or slow. @default none */
   readonly unfit?: ReadonlySet<number>;
-  /** Shards whose leader was changed so recently that it is left alone, for what it did or why it failed. */
+  /** The shards whose leader was changed so recently that they are left alone. */
   readonly settling: ReadonlySet<number>;
 }
 
-/** The balancer's next deed. Each may be done twice with no harm. */
+/** One action of the balancer. Each is idempotent. */
 export type Step =
-  /** Of the map. */
+  /** These change the cluster map. */
   | {
       readonly type: "begin-move";
       readonly shard: number;
@@ -45,9 +44,9 @@ export type Step =
   | { readonly type: "prefer"; readonly shard: number; readonly replicas: readonly number[] }
   | { readonly type: "drain"; readonly node: number }
   | { readonly type: "mark-left"; readonly node: number }
-  /** All nodes know it. */
+  /** Every node knows this level. */
   | { readonly type: "raise-feature-level"; readonly level: number }
-  /** Of a shard's group. */
+  /** These change a shard's group. */
   | { readonly type: "add-learner"; readonly shard: number; readonly node: number }
   | {
       readonly type: "change-voters";
@@ -65,7 +64,7 @@ export type Plan =
   | { readonly type: "even" };
 
 export interface PlanOptions {
-  /** A learner that is no more entries behind counts as caught up. */
+  /** A learner that is at most this many entries behind counts as caught up. */
   readonly caughtUpLag: number;
   /** Milliseconds after which a node that does not answer is replaced. Infinity: never. */
   readonly replaceAfterMs: number;

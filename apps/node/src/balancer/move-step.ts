@@ -1,11 +1,10 @@
 /**
- * The way of a move: learner → caught up → one joint change → map. What has been done is read off the group's own
- * configuration, never remembered, so a balancer that takes over in the middle goes on where the last one stopped.
+ * A move goes: learner, caught up, one joint change, map. Its progress is read from the group's
+ * configuration and never remembered, so a new balancer goes on where the last one stopped.
  */
 import type { MapShard, ShardMove } from "../cluster/map/cluster-map.js";
 import type { ClusterFacts, Plan, PlanOptions, ShardFacts, Step } from "./facts.js";
 
-/** The next step of a shard's move. */
 export function moveStep(
   shard: MapShard,
   move: ShardMove,
@@ -33,7 +32,7 @@ export function moveStep(
   }
   if (!(isThere && isGone)) {
     const change = { add: isThere ? undefined : add, remove: isGone ? undefined : remove };
-    // Which of its members are gone may show only after it has begun, and other moves wait for it.
+    // Dead members may show only after the move has begun, and other moves are waiting for it.
     if (!keepsMajority(change, group, facts)) return giveUp(shard, move, group);
     return step({ type: "change-voters", shard: shard.shard, ...change });
   }
@@ -41,7 +40,7 @@ export function moveStep(
 }
 
 /**
- * A leader that is removed does not hear any more what becomes of the last writes that it took: it hands over first.
+ * A removed leader would not learn the outcome of its last writes, so it hands over first.
  * @returns undefined when no other voter could lead
  */
 function handOverStep(
@@ -74,7 +73,7 @@ export function keepsMajority(
   return alive * 2 > after.size;
 }
 
-/** The node that is to get a replica went away or was told to leave before it voted. */
+/** Whether the node that is to get a replica went away, or was told to leave, before it voted. */
 function isAbandoned(
   { add }: ShardMove,
   group: ShardFacts,
@@ -93,7 +92,7 @@ function giveUp(shard: MapShard, { add }: ShardMove, group: ShardFacts): Plan {
   return finish(shard, group);
 }
 
-/** Writes into the map what the group has come to. The order of those that stay is kept: it says who should lead. */
+/** Records the group's voters in the map. Their order stays, since it says who should lead. */
 function finish(shard: MapShard, { voters }: ShardFacts): Plan {
   const kept = shard.replicas.filter((node) => voters.includes(node));
   const replicas = [...kept, ...voters.filter((node) => !kept.includes(node))];

@@ -1,9 +1,8 @@
 /**
- * Decides what the balancer does next: one bounded step at a time, from what is seen now. Pure.
- *
- * In this order: let all nodes use what all know; replace nodes that are gone for too long; carry moves under way through; move replicas, off nodes
- * that are leaving first, then to shards that lack some, then to even the load; let nodes go that keep nothing any
- * more; even the leaders.
+ * Decides the balancer's next step from the facts alone. In order of priority: raise the feature
+ * level; finish the move under way; replace nodes that are gone for too long; move replicas (off
+ * leaving nodes, then to shards that lack some, then to even the load); let empty leaving nodes go;
+ * even out the leaders.
  */
 
 import { planReplicaMoves } from "@titan/ring";
@@ -14,10 +13,10 @@ import type { ClusterFacts, Plan, PlanOptions, Step } from "./facts.js";
 import { keepsMajority, moveStep, step } from "./move-step.js";
 
 const EVEN: Plan = { type: "even" };
-/** Entries that a successor may be behind: what is under way at any moment, and soon caught up with. */
+/** How many entries the next leader may be behind; that many are in flight at any moment. */
 const TRANSFER_LAG = 1000;
 
-/** See the head of this file. At most one shard is moved at a time. */
+/** At most one shard is moved at a time. */
 export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
   const { map, commonLevel } = facts;
   if (map.isBalancerPaused) return { type: "wait", reason: "the balancer is paused" };
@@ -44,8 +43,8 @@ export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
 }
 
 /**
- * A node that did not answer for long, if the others can take its replicas: as many active ones that answer are
- * left as a shard has replicas. One at a time, so that a cut through the cluster does not empty half of it.
+ * A node that has been silent for too long, if enough others answer to take its replicas. Only one
+ * is replaced at a time, so that a partition does not empty half of the cluster.
  */
 function nodeToReplace(
   { map, reachable, silentMs }: ClusterFacts,
@@ -67,12 +66,12 @@ function movesTo(target: Target, { map, reachable }: ClusterFacts): readonly Mov
   return (
     planReplicaMoves(asPlacement(map.shards.map(({ replicas }) => replicas)), asPlacement(target))
       .map(({ shard, to, from }) => ({ shard, add: toNumber(to), remove: toNumber(from) }))
-      // A replica is not moved to where nobody answers; a later look at it will find another way.
+      // A replica is not moved to a node that does not answer.
       .filter(({ add }) => add === undefined || reachable.has(add))
   );
 }
 
-/** Others wait for a move, so none begins that could not end now. */
+/** Other moves wait for the current one, so none begins that could not finish now. */
 function isPossible(move: Move, facts: ClusterFacts): boolean {
   const group = facts.shards.get(move.shard);
   return group !== undefined && keepsMajority(move, group, facts);
@@ -88,7 +87,7 @@ function heldUp([move]: readonly Move[]): Plan | undefined {
   return { type: "wait", reason: `shard ${move.shard}: too few of its replicas answer` };
 }
 
-/** Less is more urgent. */
+/** A lower number is more urgent. */
 function urgency({ add, remove }: Move, map: ClusterMap): number {
   if (remove !== undefined && stateOf(map, remove) !== "active") return add === undefined ? 1 : 0;
   return remove === undefined ? 2 : 3;
@@ -156,15 +155,11 @@ function toNumber(id: string | undefined): number | undefined {
   return id === undefined ? undefined : Number(id);
 }
 
-/** Replicas by shard, as node numbers. */
 type Target = readonly (readonly number[])[];
 
-/**
- * Replicas by shard, as node numbers, the one that should lead first: on active nodes only, what can stay stays.
- * `undefined` when there is no active node.
- */
+/** Where the replicas should be, on active nodes only; undefined when there is none. */
 function targetReplicas(map: ClusterMap): Target | undefined {
-  // Looked at many times per map, and dear: it hashes every virtual node.
+  // The result is cached per map, because computing it hashes every virtual node.
   const active = map.nodes.filter(({ state }) => state === "active");
   if (active.length > 0 && !targets.has(map)) {
     targets.set(map, placeReplicas(active, { ...map, shards: map.shards.length }, map.shards));

@@ -15,7 +15,6 @@ const NOTHING = new Uint8Array(0);
 const node = z.int().min(1);
 const changeSchema = z.object({
   shard: z.int().min(0),
-  /** To be given a vote. */
   addVoter: node.optional(),
   addLearner: node.optional(),
   remove: node.optional(),
@@ -23,7 +22,7 @@ const changeSchema = z.object({
 
 export type ReplicaChange = z.infer<typeof changeSchema>;
 
-/** Serves peers from now on. To be called before the first call can come. */
+/** Registers the peers' call. It must be called before the transport starts. */
 export function serveReplicaChanges(calls: PeerCalls, replicas: ReplicaReconciler): void {
   calls.serve("changeReplicas", async (_from, body, limits) => {
     const change = decodeCall(changeSchema, body, "not a call that this version knows");
@@ -32,10 +31,7 @@ export function serveReplicaChanges(calls: PeerCalls, replicas: ReplicaReconcile
   });
 }
 
-/**
- * Changes the members of a shard that this node leads; several at once through a joint configuration.
- * @throws KvError
- */
+/** Changes the members of a shard that this node leads, all at once. @throws KvError */
 export async function changeReplicas(
   replicas: ReplicaReconciler,
   { shard, addVoter, addLearner, remove }: ReplicaChange,
@@ -60,7 +56,7 @@ export async function changeReplicas(
   }
 }
 
-/** A refusal by the group's own rules: another change is under way, or a learner has not caught up yet. */
+/** Raft refuses while another change is under way, or a learner has not caught up. */
 function refusal(error: unknown): KvError | undefined {
   if (!isRaftError(error) || error.code !== "RAFT_CONFIG_CHANGE_REFUSED") return undefined;
   return new KvError({ code: "CLUSTER_STATE", message: error.message }, { cause: error });
@@ -82,7 +78,6 @@ export function encodeTransfer(shard: number, to: number): Uint8Array {
   return body;
 }
 
-/** Serves the peers' requests for a transfer at this node's replica. */
 export function serveTransfers({
   calls,
   replicas,

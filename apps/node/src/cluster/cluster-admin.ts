@@ -11,13 +11,15 @@ import type { Self } from "./map/genesis.js";
 import { factsOf } from "./map/map-command.js";
 import { encodeMap } from "./map/map-schema.js";
 
-/** Changes of the map take a round of its group; what takes longer has no majority. */
+/**
+ * A change of the map takes one round of its group, so a longer wait means there is no majority.
+ */
 export const ADMIN_CHANGE: CallLimits = { timeoutMs: 10_000 };
 
 /**
- * Has a node emptied and taken out, or takes that back.
+ * Marks a node as draining, so that it is emptied and removed, or cancels that.
  * @param id "" for this node
- * @returns replicas that it keeps at the moment
+ * @returns how many replicas it keeps at the moment
  * @throws KvError `NODE_UNKNOWN`, `CLUSTER_STATE`, and as `MetaGroup.change`
  */
 export async function leave(
@@ -39,7 +41,7 @@ export async function leave(
 }
 
 /**
- * Asks a shard's leader to hand over; whether it does, the status says.
+ * Asks a shard's leader to hand over, and does not wait for that.
  * @throws KvError `FIELD_INVALID`, `NODE_UNKNOWN`, `CLUSTER_STATE`, `NO_LEADER`, `PEER_UNREACHABLE`
  */
 export async function transferLeader(
@@ -71,10 +73,9 @@ export async function transferLeader(
 }
 
 /**
- * Takes a node in, or brings what is known of one up to date, if it can be reached from here where it says that it is.
+ * Adds a node to the map, or updates its facts, provided that it answers at its addresses.
  * @param clusterId the cluster that it says it belongs to; "" for none
- * @param featureLevel the highest that it knows
- * @throws KvError `WRONG_CLUSTER`, `NODE_ID_IN_USE`, `CLUSTER_STATE`, `PEER_UNREACHABLE`, and as `MetaGroup.change`
+ * @throws KvError `WRONG_CLUSTER`, `NODE_ID_IN_USE`, `CLUSTER_STATE`, `PEER_UNREACHABLE`
  */
 export async function admitNode(
   cluster: ClusterParts,
@@ -96,7 +97,7 @@ export async function admitNode(
   const { id, joinToken } = node;
   const facts = factsOf(node);
   const known = map.current.nodes.find((one) => one.joinToken === joinToken);
-  // Without it there may be no leader who could change the map.
+  // The new address is used at once, because electing a leader may depend on this node.
   if (known !== undefined && clusterId === own) addresses.hear(known.number, facts);
   // Nodes of level 0 do not know the field.
   const level = featureLevelOf(map.current) > 0 ? { featureLevel } : {};
@@ -105,7 +106,7 @@ export async function admitNode(
   const current = map.current;
   const added = current.nodes.find((one) => one.joinToken === joinToken);
   if (current.epoch < epoch || added === undefined) {
-    // It is done, and asking again is harmless.
+    // The change is committed but not applied here yet. Asking again is harmless.
     const message = "this node is behind: ask again";
     throw new KvError({ code: "NO_LEADER", message, outcome: "unknown" });
   }

@@ -1,4 +1,4 @@
-/** A node's part in its cluster, open. */
+/** The running parts by which a node takes part in its cluster. */
 import type { Clock } from "@titan/bitcask";
 import type { RaftHost } from "@titan/raft";
 import type { Balancer } from "../balancer/balancer.js";
@@ -17,21 +17,17 @@ import type { ClusterClock } from "./time/cluster-clock.js";
 import type { WallClocks } from "./time/wall-clocks.js";
 
 export interface ClusterParts {
-  /** Number of this node. */
+  /** The number of this node. */
   readonly self: number;
   readonly clock: Clock;
   readonly map: MapView;
-  /** Changes of the map. */
   readonly meta: MetaGroup;
-  /** The replicas that this node keeps. */
   readonly replicas: ReplicaReconciler;
-  /** How the nodes are. */
   readonly reports: NodeReports;
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
   readonly keyMemory: KeyMemory;
   readonly quotas: Quotas;
-  /** Where the peers are. */
   readonly addresses: PeerAddresses;
   readonly calls: PeerNetwork;
   readonly balancer: Balancer;
@@ -40,7 +36,7 @@ export interface ClusterParts {
 }
 
 export interface Cluster extends ClusterParts {
-  /** Begins nothing any more, and hands over all leaderships, so that nobody waits for an election. */
+  /** Stops the workers and hands over all leaderships, so that nobody waits for an election. */
   resign(timeoutMs: number): Promise<void>;
   /** Answers what other nodes have asked, and has them ask no more, so that no call is cut off. */
   drain(timeoutMs: number): Promise<void>;

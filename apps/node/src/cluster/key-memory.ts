@@ -1,30 +1,29 @@
 /**
- * Memory that the keys of this node's replicas take, and how much they may. The node that leads a shard asks before it
- * proposes a write, so that a replica never refuses what the others have applied.
+ * Estimates the memory that the keys of this node's replicas take. A shard's leader checks it
+ * before it proposes, so that a replica never refuses what the others have applied.
  */
 import { totalmem } from "node:os";
 import type { Clock } from "@titan/bitcask";
 
-/** What is asked of a replica. */
 interface KeyHolder {
   readonly keydirBytes: number;
   status(): { readonly keys: number; readonly liveBytes: number };
 }
 
-/** Between two looks at the stores. */
+/** How long an estimate is reused. */
 const LOOK_MS = 1_000;
-/** What a store takes before there is a key in it, most of it untouched. */
+/** What an empty store reserves, most of it untouched. */
 const EMPTY_STORE_BYTES = 4 * 1024 * 1024;
-/** Of a key's place in the tables of a store. What it has beyond 16 bytes lies elsewhere, and is given back. */
+/** The size of a key's slot in the index. Key bytes beyond 16 lie elsewhere, and are freed. */
 const PLACE_BYTES = { usual: 64, least: 40 };
-/** Of the machine's memory, or the container's: the rest is for requests, caches, the log's index, and the system. */
+/** The share of the memory for keys. The rest is for requests, caches, the log and the system. */
 const SHARE = 0.5;
 
 export class KeyMemory {
   readonly maxBytes: number;
   readonly #clock: Clock;
   readonly #replicas: () => readonly KeyHolder[];
-  /** The most keys that each was seen with. */
+  /** The most keys that each replica was seen with. */
   readonly #places = new WeakMap<KeyHolder, number>();
   #usedBytes = 0;
   #lookedMs = -Infinity;
@@ -35,7 +34,7 @@ export class KeyMemory {
     this.maxBytes = maxBytes;
   }
 
-  /** About: as of the last second. */
+  /** An estimate that is at most a second old. */
   get usedBytes(): number {
     const nowMs = this.#clock.monotonicMs();
     if (nowMs - this.#lookedMs < LOOK_MS) return this.#usedBytes;
@@ -49,7 +48,7 @@ export class KeyMemory {
     return this.usedBytes >= this.maxBytes;
   }
 
-  /** Tables do not shrink: the places of deleted keys go to the next ones, and so count as room. */
+  /** Tables do not shrink, but the slots of deleted keys are reused and so count as free. */
   #usedBy(replica: KeyHolder): number {
     const { keydirBytes } = replica;
     if (keydirBytes <= EMPTY_STORE_BYTES) return 0;
@@ -65,9 +64,8 @@ export class KeyMemory {
 }
 
 /**
- * What keys may take where nothing is said.
- * @param constrainedBytes the bound of the container, as Node.js reads it from the control group: 0 or beyond all memory
- *   when there is none
+ * The default of `--max-key-memory`.
+ * @param constrainedBytes the container's limit; 0 or beyond all memory when there is none
  */
 export function usualKeyMemory(
   totalBytes = totalmem(),

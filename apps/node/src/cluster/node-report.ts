@@ -1,4 +1,4 @@
-/** What nodes tell each other of how they are, in JSON: for clocks, for status, for balancing. */
+/** What nodes tell each other about themselves, in JSON, for clocks, status and balancing. */
 
 import { reasonOf } from "@titan/platform";
 import type { HostStatus } from "@titan/raft";
@@ -8,7 +8,7 @@ import type { ShardStatus } from "../shard/shard-replica.js";
 import type { KeyMemory } from "./key-memory.js";
 import type { ReplicaReconciler } from "./replica-reconciler.js";
 
-/** A report of the kind `clock` leaves out all that takes work: findings, silent nodes and shards. */
+/** A `clock` report leaves out what takes work: findings, silent nodes and shards. */
 export type ReportKind = "clock" | "all";
 
 const count = z.int().min(0);
@@ -76,7 +76,7 @@ export function encodeReport(report: NodeReport): Uint8Array {
   return encodeJson({ ...report, silent: [...report.silent], shards });
 }
 
-/** Those of a replica, and no others, begin with `shard N `: `titan doctor --wait` waits for them to go. */
+/** Only a replica's troubles begin with `shard N `, and `titan doctor --wait` relies on that. */
 export function troublesOf(
   host: HostStatus | undefined,
   replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,

@@ -29,14 +29,13 @@ export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "ma
   readonly keys?: DataKeys | undefined;
   /** How long a peer may take to answer. @default 1_000 */
   readonly askMs?: number;
-  /** What this node's balancer does, its audits found, what there is to clear, and how it is itself. */
+  /** The parts of a full report that come from the balancer, the auditor and the replicas. */
   readonly findings: () => Pick<NodeReport, keyof typeof NOTHING>;
-  /** A peer says that this node has left the cluster. */
+  /** Called when a peer says that this node has left the cluster. */
   readonly onLeft: () => void;
   /**
-   * Twice in a row no peer answers, or only some and with a newer map: they may have taken this node
-   * out, or moved. Or one is silent for long, and may have missed that this node moved. Never rejects.
-   * @param signal of the end of this work
+   * Called when this node or its peers may have moved, or it may have been removed: for two rounds
+   * no peer answered, or only some and with a newer map; or one is silent for long. Never rejects.
    */
   readonly onSilence: (signal: AbortSignal) => Promise<void>;
 }
@@ -50,8 +49,8 @@ const NOTHING = {
 } satisfies Partial<NodeReport>;
 const ASK_MS = 1_000;
 /**
- * Between looks at the peers' clocks. More often at first, until all have been asked, and as long as this node is
- * alone or about to leave, so that it hears soon that it has. Writes wait until nodes agree on the time.
+ * The time between rounds of asking. It is short at the start, while writes wait for an agreed
+ * time, and while this node is alone or leaving, so that it soon hears that it has left.
  */
 const ROUND_MS = { usual: 10_000, often: 1_000, untilAgreed: 100 };
 const FIRST_ROUNDS = 5;
@@ -63,18 +62,16 @@ export class NodeReports {
   #rounds = 0;
   /** Rounds in a row in which no peer answered, or only some and with a newer map. */
   #silentRounds = 0;
-  /** Since when peers do not answer, in monotonic ms. */
+  /** When each silent peer first failed to answer, by the monotonic clock. */
   readonly #silentSinceMs = new Map<number, number>();
-  /** Peers whose keys take all the memory that they may. One that does not answer holds up no writes. */
+  /** The peers whose key memory is full. A silent peer is not listed, and holds up no writes. */
   readonly #fullPeers = new Set<number>();
   readonly #lowDiskPeers = new Set<number>();
-  /** By peer. */
   readonly #keyIds = new Map<number, number | undefined>();
   /** Set while peers are about to be asked for their memory. */
   #cancelAsking: (() => void) | undefined;
   readonly #stopping = sharedController();
 
-  /** Serves peers from now on. */
   constructor(deps: NodeReportsDeps) {
     this.#deps = deps;
     deps.calls.serve("nodeStatus", async (from, body) => {
@@ -83,7 +80,6 @@ export class NodeReports {
     });
   }
 
-  /** Begins to look at the peers' clocks. */
   start(): void {
     this.#cancel = this.#deps.clock.schedule(0, () => void this.#round());
   }
@@ -94,7 +90,7 @@ export class NodeReports {
     this.#cancelAsking?.();
   }
 
-  /** Whether a peer that keeps a shard has no memory for more keys. While this is called, peers are asked each second. */
+  /** Whether a peer that keeps a shard has no memory for keys. Calls make peers be asked. */
   hasFullPeer(shard: number): boolean {
     if (this.#cancelAsking === undefined) this.#askSoon();
     if (this.#fullPeers.size === 0) return false;
@@ -117,7 +113,7 @@ export class NodeReports {
     return new KvError({ code: "DISK_FULL", message });
   }
 
-  /** After the writes rather than before them, so that what they did is known to the next ones. */
+  /** Peers are asked after a delay, so that their answers include the writes under way. */
   #askSoon(): void {
     if (this.#stopping.signal.aborted) return;
     this.#cancelAsking = this.#deps.clock.schedule(ROUND_MS.often, () => {
@@ -137,7 +133,7 @@ export class NodeReports {
     return reports;
   }
 
-  /** @returns undefined when it does not answer, or not in words that are understood */
+  /** @returns undefined when the peer does not answer, or its answer is malformed */
   async ask(peer: number, kind: ReportKind): Promise<NodeReport | undefined> {
     const { calls, clock, clusterClock, wallClocks, onLeft } = this.#deps;
     const timeoutMs = this.#deps.askMs ?? ASK_MS;
@@ -160,7 +156,7 @@ export class NodeReports {
     } catch {
       this.#fullPeers.delete(peer);
       this.#lowDiskPeers.delete(peer);
-      // What it is, the status says: not reachable.
+      // Whatever the failure was, the peer counts as unreachable.
       if (!this.#silentSinceMs.has(peer)) this.#silentSinceMs.set(peer, clock.monotonicMs());
       return undefined;
     }
@@ -225,10 +221,10 @@ export class NodeReports {
       reports.includes(undefined) &&
       reports.some((report) => report !== undefined && report.epoch > map.current.epoch);
     const isLost = isAlone || isBehind;
-    // Those until there is an agreement follow each other too closely to tell anything.
+    // Rounds before the time is agreed follow each other too closely to tell anything.
     this.#silentRounds = isLost && wasAgreed ? this.#silentRounds + 1 : 0;
     const { signal } = this.#stopping;
-    // Once may be a moment in which the connections are made anew.
+    // One silent round may only mean that the connections are being made anew.
     const isLong = [...this.#silent()].some(([, ms]) => ms >= LONG_SILENCE_MS);
     if ((this.#silentRounds >= 2 || isLong) && !signal.aborted) await onSilence(signal);
     this.#rounds += 1;

@@ -1,7 +1,4 @@
-/**
- * Opens what makes a node part of its cluster: the Raft host over the shared log and the transport, the meta group
- * with the map, and the replicas that the map gives the node.
- */
+/** Wires up a node's part in its cluster: Raft host, meta group, replicas and workers. */
 
 import { type GroupLogs, latestCommands, nodeHostPorts, RaftHost } from "@titan/raft";
 import { isRaftTransportError, TcpTransport, type Transport } from "@titan/raft/transport";
@@ -56,7 +53,6 @@ interface ClusterSetup {
   readonly settings: Settings;
   readonly self: Self;
   readonly member: Membership;
-  /** The newest map that is known. */
   readonly map: ClusterMap;
   readonly data: NodeData;
   /** The log of all groups, synced as `--sync` says. The caller closes it. */
@@ -214,7 +210,7 @@ async function openClock({ settings, data, logger }: ClusterSetup): Promise<Clus
     maxRoundTripMs: askTimeoutOf(settings.electionTimeout),
     keep: (reading) => {
       directory.writeClock(reading).catch((error: unknown) => {
-        // Only how long a stop of this machine takes rests on it, and other nodes know that, too.
+        // The file only tells how long a stop of this machine took, which other nodes know too.
         logger.warn({ error }, "the cluster's time could not be saved beside the data");
       });
     },
@@ -262,7 +258,7 @@ async function startHost(
   }
 }
 
-/** Opens the meta group, and starts all that works by itself. */
+/** Opens the meta group, and starts the background workers. */
 async function startWork(
   setup: ClusterSetup,
   parts: Foundation,
@@ -292,7 +288,7 @@ async function startWork(
   map.onChange((next) => {
     if (nodeOf(next, self)?.state === "left") setup.onLeft();
     data.directory.writeMap(next).catch((error: unknown) => {
-      // Only where to look for the others at the next start rests on it.
+      // The saved map only tells the next start where to look for the others.
       logger.warn({ error }, "the cluster map could not be saved beside the data");
     });
   });
@@ -331,7 +327,7 @@ function tcpTransport({ settings, member, data, raftPort, logger, tls }: Cluster
   );
 }
 
-/** Shards whose group has left something in the log: of one that was removed only its vote stays. */
+/** The shards with entries or a snapshot in the log. A removed group leaves only its vote. */
 function presentShards(log: GroupLogs, map: ClusterMap): readonly number[] {
   const groups = new Set(log.groupIds());
   return map.shards
@@ -343,7 +339,7 @@ function presentShards(log: GroupLogs, map: ClusterMap): readonly number[] {
     });
 }
 
-/** What a group's log knows to be committed, though writes of that are lazy. */
+/** The commit index in a group's log. It is written lazily, so it may lag. */
 function committedIn(log: GroupLogs, group: number): number {
   const storage = log.storage(group);
   const { commit } = storage.initialState().hardState;
@@ -366,7 +362,7 @@ async function isExpelled(
   return false;
 }
 
-/** Where the store cannot be asked, there may be keys. */
+/** A store that cannot be asked may hold keys. */
 function mayHold(replica: OpenShardReplica, keyspace: number): boolean {
   try {
     return replica.holdsKeyspace(keyspace);

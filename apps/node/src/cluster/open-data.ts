@@ -1,4 +1,4 @@
-/** Opens a node's data: the log, which keeps other processes out, and the directory, which is held. */
+/** Opens a node's data directory and its log, whose lock keeps other processes out. */
 
 import { brotliCodec, deflateCodec } from "@titan/bitcask";
 import { HeldDirectory, readSmallFile, replaceFile, syncNames } from "@titan/platform";
@@ -16,15 +16,16 @@ import { NodeDirectory } from "./join/node-identity.js";
 import { openLog, type SyncableLog } from "./open-log.js";
 
 export interface NodeData {
-  /** Absolute. */
   readonly path: string;
   readonly directory: NodeDirectory;
-  /** For its figures. Entries go through `logs`, which encrypts them if there are keys. */
+  /**
+   * Only for figures and syncs. Entries go through `logs`, which encrypts them if there are keys.
+   */
   readonly log: RaftWal;
   readonly logs: SyncableLog;
   readonly keys: DataKeys | undefined;
   readonly shard: ShardOptions;
-  /** Files below the path are those of this very directory: another one may get its path. */
+  /** Their file system stays with this very directory, even if another one gets its path. */
   readonly ports: StorePorts;
   readonly close: () => Promise<void>;
 }
@@ -45,7 +46,7 @@ export async function openData(
   if (keys !== undefined && used.some((id) => id !== keys.currentId)) {
     await reencrypt({ ...logDeps, directory: unlocked, keys, shard });
   }
-  // What cannot be used is left as it is: the log would make its own files there.
+  // The directory is checked first, since opening the log would add files to an unusable one.
   await unlocked.read();
   const { wal: log, logs } = await openLog(unlocked.logPath, logDeps);
   let held: HeldDirectory<StorePorts["fileSystem"]> | undefined;

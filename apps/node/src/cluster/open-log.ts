@@ -17,7 +17,6 @@ const BATCH_ROOM_BYTES = 64 * 1024;
 export interface OpenLogDeps {
   readonly ports: StorePorts;
   readonly logger: Logger;
-  /** Bytes of the largest command. */
   readonly maxEntryBytes: number;
   readonly keys: DataKeys | undefined;
 }
@@ -42,7 +41,6 @@ export async function openLog(
   return { wal, logs: keys === undefined ? wal : sealedLog(wal, keys) };
 }
 
-/** A log that can be made durable as a whole. */
 export interface SyncableLog extends GroupLogs {
   sync(): Promise<void>;
 }
@@ -54,10 +52,9 @@ interface LogSync {
 }
 
 /**
- * What `--sync` means for the log of all groups: `always` makes every batch durable before it is answered;
- * `interval` and `never` let the operating system have it, and answer at once. Raft rests on what a member has
- * acknowledged staying there: with those two, a power cut of several machines at once can lose writes that were
- * answered, and a power cut of one machine can, in the worst case, too. The crash of a process loses nothing.
+ * Applies `--sync` to the log. With `interval` and `never`, appends are answered before they are
+ * durable. Raft relies on acknowledged entries staying, so a power cut, in the worst case even of
+ * one machine, can then lose answered writes. The crash of a process loses nothing.
  * @param onFailed called when a timed sync fails; the log then refuses every append as well
  */
 export function withLogSync(

@@ -1,4 +1,4 @@
-/** What Raft and its transport tell, for the log. */
+/** Logs the events of Raft and its transport. */
 
 import type { Clock } from "@titan/bitcask";
 import type { HostObserver } from "@titan/raft";
@@ -7,7 +7,7 @@ import type { Logger } from "../logger.js";
 import { META_GROUP, shardOfGroup } from "./map/cluster-map.js";
 
 const QUIET_MS = 10_000;
-/** What peers may cause by coming and going. */
+/** Peers cause these faults just by coming and going. */
 const ORDINARY: ReadonlySet<TcpFault> = new Set([
   "cut-short",
   "displaced",
@@ -62,7 +62,7 @@ export function hostObserver(
   };
 }
 
-/** Each kind of fault at most now and then: whoever reaches the port can cause them. */
+/** Anybody who reaches the port can cause faults, so each kind is logged only now and then. */
 export function transportObserver(logger: Logger, clock: Clock): TcpTransportObserver {
   const toldMs = new Map<TcpFault, number>();
   return {

@@ -12,8 +12,8 @@ const ATTEMPTS = 3;
 const FOUNDING = { withinMs: 10_000, pauseMs: 100 };
 
 /**
- * Raises it to the level that all nodes know. It stays as it is while the balancer is paused, a node
- * does not answer, or the map cannot be changed: callers read the result from the map.
+ * Raises the level to what all nodes know. It stays while the balancer is paused, a node is silent
+ * or the map cannot be changed, so callers read the result from the map.
  */
 export async function raiseFeatureLevel({ map, meta, reports }: ClusterParts): Promise<void> {
   for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {

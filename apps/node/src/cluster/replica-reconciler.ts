@@ -1,7 +1,6 @@
 /**
- * Keeps on this node the replicas that the map gives it: opens those that are missing, and removes those that are
- * not its own any more, but only once their group says that this node is no member. Each shard is worked on by
- * itself, one thing after the other; what fails is tried again, later and later.
+ * Opens the replicas that the map gives this node, and removes others once their group says that
+ * this node is no member. Work on one shard is serial, and failures are retried with back-off.
  */
 
 import type { Random } from "@titan/bitcask";
@@ -11,14 +10,13 @@ import { type ClusterMap, holdersOf } from "./map/cluster-map.js";
 
 interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock" | "logger"> {
   readonly random: Random;
-  /** @param founders those of the group, if this node is one of them */
+  /** @param founders the group's founders, if this node is one of them */
   readonly open: (
     shard: number,
     founders: readonly number[] | undefined,
   ) => Promise<OpenShardReplica>;
   /** Whether the group's leader says that this node is no member; false when it cannot be asked. */
   readonly isExpelled: (shard: number) => Promise<boolean>;
-  /** A replica has been opened. */
   readonly onOpened: (replica: OpenShardReplica) => void;
 }
 
@@ -33,9 +31,9 @@ class Slot {
 }
 
 const RETRY = { leastMs: 100, mostMs: 10_000 };
-/** Opening and closing work on files: a few at a time, so that the first of many are not held up by the rest. */
+/** Only so many replicas open or close at once, so that the first are not held up by the rest. */
 const AT_ONCE = 8;
-/** The pause doubles while replicas keep stopping. After `calmMs` without a stop, the disk is trusted again. */
+/** The pause doubles while replicas keep stopping, until there was no stop for `calmMs`. */
 const REOPEN = { leastMs: 5_000, mostMs: 40_000, calmMs: 60_000 };
 
 export class ReplicaReconciler {
@@ -56,10 +54,7 @@ export class ReplicaReconciler {
     this.#deps = deps;
   }
 
-  /**
-   * Begins to work.
-   * @param present shards of which there is something on disk
-   */
+  /** @param present the shards of which there is something on disk */
   start(present: Iterable<number>): void {
     for (const shard of present) this.#leftOver.add(shard);
     this.#endListening = this.#deps.map.onChange((map) => this.#look(map));
@@ -71,7 +66,6 @@ export class ReplicaReconciler {
     return this.#slots.get(shard)?.replica;
   }
 
-  /** All that are open here. */
   replicas(): readonly OpenShardReplica[] {
     return [...this.#slots.values()].flatMap(({ replica }) => replica ?? []);
   }
@@ -90,7 +84,7 @@ export class ReplicaReconciler {
     return !this.#isDiskSuspect && this.unopened().size === 0 && this.replicas().every(works);
   }
 
-  /** A replica has stopped for a reason that may pass: after a pause, opens it again from its log. */
+  /** Opens a replica that has stopped for a transient reason again, after a pause. */
   reopen(shard: number): void {
     this.#reopenMs = this.#isDiskSuspect
       ? Math.min(REOPEN.mostMs, 2 * this.#reopenMs)
@@ -124,14 +118,13 @@ export class ReplicaReconciler {
     return new Map(failed.map(([shard, { failure }]) => [shard, failure]));
   }
 
-  /** Closes all replicas. Idempotent. */
   async close(): Promise<void> {
     this.#isStopped = true;
     this.#endListening();
     for (const cancel of this.#reopenings.values()) cancel();
     for (const slot of this.#slots.values()) slot.cancel?.();
     for (const slot of this.#slots.values()) await slot.turn;
-    // Each syncs files of its own, which a disk does best several at a time.
+    // Each replica syncs its own files, which a disk does best several at a time.
     const close = (slot: Slot) => this.#semaphore.run(() => this.#closeReplica(slot));
     await Promise.all([...this.#slots.values()].map(close));
   }
@@ -142,7 +135,7 @@ export class ReplicaReconciler {
     try {
       await replica?.close();
     } catch (error) {
-      // Its log has all of it.
+      // Nothing is lost, since the log has all of it.
       this.#deps.logger.warn({ error, shard: replica?.shard }, "a replica closed uncleanly");
     }
   }
@@ -228,12 +221,11 @@ export class ReplicaReconciler {
   }
 }
 
-/** Lets a few at a time do something. */
+/** Limits how many tasks run at once. */
 class Semaphore {
   #free: number;
   readonly #waiting: (() => void)[] = [];
 
-  /** @param places how many at a time */
   constructor(places: number) {
     this.#free = places;
   }
@@ -247,7 +239,7 @@ class Semaphore {
     try {
       return await work();
     } finally {
-      // The place goes from hand to hand, or is free.
+      // The permit goes straight to the next waiter, if there is one.
       const next = this.#waiting.shift();
       if (next === undefined) this.#free += 1;
       else next();

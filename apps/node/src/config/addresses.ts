@@ -21,14 +21,14 @@ export function raftListenAddress({ grpcAddr, raftAddr }: PlacedSettings): strin
   if (raftAddr !== undefined) return raftAddr;
   const { host, port } = splitAddress(grpcAddr);
   if (port === 0) return `${host}:0`;
-  // The last port of all has none after it.
+  // No port comes after 65,535.
   return `${host}:${port === 65_535 ? port - 1 : port + 1}`;
 }
 
 /**
- * What to tell others to dial.
+ * The address that others are told to dial.
  * @param bound the address listened on, with its actual port
- * @param given what the person who runs the node said; port 0 in it stands for the actual port
+ * @param given the operator's choice, in which port 0 stands for the actual port
  */
 export function advertisedAddress(
   bound: string,
@@ -48,23 +48,20 @@ export function hostOf(address: string): string {
   return splitAddress(address).host.replace(/^\[|\]$/g, "");
 }
 
-/** What of the settings decides, and changes. */
 type ListenSettings = Pick<Settings, "grpcAddr" | "raftAddr" | "nodeId" | "peers" | "join">;
 
-/** What is asked of the machine's network. */
 export interface Routes {
-  /** The address that this machine would send from to a host; undefined when there is no way to it. */
+  /** The address that this machine would send from to a host; undefined without a route. */
   sourceOf(host: string, port: number): Promise<string | undefined>;
-  /** Whether an IP address is one of this machine. */
   isOwn(address: string): boolean;
 }
 
 /**
- * The default address is for a node alone, as only this machine reaches it. With others the node listens where they do:
- * at the address and ports that `--peers` says of it. A name there may stand for loopback on this machine, and an
- * address for a router before it: then, and with `--join`, it is the address by which this machine reaches the others.
- * @param known gRPC addresses of other nodes that the data of this one names
- * @throws NodeError `NODE_ADDRESS` when no way leads to any of them
+ * Chooses where to listen when `--grpc-addr` is not given. The default is loopback, which suits
+ * only a node alone. Otherwise it is this node's address in `--peers`, if that is an IP address of
+ * this machine, or else the address from which this machine reaches the others.
+ * @param known the gRPC addresses of other nodes in the saved map
+ * @throws NodeError `NODE_ADDRESS` when there is no route to any of them
  */
 export async function withReachableAddress<Given extends ListenSettings>(
   settings: Given,

@@ -14,7 +14,6 @@ import { withLargestUnit } from "./value-types.js";
 const WIDTH = 80;
 const INDENT = "      ";
 
-/** The whole help text. */
 export function helpText(): string {
   const defaults = settingsSchema.parse({});
   const lines = [
@@ -45,7 +44,7 @@ export function helpText(): string {
   return `${lines.join("\n")}\n`;
 }
 
-/** Whether there is anything to show: what is off, empty or none says so by itself. */
+/** A default that is off, empty or absent is not shown. */
 function hasDefault(value: Settings[SettingName]): value is string | number {
   return typeof value === "number" || (typeof value === "string" && value !== "");
 }

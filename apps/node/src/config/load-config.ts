@@ -12,23 +12,20 @@ import {
   variableOf,
 } from "./settings.js";
 
-/** What the command line asks for. */
 export type Command =
   | ServeCommand
   | { readonly type: "print-config"; readonly settings: Settings }
   | { readonly type: "help" }
   | { readonly type: "version" };
 
-/** Serve with these settings. `warnings` are for whoever started the server. */
 export interface ServeCommand {
   readonly type: "serve";
   readonly settings: Settings;
   readonly warnings: readonly string[];
 }
 
-/** What the outside world gives. */
 export interface ConfigInput {
-  /** Without the node executable and the script. */
+  /** They do not include the node executable and the script. */
   readonly arguments: readonly string[];
   readonly environment: Readonly<Record<string, string | undefined>>;
   /** Reads a text file; throws when it cannot. */
@@ -69,7 +66,7 @@ export function loadConfig(input: ConfigInput): Command {
   return { type: "serve", settings, warnings: misspeltVariables(input.environment) };
 }
 
-/** Where a node with others listens is found out when it starts. */
+/** The default address is shown only for a node alone; others choose theirs at the start. */
 function shown(settings: Settings): Settings {
   const isAlone = settings.join.length === 0 && settings.peers.length <= 1;
   return isAlone ? { grpcAddr: DEFAULT_GRPC_ADDR, ...settings } : settings;
@@ -86,7 +83,7 @@ function check(given: ReadonlyMap<SettingName, Given>): Settings {
   const problems = result.error.issues.map((issue) => {
     const name = issue.path[0] as SettingName;
     const { value, source } = given.get(name) ?? { value: undefined, source: name };
-    // Of a list only the entry that is wrong.
+    // Only the wrong entry of a list is shown.
     const at = issue.path[1];
     const part = Array.isArray(value) && typeof at === "number" ? value[at] : value;
     return `${source}: ${JSON.stringify(part)}: ${issue.message}`;
@@ -119,8 +116,8 @@ function readConfigFile(
 }
 
 /**
- * Other programs use TITAN_ variables too (Kubernetes makes TITAN_PORT for a service named titan), so
- * unknown ones are no error; one that is nearly ours deserves a word.
+ * Unknown TITAN_ variables are no error, since Kubernetes makes TITAN_PORT for a service named
+ * titan. Those that are nearly ours get a warning.
  */
 function misspeltVariables(environment: ConfigInput["environment"]): string[] {
   const known = [...SETTING_NAMES.map(variableOf), CONFIG_VARIABLE];
@@ -155,8 +152,7 @@ const SETTINGS: ReadonlyMap<string, SettingName> = new Map(
 const ALL_FLAGS = [...SETTINGS.keys(), ...SWITCHES.keys(), CONFIG_FLAG];
 
 /**
- * Splits a command line into settings and switches. `--name value` and `--name=value` are the same; what is on or
- * off takes a value in the second form only.
+ * `--name value` and `--name=value` are the same, but a yes-or-no flag takes only the latter.
  * @throws ConfigError for unknown flags, flags given twice, missing and superfluous values
  */
 function parseFlags(args: readonly string[]): Flags {
@@ -198,7 +194,7 @@ function splitOnce(argument: string): readonly [string, string | undefined] {
   return at < 0 ? [argument, undefined] : [argument.slice(0, at), argument.slice(at + 1)];
 }
 
-/** A setting, flag or file that is not understood; the message is meant for the person who gave it. */
+/** A setting, flag or file is not understood. The message is for the person who gave it. */
 export class ConfigError extends Error {
   override readonly name: string = "ConfigError";
   readonly code = "NODE_CONFIG_INVALID";

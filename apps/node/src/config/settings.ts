@@ -1,6 +1,6 @@
 /**
- * Every setting of the server, once: its flag, environment variable and key in the config file follow
- * from its name (`grpcAddr` → `--grpc-addr`, `TITAN_GRPC_ADDR`, `"grpcAddr"`), as do help and checks.
+ * Every setting of the server, once. Its flag, variable and key in the config file follow from its
+ * name: `grpcAddr` is `--grpc-addr`, `TITAN_GRPC_ADDR` and `"grpcAddr"`.
  */
 
 import { z } from "zod";
@@ -28,7 +28,7 @@ import {
   zoneName,
 } from "./value-types.js";
 
-/** For a node alone: only this machine reaches it. */
+/** Only this machine reaches it, which suits a node alone. */
 export const DEFAULT_GRPC_ADDR = "127.0.0.1:7420";
 
 const SERVING_SETTINGS = {
@@ -207,7 +207,7 @@ const ACCESS_SETTINGS = {
   ),
 };
 
-/** Scans that the store has open at once at most. */
+/** A store cannot have more scans open at once. */
 const MAX_OPEN_VIEWS = 4096;
 
 const LIMIT_SETTINGS = {
@@ -347,7 +347,6 @@ export type Settings = z.output<typeof settingsSchema>;
 /** Settings once it is decided where the node listens. */
 export type PlacedSettings = Settings & { readonly grpcAddr: string };
 
-/** Name of a setting, as in the config file. */
 export type SettingName = keyof Settings;
 
 /** All names, in the order of the help. */
@@ -371,7 +370,7 @@ function hyphenated(name: SettingName): string {
   return name.replace(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 }
 
-/** What is wrong, for the person who gave them; undefined when nothing is. */
+/** Says which settings are valid by themselves but not together. */
 export function settingsConflict(settings: Settings): string | undefined {
   const { maxValueBytes, maxKeyBytes, maxBatchBytes, bootstrap, peers, join, nodeId } = settings;
   if (maxBatchBytes < maxValueBytes + maxKeyBytes) {
@@ -405,12 +404,12 @@ function conflict(one: SettingName, other: SettingName): string {
 
 type SizeSettings = Pick<Settings, "maxBatchBytes" | "maxBatchOperations">;
 
-/** A request up to so many times too large is still read, to be refused with a reason of our own. */
+/** A request up to this many times too large is still read, so that its refusal can say why. */
 const READ_TO_REFUSE = 2;
 /** Bytes of a batch beside its keys and values: per operation, and once. */
 const OPERATION_OVERHEAD_BYTES = 32;
 const MESSAGE_OVERHEAD_BYTES = 65_536;
-/** Room for what a client of ours puts into one message of a pipeline, however small the limits on requests are. */
+/** A frame of the SDK's pipeline must fit, however small the limits on requests are. */
 const LEAST_MESSAGE_BYTES = 1024 * 1024;
 
 /** Largest request that is read. */

@@ -1,4 +1,4 @@
-/** Kinds of settings: each takes text (flags, environment) or JSON values (file) and gives one type. */
+/** The types of settings. Each takes text (flags, environment) or a JSON value (file). */
 import { z } from "zod";
 import { COMPONENTS, LOG_LEVELS } from "../logger.js";
 
@@ -67,7 +67,6 @@ function integer(units: Record<string, number>, min: number, max: number, proble
     .refine((value) => Number.isSafeInteger(value) && value >= min && value <= max, problem);
 }
 
-/** Whole numbers in `[min, max]`. */
 export function wholeNumber(min: number, max: number) {
   const problem = `expected a whole number from ${min} to ${max}`;
   return integer({ "": 1 }, min, max, problem);
@@ -85,7 +84,6 @@ export function duration(min: number, max: number) {
   return integer(DURATION_UNITS, min, max, problem);
 }
 
-/** One of some words. */
 export function choice<const Words extends readonly [string, ...string[]]>(...words: Words) {
   return z.enum(words, `expected one of ${words.join(", ")}`);
 }
@@ -99,7 +97,6 @@ export function hostPort() {
   }, problem);
 }
 
-/** Numbers in `[min, max]`. */
 export function number(min: number, max: number) {
   const problem = `expected a number from ${min} to ${max}`;
   const toNumber = (text: string): number =>
@@ -109,7 +106,6 @@ export function number(min: number, max: number) {
     .refine((value) => value >= min && value <= max, problem);
 }
 
-/** On or off. */
 export function yesOrNo() {
   const problem = "expected true or false";
   return z.union(
@@ -126,7 +122,6 @@ export function addressList() {
     .pipe(z.array(address).max(64));
 }
 
-/** Parts between commas. */
 export function splitList(text: string): string[] {
   return text
     .split(",")
@@ -134,24 +129,21 @@ export function splitList(text: string): string[] {
     .filter((part) => part !== "");
 }
 
-/** What nodes fail together with. */
+/** A zone is a set of nodes that fail together. */
 export function zoneName() {
   const problem = "expected at most 63 of a-z, A-Z, 0-9, '.', '_', '-', '/'";
   return z.string(problem).regex(/^[A-Za-z0-9._/-]{0,63}$/, problem);
 }
 
-/** A path: any text but none at all. */
 export function path() {
   return z.string("expected a path").min(1, "expected a path");
 }
 
-/** What may name a node. */
 export function nodeId() {
   const problem = "expected 1 to 63 of a-z, 0-9, '.', '_', '-'";
   return z.string(problem).regex(NODE_ID, problem);
 }
 
-/** A node of the list. */
 export interface StaticPeer {
   readonly id: string;
   readonly grpcAddr: string;
@@ -159,7 +151,7 @@ export interface StaticPeer {
 }
 
 const EXAMPLE = 'for example "node1@10.0.0.1:7420@10.0.0.1:7421"';
-/** `|` is what the first such lists had, and what shells take for a pipe. */
+/** Both are accepted, but shells take `|` for a pipe. */
 const SEPARATORS = /[@|]/;
 const MAX_PEERS = 100;
 
@@ -169,7 +161,9 @@ const peerSchema = z.strictObject({
   raftAddr: z.string(),
 });
 
-/** Peers as text (`id@grpc@raft`, or `id|grpc|raft`, separated by commas), a list of such, or a list of objects. */
+/**
+ * Takes `id@grpc@raft` separated by commas, or a list of such texts or of objects.
+ */
 export function peerList() {
   const problem = `expected ID@GRPC@RAFT,..., ${EXAMPLE}`;
   return z

@@ -5,7 +5,7 @@ import { EXIT_OK } from "../exit-code.js";
 import type { DevNode } from "./dev-plan.js";
 import type { DevScreen } from "./dev-screen.js";
 
-/** Long enough to see the others go on without it. */
+/** The pause is long enough to watch the other nodes go on. */
 const START_AGAIN_MS = 5_000;
 
 interface Member {
@@ -46,19 +46,17 @@ export class DevCluster {
     this.#hasServed = true;
   }
 
-  /** Process ids, as far as nodes run. */
+  /** The process id of each node that runs. */
   pids(): readonly (number | undefined)[] {
     return this.#members.map(({ process }) => process?.pid);
   }
 
-  /** Asks all nodes to stop. */
   stop(): void {
     this.#isStopping = true;
     for (const { process } of this.#members) process?.kill("SIGTERM");
     this.#endIfNoneRuns();
   }
 
-  /** Ends all nodes at once. */
   kill(): void {
     this.#isStopping = true;
     for (const { process } of this.#members) process?.kill("SIGKILL");
@@ -111,7 +109,7 @@ interface DevEnding {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** Settings of single nodes must not come to all of them by the environment. */
+/** These settings differ between nodes, so they are not inherited from the environment. */
 const NOT_HANDED_ON =
   /^TITAN_(NODE_ID|PEERS|JOIN|BOOTSTRAP|DATA_DIR|GRPC_ADDR|RAFT_ADDR|ADVERTISE_\w+|CONFIG)$/;
 
@@ -123,13 +121,12 @@ class DevProcess {
   readonly #child: ChildProcess;
   #isEnded = false;
 
-  /** @param bin the script titan-node */
   constructor(node: DevNode, bin: string, print: (chunk: string) => void) {
     const env = Object.fromEntries(
       Object.entries(process.env).filter(([name]) => !NOT_HANDED_ON.test(name)),
     );
-    // In a session of its own: a Ctrl-C of the terminal reaches it through us alone, and once. The IPC channel tells
-    // it when we are gone, however that came.
+    // It is detached, so that Ctrl-C reaches it once, through us. The IPC channel tells it when we
+    // are gone.
     const child = spawn(process.execPath, [bin, ...node.args], {
       detached: true,
       env,
@@ -154,7 +151,7 @@ class DevProcess {
         print(`${error.message}\n`);
         end({ code: 1, signal: null });
       });
-      // Not "exit": what it said last is still to be read then.
+      // At "exit" its last output would still be unread.
       child.once("close", (code, signal) => end({ code, signal }));
     });
   }

@@ -1,4 +1,4 @@
-/** Which nodes a local cluster has, and how each is started: the same each time, as `dev.json` keeps it. */
+/** Plans the nodes of a local cluster. `dev.json` keeps the plan, so it is the same each time. */
 
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -10,10 +10,10 @@ import { ConfigError } from "../config/load-config.js";
 import { DEFAULT_GRPC_ADDR, flagOf, type SettingName } from "../config/settings.js";
 
 interface DevOptions {
-  /** Nodes that are wanted; `undefined`: as many as there are, or three. */
+  /** Undefined means as many as there are, or three for a new cluster. */
   readonly nodes: number | undefined;
   readonly dataDir: string;
-  /** Where the first node is to listen; the others follow. `undefined`: where it did, or the default. */
+  /** Where the first node listens. Undefined means where it did, or the default. */
   readonly grpcAddr: string | undefined;
   /** Settings that all nodes get, as flags. */
   readonly forAll: readonly string[];
@@ -81,12 +81,10 @@ All other flags are those of titan-node and go to every node. Logs are for readi
 otherwise. A node that is killed is started again after a while. SIGINT or SIGTERM stops all of them.
 `;
 
-/** How a node is started. */
 export interface DevNode {
   readonly id: string;
   readonly grpcAddr: string;
   readonly raftAddr: string;
-  /** Arguments of titan-node. */
   readonly args: readonly string[];
 }
 
@@ -100,7 +98,7 @@ const recordSchema = z.strictObject({
   version: z.literal(1),
   /** The system chose the ports. */
   isAnyPort: z.boolean(),
-  /** So many of the nodes, from the first, founded the cluster; the others joined it. */
+  /** This many of the first nodes founded the cluster, and the others joined it. */
   founders: z.int().min(1),
   nodes: z
     .array(z.strictObject({ id: z.string(), grpcAddr: z.string(), raftAddr: z.string() }))

@@ -1,4 +1,4 @@
-/** One terminal for the logs of several nodes: a name before each line, and a status below all of them. */
+/** Shows the logs of several nodes in one terminal, with a status line below them. */
 import type { LogSink } from "../logger.js";
 
 export interface Terminal extends LogSink {
@@ -6,7 +6,7 @@ export interface Terminal extends LogSink {
   readonly columns?: number;
 }
 
-/** Without red, which is for errors. */
+/** Red is left out, since it is for errors. */
 const COLORS = [36, 32, 33, 35, 34, 96, 92, 93, 95];
 const MAX_LINE = 16_384;
 const DEFAULT_COLUMNS = 80;
@@ -17,7 +17,6 @@ export class DevScreen {
   readonly #isColored: boolean;
   #status = "";
 
-  /** @param isColored whether names may be coloured */
   constructor(terminal: Terminal, isColored: boolean) {
     this.#terminal = terminal;
     this.#isColored = isColored;
@@ -28,7 +27,6 @@ export class DevScreen {
     return this.#terminal.isTTY === true;
   }
 
-  /** Prints lines as they are. */
   say(text: string): void {
     if (!this.isLive || this.#status === "") {
       this.#terminal.write(text);
@@ -37,7 +35,7 @@ export class DevScreen {
     this.#terminal.write(`${BEGIN_OF_LINE}${text}${this.#status}`);
   }
 
-  /** Takes what a node prints, in any pieces. @param at its place, for the colour */
+  /** Returns a function that prints a node's output, in whatever pieces. `at` picks the colour. */
   log(name: string, at: number): (chunk: string) => void {
     const color = COLORS[at % COLORS.length] ?? 0;
     const prefix = this.#isColored ? `\u001B[${color}m${name} |\u001B[0m ` : `${name} | `;
@@ -54,7 +52,7 @@ export class DevScreen {
     };
   }
 
-  /** Shows `text` below everything, in place of the status before. Nothing without a terminal. */
+  /** Replaces the status line. It does nothing without a terminal. */
   status(text: string): void {
     if (!this.isLive) return;
     const columns = this.#terminal.columns ?? DEFAULT_COLUMNS;
@@ -62,7 +60,6 @@ export class DevScreen {
     this.#terminal.write(`${BEGIN_OF_LINE}${this.#status}`);
   }
 
-  /** Takes the status away. */
   endStatus(): void {
     if (this.#status === "") return;
     this.#status = "";

@@ -66,7 +66,7 @@ function withReadableLogs(args: readonly string[], { environment }: DevIo): read
   return isGiven ? args : [...args, LOG_FORMAT, "pretty"];
 }
 
-/** Once, rather than by each node. */
+/** Checks the settings here, so that a mistake is reported once and not by each node. */
 function checkSettings({ args }: DevNode, { environment }: DevIo): Settings {
   const shared = Object.entries(environment).filter(([name]) => /^TITAN_(LOG|TLS)_/.test(name));
   const command = loadConfig({

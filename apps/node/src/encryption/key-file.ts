@@ -1,4 +1,4 @@
-/** Reads `--encryption-key-file`, and keeps track of the keys that a data directory needs. No message shows a key. */
+/** Reads `--encryption-key-file`, and tracks which keys a data directory needs. */
 
 import { createReadStream } from "node:fs";
 import { buffer } from "node:stream/consumers";

@@ -111,7 +111,6 @@ async function rewriteSnapshots(job: Job): Promise<void> {
   }
 }
 
-/** @returns whether all of them could be rewritten */
 async function rewriteShards(job: Job): Promise<boolean> {
   let isComplete = true;
   for (const path of await pathsIn(job.ports.fileSystem, job.directory.shardsPath)) {

@@ -1,11 +1,10 @@
 /**
- * Compares the replicas of the shards that this node leads, in the background, one shard at a time: all work out a
- * digest of their state as of the same command, and the leader compares. A replica that differs from the majority
- * is named loudly and taken out of its group; the balancer then gives the shard another one, by snapshot from the
- * majority. Where no majority agrees, nothing is changed: a person has to look.
+ * Compares the replicas of the shards that this node leads, one shard at a time, by their digests
+ * as of the same command. A replica that differs from the majority is logged and replaced from a
+ * snapshot. Where no majority agrees, nothing is changed and a person has to look.
  *
- * A replica that cannot read all of its state is replaced in the same way, once the leader's own has been read to its
- * end: so the last good copy of a value is never given up.
+ * A replica that cannot read all of its state is replaced too, but only once the leader has read
+ * all of its own, so the last good copy of a value is never given up.
  */
 
 import { z } from "zod";
@@ -36,13 +35,12 @@ const answerSchema = z.object({
 });
 type Answer = z.output<typeof answerSchema>;
 
-/** See the head of this file. */
 export class Auditor {
   readonly #deps: WorkerDeps;
   readonly #everyMs: number;
   readonly #divergent = new Map<number, readonly number[]>();
   readonly #stopped = sharedController();
-  /** Shards that are not to wait for their turn. */
+  /** These shards are audited next, out of turn. */
   readonly #requested = new Set<number>();
   /** Shard that was looked at last. */
   #last = -1;
@@ -68,14 +66,13 @@ export class Auditor {
     return this.#everyMs === 0 ? undefined : this.#everyMs;
   }
 
-  /** A replica of a shard is known to be damaged: if this node leads the shard, it is compared next. */
+  /** Has a shard with a damaged replica audited next, if this node leads it. */
   request(shard: number): void {
     if (this.#deps.replicas.replica(shard)?.isLeader !== true) return;
     this.#requested.add(shard);
     this.start();
   }
 
-  /** Resolves when nothing is under way. Idempotent. */
   stop(): Promise<void> {
     this.#stopped.abort(new KvError({ code: "NOT_SERVING", message: "the node is stopping" }));
     return this.#loop.stop();
@@ -145,14 +142,13 @@ export class Auditor {
     await this.audit(next);
   }
 
-  /** @returns nothing when the node cannot say */
   async #ask(node: number, shard: number, index: number, limits: CallLimits): Promise<Answer> {
     try {
       const body = encodeJson({ shard, index });
       const answer = await this.#deps.calls.call(node, "checksum", body, limits);
       return decodeJson(answerSchema, answer);
     } catch {
-      // It is compared another time.
+      // That replica is compared in a later audit.
       return {};
     }
   }
@@ -186,16 +182,16 @@ export class Auditor {
       await this.#takeOut(shard, damaged[0]);
       return;
     }
-    // A snapshot comes from the leader: it has to be one that has everything.
+    // Snapshots come from the leader, so a replica with everything has to lead.
     const successor = whole.find((node) => replica.status().voters.includes(node));
     if (successor !== undefined) group.transferLeadership(successor);
   }
 
-  /** The shard gets another replica: on a node that has none of it, if there is one, before this one goes. */
+  /** Moves the replica away, to a node without one of this shard if there is such a node. */
   async #takeOut(shard: number, remove: number | undefined): Promise<void> {
     const { map, meta, calls } = this.#deps;
     const place = map.current.shards[shard];
-    // One at a time, and never beside another change: the next audit finds what is left.
+    // Only one move runs at a time, and the next audit finds what is left.
     if (remove === undefined || place?.move !== undefined || !place?.replicas.includes(remove))
       return;
     if (map.current.isBalancerPaused) return;
@@ -226,14 +222,13 @@ async function digestHere(
     return { sha256: (await replica.checksum(index, limits))?.sha256 };
   } catch (error) {
     if (replica.damage === undefined) throw error;
-    // One whose group has stopped may have forgotten what it promised: that is for a person to look at.
+    // A replica whose group has stopped may have forgotten its votes, so a person has to look.
     return isDamage(replica.damage) ? { isDamaged: true } : {};
   }
 }
 
 /**
- * Answers the leaders of shards that this node keeps, and hears from those whose replicas are damaged. To be called
- * before the first call can come.
+ * Registers the peers' calls. It must be called before the transport starts.
  * @param request see {@link Auditor.request}
  */
 export function serveAudits(

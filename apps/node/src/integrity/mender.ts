@@ -1,8 +1,6 @@
 /**
- * Sees to replicas of this node that have lost something, be it a value that a read could not get from the disk: asks
- * the shard's leader to compare all of them, which then has the damaged one replaced by a snapshot of a whole one.
- *
- * Bound: a disk that damages what it was given anew is not asked to take it for ever.
+ * Gets this node's damaged replicas replaced: it asks the shard's leader for an audit. That is
+ * bounded, so a disk that keeps damaging data is not given new copies for ever.
  */
 import type { WorkerDeps } from "../cluster/cluster.js";
 import { encodeJson } from "../json.js";
@@ -10,7 +8,7 @@ import type { OpenShardReplica } from "../shard/open-shard-replica.js";
 import { isDamage } from "../shard/replica-errors.js";
 
 export interface MenderDeps extends WorkerDeps {
-  /** For shards that this node leads. */
+  /** Asks for an audit of a shard that this node leads. */
   readonly request: (shard: number) => void;
 }
 
@@ -33,7 +31,6 @@ const ASK = { timeoutMs: 5_000 };
 
 export class Mender {
   readonly #deps: MenderDeps;
-  /** By shard. */
   readonly #records = new Map<number, DamageRecord>();
   #cancel: () => void = () => undefined;
 
@@ -81,13 +78,13 @@ export class Mender {
     this.#ask(replica, others);
   }
 
-  /** Whoever leads takes it up; the others let it be. */
+  /** Only the leader acts on the request, and the others ignore it. */
   #ask({ shard, isLeader }: OpenShardReplica, others: readonly number[]): void {
     const { calls, request } = this.#deps;
     if (isLeader) request(shard);
     const body = encodeJson({ shard });
     for (const node of others) {
-      // One that cannot be asked, or is of a release that does not know the question, is asked again.
+      // A node that is unreachable, or does not know this call, is asked again later.
       calls.call(node, "audit", body, ASK).catch(() => undefined);
     }
   }

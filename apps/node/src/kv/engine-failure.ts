@@ -1,7 +1,7 @@
 /** Turns what the store throws into errors of the key-value layer. */
 import { KvError, type KvErrorCode, type Outcome } from "./kv-error.js";
 
-/** The shape of a store's error. Tested by code and not by class: two copies of it may be installed. */
+/** A store's error is recognised by its code, since two copies of the package may be installed. */
 interface StoreFailure extends Error {
   readonly code: string;
   readonly outcome?: "applied" | Outcome | undefined;

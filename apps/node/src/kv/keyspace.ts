@@ -1,13 +1,11 @@
 /**
- * Keyspaces share one store: each key there begins with the keyspace's number, two bytes big-endian, so
- * that keyspaces do not meet and each is one range. Number 0 holds the server's own records.
+ * Keyspaces share one store. A store key is the keyspace's number, two bytes big-endian, and then
+ * the user's key, so each keyspace is one range. Number 0 holds the server's own records.
  */
 
-/** The keyspace that exists from the start. */
 export const DEFAULT_KEYSPACE = "default";
 /** Bytes before the user's key in a stored key. */
 export const KEYSPACE_PREFIX_BYTES = 2;
-/** Number of the keyspace that holds the server's own records. */
 export const SYSTEM_KEYSPACE = 0;
 export const DEFAULT_KEYSPACE_NUMBER = 1;
 /** Numbers take two bytes in stored keys. */
@@ -35,7 +33,7 @@ export function keyspaceOf(storeKey: Uint8Array): number {
   return (storeKey[0] ?? 0) * 0x100 + (storeKey[1] ?? 0);
 }
 
-/** Bytes as keys of a map: one character per byte, so that strings are equal exactly for equal bytes. */
+/** Turns bytes into a key for a `Map`, with one character per byte. */
 export function nameOf(bytes: Uint8Array): string {
   if (bytes instanceof Buffer) return bytes.toString("latin1");
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");

@@ -1,8 +1,8 @@
 /** Why a request on keys and values could not be served. */
 
 /**
- * The stable codes, each a reason of the same name in proto/titan/v1/error.proto, with the gRPC status
- * that it travels as, and the milliseconds after which asking again makes sense.
+ * The stable codes, each a reason in proto/titan/v1/error.proto, with their gRPC status and the
+ * milliseconds after which asking again makes sense.
  */
 export const KV_ERRORS = {
   KEY_EMPTY: { status: "INVALID_ARGUMENT" },
@@ -47,7 +47,6 @@ export type KvErrorCode = keyof typeof KV_ERRORS;
 /** Whether a failed write happened: certainly not, or perhaps. */
 export type Outcome = "not-applied" | "unknown";
 
-/** What a {@link KvError} is made of. */
 interface KvErrorInit {
   readonly code: KvErrorCode;
   readonly message: string;
@@ -84,7 +83,7 @@ export function invalidField(field: string, problem: string): KvError {
   });
 }
 
-/** Cuts a name that a client gave for a message. Trailers take well-formed text only, so no half of a surrogate pair is left. */
+/** Shortens a client's name for a message, without the half surrogate that trailers refuse. */
 export function shownName(name: string): string {
   return name.slice(0, 64).replace(/[\uD800-\uDBFF]$/u, "…");
 }
@@ -95,7 +94,6 @@ export function started<Part>(part: Part | undefined): Part {
   return part;
 }
 
-/** The refusal of a node that is not there yet. */
 export function starting(): KvError {
   return new KvError({
     code: "NOT_SERVING",

@@ -18,10 +18,9 @@ export interface KvLimits {
   readonly scanPageKeys: number;
 }
 
-/** The contract's largest key. */
 export const MAX_KEY_BYTES = 65_535;
 
-/** Longest time to live: 100 years. It keeps every expiry a safe integer and any date representable. */
+/** 100 years keep every expiry a safe integer and a valid date. */
 const MAX_TTL_MS = 100 * 365 * 24 * 3_600_000;
 
 /** @throws KvError `KEY_EMPTY`, `KEY_TOO_LARGE` */
@@ -47,12 +46,10 @@ export function checkTtl(ttlMs: number): void {
   }
 }
 
-/** Adds up what a batch or transaction asks for. */
 class BatchMeter {
   readonly #limits: KvLimits;
   #bytes = 0;
 
-  /** @throws KvError `BATCH_TOO_LARGE` (operations) */
   constructor(limits: KvLimits, operations: number) {
     this.#limits = limits;
     if (operations > limits.batchOperations) {
@@ -60,7 +57,6 @@ class BatchMeter {
     }
   }
 
-  /** @throws KvError `BATCH_TOO_LARGE` (bytes) */
   add(bytes: number): void {
     this.#bytes += bytes;
     if (this.#bytes > this.#limits.batchBytes) {
@@ -110,7 +106,6 @@ export function checkTake(take: { readonly limit: number; readonly holdMs: numbe
   }
 }
 
-/** @throws KvError `KEY_EMPTY`, `KEY_TOO_LARGE`, `VALUE_TOO_LARGE`, `FIELD_INVALID` (ttl_ms) */
 export function checkPut(
   { key, value, ttlMs }: Pick<PutOperation, "key" | "value" | "ttlMs">,
   limits: KvLimits,
@@ -120,7 +115,6 @@ export function checkPut(
   checkTtl(ttlMs);
 }
 
-/** @throws KvError `BATCH_TOO_LARGE`, and those of {@link checkPut} */
 export function checkBatch(operations: readonly WriteOperation[], limits: KvLimits): void {
   const meter = new BatchMeter(limits, operations.length);
   for (const operation of operations) {
@@ -134,7 +128,6 @@ export function checkBatch(operations: readonly WriteOperation[], limits: KvLimi
   }
 }
 
-/** @throws KvError `BATCH_TOO_LARGE`, and those of {@link checkPut} */
 export function checkTxn({ compares, then, otherwise }: Txn, limits: KvLimits): void {
   const meter = new BatchMeter(limits, compares.length + then.length + otherwise.length);
   for (const compare of compares) {

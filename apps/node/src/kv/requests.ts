@@ -1,11 +1,10 @@
-/** What a key holds, what may be asked of it, and the answers. The gRPC services translate to these. */
+/** What a key holds, what may be asked of it, and the answers. */
 
 declare const brand: unique symbol;
 
 /** When a key was last changed. Positive safe integer; 0 stands for "never". */
 export type Revision = number & { readonly [brand]: "Revision" };
 
-/** Checks a number that comes from outside. */
 export function toRevision(value: number): Revision {
   if (!Number.isSafeInteger(value) || value < 0) throw new RangeError(`not a revision: ${value}`);
   return value as Revision;
@@ -14,11 +13,11 @@ export function toRevision(value: number): Revision {
 export interface Entry {
   readonly value: Uint8Array;
   readonly revision: Revision;
-  /** Milliseconds since the Unix epoch, by the clock of the shard; `undefined` when it does not expire. */
+  /** In ms since the Unix epoch, by the shard's clock; undefined if it does not expire. */
   readonly expiresAtMs: number | undefined;
 }
 
-/** Stores a value. `ttlMs` 0: does not expire. */
+/** With a `ttlMs` of 0 the value does not expire. */
 export interface PutOperation {
   readonly type: "put";
   readonly key: Uint8Array;
@@ -26,7 +25,6 @@ export interface PutOperation {
   readonly ttlMs: number;
 }
 
-/** Removes a key. */
 interface DeleteOperation {
   readonly type: "delete";
   readonly key: Uint8Array;
@@ -38,10 +36,8 @@ interface GetOperation {
   readonly key: Uint8Array;
 }
 
-/** One step of a batch. */
 export type WriteOperation = PutOperation | DeleteOperation;
 
-/** One step of a transaction. */
 export type TxnOperation = WriteOperation | GetOperation;
 
 /** The state that a conditional write expects. */
@@ -50,7 +46,7 @@ export type Expectation =
   | { readonly type: "revision"; readonly revision: number }
   | { readonly type: "absent"; readonly absent: boolean };
 
-/** A conditional write of one key. `newValue` undefined: removes the key. */
+/** A conditional write of one key. Without a `newValue` it removes the key. */
 export interface CompareAndSet {
   readonly keyspace: number;
   readonly key: Uint8Array;
@@ -61,7 +57,6 @@ export interface CompareAndSet {
   readonly keepTtl?: boolean | undefined;
 }
 
-/** Outcome of a {@link CompareAndSet}. */
 export type CompareAndSetResult =
   | { readonly applied: true; readonly revision: Revision }
   | { readonly applied: false; readonly current: Entry | undefined };
@@ -76,17 +71,15 @@ export interface Increment {
   readonly keepTtl?: boolean | undefined;
 }
 
-/** How stored and named relate. */
+/** How the stored value or revision must relate to the given one. */
 export type CompareOperator = "equal" | "not-equal" | "less" | "greater";
 
-/** One condition of a transaction. */
 export type Compare = { readonly key: Uint8Array; readonly operator: CompareOperator } & (
   | { readonly type: "value"; readonly value: Uint8Array }
   | { readonly type: "revision"; readonly revision: number }
   | { readonly type: "exists"; readonly exists: boolean }
 );
 
-/** A conditional transaction. */
 export interface Txn {
   readonly keyspace: number;
   readonly compares: readonly Compare[];
@@ -94,17 +87,15 @@ export interface Txn {
   readonly otherwise: readonly TxnOperation[];
 }
 
-/** What one step of a transaction gave. */
 export type TxnStepResult =
   | { readonly type: "put" }
   | { readonly type: "delete"; readonly existed: boolean }
   | { readonly type: "get"; readonly entry: Entry | undefined };
 
-/** Outcome of a {@link Txn}. */
 export interface TxnResult {
   readonly succeeded: boolean;
   readonly results: readonly TxnStepResult[];
-  /** Of the writes, or of the state that was read when there were none. */
+  /** The revision of the writes, or of the state that was read if there were none. */
   readonly revision: Revision;
 }
 
@@ -120,7 +111,7 @@ export interface ScanRequest {
   /** Keys to stop after. */
   readonly limit: number;
   readonly keysOnly: boolean;
-  /** Of an earlier page of the same range and direction. */
+  /** It comes from an earlier page of the same range and direction. */
   readonly cursor: Uint8Array;
   /** Keys per page at most. */
   readonly pageSize: number;

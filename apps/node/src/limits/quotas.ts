@@ -38,9 +38,9 @@ interface Limited {
   readonly number: number;
   readonly quota: Quota;
   readonly rate: KeyspaceRate;
-  /** The newest that peers have reported, by shard. */
+  /** The newest count that peers have reported for each shard. */
   readonly samples: Map<number, Sample>;
-  /** By node. A peer that does not answer has none. */
+  /** The calls per second at each peer that answers. */
   readonly demands: Map<number, number>;
 }
 
@@ -198,7 +198,7 @@ export class Quotas {
       const answer = await calls.call(peer, "usage", new Uint8Array(0), { timeoutMs: askMs });
       return decodeJson(reportSchema, answer);
     } catch {
-      // Its last samples stand until another replica reports newer ones.
+      // The peer's last samples stand until another replica reports newer ones.
       return [];
     }
   }
@@ -234,7 +234,7 @@ function countSlice(usage: ShardUsage | undefined): boolean {
   try {
     return usage?.countSlice() ?? false;
   } catch {
-    // Its store is closing or has failed, which the replica reports itself.
+    // The store is closing or has failed, which the replica reports itself.
     return false;
   }
 }

@@ -7,7 +7,6 @@ class TokenBucket {
   #tokens = 0;
   #filledMs = -Infinity;
 
-  /** @returns whether there was a token */
   take(perSecond: number, nowMs: number): boolean {
     const earned = ((nowMs - this.#filledMs) * perSecond) / 1_000;
     this.#tokens = Math.min(Math.max(1, perSecond), this.#tokens + earned);
@@ -21,7 +20,7 @@ class TokenBucket {
 /** A bucket that was not used for this long is full, and can be forgotten. */
 const REFILL_MS = 1_000;
 
-/** Enforces `--max-client-rate`. It remembers only the clients of the last two seconds in which there were calls. */
+/** Enforces `--max-client-rate`. It remembers only the clients of the last two busy seconds. */
 export class ClientRates {
   readonly #perSecond: number;
   readonly #clock: Pick<Clock, "monotonicMs">;

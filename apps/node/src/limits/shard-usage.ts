@@ -61,7 +61,7 @@ export class ShardUsage {
     }
   }
 
-  /** To be called before the write shows in the store. `null` removes the key. */
+  /** It must be called before the write shows in the store. `null` removes the key. */
   noteWrite(storeKey: Uint8Array, stored: Uint8Array | null): void {
     if (this.#counts.size === 0) return;
     const count = this.#counts.get(keyspaceOf(storeKey));

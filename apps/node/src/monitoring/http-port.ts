@@ -26,7 +26,6 @@ export interface Page {
 }
 
 interface HttpPortDeps {
-  /** By path. */
   readonly pages: ReadonlyMap<string, () => Page | Promise<Page>>;
   readonly clock: Pick<Clock, "schedule">;
   readonly logger: Logger;

@@ -39,7 +39,7 @@ export class Spans {
     return isSpanContextValid(tracer().startSpan("probe", {}, ROOT_CONTEXT).spanContext());
   }
 
-  /** Exports what is left before the process exits. A collector that is down cannot prevent that. */
+  /** Exports what is left before the process exits, but waits for a collector only briefly. */
   flush(): Promise<void> {
     const provider = (trace.getTracerProvider() as RegisteredProvider).getDelegate?.();
     return new Promise((resolve) => {

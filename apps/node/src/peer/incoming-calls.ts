@@ -1,6 +1,6 @@
 /**
- * The calls of one peer to this node: works on them within bounds, and sends the answers. A call counts until
- * its answer has been taken by the stream, so that a peer that calls and does not listen costs no more.
+ * Serves the calls of one peer, within bounds. A call counts until the stream has taken its answer,
+ * so a peer that calls without listening costs no more than any other.
  */
 
 import { MalformedBytes } from "@titan/platform";
@@ -11,10 +11,10 @@ import type { LinkDeps } from "./peer-calls.js";
 import { encodeError, type PeerRecord, RECORD } from "./peer-record.js";
 import type { QueuedRecord, SendQueue } from "./send-queue.js";
 
-/** Refusals that wait to be sent; who causes more does not play by the rules. */
+/** A peer that leaves more refusals unread is broken, and its stream is ended. */
 const MAX_WAITING_REFUSALS = 65_536;
 
-/** Deadline and cancellation of a call that came in. A signal is made only for those who look at it. */
+/** The limits of an incoming call. Its signal is made only if somebody asks for it. */
 class IncomingCall implements CallLimits {
   readonly timeoutMs: number;
   #controller: AbortController | undefined;
@@ -38,11 +38,11 @@ class IncomingCall implements CallLimits {
   }
 }
 
-/** Of one stream, as sequences mean nothing beyond it. */
+/** There is one for each stream, since sequences mean nothing beyond a stream. */
 export class IncomingCalls {
   readonly #deps: LinkDeps;
   readonly #queue: SendQueue;
-  /** By sequence: one stream is of one life of the calling process. */
+  /** The calls under way, by sequence. */
   readonly #running = new Map<number, IncomingCall>();
   #epoch: number | undefined;
   #bytes = 0;
@@ -103,7 +103,7 @@ export class IncomingCalls {
     });
   }
 
-  /** The stream is gone, and with it whoever waits for the answers. */
+  /** Cancels all calls, because nobody is left to read their answers. */
   cancelAll(): void {
     for (const call of this.#running.values()) call.cancel();
   }

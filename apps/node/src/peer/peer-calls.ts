@@ -29,12 +29,12 @@ export const PEER_METHODS = {
 
 export type PeerMethod = keyof typeof PEER_METHODS;
 
-/** Calls that wait for something to happen. They change nothing, and may be asked again elsewhere. */
+/** These calls wait for an event and change nothing, so they may be made again elsewhere. */
 export const WAITING_METHODS: ReadonlySet<number> = new Set([PEER_METHODS.changes]);
 
 /**
- * Answers a call. Errors that are `KvError`s come out at the caller as such, with code, outcome and metadata; any
- * other is logged here and comes out as `INTERNAL` with outcome "unknown".
+ * Answers a call. A `KvError` reaches the caller as it is; any other error is logged here and
+ * becomes `INTERNAL` with the outcome "unknown".
  * @param from the caller's node number
  */
 export type PeerHandler = (
@@ -43,16 +43,16 @@ export type PeerHandler = (
   limits: CallLimits,
 ) => Promise<Uint8Array>;
 
-/** See {@link PEER_METHODS}. Calls of one turn to one peer travel together. */
+/** The calls of one turn to one peer travel together. */
 export interface PeerCalls {
-  /** To be called once per method, before the transport starts. */
+  /** It must be called once per method, before the transport starts. */
   serve(method: PeerMethod, handler: PeerHandler): void;
   /**
-   * @throws KvError `PEER_UNREACHABLE` with outcome "not-applied" when the call was never sent, "unknown" when the way
-   *   was lost under it; `TIMED_OUT` (unknown); `OVERLOADED` (not-applied) when too many bytes wait for this peer
+   * @throws KvError `PEER_UNREACHABLE` ("not-applied" if the call was never sent), `TIMED_OUT`, or
+   *   `OVERLOADED` when too much waits for this peer
    */
   call(to: number, method: PeerMethod, body: Uint8Array, limits: CallLimits): Promise<Uint8Array>;
-  /** Whether a call has a way to go now. */
+  /** Whether a call could be sent now. */
   isReachable(to: number): boolean;
 }
 
@@ -64,7 +64,7 @@ export const DEFAULT_PEER_LIMITS = {
   calls: 65_536,
   /** Bytes of calls and answers that wait to be sent. */
   queuedBytes: 64 * MIB,
-  /** The peer's calls that are being worked on or whose answers wait to be sent, and their bytes. */
+  /** The peer's calls that are under way or whose answers are unsent, and their bytes. */
   incomingCalls: 16_384,
   incomingBytes: 64 * MIB,
   /** Bytes of one call or answer. */

@@ -1,4 +1,4 @@
-/** All that goes on between this node and one peer: calls in both directions. */
+/** The calls between this node and one peer, in both directions. */
 
 import { MalformedBytes } from "@titan/platform";
 import type { CallLimits } from "../call-limits.js";
@@ -14,11 +14,10 @@ const MAX_U32 = 2 ** 32 - 1;
 export class PeerLink {
   readonly #deps: LinkDeps;
   readonly #queue: SendQueue;
-  /** By sequence, in the order of the calls. */
   readonly #calls = new Map<number, OutgoingCall>();
   #sequence = 0;
   #isUp = false;
-  /** The peer's stream that counts: a later one takes its place. */
+  /** The peer's current stream. A later one replaces it. */
   #incoming: IncomingCalls | undefined;
   /** The peer is stopping and takes no more calls. */
   #isPeerStopping = false;
@@ -62,7 +61,7 @@ export class PeerLink {
     });
   }
 
-  /** Gives up what has had its time. @returns the next deadline; Infinity if no call is left */
+  /** Times out the calls that are due. @returns the next deadline; Infinity if no call is left */
   sweep(nowMs: number): number {
     let nextMs = Infinity;
     for (const call of this.#calls.values()) {
@@ -80,8 +79,8 @@ export class PeerLink {
   }
 
   /**
-   * Says to the peer that this node is stopping. Resolves when the peer has the answers to all its calls, so that none
-   * has an open outcome because of it; or when the way to it is lost. Never rejects, and may take for ever.
+   * Tells the peer that this node is stopping. Resolves once the peer has all its answers, so that
+   * none has an unknown outcome, or the connection is lost. Never rejects, and may take for ever.
    */
   async drain(): Promise<void> {
     if (!this.isReachable) return;
@@ -166,11 +165,11 @@ export class PeerLink {
       }
       case RECORD.stop:
         this.#isPeerStopping = true;
-        // It would wait for what they wait for.
+        // The peer would otherwise have to wait for these calls before it can stop.
         for (const call of this.#calls.values()) {
           if (WAITING_METHODS.has(call.method)) call.giveUp("it is stopping");
         }
-        // Behind all calls that were made, so that the peer knows them to be all.
+        // This goes after all calls that were made, so the peer knows that no more follow.
         this.#signal(RECORD.stopped);
         return;
       case RECORD.stopped:
@@ -180,7 +179,7 @@ export class PeerLink {
 
   #waiting({ epoch, sequence }: PeerRecord): OutgoingCall | undefined {
     const call = epoch === this.#deps.epoch ? this.#calls.get(sequence) : undefined;
-    // An answer to a call that was never sent is none.
+    // An answer to a call that was never sent is ignored.
     if (call?.isSent === true) return call;
     this.#deps.stats.strayAnswers += 1;
     return undefined;
@@ -217,13 +216,13 @@ interface OutgoingCallInit {
   readonly deadlineMs: number;
   readonly resolve: (body: Uint8Array) => void;
   readonly reject: (error: unknown) => void;
-  /** The call is over, in whatever way. */
+  /** Called when the call has ended, in whatever way. */
   readonly onOver: (call: OutgoingCall) => void;
-  /** The caller does not wait any more, and the peer may be working on it. */
+  /** Called when the caller stops waiting while the peer may be working on the call. */
   readonly onGivenUp: (call: OutgoingCall) => void;
 }
 
-/** A call of this node to a peer, from the moment that it is queued until it is answered or given up. */
+/** A call to a peer, from being queued until it is answered or given up. */
 class OutgoingCall implements QueuedRecord {
   readonly kind = RECORD.request;
   readonly epoch: number;
@@ -232,7 +231,7 @@ class OutgoingCall implements QueuedRecord {
   readonly timeoutMs: number;
   readonly body: Uint8Array;
   readonly deadlineMs: number;
-  /** It may have reached the peer. */
+  /** Whether it may have reached the peer. */
   isSent = false;
   #isOver = false;
   readonly #init: OutgoingCallInit;
@@ -269,12 +268,12 @@ class OutgoingCall implements QueuedRecord {
     if (this.#end()) this.#init.reject(error);
   }
 
-  /** The way to the peer is gone. */
+  /** Fails the call because the connection is gone. */
   onLost(why: string): void {
     if (!this.#isOver) this.fail(this.#lost(why));
   }
 
-  /** The peer is about to go, and is not to work on this any more. */
+  /** Fails the call, and tells the peer to stop working on it. */
   giveUp(why: string): void {
     if (!this.#isOver) this.#giveUp(this.#lost(why));
   }

@@ -1,8 +1,6 @@
 /**
- * Calls between nodes over the streams of their Raft transport. {@link PeerNetwork.wrap} gives the transport
- * that a RaftHost takes: streams with our header are ours, all else goes through.
- *
- * A call is lost, never repeated: who calls knows whether repeating is safe.
+ * Calls between nodes, over streams of their Raft transport. A lost call is never repeated here:
+ * only the caller knows whether that is safe.
  */
 
 import type { Random } from "@titan/bitcask";
@@ -26,9 +24,9 @@ import { PeerLink } from "./peer-link.js";
 import { PEER_STREAM_HEADER } from "./peer-record.js";
 
 interface PeerNetworkDeps {
-  /** Of this node. */
+  /** The number of this node. */
   readonly nodeNumber: number;
-  /** Not started; see {@link PeerNetwork.transport}. */
+  /** It must not have been started. */
   readonly transport: Transport;
   readonly clock: Timers;
   readonly random: Random;
@@ -42,7 +40,7 @@ interface PeerNetworkDeps {
 const SWEEP_MS = 25;
 
 export class PeerNetwork implements PeerCalls {
-  /** To be given to the RaftHost, which starts and closes it. */
+  /** The RaftHost has to be given this one, and starts and closes it. */
   readonly transport: Transport;
   readonly stats = new PeerStats();
   readonly #deps: PeerNetworkDeps;
@@ -87,8 +85,8 @@ export class PeerNetwork implements PeerCalls {
   }
 
   /**
-   * Tells all peers that this node is stopping and answers what they have asked. To be called before the transport is
-   * closed, which cuts off what is under way.
+   * Tells all peers that this node is stopping, and answers what they have asked. It must run
+   * before the transport is closed.
    * @returns false when some peer had not heard all its answers in time
    */
   async drain(timeoutMs: number): Promise<boolean> {
@@ -158,7 +156,7 @@ export class PeerNetwork implements PeerCalls {
     if (known !== undefined) return known;
     const shared = { limits: this.#limits, stats: this.stats, handlers: this.#handlers };
     const link = new PeerLink({ ...this.#deps, ...shared, peer, epoch: this.#epoch });
-    // Bounded by the peers that the transport lets in.
+    // The transport lets only known peers in, which bounds this map.
     this.#links.set(peer, link);
     return link;
   }

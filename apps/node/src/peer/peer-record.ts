@@ -1,19 +1,17 @@
 /**
- * The records that nodes send each other beside Raft, one stream in each direction
- * (docs/formats/peer-calls.md):
+ * The records that nodes send each other beside Raft (docs/formats/peer-calls.md):
  *
- *     size (u32), kind (u8), epoch (u32), sequence (u32), for a request: method (u8) and timeout (u32), body
+ *     size (u32), kind (u8), epoch (u32), sequence (u32), [method (u8), timeout (u32)], body
  *
- * Epoch and sequence name a call, so an answer meant for an earlier run of a process finds no call.
+ * Epoch and sequence name a call, so an answer to an earlier run of a process finds none.
  */
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 import { KV_ERRORS, KvError, type KvErrorCode } from "../kv/kv-error.js";
 import { readMetadata, writeMetadata } from "../shard/commands/fields.js";
 
-/** Tells these streams from snapshots, and their version. */
+/** Tells these streams from those of snapshots, and names their version. */
 export const PEER_STREAM_HEADER: Uint8Array = Buffer.from("titan-peer-calls/1", "latin1");
 
-/** Numbers on the wire. */
 export const RECORD = {
   request: 1,
   answer: 2,
@@ -28,23 +26,21 @@ const HEAD_BYTES = 9;
 const REQUEST_HEAD_BYTES = HEAD_BYTES + 5;
 const MAX_U32 = 2 ** 32 - 1;
 
-/** A record before it is sent. */
 export interface PeerRecord {
   readonly kind: (typeof RECORD)[keyof typeof RECORD];
   readonly epoch: number;
   readonly sequence: number;
-  /** Of requests; 0 otherwise. */
+  /** Only requests have a method and a timeout; they are 0 otherwise. */
   readonly method: number;
   readonly timeoutMs: number;
   readonly body: Uint8Array;
 }
 
-/** Bytes that a record takes on the wire. */
 export function recordBytes({ kind, body }: PeerRecord): number {
   return SIZE_BYTES + (kind === RECORD.request ? REQUEST_HEAD_BYTES : HEAD_BYTES) + body.length;
 }
 
-/** @param bytes of all records together */
+/** @param bytes the size of all records together */
 export function encodeRecords(records: readonly PeerRecord[], bytes: number): Uint8Array {
   const chunk = Buffer.allocUnsafe(bytes);
   let at = 0;
@@ -67,7 +63,7 @@ export function encodeRecords(records: readonly PeerRecord[], bytes: number): Ui
   return chunk;
 }
 
-/** Cuts what comes in by a stream into records, wherever the stream was cut. */
+/** Cuts a stream into records, wherever its chunks end. */
 export class RecordReader {
   readonly #maxBytes: number;
   readonly #onRecord: (record: PeerRecord) => void;
@@ -76,7 +72,7 @@ export class RecordReader {
   #heldBytes = 0;
   #needed = 0;
 
-  /** @param maxBytes of a record: larger ones are not believed */
+  /** @param maxBytes a record that claims to be larger is malformed */
   constructor(maxBytes: number, onRecord: (record: PeerRecord) => void) {
     this.#maxBytes = maxBytes;
     this.#onRecord = onRecord;
@@ -150,7 +146,7 @@ function u32(bytes: Uint8Array, at: number): number {
   return low + (bytes[at + 3] ?? 0) * 2 ** 24;
 }
 
-/** Longer words are cut: they are for people. */
+/** Messages are for people, so a longer one may be cut. */
 const MAX_MESSAGE_CHARACTERS = 1024;
 
 export function encodeError(error: KvError): Uint8Array {
@@ -163,7 +159,7 @@ export function encodeError(error: KvError): Uint8Array {
 }
 
 /**
- * The error of a peer. A code that this version does not know becomes `INTERNAL`, with the outcome kept.
+ * A code that this release does not know becomes `INTERNAL`, and keeps its outcome.
  * @throws MalformedBytes
  */
 export function decodeError(bytes: Uint8Array): KvError {

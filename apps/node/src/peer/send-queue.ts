@@ -1,9 +1,6 @@
 /**
- * Records to one peer, over one stream that is opened when there is something to say. What is queued within
- * a turn leaves in one piece; while that is under way, more gathers.
- *
- * A record is told of its end once: `onSent` when the stream has taken it, or `onLost` when it was given up,
- * which says whether the stream may have taken it.
+ * Sends records to one peer, over a stream that is opened on demand. What is queued in one turn
+ * leaves in one write. Each record gets either `onSent` or `onLost`, once.
  */
 
 import { reasonOf } from "@titan/platform";
@@ -13,19 +10,19 @@ import { backoffMs } from "../waiting.js";
 import type { LinkDeps } from "./peer-calls.js";
 import { encodeRecords, PEER_STREAM_HEADER, type PeerRecord, recordBytes } from "./peer-record.js";
 
-/** A record with somebody who wants to know. */
+/** A record that wants to be told what becomes of it. */
 export interface QueuedRecord extends PeerRecord {
-  /** It need not be sent any more. */
+  /** Whether it need not be sent any more. */
   readonly isDropped?: boolean;
-  /** It has been handed to the stream: from here on it may arrive. Called before the write. */
+  /** Called before it is written to the stream. From then on it may arrive. */
   onSending?(): void;
-  /** The stream has taken it. */
+  /** Called when the write has ended, well or not. */
   onSent?(): void;
-  /** It was given up without having been handed to a stream. */
+  /** Called when it is given up without having been written. */
   onLost?(why: string): void;
 }
 
-/** What is sent in one piece, unless one record is larger. */
+/** The most bytes of one write, unless a single record is larger. */
 const MAX_PIECE_BYTES = 1024 * 1024;
 
 export class SendQueue {
@@ -40,7 +37,7 @@ export class SendQueue {
   #isClosed = false;
   /** Waits for all that is queued to be sent. */
   #onEmpty: (() => void) | undefined;
-  /** Grows when the stream is to be given up, so that one that is being opened is, too. */
+  /** It grows with each cut, so that a stream that is still being opened is given up too. */
   #generation = 0;
 
   /** @param onCut called when the stream is lost: what it had taken may or may not have arrived */
@@ -57,12 +54,12 @@ export class SendQueue {
     return this.#stream !== undefined;
   }
 
-  /** A stream could not be opened, and it is too early to try again. */
+  /** Whether a stream could not be opened, and it is too early to try again. */
   get isPausing(): boolean {
     return this.#stream === undefined && this.#deps.clock.monotonicMs() < this.#retryAtMs;
   }
 
-  /** Sends a record soon. Not bounded: see {@link SendQueue.queuedBytes}. */
+  /** The queue has no bound of its own: callers check `queuedBytes`. */
   push(record: QueuedRecord): void {
     if (this.#isClosed || this.isPausing) {
       record.onLost?.("the node cannot be reached");
@@ -75,7 +72,7 @@ export class SendQueue {
     process.nextTick(() => void this.#pump());
   }
 
-  /** The peer has come back: no need to wait. */
+  /** Ends the back-off, because the peer has come back. */
   hurry(): void {
     this.#failures = 0;
     this.#retryAtMs = -Infinity;
@@ -90,10 +87,7 @@ export class SendQueue {
     this.#lose(why);
   }
 
-  /**
-   * Sends what is queued, and then no more. Resolves when the peer has taken in all of it, or the stream is lost;
-   * never rejects.
-   */
+  /** Sends what is queued and no more. Resolves when the peer has it or the stream is lost. */
   async end(): Promise<void> {
     if (this.#isPumping) {
       await new Promise<void>((resolve) => {
@@ -101,7 +95,7 @@ export class SendQueue {
       });
     }
     this.#isClosed = true;
-    // Lost at this moment, it is no worse than before.
+    // A stream that is lost now is as good as ended.
     await this.#stream?.end().catch(() => undefined);
   }
 

@@ -1,9 +1,9 @@
 /**
- * Asks one node after another until one does what a request wants. A node that was asked never asks a third:
- * it answers `NOT_LEADER`, and names whom it follows.
+ * Asks one node after another until one serves a request. A node that is asked never asks a third:
+ * it answers `NOT_LEADER` and names its leader.
  *
- * A write is tried again only when it was certainly not applied, or when it has a write id, by which a repetition
- * is recognised. When an attempt may have been applied, so may the whole, whatever the last one says.
+ * A write is retried only if it was certainly not applied, or has a write id. Once any attempt may
+ * have been applied, the outcome of the whole is unknown, whatever the last attempt says.
  */
 
 import type { Random } from "@titan/bitcask";
@@ -23,16 +23,14 @@ export interface RoutingDeps {
   readonly random: Random;
 }
 
-/** One thing to be done about one shard. */
 export interface ShardRequest<Answer> {
   readonly shard: number;
-  /** What is asked for. */
   readonly kind: "write" | "read" | "stale-read";
-  /** A write that may be applied twice without harm, because the shard recognises it. Reads are. */
+  /** Whether a repetition is harmless: a read, or a write that the shard recognises. */
   readonly isRepeatable: boolean;
-  /** An attempt may have been applied, though it failed. */
+  /** Called when a failed attempt may have been applied. */
   onOpen?(): void;
-  /** Does it at a node: this one, or a peer. */
+  /** Makes one attempt, at this node or a peer. */
   attempt(node: number, limits: CallLimits): Promise<Answer>;
 }
 
@@ -46,12 +44,11 @@ interface Progress {
   stale: KvError | undefined;
 }
 
-/** An attempt that was made before others are looked for. */
+/** An attempt that the caller has made already, and that failed. */
 export interface FirstAttempt {
   readonly node: number;
-  /** What it ended with. */
   readonly error: unknown;
-  /** Monotonic: the request's time runs since then. */
+  /** The request's time has been running since then, by the monotonic clock. */
   readonly startedMs: number;
 }
 
@@ -64,8 +61,8 @@ const TRANSIENT: ReadonlySet<KvErrorCode> = new Set([
   "STORE_FAILED",
 ]);
 /**
- * What can be tried again is, when a node does not answer for so long: it may stand still. Each later attempt may take four times as
- * long, so that what only is slow gets its time. A single attempt at a write that must not be repeated has all that there is.
+ * A node that does not answer for this long may be frozen, so another is tried. Each later attempt
+ * gets `SLACK` times as long. A write that must not be repeated gets all the time at once.
  */
 const FIRST_READ_MS = 500;
 const FIRST_WRITE_MS = 2_000;
@@ -73,10 +70,7 @@ const SLACK = 4;
 const FIRST_PAUSE_MS = 10;
 const LONGEST_PAUSE_MS = 250;
 
-/**
- * @param first an attempt that was made already
- * @throws KvError what the last attempt ended with
- */
+/** @throws KvError what the last attempt ended with */
 export async function runAttempts<Answer>(
   { view, routes, clock, random }: RoutingDeps,
   request: ShardRequest<Answer>,
@@ -164,7 +158,6 @@ function outOfTime(shard: number, { deadline, stale, last, mayBeApplied }: Progr
   return mayBeApplied ? withUnknownOutcome(error) : error;
 }
 
-/** The same with an open outcome. */
 export function withUnknownOutcome(error: KvError): KvError {
   if (error.outcome === "unknown") return error;
   const { code, message, metadata } = error;

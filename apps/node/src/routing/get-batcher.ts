@@ -1,6 +1,6 @@
 /**
- * Gathers the linearizable gets of a turn into one read per shard, so that they share one question to the group,
- * one call to a peer, and one look at the store.
+ * Gathers the linearizable gets of a turn into one read per shard, so that they share one
+ * confirmation of the leader and one call to a peer.
  */
 
 import type { CallLimits } from "../call-limits.js";
@@ -25,11 +25,11 @@ interface Group {
   trace?: SharedTrace;
 }
 
-/** Keys of one read: their values are in memory together. */
+/** Bounds a read, since all its values are in memory together. */
 const MAX_KEYS = 128;
 const FRESH: Freshness = { type: "linearizable" };
 const MAX_KEYSPACES = 65_536;
-/** Gets whose times differ by more than twice do not share a read, which has the shortest time of all. */
+/** A read has its shortest timeout, so only gets within a factor of two share one. */
 const MAX_TIME_CLASSES = 64;
 
 export class GetBatcher {
@@ -100,7 +100,7 @@ export class GetBatcher {
   }
 }
 
-/** A value that no replica can read costs only those who ask for it: they are parted from the others step by step. */
+/** Halves a read that met damage, so that only those who ask for the damaged value fail. */
 function halvesOf(group: Group): readonly Group[] {
   const middle = Math.ceil(group.keys.length / 2);
   const part = (from: number, to: number): Group => ({

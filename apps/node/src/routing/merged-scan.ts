@@ -1,4 +1,4 @@
-/** Pages of a range over all shards, in key order: the shards' pages are fetched in parallel and merged. */
+/** Fetches the pages of a range from all shards in parallel, and merges them in key order. */
 import type { ScanEntry, ScanPage } from "../kv/requests.js";
 import type { ShardPage, ShardRange } from "../shard/shard-replica.js";
 import { behind, encodeCursor } from "./scan-range.js";
@@ -17,11 +17,9 @@ const NOTHING = new Uint8Array(0);
 const ENTRY_OVERHEAD_BYTES = 32;
 
 /**
- * The pages of a range; at least one, which may be empty. A page ends at `pageKeys` keys or when it
- * has reached `pageBytes`, so a single entry may exceed that. The last page has no cursor, unless it
- * ends at the request's limit.
+ * Yields at least one page, which may be empty. A page ends at `pageKeys` keys or on reaching
+ * `pageBytes`. The last one has no cursor, unless it ends at the request's limit.
  * @param range undefined when no key can be in it
- * @param fetchers one for each shard
  */
 export async function* mergeScan(
   range: ShardRange | undefined,
@@ -58,7 +56,7 @@ export async function* mergeScan(
   yield { entries, cursor: NOTHING };
 }
 
-/** Keeps `queue` sorted so that the cursor with the next entry is last. One at its end is dropped. */
+/** Keeps `queue` sorted with the next entry last. A cursor at its end is left out. */
 function enqueue(queue: ShardCursor[], cursor: ShardCursor, reverse: boolean): void {
   const key = cursor.entry?.key;
   if (key === undefined) return;
@@ -76,7 +74,7 @@ function enqueue(queue: ShardCursor[], cursor: ShardCursor, reverse: boolean): v
 
 export type FetchPage = (range: ShardRange) => Promise<ShardPage>;
 
-/** Holds at most two pages. */
+/** One shard's part of a scan. It fetches the next page while the current one is used. */
 class ShardCursor {
   readonly #fetch: FetchPage;
   #range: ShardRange;
@@ -90,17 +88,15 @@ class ShardCursor {
     this.#fetchBehind(range);
   }
 
-  /** The entry that is next; undefined when `fill` has to be called first, or when there is none. */
+  /** The next entry; undefined at the end, or while `isWaiting`. */
   get entry(): ScanEntry | undefined {
     return this.#page?.entries[this.#at];
   }
 
-  /** The shard's clock when the entry was read. */
   get nowMs(): number {
     return this.#page?.nowMs ?? 0;
   }
 
-  /** Goes on behind the entry. */
   advance(): void {
     this.#at += 1;
   }
@@ -127,7 +123,7 @@ class ShardCursor {
   #fetchBehind(range: ShardRange): void {
     this.#range = range;
     this.#next = this.#fetch(range);
-    // Whoever fills hears of it; a scan that ends before that does not care.
+    // `fill` reports a failure, and a scan that ends before that does not care.
     this.#next.catch(() => undefined);
   }
 }

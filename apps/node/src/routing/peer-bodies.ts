@@ -1,6 +1,6 @@
 /**
- * Bodies of the calls about shards from node to node; described in docs/formats/peer-calls.md. They come from
- * nodes of the same cluster and yet are checked: decoding throws `MalformedBytes` and nothing else.
+ * The bodies of the calls about shards between nodes (docs/formats/peer-calls.md). Decoding trusts
+ * no peer, and throws nothing but `MalformedBytes`.
  */
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
 import type { ScanEntry } from "../kv/requests.js";
@@ -75,7 +75,7 @@ export function decodeRead(body: Uint8Array): ReadCall {
   return { shard, keyspace, keys, freshness };
 }
 
-/** What an answer to a read may take, unless its first entry alone is larger: the rest is asked for again. */
+/** Bounds the answer to a read, unless one entry is larger. The rest is asked for again. */
 const MAX_READ_BYTES = 8 * 1024 * 1024;
 
 /** Encodes the first entries, at least one, as many as there is room for. */

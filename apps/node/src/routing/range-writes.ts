@@ -7,7 +7,7 @@
  *    a write id, one shard records the plan, and every retry follows the plan recorded first.
  * 2. share: the shards take their shares in parallel. A share is a number of keys, not a list, so a
  *    taker that comes second gets the next keys of that shard.
- * 3. whole: if that gave nothing, the shards that had free keys are asked in turn until one has some.
+ * 3. whole: if that gave nothing, the shards that had free keys are asked in turn.
  *
  * Shards remember their answers to a write id, so a retry takes the same path to the same entries.
  * A take that removes keys succeeds only if its answer has every entry that it can have removed.

@@ -1,8 +1,6 @@
 /**
- * Serves requests on keys and values wherever their shards live: at a replica of this node, or by a call to
- * another. Knows no wire format of clients.
- *
- * All failures are `KvError`s, whose outcome says whether a write may have been applied.
+ * Serves requests on keys wherever their shards live: at a replica of this node, or by a call to
+ * another. All failures are `KvError`s, whose outcome says whether a write may have been applied.
  */
 
 import type { Random } from "@titan/bitcask";
@@ -38,10 +36,9 @@ import { HistoryFeeds } from "./watch/history-feed.js";
 import { HistoryReader } from "./watch/history-reader.js";
 import { ShardWatch, type Watch, type WatchDeps, type WatchRequest } from "./watch/watch.js";
 
-/** How a read is to be served. */
 export interface ReadLevel {
   readonly consistency: "linearizable" | "stale";
-  /** Of a stale read; 0: any age. */
+  /** The greatest age of a stale read; 0 means any. */
   readonly maxStalenessMs: number;
   /** Revisions that the answer has to include, by shard. */
   readonly atLeast: ReadonlyMap<number, number>;
@@ -53,14 +50,13 @@ export const LINEARIZABLE: ReadLevel = {
   atLeast: new Map(),
 };
 
-/** Bytes of pages that a scan holds for all shards together, about. */
+/** A scan holds about this many bytes of pages for all shards together. */
 const SCAN_BYTES = 4 * 1024 * 1024;
 const LEAST_PAGE_BYTES = 16 * 1024;
 const LEAST_PAGE_KEYS = 16;
 const SESSION_ID_BYTES = 16;
 
 export class Router {
-  /** Takes and range deletions. */
   readonly ranges: RangeWrites;
   readonly #features: FeatureGate;
   readonly #random: Random;
@@ -99,12 +95,11 @@ export class Router {
     return this.#table.keyspace(name);
   }
 
-  /** The shard that holds a key. */
   shardOf(key: Uint8Array): number {
     return this.#table.shardOf(key);
   }
 
-  /** Number of the node that leads a shard, where that is another one that is known. */
+  /** The number of the node that leads a shard, if that is known and is another node. */
   leaderElsewhere(shard: number): number | undefined {
     return this.#routes.likelyLeader(shard);
   }
@@ -131,7 +126,7 @@ export class Router {
     return { entry, nowMs, shardRevision, shard };
   }
 
-  /** @throws KvError `KEY_EMPTY`, `KEY_TOO_LARGE`, `VALUE_TOO_LARGE`, `FIELD_INVALID` (ttl_ms), and those of routing */
+  /** @throws KvError those of `checkPut` and of routing */
   async put(
     request: Omit<PutOperation, "type">,
     call: WriteCall,
@@ -150,9 +145,8 @@ export class Router {
   }
 
   /**
-   * Checks a write of one key, waits for the feature level that it needs, and has its shard apply it.
+   * Checks a write of one key, waits for the feature level that it needs, and proposes it.
    * @param what names the write in the error about a level that is not reached
-   * @throws KvError `CLUSTER_STATE`, those of the write's checks and of routing, and what the shard refuses
    */
   async write<Write extends ShardWrite & { readonly key: Uint8Array }>(
     body: Write,
@@ -220,9 +214,9 @@ export class Router {
   }
 
   /**
-   * Writes together. On several shards only with `allowNonAtomic`: then each shard's part is atomic.
-   * @returns one position for each shard that was written, in their order
-   * @throws KvError `CROSS_SHARD`, `BATCH_TOO_LARGE`, and those of put; see {@link settleParts} for a part that failed
+   * Over several shards it needs `allowNonAtomic`, and each shard's part is atomic by itself.
+   * @returns one position for each shard that was written
+   * @throws KvError `CROSS_SHARD`, `BATCH_TOO_LARGE`, and as `put` and {@link settleParts}
    */
   async batch(
     operations: readonly WriteOperation[],
@@ -263,10 +257,10 @@ export class Router {
     const asked = this.#table.shardsOf(request);
     const shards = asked.length;
     const most = request.limit > 0 ? Math.min(pageKeys, request.limit) : pageKeys;
-    // Keys are spread evenly over shards, by their hashes: a little more than its share spares most second calls.
+    // Keys spread evenly over shards, so a little more than a share spares most second calls.
     const share = shards === 1 ? most : Math.ceil((most / shards) * 1.5) + LEAST_PAGE_KEYS;
     const page = {
-      // One more than is asked for: so it is known whether any is left.
+      // One key more than is asked for shows whether any is left.
       maxKeys: Math.min(share, most + 1),
       maxBytes: Math.max(LEAST_PAGE_BYTES, Math.ceil(Math.min(scanPageBytes, SCAN_BYTES / shards))),
       keysOnly: request.keysOnly,
@@ -355,7 +349,7 @@ export class Router {
   }
 }
 
-/** Ends what works for pages when nobody takes them any more. */
+/** Cancels the fetches when nobody takes the pages any more. */
 async function* endedWith<Page>(
   pages: AsyncGenerator<Page, void, undefined>,
   end: SharedEnd,
@@ -367,13 +361,12 @@ async function* endedWith<Page>(
   }
 }
 
-/** A position in one shard's history. */
 interface ShardPosition {
   readonly shard: number;
   readonly revision: Revision;
 }
 
-/** The operations by shard, each in their order. */
+/** Groups the operations by shard, keeping their order. */
 function partsOf(
   operations: readonly WriteOperation[],
   shardOf: (key: Uint8Array) => number,
@@ -400,9 +393,9 @@ function crossShard(what: string, shards: Iterable<number>): KvError {
 }
 
 /**
- * The positions that a non-atomic batch got, in order of shards.
- * @throws KvError when a part failed: that failure, with an open outcome unless no part can have been applied; its
- *   metadata say which shards `applied` their part (with the revision), and which `failed`
+ * Waits for the parts of a non-atomic batch, and returns their positions by shard.
+ * @throws KvError the first failure, with an unknown outcome if any part may have been applied; its
+ *   metadata list the shards that `applied` their part and those that `failed`
  */
 async function settleParts(
   parts: readonly { readonly shard: number; readonly done: Promise<Revision> }[],

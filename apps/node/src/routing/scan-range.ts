@@ -1,8 +1,6 @@
 /**
- * Bounds of scans, in keys of one keyspace, and where a scan goes on.
- *
- * A cursor is opaque to callers: byte 0 is its version, 1; byte 1 the direction, 0 forward or 1 reverse;
- * then the last key of the page. The next page begins behind that key.
+ * The bounds of scans, and their cursors. A cursor is opaque to callers: a version (1), the
+ * direction (0 forward, 1 reverse), and the last key of the page.
  */
 
 import { invalidField } from "../kv/kv-error.js";
@@ -14,12 +12,10 @@ const CURSOR_VERSION = 1;
 const CURSOR_HEADER_BYTES = 2;
 const NOTHING = new Uint8Array(0);
 
-/** Which keys are meant; empty byte strings mean "not set". */
+/** The keys from `start` up to but not including `end` that have `prefix`. Empty means not set. */
 export interface KeyBounds {
   readonly prefix: Uint8Array;
-  /** First key, included. */
   readonly start: Uint8Array;
-  /** End, not included. */
   readonly end: Uint8Array;
 }
 
@@ -95,17 +91,17 @@ function decodeCursor(cursor: Uint8Array, reverse: boolean): Uint8Array {
   return key;
 }
 
-/** `bytes` stands for an end, which comes before `other`. */
+/** Whether the end `bytes` is set and comes before `other`. */
 function isBefore(bytes: Uint8Array, other: Uint8Array): boolean {
   return bytes.length > 0 && Buffer.compare(bytes, other) < 0;
 }
 
-/** The smallest byte string greater than every one that begins with `prefix`; empty when there is none. */
+/** The least byte string above all that begin with `prefix`; empty if there is none. */
 function successor(prefix: Uint8Array): Uint8Array {
   let length = prefix.length;
   while (length > 0 && prefix[length - 1] === 0xff) length -= 1;
   if (length === 0) return NOTHING;
-  // A copy: `slice` of a Buffer is a view.
+  // It has to be copied, since `slice` of a Buffer is a view.
   const next = Uint8Array.from(prefix.subarray(0, length));
   next[length - 1] = (next[length - 1] ?? 0) + 1;
   return next;

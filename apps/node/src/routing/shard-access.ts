@@ -34,7 +34,6 @@ export class ShardAccess {
     this.#view = view;
   }
 
-  /** @returns the encoded result */
   propose(
     node: number,
     shard: number,
@@ -101,7 +100,7 @@ function decoded<Answer>(node: number, decode: () => Answer): Answer {
   }
 }
 
-/** Answers to reads only: nothing was changed. */
+/** Only answers to reads are decoded here, so nothing was changed. */
 function malformed(node: number, cause?: Error): KvError {
   const message = `node ${node} gave an answer that is none`;
   return new KvError({ code: "INTERNAL", message }, { cause });
@@ -114,15 +113,14 @@ function replicaOf(view: Pick<ClusterView, "replica">, shard: number): ShardRepl
 }
 
 /**
- * Answers the calls of peers about shards from the replicas of this node. What came by a call is never passed
- * on: where it cannot be answered, the peer is told who leads.
- * To be called once, before the peers' transport starts.
+ * Answers the peers' calls about shards from this node's replicas, and never passes one on. It must
+ * be called once, before the transport starts.
  */
 export function servePeers(
   peers: Pick<PeerCalls, "serve">,
   view: Pick<ClusterView, "replica">,
 ): void {
-  // Writes and reads look at no signal: what they do is short, and making one for each costs more.
+  // Writes and reads are short, so they take no signal: making one would cost more.
   peers.serve("propose", async (_from, body, { timeoutMs, trace }) => {
     const { shard, command } = checked(() => decodeProposal(body));
     const replica = replicaOf(view, shard);

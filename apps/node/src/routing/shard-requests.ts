@@ -21,17 +21,15 @@ import {
 } from "./attempts.js";
 import type { ReadCall, ScanCall } from "./peer-bodies.js";
 
-/** A write with what all writes have. */
 export interface WriteCall {
   readonly keyspace: MapKeyspace;
   readonly writeId: WriteId | undefined;
   readonly limits: CallLimits;
 }
 
-/** What one shard answered. */
 export type Located<Answer> = Answer & { readonly shard: number };
 
-/** A refusal speaks of one attempt; one before it may have been applied. @throws KvError with an open outcome */
+/** A refusal speaks of one attempt only, and an earlier one may have been applied. */
 function refuseWithUnknownOutcome(result: Uint8Array): Uint8Array {
   try {
     decodeResult(result);
@@ -71,7 +69,7 @@ export class ShardRequests {
     if (node === undefined || (node === view.nodeNumber && !isHere)) {
       return this.#search(shard, { command, isRepeatable }, limits).then(toAnswer);
     }
-    // The shortest ways, with nothing around them that is needed only when they fail.
+    // The first attempt goes directly, without the state that only retries need.
     const startedMs = clock.monotonicMs();
     const done = isHere
       ? replica.propose(command, limits)
@@ -83,7 +81,6 @@ export class ShardRequests {
     );
   }
 
-  /** @returns an entry for each key */
   read(call: ReadCall, limits: CallLimits): Promise<readonly ReadEntry[]> {
     return this.#atAnyReplica(call, limits, (node, left) =>
       this.#deps.access.read(node, call, left),

@@ -4,11 +4,10 @@ import type { PeerCalls } from "../peer/peer-calls.js";
 import type { ShardReplica } from "../shard/shard-replica.js";
 
 export interface ClusterView {
-  /** Of this node. */
+  /** The number of this node. */
   readonly nodeNumber: number;
-  /** Tells how far apart the nodes are. @default 0, close together */
+  /** The election timeout, which tells how far apart the nodes are. @default 0 */
   readonly electionMs?: number;
-  /** The newest map that this node knows. */
   readonly map: ClusterMap;
   /** The replica of a shard on this node, if it has one that runs. */
   replica(shard: number): ShardReplica | undefined;
@@ -27,7 +26,7 @@ export interface Tried {
 
 export class ShardRoutes {
   readonly #view: ClusterView;
-  /** The node that last did what only a leader does. Bounded by the number of shards. */
+  /** The node that last led each shard. */
   readonly #leaders = new Map<number, number>();
 
   constructor(view: ClusterView) {
@@ -44,7 +43,7 @@ export class ShardRoutes {
     if (this.#leaders.get(shard) === node) this.#leaders.delete(shard);
   }
 
-  /** As {@link ShardRoutes.leader} before anything was tried, but only a peer that is known to have led. */
+  /** The peer that is known to lead and can be reached, if there is one. */
   likelyLeader(shard: number): number | undefined {
     const node = this.#view.replica(shard)?.leader ?? this.#leaders.get(shard);
     if (node === undefined || node === this.#view.nodeNumber) return undefined;
@@ -52,9 +51,8 @@ export class ShardRoutes {
   }
 
   /**
-   * The node that is most likely the leader among those that were not asked yet; undefined when there is none.
-   * Order: who was named by the last answer, this node's replica and whom it follows, who led last, then as the
-   * map has it, reachable nodes before the others.
+   * The likeliest leader among the nodes not asked yet: the one that the last answer named, this
+   * node or its replica's leader, the last known leader, then the map's order with reachable first.
    */
   leader(shard: number, tried: Tried): number | undefined {
     const { nodeNumber } = this.#view;
@@ -66,7 +64,7 @@ export class ShardRoutes {
     return this.#byMap(shard, tried);
   }
 
-  /** As {@link ShardRoutes.leader}, for what any replica does: this node first. */
+  /** As `leader`, for a request that any replica serves: this node comes first. */
   any(shard: number, tried: Tried): number | undefined {
     const { nodeNumber } = this.#view;
     const isHere = this.#view.replica(shard) !== undefined;

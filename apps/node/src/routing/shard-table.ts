@@ -9,7 +9,7 @@ import type { ClusterView } from "./shard-routes.js";
 
 export class ShardTable {
   readonly #view: Pick<ClusterView, "map">;
-  /** What the ranges were made of; maps are immutable. */
+  /** The map from which the ranges and keyspaces were made. */
   #map: ClusterMap | undefined;
   #ranges = TokenRanges.even(1);
   #keyspaces: ReadonlyMap<string, MapKeyspace> = new Map();
@@ -22,7 +22,6 @@ export class ShardTable {
     return this.#view.map.clusterId;
   }
 
-  /** Shards are numbered from 0 to below this. */
   get count(): number {
     return this.#view.map.shards.length;
   }

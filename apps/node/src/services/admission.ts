@@ -12,7 +12,7 @@ interface AdmissionLimits {
   readonly concurrentRequests: number;
   /** Of `concurrentRequests`, how many may be scans. */
   readonly concurrentScans: number;
-  /** Watches beside them, which mostly wait. @default 4096 */
+  /** Watches mostly wait, so they are counted apart from requests. @default 4096 */
   readonly concurrentWatches?: number;
   /** Bytes of keys and values of all requests under way. One request alone may exceed it. */
   readonly requestBytes: number;
@@ -51,7 +51,6 @@ export class Admission {
     setMaxListeners(0, this.#stopping.signal);
   }
 
-  /** Requests under way. */
   get requests(): number {
     return this.#requests.total;
   }
@@ -67,7 +66,7 @@ export class Admission {
     this.#stopping.abort(error);
   }
 
-  /** Throws when requests are refused. For requests that are answered within the turn. */
+  /** Throws once the node has stopped taking requests. */
   check(): void {
     if (this.#refusal !== undefined) throw this.#refusal;
   }

@@ -1,6 +1,6 @@
 /**
- * How long a call may take. nice-grpc tells a handler when a deadline has passed, and not when it will; so an
- * interceptor leaves the time that is left among the call's metadata, under a name that no client can use.
+ * nice-grpc tells a handler when a deadline has passed, but not when it will. So an interceptor
+ * puts the time that is left into the call's metadata, replacing whatever the client sent there.
  */
 import {
   type ServerInterceptingCallInterface,
@@ -10,13 +10,13 @@ import {
 import type { CallContext } from "nice-grpc";
 
 const HEADER = "titan-internal-time-left-ms";
-/** Kept back of a client's time, so that an answer that says why reaches it before it gives up. */
+/** This much of a client's time is kept back, so that the answer reaches it before it gives up. */
 const SHARE_FOR_THE_WAY = 0.1;
 const MOST_FOR_THE_WAY_MS = 100;
 
 /**
- * grpc-js counts deadlines in 32 bits: one beyond 24 days comes out as long past. No other is over for so long when its call
- * comes.
+ * grpc-js counts deadlines in 32 bits, so one beyond 24 days comes out as long past. A real
+ * deadline is never this far past when its call arrives.
  */
 const MISCOUNTED_MS = 1_000;
 
@@ -30,7 +30,7 @@ function ignoreDeadline(call: ServerInterceptingCallInterface): void {
   };
 }
 
-/** To be put around every call. @param wallMs milliseconds since the Unix epoch, as gRPC counts deadlines */
+/** @param wallMs milliseconds since the Unix epoch, as gRPC counts deadlines */
 export function tellTimeLeft(wallMs: () => number): ServerInterceptor {
   return (_method, call) => {
     const isMiscounted = Number(call.getDeadline()) - wallMs() < -MISCOUNTED_MS;
@@ -58,7 +58,7 @@ export function timeLeft({ metadata }: Pick<CallContext, "metadata">, mostMs: nu
   return spare(Number(text), mostMs);
 }
 
-/** Of the time that a client gives a call, what the call may take here, and no more than `mostMs`. */
+/** The part of a client's time that the call may take here, and at most `mostMs`. */
 export function spare(leftMs: number, mostMs: number): number {
   const spareMs = Math.min(leftMs * SHARE_FOR_THE_WAY, MOST_FOR_THE_WAY_MS);
   return Math.max(0, Math.min(mostMs, leftMs - spareMs));

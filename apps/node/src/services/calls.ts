@@ -1,8 +1,6 @@
 /**
- * What surrounds every call: a refusal of bytes that are no message, access control, admission,
- * and errors. Calls with one answer pass through `#run`, and streams through `#stream`.
- *
- * Plain functions and not nice-grpc middleware, which would wrap each call in an async generator more.
+ * What surrounds every call: a check of its form, access control, admission and errors. These are
+ * plain functions, since nice-grpc middleware would wrap each call in another async generator.
  */
 import type { Methods } from "@titan/proto";
 import type { CallContext, Metadata } from "nice-grpc";
@@ -57,30 +55,27 @@ export type ResponseOf<Name extends MethodName> = ReturnType<
   Methods[Name]["responseType"]["decode"]
 >;
 
-/** A unary method as nice-grpc takes it. */
 export type Unary<Request, Response> = (
   request: Request,
   context: CallContext,
 ) => Promise<Response>;
 
-/** A server-streaming method as nice-grpc takes it. */
 type Streaming<Request, Response> = (
   request: Request,
   context: CallContext,
 ) => AsyncGenerator<Response, void, undefined>;
 
-/** A method with streams in both directions as nice-grpc takes it. */
 type Duplex<Request, Response> = (
   requests: AsyncIterable<Request>,
   context: CallContext,
 ) => AsyncGenerator<Response, void, undefined>;
 
-/** What came of a call that came with others. */
+/** The answer or failure of a call, as a value. */
 type PipelinedResult<Answer> =
   | { readonly type: "answer"; readonly answer: Answer }
   | { readonly type: "failure"; readonly failure: FailureStatus };
 
-/** Stands where a request would be when its bytes were no message. */
+/** Stands in for a request whose bytes were no message. */
 class MalformedRequest {
   readonly problem: string;
   constructor(problem: string) {
@@ -93,8 +88,8 @@ interface Method {
 }
 
 /**
- * A definition whose methods get malformed bytes as a request that every wrapper below refuses with
- * `FIELD_INVALID`. Left to itself gRPC answers them with a bare INTERNAL, as if the server had failed.
+ * Turns malformed bytes into a request that is refused with `FIELD_INVALID`. gRPC itself would
+ * answer with a bare INTERNAL, as if the server had failed.
  */
 export function withMalformedRequests<
   Definition extends { readonly methods: Readonly<Record<string, Method>> },
@@ -118,7 +113,7 @@ async function raiseOfStream(
   error: unknown,
   context: CallContext,
 ): Promise<never> {
-  // gRPC's own word for it is CANCELLED; it is no defect to be logged.
+  // The client has cancelled, which is no defect to be logged.
   if (context.signal.aborted) throw context.signal.reason;
   return errors.raise(error, "read", context);
 }
@@ -142,7 +137,7 @@ interface Work<Request, Response, Given> {
   serve(request: Request, given: Given, caller: Caller): Response | Promise<Response>;
 }
 
-/** Makes methods of what serves them. */
+/** Wraps handlers as gRPC methods: checks the request, applies admission, maps errors. */
 export class Calls {
   readonly #admission: Admission;
   readonly #errors: RpcErrors;
@@ -161,7 +156,7 @@ export class Calls {
     this.#monitor = monitor;
   }
 
-  /** A read that is answered within the turn, or nearly, and so never adds to the work under way. */
+  /** A read that is answered almost at once, and so does not count as work under way. */
   read<Request, Response>(
     serve: (request: Request, context: CallContext, caller: Caller) => Response | Promise<Response>,
   ): Unary<Request, Response> {
@@ -183,7 +178,7 @@ export class Calls {
     return this.#unary(call, (context) => ({ timeoutMs: timeLeft(context, mostMs) }));
   }
 
-  /** A call on keys that came with others. Never rejects. */
+  /** Runs a call of a pipeline. Never rejects. */
   pipelined<Request, Response>(
     method: MethodName,
     caller: Caller,
@@ -204,17 +199,14 @@ export class Calls {
     return this.#admission.stopping;
   }
 
-  /**
-   * A stream of pages. It ends well only behind the last page. When the client goes away it fails, though
-   * nobody is there to be told, and what the pages hold is freed.
-   */
+  /** A stream of pages. If the client goes away it fails, and what the pages hold is freed. */
   pages<Request, Response>(serve: Streaming<Request, Response>): Streaming<Request, Response> {
     return (request, context) => this.#stream("scan", serve, request, context);
   }
 
   /**
-   * A stream that goes on until its client has enough, or the node stops: then it fails, so that the client goes
-   * on elsewhere. `serve` ends when its signal aborts.
+   * An endless stream. It fails when the node stops, so that the client goes on elsewhere. `serve`
+   * must end when its signal aborts.
    */
   watch<Request, Response>(
     serve: (request: Request, signal: AbortSignal) => AsyncGenerator<Response, void, undefined>,
@@ -222,7 +214,7 @@ export class Calls {
     const { stopping } = this.#admission;
     const untilStopped = async function* untilStopped(request: Request, context: CallContext) {
       const end = endOf(context.signal);
-      // Not `AbortSignal.any`, of which something stays with a signal that lives as long as the node.
+      // `AbortSignal.any` would leak, since `stopping` lives as long as the node.
       const stop = (): void => end.abort();
       stopping.addEventListener("abort", stop, { once: true });
       try {

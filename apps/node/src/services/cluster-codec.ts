@@ -1,4 +1,4 @@
-/** The cluster as the contract has it. */
+/** Translates between the cluster's state and the messages of the contract. */
 
 import {
   type ClusterNode,
@@ -157,7 +157,7 @@ function toShard(place: MapShard, reports: ReadonlyMap<number, NodeReport>): Wir
   };
 }
 
-/** The leader of the latest term, or else who has most. */
+/** The status of the latest leader, or else of the replica that is furthest. */
 function bestOf(statuses: readonly ShardStatus[]): ShardStatus | undefined {
   return statuses.toSorted(
     (a, b) =>

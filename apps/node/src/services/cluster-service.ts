@@ -1,4 +1,4 @@
-/** ClusterService: what the node and its cluster are and how they are, and what administers them. */
+/** ClusterService: the status of the node and its cluster, and their administration. */
 import type {
   ClusterServiceImplementation,
   GetStatusResponse,

@@ -1,4 +1,4 @@
-/** What a node shows to clients and to nodes that are not yet of its cluster: the gRPC server and what it serves. */
+/** The gRPC side of a node: the server, and the handlers of all its services. */
 
 import { hostname } from "node:os";
 import type { GetStatusResponse, HelloRequest } from "@titan/proto";
@@ -56,7 +56,7 @@ interface GrpcFrontEndDeps {
 }
 
 const MAX_HEALTH_WATCHERS = 1024;
-/** Calls of ClusterService, apart from those on keys, so that neither starves the other. */
+/** Administrative calls are admitted apart from those on keys, so neither starves the other. */
 const CLUSTER_LIMITS = { concurrentRequests: 1024, concurrentScans: 1, requestBytes: 16_777_216 };
 const INCIDENT_DIGITS = 16;
 
@@ -212,7 +212,7 @@ function selfOf(
   { nodeId, joinToken }: NodeIdentity,
   bound: { readonly grpc: string; readonly raft: string },
 ): Self {
-  // What all founders were told about this one is where they look for it.
+  // The other founders dial the addresses in `--peers`, so those are the ones to advertise.
   const listed = settings.peers.find(({ id }) => id === nodeId);
   const given = {
     grpc: settings.advertiseGrpcAddr ?? listed?.grpcAddr,

@@ -26,13 +26,11 @@ export type ContractHandlers = ServiceImplementation<{
   methods: Methods;
 }>;
 
-/** A server that listens. */
 export interface GrpcServer {
   /** `HOST:PORT` with the actual port. */
   readonly address: string;
   /**
-   * Takes no new connection, waits for calls under way, and cuts off what is left after `timeoutMs`. No connection is
-   * open afterwards.
+   * Refuses new connections, and cuts off the calls that are left after `timeoutMs`.
    * @returns whether all calls ended by themselves
    */
   close(timeoutMs: number): Promise<boolean>;
@@ -42,10 +40,6 @@ export interface GrpcServer {
 const KEEPALIVE_INTERVAL_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 10_000;
 
-/**
- * Listens on `address` (`HOST:PORT`).
- * @throws NodeError `NODE_ADDRESS`
- */
 export async function listenGrpc(
   address: string,
   handlers: ContractHandlers,
@@ -67,7 +61,7 @@ export async function listenGrpc(
     "grpc.max_concurrent_streams": settings.maxStreamsPerConnection,
     "grpc.keepalive_time_ms": KEEPALIVE_INTERVAL_MS,
     "grpc.keepalive_timeout_ms": KEEPALIVE_TIMEOUT_MS,
-    // Statistics for each call and message that nobody reads.
+    // Channelz would keep statistics for each call and message, which nobody reads.
     "grpc.enable_channelz": 0,
   });
   addServices(server, handlers);
@@ -95,7 +89,7 @@ export async function listenGrpc(
 
 function cannotListen(address: string, cause: unknown): NodeError {
   const message = reasonOf(cause);
-  // grpc-js wraps the system's words: "No address added out of total 1 resolved errors: [listen …]".
+  // grpc-js wraps the system's message: "No address added … errors: [listen …]".
   const why = /errors: \[(.+)\]$/.exec(message)?.[1] ?? message;
   const advice = why.includes("EADDRINUSE")
     ? "another server runs there: stop it, or choose another address with --grpc-addr"
@@ -133,8 +127,8 @@ function addServices(server: ReturnType<typeof createServer>, handlers: Contract
 }
 
 /**
- * For the whole process: gRPC has one logger. Its errors also reach whoever called it, so they are no more
- * than a detail here.
+ * Sends what grpc-js would print to stderr to the log, for the whole process. Its errors also reach
+ * the caller, so they are logged at the debug level.
  */
 export function logGrpcTo(logger: Logger): void {
   const say = (...words: unknown[]): void => logger.debug({ grpc: words.join(" ") }, "gRPC");
@@ -145,16 +139,15 @@ const ACCEPTED = "net.server.socket";
 const ALL_ADDRESSES: ReadonlySet<string> = new Set(["0.0.0.0", "::"]);
 
 /**
- * The connections of a server that keeps them to itself, by the channel on which Node tells of each. `@grpc/grpc-js` ends
- * connections by force only with its statistics on, which cost each call something.
- * What is connected to one address of this process.
+ * Tracks the connections to one address through Node's diagnostics channel. grpc-js can cut its
+ * connections off only with channelz on, which costs every call something.
  */
 class ServerSockets {
   readonly #sockets = new Set<Socket>();
   readonly #host: string | undefined;
   #port: number;
 
-  /** Counts from the first connection on, so it is made before the server listens. */
+  /** It must be made before the server listens, so that it sees every connection. */
   constructor(address: string) {
     const plain = hostOf(address);
     // A name may stand for several addresses.

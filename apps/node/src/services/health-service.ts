@@ -1,11 +1,10 @@
 /**
- * grpc.health.v1. The service of nice-grpc-server-health is not used, only its definition: its Watch
- * misses a change that comes while a frame is being sent, and nothing bounds its watchers.
+ * grpc.health.v1. Only the definition of nice-grpc-server-health is used: its Watch misses a change
+ * that comes while a frame is being sent, and nothing bounds its watchers.
  */
 import { type CallContext, ServerError, type ServiceImplementation, Status } from "nice-grpc";
 import { HealthDefinition } from "nice-grpc-server-health";
 
-/** What the node says of a service. */
 type Health = "serving" | "not-serving";
 
 type CheckResponse = (typeof HealthDefinition)["methods"]["check"]["responseType"];
@@ -16,12 +15,12 @@ const SERVING = toServingStatus(1);
 const NOT_SERVING = toServingStatus(2);
 const SERVICE_UNKNOWN = toServingStatus(3);
 
-/** The enumeration itself is not exported, so its values come out of the codec: field 1, a varint. */
+/** The enumeration is not exported, so its values are decoded: field 1, a varint. */
 function toServingStatus(number: number): ServingStatus {
   return HealthDefinition.methods.check.responseType.decode(Uint8Array.of(0x08, number)).status;
 }
 
-/** Health of the whole node (service name "") and of each of its services: always the same. */
+/** The health of the node (service name ""), which is also that of each of its services. */
 export class HealthState {
   readonly #names: ReadonlySet<string>;
   readonly #maxWatchers: number;
@@ -29,7 +28,6 @@ export class HealthState {
   #health: Health = "not-serving";
   #isClosed = false;
 
-  /** @param names full names of the services */
   constructor(names: readonly string[], maxWatchers: number) {
     this.#names = new Set(["", ...names]);
     this.#maxWatchers = maxWatchers;
@@ -39,7 +37,6 @@ export class HealthState {
     return this.#health === "serving";
   }
 
-  /** Says so to all watchers. */
   set(health: Health): void {
     this.#health = health;
     this.#wakeWatchers();
@@ -60,7 +57,6 @@ export class HealthState {
     return this.#health === "serving" ? SERVING : NOT_SERVING;
   }
 
-  /** The service that answers from this state. */
   service(): ServiceImplementation<typeof HealthDefinition> {
     return {
       check: async ({ service }) => {
@@ -86,7 +82,7 @@ export class HealthState {
     signal.addEventListener("abort", wake);
     try {
       while (!signal.aborted) {
-        // Marked before the state is read, so that a change while the frame is sent is not missed.
+        // It is set before the state is read, so that a change during the sending is not missed.
         isCurrent = true;
         yield { status: this.#statusOf(service) };
         if (this.#isClosed) return;

@@ -33,7 +33,7 @@ export interface Shards {
   readonly clusterClock: Pick<ClusterTime, "nowMs">;
 }
 
-/** How a call is served. Fails with KvErrors; see the router. */
+/** How a call is served. It fails with a `KvError`. */
 export interface KvCall<Request, Response> {
   readonly kind: "read" | "write";
   /** Bytes that the request holds while it is under way. */
@@ -259,7 +259,7 @@ function bytesOfTxn({ compares, then, otherwise }: TxnRequest): number {
   return bytes;
 }
 
-/** The steps of a batch and those of a transaction; a step that is not set weighs nothing. */
+/** A step that is not set weighs nothing. */
 function bytesOfSteps(steps: readonly TxnRequest["then"][number][]): number {
   let bytes = 0;
   for (const { operation } of steps) {

@@ -1,4 +1,4 @@
-/** Messages of the contract to requests of the key-value layer, and answers back. */
+/** Translates between the messages of the contract and the requests of the router. */
 import {
   type CompareAndSetRequest,
   type Compare as CompareMessage,
@@ -153,7 +153,7 @@ function ttlOf(entry: Entry, nowMs: number): number | undefined {
   return entry.expiresAtMs === undefined ? undefined : Math.max(1, entry.expiresAtMs - nowMs);
 }
 
-/** `entry` under `key` as the contract has it. `nowMs`: the store's clock. */
+/** @param nowMs the shard's time, from which the remaining time to live is counted */
 export function fromEntry(key: Uint8Array, entry: Entry, nowMs: number): KeyValue {
   return { key, value: entry.value, revision: entry.revision, ttlMs: ttlOf(entry, nowMs) };
 }
@@ -165,7 +165,6 @@ interface ReadFrom {
   readonly nowMs: number;
 }
 
-/** The answer to a get that found `entry`. */
 export function fromRead(
   entry: Entry | undefined,
   { shard, shardRevision, nowMs }: ReadFrom,
@@ -183,7 +182,6 @@ export function fromRead(
   };
 }
 
-/** The answer to a transaction. */
 export function fromTxnResult(result: TxnResult, shard: number, nowMs: number): TxnResponse {
   const { succeeded, results, revision } = result;
   const from = { shard, shardRevision: revision, nowMs };

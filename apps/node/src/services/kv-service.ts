@@ -66,7 +66,7 @@ async function* scanResponses(
 }
 
 /**
- * A keyspace that is dropped takes its watches with it: they end, and what goes on under its name is another history.
+ * A watch ends when its keyspace is dropped, since a new one of that name has another history.
  * @throws KvError `FIELD_INVALID`, `KEYSPACE_UNKNOWN`
  */
 async function* watchResponses(
@@ -118,7 +118,7 @@ function compactedTo(oldest: ReadonlyMap<number, number>): WatchResponse {
   return { changes: [], progress: [], compacted: { oldest: toRevisions(oldest) } };
 }
 
-/** Only the last frame says how far it goes: before that, not all of it has been sent. */
+/** Only the last frame reports progress, since before it some changes are still unsent. */
 function* framesOf(
   event: Extract<WatchEvent, { readonly type: "changes" }>,
   keysOnly: boolean,

@@ -1,9 +1,7 @@
 /**
- * PipelineService: calls of KvService that come together in frames over one stream, whose answers go back together.
- *
- * What is read ahead is bounded: calls under way and answers that the client does not take hold up the reading, and
- * HTTP/2 then holds up the client. A node that stops says so and refuses what comes then, so that the client can end its side
- * knowing what was done: nothing is cut off.
+ * PipelineService: calls that arrive together in frames of one stream, and are answered together.
+ * Calls under way and unread answers hold up the reading, and HTTP/2 then holds up the client. A
+ * stopping node says so and refuses further calls, so the client knows the outcome of each.
  */
 import type {
   PipelineAnswer,
@@ -22,16 +20,15 @@ import type { FailureStatus } from "./rpc-error.js";
 
 type Answer = NonNullable<PipelineAnswer["answer"]>;
 
-/** Of one stream: under way, or with answers that wait for the client. */
+/** The most calls of one stream that are under way, or whose answers wait for the client. */
 const MOST_CALLS = 4096;
-/** Values of answers that wait for the client. */
+/** The most bytes of values in answers that wait for the client. */
 const MOST_WAITING_BYTES = 8 * 1024 * 1024;
-/** One with a larger value would hold up those behind it. */
+/** A get with a larger value would hold up the answers behind it, so the client asks apart. */
 const LARGEST_ANSWER_BYTES = 128 * 1024;
 const FRAME_BYTES = 256 * 1024;
 const FRAME_ANSWERS = 1024;
 
-/** What serves the calls. */
 export interface PipelinedShards {
   readonly kvCalls: KvCallTable;
   readonly router: Pick<Router, "leaderElsewhere">;
@@ -60,7 +57,7 @@ interface PipelineStreamDeps {
 class PipelineStream {
   readonly #deps: PipelineStreamDeps;
   #answers: PipelineAnswer[] = [];
-  /** To be told with the next answers. Bounded by the number of shards. */
+  /** The leaders to report with the next answers, by shard. */
   #leaders = new Map<number, number>();
   #waitingBytes = 0;
   #calls = 0;
@@ -143,7 +140,6 @@ class PipelineStream {
       timeoutMs: timeoutMs === 0 ? requestTimeoutMs : spare(timeoutMs, requestTimeoutMs),
       traceparent,
     };
-    // The table has a call of this kind under its name.
     const call = shards.kvCalls[asked.$case] as unknown as KvCall<unknown, object>;
     void calls.pipelined(asked.$case, caller, call, asked.value, limits).then((result) => {
       if (result.type === "failure") {
@@ -174,7 +170,7 @@ class PipelineStream {
     this.#waitingBytes += bytesOfAnswer(answer);
     if (this.#isWakeDue) return;
     this.#isWakeDue = true;
-    // Behind all answers that come in the same turn.
+    // The wake-up waits for the other answers of this turn.
     process.nextTick(() => {
       this.#isWakeDue = false;
       this.#wake();
@@ -207,7 +203,6 @@ class PipelineStream {
   }
 }
 
-/** The one shard that a call was about, if it was one. */
 function shardOf(answer: Answer): number | undefined {
   if (answer.$case === "failure" || answer.$case === "tooLarge") return undefined;
   if (answer.$case !== "batch") return answer.value.shard;

@@ -1,4 +1,4 @@
-/** grpc.reflection.v1: grpcurl and its like learn from it what the server serves, with no .proto at hand. */
+/** grpc.reflection.v1, from which tools such as grpcurl learn the services without a .proto. */
 import {
   describeFile,
   describeSymbol,

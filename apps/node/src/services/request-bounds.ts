@@ -7,10 +7,9 @@ import {
 import { Status } from "nice-grpc";
 import { richStatus } from "./rpc-error.js";
 
-/** Reads the frames of one call. */
 interface Decoder {
   write(data: Buffer): readonly Buffer[];
-  /** Of the message under way: its size, and what is missing of it. */
+  /** The size of the message under way, and how much of it is missing. */
   readonly readMessageSize: number;
   readonly readMessageRemaining: number;
 }
@@ -21,10 +20,9 @@ interface Internals {
 }
 
 /**
- * Bounds the memory of requests that have arrived in part. grpc-js gathers each until it is whole, so
- * a client that begins many and finishes none could take any amount. Beyond `limitBytes` in all, the
- * request that has waited longest is refused. This reads internal fields of grpc-js; should they go
- * away, only the bound is lost.
+ * grpc-js gathers each request until it is whole, so a client that begins many and finishes none
+ * could take any amount of memory. Beyond `limitBytes` in all, the request that has waited longest
+ * is refused. This reads internal fields of grpc-js; without them only the bound is lost.
  */
 export async function boundHalfReceived(limitBytes: number): Promise<ServerInterceptor> {
   const refusal = await richStatus({
@@ -46,7 +44,7 @@ export async function boundHalfReceived(limitBytes: number): Promise<ServerInter
     if (bytes > 0) held.set(call, bytes);
   };
 
-  /** Refuses those that wait, but for the last, until the others have room. */
+  /** Refuses the slowest requests until the rest fit. The last one may exceed the limit. */
   const makeRoom = (): void => {
     for (const [slowest] of held) {
       if (total <= limitBytes || held.size < 2) return;
@@ -75,13 +73,11 @@ export async function boundHalfReceived(limitBytes: number): Promise<ServerInter
   };
 }
 
-/** grpc-js's words for it: "Received message larger than max (…)", "… that decompresses to a size larger …". */
+/** How grpc-js words it, also for a message that is too large once decompressed. */
 const IS_OVERSIZED = /^Received message .*larger than/;
 
 /**
- * A request over gRPC's limit is refused by grpc-js before any code of ours sees it, with a bare status. The
- * limit must stand there, because it bounds what is held in memory; this puts our words in its place.
- * An interceptor for a server that reads messages of up to `limitBytes`.
+ * grpc-js refuses a request beyond `limitBytes` with a bare status. This puts ours in its place.
  */
 export async function explainOversizedRequests(limitBytes: number): Promise<ServerInterceptor> {
   const message =
@@ -97,8 +93,7 @@ export async function explainOversizedRequests(limitBytes: number): Promise<Serv
 
   return (_method, call) => {
     const sendStatus = call.sendStatus.bind(call);
-    // The innermost call refuses by itself and asks no interceptor, so its own method is what to replace. It
-    // also spares every other call a wrapper.
+    // The innermost call refuses without asking any interceptor, so its method is replaced.
     call.sendStatus = (sent) => sendStatus(isOversized(sent) ? refusal : sent);
     return call as ReturnType<ServerInterceptor>;
   };

@@ -25,7 +25,6 @@ const DISK_DEFECTS: ReadonlyMap<KvErrorCode, string> = new Map<KvErrorCode, stri
   ["READ_FAILED", "the disk failed a read"],
 ]);
 
-/** An error as clients are told it. */
 export interface FailureStatus {
   readonly status: Status;
   readonly message: string;
@@ -41,10 +40,7 @@ export class RpcErrors {
   readonly #nextIncident: () => string;
   readonly #onStoreFailed: (cause: unknown) => void;
 
-  /**
-   * @param deps `nextIncident` names a defect in answer and log; `onStoreFailed` is told each time a
-   *   call meets a store that refuses since a failed write
-   */
+  /** @param deps `nextIncident` draws a name that ties an answer to its line in the log */
   constructor(deps: {
     readonly logger: Logger;
     readonly nextIncident: () => string;
@@ -63,7 +59,7 @@ export class RpcErrors {
     return raiseFailure(this.describe(error, kind), context);
   }
 
-  /** As {@link RpcErrors.raise}, for what carries failures in its own way. */
+  /** Describes an error for a client, and logs it if it is a defect. */
   describe(error: unknown, kind: "read" | "write"): FailureStatus {
     const known = toKvError(error);
     if (known === undefined) return this.#toDefect(error, kind);
@@ -107,8 +103,8 @@ const NO_METHOD = {
 } as const;
 
 /**
- * Puts the details of `error` into the trailer of `context`. The package offers that as a middleware only,
- * which wraps a call in two generators; run on failures only, it costs nothing else.
+ * Puts the details of `error` into the trailer. The package offers that only as a middleware, which
+ * is run here on failures alone, so that other calls do not pay for its two generators.
  */
 async function putDetails(
   error: RichServerError,
@@ -130,11 +126,10 @@ async function putDetails(
   try {
     await failed.next();
   } catch {
-    // The error itself, which the caller has.
+    // The middleware rethrows `error`, which the caller has already.
   }
 }
 
-/** An error as it travels with a call of its own. */
 function toRichError(init: FailureStatus): RichServerError {
   const { reason, metadata, retryMs } = init;
   const details: ErrorDetails[] = [
@@ -156,7 +151,6 @@ function withOutcome(
   return kind === "write" ? { ...metadata, outcome } : metadata;
 }
 
-/** Where gRPC carries google.rpc.Status. */
 const DETAILS_KEY = "grpc-status-details-bin";
 
 /** An error with its details as grpc-js sends it, for a call that no code of ours answers. */

@@ -1,4 +1,4 @@
-/** A shard's replica on this node: its group, its state, and what its leader does unasked. */
+/** A shard's replica on this node: its Raft group, its state, and its leader's upkeep. */
 
 import type { BitcaskStats, Snapshot } from "@titan/bitcask";
 import { type GroupOptions, isRaftHostError, type RaftGroup, type RaftHost } from "@titan/raft";
@@ -101,20 +101,20 @@ export async function openShardReplica(
   return new OpenShardReplica(host, init, machine, group);
 }
 
-/** Changes, and bytes of them, in one answer: it ends behind the revision that reaches them. */
+/** An answer ends behind the revision that reaches one of these bounds. */
 const CHANGES_PAGE = { changes: 4096, bytes: 1024 * 1024 } as const;
-/** A shard's clock that is further ahead of the cluster's was put ahead by a leader of an older release. */
+/** Only a leader of an older release puts a shard's clock further ahead of the cluster's. */
 const AHEAD_MS = 5_000;
 const MARK_MS = 60_000;
 /** How often a command that waits for the time to be confirmed looks again. */
 const GUESS_LOOK_MS = 50;
-/** What is due for longer waits for a leader. */
+/** An expiry that is overdue by more than this is waiting for a leader. */
 const OVERDUE_MS = 200;
-/** A read waits no longer for what is overdue: the leader may be of a release that sees another time. */
+/** A read waits no longer for an expiry, as an older leader may go by another time. */
 const MOST_OVERDUE_MS = 2_000;
 /**
- * A group looks with each tick for what has waited too long, and says so up to a tick late: the caller would have given up, and not
- * hear why.
+ * A group notices a timeout up to one tick late. Its timeout is shortened by that, so that the
+ * caller is still there to hear the reason.
  */
 const TICK_MS = 100;
 const MOST_TICK_SHARE = 0.1;
@@ -129,7 +129,7 @@ export class OpenShardReplica implements ShardReplica {
   readonly #clock: ShardClock;
   readonly #barrier: ReadBarrier;
   readonly #upkeep: ShardUpkeeper;
-  /** What a read has met. */
+  /** The damage that a read has met. */
   #damage: KvError | undefined;
 
   constructor(host: RaftHost, init: ShardReplicaInit, machine: ShardMachine, group: RaftGroup) {
@@ -279,7 +279,7 @@ export class OpenShardReplica implements ShardReplica {
     await this.#barrier.pass(atLeast, limits);
     try {
       const checksum = await unlessCancelled(this.#machine.checksum(index), limits, "not-applied");
-      // All of it could be read: what was damaged has been overwritten since.
+      // Everything could be read, so the damaged value has been overwritten since.
       if (checksum !== undefined && this.#damage === known) this.#damage = undefined;
       return checksum;
     } catch (error) {
@@ -341,8 +341,8 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   /**
-   * A replica that is opened takes what it missed of the time from the cluster's. Where the shard's clock is ahead of that
-   * it cannot, so the log has to say now and then how late it is.
+   * A reopened replica catches up on time from the cluster's clock. It cannot where the shard's
+   * clock is ahead of that, so there the log has to record the time now and then.
    */
   #earliestDueMs(): number {
     const { earliestDueMs, nowMs } = this.#machine;
@@ -358,11 +358,11 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   /**
-   * Keys go when the log says so, which a leader does at once. After a failure of nodes the first one has to be elected:
-   * then a read waits for it, rather than tell of keys whose time is long over.
+   * Keys expire only when a leader says so in the log. While one is being elected, a read waits
+   * rather than show keys whose time is long over.
    */
   async #passDue(limits: CallLimits): Promise<void> {
-    // Its timer stood still where the machine slept.
+    // The upkeep's timer stands still while the machine sleeps.
     this.#upkeep.poke();
     const mostMs = Math.min(limits.timeoutMs / 2, MOST_OVERDUE_MS);
     await waitFor(this.#init.ports.clock, mostMs, limits.signal, (wake) =>
@@ -394,13 +394,13 @@ export class OpenShardReplica implements ShardReplica {
   #send(command: Uint8Array, timeoutMs: number, freesSpace: boolean): Promise<Uint8Array> {
     return this.group.propose(command, { timeoutMs, freesSpace }).then(
       ({ result }) => {
-        // No command has an empty answer: the replica lost its state under this one, which others have applied.
+        // An empty result means that the replica lost its state; the others applied the command.
         if (result.length === 0) throw lostAnswer(this.#machine.loss);
         return result;
       },
       (error: unknown) => {
         const isShort = isRaftHostError(error) && error.code === "RAFT_HOST_NO_SPACE";
-        // Reading the whole command is worth it only here.
+        // Decoding the whole command is worth it only when the disk is full.
         if (isShort && !freesSpace && writesNothing(command)) {
           return this.#send(command, timeoutMs, true);
         }
@@ -414,14 +414,14 @@ export class OpenShardReplica implements ShardReplica {
     return mayAddKeys(command, (key) => db.has(key));
   }
 
-  /** What callers are told of an error. One that speaks of damage is remembered. */
+  /** Translates an error for callers, and remembers it if it shows damage. */
   #noted(error: unknown): unknown {
     const told = toShardError(error, this.leader);
     if (isDamage(told)) this.#damage ??= told;
     return told;
   }
 
-  /** Not to wait for what a replica without state never reaches. */
+  /** A replica without state refuses at once, since it would never catch up. */
   #assertState(): void {
     const { loss } = this.#machine;
     if (loss !== undefined) throw loss;

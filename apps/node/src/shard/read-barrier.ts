@@ -1,9 +1,7 @@
 /**
- * Sees to it that the state of this replica is as fresh as a read asks for.
- *
- * A linearizable read waits for the index that the leader names. A stale one may be served at once when this replica can
- * prove how old its state is at most: whatever was acknowledged before its last successful index read began shows here,
- * so the state is no older than that.
+ * Makes a read wait until this replica is fresh enough. A linearizable read waits for the index
+ * that the leader names. A stale one needs only a bound on the state's age: everything that was
+ * acknowledged before the last successful index read began has been applied here.
  */
 
 import type { Clock } from "@titan/bitcask";
@@ -15,10 +13,10 @@ import { toShardError } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness } from "./shard-replica.js";
 
-/** An audit may take minutes, and all that time each write would cost two more messages. */
+/** Prompt commit notices cost each write two messages, and an audit may take minutes. */
 const MAX_EXPECTING_MS = 2_000;
 
-/** By both clocks, as a machine that sleeps may stop its monotonic one. */
+/** Both clocks are read, since the monotonic one may stop while the machine sleeps. */
 interface Moment {
   readonly monotonicMs: number;
   readonly wallMs: number;
@@ -81,7 +79,7 @@ export class ReadBarrier {
     return { monotonicMs: this.#clock.monotonicMs(), wallMs: this.#clock.wallMs() };
   }
 
-  /** The longer of what the clocks say: one that jumps costs another proof at most. */
+  /** The longer of the two clocks' durations. A clock that jumps costs one more proof at most. */
   #msSince(moment: Moment | undefined): number {
     if (moment === undefined) return Infinity;
     const now = this.#now();
@@ -113,7 +111,6 @@ export class ReadBarrier {
     return proof;
   }
 
-  /** Waits until the state includes `index`. */
   async #reach(index: number, { timeoutMs, signal }: CallLimits): Promise<void> {
     const machine = this.#machine;
     await waitFor(this.#clock, timeoutMs, signal, (wake) =>

@@ -35,7 +35,7 @@ const MEANINGS: Readonly<Record<string, Meaning>> = {
 };
 
 /**
- * The error to answer with; what is none that raft or the store throws on purpose comes back as it is.
+ * Translates the errors of Raft and the store, and returns others as they are.
  * @param leader who leads, as far as this node knows now
  */
 export function toShardError(error: unknown, leader: number | undefined): unknown {
@@ -52,7 +52,6 @@ export function toShardError(error: unknown, leader: number | undefined): unknow
   );
 }
 
-/** The refusal of a call that has to be made at the leader. */
 export function notLeader(leader: number | undefined): KvError {
   if (leader === undefined) return new KvError({ code: "NO_LEADER", message: NO_LEADER[1] });
   const metadata = { leader: String(leader) };
@@ -74,13 +73,12 @@ export function tooShort(): KvError {
   return new KvError({ code: "FIELD_INVALID", message: "command: too short to be one" });
 }
 
-/** Why a replica's group has stopped on this node. */
 export function damageOf(group: RaftGroup): KvError | undefined {
   if (group.status().state !== "failed") return undefined;
   return new KvError({ code: FAILED[0], message: FAILED[1] });
 }
 
-/** Not to wait for what a replica that has stopped, or has no state, never learns: others do. */
+/** A replica that has stopped or has no state refuses at once, so that others are asked. */
 export function assertRunning(group: RaftGroup, loss: KvError | undefined): void {
   const reason = loss ?? damageOf(group);
   if (reason !== undefined) throw reason;
@@ -91,7 +89,7 @@ export function lostAnswer(cause: unknown): KvError {
   return new KvError({ code: "STORE_FAILED", message, outcome: "unknown" }, { cause });
 }
 
-/** What one replica's disk has lost, and another's has. */
+/** These codes concern one replica's disk, so another replica may still answer. */
 const DAMAGE: ReadonlySet<KvErrorCode> = new Set(["CORRUPT", "READ_FAILED"]);
 const LONGEST_NAME = 64;
 
@@ -107,10 +105,7 @@ export function isDamage(error: unknown): error is KvError {
   return error instanceof KvError && DAMAGE.has(error.code);
 }
 
-/**
- * The same error with the key that it is about, as text in the message and in base64 in the metadata. What is no damage
- * comes back as it is.
- */
+/** Adds the key to an error about damage, and returns other errors as they are. */
 export function namingKey(error: unknown, storeKey: Uint8Array): unknown {
   const damage = toKvError(error);
   if (!isDamage(damage)) return error;
@@ -128,14 +123,14 @@ export function namingKey(error: unknown, storeKey: Uint8Array): unknown {
   );
 }
 
-/** What is on disk cannot be read: another replica has it. */
+/** Whether what is on disk cannot be read, so that only another replica has it. */
 export function isLoss(error: unknown): boolean {
   if (error instanceof DamagedDirectory) return true;
   if (!isBitcaskError(error)) return false;
   return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";
 }
 
-/** A write that has left no trace, and may succeed later. */
+/** Whether a failed write has left no trace, and may succeed later. */
 export function isRetryableWrite(error: unknown): boolean {
   if (!isBitcaskError(error) || error.outcome !== "not-applied") return false;
   return error.code === "BITCASK_DISK_FULL" || error.code === "BITCASK_OVERLOADED";

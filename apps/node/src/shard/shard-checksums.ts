@@ -1,20 +1,16 @@
-/**
- * Digests of a shard as of its checksum commands, worked out in the background, one after the other.
- *
- * Bound: the last eight; a view whose turn comes too late to be among them is let go unread.
- */
+/** Computes a shard's digests as of its checksum commands, in the background, one at a time. */
 
 import { createHash } from "node:crypto";
 import type { Clock, Snapshot } from "@titan/bitcask";
 import { sleep } from "../waiting.js";
 
 export interface ShardChecksum extends ShardDigest {
-  /** The command's index: the state up to it, included. */
+  /** The index of the command, up to which the state counts. */
   readonly index: number;
 }
 
 const KEPT = 8;
-/** Between two slices of `digestOf`: it then reads some 25 MB in a second. */
+/** The pause between two slices, which limits reading to some 25 MB a second. */
 const PAUSE_MS = 10;
 
 export class ShardChecksums {
@@ -32,7 +28,7 @@ export class ShardChecksums {
   /** Takes a view of the state as of `index`, and releases it in the end. */
   begin(index: number, view: Snapshot): void {
     const done = this.#last.then(() => this.#digest(index, view));
-    // What the disk could not read is told to whoever asks for the digest; the next one has its turn all the same.
+    // A failure goes to whoever asks for that digest, and does not hold up the next one.
     this.#last = done.catch(() => undefined);
     this.#byIndex.set(index, { view, done });
     const [oldest] = this.#byIndex.keys();
@@ -47,7 +43,7 @@ export class ShardChecksums {
     return this.#byIndex.get(index)?.done;
   }
 
-  /** The store is about to be closed. */
+  /** Releases all views, before the store is closed. */
   forget(): void {
     for (const index of this.#byIndex.keys()) this.#drop(index);
   }
@@ -63,7 +59,7 @@ export class ShardChecksums {
       const digest = await digestOf(view, () => sleep(this.#clock, PAUSE_MS));
       return { index, ...digest };
     } catch (error) {
-      // Released, or given up by the store, while it was read. Anything else is the disk's word.
+      // The view was released while it was read. Any other error is the disk's.
       if (!view.isOpen) return undefined;
       throw error;
     } finally {
@@ -73,23 +69,16 @@ export class ShardChecksums {
 }
 
 interface ShardDigest {
-  /** In hex digits. */
   readonly sha256: string;
   readonly records: number;
   readonly bytes: number;
 }
 
 const HEADER_BYTES = 8;
-/** Bytes that are hashed at once; then others have their turn. */
+/** After hashing this many bytes, other work gets a turn. */
 const SLICE_BYTES = 256 * 1024;
 
-/**
- * A digest of all that a shard's store holds, for replicas to compare: SHA-256 over its records in byte order, each as
- * length of the key, length of the value (u32, little-endian), key, value. The shard's own records are in it, too: they
- * are replicated like any other.
- * Reads a view to its end, in slices.
- * @param pause between two slices; rejects to give up
- */
+/** SHA-256 over all records in byte order, the shard's own included (docs/formats/shard.md). */
 async function digestOf(view: Snapshot, pause: () => Promise<void>): Promise<ShardDigest> {
   const hash = createHash("sha256");
   let records = 0;

@@ -1,10 +1,8 @@
 /**
- * A shard's time, as one of its replicas knows it. The log decides it: each command carries the time of the leader that
- * proposed it, and the shard's clock stands at the latest. A leader goes on from there by the time that has passed, so
- * leaders follow each other without a jump, whatever their wall clocks show, also where a shard's clock was once put
- * ahead of all others.
- *
- * How long a replica was closed, its log does not say. That it takes from the cluster's time, once nodes agree on it.
+ * A shard's time as one replica knows it. Each command carries its leader's time, and the shard's
+ * clock stands at the latest. A leader goes on from there by the time that has passed, so a new
+ * leader causes no jump, whatever its wall clock shows. The time in which a replica was closed is
+ * taken from the cluster's clock, once nodes agree on that.
  */
 import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 import { startsTimer } from "./commands/command-codec.js";
@@ -27,15 +25,15 @@ export class ShardClock {
     this.#driftMs = time.driftMs ?? 0;
   }
 
-  /** Commands up to this time were applied. */
+  /** Records that commands up to this time were applied. */
   hear(logMs: number): void {
     const behindMs = logMs - this.#elapsedMs();
     if (behindMs > 0) this.#offsetMs += behindMs;
   }
 
-  /** Milliseconds, whole. It goes back only by corrections of drift, and the log's time never does. */
+  /** In whole milliseconds. It goes back only by corrections of drift. */
   nowMs(): number {
-    // A guess never counts: one machine's wrong clock would end what the shard keeps for a time.
+    // A guess never counts, since one machine's wrong clock would expire keys early.
     if (!this.#isCurrent && this.#time.isAgreed && !this.#time.isGuess) {
       this.hear(this.#time.nowMs());
       this.#pacedOffsetMs = this.#offsetMs;
@@ -44,14 +42,14 @@ export class ShardClock {
     return Math.floor(this.#elapsedMs());
   }
 
-  /** How far it is ahead of the cluster's time: of a shard whose clock was put ahead. */
+  /** How far the shard's clock is ahead of the cluster's. */
   get aheadMs(): number {
     return this.nowMs() - this.#time.nowMs();
   }
 
   /**
-   * Runs at the cluster's pace. By its own quartz a follower would gain seconds a day on the leader,
-   * and end all locks early on taking over.
+   * Runs at the cluster's pace. By its own quartz a follower would gain seconds a day on the
+   * leader, and end all locks early on taking over.
    */
   #elapsedMs(): number {
     const { driftMs = 0 } = this.#time;
@@ -65,9 +63,9 @@ export class ShardClock {
 }
 
 /**
- * Whether a leader has to wait before it stamps a command. Until nodes have confirmed the cluster's
- * time, a shard's clock lacks the time for which it was closed, and a timer that started before it
- * leaps would end too early. Commands without a timer go on, since too few nodes may answer for long.
+ * Whether a leader must wait before it stamps a command. Until the cluster's time is confirmed, a
+ * shard's clock may yet leap, which would end a new timer early. Commands without a timer go on,
+ * since too few nodes may answer for long.
  */
 export function waitsForTime(time: ClusterTime, command: Uint8Array): boolean {
   return !time.isAgreed || (time.isGuess && startsTimer(command));

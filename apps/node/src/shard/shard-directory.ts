@@ -1,14 +1,7 @@
 /**
- * A shard replica's directory:
- *
- *     current          which store is the shard's: 4 bytes CRC-32 (little-endian), its number in decimal digits
- *     store-<n>        a store; only the one that `current` names counts
- *     checkpoint-<n>   a store frozen for a snapshot that is being read
- *     history          change history of a clean close
- *     *.new            a file before it takes its place
- *
- * `current` is replaced as a whole, so a state that is being restored takes the old one's place in one step. Whatever
- * it does not name is left over from a crash, and removed at the next opening.
+ * A shard replica's directory (docs/formats/shard.md). The file `current` names the store that
+ * counts and is replaced atomically, so a restored state takes the old one's place in one step.
+ * Whatever else a crash has left is removed at the next opening.
  */
 
 import { crc32 } from "node:zlib";
@@ -22,7 +15,7 @@ const CRC_BYTES = 4;
 /** No name of a store is longer. */
 const MAX_CURRENT_BYTES = 64;
 
-/** The directory does not say any more where the shard's store is. */
+/** The file `current` is damaged, so the shard's store cannot be found. */
 export class DamagedDirectory extends Error {
   override readonly name = "DamagedDirectory";
 }
@@ -38,12 +31,11 @@ export class ShardDirectory {
     this.path = path;
   }
 
-  /** Where the shard's store is. */
   get store(): string {
     return this.#join(`store-${this.#number}`);
   }
 
-  /** Makes the directory if need be, and clears it of what a crash has left. @returns whether there is a store */
+  /** Makes the directory, or removes what a crash has left. @returns whether there is a store */
   async open(): Promise<boolean> {
     await this.#fileSystem.makeDirectory(this.path);
     const names = await this.#fileSystem.list(this.path);
@@ -68,7 +60,7 @@ export class ShardDirectory {
     return { number, path };
   }
 
-  /** Makes the store of a number the shard's, durably. It has to be durable itself. */
+  /** Makes a store the current one, durably. The store must be durable already. */
   async take(number: number): Promise<void> {
     await this.#replace(CURRENT, Buffer.from(String(number), "latin1"));
     this.#number = number;
@@ -86,7 +78,7 @@ export class ShardDirectory {
     await this.#replace(HISTORY, bytes);
   }
 
-  /** What {@link ShardDirectory.saveHistory} kept, once; `undefined` when there is none, or it is damaged. */
+  /** Returns and removes the saved history; undefined if there is none or it is damaged. */
   async takeHistory(maxBytes: number): Promise<Uint8Array | undefined> {
     const bytes = await this.#read(HISTORY, maxBytes);
     if ((await this.#fileSystem.stat(this.#join(HISTORY))) !== undefined) {
@@ -95,7 +87,6 @@ export class ShardDirectory {
     return bytes === undefined ? undefined : checked(bytes);
   }
 
-  /** Removes a directory with all that is in it. */
   remove(path: string): Promise<void> {
     return removeTree(this.#fileSystem, path);
   }
@@ -152,7 +143,7 @@ function parseCurrent(bytes: Buffer, path: string): number {
   throw new DamagedDirectory(`the file ${CURRENT} in ${path} is damaged`);
 }
 
-/** What stands behind the checksum; `undefined` when they do not fit. */
+/** The content behind the checksum; undefined if that does not match. */
 function checked(bytes: Buffer): Uint8Array | undefined {
   if (bytes.length < CRC_BYTES) return undefined;
   const content = bytes.subarray(CRC_BYTES);

@@ -29,7 +29,7 @@ import { ShardState } from "./state/shard-state.js";
 import { encodeHead, HEAD_KEY, readShardHead } from "./state/system-keys.js";
 
 export interface ShardMachineDeps {
-  /** The replica's own, made if it is not there. */
+  /** The replica's own directory, which is made if it is missing. */
   readonly directory: string;
   readonly ports: BitcaskPorts;
   readonly options: ResolvedShardOptions;
@@ -39,19 +39,18 @@ export interface ShardMachineDeps {
   readonly lostBy?: Error | undefined;
   /** All commands up to here are committed, as the group's log knows. @default 0 */
   readonly committed?: () => number;
-  /** The latest commands up to an index, as far as the group's log has them, the newest first. @default none */
+  /** The commands of the log up to an index, the newest first. @default none */
   readonly commands?: (through: number) => Iterable<Command>;
   /** Syncs a log that does not sync each write, so that a synced store is never ahead of it. */
   readonly syncLog?: () => Promise<void>;
-  /** Told when a full disk holds up the shard, with each try. */
+  /** Called with each attempt to write to a full disk. */
   readonly onStalled?: (error: unknown) => void;
-  /** Told when the store could not be closed in good order. Nothing is lost: the group's log has it. */
+  /** Called when the store cannot be closed cleanly. The log still has everything. */
   readonly onCloseFailed?: (error: unknown) => void;
 }
 
-/** What a machine is made of while its store is open. */
 interface Opened {
-  /** Lacks what is buffered in `store`. */
+  /** It lacks what is buffered in `store`. */
   readonly db: Bitcask;
   readonly store: BufferedStore;
   readonly state: ShardState;
@@ -62,7 +61,7 @@ interface Opened {
 const MAX_WALKED_BYTES = 2048;
 /** The earlier history is loaded after one to two times this, so that shards take turns. */
 const RECALL_MS = 3_000;
-/** A history in a file is no larger than one in memory may be, and this. */
+/** How much larger than in memory a history may be in a file. */
 const HISTORY_FILE_OVERHEAD_BYTES = 1024 * 1024;
 
 export class ShardMachine implements OnDiskStateMachine {
@@ -80,9 +79,7 @@ export class ShardMachine implements OnDiskStateMachine {
   #failGroup: ((error: unknown) => void) | undefined;
   #recall: (() => Promise<void>) | undefined;
   #isClosed = false;
-  /** See {@link ShardMachine.giveUpWaiting}. */
   #isGivenUp = false;
-  /** See {@link ShardMachine.loss}. */
   #loss: KvError | undefined;
 
   constructor(deps: ShardMachineDeps) {
@@ -92,15 +89,15 @@ export class ShardMachine implements OnDiskStateMachine {
     this.#checksums = new ShardChecksums(deps.ports.clock);
   }
 
-  /** Revision of the last change that shows in reads; the history's floor when none is known. */
+  /** The revision of the last visible change, or the history's floor. */
   get latestChange(): number {
     return this.#latestChange;
   }
 
   /**
-   * Why this replica has no state any more, where there are others: its disk has lost something that a command needs.
-   * It lets commands pass and refuses reads, while its group goes on to count its votes, and its log keeps everything
-   * since. A snapshot from another replica ends that.
+   * Set when the disk has lost something that a command needs, and other replicas exist. This one
+   * then skips commands and refuses reads, but still votes and keeps its log, until a snapshot from
+   * another replica brings its state back.
    */
   get loss(): KvError | undefined {
     return this.#loss;
@@ -119,7 +116,7 @@ export class ShardMachine implements OnDiskStateMachine {
     }
   }
 
-  /** The records as of `appliedIndex`. @throws KvError `NOT_SERVING` when the machine is not open */
+  /** The records as of `appliedIndex`. @throws KvError `NOT_SERVING` */
   get db(): StoreReader {
     return this.#require().store;
   }
@@ -167,18 +164,18 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.history.read(from, this.#appliedIndex, page, (key) => db.getSync(key));
   }
 
-  /** Adds the changes from before the opening to the history. @returns undefined once that is done */
+  /** Adds the changes from before the opening to the history. @returns undefined once done */
   recallHistory(): Promise<void> | undefined {
     return this.#recall?.();
   }
 
-  /** Calls `listener` whenever commands have been applied or the state was replaced. @returns ends that */
+  /** Calls `listener` after commands or a snapshot. @returns a function that ends the calls */
   onChange(listener: () => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
   }
 
-  /** The digest as of a checksum command; undefined when this replica did not see it since it was opened. */
+  /** The digest as of a checksum command; undefined if this run has not applied it. */
   checksum(index: number): Promise<ShardChecksum | undefined> {
     return this.#checksums.of(index);
   }
@@ -214,7 +211,7 @@ export class ShardMachine implements OnDiskStateMachine {
   }
 
   async sync(): Promise<number> {
-    // So the log is not cut: with the store as it is on disk, it is all that there is of this replica.
+    // Without its state the log is all that this replica has, so it must not be cut.
     if (this.#loss !== undefined) return 0;
     const index = this.#appliedIndex;
     const { db, store } = this.#require();
@@ -227,7 +224,7 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#recall === undefined ? index : 0;
   }
 
-  /** A frozen view with at least the commands applied so far, and its head. To be released. */
+  /** A frozen view with at least the commands applied so far. The caller releases it. */
   async pin(): Promise<Snapshot> {
     await this.#require().store.write();
     return this.#require().db.snapshot();
@@ -277,8 +274,8 @@ export class ShardMachine implements OnDiskStateMachine {
   }
 
   /**
-   * What a full disk holds up is left to the group's log. To be called once the group is closing: it waits for the
-   * commands under way before it closes this machine, and one that runs would take it for a failure.
+   * Stops waiting for a full disk, and leaves the unwritten commands to the log. It must be called
+   * only once the group is closing, since a running one would take that for a failure.
    */
   giveUpWaiting(): void {
     this.#isGivenUp = true;
@@ -306,8 +303,8 @@ export class ShardMachine implements OnDiskStateMachine {
       await this.#directory.saveHistory(toHistoryFile(this.#appliedIndex, history));
     } catch (error) {
       this.#deps.onCloseFailed?.(error);
-      // Nothing is lost: what the disk did not take is in the group's log, which is cut behind `sync` only, and without
-      // its history the shard tells watches to begin anew. And one shard's disk must not keep a node from ending.
+      // Nothing is lost: the log is cut only behind a `sync`, and without a history watches begin
+      // anew. One shard's disk must not keep the node from ending.
     } finally {
       this.#opened = undefined;
       for (const listener of this.#listeners) listener();
@@ -389,7 +386,7 @@ export class ShardMachine implements OnDiskStateMachine {
     return Bitcask.open(path, storeOptions(this.#deps.options, this.#deps.ports));
   }
 
-  /** Goes on from what `db` holds. @returns the index that it stands at */
+  /** Goes on from what `db` holds. @returns the index of its last command */
   #use(db: Bitcask): number {
     const head = readShardHead(db);
     this.#sessions.load(db);

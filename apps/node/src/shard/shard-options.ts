@@ -8,7 +8,7 @@ import { EXPIRY_KEY_OVERHEAD_BYTES } from "./state/system-keys.js";
 
 const MIB = 1024 * 1024;
 
-/** A batch is at most `flushBytes` and what one command adds; that is bounded by the size of an entry of the log. */
+/** A batch is at most `flushBytes` plus one command, which the size of a log entry bounds. */
 const MAX_STORE_BATCH_BYTES = 1024 * MIB;
 
 const DEFAULTS = {
@@ -37,12 +37,11 @@ export function resolveShardOptions(options: ShardOptions = {}): ResolvedShardOp
 }
 
 /**
- * A store keeps the image of its index at a clean stop, however small it is. Opened from that, a damaged value costs its
- * key alone; opened from its records, nobody knows whose the damaged one was, and the whole store is refused.
+ * Even a small store saves the image of its index at a clean stop. With the image a damaged value
+ * costs only its key; without it, nobody knows whose it was and the whole store is refused.
  */
 const ALWAYS_IMAGED = { minImagedKeys: 0 } as const;
 
-/** Settings of the shard's store. */
 export function storeOptions(options: ResolvedShardOptions, ports: BitcaskPorts): BitcaskOptions {
   return {
     sync: "never",

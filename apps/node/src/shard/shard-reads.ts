@@ -1,4 +1,4 @@
-/** Reads of the state of a shard's replica as it is. */
+/** Reads keys and pages from the current state of a shard's replica. */
 
 import { isBitcaskError } from "@titan/bitcask";
 import { fromStoreKey, toStoreKey } from "../kv/keyspace.js";
@@ -13,11 +13,11 @@ import { decodeStoredRecord, liveEntry } from "./state/stored-record.js";
 const NOTHING = new Uint8Array(0);
 /** Bytes that an entry takes in a page beside its key and value; an upper bound. */
 const ENTRY_OVERHEAD_BYTES = 32;
-/** Entries, and bytes, that are read at once; then others have their turn. */
+/** After this many entries or bytes, other work gets a turn. */
 const SLICE_ENTRIES = 256;
 const SLICE_BYTES = 512 * 1024;
 
-/** What keys hold now, all as of the same moment. @param atMs the shard's clock, for what is left of times to live */
+/** Reads keys as of one moment. @param atMs the shard's clock, for remaining times to live */
 export function readKeys(
   machine: ShardMachine,
   keyspace: number,
@@ -83,7 +83,7 @@ export async function readPage(
     }
   } catch (error) {
     const failure = toPageError(error, () => keyBehind(db, options, last));
-    // What stands before a damaged value is sound: another replica can go on from there.
+    // The entries before a damaged value are sound, and another replica can go on from there.
     if (!isDamage(failure) || entries.length === 0) throw failure;
     return { entries, isMore: true, nowMs, shardRevision };
   }

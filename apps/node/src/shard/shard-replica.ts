@@ -5,23 +5,22 @@ import type { CallLimits } from "../call-limits.js";
 import type { Entry, Revision, ScanEntry } from "../kv/requests.js";
 import type { ShardMachine } from "./shard-machine.js";
 
-/** How fresh a read has to be. */
 export type Freshness =
   | { readonly type: "linearizable" }
   | {
       readonly type: "stale";
-      /** 0: any age. Otherwise the state must be provably no older than this, or the read is refused. */
+      /** The state must be provably no older than this. 0 means any age. */
       readonly maxStalenessMs: number;
       /** The state has to include this revision. 0: none in particular. */
       readonly atLeast: number;
     };
 
-/** Keys of one keyspace in byte order; see `EngineRange`. */
+/** Keys of one keyspace in byte order. `afterFrom` excludes `from` itself. */
 export interface ShardRange {
   readonly keyspace: number;
   readonly from: Uint8Array;
   readonly afterFrom: boolean;
-  /** Not included. Empty: to the end of the keyspace. */
+  /** It is not included. Empty means the end of the keyspace. */
   readonly to: Uint8Array;
   readonly reverse: boolean;
 }
@@ -47,11 +46,11 @@ export interface ShardChange {
   readonly kind: "put" | "delete" | "expire";
   readonly keyspace: number;
   readonly key: Uint8Array;
-  /** Of a put; empty otherwise. */
+  /** It is empty unless the change is a put. */
   readonly value: Uint8Array;
   readonly revision: Revision;
   readonly expiresAtMs: number | undefined;
-  /** Of a put with a large value that has been overwritten since, and is not remembered. */
+  /** Set for a put whose large value has been overwritten and is not remembered. */
   readonly isValueGone?: true;
 }
 
@@ -77,17 +76,17 @@ export interface ShardStatus {
   readonly liveBytes: number;
   readonly deadBytes: number;
   readonly dataFiles: number;
-  /** Node numbers; as applied on this replica. */
+  /** Node numbers, by the configuration that this replica has applied. */
   readonly voters: readonly number[];
   readonly votersOutgoing: readonly number[];
   readonly learners: readonly number[];
-  /** At the leader: entries that each member is behind. */
+  /** How many entries each member is behind; only the leader knows. */
   readonly lag: ReadonlyMap<number, number>;
 }
 
 /**
- * Errors are `KvError`s with an outcome. `NOT_LEADER` (metadata `leader`: the leader's node number, or "") when
- * the call has to be made elsewhere; `NO_LEADER`, `TIMED_OUT`, `OVERLOADED`, `TOO_STALE`, `DISK_FULL`, …
+ * All errors are `KvError`s with an outcome. `NOT_LEADER` has the leader's number, or "", in the
+ * metadata `leader`.
  */
 export interface ShardReplica {
   readonly shard: number;
@@ -95,19 +94,18 @@ export interface ShardReplica {
   /** Number of the node that leads, as far as this replica knows. */
   readonly leader: number | undefined;
   /**
-   * Replicates a command, encoded by `encodeCommand`; the leader stamps its time. To be called at the leader.
-   * @param command this call's from now on
-   * @returns the encoded `ShardResult`; `decodeResult` throws its refusals
+   * Replicates an encoded command at the leader, which stamps its time into `command`.
+   * @returns the encoded result, whose refusals `decodeResult` throws
    */
   propose(command: Uint8Array, limits: CallLimits): Promise<Uint8Array>;
-  /** Any replica serves; a follower asks the leader how far it has to be. */
+  /** Any replica can serve this; a follower asks the leader for the index to wait for. */
   read(
     keyspace: number,
     keys: readonly Uint8Array[],
     freshness: Freshness,
     limits: CallLimits,
   ): Promise<readonly ReadEntry[]>;
-  /** A page of at most `maxKeys` entries, ended when `maxBytes` are reached. From one state of the shard. */
+  /** Reads a page from one state of the shard. */
   scan(
     range: ShardRange,
     page: PageSize,
@@ -130,13 +128,12 @@ export interface ReadEntry {
   readonly shardRevision: Revision;
 }
 
-/** What there is to see of a shard's replica. */
 export function shardStatus(
   shard: number,
   status: NodeStatus,
   machine: Pick<ShardMachine, "stats" | "ownRecords">,
 ): ShardStatus {
-  // A replica that has failed still says so.
+  // A failed store has no figures, but its replica still reports a status.
   const store = machine.stats();
   const { voters, votersOutgoing, learners } = status.config;
   return {

@@ -1,14 +1,11 @@
 /**
- * A shard's state on its way to another replica: the files of a frozen store, and the change history.
+ * Sends a shard's state to another replica: the files of a frozen store, and the change history.
  *
  *     head      "TSHD", version 1
- *     section   kind (1 byte): file 1, history 2, end 0
- *               length of the name (1 byte), name (ASCII)
- *               length of the content (8 bytes, little-endian), content
- *               CRC-32 of all of that (4 bytes, little-endian)
+ *     section   kind (1 byte), name's length (1), name, content's length (8), content, CRC-32
  *
- * The end has neither name nor content; what comes without it has been cut short. Names are letters, digits, `.`, `-`
- * and `_`, and do not begin with a dot, so that none leads out of its directory.
+ * A snapshot without its end section has been cut short. Names are checked, so that none leads out
+ * of its directory.
  */
 
 import { crc32 } from "node:zlib";
@@ -30,7 +27,7 @@ const HISTORY = 2;
 const CHUNK_BYTES = 256 * 1024;
 const CRC_BYTES = 4;
 const NAME = /^[A-Za-z0-9_-][A-Za-z0-9._-]{0,127}$/u;
-/** No history is larger; files are not kept in memory and may be. */
+/** The history is held in memory and so is bounded; files are not. */
 const MAX_HISTORY_BYTES = 1024 * 1024 * 1024;
 
 /** A frozen store and its history as chunks. `directory` has to stay until they are read. */
@@ -193,7 +190,7 @@ class ByteSource {
   /** Exactly `length` bytes, as a copy. @throws DamagedSnapshot at the end */
   async take(length: number): Promise<Buffer> {
     const parts: Uint8Array[] = [];
-    // Gathered as they come: a length that is a lie costs no memory.
+    // Parts are gathered as they come, so a false length costs no memory.
     for (let left = length; left > 0; ) {
       const part = await this.takeSome(left);
       parts.push(part);
@@ -202,7 +199,7 @@ class ByteSource {
     return Buffer.concat(parts, length);
   }
 
-  /** One byte at least, `most` at most, as a view that is valid until the next call. @throws DamagedSnapshot at the end */
+  /** Takes 1 to `most` bytes, as a view that is valid until the next call. */
   async takeSome(most: number): Promise<Uint8Array> {
     while (this.#at >= this.#chunk.length) {
       const next = await this.#iterator.next();
@@ -225,7 +222,6 @@ class ByteSource {
     }
   }
 
-  /** Lets go of the chunks. */
   async close(): Promise<void> {
     await this.#iterator.return?.();
   }
@@ -233,13 +229,12 @@ class ByteSource {
 
 /** Keys and values that are copied at once. */
 const BATCH_BYTES = 256 * 1024;
-/** By a node's disk. Trying a shard's files takes the memory of a second index, so one is tried at a time. */
+/** A trial opening takes the memory of a second index, so each disk has one at a time. */
 const lastTrials = new WeakMap<FileSystem, Promise<boolean>>();
 
 interface SnapshotDeps {
   readonly fileSystem: FileSystem;
   readonly directory: ShardDirectory;
-  /** Of the shard's store. */
   readonly options: BitcaskOptions;
 }
 

@@ -1,8 +1,6 @@
 /**
- * What a shard's leader does unasked: proposes to expire keys and sessions when they are due by the shard's clock, and
- * to remove the keys of dropped keyspaces, one bounded command at a time.
- *
- * Whoever does not lead only looks at the time. Never two commands at once; what fails is tried again a little later.
+ * A shard's leader proposes to expire what is due and to clear dropped keyspaces, one bounded
+ * command at a time. The other replicas only watch the time, in case they come to lead.
  */
 import type { Clock } from "@titan/bitcask";
 import { decodeResult, encodeCommand } from "./commands/command-codec.js";
@@ -19,15 +17,15 @@ interface UpkeepDeps {
   readonly propose: (command: Uint8Array) => Promise<Uint8Array>;
 }
 
-/** The longest time between two looks: hundreds of replicas that look more often keep an idle node from sleeping. */
+/** The longest time between looks. Hundreds of busier timers would keep an idle node awake. */
 const LOOK_MS = 5_000;
-/** Between two looks of a replica that does not lead, where what is due has not been done: it may lead by then. */
+/** A follower looks this much later than a leader, and this often while something is overdue. */
 const SUCCESSION_MS = 200;
-/** A timer that is late by more stood still while time went on, as where the machine slept. */
+/** A timer that is this late has stood still, as when the machine slept. */
 const STUCK_MS = 1_000;
-/** At least, after a command that failed. */
+/** The least pause after a command that failed. */
 const RETRY_MS = 1_000;
-/** The shortest: what is due within it is done in one command. */
+/** The least time between looks. What falls due within it goes into one command. */
 const LEAST_MS = 20;
 
 export class ShardUpkeeper {
@@ -35,7 +33,7 @@ export class ShardUpkeeper {
   #cancel: () => void = () => undefined;
   #isBusy = false;
   #isStopped = false;
-  /** Monotonic: what is due by then the next look finds. */
+  /** The next look finds whatever is due by this monotonic time. */
   #coveredMs = Infinity;
 
   constructor(deps: UpkeepDeps) {
@@ -43,7 +41,7 @@ export class ShardUpkeeper {
     this.#arm();
   }
 
-  /** Commands were applied: something may be due earlier than it was. */
+  /** Called after commands were applied, since something may be due earlier now. */
   poke(): void {
     if (this.#isBusy) return;
     const dueMs = this.#deps.earliestDueMs();
@@ -58,7 +56,7 @@ export class ShardUpkeeper {
     this.#cancel();
   }
 
-  /** @param leastMs until the next look, whatever is due */
+  /** @param leastMs the least time until the next look, whatever is due */
   #arm(leastMs = LEAST_MS): void {
     this.#cancel();
     if (this.#isStopped) return;
@@ -79,7 +77,7 @@ export class ShardUpkeeper {
     try {
       while (!this.#isStopped && this.#deps.isLeader() && (await this.#step()));
     } catch {
-      // No leader any more, overloaded, out of time: the next look tries again, or the next leader.
+      // The lead was lost, or the shard is overloaded. The next look or leader tries again.
       leastMs = RETRY_MS;
     }
     this.#isBusy = false;

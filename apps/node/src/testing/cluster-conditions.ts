@@ -1,4 +1,4 @@
-/** What a wait looks at: the nodes of one process, from the inside. */
+/** The conditions that a test cluster waits for, read from inside its nodes. */
 import { holdersOf } from "../cluster/map/cluster-map.js";
 import type { RunningNodeParts } from "../running-node.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
@@ -51,10 +51,7 @@ export function isCaughtUp(nodes: Parts): boolean {
   });
 }
 
-/**
- * All running nodes know the same map, nothing moves, each shard has as many voters as it is to have, and the
- * running nodes keep the replicas that the map gives them.
- */
+/** All nodes have the same map, nothing moves, and every shard has all its replicas. */
 export function isSettled(nodes: Parts): boolean {
   const map = newestMap(nodes);
   if (map === undefined || !isLed(nodes) || !isCaughtUp(nodes)) return false;

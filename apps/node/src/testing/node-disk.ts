@@ -1,4 +1,4 @@
-/** The disk of a node of a test cluster: in memory, where a crash loses what was not synced, or a real directory. */
+/** The disk of a test node: in memory, where a crash loses what was not synced, or a directory. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -7,11 +7,9 @@ import type { StorePorts } from "../store-ports.js";
 
 export interface NodeDisk {
   readonly dataDir: string;
-  /** For `startNode`. */
   ports(): Partial<StorePorts>;
-  /** The process has ended, and with it, in memory, all that was not synced. */
+  /** Plays the end of the process. */
   crash(): void;
-  /** Loses everything. */
   wipe(): Promise<void>;
 }
 

@@ -24,9 +24,9 @@ export interface TestClusterOptions
   /** Nodes at the start: 1 to 9. @default 3 */
   readonly nodes?: number | undefined;
   /**
-   * Where nodes keep their data. `"memory"`: nothing is left behind, and a crash loses what was not synced, as a
-   * power cut does. `"temporary"`: in directories of the system's for such; a crash loses nothing that was written,
-   * as `kill -9`. @default "memory"
+   * Where nodes keep their data. With `"memory"` a crash loses what was not synced, as a power cut
+   * does. With `"temporary"` directories it loses nothing, as with `kill -9`.
+   * @default "memory"
    */
   readonly storage?: "memory" | "temporary" | undefined;
   /** Longest that a wait takes before it fails, in milliseconds. @default 30_000 */
@@ -50,7 +50,7 @@ interface Member {
   readonly raftAddr: string;
   readonly disk: NodeDisk;
   readonly clock: SettableClock;
-  /** Of a node that was added: whom it asks. */
+  /** The addresses that an added node joins by. */
   readonly join: readonly string[] | undefined;
   running: RunningNode | undefined;
 }
@@ -68,8 +68,8 @@ const LOCAL = "127.0.0.1";
  * await cluster.crash(leader);
  * ```
  *
- * All is real but the disk, if that is in memory: consensus, gRPC, the network. The nodes share one event loop
- * and one memory: what a process that hangs or memory that runs out does to a cluster shows only with processes.
+ * Consensus, gRPC and the network are real. The nodes share one event loop and one heap, so what a
+ * frozen process or a lack of memory does to a cluster shows only with real processes.
  */
 export class TestCluster implements AsyncDisposable {
   readonly #members: Member[] = [];
@@ -110,7 +110,6 @@ export class TestCluster implements AsyncDisposable {
     return this.#members.map(({ id }) => id);
   }
 
-  /** Ids of those that run. */
   get running(): readonly string[] {
     return this.#members.flatMap(({ id, running }) => (running === undefined ? [] : [id]));
   }
@@ -132,10 +131,7 @@ export class TestCluster implements AsyncDisposable {
     return this.#member(id).disk.dataDir;
   }
 
-  /**
-   * A client that asks one node only, or one of all nodes that there are. It is closed with the cluster.
-   * @throws RangeError
-   */
+  /** A client of one node, or of all. It is closed with the cluster. @throws RangeError */
   client(id?: string): TitanClient {
     const endpoints =
       id === undefined ? this.#members.map(({ grpcAddr }) => grpcAddr) : [this.endpoint(id)];
@@ -157,11 +153,9 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Ends a node without a clean end: nothing is handed over, calls under way are cut off, and from this moment its
-   * disk takes nothing more. With `storage: "memory"` all that was written and not synced is lost, so an
-   * acknowledged write that is there afterwards was really durable. It is no test of what a process does
-   * while it is frozen or starved, nor of the operating system: the node's sockets are closed, which its peers
-   * notice at once, as after `kill -9`.
+   * Ends a node abruptly: nothing is handed over, calls are cut off, and its disk takes nothing
+   * more. With `storage: "memory"` all that was not synced is lost. Peers notice at once, as after
+   * `kill -9`, so this does not play a frozen process.
    */
   async crash(id: string): Promise<void> {
     const node = this.node(id);
@@ -171,7 +165,7 @@ export class TestCluster implements AsyncDisposable {
     await abandon(node);
   }
 
-  /** Starts a node that was stopped or has crashed, as it was started before. @throws NodeError, RangeError */
+  /** Starts a node again that was stopped or has crashed. @throws NodeError, RangeError */
   async start(id: string): Promise<void> {
     const member = this.#member(id);
     if (member.running !== undefined) throw new RangeError(`node ${id} runs already`);
@@ -186,7 +180,7 @@ export class TestCluster implements AsyncDisposable {
     return member.id;
   }
 
-  /** Takes the disk of a node that does not run away, and gives it an empty one. @throws RangeError */
+  /** Gives a node that does not run an empty disk. @throws RangeError */
   async wipe(id: string): Promise<void> {
     const member = this.#member(id);
     if (member.running !== undefined) throw new RangeError(`node ${id} runs: stop it first`);
@@ -194,15 +188,15 @@ export class TestCluster implements AsyncDisposable {
   }
 
   /**
-   * Puts wall clocks ahead of the true time, or back: that of one node, or of all. It moves no deadline of a cluster.
-   * @param aheadMs 0: they are right again. @throws RangeError
+   * Sets the wall clock of one node, or of all, ahead or back. That moves no deadline.
+   * @param aheadMs 0 makes it right again
+   * @throws RangeError
    */
   setWallClock(aheadMs: number, id?: string): void {
     const members = id === undefined ? this.#members : [this.#member(id)];
     for (const { clock } of members) clock.aheadMs = aheadMs;
   }
 
-  /** The number of the shard that a key belongs to. */
   shardOf(key: string | Uint8Array): number {
     const [first] = this.#parts();
     if (first === undefined) throw new RangeError("no node runs");
@@ -215,7 +209,7 @@ export class TestCluster implements AsyncDisposable {
     const number = typeof shard === "number" ? shard : this.shardOf(shard);
     await this.until(`shard ${number} has a leader`, () => leaderOf(this.#parts(), number));
     const leader = leaderOf(this.#parts(), number)?.front.self.id;
-    // Between the two it may have gone.
+    // The leader may have gone since the wait ended.
     return leader ?? this.leaderOf(shard);
   }
 
@@ -229,7 +223,7 @@ export class TestCluster implements AsyncDisposable {
     return this.until("every replica has caught up", () => isCaughtUp(this.#parts()));
   }
 
-  /** Waits until nothing moves, every shard has all its replicas, and those that run have caught up. */
+  /** Waits until nothing moves, and every shard has all its replicas, caught up. */
   settled(): Promise<void> {
     return this.until("the cluster has settled", () => isSettled(this.#parts()));
   }
@@ -254,7 +248,7 @@ export class TestCluster implements AsyncDisposable {
   async shutdown(): Promise<void> {
     await Promise.all(this.#clients.splice(0).map((client) => client.close()));
     const members = this.#members.splice(0);
-    // Nothing of it is needed any more: there is no point in a graceful end.
+    // The data is thrown away, so there is no point in a graceful end.
     await Promise.all(members.map(async ({ running }) => running && abandon(running)));
     await Promise.all(members.map(({ disk }) => disk.wipe()));
   }
@@ -282,7 +276,7 @@ export class TestCluster implements AsyncDisposable {
     return member;
   }
 
-  /** For one more node: not those of one that is stopped and comes back. */
+  /** Finds addresses for a new node that no stopped node will want back. */
   async #unusedAddresses(): Promise<readonly string[]> {
     const taken = new Set(this.#members.flatMap(({ grpcAddr, raftAddr }) => [grpcAddr, raftAddr]));
     for (;;) {
@@ -329,7 +323,6 @@ export class TestCluster implements AsyncDisposable {
 
 /** The clock of a node of a test cluster: its wall clock can be put ahead or back. */
 class SettableClock extends SystemClock {
-  /** How far the wall clock is ahead of the machine's. */
   aheadMs = 0;
 
   override wallMs(): number {

@@ -24,7 +24,6 @@ export interface CertificatePorts {
   readonly wallMs: () => number;
 }
 
-/** The files at one moment. */
 export interface Certificates {
   readonly content: string;
   readonly options: Omit<SecureContextOptions, "ca"> & { readonly ca: string[] };

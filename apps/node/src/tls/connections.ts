@@ -14,7 +14,7 @@ import { type ClientCertificate, identify, nodeProblem } from "./certificates.js
 
 export interface ConnectionVerdict {
   readonly isPlaintext: boolean;
-  /** Only a verified one. */
+  /** It is set only for a verified certificate. */
   readonly certificate?: ClientCertificate | undefined;
   /** Why it is not served at all. */
   readonly refusal?: string | undefined;

@@ -1,7 +1,6 @@
 /**
- * Brings the map up to date with what this node says of itself: a node that was started with other addresses,
- * another zone or weight. By the meta group if that can be reached; else by gRPC, as peers that look for this node at
- * its old address may not find it otherwise.
+ * Updates the map when this node was started with other addresses, another zone or weight. It falls
+ * back to gRPC, since peers that dial the old address cannot reach it through the meta group.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -19,7 +18,7 @@ interface AddressReconcilerDeps extends Omit<PeerFinderDeps, "addresses" | "seed
 }
 
 const RETRY_MS = 1_000;
-/** A refusal may pass: a stranger was at an old address, or a peer has yet to give this one up. */
+/** A refusal may be temporary: a peer may have yet to give up this address. */
 const AFTER_REFUSAL_MS = 10_000;
 const CALL = { timeoutMs: 3_000 };
 
@@ -39,7 +38,7 @@ export class AddressReconciler {
     if (!this.#isKnown()) this.#loop.runIn(0);
   }
 
-  /** Waits for no other node: that may be stopping, too, and wait for this one. */
+  /** Does not wait for other nodes, which may be stopping too and waiting for this one. */
   stop(): Promise<void> {
     this.#stopping.abort();
     return this.#loop.stop();
@@ -49,7 +48,7 @@ export class AddressReconciler {
   async #announce(): Promise<boolean> {
     if (this.#isKnown()) return true;
     const { self, number, meta } = this.#deps;
-    // Without a leader it would be in vain.
+    // Without a leader, a change through the meta group would be in vain.
     if (meta.leader === undefined && (await this.#announceByGrpc())) return true;
     try {
       await meta.change({ type: "update-node", node: number, ...factsOf(self) }, CALL);
@@ -65,8 +64,8 @@ export class AddressReconciler {
   }
 
   /**
-   * Tells all that can be found. Where all nodes have new addresses none of them can change the map yet, but whoever is told
-   * of one can reach it, and so they elect a leader.
+   * Tells every node that can be found. When all nodes have new addresses, this is how they come to
+   * reach each other and elect a leader.
    */
   async #announceByGrpc(): Promise<boolean> {
     const { finder } = this.#deps;
@@ -77,7 +76,6 @@ export class AddressReconciler {
     return told.includes(true);
   }
 
-  /** @returns whether that settles it */
   async #tell(address: string): Promise<boolean> {
     const { self, map, dialer } = this.#deps;
     try {

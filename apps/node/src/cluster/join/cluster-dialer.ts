@@ -1,4 +1,4 @@
-/** How nodes talk over gRPC while they share no cluster, or have lost each other: both ends of it. */
+/** Both ends of the gRPC calls between nodes that share no cluster yet, or lost each other. */
 
 import { createHash } from "node:crypto";
 import { connect } from "node:net";
@@ -34,7 +34,7 @@ import { encodeMap } from "../map/map-schema.js";
 /** Why a node could not be asked, or said no. */
 export class DialFailure extends Error {
   override readonly name: string = "DialFailure";
-  /** It will say so again, as long as nobody changes something. */
+  /** Whether asking again is useless until an operator changes something. */
   readonly isFinal: boolean;
 
   constructor(message: string, isFinal: boolean, options?: ErrorOptions) {
@@ -43,7 +43,7 @@ export class DialFailure extends Error {
   }
 }
 
-/** With a signal nobody waits for the answer of a node any longer than that. */
+/** A signal ends the wait for an answer. */
 export interface ClusterDialer {
   /** @throws DialFailure */
   hello(
@@ -57,11 +57,11 @@ export interface ClusterDialer {
     request: DeepPartial<JoinRequest>,
     signal?: AbortSignal,
   ): Promise<JoinResponse>;
-  /** Whether a Raft address takes connections, as that of a node does before it belongs to a cluster. Sends nothing. */
+  /** Whether a Raft address accepts connections. It sends nothing. */
   reaches(address: string): Promise<boolean>;
 }
 
-/** What to tell of a node whose Raft address takes no connections. */
+/** The message about a node whose Raft address accepts no connections. */
 export function raftUnreachable(id: string, raftAddr: string): string {
   return (
     `node ${id} says that other nodes reach it at ${raftAddr}, but no connection comes about: open that port, ` +
@@ -79,7 +79,7 @@ const FINAL: ReadonlySet<Status> = new Set([
   Status.UNIMPLEMENTED,
 ]);
 
-/** Over the network. Each call has a connection of its own: there are few. */
+/** Each call has a connection of its own, since there are few of them. */
 export function createDialer(tls: NodeTls | undefined): ClusterDialer {
   return {
     hello: (address, request, stopping) =>
@@ -142,7 +142,7 @@ async function call<Response>(
 }
 
 const CHANNEL_OPTIONS = {
-  // Statistics for each call and message that nobody reads.
+  // Channelz would keep statistics for each call and message, which nobody reads.
   "grpc.enable_channelz": 0,
   // Nodes are on an internal network, for which the proxy in http_proxy is not meant.
   "grpc.enable_http_proxy": 0,
@@ -161,14 +161,14 @@ export function openNodeChannel(address: string, tls: NodeTls | undefined): Chan
 
 const STATE_UNSPECIFIED: NodeState = 0;
 
-/** A name for a list of peers: the same for the same peers, in whatever order they are given. */
+/** Identifies a list of peers, in whatever order they are given. */
 export function digestOfPeers(peers: readonly StaticPeer[]): string {
   if (peers.length === 0) return "";
   const lines = peers.map(({ id, grpcAddr, raftAddr }) => `${id} ${grpcAddr} ${raftAddr}\n`);
   return createHash("sha256").update(lines.sort().join("")).digest("hex");
 }
 
-/** @param clusterId that it belongs to; "" for none */
+/** @param clusterId the cluster that this node belongs to; "" for none */
 export function joinRequest(self: Self, clusterId: string) {
   const { joinToken } = self;
   return { joinToken, node: toClusterNode(self), clusterId, featureLevel: FEATURE_LEVEL };
@@ -188,10 +188,8 @@ function toClusterNode({ id, grpcAddr, raftAddr, zone, weight }: Self) {
 }
 
 /**
- * The answer to Hello. The join token opens the cluster map, so only a founder that has yet to found
- * tells it.
+ * The join token opens the cluster map, so only a founder that has yet to found tells it.
  * @param founders the peers with which this node is still to found a cluster; otherwise none
- * @param map of the cluster that this node belongs to
  */
 export function answerHello(
   { nodeId, joinToken }: HelloRequest,

@@ -1,4 +1,4 @@
-/** Makes a node part of a cluster, or finds that it is one: what its directory says wins over the command line. */
+/** Makes a node part of a cluster. Once it is one, its directory wins over the command line. */
 
 import { TcpTransport } from "@titan/raft/transport";
 import { splitAddress } from "../../config/addresses.js";
@@ -26,7 +26,7 @@ const TOKEN_DIGITS = 32;
 const ID_DIGITS = 8;
 
 /**
- * Who this node is; drawn and stored at its first start.
+ * Returns the node's identity, which is drawn and stored at its first start.
  * @throws NodeError `NODE_CONFIG_INVALID`, and as `NodeDirectory.read`
  */
 export async function knowSelf(
@@ -82,7 +82,7 @@ export async function enterCluster(
   }
   const map = await unlessStopped(firstMap(settings, deps), deps.signal);
   const added = toMember(map, deps.self);
-  // In this order: who is a member has a map.
+  // The map is written first, so that every member has one.
   await directory.writeMap(map);
   await directory.write({ ...identity, member: added });
   const { clusterId, number } = added;
@@ -91,7 +91,7 @@ export async function enterCluster(
   return { member: added, map };
 }
 
-/** What the data says wins, and whoever started the node is told; of `--join` that is up to `PeerFinder`. */
+/** Warns that `--peers` has no effect on an existing cluster. `PeerFinder` checks `--join`. */
 function tellOfUnknownPeers(
   { clusterId, nodes }: ClusterMap,
   { peers }: Settings,
@@ -107,7 +107,7 @@ function tellOfUnknownPeers(
   const message =
     "--peers names nodes that the cluster of this data directory does not know. It founds clusters and changes none: start " +
     "those nodes with an empty --data-dir and --join";
-  // Alone it keeps the only copy of what its user believes to be on several nodes.
+  // A node alone has the only copy of what its user believes to be replicated.
   if (presentNodes({ nodes }).length === 1) logger.error(fields, message);
   else logger.warn(fields, message);
 }
@@ -134,7 +134,7 @@ function hasLeft(id: string, clusterId: string): NodeError {
   );
 }
 
-/** Nodes dial a lost one at least every two seconds, and up to three may pass until an address is known to be dead. */
+/** Peers dial a lost node every two seconds, and may take three to notice that it is lost. */
 const LISTEN_MS = 5_000;
 const NO_CLUSTER = "none";
 const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\])$/;
@@ -144,10 +144,9 @@ type FormerClusterDeps = Pick<MembershipDeps, "clock" | "random" | "logger" | "s
 };
 
 /**
- * Whether there is a cluster that this node belonged to before its disk was emptied. Such a node knows nothing but its own
- * address; the others do, and go on dialling it. So whoever listens there for a while hears of them.
- * Listens at the port for other nodes, in the place of what reserves it, until one of them calls.
- * @returns that node's IP address; undefined when none has called, and at once where only this machine could
+ * Finds out whether this node was in a cluster before its disk was emptied: the other members go on
+ * dialling its address, so it listens there for a while.
+ * @returns the caller's IP address; undefined if nobody called, and at once on loopback
  * @throws RaftTransportError `RAFT_TRANSPORT_LISTEN_FAILED`
  */
 export async function callerFromFormerCluster(

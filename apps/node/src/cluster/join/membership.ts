@@ -1,11 +1,9 @@
 /**
- * How a node comes to belong to a cluster, once in its life: it founds one alone, or with peers that are named on
- * the command line, or joins one. Afterwards its directory decides, whatever the command line says.
+ * How a node enters a cluster, once in its life: it founds one alone or with peers, or joins one.
  *
- * Founding with peers: each draws a token and says it to those who ask. Once all answer, with the same list, and
- * none belongs to a cluster, the one with the lowest id draws the cluster's id and makes the map, which holds all
- * tokens; the others fetch it from there. So a node whose directory was wiped is not taken for the one it was: it
- * has another token than the map says.
+ * Founders exchange tokens that they have drawn. Once all answer with the same list of peers, the
+ * one with the lowest id makes the map, which holds all tokens, and the others fetch it. A node
+ * whose directory was wiped has another token, and so is not taken for the one it was.
  */
 
 import type { Clock, Random } from "@titan/bitcask";
@@ -36,7 +34,7 @@ export interface MembershipDeps {
   readonly logger: Logger;
   /** Ends the waiting for others. */
   readonly signal: AbortSignal;
-  /** Where a node of a cluster called from that takes this one for a member; undefined when none did for a while. */
+  /** The address of a node that takes this one for a member of its cluster, if any calls. */
   readonly formerCaller: () => Promise<string | undefined>;
 }
 
@@ -46,8 +44,8 @@ const MOST_PAUSES = 8;
 const REPORT_MS = 10_000;
 
 /**
- * The map of a cluster of this node alone.
- * @throws NodeError `NODE_CLUSTER_REFUSED` where a member of another one was
+ * Founds a cluster of this node alone.
+ * @throws NodeError `NODE_CLUSTER_REFUSED` at the address of a member of another cluster
  */
 export async function foundAlone(deps: MembershipDeps): Promise<ClusterMap> {
   const { self, shape, random, formerCaller } = deps;
@@ -169,7 +167,7 @@ function adopt(peer: StaticPeer, answer: HelloResponse, { self }: MembershipDeps
   );
 }
 
-/** Of a peer that has answered, and belongs to no cluster. */
+/** Describes a peer that has answered and belongs to no cluster. */
 function toFounder(peer: StaticPeer, answer: HelloResponse | undefined): Self {
   return {
     id: peer.id,
@@ -181,7 +179,7 @@ function toFounder(peer: StaticPeer, answer: HelloResponse | undefined): Self {
   };
 }
 
-/** Resolves after a moment. @throws NodeError `NODE_STOPPED`, so that what nobody waits for goes on no further */
+/** @throws NodeError `NODE_STOPPED`, which ends a loop that nobody waits for any more */
 async function pause({ clock, random, signal }: MembershipDeps, times = 1): Promise<void> {
   const delayMs = times * (RETRY_MS.least + random.nextInt(RETRY_MS.spread));
   await sleep(clock, delayMs);
@@ -189,7 +187,7 @@ async function pause({ clock, random, signal }: MembershipDeps, times = 1): Prom
 }
 
 /**
- * The same as `work`, but not later than the signal: a node that is told to stop does not wait for answers.
+ * As `work`, but a node that is told to stop does not wait for answers.
  * @throws NodeError `NODE_STOPPED`
  */
 export async function unlessStopped<Result>(

@@ -1,14 +1,12 @@
 /**
- * Who a node is, in `node.json` of its data directory:
+ * The files of a data directory that say who the node is. `node.json` holds:
  *
- *   {"format":2,"nodeId":"…","joinToken":"…","member":{"clusterId":"…","number":n}}
+ *     {"format":3,"nodeId":"…","joinToken":"…","member":{"clusterId":"…","number":n}}
  *
- * `joinToken` is drawn once for a directory: a node that comes back without it has lost its disk, and with that
- * its votes and what it acknowledged. `member` is absent until the node belongs to a cluster. Beside it,
- * `cluster-map.json` is the newest map that the node knew: it says where the others are before they are asked.
- * Format 1 was a record within the store of the server that had one node. Format 3 has the fields
- * of format 2, and marks a directory that release e77ed7d cannot use. That release knows no feature
- * levels, and would take the map for damaged; a later format it refuses with the reason.
+ * `joinToken` is drawn once per directory, so a node without it has lost its disk and its votes.
+ * `member` is absent until the node belongs to a cluster. Format 3 has the fields of format 2, and
+ * locks out release e77ed7d, which would take a map with a feature level for damaged.
+ * `cluster-map.json` is the newest known map, which says where to look for the others.
  */
 
 import type { FileSystem, Random } from "@titan/bitcask";
@@ -24,11 +22,11 @@ const OLDEST_FORMAT = 2;
 const FORMAT = 3;
 const IDENTITY_FILE = "node.json";
 const MAP_FILE = "cluster-map.json";
-/** Made when the node has left its cluster, for whoever starts it again unasked; its text is for people. */
+/** Keeps a node that has left from being started again. Its text is for people. */
 const LEFT_FILE = "left-cluster";
-/** The cluster's time beside the machine's clocks, from which a restart works out how long it took. */
+/** Holds a {@link ClockReading}, from which a restart works out how long it took. */
 const CLOCK_FILE = "clock.json";
-/** Of the server that had one node. */
+/** Only a version without clusters has this directory. */
 const OLD_STORE_DIRECTORY = "store";
 const LOG_DIRECTORIES = ["raft", "log"] as const;
 const SNAPSHOT_DIRECTORIES = ["raft", "snapshots"] as const;
@@ -40,7 +38,6 @@ const identitySchema = z.strictObject({
   member: z.strictObject({ clusterId: z.string().min(1), number: z.int().min(1) }).optional(),
 });
 
-/** What a node is in its cluster. */
 export interface Membership {
   readonly clusterId: string;
   readonly number: number;
@@ -52,7 +49,7 @@ export interface NodeIdentity {
   readonly member: Membership | undefined;
 }
 
-/** A node's data directory, as far as it is about who the node is. */
+/** All writes are durable when they resolve. */
 export class NodeDirectory {
   readonly path: string;
   readonly #fileSystem: FileSystem;
@@ -79,7 +76,7 @@ export class NodeDirectory {
   }
 
   /**
-   * To be called before the log is opened, which makes one where there is none.
+   * It must be called before the log is opened, which would make a missing log anew.
    * @throws NodeError `NODE_DATA_OLDER`, `NODE_DATA_NEWER`, `NODE_DATA_DAMAGED`
    */
   async read(): Promise<NodeIdentity | undefined> {
@@ -99,8 +96,7 @@ export class NodeDirectory {
   }
 
   /**
-   * A node without an identity has written nothing but its log's first file.
-   * @param groups that the log holds anything of
+   * A node without an identity cannot have written any group to its log.
    * @throws NodeError `NODE_DATA_DAMAGED`
    */
   assertUnused(groups: readonly number[]): void {
@@ -108,12 +104,11 @@ export class NodeDirectory {
     throw this.#damaged(`${IDENTITY_FILE} is missing, though the log of a node is there`);
   }
 
-  /** Resolves once it is durable. */
   write(identity: NodeIdentity): Promise<void> {
     return this.#inTurn(() => this.#writeIdentity(identity, this.#format));
   }
 
-  /** Keeps release e77ed7d from opening the directory, for good. Resolves once it is durable. */
+  /** Keeps release e77ed7d from opening the directory, for good. */
   raiseLayout(): Promise<void> {
     return this.#inTurn(() => this.#raiseLayout());
   }
@@ -141,7 +136,7 @@ export class NodeDirectory {
     throw this.#damaged(`${IDENTITY_FILE} and ${MAP_FILE} disagree on who this node is`);
   }
 
-  /** Notes for good that the node has left its cluster. Resolves once it is durable. */
+  /** Notes for good that the node has left its cluster. */
   writeLeft(): Promise<void> {
     const text =
       "This node has left its cluster. The data beside this file is not needed any more.\n";
@@ -152,7 +147,7 @@ export class NodeDirectory {
     return (await this.#fileSystem.stat(this.#join(LEFT_FILE))) !== undefined;
   }
 
-  /** Where the other nodes of its cluster serve clients, as far as the data says. @throws as {@link readMap} */
+  /** The gRPC addresses of the other nodes in the saved map. */
   async addressesOfOthers({ member }: NodeIdentity): Promise<readonly string[]> {
     if (member === undefined) return [];
     const nodes = (await this.readMap())?.nodes ?? [];
@@ -161,7 +156,6 @@ export class NodeDirectory {
       .map(({ grpcAddr }) => grpcAddr);
   }
 
-  /** Resolves once it is durable. */
   writeMap(map: ClusterMap): Promise<void> {
     return this.#inTurn(async () => {
       // Release e77ed7d, which may still come back, refuses fields that it does not know.
@@ -186,7 +180,7 @@ export class NodeDirectory {
     return this.#inTurn(() => replaceFile(this.#fileSystem, this.path, CLOCK_FILE, content));
   }
 
-  /** Waits for the writes under way and takes no more, since another process may get the lock next. */
+  /** Waits for the writes under way and takes no more, as another process may get the lock. */
   close(): Promise<void> {
     this.#isClosed = true;
     return this.#writing;
@@ -263,7 +257,7 @@ export class NodeDirectory {
   }
 }
 
-/** `digits` hex digits; 8 or a multiple of it. */
+/** @param digits a multiple of 8 */
 export function randomHex(random: Random, digits: number): string {
   let text = "";
   while (text.length < digits)

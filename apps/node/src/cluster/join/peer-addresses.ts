@@ -1,4 +1,4 @@
-/** Tells the transport where the peers are: as the map says, or as they have said themselves since. */
+/** Tells the transport where the peers are, by the map or by their own later word. */
 import { toNodeId } from "@titan/raft";
 import type { Transport } from "@titan/raft/transport";
 import type { Logger } from "../../logger.js";
@@ -7,7 +7,7 @@ import type { ClusterMap, MapNode } from "../map/cluster-map.js";
 /** What a node has said of its address while the map could not be changed. */
 interface Told {
   readonly raftAddr: string;
-  /** It counts for as long as the map says this. */
+  /** The told address counts only as long as the map has this one. */
   readonly insteadOf: string;
 }
 
@@ -42,7 +42,7 @@ export class PeerAddresses {
     }
   }
 
-  /** A node of the cluster says where it is. */
+  /** Records where a node of the cluster says that it is. */
   hear(number: number, { grpcAddr, raftAddr }: Pick<MapNode, "grpcAddr" | "raftAddr">): void {
     const insteadOf = this.#mapped.get(number);
     if (insteadOf === undefined) return;

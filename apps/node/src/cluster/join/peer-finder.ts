@@ -1,7 +1,7 @@
 /**
- * Looks for the other nodes by gRPC when they do not answer over the peers' own connections: where the map says that clients
- * reach them, and at the addresses of `--join` and `--peers`. So nodes find each other again that all got new addresses, and
- * one that was taken out while it was down hears of it. What answers and is of another cluster is named.
+ * Looks for the other nodes by gRPC when the Raft transport does not reach them: at their addresses
+ * in the map, and those of `--join` and `--peers`. That is how nodes with new addresses find each
+ * other, and how one that was removed while it was down learns of it.
  */
 
 import type { Clock } from "@titan/bitcask";
@@ -27,7 +27,7 @@ export interface PeerFinderDeps {
   readonly logger: Logger;
 }
 
-/** Nodes that are started together do not know their cluster at once: they are asked again, at intervals that double. */
+/** Nodes that start together know no cluster at first, so they are asked at doubling intervals. */
 const FIRST_LOOK_MS = 500;
 const LAST_LOOK_MS = 32_000;
 
@@ -42,7 +42,7 @@ export class PeerFinder {
     this.#deps = deps;
   }
 
-  /** Asks whoever the command line names: nobody else would notice that it means another cluster. */
+  /** Asks the seeds, since nobody else would notice that they belong to another cluster. */
   start(): void {
     const { seeds, self } = this.#deps;
     this.#askIn(
@@ -68,7 +68,7 @@ export class PeerFinder {
 
   /** Asks all candidates where they are, and for a newer map. Never rejects. */
   async look(): Promise<void> {
-    // What was another cluster may be this one by now.
+    // An address of another cluster may belong to this one by now.
     const strange = [...this.#strange];
     await this.#ask([...this.candidates, ...strange]);
   }
@@ -94,7 +94,7 @@ export class PeerFinder {
         silent.delete(address);
         await this.#take(address, answer);
       } catch (error) {
-        // Another one may answer, and sense.
+        // Another candidate may answer.
         if (error instanceof DialFailure) return;
         logger.warn({ error, address }, "a node gave a cluster map that cannot be read");
       }

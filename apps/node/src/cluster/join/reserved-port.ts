@@ -1,6 +1,6 @@
 /**
- * Keeps the port for other nodes until the transport listens there: others are told the address long before, with
- * the port that the system chose where it says 0, and a port that is taken is found out before anything is founded.
+ * Holds the Raft port until the transport listens there. Others are told the address long before,
+ * and a port that is taken is noticed before anything is founded.
  */
 
 import { createServer } from "node:net";
@@ -11,7 +11,7 @@ import { NodeError } from "../../node-error.js";
 export interface ReservedPort {
   /** `HOST:PORT` with the actual port. */
   readonly address: string;
-  /** Gives the port free, for whoever listens next. Idempotent. */
+  /** Frees the port. Idempotent. */
   release(): Promise<void>;
 }
 
@@ -40,7 +40,6 @@ export async function reservePort(address: string): Promise<ReservedPort> {
   };
 }
 
-/** The refusal of an address for other nodes. */
 export function cannotListen(address: string, cause: unknown): NodeError {
   const why = reasonOf(cause);
   const advice = why.includes("EADDRINUSE")
@@ -54,7 +53,7 @@ export function cannotListen(address: string, cause: unknown): NodeError {
  * @throws NodeError `NODE_ADDRESS`
  */
 export async function freeAddresses(host: string, count: number): Promise<readonly string[]> {
-  // All are held before the first is given back: the system would give the same one twice.
+  // All are held at once, or the system might give the same port twice.
   const ports = await Promise.all(Array.from({ length: count }, () => reservePort(`${host}:0`)));
   await Promise.all(ports.map((port) => port.release()));
   return ports.map(({ address }) => address);

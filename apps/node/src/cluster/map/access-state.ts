@@ -20,7 +20,7 @@ const mode = z.enum(["off", "permissive", "on"]);
 const grant = z.looseObject({
   permission: z.enum(["read", "write", "admin"]),
   keyspace: z.string().regex(/^(\*|[a-z][a-z0-9_-]{0,63})$/, "must be a keyspace's name, or *"),
-  /** In hex. */
+  /** The prefix is in hex digits. */
   prefix: z
     .string()
     .max(2 * MAX_PREFIX_BYTES, { error: `has at most ${MAX_PREFIX_BYTES} bytes`, abort: true })

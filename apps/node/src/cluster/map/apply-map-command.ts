@@ -1,7 +1,6 @@
 /**
- * How the map changes: a pure function of map and command, which all members of the meta group run. What a
- * command asks that is so already changes nothing and is done; what cannot be is refused, and changes nothing
- * either.
+ * A pure function of map and command, which all members of the meta group run. A command that asks
+ * for what is so already succeeds, and one that is refused changes nothing.
  */
 
 import { isDeepStrictEqual } from "node:util";
@@ -68,7 +67,7 @@ function change(
   map: ClusterMap | undefined,
   command: Exclude<MapCommand, { readonly type: "found" }>,
 ): MapChange {
-  // Passes by itself: the leader brings the first map in.
+  // This is temporary: the leader brings the first map in.
   if (map === undefined) throw refuse("NO_LEADER", "the cluster is being founded");
   if ("ifEpoch" in command && command.ifEpoch !== undefined && command.ifEpoch !== map.epoch) {
     const message = `the map has changed: it has epoch ${map.epoch}, not ${command.ifEpoch}`;
@@ -115,7 +114,7 @@ function addNode(
 ): MapChange {
   const level = featureLevelOf(map);
   if (featureLevel === undefined && level > 0) {
-    // Whoever took the question in did not know of the level yet, and so left out the node's: it asks again.
+    // The node that took the request did not know of the level yet, and left the field out.
     const message = `the cluster has begun to use features of level ${level}: ask again`;
     throw refuse("PEER_UNREACHABLE", message, { node_id: id });
   }
@@ -167,7 +166,7 @@ function requireFreeAddresses(map: ClusterMap, self: number | undefined, facts: 
     if (!isTaken) continue;
     const address = node.raftAddr === raftAddr ? raftAddr : grpcAddr;
     if (node.state === "draining") {
-      // Soon it is free, so that who joins asks again.
+      // The address will soon be free, and this code makes the joining node ask again.
       const message = `node ${node.id} has been at ${address} and is leaving: the address is free once it has left`;
       throw refuse("PEER_UNREACHABLE", message, { node_id: node.id });
     }

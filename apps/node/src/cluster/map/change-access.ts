@@ -21,7 +21,7 @@ import {
   refuse,
 } from "./map-command.js";
 
-/** Of all users and roles as JSON. An import has to fit into one entry of the log. */
+/** Bounds all users and roles as JSON, since an import has to fit into one entry of the log. */
 const MAX_ACCESS_BYTES = 512 * 1024;
 
 type Change<Kind> = Extract<AccessChange, { kind: Kind }>;

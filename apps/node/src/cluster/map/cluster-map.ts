@@ -1,27 +1,26 @@
 /**
- * What all nodes agree on: who is in the cluster, who keeps which shard, and which keyspaces exist. Replicated
- * by the meta group, whose members are all nodes (the first few as voters, the rest as learners), so that every
- * node has it at hand. Immutable: a change makes a new map with the next epoch.
+ * What all nodes agree on: the members, who keeps which shard, and the keyspaces. The meta group
+ * replicates it to every node. It is immutable: a change makes a new map with the next epoch.
  */
 import type { AccessState } from "./access-state.js";
 
-/** `active` takes part; `draining` is to be emptied (asked to leave, or gone for too long); `left` keeps nothing and is gone for good. */
+/** A `draining` node is being emptied; one that has `left` keeps nothing and never returns. */
 export type NodeState = "active" | "draining" | "left";
 
 export interface MapNode {
-  /** Of this node in all Raft groups: unique for the life of the cluster, never reused. */
+  /** The node's id in all Raft groups. It is never reused. */
   readonly number: number;
-  /** What people call it: `--node-id`. Free again once its node has left. */
+  /** The `--node-id`, which is free again once its node has left. */
   readonly id: string;
-  /** Where clients reach it, as they should dial it. */
+  /** The address that clients dial. */
   readonly grpcAddr: string;
-  /** Where peers reach it, as they should dial it. */
+  /** The address that peers dial. */
   readonly raftAddr: string;
-  /** "" when it was given none: then it is a zone by itself. */
+  /** With "" the node is a zone by itself. */
   readonly zone: string;
   readonly weight: number;
   readonly state: NodeState;
-  /** Drawn by the node itself, so that its repeated join is recognised, and another's with its id is not. */
+  /** Drawn by the node. It tells a repeated join from that of another node with the same id. */
   readonly joinToken: string;
 }
 
@@ -37,7 +36,7 @@ export interface MapShard {
   readonly shard: number;
   /** First token, in 16 hex digits; the range ends where the next shard's begins. */
   readonly start: string;
-  /** Node numbers, the one that should lead first. */
+  /** Node numbers; the first one should lead. */
   readonly replicas: readonly number[];
   /** The members that the group was founded with. */
   readonly founders: readonly number[];
@@ -46,7 +45,7 @@ export interface MapShard {
 
 export interface MapKeyspace {
   readonly name: string;
-  /** 1 is "default". Never reused. */
+  /** The keyspace "default" has 1. Numbers are never reused. */
   readonly number: number;
   readonly defaultTtlMs: number;
   readonly quota?: Quota | undefined;
@@ -66,11 +65,11 @@ export interface ClusterMap {
   readonly replicationFactor: number;
   /** Virtual nodes per unit of weight. */
   readonly virtualNodes: number;
-  /** In order of their numbers; those that have left stay. */
+  /** Sorted by number. Nodes that have left stay. */
   readonly nodes: readonly MapNode[];
-  /** In order of their number, which is their index. */
+  /** A shard's number is its index. */
   readonly shards: readonly MapShard[];
-  /** In order of their numbers. */
+  /** Sorted by number. */
   readonly keyspaces: readonly MapKeyspace[];
   /** Keyspaces whose keys are still being removed. */
   readonly droppedKeyspaces: readonly number[];
@@ -79,14 +78,12 @@ export interface ClusterMap {
   /** Users and roles. Absent until the first change of them. */
   readonly access?: AccessState | undefined;
   readonly isBalancerPaused: boolean;
-  /** What every node knows how to read; see `feature-level.ts`. Absent: 0. */
+  /** The level that every node knows; see `feature-level.ts`. Absent means 0. */
   readonly featureLevel?: number | undefined;
 }
 
-/** The Raft group that keeps the map. */
 export const META_GROUP = 1;
 
-/** The Raft group of a shard. */
 export function groupOfShard(shard: number): number {
   return shard + META_GROUP + 1;
 }

@@ -23,12 +23,11 @@ export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
 /** The highest level that this release knows. */
 export const FEATURE_LEVEL = Math.max(...Object.values(FEATURE_LEVELS));
 
-/** What may be used in the cluster of this map. */
 export function featureLevelOf({ featureLevel }: Pick<ClusterMap, "featureLevel">): number {
   return featureLevel ?? 0;
 }
 
-/** @throws NodeError `NODE_DATA_NEWER` for the map of a cluster that this release cannot take part in */
+/** @throws NodeError `NODE_DATA_NEWER` if the cluster uses a level beyond this release's */
 export function assertKnownLevel(map: ClusterMap): void {
   const level = featureLevelOf(map);
   if (level <= FEATURE_LEVEL) return;

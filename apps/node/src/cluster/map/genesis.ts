@@ -1,10 +1,10 @@
-/** The first map of a cluster, and where its shards begin. */
+/** The first map of a cluster, and the placement of replicas on the ring. */
 import { placeShards, Ring, TokenRanges } from "@titan/ring";
 import { DEFAULT_KEYSPACE, DEFAULT_KEYSPACE_NUMBER } from "../../kv/keyspace.js";
 import type { ClusterMap, MapNode, MapShard } from "./cluster-map.js";
 import type { NodeFacts } from "./map-command.js";
 
-/** What a cluster is for its whole life. */
+/** What is fixed when a cluster is founded. */
 export interface ClusterShape {
   readonly shards: number;
   readonly replicationFactor: number;
@@ -17,7 +17,7 @@ export interface Self extends NodeFacts {
   readonly joinToken: string;
 }
 
-/** The map that these found; nodes are numbered in the order of their ids. */
+/** Founders are numbered in the order of their ids. */
 export function genesisMap(
   clusterId: string,
   shape: ClusterShape,

@@ -19,7 +19,7 @@ export function factsOf({ grpcAddr, raftAddr, zone, weight }: NodeFacts): NodeFa
 
 export type MapCommand = z.output<typeof mapCommandSchema>;
 
-/** The same on all members. `epoch`: of the map that holds the change. */
+/** The result of a command. `epoch` is that of the map which holds the change. */
 export type MapResult =
   | {
       readonly type: "done";
@@ -34,19 +34,18 @@ export type MapResult =
       readonly metadata: Readonly<Record<string, string>>;
     };
 
-/** The command of one type, without it. */
+/** The fields of one type of command. */
 export type PartOf<Union extends { readonly type: string }, Type extends string> = Omit<
   Extract<Union, { readonly type: Type }>,
   "type"
 >;
 
-/** The map that comes of a command; `number` of what was made. */
+/** The map after a command, and the number of the node or keyspace that it made. */
 export interface MapChange {
   readonly map: ClusterMap;
   readonly number: number | undefined;
 }
 
-/** Ends a command that cannot be done. */
 export class MapRefusal extends Error {
   override readonly name: string = "MapRefusal";
   readonly result: MapResult;
@@ -65,12 +64,10 @@ export function refuse(
   return new MapRefusal({ type: "refused", code, message, metadata });
 }
 
-/** Nothing has to change. */
 export function done(map: ClusterMap): MapChange {
   return { map, number: undefined };
 }
 
-/** The next map. */
 export function changed(map: ClusterMap, change: Partial<ClusterMap>, number?: number): MapChange {
   return { map: { ...map, ...change, epoch: map.epoch + 1 }, number };
 }

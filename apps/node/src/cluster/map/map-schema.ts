@@ -1,6 +1,6 @@
 /**
- * The map and its commands as JSON: in the meta group's log and snapshots, and in a node's directory. Fields of later
- * releases are kept as they are; those that change what a command does wait for a feature level.
+ * The map and its commands as JSON, in the meta group's log and snapshots and in a node's
+ * directory. Fields of later releases are kept as they are.
  */
 import { z } from "zod";
 import { decodeJson, encodeJson } from "../../json.js";
@@ -67,7 +67,7 @@ const mapSchema: z.ZodType<ClusterMap> = z.looseObject({
   featureLevel: count.optional(),
 });
 
-/** Unknown fields pass at run time, but not in the type, so that the compiler finds a misspelt one. */
+/** Unknown fields pass at run time but not in the type, so that misspelt ones do not compile. */
 function command<Type extends string, Fields extends z.ZodRawShape>(type: Type, fields: Fields) {
   const shape = { type: z.literal(type), ...fields };
   return z.looseObject(shape) as unknown as z.ZodObject<{ type: z.ZodLiteral<Type> } & Fields>;
@@ -117,15 +117,11 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
   command("raise-feature-level", { level: count, ifEpoch: count }),
 ]);
 
-/** The inverse of {@link decodeMap}. */
 export function encodeMap(map: ClusterMap): Uint8Array {
   return encodeJson(map);
 }
 
-/**
- * @throws NodeError `NODE_DATA_NEWER` for the map of a cluster that this release cannot take part in; Error (zod's, or
- *   JSON's) for bytes that are no map
- */
+/** @throws NodeError `NODE_DATA_NEWER` for an unknown feature level; Error for malformed bytes */
 export function decodeMap(bytes: Uint8Array): ClusterMap {
   const map = decodeJson(mapSchema, bytes);
   assertKnownLevel(map);

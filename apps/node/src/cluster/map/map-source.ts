@@ -3,10 +3,9 @@
 import { type Timers, waitFor } from "../../waiting.js";
 import type { ClusterMap } from "./cluster-map.js";
 
-/** Told of a newer map; must not throw. */
+/** It must not throw. */
 type MapListener = (map: ClusterMap) => void;
 
-/** What the map's readers see. */
 export type MapView = Pick<MapSource, "current" | "onChange" | "reach">;
 
 export class MapSource implements MapView {
@@ -23,7 +22,7 @@ export class MapSource implements MapView {
     return this.#current;
   }
 
-  /** Takes in a map that is committed; older ones, of a log that is gone through again, are passed over. */
+  /** Takes a committed map. Older ones, as from a replay of the log, are ignored. */
   offer(map: ClusterMap): void {
     if (map.clusterId !== this.#current.clusterId || map.epoch <= this.#current.epoch) return;
     this.#current = map;

@@ -1,9 +1,7 @@
 /**
- * Strikes dropped keyspaces off the map once no shard has keys of them, so that the map does not grow with every
- * keyspace that there ever was. Works on the node that leads the meta group; whoever leads next begins anew.
- *
- * A router with an older map may have had a write under way. Hence a keyspace is struck off only when two looks, further
- * apart than a call may take, found all nodes at a map without it, all shards led, and no keys.
+ * The leader of the meta group removes a dropped keyspace from the map once no shard has keys of
+ * it. A router with an older map may still have a write under way. So two looks, further apart than
+ * a call may take, must find all nodes at the current map, all shards led, and no keys.
  */
 
 import type { Clock } from "@titan/bitcask";
@@ -25,19 +23,19 @@ interface DroppedKeyspacesDeps {
   readonly reports: { all(): Promise<ReadonlyMap<number, NodeReport>> };
   readonly clock: Clock;
   readonly logger: Pick<Logger, "warn">;
-  /** Milliseconds that a call may take at most: the largest `requestTimeout` of the nodes, which are to have one. */
+  /** The longest that a call may take: `requestTimeout`, which should be the same on all nodes. */
   readonly longestCallMs: number;
 }
 
-/** At least, between looks: longer than the leaders take to remove what keys they have. */
+/** The least time between looks, in which the leaders remove the keys that they have. */
 const LEAST_LOOK_MS = 60_000;
-/** A call that was begun with an older map has ended, and what it wrote is seen, this long after its time was over. */
+/** This long after a call's deadline, whatever it wrote is visible. */
 const SLACK_MS = 10_000;
 const CHANGE: CallLimits = { timeoutMs: 5_000 };
 
 export class DroppedKeyspaces {
   readonly #deps: DroppedKeyspacesDeps;
-  /** Found without keys by the last look. */
+  /** The keyspaces that the last look found empty. */
   #empty: ReadonlySet<number> = new Set();
   readonly #loop: BackgroundLoop<void>;
   readonly #lookMs: number;

@@ -1,6 +1,6 @@
 /**
- * Changes of the cluster map from any node: here if this node leads the meta group, else once at the leader. A call
- * that certainly changed nothing is repeated within its time; one whose outcome is not known is not.
+ * Changes the cluster map from any node, by way of the meta group's leader. A call that certainly
+ * changed nothing is retried within its time; one with an unknown outcome is not.
  */
 
 import type { Random } from "@titan/bitcask";
@@ -24,14 +24,14 @@ export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls"
   readonly random: Random;
 }
 
-/** What came of a change; the map of that epoch holds it, and this node has it. */
+/** `epoch` is that of the map which holds the change. */
 interface MapDone {
   readonly epoch: number;
   readonly number: number | undefined;
 }
 
 const RETRY_MS = { least: 25, spread: 75 };
-/** Codes that say: elsewhere, or later. */
+/** With these codes another node, or a later attempt, may succeed. */
 const PASSING: ReadonlySet<KvErrorCode> = new Set([
   "NOT_LEADER",
   "NO_LEADER",
@@ -58,17 +58,15 @@ export class MetaGroup {
     this.#deps = deps;
   }
 
-  /** Whether this node leads: only the leader works on the map unasked. */
   get isLeader(): boolean {
     return this.#deps.group.role === "leader";
   }
 
-  /** Whether this node has applied the first map, or a later one: until then it knows the map by hearsay. */
+  /** Whether this node has applied a map from the log, and not only been told one. */
   get isFounded(): boolean {
     return this.#deps.machine.map !== undefined;
   }
 
-  /** Number of the node that leads, as far as this one knows. */
   get leader(): number | undefined {
     return this.#deps.group.leader;
   }
@@ -79,14 +77,14 @@ export class MetaGroup {
     return [...voters, ...votersOutgoing];
   }
 
-  /** The node is stopping: what waits for a leader or a map waits no more. Idempotent. */
+  /** Ends all waits for a leader or a map. Idempotent. */
   close(): void {
     this.#closing.abort();
   }
 
   /**
-   * Changes the map. Resolves when this node has the map that holds the change.
-   * @throws KvError as the command was refused, or `NO_LEADER`, `TIMED_OUT`, `PEER_UNREACHABLE`, … with an outcome
+   * Resolves when this node has the map that holds the change.
+   * @throws KvError the command's refusal, or `NO_LEADER`, `TIMED_OUT`, `PEER_UNREACHABLE`, …
    */
   async change(command: MapCommand, limits: CallLimits): Promise<MapDone> {
     const { clock, map } = this.#deps;
@@ -98,12 +96,12 @@ export class MetaGroup {
     return { epoch, number };
   }
 
-  /** A peer's change. */
+  /** Proposes a command that a peer has sent. */
   serve(command: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
     return this.#proposeHere(command, limits);
   }
 
-  /** Resolves when this node's map holds all that was changed anywhere before the call. @throws KvError */
+  /** Resolves when this node's map holds every change made before the call. @throws KvError */
   async refresh(limits: CallLimits): Promise<void> {
     try {
       await this.#deps.group.readIndex({ timeoutMs: limits.timeoutMs });
@@ -142,7 +140,7 @@ export class MetaGroup {
         const isLate = clock.monotonicMs() + RETRY_MS.least >= endMs;
         if (error.outcome !== "not-applied" || isLate || this.#isGivenUp(signal)) throw error;
         const named = Number(error.metadata["leader"] ?? "");
-        // Somebody's word is good for one try: then our own group knows better.
+        // A peer's hint is good for one try; after that our own group knows better.
         hint = error.code === "NOT_LEADER" && named > 0 && named !== hint ? named : undefined;
       }
       await this.#pause();
@@ -153,7 +151,7 @@ export class MetaGroup {
     return signal?.aborted === true || this.#closing.signal.aborted;
   }
 
-  /** What is no command must not get into the log, where it would stop all members: be it a peer's or this node's. */
+  /** A malformed command in the log would stop all members, so even our own are checked. */
   async #proposeHere(command: Uint8Array, { timeoutMs }: CallLimits): Promise<Uint8Array> {
     decodeCall(
       mapCommandSchema,
@@ -163,7 +161,7 @@ export class MetaGroup {
     const { group } = this.#deps;
     if (!this.isLeader) throw ofMap(notLeader(this.leader));
     try {
-      // Small, and what helps when space is short: moving replicas away.
+      // Changes of the map are small, and moving replicas away is what helps a full disk.
       const { result } = await group.propose(command, { timeoutMs, freesSpace: true });
       return result;
     } catch (error) {
@@ -177,7 +175,7 @@ export class MetaGroup {
   }
 }
 
-/** The same, in words about the map and not about a shard. */
+/** Rewords an error about a shard as one about the map. */
 function ofMap(error: unknown): unknown {
   if (!(error instanceof KvError)) return error;
   const { code, outcome, metadata } = error;
@@ -185,24 +183,21 @@ function ofMap(error: unknown): unknown {
   return new KvError({ code, message, outcome, metadata }, { cause: error });
 }
 
-/** A map in memory and as JSON is some hundred KiB; what is far beyond is none. */
+/** A real map has some hundred KiB as JSON. */
 const MAX_SNAPSHOT_BYTES = 64 * 1024 * 1024;
 
-/**
- * The state machine of the meta group: the cluster map. A command is a `MapCommand` in JSON, its answer a
- * `MapResult` in JSON, and a snapshot the map in JSON, or nothing before there is one.
- */
+/** The meta group's state machine. Commands, results and snapshots are JSON. */
 export class MetaMachine implements InMemoryStateMachine {
   readonly kind = "in-memory";
   readonly #onMap: (map: ClusterMap) => void;
   #map: ClusterMap | undefined;
 
-  /** @param onMap told of each map, once it is committed; must not throw */
+  /** @param onMap called with each committed map; it must not throw */
   constructor(onMap: (map: ClusterMap) => void) {
     this.#onMap = onMap;
   }
 
-  /** As of the last command applied here; undefined before the cluster's first one. */
+  /** The map as applied here; undefined before the cluster's first command. */
   get map(): ClusterMap | undefined {
     return this.#map;
   }

@@ -1,6 +1,6 @@
 /**
- * What the leader of the meta group does unasked: brings in the first map, and keeps the group's members as the map
- * says. One change at a time, each from what is there, so that a new leader goes on where the old one stopped.
+ * The leader of the meta group brings in the first map, and keeps the group's members in line with
+ * it. It makes one change at a time and remembers nothing, so a new leader can go on.
  */
 
 import {
@@ -22,8 +22,8 @@ interface MetaReconcilerDeps extends WorkerDeps {
 }
 
 /**
- * Between looks, while nothing is known to have changed. Raft forgets who has answered once in each
- * election timeout, so looks in step with that could always fall into the same blind moment.
+ * The time between looks. Raft forgets who has answered once in each election timeout, so looks in
+ * step with that could always fall into the same blind moment.
  */
 const LOOK_MS = 430;
 const CALL = { timeoutMs: 5_000 };
@@ -54,7 +54,6 @@ export class MetaReconciler {
     return this.#loop.stop();
   }
 
-  /** @returns whether something was changed */
   async #look(): Promise<boolean> {
     const { group, machine, meta, map, logger } = this.#deps;
     if (!meta.isLeader) return false;
@@ -62,7 +61,7 @@ export class MetaReconciler {
     // A new leader has not applied all that its predecessors did.
     if (status.appliedIndex < status.commitIndex) return false;
     if (machine.map === undefined) {
-      // The same for all founders, so it does not matter whose it is.
+      // All founders have the same first map, so it does not matter whose is proposed.
       await meta.change({ type: "found", map: map.current }, CALL);
       return true;
     }
@@ -83,7 +82,7 @@ export class MetaReconciler {
 
 const MAX_META_VOTERS = 5;
 
-/** An odd number, so that none of them is without use. */
+/** The count is odd, since a further even voter would tolerate no further failure. */
 export function metaVoterCount(nodes: number): number {
   return Math.min(MAX_META_VOTERS, nodes % 2 === 0 ? Math.max(1, nodes - 1) : nodes);
 }
@@ -98,18 +97,15 @@ export function metaFounders(map: ClusterMap): {
   return { voters: numbers.slice(0, count), learners: numbers.slice(count) };
 }
 
-/** What the meta leader knows of its group. */
 interface MetaMembers {
   readonly config: ConfigState;
-  /** Members that have all but the last of the log, and answer. */
+  /** The members that answer and are at most `MAX_LAG` entries behind. */
   readonly caughtUp: ReadonlySet<number>;
 }
 
 /**
- * Who should be in the meta group, and the next step towards it: the first few active nodes as voters, all other
- * nodes as learners, so that each node has the map at hand. Members that vote already stay voters where they may.
- * The next change of members; undefined when all is as it should be, or the time has not come.
- * Learners come first, then votes change hands, then those that have left go.
+ * The next change towards the first few active nodes as voters and all others as learners, if one
+ * is due. Learners are added first, then votes change hands, then nodes that have left go.
  */
 export function nextMetaChange(
   map: ClusterMap,
@@ -129,11 +125,11 @@ export function nextMetaChange(
   const wanted = new Set(
     ready
       .toSorted((a, b) => rank(a) - rank(b))
-      // The count that the nodes call for, or, while some are not ready, an odd one of those that are.
+      // While some nodes are not ready, an odd number of the ready ones vote.
       .slice(0, Math.min(metaVoterCount(active.length), metaVoterCount(ready.length))),
   );
   const votes = voteChanges(voters, wanted, present);
-  // A change to voters of whom no majority answers could neither end nor be taken back.
+  // A change to voters without a live majority could neither finish nor be taken back.
   const answering = [...wanted].filter((number) => caughtUp.has(number)).length;
   if (votes.length > 0) return 2 * answering > wanted.size ? votes : undefined;
 

@@ -1,13 +1,13 @@
 /**
- * The cluster's time on this node, which times to live rest on. It goes on by durations alone, so a wall clock that
- * jumps moves no deadline, on one machine or on all:
+ * The cluster's time on this node, on which times to live rest. It advances only by durations, so a
+ * wall clock that jumps moves no deadline:
  *
- *     cluster's time = base + steady time        steady time = monotonic clock + what the machine has slept
+ *     cluster's time = base + steady time
+ *     steady time = monotonic clock + what the machine has slept
  *
- * The base is the wall clock's at the node's first start, and kept in the data directory (`clock.json`) from then on. A
- * node that starts again reads off how long it was away from the machine's uptime; only when the machine itself was
- * started anew has it nothing but the wall clock for that, and then it asks the other nodes before it trusts its time.
- * Nodes compare their times and go by the middle one, so that the drift of their quartzes does not add up.
+ * The base comes from the wall clock at the first start, and is kept in `clock.json`. A restart
+ * reads the gap from the machine's uptime. After a reboot only the wall clock is left, so the node
+ * asks the others before it trusts its time. Nodes follow the median, so drift does not add up.
  */
 
 import { uptime } from "node:os";
@@ -15,11 +15,10 @@ import type { Clock } from "@titan/bitcask";
 import { bootId } from "@titan/platform";
 import { z } from "zod";
 
-/** Time as the replicas of shards need it. */
 export interface ClusterTime {
   /** Milliseconds since the Unix epoch, as the cluster counts them. */
   nowMs(): number;
-  /** For durations: milliseconds from an arbitrary origin, with those in which the machine slept. Never goes back. */
+  /** Milliseconds from an arbitrary origin, including sleep. It never goes back. */
   steadyMs(): number;
   /** What `steadyMs` has lost against the other nodes' clocks so far. @default 0 */
   readonly driftMs?: number;
@@ -31,7 +30,6 @@ export interface ClusterTime {
   readonly agreed: Promise<void>;
 }
 
-/** What a node says of its time. */
 interface ToldTime {
   readonly nowMs: number;
   readonly isAgreed: boolean;
@@ -41,25 +39,23 @@ interface ClusterClockDeps {
   /** Slower answers are ignored. @default 1_000 */
   readonly maxRoundTripMs?: number;
   readonly clock: Clock;
-  /** Undefined: the clock's durations count sleep, and after a restart the wall clock tells how long it took. */
+  /** Without it, `clock` is trusted to count sleep, and the wall clock to time a restart. */
   readonly machine: MachineTime | undefined;
-  /** What was kept last; undefined at the first start. */
+  /** The last saved reading; undefined at the first start. */
   readonly kept: ClockReading | undefined;
-  /** Keeps a reading. Never throws. */
   readonly keep: (reading: ClockReading) => void;
 }
 
 interface Sample {
   readonly baseMs: number;
-  /** What the way there and back leaves open. */
+  /** The uncertainty that the round trip leaves. */
   readonly errorMs: number;
   readonly isAgreed: boolean;
   readonly atMs: number;
 }
 
-/** An answer that took longer says too little. */
 const MAX_ROUND_TRIP_MS = 1_000;
-/** What a peer said so long ago does not count any more. */
+/** An older sample does not count. */
 const SAMPLE_LIFE_MS = 120_000;
 /** The uptime is exact to a hundredth of a second; less than this is no sleep. */
 const LEAST_SLEEP_MS = 500;
@@ -68,7 +64,7 @@ const LEAP_MS = 50;
 const MAX_DRIFT_STEP_MS = 5_000;
 /** A kept reading that is off by more is replaced. */
 const KEPT_EXACT_MS = 500;
-/** So long after its start a node makes do with those who have answered. */
+/** This long after its start, a node settles for the peers that have answered. */
 const PATIENCE_MS = 5_000;
 
 export class ClusterClock implements ClusterTime {
@@ -147,7 +143,7 @@ export class ClusterClock implements ClusterTime {
     this.#samples.set(peer, { baseMs, errorMs, isAgreed: told.isAgreed, atMs });
   }
 
-  /** The peers have been asked: goes by the middle of their times and this node's. @param peers all that there are */
+  /** Follows the median of this node's time and the samples of all `peers`. */
   agree(peers: ReadonlySet<number>): void {
     this.noticeSleep();
     for (const peer of this.#samples.keys()) if (!peers.has(peer)) this.#samples.delete(peer);
@@ -179,12 +175,12 @@ export class ClusterClock implements ClusterTime {
     return [this.#baseMs, ...fresh.map((sample) => this.#baseOf(sample))];
   }
 
-  /** What the way of an answer may have made of a difference is none. */
+  /** A difference that the round trip can explain counts as none. */
   #baseOf({ baseMs, errorMs }: Sample): number {
     return Math.abs(baseMs - this.#baseMs) <= errorMs ? this.#baseMs : baseMs;
   }
 
-  /** Counts what the machine has slept into the steady time: before a peer is asked, whose answer is set against it. */
+  /** Adds sleep to the steady time. It must run before a peer's answer is compared with that. */
   noticeSleep(): void {
     const { clock, machine } = this.#deps;
     if (machine === undefined) return;
@@ -192,7 +188,9 @@ export class ClusterClock implements ClusterTime {
     if (sleptMs > this.#sleptMs + LEAST_SLEEP_MS) this.#sleptMs = sleptMs;
   }
 
-  /** Only when the last one would mislead: while all clocks run evenly, it says the same as a new one. */
+  /**
+   * Saves a reading only if the last one would mislead, which it does not while clocks run evenly.
+   */
   #keep(): void {
     const { clock, machine, keep } = this.#deps;
     if (this.#isGuess) return;
@@ -216,7 +214,7 @@ export class ClusterClock implements ClusterTime {
   }
 }
 
-/** The middle one; of the two in the middle the earlier, as what is kept too long can still go, but not the reverse. */
+/** The lower median: a key that is kept too long can still expire, but not the reverse. */
 function middleOf(values: readonly number[]): number {
   const sorted = values.toSorted((a, b) => a - b);
   return sorted[Math.floor((sorted.length - 1) / 2)] ?? 0;
@@ -230,17 +228,16 @@ export const clockReadingSchema = z.object({
   uptimeMs: z.number(),
 });
 
-/** Readings of one moment. */
 export type ClockReading = Readonly<z.output<typeof clockReadingSchema>>;
 
 /**
- * What a machine knows of time that no wall clock moves: how long it has been running, asleep or awake. Linux's
- * monotonic clock stands still while the machine sleeps; its uptime does not.
+ * The clocks of a machine that no wall clock moves. Linux's monotonic clock stands still while the
+ * machine sleeps, but its uptime does not.
  */
 export interface MachineTime {
-  /** Another one after each start of the machine; "" where the system has none. */
+  /** It changes with each boot, and is "" where the system has none. */
   readonly bootId: string;
-  /** Milliseconds since the machine started, those in which it slept perhaps left out. */
+  /** Milliseconds since the boot, perhaps without sleep. */
   awakeMs(): number;
   /** Milliseconds since the machine started. A container may count from its own start. */
   uptimeMs(): number;

@@ -1,4 +1,4 @@
-/** Compares the wall clocks of the nodes, to name a machine whose clock is off. No deadline rests on them. */
+/** Warns of a machine whose wall clock is off. No deadline depends on wall clocks. */
 import type { Logger } from "../../logger.js";
 
 const REPORTED_MS = 2_000;
@@ -43,7 +43,7 @@ export class WallClocks {
   }
 }
 
-/** The middle one; of an even number, that of the two in the middle which is nearer to 0, our own. */
+/** Of two middle offsets, the one nearer to our own (0) counts. */
 export function medianOffset(offsets: readonly number[]): number {
   const sorted = offsets.toSorted((a, b) => a - b);
   const upper = sorted[Math.floor(sorted.length / 2)] ?? 0;

@@ -1,7 +1,6 @@
 /**
- * One reader for each shard's history, however many watches there are: those that have read as far as it does become its
- * members, and are told only of changes of their keys. A change that concerns nobody costs the same whether one watch waits or a
- * thousand.
+ * One reader for each shard's history, however many watches there are. A watch that has caught up
+ * becomes a member and is told only of its own keys, so other changes cost it nothing.
  */
 import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
 import type { KeySpan } from "../scan-range.js";
@@ -11,21 +10,17 @@ import { SpanIndex } from "./span-index.js";
 /** What one watch reads of one shard. */
 export interface FeedMember {
   readonly shard: number;
-  /** It has read everything up to here. */
+  /** The revision up to which it has read everything. */
   readonly at: number;
-  /**
-   * Takes changes of its keys, behind `feed.at`.
-   * @returns false when it cannot, as too many wait to be taken from it: it leaves the feed without these
-   */
+  /** Takes changes of its keys. @returns false when it has no room; it then leaves the feed */
   take(changes: readonly ShardChange[], progress: number): boolean;
-  /** The feed is over for it, in good order or with a failure that is none of the shard's. */
+  /** Called when its membership ends, with the error if the feed had a defect. */
   leave(failure?: { readonly error: unknown }): void;
 }
 
 /** The keys of a watch, and its members by shard. */
 export interface FeedSubscription {
   readonly keyspace: number;
-  /** `undefined`: none. */
   readonly span: KeySpan | undefined;
   readonly members: readonly FeedMember[];
 }
@@ -33,19 +28,17 @@ export interface FeedSubscription {
 /** How long a replica may let a question wait for a change. */
 export const POLL_MS = 5_000;
 
-/** The feeds of a node. */
 export class HistoryFeeds {
   readonly #reader: HistoryReader;
-  /** Those with members, by shard. */
+  /** The feeds that have members, by shard. */
   readonly #feeds = new Map<number, HistoryFeed>();
-  /** By keyspace. */
   readonly #subscriptions = new Map<number, SpanIndex<readonly FeedMember[]>>();
 
   constructor(reader: HistoryReader) {
     this.#reader = reader;
   }
 
-  /** To be called before a member joins. */
+  /** It must be called before a member joins. */
   subscribe({ keyspace, span, members }: FeedSubscription): void {
     if (span === undefined) return;
     const index = this.#subscriptions.get(keyspace) ?? new SpanIndex();
@@ -53,7 +46,6 @@ export class HistoryFeeds {
     index.add(span, members);
   }
 
-  /** Its members leave, too. */
   unsubscribe({ keyspace, span, members }: FeedSubscription): void {
     const index = this.#subscriptions.get(keyspace);
     if (span !== undefined) index?.delete(span, members);
@@ -61,7 +53,7 @@ export class HistoryFeeds {
     for (const member of members) this.#feeds.get(member.shard)?.dismiss(member);
   }
 
-  /** @returns undefined when the shard's feed is further than `member`, which has to read on by itself */
+  /** @returns undefined when the feed is ahead of `member`, which has to read on by itself */
   join(member: FeedMember): HistoryFeed | undefined {
     const { shard } = member;
     const known = this.#feeds.get(shard);
@@ -84,7 +76,7 @@ export class HistoryFeeds {
 
 interface HistoryFeedDeps {
   readonly reader: HistoryReader;
-  /** Everyone whose keys a change is of, members or not. */
+  /** All watches of a change's key, whether or not they are members. */
   readonly membersAt: (change: ShardChange) => readonly FeedMember[];
   readonly onEnd: () => void;
 }
@@ -104,7 +96,7 @@ export class HistoryFeed {
     this.#run().catch((error: unknown) => this.#close({ error }));
   }
 
-  /** Its members have been told of everything up to here. */
+  /** The revision up to which its members have been told everything. */
   get at(): number {
     return this.#at;
   }

@@ -15,16 +15,15 @@ const LONGEST_PAUSE_MS = 500;
 
 type Compacted = Extract<ShardHistory, { readonly type: "compacted" }>;
 
-/** A question for a shard's present revision that many share. */
+/** A shared question for a shard's current revision. */
 interface Probe {
   readonly revision: Promise<number | undefined>;
-  /** Whoever comes after that needs the next one: what was written meanwhile has to show. */
+  /** Later callers need the next probe, since it must include what was written meanwhile. */
   hasBegun: boolean;
 }
 
 export class HistoryReader {
   readonly #deps: RoutingDeps;
-  /** The newest for each shard. */
   readonly #probes = new Map<number, Probe>();
 
   constructor(deps: RoutingDeps) {
@@ -45,7 +44,7 @@ export class HistoryReader {
   }
 
   /**
-   * Changes behind `from`, of all keys; waits up to `waitMs` for one. Says that they are gone when no replica knows them.
+   * The changes after `from`, waiting up to `waitMs` for one; "compacted" if no replica has them.
    * @returns undefined when `signal` has fired
    */
   async read(
@@ -95,7 +94,7 @@ export class HistoryReader {
       try {
         const answer = await access.changes(node, call, limits);
         if (answer.type === "compacted") {
-          // Another replica may remember more: one that was started anew knows little.
+          // Another replica may remember more than one that was just started.
           if (compacted === undefined || compacted.oldest > answer.oldest) compacted = answer;
         } else if (call.from === "now" || answer.progress >= call.from) {
           return answer;
@@ -115,8 +114,8 @@ export class HistoryReader {
 }
 
 /**
- * The changes before the first one that is needed and whose value is gone; when there are none, the history is gone to whoever
- * asks.
+ * Cuts a history off before the first needed change whose value is gone. If nothing is left, it
+ * counts as compacted.
  */
 export function untilGone(
   history: ShardHistory,
@@ -125,7 +124,7 @@ export function untilGone(
   if (history.type === "compacted") return history;
   const gone = history.changes.find((change) => change.isValueGone === true && isNeeded(change));
   if (gone === undefined) return history;
-  // A revision is told as a whole.
+  // A revision is reported whole or not at all.
   const changes = history.changes.filter(({ revision }) => revision < gone.revision);
   if (changes.length === 0) return { type: "compacted", oldest: history.progress };
   return { type: "changes", changes, progress: gone.revision - 1 };

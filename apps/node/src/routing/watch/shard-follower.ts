@@ -1,8 +1,7 @@
 /**
- * What one watch reads of one shard's history. It reads by itself until it has come as far as the shard's feed, which then
- * tells it of changes of its keys. Whoever is too slow for the feed goes on by itself, from where it was.
- *
- * What has been read and not been taken is bounded: the history that comes next waits in the shard, as long as that remembers it.
+ * Follows one shard for one watch. It reads by itself until it has caught up with the shard's feed,
+ * and again whenever it is too slow for the feed. What it holds is bounded: the rest waits in the
+ * shard's history, for as long as that remembers it.
  */
 
 import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
@@ -12,14 +11,14 @@ import { type HistoryReader, untilGone } from "./history-reader.js";
 interface ShardFollowerDeps {
   readonly reader: HistoryReader;
   readonly feeds: HistoryFeeds;
-  /** Whether the watch is of a change's key. */
+  /** Whether a change is of a key that the watch covers. */
   readonly isMeant: (change: ShardChange) => boolean;
   readonly keysOnly: boolean;
-  /** There is something to take, or the follower has begun. */
+  /** Called when there is something to take, or the follower has begun. */
   readonly onNews: (follower: ShardFollower) => void;
 }
 
-/** What waits to be taken may grow to this, while the feed goes on. */
+/** What waits to be taken may grow to this size before the follower leaves the feed. */
 const HELD = { changes: 1_024, bytes: 256 * 1024 } as const;
 /** The first wait for a replica that has not yet applied the revision at which a watch began. */
 const LAG_WAIT_MS = 20;
@@ -27,7 +26,7 @@ const LAG_WAIT_MS = 20;
 export class ShardFollower implements FeedMember {
   readonly shard: number;
   readonly #deps: ShardFollowerDeps;
-  /** Everything up to here has been read, and taken where it was meant; undefined: not known yet, it begins now. */
+  /** The revision up to which all is read and taken; undefined until "now" is known. */
   #at: number | undefined;
   #held: ShardHistory | undefined;
   #heldBytes = 0;
@@ -36,14 +35,14 @@ export class ShardFollower implements FeedMember {
   #wake: () => void = () => undefined;
   #failure: { readonly error: unknown } | undefined;
 
-  /** @param from undefined: from now on */
+  /** @param from undefined means from now on */
   constructor(shard: number, from: number | undefined, deps: ShardFollowerDeps) {
     this.shard = shard;
     this.#at = from;
     this.#deps = deps;
   }
 
-  /** Whatever comes behind {@link ShardFollower.progress} will be told, or that it is gone. */
+  /** Whether every change after `progress` will be reported, or else reported as gone. */
   get hasBegun(): boolean {
     return this.#hasBegun;
   }
@@ -58,7 +57,6 @@ export class ShardFollower implements FeedMember {
     return this.#at ?? 0;
   }
 
-  /** What waits to be taken. */
   get held(): ShardHistory | undefined {
     return this.#held;
   }
@@ -78,15 +76,15 @@ export class ShardFollower implements FeedMember {
     if (now === undefined) return;
     this.#at ??= now;
     if (this.#at > now) {
-      // A position of another history, such as that of a cluster that was made anew.
+      // The position is from another history, such as that of a cluster that was founded anew.
       this.#hold({ type: "compacted", oldest: now });
       return;
     }
     let waitMs = 0;
     if (this.#at === now) this.#begin();
     while (!signal.aborted) {
-      // The feed wakes only for changes, so it would report a revision without any seconds late.
-      // Clients that catch up wait for progress to reach `now`.
+      // The feed wakes only for changes, so it would report a revision without any seconds late,
+      // and clients that catch up wait for progress to reach `now`.
       const isBehind = this.at < now;
       if (this.#hasBegun && !isBehind && (await this.#followFeed())) {
         waitMs = 0;
@@ -111,7 +109,7 @@ export class ShardFollower implements FeedMember {
 
   take(changes: readonly ShardChange[], progress: number): boolean {
     const held = this.#held;
-    // Reading by itself it finds out what is left.
+    // Outside the feed, it finds out by itself how much of the history is left.
     if (changes.some((change) => change.isValueGone && this.#needsValue(change))) return false;
     if (held === undefined) {
       this.#at = this.progress;
@@ -132,7 +130,7 @@ export class ShardFollower implements FeedMember {
     this.#wake();
   }
 
-  /** @returns false when the feed is further; otherwise when the feed is over, and what it had told is taken */
+  /** Stays in the feed until that ends and all is taken. @returns false if the feed is ahead */
   async #followFeed(): Promise<boolean> {
     this.#feed = this.#deps.feeds.join(this);
     if (this.#feed === undefined) return false;
@@ -145,7 +143,7 @@ export class ShardFollower implements FeedMember {
     while (this.#held !== undefined && !signal.aborted) await this.#woken();
   }
 
-  /** Ends all waiting: to be called when the signal of `run` has fired. */
+  /** Ends all waiting. It must be called once the signal of `run` has aborted. */
   stop(): void {
     this.#held = undefined;
     this.#wake();

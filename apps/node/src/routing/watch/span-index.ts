@@ -1,9 +1,7 @@
 /**
- * Finds whoever is interested in a key, among thousands, without asking each: what a write costs must not grow with the
- * watches that it does not concern.
- *
- * Those of a single key are found by it. The others are an interval tree: the spans in the order of their first keys, read as
- * a balanced binary tree whose middle is the root, with the furthest end below each node.
+ * Finds the watches of a key without asking each, so that a write costs nothing for the others.
+ * Single keys are in a map. Spans form an interval tree: sorted by first key, read as a balanced
+ * binary tree, with the furthest end below each node.
  */
 
 import { nameOf } from "../../kv/keyspace.js";
@@ -36,7 +34,6 @@ export class SpanIndex<Item> {
     this.#ends = undefined;
   }
 
-  /** @param span as it was added */
   delete(span: KeySpan, item: Item): void {
     if (isSingleKey(span)) {
       const name = nameOf(span.from);

@@ -1,9 +1,7 @@
 /**
- * Changes of a range of keys over all shards, from a position in each shard's history on.
- *
- * Each shard is followed by itself, at whichever replica answers, and each answer begins where the one before it ended. So
- * nothing is left out and nothing comes twice, whoever leads and wherever the shard moves to. A watch whose reader is
- * slow goes on where it stopped; when the history it needs is gone by then, that is said.
+ * Reports the changes of a range of keys over all shards. Each shard is followed at whichever
+ * replica answers, and each answer begins where the last one ended, so nothing is missed or comes
+ * twice, whoever leads. If a slow reader needs history that is gone, it is told so.
  */
 
 import type { ShardChange } from "../../shard/shard-replica.js";
@@ -17,15 +15,15 @@ export interface WatchRequest extends KeyBounds {
   readonly keyspace: number;
   /** Changes after these revisions, by shard; a shard not named starts now. */
   readonly from: ReadonlyMap<number, number>;
-  /** A progress event at least this often while nothing changes. 0: the default. */
+  /** The longest time between two progress events; 0 means the default. */
   readonly progressIntervalMs: number;
   /** The values of changes are not needed. @default false */
   readonly keysOnly?: boolean;
 }
 
-/** In order within each shard. */
+/** Events are in order within each shard. */
 export type WatchEvent =
-  /** `progress`: everything up to there has been told now, for the shards that are named. */
+  /** Everything of that shard up to `progress` has been reported with this event. */
   | {
       readonly type: "changes";
       readonly shard: number;
@@ -47,7 +45,7 @@ export interface WatchDeps {
 
 const DEFAULT_PROGRESS_MS = 10_000;
 const LEAST_PROGRESS_MS = 100;
-/** A watch that knows where it begins waits no longer for shards that do not answer before it tells of the others. */
+/** After this time, a watch with known positions begins without the shards that are silent. */
 const LONGEST_BEGIN_MS = 2_000;
 
 export class ShardWatch {
@@ -55,7 +53,7 @@ export class ShardWatch {
   readonly #intervalMs: number;
   readonly #subscription: FeedSubscription;
   readonly #followers: readonly ShardFollower[];
-  /** Those with something to take, in the order of its arrival. */
+  /** The followers that have something to take, the earliest first. */
   readonly #ready = new Set<ShardFollower>();
   #failure: { readonly error: unknown } | undefined;
   #wake: () => void = () => undefined;
@@ -116,7 +114,7 @@ export class ShardWatch {
         return;
       }
       const nowMs = clock.monotonicMs();
-      // Due also while there are changes without end.
+      // Progress is due even while changes keep coming.
       if (progressAtMs === undefined ? this.#begins(nowMs >= beginsBy) : progressAtMs <= nowMs) {
         progressAtMs = nowMs + this.#intervalMs;
         yield { type: "progress", progress: this.#progress() };

@@ -104,7 +104,6 @@ export function decodeCommand(bytes: Uint8Array): ShardCommand {
   return { body: readBody(reader, kind), atMs, writeId };
 }
 
-/** What stands before a command's body. */
 export interface CommandHead {
   /** It may be a kind that this release does not know. */
   readonly kind: number;
@@ -143,7 +142,7 @@ function sizeHint(body: CommandBody): number {
   return body.type === "delete" ? body.key.length : 192;
 }
 
-/** The answer to a put, the most frequent one. */
+/** A put's result is the most frequent one, so it is encoded without a writer. */
 export function encodePutResult(revision: number): Uint8Array {
   let length = 2;
   for (let rest = revision; rest >= 128; rest = Math.floor(rest / 128)) length += 1;
@@ -199,7 +198,7 @@ function readRefusal(reader: ByteReader): KvError {
   return new KvError({ code, message, outcome, metadata });
 }
 
-/** Whether a command stores no value. It decodes the whole command, so it is asked only when room is short. */
+/** Whether a command stores no value. It decodes the whole command, which is slow. */
 export function writesNothing(command: Uint8Array): boolean {
   return keysPut(command).length === 0;
 }

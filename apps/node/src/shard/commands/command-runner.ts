@@ -1,4 +1,4 @@
-/** Runs one command of a shard's log after the other on its state. */
+/** Applies the commands of a shard's log to its state, one after the other. */
 
 import { ByteReader } from "@titan/platform";
 import type { SessionTable } from "../state/session-table.js";
@@ -37,14 +37,14 @@ export class CommandRunner {
     return this.#hasChecksum;
   }
 
-  /** Whether the last command asked for a checksum, once. */
+  /** Whether the last command asked for a checksum. Asking clears that. */
   takeChecksum(): boolean {
     const has = this.#hasChecksum;
     this.#hasChecksum = false;
     return has;
   }
 
-  /** @returns the encoded result; a command that cannot be read is refused, alike on all replicas */
+  /** @returns the encoded result; all replicas refuse an unreadable command alike */
   run(index: number, data: Uint8Array): Uint8Array {
     const reader = new ByteReader(data);
     let head: CommandHead;
@@ -59,7 +59,7 @@ export class CommandRunner {
     return this.#apply(head.kind, reader);
   }
 
-  /** In a session: only the first time. */
+  /** Applies a write with an id the first time, and repeats its answer afterwards. */
   #runOnce(writeId: WriteId, kind: number, reader: ByteReader): Uint8Array {
     const verdict = this.#sessions.judge(this.#state, writeId);
     if (verdict.kind === "again") {

@@ -1,7 +1,7 @@
-/** Counters are values that hold a decimal integer as ASCII text, so that any client can read them. */
+/** A counter is a decimal integer as ASCII text, so that any client can read it. */
 import { KvError } from "../../kv/kv-error.js";
 
-/** "-9007199254740991" */
+/** The length of "-9007199254740991". */
 const LONGEST_COUNTER_BYTES = 17;
 const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
 

@@ -90,7 +90,7 @@ export function checkUserKeyspace(keyspace: number): void {
   }
 }
 
-/** Names a write within a session, so that a repetition is recognised; see `WriteId` in the contract. */
+/** Names a write within a session, so that a repetition is recognised. */
 export interface WriteId {
   readonly sessionId: Uint8Array;
   readonly sequence: number;

@@ -23,7 +23,7 @@ const BY_VALUE = 1;
 const BY_REVISION = 2;
 const BY_PRESENCE = 3;
 const OPERATORS: readonly CompareOperator[] = ["equal", "not-equal", "less", "greater"];
-/** A step takes a tag and a length at least; so a lie about a count cannot cost memory. */
+/** A step has at least a tag and a length. */
 const LEAST_STEP_BYTES = 2;
 
 export function writeExpectation(writer: ByteWriter, expected: Expectation): void {
@@ -186,7 +186,7 @@ export function readRevision(reader: ByteReader): Revision {
 export function writeEntry(writer: ByteWriter, { value, revision, expiresAtMs }: Entry): void {
   writer.sizedBytes(value);
   writer.varint(revision);
-  // A time in the first millisecond of 1970 has long been over.
+  // 0 stands for no expiry; as a time it would be long past.
   writer.varint(expiresAtMs ?? 0);
 }
 

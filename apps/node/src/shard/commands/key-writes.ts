@@ -1,4 +1,4 @@
-/** The writes to keys that a command names. A new one is defined here and listed in `KEY_WRITES`. */
+/** The writes to named keys. A new one is defined here and listed in `KEY_WRITES`. */
 
 import { type ByteWriter, MalformedBytes } from "@titan/platform";
 import { FEATURE_LEVELS, type FeatureLevel } from "../../cluster/map/feature-level.js";
@@ -65,7 +65,7 @@ type Written<Type> = {
 
 type Existed<Type> = Written<Type> & { readonly existed: boolean };
 
-/** Replicas check only the contract's bounds: settings may differ between nodes, results must not. */
+/** Replicas check only the contract's bounds, since settings may differ between nodes. */
 const CONTRACT: KvLimits = {
   keyBytes: MAX_KEY_BYTES,
   valueBytes: Infinity,
@@ -363,7 +363,6 @@ function writeExisted(writer: ByteWriter, { existed, revision }: Existed<string>
   writer.varint(revision);
 }
 
-/** Whether a key's state is as a conditional write expects it. */
 function meets(entry: Entry | undefined, expected: Expectation): boolean {
   switch (expected.type) {
     case "absent":

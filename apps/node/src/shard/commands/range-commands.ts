@@ -143,7 +143,6 @@ const DELETE_RANGE: StoreCommand<
 
 export const RANGE_COMMANDS = { take: TAKE, "delete-range": DELETE_RANGE };
 
-/** Whether an encoded result is that of a take which was not refused. */
 export function isTakeResult(bytes: Uint8Array): boolean {
   return bytes[0] === TAKE.kind;
 }
@@ -176,7 +175,6 @@ export function repeatTake(before: TakeResult, { phase }: ShardTake): TakeResult
   return { ...before, isRepeated: true };
 }
 
-/** Finds the entries to take, and the expired keys on the way to them. */
 function select(state: ShardState, { range, limit, maxBytes, phase }: ShardTake) {
   const entries: ScanEntry[] = [];
   const removals: Removal[] = [];

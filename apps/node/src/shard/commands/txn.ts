@@ -32,7 +32,7 @@ import {
   writeSteps,
 } from "./fields.js";
 
-/** What a write leaves under a key. `value` undefined: nothing. `ttlMs` 0: does not expire. */
+/** What a write leaves under a key. Without a `value` it removes the key. */
 interface Change {
   readonly storeKey: Buffer;
   readonly value: Uint8Array | undefined;

@@ -16,7 +16,7 @@ type Step<Type> = {
 
 const nothing = (): void => undefined;
 
-/** Moves the shard's clock to the command's time, and ends the holds, keys and sessions that are due. */
+/** Advances the shard's clock, and ends the holds, keys and sessions that are due. */
 const EXPIRE: StoreCommand<{ readonly type: "expire" }, Step<"expire">> = {
   kind: 16,
   freesSpace: true,
@@ -128,7 +128,7 @@ export const UPKEEP_COMMANDS = {
 
 export type ShardUpkeep = BodyIn<typeof UPKEEP_COMMANDS>;
 
-/** Removes keys that have expired by the shard's clock, in the order of their expiry. @returns whether more have */
+/** Removes expired keys in the order of their expiry. @returns whether there are more */
 function expireKeys(db: StoreReader, state: ShardState): boolean {
   if (state.earliestExpiryMs > state.nowMs()) return false;
   let removed = 0;

@@ -1,12 +1,10 @@
 /**
- * The latest changes of a shard, for those who watch it: in memory, bounded, the oldest dropped first.
+ * The latest changes of a shard, for watches: in memory, bounded, the oldest dropped first. They
+ * are copied into segments of plain bytes, since as objects they would burden the garbage collector
+ * and keep whole network frames alive.
  *
- * They are copied into segments of plain bytes (`history-record.ts`) and taken out again when somebody reads: a busy shard
- * keeps many, and as objects they would burden the garbage collector, and hold on to whole frames of the network. A segment is
- * dropped as a whole.
- *
- * Large values are kept apart from them: the newest in memory, and the others where they are stored anyway, unless their key has been
- * written again. Of such a change only the value is gone.
+ * Large values stay out of the segments. The newest are in memory, and the others are read from the
+ * store; if the key was written again since, the change remains but its value is gone.
  *
  * Invariant: every change with a revision above `floor` is here, in the order of the log.
  */
@@ -29,7 +27,7 @@ import {
 
 export interface HistoryLimits {
   readonly changes: number;
-  /** Keys and values, and what describes them, without large values. */
+  /** The bytes of keys, values and headers, without large values. */
   readonly bytes: number;
 }
 
@@ -39,7 +37,7 @@ export type ChangeKind = ShardChange["kind"];
 export type Lookup = (storeKey: Uint8Array) => Uint8Array | undefined;
 
 interface LargeValue extends RecentValue {
-  /** The same command wrote the key again: under this revision the store has something else. */
+  /** Whether the same command wrote the key again, so that the store has another value. */
   isReplaced: boolean;
 }
 
@@ -50,11 +48,10 @@ interface Segment {
   lastRevision: number;
   /** Where every `MARK_EVERY`th change begins, and its revision. */
   readonly marks: { readonly at: number; readonly revision: number }[];
-  /** By where their change begins. */
+  /** The large values, by the offset of their change. */
   readonly large: Map<number, LargeValue>;
 }
 
-/** A change where it is kept. */
 interface Place {
   readonly segment: Segment;
   readonly at: number;
@@ -66,10 +63,10 @@ const LARGE_BYTES = 8 * 1024;
 /** version (1 byte), floor (f64) */
 const ENCODED_HEADER_BYTES = 9;
 const VERSION = 2;
-/** With large values left out that the store has: for the node itself only, as others may be of a release that cannot read it. */
+/** This version leaves out large values that the store has. It is never sent to other nodes. */
 const VERSION_WITH_REFERENCES = 3;
 const MARK_EVERY = 32;
-/** Segments that a full history is cut into, about. */
+/** A full history has about this many segments. */
 const SEGMENTS = 16;
 const LEAST_SEGMENT_BYTES = 256;
 
@@ -85,7 +82,6 @@ export class ChangeHistory {
   /** Large values of the last revision that has any, by store key. */
   readonly #largeOfLast = new Map<string, LargeValue>();
 
-  /** @param recent of all shards of the node */
   constructor(limits: HistoryLimits, recent = new RecentValues()) {
     this.#limits = limits;
     this.#recent = recent;
@@ -104,8 +100,8 @@ export class ChangeHistory {
   }
 
   /**
-   * Takes a change with a revision no lower than those before; drops the oldest beyond the limits.
-   * @param stored of a put, as in `stored-record.ts`; not to be changed any more
+   * Adds a change, in the order of revisions, and drops the oldest beyond the limits.
+   * @param stored a put's record, which must not change any more
    */
   add(
     kind: ChangeKind,
@@ -131,7 +127,7 @@ export class ChangeHistory {
     this.#trim();
   }
 
-  /** Forgets everything: changes from `floor` on are to come. */
+  /** Forgets all changes, and goes on from `floor`. */
   reset(floor: number): void {
     while (this.#segments.length > 0) this.#dropOldest();
     this.#largeOfLast.clear();
@@ -139,10 +135,9 @@ export class ChangeHistory {
   }
 
   /**
-   * Changes with revisions in `(from, through]`, as many as fit the page; those of one revision stay together.
-   * @param through everything up to here has been applied
-   * @param lookup into the store as of then
-   * @returns keys and values are views, to be used soon: they keep more than themselves in memory
+   * The changes with revisions in `(from, through]` that fit the page; a revision is never split.
+   * Keys and values are views, which keep whole segments alive.
+   * @param lookup reads the store as of `through`
    */
   read(
     from: number,
@@ -175,8 +170,8 @@ export class ChangeHistory {
   }
 
   /**
-   * The newest changes, within the limits; inverse of {@link ChangeHistory.load}. Taken when no change beyond what is applied is here.
-   * @param withReferences leaves large values out, which the store has: for whoever opens that very store
+   * Encodes the newest changes within the limits. All of them must have been applied.
+   * @param withReferences leaves out large values, for a reader that opens this very store
    */
   encode(lookup: Lookup, { withReferences }: { readonly withReferences: boolean }): Uint8Array {
     const records: Uint8Array[] = [];
@@ -200,7 +195,7 @@ export class ChangeHistory {
     return Buffer.concat([header, ...records.reverse()]);
   }
 
-  /** Takes over what another one encoded, within this one's limits. @throws MalformedBytes, changing nothing */
+  /** The inverse of `encode`, within this history's limits. @throws MalformedBytes */
   load(encoded: Uint8Array): void {
     const bytes = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length);
     const isKnown = bytes[0] === VERSION || bytes[0] === VERSION_WITH_REFERENCES;
@@ -275,7 +270,6 @@ export class ChangeHistory {
     }
   }
 
-  /** The last segment, or a new one when it is full. */
   #segmentFor(size: number): Segment {
     const last = this.#segments.at(-1);
     const hasRoom =
@@ -284,7 +278,7 @@ export class ChangeHistory {
       last.changes < this.#segmentChanges;
     if (hasRoom) return last;
     const segment: Segment = {
-      // Not from the pool of small buffers, which it would keep.
+      // A pooled buffer would keep the whole pool alive.
       bytes: Buffer.allocUnsafeSlow(Math.max(size, this.#nextSegmentBytes())),
       length: 0,
       changes: 0,
@@ -296,7 +290,7 @@ export class ChangeHistory {
     return segment;
   }
 
-  /** Those of a shard that sees few changes begin small. */
+  /** The segments of a shard with few changes are small. */
   #nextSegmentBytes(): number {
     return Math.min(this.#segmentBytes, Math.max(LEAST_SEGMENT_BYTES, this.#bytes));
   }
@@ -337,7 +331,6 @@ function storedAt({ segment, at }: Place, lookup: Lookup): Uint8Array | undefine
   return stored !== undefined && revisionOf(stored) === revision ? stored : undefined;
 }
 
-/** @returns undefined when its value is gone */
 function encodeRecord(place: Place, lookup: Lookup, withReferences: boolean): Buffer | undefined {
   const { segment, at } = place;
   const record = segment.bytes.subarray(at, recordEnd(segment.bytes, at));
@@ -350,7 +343,6 @@ function encodeRecord(place: Place, lookup: Lookup, withReferences: boolean): Bu
   return whole;
 }
 
-/** A value of a history, while it is kept here. */
 interface RecentValue {
   /** The stored record; undefined once newer ones took its place. */
   stored: Uint8Array | undefined;
@@ -358,10 +350,7 @@ interface RecentValue {
 
 const RECENT_BYTES = 64 * 1024 * 1024;
 
-/**
- * Values that are too large to be copied into histories, as long as they are new: of all shards of a node together, within a
- * bound. An older one is in the store of its shard, unless its key has been written again.
- */
+/** Keeps the newest large values of all shards of a node, within one bound. */
 export class RecentValues {
   readonly #maxBytes: number;
   /** The oldest first. */
@@ -372,7 +361,7 @@ export class RecentValues {
     this.#maxBytes = maxBytes;
   }
 
-  /** Keeps the newest value, whatever its size. */
+  /** Drops the oldest values to make room, but always keeps the new one. */
   add(value: RecentValue): void {
     this.#values.add(value);
     this.#bytes += value.stored?.length ?? 0;
@@ -382,7 +371,6 @@ export class RecentValues {
     }
   }
 
-  /** Nobody asks for it any more. */
   drop(value: RecentValue): void {
     if (!this.#values.delete(value)) return;
     this.#bytes -= value.stored?.length ?? 0;

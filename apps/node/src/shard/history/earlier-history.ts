@@ -22,7 +22,6 @@ const INDEX_BYTES = 8;
 interface EarlierSource {
   /** The index at which the store was opened. */
   readonly index: number;
-  /** The store as of then. */
   readonly view: Snapshot;
   /** The result of {@link toHistoryFile}, if there was a clean stop. */
   readonly file: Uint8Array | undefined;
@@ -64,28 +63,21 @@ function loadFile(history: ChangeHistory, index: number, file: Uint8Array): bool
   }
 }
 
-/** What is gone through, at most: watches that were at work when the node ended are not far behind. */
+/** A replay is bounded, since the watches that ran at the crash are not far behind. */
 const MOST = { commands: 4_096, bytes: 4 * 1024 * 1024 } as const;
 const COMMANDS_AT_ONCE = 64;
 
 interface Change {
   readonly kind: ChangeKind;
   readonly storeKey: Uint8Array;
-  /** Of a put. */
   readonly stored: Uint8Array | undefined;
 }
 
 /**
- * The history of a shard after a crash, which takes what was in memory: from the latest commands of the group's log, which are
- * run again on what the store tells of the past.
- *
- * The store is as it is after all of them. So a key's value as of a command is known when the key was last written before the
- * first of them, or by one of them. Most commands ask for no value. Where what one did cannot be known, the history begins
- * behind it.
- * Fills an empty history, as far as it can.
- * @param commands up to the one that the store stands at, the newest first; their iterator
- *   returns `true` if the shard never had an earlier one
- * @param lookup into the store
+ * Rebuilds the history after a crash by replaying the latest commands of the log. The store holds
+ * the state after all of them, so a key's earlier value is known only if it was last written before
+ * the replay or within it. Where a command's effect cannot be known, the history begins after it.
+ * @param commands the newest first; their iterator returns `true` if there never was an earlier one
  */
 export async function historyFromLog(
   history: ChangeHistory,
@@ -110,7 +102,6 @@ export async function historyFromLog(
   }
 }
 
-/** @returns in the order of the log */
 async function latestOf(
   commands: Iterable<Command>,
   clock: Pick<Clock, "schedule">,
@@ -129,19 +120,19 @@ async function latestOf(
       if (latest.length % COMMANDS_AT_ONCE === 0) await sleep(clock, 0);
     }
   } catch {
-    // What the log cannot read keeps no store from opening: whoever needs it will say so.
+    // An unreadable log must not keep the store from opening. Raft reports it when it needs it.
   }
   return { latest: latest.reverse(), isAll };
 }
 
-/** What a command asks for cannot be known any more. */
+/** Thrown when a command needs a value that cannot be known any more. */
 class Unknowable extends Error {}
 
 class PastState implements WritableState {
   readonly #lookup: Lookup;
   /** Keys that were last written up to here are in the store as they were. */
   #floor: number;
-  /** What the commands behind the floor have left; undefined: nothing. */
+  /** What the replayed commands have left under each key; undefined after a removal. */
   readonly #left = new Map<string, Uint8Array | undefined>();
   #changes: Change[] = [];
   #nowMs = 0;
@@ -169,7 +160,7 @@ class PastState implements WritableState {
       if (writeId !== undefined || !this.#apply(body)) this.#findWritten(body);
       return this.#changes;
     } catch {
-      // Be it that the disk cannot read a value.
+      // This includes a value that the disk cannot read.
       this.#floor = index;
       this.#left.clear();
       return undefined;

@@ -1,9 +1,9 @@
 /**
  * One change as a history keeps it, all little-endian:
  *
- *     kind (1 byte), bytes of key and stored record (u32 each), revision (f64), store key, stored record of a put
+ *     kind (1 byte), bytes of key and of record (u32 each), revision (f64), store key, record
  *
- * The record of a put "apart" is not here; its size is.
+ * Only a put has a stored record. Of a "put-apart", just its size is here.
  */
 
 import { MalformedBytes } from "@titan/platform";
@@ -19,7 +19,6 @@ export const RECORD_HEADER_BYTES = 17;
 const PUT_APART = HISTORY_KINDS.indexOf("put-apart");
 const NOTHING = new Uint8Array(0);
 
-/** What is written for a change, without its stored record. */
 export interface RecordHead {
   readonly kind: HistoryKind;
   readonly revision: number;
@@ -55,13 +54,12 @@ export function revisionAt(bytes: Buffer, at: number): number {
   return bytes.readDoubleLE(at + 9);
 }
 
-/** Where the next change begins. */
 export function recordEnd(bytes: Buffer, at: number): number {
   const storedBytes = isApart(bytes, at) ? 0 : bytes.readUInt32LE(at + 5);
   return at + RECORD_HEADER_BYTES + bytes.readUInt32LE(at + 1) + storedBytes;
 }
 
-/** @param stored of a put; undefined when its value is gone */
+/** @param stored a put's record; undefined when its value is gone */
 export function toChange(head: RecordHead, stored: Uint8Array | undefined): ShardChange {
   const { kind, storeKey, revision } = head;
   const isPut = kind === "put" || kind === "put-apart";
@@ -77,7 +75,7 @@ export function toChange(head: RecordHead, stored: Uint8Array | undefined): Shar
   };
 }
 
-/** @throws MalformedBytes unless `bytes` from `at` on are whole changes, in the order of their revisions */
+/** @throws MalformedBytes unless the bytes from `at` on are whole changes in order */
 export function checkRecords(bytes: Buffer, at: number, floor: number): void {
   let revision = floor;
   let next = at;

@@ -1,7 +1,7 @@
 /**
  * A shard's store with a write buffer in front of it. The Raft log already has every command, so
- * their effects wait in memory and reach the store later, in one atomic batch with the shard's head.
- * Reads see the buffer over the store.
+ * their effects wait in memory and reach the store later, in one atomic batch with the shard's
+ * head. Reads see the buffer over the store.
  *
  * Invariants: the store always holds exactly the commands up to its head, and nothing is added to
  * the buffer while it is being written.

@@ -2,8 +2,9 @@
  * The keys of a shard that a take has put on hold. Each hold is a record in the store, ordered by
  * its end (`system-keys.ts`), and is indexed by key in memory.
  *
- * The head of a busy queue is a long run of held keys. Such runs are cached, so that a take can seek
- * past them. The cache may differ between replicas: it changes the cost of a take, never its result.
+ * The head of a busy queue is a long run of held keys. Such runs are cached, so that a take can
+ * seek past them. The cache may differ between replicas: it changes the cost of a take, never its
+ * result.
  */
 
 import { nameOf } from "../../kv/keyspace.js";

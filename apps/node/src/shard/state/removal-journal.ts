@@ -2,8 +2,9 @@
  * The keys that the latest takes and range deletions removed. Their commands name only a range, so
  * the history for watches could not be rebuilt after a crash without these records.
  *
- * A command that removes keys overwrites slot `index % SLOTS` with: version 1, its index (varint), and
- * a flag for whether the keys fit. If so, each follows as a flag (1: expired) and a sized store key.
+ * A command that removes keys overwrites slot `index % SLOTS` with: version 1, its index (varint),
+ * and a flag for whether the keys fit. If so, each follows as a flag (1: expired) and a sized store
+ * key.
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
@@ -30,7 +31,6 @@ export class RemovalJournal {
       this.#usedSlots.add(key.at(-1) ?? 0);
   }
 
-  /** The number of its records in the store. */
   get size(): number {
     return this.#usedSlots.size;
   }

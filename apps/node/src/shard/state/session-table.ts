@@ -1,19 +1,10 @@
 /**
- * Sessions of a shard: they make a write that is proposed again one that is applied once, with the first answer.
+ * Sessions make a write that is proposed again apply once, and repeat its first answer.
  *
- * A session has `MAX_UNCONFIRMED` slots; the write of a sequence takes slot `sequence % MAX_UNCONFIRMED`, over the
- * answer of the one that took it before, which by then has to be confirmed. So nothing has to be removed as answers
- * are confirmed, and a session's memory is bounded.
- *
- * Records (numbers are varints):
- *
- *     session   version 1, idle timeout (ms), usage
- *     answer    version 1, usage, sequence, flag; if it is 1 the answer (the rest), else it was too large to keep
- *     usage     index and time of the last use, acknowledged below
- *
- * A session stands as the record of its latest use says. Bounds: 256 unconfirmed answers each, of 64 KiB; 4,096 sessions,
- * 65,536 answers and 64 MiB of them in all, beyond which the sessions that were not used for longest go. They are constants,
- * as all replicas must judge alike.
+ * A write takes slot `sequence % MAX_UNCONFIRMED` of its session, over an answer that must be
+ * acknowledged by then. So nothing has to be removed, and a session's size is bounded. Beyond the
+ * bounds on all sessions, the least recently used go. The bounds are constants, since all replicas
+ * must judge alike. docs/formats/shard.md has the records.
  *
  * The answer to a take is kept whatever its size, since it may be the only copy of its entries.
  */
@@ -41,7 +32,7 @@ const MAX_SESSION_ID_BYTES = 64;
 const MAX_ANSWERS = 65_536;
 const MAX_ANSWERS_BYTES = 64 * 1024 * 1024;
 const VERSION = 1;
-/** Sessions that one command ends for their idleness; each may have 256 records. */
+/** One command ends only this many idle sessions, since each may have 256 records. */
 const EXPIRED_AT_ONCE = 16;
 
 interface Session {
@@ -50,17 +41,15 @@ interface Session {
   usedIndex: number;
   usedAtMs: number;
   acknowledgedBelow: number;
-  /** What each slot holds. */
   readonly slots: Map<number, Answer>;
 }
 
 interface Answer {
   readonly sequence: number;
-  /** Of its record. */
+  /** The size of its record. */
   readonly bytes: number;
 }
 
-/** What to do with a write of a session. */
 type Verdict =
   | { readonly kind: "fresh" }
   | { readonly kind: "again"; readonly answer: Uint8Array }
@@ -69,7 +58,7 @@ type Verdict =
 const FRESH: Verdict = { kind: "fresh" };
 
 export class SessionTable {
-  /** By id, the one that was not used for longest first. */
+  /** The sessions by id, the least recently used first. */
   readonly #sessions = new Map<string, Session>();
   #earliestIdleMs = Infinity;
   #answers = 0;
@@ -79,7 +68,6 @@ export class SessionTable {
     return this.#sessions.size;
   }
 
-  /** Records that they take in the store. */
   get records(): number {
     return this.#sessions.size + this.#answers;
   }
@@ -119,7 +107,7 @@ export class SessionTable {
     this.#earliestIdleMs = earliestIdle(byUse);
   }
 
-  /** Opening one that is open only uses it: the call may be a repetition. */
+  /** Opening a session that is open only refreshes it, since the call may be a repetition. */
   open(state: ShardState, sessionId: Uint8Array, idleTimeoutMs: number): void {
     if (sessionId.length === 0 || sessionId.length > MAX_SESSION_ID_BYTES) {
       const message = `session_id: must have 1 to ${MAX_SESSION_ID_BYTES} bytes`;
@@ -142,7 +130,7 @@ export class SessionTable {
     putSession(state, session);
   }
 
-  /** Closing one that is not there is no error. */
+  /** Closing a session that does not exist is no error. */
   close(state: ShardState, sessionId: Uint8Array): void {
     const session = this.#sessions.get(nameOf(sessionId));
     if (session !== undefined) this.#end(state, session);
@@ -220,7 +208,7 @@ export class SessionTable {
     this.#sessions.set(name, session);
   }
 
-  /** Large answers would soon crowd out other sessions if they stayed until their slot is reused. */
+  /** Large answers would crowd out other sessions if they stayed until their slot is reused. */
   #dropAcknowledged(state: ShardState, session: Session): void {
     for (const [slot, answer] of session.slots) {
       if (answer.sequence >= session.acknowledgedBelow) continue;
@@ -294,7 +282,6 @@ function readUsage(reader: ByteReader): Usage {
   return { usedIndex, usedAtMs, acknowledgedBelow: reader.varint() };
 }
 
-/** Behind the version. */
 function readerOf(record: Uint8Array): ByteReader {
   const reader = new ByteReader(record);
   const version = reader.u8();

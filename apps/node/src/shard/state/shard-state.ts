@@ -45,7 +45,6 @@ export class ShardState {
     return this.#index;
   }
 
-  /** The revision of what the command under way writes. */
   get revision(): Revision {
     return toRevision(this.#index);
   }
@@ -74,14 +73,13 @@ export class ShardState {
     return this.#hasFailedRead;
   }
 
-  /** The next command begins. */
   begin(index: number, atMs: number): void {
     this.#index = index;
     this.#hasFailedRead = false;
     if (atMs > this.#nowMs) this.#nowMs = atMs;
   }
 
-  /** What is stored, be it expired. */
+  /** The stored record of a key, even if it has expired. */
   stored(storeKey: Uint8Array): Uint8Array | undefined {
     try {
       return this.#db.getSync(storeKey);
@@ -91,7 +89,7 @@ export class ShardState {
     }
   }
 
-  /** When what is stored expires; 0: never. The same on all replicas, also on one that cannot read the value. */
+  /** A key's expiry, or 0 for none. A replica that cannot read the value gets the same answer. */
   storedExpiry(storeKey: Uint8Array): number | undefined {
     try {
       const stored = this.stored(storeKey);
@@ -129,7 +127,6 @@ export class ShardState {
     this.#history.add("put", this.#index, storeKey, stored);
   }
 
-  /** Removes a user's key that is there. */
   remove(storeKey: Uint8Array, kind: "delete" | "expire"): void {
     if (this.#expiring > 0) this.#dropExpiry(storeKey);
     this.holds.release(storeKey);
@@ -137,36 +134,34 @@ export class ShardState {
     this.#history.add(kind, this.#index, storeKey);
   }
 
-  /** Writes a record as it is: one of the shard's own. */
+  /** Writes a record without touching expiries, holds or history. */
   putRecord(key: Uint8Array, value: Uint8Array): void {
     this.#db.set(key, value);
   }
 
-  /** Removes a record as it is. */
   removeRecord(key: Uint8Array): void {
     this.#db.set(key, null);
   }
 
-  /** Removes a record of the index of expiries. */
   removeExpiry(key: Uint8Array): void {
     this.removeRecord(key);
     this.#expiring -= 1;
     if (this.#expiring === 0) this.#earliestExpiryMs = NO_EXPIRY;
   }
 
-  /** What a look into the index of expiries has found; see {@link ShardState.earliestExpiryMs}. */
+  /** Records the earliest expiry that a walk of the index has found. */
   noteEarliestExpiry(earliestMs: number): void {
     this.#earliestExpiryMs = earliestMs;
   }
 
-  /** The key is about to be written: what the index of expiries says of it is over. */
+  /** Removes a key's entry from the index of expiries, before the key is written. */
   #dropExpiry(storeKey: Uint8Array): void {
     const expiresAtMs = this.storedExpiry(storeKey) ?? 0;
     if (expiresAtMs > 0) this.removeExpiry(expiryKey(expiresAtMs, storeKey));
   }
 }
 
-/** A key's expiry without its value; 0: never. Walks the index of expiries, in memory: too slow but for damage. */
+/** Finds a key's expiry without its value. It walks the whole index, so it is only for damage. */
 function indexedExpiry(db: StoreReader, storeKey: Uint8Array): number {
   for (const key of db.keysSync({ prefix: EXPIRY_PREFIX })) {
     const due = dueOf(key);

@@ -10,7 +10,6 @@
  */
 import { type Entry, type Revision, toRevision } from "../../kv/requests.js";
 
-/** Bytes before a value. */
 export const STORED_RECORD_HEADER_BYTES = 16;
 const VERSION = 2;
 const EXPIRY_AT = 8;
@@ -35,7 +34,6 @@ export function expiryOf(bytes: Uint8Array): number {
   return readNumber(bytes, EXPIRY_AT);
 }
 
-/** When a stored record was written. */
 export function revisionOf(bytes: Uint8Array): Revision {
   return toRevision(readNumber(bytes, 0));
 }
@@ -63,7 +61,7 @@ export function liveEntry(stored: Uint8Array | undefined, nowMs: number): Entry 
   return entry.expiresAtMs !== undefined && entry.expiresAtMs <= nowMs ? undefined : entry;
 }
 
-/** Seven bytes behind one that is left 0. */
+/** Writes eight bytes big-endian, of which the first is 0 for a safe integer. */
 function writeNumber(bytes: Uint8Array, at: number, value: number): void {
   let high = Math.floor(value / TWO_TO_32);
   let low = value % TWO_TO_32;

@@ -1,12 +1,12 @@
 /**
- * A shard's own records, under the system keyspace: two bytes of 0, one that says of what kind, then
+ * A shard's own records. Their keys are two bytes of 0, a byte for the kind, and then:
  *
- *     1  head               nothing more: there is one
- *     2  session            its id
- *     3  answer             length of the session's id (1 byte), the id, slot (1 byte)
- *     4  expiry             when, in ms (8 bytes, big-endian), and the store key of what expires; no value
- *     5  hold               when it ends, and the store key of what is held, as in an expiry
- *     6  removals           slot (1 byte); see `removal-journal.ts`
+ *     1  head       nothing
+ *     2  session    its id
+ *     3  answer     length of the session's id (1 byte), the id, slot (1 byte)
+ *     4  expiry     the time in ms (8 bytes, big-endian), the store key
+ *     5  hold       its end and the store key, as in an expiry
+ *     6  removals   slot (1 byte)
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
@@ -102,11 +102,11 @@ function prefixOf(kind: number): Buffer {
 
 /** How far a shard's state is. It is written in the same atomic batch as the commands' effects. */
 export interface ShardHead {
-  /** Of the last command that the state holds; 0 for none. */
+  /** The index of the last command that the state holds; 0 for none. */
   readonly index: number;
   /** The latest time that any command carried. */
   readonly nowMs: number;
-  /** Keys that have an expiry: records of the expiry index. */
+  /** How many keys have an expiry. */
   readonly expiring: number;
 }
 
