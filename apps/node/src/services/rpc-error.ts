@@ -1,6 +1,6 @@
 /** The one place where errors become gRPC statuses with google.rpc details. */
 
-import { Metadata as GrpcMetadata } from "@grpc/grpc-js";
+import { Metadata as GrpcMetadata, type status as GrpcStatus } from "@grpc/grpc-js";
 import { ERROR_DOMAIN, type ErrorReason, type PolicyReason } from "@titan/proto";
 import { type CallContext, Metadata, Status } from "nice-grpc";
 import {
@@ -162,6 +162,6 @@ export async function richStatus(init: FailureStatus) {
   const metadata = new GrpcMetadata();
   metadata.set(DETAILS_KEY, Buffer.from(details));
   // The two libraries have an enumeration each, with the same numbers.
-  const code: number = init.status;
+  const code = init.status as unknown as GrpcStatus;
   return { code, details: init.message, metadata };
 }
