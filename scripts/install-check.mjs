@@ -1,10 +1,10 @@
 /**
- * Installs Titan into empty folders, from tarballs and from a git URL, with npm and with pnpm. In
+ * Installs Titan into empty folders, from tarballs and from a git URL, with npm, pnpm and Yarn. In
  * each it starts the server and runs the first program of each library's README, as an ES module
  * and as CommonJS. Needs a build, and the registry for third-party dependencies. The git URL is
  * this checkout's last commit.
  *
- *   node scripts/install-check.mjs [npm-tarballs] [pnpm-tarballs] [npm-git] [pnpm-git]
+ *   node scripts/install-check.mjs [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git]
  */
 import { strictEqual } from "node:assert";
 import { execFileSync, spawn } from "node:child_process";
@@ -22,6 +22,7 @@ const COMMAND_TIMEOUT_MS = 1_200_000;
 const LIBRARIES = ["bitcask", "raft", "ring", "proto", "client"];
 /** The compiler that most users have. It is slow, so it checks one of the installations. */
 const USERS_TSC = join(ROOT, "node_modules", "typescript", "bin", "tsc");
+const YARN = ["--yes", "--prefer-offline", "--package", "@yarnpkg/cli-dist@4.10.3", "yarn"];
 const GIT_URL = `git+${pathToFileURL(ROOT).href}`;
 const env = {
   ...process.env,
@@ -69,10 +70,10 @@ function writeProgram(folder, name, program) {
   return [`${name}.mts`, `${name}.cts`];
 }
 
-async function startNode(folder) {
+async function startNode(folder, [command, ...args]) {
   const server = spawn(
-    join(folder, "node_modules", ".bin", "titan-node"),
-    ["--grpc-addr", "127.0.0.1:0", "--data-dir", join(folder, "data")],
+    command,
+    [...args, "--grpc-addr", "127.0.0.1:0", "--data-dir", join(folder, "data")],
     { stdio: ["ignore", "ignore", "inherit", "ipc"] },
   );
   const late = setTimeout(() => server.kill("SIGKILL"), START_TIMEOUT_MS);
@@ -95,9 +96,14 @@ async function stopNode(server) {
   clearTimeout(late);
 }
 
-/** Uses what is installed. `cli` is what npx is given to run the command line. */
-async function use(folder, { libraries, cli, prefix = "@titan/", tsc = TSC }) {
-  const { server, address } = await startNode(folder);
+/**
+ * Uses what is installed. `cli` is what npx is given to run the command line. `pnp` is for
+ * Plug'n'Play: the command that runs Node with its hooks, and the server's script.
+ */
+async function use(folder, { libraries, cli, pnp, prefix = "@titan/", tsc = TSC }) {
+  const node = pnp?.node ?? [process.execPath];
+  const titanNode = pnp ? [...node, pnp.script] : [join(folder, "node_modules/.bin/titan-node")];
+  const { server, address } = await startNode(folder, titanNode);
   try {
     const files = libraries.flatMap((library) => {
       const program = firstProgram(library)
@@ -113,10 +119,12 @@ async function use(folder, { libraries, cli, prefix = "@titan/", tsc = TSC }) {
       types: ["node"],
       typeRoots: [join(ROOT, "node_modules", "@types")],
       skipLibCheck: tsc !== USERS_TSC,
+      // The compiler cannot look into Yarn's archives.
+      noCheck: pnp !== undefined,
     };
     writeFileSync(join(folder, "tsconfig.json"), JSON.stringify({ compilerOptions, files }));
     run(folder, process.execPath, tsc);
-    for (const file of files) run(folder, process.execPath, file.replace(/ts$/, "js"));
+    for (const file of files) run(folder, ...node, file.replace(/ts$/, "js"));
     if (cli === undefined) return;
     const titan = ["--offline", "--yes=false", cli, "--endpoint", address, "--timeout", "2m"];
     run(folder, "npx", ...titan, "put", "installed", "yes");
@@ -126,6 +134,13 @@ async function use(folder, { libraries, cli, prefix = "@titan/", tsc = TSC }) {
   }
 }
 
+/** Without these, pnpm and Yarn would ask the registry for the packages that the tarballs depend on. */
+function overridesFor(tarballs) {
+  return Object.fromEntries(
+    tarballs.map((file) => [`@titan/${basename(file).split("-")[1]}`, `file:${file}`]),
+  );
+}
+
 const WAYS = {
   "npm-tarballs"(folder, tarballs) {
     npmInstall(folder, ...tarballs);
@@ -133,12 +148,29 @@ const WAYS = {
     return use(folder, { libraries: LIBRARIES, cli: "@titan/cli", tsc: USERS_TSC });
   },
   "pnpm-tarballs"(folder, tarballs) {
-    // Without overrides pnpm would ask the registry for the packages that these depend on.
-    const overrides = Object.fromEntries(
-      tarballs.map((file) => [`@titan/${basename(file).split("-")[1]}`, `file:${file}`]),
-    );
-    pnpmAdd(folder, { overrides }, ...tarballs);
+    // In pnpm's strictest layout a package finds only what it has declared.
+    pnpmAdd(folder, { overrides: overridesFor(tarballs), hoist: false }, ...tarballs);
     return use(folder, { libraries: ["bitcask", "client"], cli: "titan" });
+  },
+  "yarn-pnp"(folder, tarballs) {
+    const dependencies = overridesFor(tarballs);
+    const registry = run(folder, "npm", "config", "get", "registry").replace(/\/$/, "");
+    const settings = {
+      npmRegistryServer: registry,
+      unsafeHttpWhitelist: [new URL(registry).hostname],
+      enableImmutableInstalls: false,
+      enableScripts: false,
+      enableTelemetry: false,
+      pnpFallbackMode: "none",
+    };
+    const manifest = { private: true, dependencies, resolutions: dependencies };
+    writeFileSync(join(folder, ".yarnrc.yml"), JSON.stringify(settings));
+    writeFileSync(join(folder, "package.json"), JSON.stringify(manifest));
+    run(folder, "npx", ...YARN, "install");
+    const hooks = ["--require", join(folder, ".pnp.cjs"), "--no-warnings", "--experimental-loader"];
+    const node = [process.execPath, ...hooks, pathToFileURL(join(folder, ".pnp.loader.mjs")).href];
+    const script = run(folder, "npx", ...YARN, "bin", "titan-node");
+    return use(folder, { libraries: LIBRARIES, pnp: { node, script } });
   },
   "npm-git"(folder) {
     npmInstall(folder, GIT_URL);
