@@ -7,7 +7,8 @@ import { Bitcask } from "../../src/index.js";
 import { NodeFileSystem } from "../../src/system/node-file-system.js";
 import { ManualClock } from "../../src/testing/index.js";
 
-const disk = vi.hoisted(() => ({ calls: [] as string[], isFailing: false }));
+/** `writeError` and `syncError` are the POSIX codes with which those calls fail while they are set. */
+const disk = vi.hoisted(() => ({ calls: [] as string[], writeError: "", syncError: "" }));
 
 vi.mock("node:fs", async (original) => {
   const real = await original<typeof fs>();
@@ -15,10 +16,18 @@ vi.mock("node:fs", async (original) => {
     const flags = /flags:\s*(\d+)/.exec(real.readFileSync(`/proc/self/fdinfo/${args[0]}`, "utf8"));
     const isDurable = (Number.parseInt(flags?.[1] ?? "", 8) & real.constants.O_DSYNC) !== 0;
     disk.calls.push(isDurable ? "durable write" : "write");
-    if (disk.isFailing) throw Object.assign(new Error("I/O error"), { code: "EIO" });
+    if (disk.writeError) throw Object.assign(new Error("write"), { code: disk.writeError });
     return real.writeSync(...args);
   };
-  return { ...real, writeSync, fdatasyncSync: () => disk.calls.push("sync") };
+  const fdatasync: typeof fs.fdatasync = Object.assign(
+    (descriptor: number, done: fs.NoParamCallback) => {
+      if (!disk.syncError) return real.fdatasync(descriptor, done);
+      disk.calls.push("failed sync");
+      done(Object.assign(new Error("sync"), { code: disk.syncError }));
+    },
+    real.fdatasync,
+  );
+  return { ...real, writeSync, fdatasync, fdatasyncSync: () => disk.calls.push("sync") };
 });
 
 describe.runIf(process.platform === "linux")("writing through", () => {
@@ -36,11 +45,38 @@ describe.runIf(process.platform === "linux")("writing through", () => {
       await db.put("a", "1", { sync });
     }
     expect(disk.calls).toEqual(["durable write", "write", "write", "sync", "durable write"]);
-    disk.isFailing = true;
+    disk.writeError = "EIO";
     const failure = { code: "BITCASK_WRITE_FAILED" };
     await expect(db.put("a", "2")).rejects.toMatchObject({ ...failure, outcome: "unknown" });
-    disk.isFailing = false;
+    disk.writeError = "";
     await expect(db.close()).rejects.toMatchObject(failure);
+  });
+
+  test("a full disk refuses the write, and the store goes on once there is space", async () => {
+    const db = await Bitcask.open(directory, { ports: { clock: new ManualClock() } });
+    await db.put("a", "1");
+    disk.calls.length = 0;
+    disk.writeError = "ENOSPC";
+    const refusal = { code: "BITCASK_DISK_FULL", outcome: "not-applied" };
+    await expect(db.put("a", "2")).rejects.toMatchObject(refusal);
+    expect(disk.calls).toEqual(["durable write"]);
+    disk.writeError = "";
+    await db.put("b", "3");
+    await db.close();
+    await using reopened = await Bitcask.open(directory, { values: "string" });
+    expect(await reopened.getMany(["a", "b"])).toEqual(["1", "3"]);
+  });
+
+  test("if cutting off the refused write cannot be synced, the store stops without a retry", async () => {
+    const db = await Bitcask.open(directory, { ports: { clock: new ManualClock() } });
+    await db.put("a", "1");
+    disk.calls.length = 0;
+    Object.assign(disk, { writeError: "ENOSPC", syncError: "ENOSPC" });
+    const failure = { code: "BITCASK_SYNC_FAILED" };
+    await expect(db.put("a", "2")).rejects.toMatchObject({ ...failure, outcome: "unknown" });
+    Object.assign(disk, { writeError: "", syncError: "" });
+    await expect(db.close()).rejects.toMatchObject(failure);
+    expect(disk.calls).toEqual(["durable write", "failed sync"]);
   });
 
   test("follows a renamed file", async () => {
