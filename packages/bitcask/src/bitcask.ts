@@ -21,15 +21,15 @@ import { streamBackup } from "./maintenance/backup.js";
 import { type CheckpointReport, makeCheckpoint } from "./maintenance/checkpoint.js";
 import type { MergeOptions, MergeResult } from "./merge/merge.js";
 import { openReadOnlyStore } from "./open/read-only-store.js";
-import type {
-  BatchOperation,
-  BitcaskOptions,
-  PutOptions,
-  ReadOptions,
-  ScanOptions,
-  WriteOptions,
+import {
+  type BatchOperation,
+  type BitcaskOptions,
+  type PutOptions,
+  type ReadOptions,
+  resolveOptions,
+  type ScanOptions,
+  type WriteOptions,
 } from "./options.js";
-import { resolveOptions } from "./options.js";
 import type { RecordReader } from "./read/record-reader.js";
 import { scanEntries, scanEntriesSync, scanKeys, scanKeysSync, scanValues } from "./read/scan.js";
 import { Snapshot } from "./read/snapshot.js";

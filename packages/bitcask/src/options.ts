@@ -2,7 +2,7 @@
  * Settings of a store. Defaults live in one constant; `resolveOptions` checks everything once, so
  * that no inner code meets an optional or a nonsense value.
  */
-import { unknownOption } from "@titan/platform";
+import { checkOptions, type OptionNames, unknownOption } from "@titan/platform";
 import { type Codec } from "./compression/codec.js";
 import {
   type CompressionOptions,
@@ -257,8 +257,48 @@ const DEFAULTS = {
   mergeBytesPerSecond: 64 * MIB,
 };
 
+/** The names of all options that a store takes. */
+export const STORE_OPTIONS: OptionNames<BitcaskOptions> = {
+  sync: true,
+  syncIntervalMs: true,
+  createIfMissing: true,
+  readOnly: true,
+  dataFileMaxBytes: true,
+  maxKeyBytes: true,
+  maxValueBytes: true,
+  maxBatchBytes: true,
+  maxQueuedBytes: true,
+  maxWaitingBytes: true,
+  maxQueuedWrites: true,
+  maxOpenFiles: true,
+  ordered: true,
+  maxKeydirBytes: true,
+  valueCacheBytes: true,
+  indexImage: true,
+  onOpenProgress: true,
+  verifyChecksums: true,
+  autoMerge: true,
+  mergeDeadFraction: true,
+  mergeDeadBytes: true,
+  mergeSmallFileBytes: true,
+  mergeBytesPerSecond: true,
+  onEvent: true,
+  encryption: true,
+  compression: true,
+  codecs: true,
+  ports: true,
+};
+
 /** Options that are objects or functions, with checks of their own. */
 const SEPARATE = new Set(["ports", "encryption", "compression", "codecs", "onEvent", "cacheGroup"]);
+
+/** For each port, what else people call it, and a method by which it is recognised. */
+const PORT_SIGNS = [
+  { port: "fileSystem", alias: /^(fs|fil|disk)/i, method: "open" },
+  { port: "clock", alias: /^(cl|time)/i, method: "monotonicMs" },
+  { port: "random", alias: /^(ran|rng|dice)/i, method: "nextInt" },
+  { port: "processes", alias: /^proc/i, method: "isAlive" },
+] as const;
 
 const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
   syncIntervalMs: [1, 86_400_000],
@@ -337,7 +377,10 @@ function resolveEncoding({
   codecs = [],
 }: BitcaskOptions): Pick<ResolvedOptions, "encryption" | "encoding" | "unpacker"> {
   if (encryption !== undefined) checkEncryption(encryption);
-  if (compression !== undefined) checkCodec(compression?.codec, "compression.codec");
+  if (compression !== undefined) {
+    checkCodec(compression?.codec, "compression.codec");
+    checkOptions(compression, { codec: true, minBytes: true, minGain: true }, "compression");
+  }
   if (!Array.isArray(codecs)) throw new TypeError("option codecs must be an array");
   for (const codec of codecs) checkCodec(codec, "an entry of codecs");
   const packer = compression && new ValuePacker(compression);
@@ -355,7 +398,18 @@ export function checkSyncMode(mode: unknown): asserts mode is SyncMode {
   }
 }
 
+/**
+ * Programs share one object of ports among their parts, so it may have further members. Only a
+ * misnamed port is refused, because the real one would silently take its place.
+ */
 function resolvePorts(ports: OptionalPorts = {}): BitcaskPorts {
+  for (const { port, alias, method } of PORT_SIGNS) {
+    if (ports[port] !== undefined) continue;
+    for (const [name, member] of Object.entries(ports)) {
+      if (alias.test(name) && method in Object(member))
+        throw new TypeError(`ports has no option "${name}": use ${port}`);
+    }
+  }
   return {
     fileSystem: ports.fileSystem ?? new NodeFileSystem(),
     clock: ports.clock ?? new SystemClock(),

@@ -11,8 +11,7 @@
  * Leaves that have become small join a neighbour.
  */
 import { MAX_KEY_BYTES } from "./key-probe.js";
-import type { KeyWords } from "./key-words.js";
-import { compareKeyWords, prefixOf, shortestBetween } from "./key-words.js";
+import { compareKeyWords, type KeyWords, prefixOf, shortestBetween } from "./key-words.js";
 import { createLeaf, LEAF_RECORDS, type Leaf } from "./leaf.js";
 import { LeafDivision, PARTS } from "./leaf-division.js";
 import { LeafSort } from "./leaf-sort.js";

@@ -8,7 +8,7 @@ import type {
   AbstractDelOptions,
   AbstractPutOptions,
 } from "abstract-level";
-import type { BitcaskOptions, PutOptions, SyncMode } from "../options.js";
+import { type BitcaskOptions, type PutOptions, STORE_OPTIONS, type SyncMode } from "../options.js";
 
 /** Options of the constructor: abstract-level's and the store's. */
 export interface BitcaskLevelOptions<K, V>
@@ -72,39 +72,10 @@ export interface OpenRequest {
   readonly store: BitcaskOptions;
 }
 
-/** Every option that is the store's own; the compiler knows when one is missing here. */
-const STORE_OPTIONS: Readonly<
-  Record<keyof Omit<BitcaskOptions, "createIfMissing" | "ordered">, true>
-> = {
-  sync: true,
-  readOnly: true,
-  syncIntervalMs: true,
-  dataFileMaxBytes: true,
-  maxKeyBytes: true,
-  maxValueBytes: true,
-  maxBatchBytes: true,
-  maxQueuedBytes: true,
-  maxWaitingBytes: true,
-  maxQueuedWrites: true,
-  maxOpenFiles: true,
-  maxKeydirBytes: true,
-  valueCacheBytes: true,
-  indexImage: true,
-  onOpenProgress: true,
-  verifyChecksums: true,
-  autoMerge: true,
-  mergeDeadFraction: true,
-  mergeDeadBytes: true,
-  mergeSmallFileBytes: true,
-  mergeBytesPerSecond: true,
-  onEvent: true,
-  encryption: true,
-  compression: true,
-  codecs: true,
-  ports: true,
-};
+/** The store's options that are passed on. abstract-level has its own `createIfMissing`, and needs the order. */
+const { createIfMissing: _, ordered: __, ...PASSED_ON } = STORE_OPTIONS;
 
-const assertNoneMisnamed = misnamedOptionCheck(STORE_OPTIONS, "a database");
+const assertNoneMisnamed = misnamedOptionCheck(PASSED_ON, "a database");
 
 /**
  * Options that nobody here knows are let through, as abstract-level demands: they may be meant for
@@ -114,7 +85,7 @@ const assertNoneMisnamed = misnamedOptionCheck(STORE_OPTIONS, "a database");
 export function toOpenRequest(options: Readonly<Record<string, unknown>>): OpenRequest {
   assertNoneMisnamed(options);
   const { createIfMissing, errorIfExists } = options;
-  const known = Object.entries(options).filter(([name]) => name in STORE_OPTIONS);
+  const known = Object.entries(options).filter(([name]) => name in PASSED_ON);
   return {
     createIfMissing: createIfMissing !== false,
     errorIfExists: errorIfExists === true,

@@ -1,10 +1,10 @@
 /** Reads everything that a store consists of and says what is not as it should be. Changes nothing. */
-import { readSmallFile } from "@titan/platform";
+import { checkOptions, readSmallFile } from "@titan/platform";
 import type { EncryptionOptions } from "../encryption/encryption-options.js";
 import { KeyRing } from "../encryption/key-ring.js";
 import { decodeManifest, MANIFEST_NAME, type ManifestFile } from "../format/manifest.js";
 import { absolutePath, type DirectoryContext } from "../open/directory.js";
-import { type OptionalPorts, resolveOptions } from "../options.js";
+import { type OptionalPorts, resolveOptions, STORE_OPTIONS } from "../options.js";
 import type { TornTail } from "../stats.js";
 import { toBitcaskError } from "../system/io-errors.js";
 import type { Damage } from "./damage.js";
@@ -18,6 +18,9 @@ export interface VerifyOptions {
   /** Called about once per megabyte read. */
   readonly onProgress?: ((progress: CareProgress) => void) | undefined;
 }
+
+/** Programs pass the options that they open the store with. Those without a meaning here are ignored. */
+const KNOWN_OPTIONS = { onProgress: true, ...STORE_OPTIONS, values: true, keys: true };
 
 export interface VerifiedFile {
   readonly file: string;
@@ -55,7 +58,7 @@ export interface VerifyReport {
  *   `BITCASK_ENCRYPTION_KEY_MISSING`, …
  */
 export async function verify(path: string, options: VerifyOptions = {}): Promise<VerifyReport> {
-  // Other options are passed over: it changes nothing, and programs hand it those of their store.
+  checkOptions(options, KNOWN_OPTIONS, "verify()");
   const { ports, encryption } = options;
   const { fileSystem, random } = resolveOptions({ ports, encryption });
   const directory = absolutePath(fileSystem, path);

@@ -1,6 +1,6 @@
 /** Options of other stores, given to the Level adapter and to the calls that care for a store. */
 import { expect, test } from "vitest";
-import { repair, restore } from "../../src/index.js";
+import { Bitcask, deflateCodec, repair, restore, verify } from "../../src/index.js";
 import { BitcaskLevel } from "../../src/level/index.js";
 import { Bench, DIRECTORY } from "./bench-store.js";
 
@@ -36,8 +36,47 @@ test.each([
   await expect(level(options).open()).rejects.toMatchObject({ cause });
 });
 
-test("repair and restore refuse what they do not know before they do anything", async () => {
+test("repair, verify and restore refuse what they do not know before they do anything", async () => {
   const options = { dryRun: true, ports: { fileSystem: new Bench().fileSystem } };
   await expect(repair(DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
+  await expect(verify(DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
   await expect(restore([], DIRECTORY, options)).rejects.toThrow('has no option "dryRun"');
+});
+
+test("verify takes the options that the store was opened with", async () => {
+  const { fileSystem, clock } = new Bench();
+  const options = { sync: "never", values: "json", ports: { fileSystem, clock } } as const;
+  await (await Bitcask.open(DIRECTORY, options)).close();
+  expect(await verify(DIRECTORY, options)).toMatchObject({ ok: true });
+});
+
+test("compression refuses an option that it does not have, but a codec may have more members", async () => {
+  const codec = { ...deflateCodec(), level: 9 };
+  const misspelt = { codec, minbytes: 1 };
+  await expect(new Bench().open({ compression: misspelt })).rejects.toThrow(
+    'compression has no option "minbytes": use minBytes',
+  );
+  await (await new Bench().open({ compression: { codec }, codecs: [codec] })).close();
+});
+
+test.each([
+  ["filesystem", "fileSystem"],
+  ["fs", "fileSystem"],
+  ["fileSytem", "fileSystem"],
+  ["Clock", "clock"],
+  ["rng", "random"],
+  ["processTable", "processes"],
+] as const)("a port called %s is refused, not replaced by the real one", async (name, meant) => {
+  const { fileSystem, clock, machine } = new Bench();
+  const all = { fileSystem, clock, random: { nextInt: () => 0 }, processes: machine.start(1) };
+  const ports = { ...all, [meant]: undefined, [name]: all[meant] };
+  await expect(Bitcask.open(DIRECTORY, { createIfMissing: false, ports })).rejects.toThrow(
+    `ports has no option "${name}": use ${meant}`,
+  );
+});
+
+test("ports may be an object that a program shares with its other parts", async () => {
+  const { fileSystem, clock } = new Bench();
+  const ports = { fileSystem, clock, fs: fileSystem, logger: console, requests: [], process };
+  await (await Bitcask.open(DIRECTORY, { ports })).close();
 });
