@@ -6,21 +6,21 @@
 import { checkOptions } from "@titan/platform";
 import { AtomicCalls } from "./atomic/atomic-calls.js";
 import { Changes } from "./atomic/changes.js";
-import { batchRecords } from "./batch-records.js";
 import { checkKey, checkValue } from "./bytes.js";
 import {
+  batchRecords,
   MERGE_OPTIONS,
   PUT_OPTIONS,
   toExpiry,
   toOnDamage,
   toSyncMode,
   WRITE_OPTIONS,
-} from "./call-options.js";
-import { BitcaskError } from "./errors.js";
+} from "./call-arguments.js";
+import { notApplied, rejection, storeClosed } from "./errors.js";
 import { streamBackup } from "./maintenance/backup.js";
 import { type CheckpointReport, makeCheckpoint } from "./maintenance/checkpoint.js";
 import type { MergeOptions, MergeResult } from "./merge/merge.js";
-import { openReadOnlyStore } from "./open/read-only-store.js";
+import { openStore } from "./open/open-store.js";
 import {
   type BatchOperation,
   type BitcaskOptions,
@@ -33,9 +33,8 @@ import {
 import type { RecordReader } from "./read/record-reader.js";
 import { scanEntries, scanEntriesSync, scanKeys, scanKeysSync, scanValues } from "./read/scan.js";
 import { Snapshot } from "./read/snapshot.js";
-import { rejection } from "./rejection.js";
 import type { BitcaskStats } from "./stats.js";
-import { openStore, type Store } from "./store.js";
+import type { Store } from "./store.js";
 import { createCoding, RAW_CODING, type ViewOptions } from "./typed/coding.js";
 import type { CreateView, OpenBitcask } from "./typed/signatures.js";
 import { TypedBitcask, viewsOf } from "./typed/typed-bitcask.js";
@@ -111,8 +110,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
     const { values, keys, ...ofStore } = options;
     const coding = values === undefined && keys === undefined ? undefined : createCoding(options);
     const resolved = resolveOptions(coding === undefined ? options : ofStore);
-    const open = resolved.readOnly ? openReadOnlyStore : openStore;
-    const db = new Bitcask(directory, await open(directory, resolved));
+    const db = new Bitcask(directory, await openStore(directory, resolved));
     return coding === undefined ? db : new TypedBitcask(db, db.#changes, coding, "owner");
   }
 
@@ -138,7 +136,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
       checkKey(key, store.options.maxKeyBytes);
       checkValue(value, store.options.maxValueBytes);
       checkOptions(options, PUT_OPTIONS, "put()");
-      const expiresAt = options === undefined ? 0 : toExpiry(options, store.now);
+      const expiresAt = options === undefined ? 0 : toExpiry(options, store.time);
       return store.queue.put(key, value, expiresAt, toSyncMode(options, store.options.sync));
     } catch (error) {
       return rejection(error);
@@ -341,9 +339,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   #readable(): Store {
-    if (this.#closing !== undefined) {
-      throw new BitcaskError({ code: "BITCASK_CLOSED", message: "the store is closed" });
-    }
+    if (this.#closing !== undefined) throw storeClosed();
     this.#store.health.assertSound();
     return this.#store;
   }
@@ -355,19 +351,9 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   #writable(): Store {
-    if (this.#closing !== undefined) {
-      throw new BitcaskError({
-        code: "BITCASK_CLOSED",
-        message: "the store is closed",
-        outcome: "not-applied",
-      });
-    }
+    if (this.#closing !== undefined) throw storeClosed("not-applied");
     if (this.#store.isReadOnly) {
-      throw new BitcaskError({
-        code: "BITCASK_READ_ONLY",
-        message: "the store is open for reading only",
-        outcome: "not-applied",
-      });
+      throw notApplied("BITCASK_READ_ONLY", "the store is open for reading only");
     }
     this.#store.health.assertSound();
     return this.#store;

@@ -1,6 +1,6 @@
 /** Keys and values at the edge: strings become UTF-8, sizes are checked, nothing else is changed. */
 import { isBytes } from "@titan/platform";
-import { BitcaskError } from "./errors.js";
+import { notApplied } from "./errors.js";
 
 /**
  * The bytes of a key.
@@ -9,19 +9,10 @@ import { BitcaskError } from "./errors.js";
  */
 export function keyBytes(key: Uint8Array | string, maxKeyBytes: number): Uint8Array {
   const bytes = toBytes(key, "key");
-  if (bytes.length === 0) {
-    throw new BitcaskError({
-      code: "BITCASK_KEY_EMPTY",
-      message: "a key has at least one byte",
-      outcome: "not-applied",
-    });
-  }
+  if (bytes.length === 0) throw notApplied("BITCASK_KEY_EMPTY", "a key has at least one byte");
   if (bytes.length > maxKeyBytes) {
-    throw new BitcaskError({
-      code: "BITCASK_KEY_TOO_LARGE",
-      message: `a key has at most ${maxKeyBytes} bytes, this one has ${bytes.length}`,
-      outcome: "not-applied",
-    });
+    const message = `a key has at most ${maxKeyBytes} bytes, this one has ${bytes.length}`;
+    throw notApplied("BITCASK_KEY_TOO_LARGE", message);
   }
   return bytes;
 }
@@ -33,13 +24,8 @@ export function keyBytes(key: Uint8Array | string, maxKeyBytes: number): Uint8Ar
 export function valueBytes(value: Uint8Array | string, maxValueBytes: number): Uint8Array {
   const bytes = toBytes(value, "value");
   if (bytes.length > maxValueBytes) {
-    throw new BitcaskError({
-      code: "BITCASK_VALUE_TOO_LARGE",
-      message:
-        `the value has ${bytes.length} bytes, more than maxValueBytes (${maxValueBytes}); ` +
-        "split it or raise the option",
-      outcome: "not-applied",
-    });
+    const message = `the value has ${bytes.length} bytes, more than maxValueBytes (${maxValueBytes})`;
+    throw notApplied("BITCASK_VALUE_TOO_LARGE", `${message}; split it or raise the option`);
   }
   return bytes;
 }
@@ -70,16 +56,14 @@ export function checkValue(value: Uint8Array | string, maxValueBytes: number): v
 export function toBytes(input: Uint8Array | string, what: string): Uint8Array {
   if (typeof input === "string") {
     if (!isWellFormed(input)) {
-      throw new BitcaskError({
-        code: "BITCASK_INVALID_STRING",
-        message: `the ${what} is a string with a lone surrogate, which UTF-8 cannot express`,
-        outcome: "not-applied",
-      });
+      const message = `the ${what} is a string with a lone surrogate, which UTF-8 cannot express`;
+      throw notApplied("BITCASK_INVALID_STRING", message);
     }
     return Buffer.from(input, "utf8");
   }
   if (isBytes(input)) return input;
-  throw new TypeError(`a ${what} is a Uint8Array or a string, not ${describe(input)}`);
+  const kind = input === null ? "null" : typeof input;
+  throw new TypeError(`a ${what} is a Uint8Array or a string, not ${kind}`);
 }
 
 /** A `Buffer` over the same memory. */
@@ -92,8 +76,4 @@ export function asBuffer(bytes: Uint8Array): Buffer {
 /** ES2024's `String.prototype.isWellFormed`, in Node since 20.0 but not yet in the type library. */
 function isWellFormed(text: string): boolean {
   return (text as unknown as { isWellFormed(): boolean }).isWellFormed();
-}
-
-function describe(input: unknown): string {
-  return input === null ? "null" : typeof input;
 }

@@ -138,6 +138,21 @@ export function notApplied(code: BitcaskErrorCode, message: string, cause?: unkn
   return new BitcaskError({ code, message, cause, outcome: "not-applied" });
 }
 
+/** @param outcome of a write; reads have none */
+export function storeClosed(outcome?: WriteOutcome): BitcaskError {
+  return new BitcaskError({ code: "BITCASK_CLOSED", message: "the store is closed", outcome });
+}
+
+/** The error for bytes on disk that are not what was written. */
+export function corruption(message: string, file: string, offset?: number): BitcaskError {
+  return new BitcaskError({ code: "BITCASK_CORRUPT", message, file, offset });
+}
+
+/** A rejected promise, for functions that avoid `async` because it costs each call another promise. */
+export function rejection(error: unknown): Promise<never> {
+  return Promise.reject(isError(error) ? error : new Error(String(error)));
+}
+
 /** Whoever hears of damage hears what to do about it. */
 function withAdvice({ code, message, file }: BitcaskErrorInit): string {
   if (code !== "BITCASK_CORRUPT" || message.includes(ADVICE)) return message;

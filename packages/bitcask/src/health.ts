@@ -19,6 +19,17 @@ export class Health {
     return this.#failure;
   }
 
+  /** Stops the store after a write or sync that failed in the operating system. */
+  poisonByIo(
+    code: "BITCASK_SYNC_FAILED" | "BITCASK_WRITE_FAILED",
+    action: string,
+    file: string,
+    cause: unknown,
+  ): BitcaskError {
+    const message = `cannot ${action} ${file}: ${reasonOf(cause)}`;
+    return this.poison(new BitcaskError({ code, message, file, cause, outcome: "unknown" }));
+  }
+
   /** Stops the store after an error that it has no name for: nothing is known of its state. */
   poisonUnexpected(error: unknown): BitcaskError {
     const reason = reasonOf(error);

@@ -189,37 +189,10 @@ export type BatchOperation =
   | { readonly type: "delete"; readonly key: Uint8Array | string };
 
 /** Options with every default filled in. */
-export interface ResolvedOptions extends BitcaskPorts {
-  readonly sync: SyncMode;
-  readonly syncIntervalMs: number;
-  readonly createIfMissing: boolean;
-  readonly readOnly: boolean;
-  readonly dataFileMaxBytes: number;
-  readonly maxKeyBytes: number;
-  readonly maxValueBytes: number;
-  readonly maxBatchBytes: number;
-  readonly maxQueuedBytes: number;
-  readonly maxWaitingBytes: number;
-  readonly maxQueuedWrites: number;
-  readonly maxOpenFiles: number;
-  readonly ordered: boolean;
-  readonly maxKeydirBytes: number;
-  /** `undefined`: the shared budget. */
-  readonly valueCacheBytes: number | undefined;
-  readonly cacheGroup: object | undefined;
-  readonly indexImage: boolean;
-  readonly minImagedKeys: number;
-  readonly minSpareBytes: number;
-  readonly maxHolds: number;
-  readonly onOpenProgress: (progress: OpenProgress) => void;
-  readonly verifyChecksums: boolean;
-  readonly autoMerge: boolean;
-  readonly mergeDeadFraction: number;
-  readonly mergeDeadBytes: number;
-  readonly mergeSmallFileBytes: number;
-  readonly mergeBytesPerSecond: number;
-  readonly onEvent: BitcaskObserver | undefined;
-  readonly encryption: EncryptionOptions | undefined;
+export interface ResolvedOptions
+  extends BitcaskPorts,
+    Readonly<Omit<typeof DEFAULTS, "valueCacheBytes">>,
+    Pick<InternalOptions, "valueCacheBytes" | "cacheGroup" | "onEvent" | "encryption"> {
   readonly encoding: RecordEncoding;
   readonly unpacker: ValueUnpacker;
 }
@@ -248,7 +221,7 @@ const DEFAULTS = {
   minImagedKeys: 16_384,
   minSpareBytes: 65_536,
   maxHolds: 100_000,
-  onOpenProgress: () => undefined,
+  onOpenProgress: (_progress: OpenProgress): void => undefined,
   verifyChecksums: true,
   autoMerge: true,
   mergeDeadFraction: 0.5,
@@ -327,7 +300,7 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
   const merged: Record<string, unknown> = { ...DEFAULTS };
   for (const [name, value] of Object.entries(options)) {
     if (SEPARATE.has(name) || value === undefined) continue;
-    if (!(name in DEFAULTS)) throw unknownOption(name, DEFAULTS, "a store");
+    if (!(name in DEFAULTS)) throw unknownOption(name, STORE_OPTIONS, "a store");
     const expected = typeof DEFAULTS[name as keyof typeof DEFAULTS];
     if (typeof value !== expected) {
       throw new TypeError(`option ${name} must be a ${expected}, got ${typeof value}`);
@@ -342,10 +315,7 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
       );
     }
   }
-  const resolved = merged as unknown as Omit<
-    ResolvedOptions,
-    keyof BitcaskPorts | "encryption" | "encoding" | "unpacker" | "onEvent"
-  >;
+  const resolved = merged as typeof DEFAULTS;
   checkSyncMode(resolved.sync);
   if (!(resolved.maxKeydirBytes >= MIN_KEYDIR_BYTES)) {
     throw new RangeError(
@@ -357,25 +327,16 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
       `option mergeDeadFraction must be in (0, 1]: ${resolved.mergeDeadFraction}`,
     );
   }
-  const { onEvent, valueCacheBytes } = options;
+  const { onEvent, valueCacheBytes, cacheGroup } = options;
   if (onEvent !== undefined && typeof onEvent !== "function") {
     throw new TypeError(`option onEvent must be a function, got ${typeof onEvent}`);
   }
-  return {
-    ...resolved,
-    onEvent,
-    valueCacheBytes,
-    cacheGroup: options.cacheGroup,
-    ...resolveEncoding(options),
-    ...resolvePorts(options.ports),
-  };
+  const encoding = resolveEncoding(options);
+  const ports = resolvePorts(options.ports);
+  return { ...resolved, ...encoding, ...ports, onEvent, valueCacheBytes, cacheGroup };
 }
 
-function resolveEncoding({
-  encryption,
-  compression,
-  codecs = [],
-}: BitcaskOptions): Pick<ResolvedOptions, "encryption" | "encoding" | "unpacker"> {
+function resolveEncoding({ encryption, compression, codecs = [] }: BitcaskOptions) {
   if (encryption !== undefined) checkEncryption(encryption);
   if (compression !== undefined) {
     checkCodec(compression?.codec, "compression.codec");

@@ -1,132 +1,82 @@
-/**
- * Puts the parts of a store together: opens, recovers, wires, and takes them apart again in order.
- */
+/** An open store: wires its parts together, and closes them in order. `open-store.ts` opens it. */
 
-import { KeyRing } from "./encryption/key-ring.js";
-import { BitcaskError, isBitcaskError } from "./errors.js";
-import { tell } from "./events.js";
-import { FileSet } from "./files/file-set.js";
-import { type FrozenFiles, freeze, freezeFiles } from "./files/frozen-files.js";
-import { ManifestStore } from "./files/manifest-store.js";
-import { SpareSpace } from "./files/spare-space.js";
-import { withFiles, withTime } from "./files/store-files.js";
-import type { Manifest } from "./format/manifest.js";
-import { Health } from "./health.js";
-import { Keydir } from "./keydir/keydir.js";
+import { storeClosed } from "./errors.js";
+import type { FileSet } from "./files/file-set.js";
+import { withFiles, withProgress, withTime } from "./files/manifest-store.js";
+import type { Health } from "./health.js";
+import type { Keydir } from "./keydir/keydir.js";
 import { Merger } from "./merge/merge.js";
-import {
-  absolutePath,
-  createDirectory,
-  findLeftovers,
-  prepareDirectory,
-  removeLeftovers,
-} from "./open/directory.js";
-import { type ImageSubject, IndexImageFile } from "./open/index-image-file.js";
-import { StoreLock } from "./open/lock-file.js";
-import { recoverFiles } from "./open/recovery.js";
+import type { IndexImageFile } from "./open/index-image-file.js";
+import type { StoreLock } from "./open/lock-file.js";
 import type { ResolvedOptions } from "./options.js";
 import { budgetOf, sharedCacheBudget } from "./read/cache-budget.js";
 import { ReadSlab } from "./read/read-slab.js";
 import { RecordReader } from "./read/record-reader.js";
 import { ValueCache } from "./read/value-cache.js";
 import type { BitcaskStats, OpenReport } from "./stats.js";
-import { isOutOfSpace, toBitcaskError } from "./system/io-errors.js";
+import { isOutOfSpace } from "./system/io-errors.js";
 import type { StoreTime } from "./time/store-time.js";
 import { withCorrection } from "./time/time-record.js";
-import { recoverTime } from "./time/time-recovery.js";
-import { ActiveLog } from "./write/active-log.js";
+import type { ActiveLog, LogParts } from "./write/active-log.js";
 import { WriteApplier } from "./write/write-applier.js";
 import { WriteQueue } from "./write/write-queue.js";
 
-interface StoreParts {
-  readonly directory: string;
-  readonly options: ResolvedOptions;
+/** What opening has recovered. */
+export interface StoreParts extends LogParts {
   readonly keydir: Keydir;
-  readonly files: FileSet;
-  readonly health: Health;
-  readonly now: StoreTime;
-  readonly manifest: ManifestStore;
   readonly log: ActiveLog;
-  readonly keys: KeyRing;
-  /** `undefined`: the store is open for reading only. */
+  /** `undefined` if the store is open for reading only. */
   readonly lock: StoreLock | undefined;
   readonly image: IndexImageFile;
   readonly report: OpenReport;
 }
 
 export class Store {
-  readonly directory: string;
+  readonly parts: StoreParts;
+  // Every call needs these parts, so they are one step nearer.
   readonly options: ResolvedOptions;
   readonly keydir: Keydir;
   readonly files: FileSet;
   readonly health: Health;
-  readonly now: StoreTime;
+  readonly time: StoreTime;
   readonly reader: RecordReader;
   readonly queue: WriteQueue;
   readonly merger: Merger;
   readonly #cache: ValueCache | undefined;
   readonly #applier: WriteApplier;
-  readonly #manifest: ManifestStore;
-  readonly #log: ActiveLog;
-  readonly #keys: KeyRing;
-  readonly #lock: StoreLock | undefined;
-  readonly #image: IndexImageFile;
-  readonly #report: OpenReport;
-  /** Of the first record that was written since the store was opened. */
+  /** The sequence number of the first record written since the store was opened. */
   readonly #firstSequence: number;
   #isClosing = false;
 
   constructor(parts: StoreParts) {
-    const { directory, options, keydir, files, health, now, manifest, log, keys } = parts;
-    this.directory = directory;
+    const { options, keydir, files, health, time, log } = parts;
+    this.parts = parts;
     this.options = options;
     this.keydir = keydir;
     this.files = files;
     this.health = health;
-    this.now = now;
-    this.#manifest = manifest;
-    this.#log = log;
-    this.#keys = keys;
-    this.#lock = parts.lock;
-    this.#image = parts.image;
-    this.#report = parts.report;
-    const { verifyChecksums } = options;
+    this.time = time;
     this.#cache = createCache(options, keydir);
-    this.reader = new RecordReader({
-      keydir,
-      files,
-      time: now,
-      cache: this.#cache,
-      unpacker: options.unpacker,
-      slab: new ReadSlab(),
-      verifyChecksums,
-    });
-    const applier = new WriteApplier(keydir, files, now, this.#cache);
+    this.reader = new RecordReader(parts, this.#cache, new ReadSlab());
+    const applier = new WriteApplier(keydir, files, time, this.#cache);
     this.#applier = applier;
-    this.queue = new WriteQueue({ log, applier, keydir, time: now, health, options });
-    const { fileSystem, random } = options;
-    const { queue } = this;
-    const time = now;
-    const observer = options.onEvent;
-    const services = { fileSystem, random, manifest, log, queue, time, health, keys, observer };
-    this.merger = new Merger({ ...services, directory, keydir, files }, options);
-    applier.onExpiring = (expiresAt) => this.merger.expectExpiry(expiresAt);
+    this.queue = new WriteQueue(parts, applier);
+    this.merger = new Merger({ ...parts, queue: this.queue });
+    applier.onExpiring = (expiresAt) => this.merger.sweep.expect(expiresAt);
     if (options.autoMerge) applier.onDisplaced = () => this.merger.garbage.note();
     this.#firstSequence = log.upcomingSequence;
-    now.onClaimCorrected = (byMs) => this.#correctExpiries(byMs);
-    if (!this.isReadOnly) now.onWallSet = () => this.#recordTime();
+    time.onClaimCorrected = (byMs) => this.#correctExpiries(byMs);
+    if (!this.isReadOnly) time.onWallSet = () => this.#recordTime();
   }
 
   /** @throws BitcaskError `BITCASK_CLOSED`, or the poisoning error */
   assertReadable(): void {
-    if (this.#isClosing) {
-      throw new BitcaskError({ code: "BITCASK_CLOSED", message: "the store is closed" });
-    }
+    if (this.#isClosing) throw storeClosed();
     this.health.assertSound();
   }
 
   get isReadOnly(): boolean {
-    return this.#lock === undefined;
+    return this.parts.lock === undefined;
   }
 
   stats(): BitcaskStats {
@@ -148,7 +98,7 @@ export class Store {
       writes: {
         records: recordCount,
         groups: groupCount,
-        syncs: this.#log.syncCount,
+        syncs: this.parts.log.syncCount,
         bytes: writtenBytes,
         queuedWrites: this.queue.queuedWrites,
         queuedBytes: this.queue.queuedBytes,
@@ -159,23 +109,8 @@ export class Store {
         misses: this.#cache?.misses ?? 0,
       },
       merge: this.merger.stats(),
-      open: this.#report,
+      open: this.parts.report,
     };
-  }
-
-  /** See {@link freezeFiles}. The caller must release what it gets. */
-  freeze(maxTailBytes: number): Promise<FrozenFiles> {
-    const { files, queue, now } = this;
-    const manifest = this.#manifest;
-    const log = this.#log;
-    if (this.isReadOnly) {
-      const { current } = manifest;
-      // Without a record of time, a copy finds out for itself what is wrong, as this store has.
-      const known = current.time === undefined ? current : withTime(current, now);
-      const nextSequence = log.upcomingSequence;
-      return Promise.resolve(freeze(files, files.list(), { ...known, nextSequence }));
-    }
-    return freezeFiles({ files, manifest, log, queue, now }, maxTailBytes);
   }
 
   /** Settles, records the clean end, releases. @throws BitcaskError the poisoning error */
@@ -184,20 +119,20 @@ export class Store {
     this.#cache?.clear();
     if (this.isReadOnly) return this.files.closeAll();
     // Reading the image in the background would delay every step of closing.
-    void this.#image.stop();
+    void this.parts.image.stop();
     try {
       await this.merger.stop();
       if (!this.health.isPoisoned) await this.queue.settleForGood();
       // No group is under way or comes later: what is recorded of the files stays true.
       await this.queue.exclusively(() => this.#endCleanly());
     } finally {
-      await this.#log.disk.settle();
+      await this.parts.log.disk.settle();
       this.queue.stop();
       // Calls that were still queued may have read values.
       this.#cache?.clear();
-      await this.#image.stop();
+      await this.parts.image.stop();
       await this.files.closeAll();
-      await this.#lock?.release();
+      await this.parts.lock?.release();
     }
     this.health.assertSound();
   }
@@ -205,14 +140,12 @@ export class Store {
   /** What has been written since the opening expires as long after its write as it was told to. */
   #correctExpiries(byMs: number): void {
     const fromSequence = this.#firstSequence;
-    const applier = this.#applier;
-    const manifest = this.#manifest;
-    const beforeSequence = this.#log.upcomingSequence;
+    const beforeSequence = this.parts.log.upcomingSequence;
     if (beforeSequence === fromSequence) return;
     const upToMs = Number.MAX_SAFE_INTEGER;
     const correction = { fromSequence, beforeSequence, afterMs: 0, upToMs, byMs };
-    applier.correctExpiries(correction);
-    const noted = manifest.replace((current) => ({
+    this.#applier.correctExpiries(correction);
+    const noted = this.parts.manifest.replace((current) => ({
       ...current,
       expiryCorrections: withCorrection(current.expiryCorrections, correction),
     }));
@@ -222,19 +155,19 @@ export class Store {
 
   #recordTime(): void {
     // Failing for want of space, it is caught up with by the next change of the manifest.
-    this.#manifest.replace((current) => withTime(current, this.now)).catch(() => undefined);
+    this.parts.manifest.replace((current) => withTime(current, this.time)).catch(() => undefined);
   }
 
   async #endCleanly(): Promise<void> {
     // The clean end records all that there is to say of time.
-    this.now.onWallSet = undefined;
-    if (!this.health.isPoisoned) await this.#log.trim();
-    const keepsImage = await this.#image.isStillUsable(this.#imageSubject());
+    this.time.onWallSet = undefined;
+    if (!this.health.isPoisoned) await this.parts.log.trim();
+    const keepsImage = await this.parts.image.isStillUsable(this.parts);
     if (!keepsImage) await this.merger.hintActive();
     if (!this.health.isPoisoned) await this.#recordCleanEnd();
     // What that has found the wall clock to be still counts; nothing may follow the image.
-    this.now.onClaimCorrected = undefined;
-    await this.#manifest.settled();
+    this.time.onClaimCorrected = undefined;
+    await this.parts.manifest.settled();
     if (this.options.indexImage && !keepsImage) await this.#writeImage();
   }
 
@@ -243,11 +176,10 @@ export class Store {
    * next opening reads as after a crash: nothing is lost by that.
    */
   async #recordCleanEnd(): Promise<void> {
-    const recorded = this.#manifest.replace((current) => ({
-      ...withTime(current, this.now),
-      nextFileId: Math.max(this.#log.upcomingFileId, current.nextFileId),
-      nextSequence: this.#log.upcomingSequence,
-      files: withFiles(current.files, [this.#log.file]),
+    const { manifest, log, time } = this.parts;
+    const recorded = manifest.replace((current) => ({
+      ...withProgress(current, time, log),
+      files: withFiles(current.files, [log.file]),
     }));
     await unlessFull(recorded, () => Promise.resolve());
   }
@@ -255,16 +187,7 @@ export class Store {
   async #writeImage(): Promise<void> {
     const { keydir, health } = this;
     if (health.isPoisoned || keydir.size < this.options.minImagedKeys) return;
-    await this.#image.write(this.#imageSubject());
-  }
-
-  #imageSubject(): ImageSubject {
-    const manifest = this.#manifest.current;
-    return {
-      manifest,
-      files: this.files.list(),
-      cipher: this.#keys.cipherOfStore(manifest.storeId),
-    };
+    await this.parts.image.write(this.parts);
   }
 }
 
@@ -277,119 +200,12 @@ function createCache(options: ResolvedOptions, { probe }: Keydir): ValueCache | 
   );
 }
 
-/** Opens the store in the directory at `path`. @throws BitcaskError */
-export async function openStore(path: string, options: ResolvedOptions): Promise<Store> {
-  const directory = absolutePath(options.fileSystem, path);
-  try {
-    await createDirectory(options.fileSystem, directory, options.createIfMissing);
-    const spare = new SpareSpace(options.fileSystem, directory);
-    const lock = await spare.spend(() => StoreLock.acquire(options, directory)).catch(adviseIfFull);
-    const { fileSystem } = lock;
-    const files = new FileSet(fileSystem, options.maxOpenFiles);
-    try {
-      return await openLocked(directory, { ...options, fileSystem }, lock, files);
-    } catch (error) {
-      await files.closeAll().catch(() => undefined);
-      await lock.release().catch(() => undefined);
-      throw error;
-    }
-  } catch (error) {
-    throw toBitcaskError(error, {
-      action: "open the store in",
-      file: directory,
-      otherwise: "BITCASK_READ_FAILED",
-    });
-  }
-}
-
-/** No room for the lock, and nothing kept to give up: so it is with a store of a release that kept none. */
-function adviseIfFull(error: unknown): never {
-  if (!isBitcaskError(error) || !isOutOfSpace(error)) throw error;
-  const { code, file, cause } = error;
-  const advice = "64 KiB are enough to open the store; Bitcask.openReadOnly() needs no space";
-  throw new BitcaskError({ code, file, cause, message: `${error.message} (${advice})` });
-}
-
 /** Waits for `work`, or does `instead` when the disk is full. */
-async function unlessFull(work: Promise<void>, instead: () => Promise<void>): Promise<void> {
+export async function unlessFull(work: Promise<void>, instead: () => Promise<void>): Promise<void> {
   try {
     await work;
   } catch (error) {
     if (!isOutOfSpace(error)) throw error;
     await instead();
   }
-}
-
-/**
- * Writes the manifest anew even when nothing has changed: what was read may have been in the page cache only. Only
- * then may the files go that it calls obsolete.
- */
-async function renewManifest(
-  manifest: ManifestStore,
-  change: (current: Manifest) => Manifest,
-): Promise<void> {
-  // What it would say anew, the next opening finds again.
-  await unlessFull(manifest.replace(change), () => manifest.renew());
-}
-
-async function openLocked(
-  directory: string,
-  options: ResolvedOptions,
-  lock: StoreLock,
-  files: FileSet,
-): Promise<Store> {
-  const { fileSystem, random, clock } = options;
-  const health = new Health();
-  const context = { fileSystem, directory };
-  const keys = await KeyRing.open(options.encryption, random);
-  const { manifest: found, names } = await prepareDirectory(context, lock, options);
-  const { ordered, maxKeydirBytes: maxBytes } = options;
-  const state = await recoverFiles(context, found, {
-    createKeydir: () => new Keydir({ random }, { ordered, maxBytes }),
-    files,
-    keys,
-    clock,
-    minImagedKeys: options.minImagedKeys,
-    onProgress: options.onOpenProgress,
-  });
-  const { keydir } = state;
-  const manifest = new ManifestStore(fileSystem, directory, health, found);
-  const leftovers = await findLeftovers(context, found, names);
-  const { now, expiryCorrections, hasHealed } = await recoverTime(clock, found, state);
-  const nextFileId = Math.max(found.nextFileId, leftovers.highestId + 1);
-  const log = new ActiveLog(
-    { ...options, directory, files, manifest, health, time: now, keys },
-    { ...state, nextFileId },
-  );
-  const keptImage = options.indexImage && !hasHealed ? state.image?.source : undefined;
-  await renewManifest(manifest, (current) => ({
-    ...withTime(current, now),
-    expiryCorrections,
-    imageCrc: keptImage?.header.contentsCrc,
-    nextSequence: state.nextSequence,
-    files: withFiles(current.files, state.active === undefined ? [] : [state.active]),
-  }));
-  if (!manifest.hasDurableNames) tell(options.onEvent, { type: "names-not-durable", directory });
-  await removeLeftovers(context, manifest, leftovers.removed);
-  const image = new IndexImageFile(fileSystem, directory, keydir, state.image);
-  state.image?.source.reportTo(health);
-  if (keptImage === undefined) await image.remove();
-  log.onAppend = (records, bytes) => image.noteAppend(records, bytes, log.disk.freeBytes);
-  // A file has one key: what comes now is encrypted as the options say.
-  if (state.active?.keyId !== keys.currentKeyId) await log.rotate();
-  await log.disk.look();
-  const report: OpenReport = {
-    tornTail: state.tornTail,
-    cutZeros: state.cutZeros,
-    ignoredHints: state.ignoredHints,
-    removedFiles: leftovers.removed,
-    foreignFiles: leftovers.foreign,
-    recordsScanned: state.recordsScanned,
-    hintEntriesLoaded: state.hintEntriesLoaded,
-    staleLockTakenOver: lock.hasTakenOver,
-  };
-  const parts = { directory, options, keydir, files, health, now, manifest, log, keys, lock };
-  const store = new Store({ ...parts, image, report });
-  store.merger.begin();
-  return store;
 }

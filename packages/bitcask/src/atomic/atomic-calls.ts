@@ -1,5 +1,5 @@
 import { type Change, checkOptions, type OptionNames } from "@titan/platform";
-import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../call-options.js";
+import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
 import type { PutOptions, WriteOptions } from "../options.js";
 import { type Coding, decodeEntry } from "../typed/coding.js";
 import type { Changes } from "./changes.js";

@@ -1,10 +1,10 @@
 /** `deleteRange`: one pass over a range, in batches of bounded size. */
 import { checkOptions, type OptionNames } from "@titan/platform";
-import { toSyncMode } from "../call-options.js";
+import { toSyncMode } from "../call-arguments.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { RECORD_HEADER_BYTES } from "../format/record-format.js";
 import { WorkSlices } from "../work-slices.js";
-import type { QueuedRecord } from "../write/write-segment.js";
+import type { QueuedRecord } from "../write/write-backlog.js";
 import { type Decision, deletionOf, type LatestState } from "./latest-state.js";
 import { RangeWalk, toBoundedRange } from "./range-walk.js";
 import type { DeleteRangeOptions } from "./requests.js";

@@ -1,6 +1,6 @@
 import { checkOptions } from "@titan/platform";
 import { keyBytes } from "../bytes.js";
-import { toExpiry, toSyncMode, WRITE_OPTIONS } from "../call-options.js";
+import { toExpiry, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
 import type { WriteOptions } from "../options.js";
 import type { LatestState } from "./latest-state.js";
 import type { Key } from "./requests.js";
@@ -16,10 +16,10 @@ export function setExpiry(
   ttlMs: number | undefined,
   options: WriteOptions | undefined,
 ): Promise<boolean> {
-  const { now, options: settings } = state.store;
+  const { time, options: settings } = state.store;
   const key = keyBytes(givenKey, settings.maxKeyBytes);
   checkOptions(options, WRITE_OPTIONS, ttlMs === undefined ? "persist()" : "expire()");
-  const expiresAt = toExpiry({ ttlMs }, now);
+  const expiresAt = toExpiry({ ttlMs }, time);
   return state.change(key.length, toSyncMode(options, settings.sync), () => {
     const old = state.find(key);
     if (old === undefined) return { records: [], result: false };

@@ -6,7 +6,7 @@
 import { notApplied } from "../errors.js";
 import { createLocation } from "../keydir/location.js";
 import type { Store } from "../store.js";
-import type { WriteCohort } from "../write/write-cohort.js";
+import type { WriteCohort } from "../write/write-backlog.js";
 import type { FoundVersion, LatestState } from "./latest-state.js";
 
 const MIN_SWEEP_SIZE = 1024;

@@ -1,9 +1,8 @@
 /** Counters are decimal integers stored as text, as in a Titan cluster. */
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { asBuffer, keyBytes, valueBytes } from "../bytes.js";
-import { toExpiry, toSyncMode } from "../call-options.js";
+import { checkDuration, toExpiry, toSyncMode } from "../call-arguments.js";
 import { notApplied } from "../errors.js";
-import { checkDuration } from "./arguments.js";
 import type { LatestState } from "./latest-state.js";
 import type { IncrementOptions, IncrementResult, Key } from "./requests.js";
 
@@ -17,7 +16,7 @@ export function increment(
   delta: number,
   options: IncrementOptions = {},
 ): Promise<IncrementResult> {
-  const { now, options: settings } = state.store;
+  const { time, options: settings } = state.store;
   const key = keyBytes(givenKey, settings.maxKeyBytes);
   if (typeof delta !== "number") throw new TypeError(`delta must be a number, got ${typeof delta}`);
   if (!Number.isSafeInteger(delta)) throw new RangeError(`delta must be a safe integer: ${delta}`);
@@ -27,7 +26,7 @@ export function increment(
     throw new TypeError("give ttlMs or initialTtlMs, not both");
   }
   checkDuration(initialTtlMs, "initialTtlMs");
-  const newExpiry = toExpiry({ ttlMs: ttlMs ?? initialTtlMs }, now);
+  const newExpiry = toExpiry({ ttlMs: ttlMs ?? initialTtlMs }, time);
   return state.change(key.length, toSyncMode(options, settings.sync), () => {
     const old = state.find(key);
     const sum = (old === undefined ? 0 : parseCounter(old.read())) + delta;

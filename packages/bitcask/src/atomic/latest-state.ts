@@ -12,7 +12,7 @@ import { BitcaskError, isBitcaskError } from "../errors.js";
 import { createLocation } from "../keydir/location.js";
 import type { SyncMode } from "../options.js";
 import type { Store } from "../store.js";
-import type { QueuedRecord } from "../write/write-segment.js";
+import type { QueuedRecord } from "../write/write-backlog.js";
 import { toKeyText } from "./key-text.js";
 import { type QueuedWrite, QueuedWrites } from "./queued-writes.js";
 import type { StoredEntry } from "./requests.js";
@@ -100,10 +100,10 @@ export class LatestState {
 
   /** The latest version of `key`, or `undefined` if it is absent, deleted or expired. */
   find(key: Uint8Array, keyText = toKeyText(key)): FoundVersion | undefined {
-    const { keydir, now, reader, files } = this.store;
+    const { keydir, time, reader, files } = this.store;
     const write = this.queued.newest.get(keyText);
     if (write !== undefined) {
-      if (write.isDelete || now.hasExpired(write.expiresAt)) return undefined;
+      if (write.isDelete || time.hasExpired(write.expiresAt)) return undefined;
       return {
         key,
         expiresAt: write.expiresAt,
@@ -112,7 +112,7 @@ export class LatestState {
       };
     }
     const location = createLocation();
-    if (!keydir.get(key, location) || now.hasExpired(location.expiresAt)) return undefined;
+    if (!keydir.get(key, location) || time.hasExpired(location.expiresAt)) return undefined;
     const read = () => reader.readSync(key, location, files.get(location.fileId));
     return { key, expiresAt: location.expiresAt, origin: location.sequence, read };
   }
@@ -120,7 +120,7 @@ export class LatestState {
   entryOf(version: Version): ByteEntry {
     const entry = { key: new Uint8Array(version.key), value: version.read() };
     if (version.expiresAt === 0) return entry;
-    return { ...entry, ttlMs: Math.max(1, version.expiresAt - this.store.now.now()) };
+    return { ...entry, ttlMs: Math.max(1, version.expiresAt - this.store.time.now()) };
   }
 }
 

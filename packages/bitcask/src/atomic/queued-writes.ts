@@ -7,8 +7,7 @@ import type { ValueUnpacker } from "../compression/value-packer.js";
 import { notApplied } from "../errors.js";
 import { COMPRESSED, CONTROL, createRecordHeader, TOMBSTONE } from "../format/record-format.js";
 import type { RecordBuffer } from "../write/record-buffer.js";
-import type { WriteBacklog } from "../write/write-backlog.js";
-import type { WriteCohort } from "../write/write-cohort.js";
+import type { WriteBacklog, WriteCohort } from "../write/write-backlog.js";
 
 export interface QueuedWrite {
   readonly keyText: string;

@@ -1,9 +1,8 @@
 /** `take`: hands the first entries of a range to one caller, and removes or holds them. */
 import { checkOptions, type OptionNames } from "@titan/platform";
-import { toSyncMode } from "../call-options.js";
+import { checkDuration, checkSignal, toSyncMode } from "../call-arguments.js";
 import { notApplied } from "../errors.js";
 import { RECORD_HEADER_BYTES } from "../format/record-format.js";
-import { checkDuration, checkSignal } from "./arguments.js";
 import { RANGE_OPTIONS } from "./delete-range.js";
 import { Holds } from "./holds.js";
 import {

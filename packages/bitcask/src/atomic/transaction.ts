@@ -1,11 +1,10 @@
 /** `txn`: checks conditions and writes one of two lists as a batch. `cas` is a special case. */
 import { checkOptions, type OptionNames } from "@titan/platform";
-import { batchRecords } from "../batch-records.js";
 import { keyBytes, toBytes } from "../bytes.js";
+import { batchRecords, toList } from "../call-arguments.js";
 import type { SyncMode } from "../options.js";
 import type { Store } from "../store.js";
-import type { QueuedRecord } from "../write/write-segment.js";
-import { toList } from "./arguments.js";
+import type { QueuedRecord } from "../write/write-backlog.js";
 import { toKeyText } from "./key-text.js";
 import type { Decision, LatestState, Version } from "./latest-state.js";
 import type {
@@ -140,7 +139,7 @@ function perform(
     const own = written.get(toKeyText(key));
     if (own === undefined) return state.find(key);
     const { value, expiresAt } = own;
-    if (value === undefined || state.store.now.hasExpired(expiresAt)) return undefined;
+    if (value === undefined || state.store.time.hasExpired(expiresAt)) return undefined;
     return { key, expiresAt, read: () => new Uint8Array(value) };
   };
   const answers = operations.map((operation): TxnAnswer<Uint8Array, Uint8Array> => {

@@ -13,10 +13,9 @@ import {
   turnOfEventLoop,
 } from "@titan/platform";
 import { keyBytes, valueBytes } from "../bytes.js";
-import { toExpiry, toSyncMode } from "../call-options.js";
+import { checkDuration, checkSignal, toExpiry, toSyncMode } from "../call-arguments.js";
 import type { SyncMode } from "../options.js";
 import type { Coding } from "../typed/coding.js";
-import { checkDuration, checkSignal } from "./arguments.js";
 import { Deadline } from "./deadline.js";
 import { toKeyText } from "./key-text.js";
 import type { KeyTurns } from "./key-turns.js";
@@ -140,12 +139,12 @@ export class Update<V, W> {
     const state = this.#state;
     const key = this.#key;
     const ttlMs = this.#ttlMs;
-    const { now, queue } = state.store;
+    const { time, queue } = state.store;
     this.#deadline.check();
     const current = state.find(key, this.#keyText);
     const isSame = current && old ? Buffer.compare(current.read(), old) === 0 : !current && !old;
     if (!isSame) return undefined;
-    const expiresAt = ttlMs === undefined ? (current?.expiresAt ?? 0) : toExpiry({ ttlMs }, now);
+    const expiresAt = ttlMs === undefined ? (current?.expiresAt ?? 0) : toExpiry({ ttlMs }, time);
     const record = value === undefined ? deletionOf(key) : { key, value, expiresAt };
     const stored = queue.append([record], this.#sync);
     this.#deadline.lift();

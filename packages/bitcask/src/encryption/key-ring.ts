@@ -7,6 +7,7 @@ import type { DataFileHeader } from "../format/data-file-header.js";
 import type { Random } from "../ports.js";
 import { ENCRYPTION_KEY_BYTES, type EncryptionOptions } from "./encryption-options.js";
 import { type CipherIdentity, FileCipher } from "./file-cipher.js";
+import { WHOLE_STORE } from "./sealed-file.js";
 
 export class KeyRing {
   readonly #options: EncryptionOptions | undefined;
@@ -43,8 +44,7 @@ export class KeyRing {
 
   /** The cipher for files that speak of the whole store, such as the image of its index. */
   cipherOfStore(storeId: string): FileCipher | undefined {
-    // No data file has the id 0.
-    return this.cipherOfNew({ fileId: 0, salt: 0, storeId });
+    return this.cipherOfNew({ ...WHOLE_STORE, storeId });
   }
 
   /**

@@ -39,6 +39,9 @@ export interface SealedAbout {
   readonly salt: number;
 }
 
+/** Stands for the store as a whole: no data file has the id 0. */
+export const WHOLE_STORE: SealedAbout = { fileId: 0, salt: 0 };
+
 interface SealedHeader extends SealedAbout {
   readonly keyId: number;
   readonly keySalt: Buffer;

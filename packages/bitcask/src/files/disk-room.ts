@@ -1,9 +1,7 @@
 /** What the room on the disk means for the log: how large its files may be, and what is kept for merging them. */
 import { BitcaskError, isBitcaskError } from "../errors.js";
-import type { FileSystem } from "../ports.js";
 import { isOutOfSpace } from "../system/io-errors.js";
-import type { FileSet } from "./file-set.js";
-import type { ManifestStore } from "./manifest-store.js";
+import type { LogParts } from "../write/active-log.js";
 import { mergeableFileBytes } from "./spare-space.js";
 
 /** Smaller files are not worth a file of their own. */
@@ -11,17 +9,8 @@ const LEAST_CROWDED_BYTES = 512 * 1024;
 /** On a disk with plenty of room the steps between two looks double, up to this size. */
 const ROOMY_STEP_BYTES = 16 * 1024 * 1024;
 
-export interface DiskRoomDependencies {
-  readonly fileSystem: FileSystem;
-  readonly directory: string;
-  readonly files: FileSet;
-  readonly manifest: ManifestStore;
-  readonly dataFileMaxBytes: number;
-  readonly minSpareBytes: number;
-}
-
 export class DiskRoom {
-  readonly #dependencies: DiskRoomDependencies;
+  readonly #parts: LogParts;
   readonly #activeBytes: () => number;
   /** Size at which the active file gives way, although it might grow on. */
   crowdedAt: number = Number.POSITIVE_INFINITY;
@@ -32,15 +21,15 @@ export class DiskRoom {
   /** As of the last look. */
   freeBytes: number = Number.POSITIVE_INFINITY;
 
-  constructor(dependencies: DiskRoomDependencies, activeBytes: () => number) {
-    this.#dependencies = dependencies;
+  constructor(parts: LogParts, activeBytes: () => number) {
+    this.#parts = parts;
     this.#activeBytes = activeBytes;
-    this.fileBytes = dependencies.dataFileMaxBytes;
+    this.fileBytes = parts.options.dataFileMaxBytes;
   }
 
   /** Writes deletions with their part of the space that is kept. `work` must leave no trace when it finds none. */
   async spendOnDeletions(work: () => Promise<void>): Promise<void> {
-    const { files, manifest } = this.#dependencies;
+    const { files, manifest } = this.#parts;
     try {
       await manifest.spare.spend(work, manifest.spare.keptForMerging(files.list()));
     } catch (error) {
@@ -58,8 +47,8 @@ export class DiskRoom {
    * so each file fits into what will be kept, and takes a third of what is left at most, which others may want.
    */
   look(): Promise<void> {
-    const { fileSystem, directory, files, manifest, minSpareBytes, dataFileMaxBytes } =
-      this.#dependencies;
+    const { directory, files, manifest, options } = this.#parts;
+    const { fileSystem, minSpareBytes, dataFileMaxBytes } = options;
     const look = async (): Promise<void> => {
       const free = await fileSystem.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
       this.freeBytes = free;
@@ -82,7 +71,7 @@ export class DiskRoom {
   get bytesUntilLook(): number {
     const bytes = this.#activeBytes();
     const isRoomy =
-      this.crowdedAt >= Math.max(ROOMY_STEP_BYTES, this.#dependencies.dataFileMaxBytes);
+      this.crowdedAt >= Math.max(ROOMY_STEP_BYTES, this.#parts.options.dataFileMaxBytes);
     return Math.max(bytes / 8, isRoomy ? Math.min(bytes, ROOMY_STEP_BYTES) : 0);
   }
 

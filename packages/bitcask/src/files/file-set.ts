@@ -6,7 +6,14 @@
  */
 
 import { posixCode } from "@titan/platform";
-import { BitcaskError } from "../errors.js";
+import { storeClosed } from "../errors.js";
+import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
+import {
+  type RecordVisitor,
+  type ScanEnd,
+  type ScanPauses,
+  scanRecords,
+} from "../format/record-scanner.js";
 import type { FileHandle, FileSystem } from "../ports.js";
 import { isOutOfDescriptors, toBitcaskError } from "../system/io-errors.js";
 import type { DataFile } from "./data-file.js";
@@ -81,10 +88,9 @@ export class FileSet {
   handleOf(file: DataFile): FileHandle {
     file.lastUsed = ++this.#tick;
     if (file.handle !== undefined) return file.handle;
-    if (this.#isClosed) {
-      throw new BitcaskError({ code: "BITCASK_CLOSED", message: "the store is closed" });
-    }
-    this.#makeRoom();
+    if (this.#isClosed) throw storeClosed();
+    // If all descriptors are in use, the limit is exceeded: reads under way are few.
+    while (this.#openCount >= this.#maxOpenFiles && this.#closeOldest());
     try {
       file.handle = this.#openAnyhow(file.path);
     } catch (error) {
@@ -129,6 +135,17 @@ export class FileSet {
         }
       },
     };
+  }
+
+  /** Visits all records of `file`, as one read. */
+  async scan(file: DataFile, visit: RecordVisitor, pauses?: ScanPauses): Promise<ScanEnd> {
+    const { salt, cipher, path, size } = file;
+    const source = { handle: this.beginRead(file), salt, cipher, path };
+    try {
+      return await scanRecords(source, DATA_HEADER_BYTES, size, visit, pauses);
+    } finally {
+      this.endRead(file);
+    }
   }
 
   pin(file: DataFile): void {
@@ -191,11 +208,6 @@ export class FileSet {
       if (!isOutOfDescriptors(error) || !this.#closeOldest()) throw error;
       return this.#fileSystem.openSync(path, "read");
     }
-  }
-
-  #makeRoom(): void {
-    // With all in use: go over the limit rather than fail; reads under way are few.
-    while (this.#openCount >= this.#maxOpenFiles && this.#closeOldest());
   }
 
   #closeOldest(): boolean {

@@ -5,13 +5,10 @@
 import { turnOfEventLoop } from "@titan/platform";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import type { Manifest } from "../format/manifest.js";
-import type { StoreTime } from "../time/store-time.js";
-import type { ActiveLog } from "../write/active-log.js";
-import type { WriteQueue } from "../write/write-queue.js";
+import type { Store } from "../store.js";
 import type { DataFile } from "./data-file.js";
 import type { FileSet } from "./file-set.js";
-import type { ManifestStore } from "./manifest-store.js";
-import { withTime } from "./store-files.js";
+import { withProgress, withTime } from "./manifest-store.js";
 
 export interface FrozenFile {
   readonly file: DataFile;
@@ -28,34 +25,29 @@ export interface FrozenFiles {
   release(): void;
 }
 
-interface FreezableParts {
-  readonly files: FileSet;
-  readonly manifest: ManifestStore;
-  readonly log: ActiveLog;
-  readonly queue: WriteQueue;
-  readonly now: StoreTime;
-}
-
 /**
  * Freezes the store between two groups of writes.
  * @param maxTailBytes an active file with more records than this is sealed first
  */
-export function freezeFiles(parts: FreezableParts, maxTailBytes: number): Promise<FrozenFiles> {
-  const { files, manifest, log, queue, now } = parts;
-  return queue.exclusively(async () => {
+export function freezeFiles(store: Store, maxTailBytes: number): Promise<FrozenFiles> {
+  const { files, manifest, log, time } = store.parts;
+  if (store.isReadOnly) {
+    const { current } = manifest;
+    // A manifest without a record of time stays so: the copy then corrects expiries as this store did.
+    const known = current.time === undefined ? current : withTime(current, time);
+    const nextSequence = log.upcomingSequence;
+    return Promise.resolve(freeze(files, files.list(), { ...known, nextSequence }));
+  }
+  return store.queue.exclusively(async () => {
     if (log.file.size - DATA_HEADER_BYTES > maxTailBytes) await log.rotate();
     // If the wall clock was set, this is when it is noticed; what follows from it is then on record.
-    now.now();
+    time.now();
     await manifest.settled();
     // A merge's file is listed some microtasks before it is in use.
     const isInUse = () => manifest.current.files.every(({ id }) => files.has(id));
     while (!isInUse()) await turnOfEventLoop();
     const listed = manifest.current.files.map(({ id }) => files.get(id));
-    return freeze(files, listed, {
-      ...withTime(manifest.current, now),
-      nextFileId: Math.max(log.upcomingFileId, manifest.current.nextFileId),
-      nextSequence: log.upcomingSequence,
-    });
+    return freeze(files, listed, withProgress(manifest.current, time, log));
   });
 }
 
@@ -63,7 +55,7 @@ export function freezeFiles(parts: FreezableParts, maxTailBytes: number): Promis
 const forgotten = new FinalizationRegistry<() => void>((release) => release());
 
 /** Pins `listed` as they are now. */
-export function freeze(set: FileSet, listed: readonly DataFile[], manifest: Manifest): FrozenFiles {
+function freeze(set: FileSet, listed: readonly DataFile[], manifest: Manifest): FrozenFiles {
   for (const file of listed) set.pin(file);
   let isReleased = false;
   const release = (): void => {

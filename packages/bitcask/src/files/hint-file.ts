@@ -1,13 +1,13 @@
 /** Writing and reading of whole hint files; the bytes are described in `hint-format.ts`. */
 import { crc32 } from "node:zlib";
+import { unlinkIfPresent } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import { openContents, writeSealed } from "../encryption/sealed-file.js";
 import {
   decodeHintHeader,
   encodeHintHeader,
   HINT_HEADER_BYTES,
-  type HintEntry,
-  type HintHeader,
+  type HintFields,
   hintEntryBytes,
   writeHintEntry,
 } from "../format/hint-format.js";
@@ -17,9 +17,13 @@ import {
   packedBytes,
   unpackBlock,
 } from "../format/hint-packing.js";
+import { CONTROL, expiryOrFloor, HAS_EXPIRY, keyOf } from "../format/record-format.js";
+import type { RecordVisitor, ScanPauses } from "../format/record-scanner.js";
 import type { FileHandle, FileSystem } from "../ports.js";
+import type { StoreParts } from "../store.js";
 import { readFault } from "../system/io-errors.js";
 import type { WorkSlices } from "../work-slices.js";
+import { type DataFile, hintFileName } from "./data-file.js";
 
 const CHUNK_BYTES = 256 * 1024;
 /** A larger one is not read: it would take more memory than scanning the data file. */
@@ -33,10 +37,7 @@ export class HintBuilder {
   #entryCount = 0;
   #bytes = 0;
 
-  add(
-    entry: Pick<HintEntry, "sequence" | "flags" | "valueSize" | "position" | "expiresAt">,
-    key: Uint8Array,
-  ): void {
+  add(entry: HintFields, key: Uint8Array): void {
     const size = hintEntryBytes(key.length, entry.flags);
     if (this.#chunkBytes + size > this.#chunk.length) this.#startChunk(size);
     this.#chunkBytes = writeHintEntry(this.#chunk, this.#chunkBytes, entry, key);
@@ -55,15 +56,20 @@ export class HintBuilder {
     yield this.#chunk.subarray(0, this.#chunkBytes);
   }
 
-  /**
-   * Writes the file and syncs it; it then may be renamed into place.
-   * @param cipher of the data file: the hint is encrypted as that is
-   */
-  async write(
-    handle: FileHandle,
-    about: Pick<HintHeader, "fileId" | "storeId" | "salt" | "coveredBytes">,
-    cipher: FileCipher | undefined,
-  ): Promise<void> {
+  /** Writes and syncs the hint of `file` under `path` + ".tmp", then renames it. A failure leaves the former. */
+  async save(fileSystem: FileSystem, path: string, file: DataFile, storeId: string): Promise<void> {
+    const handle = await fileSystem.open(`${path}.tmp`, "create-exclusive");
+    try {
+      await this.#write(handle, file, storeId);
+    } finally {
+      await handle.close();
+    }
+    await fileSystem.rename(`${path}.tmp`, path);
+  }
+
+  async #write(handle: FileHandle, file: DataFile, storeId: string): Promise<void> {
+    const { cipher } = file;
+    const about = { fileId: file.id, salt: file.salt, storeId, coveredBytes: file.size };
     const packer = new EntryPacker();
     const blocks: Buffer[] = [];
     let entriesCrc = 0;
@@ -107,21 +113,18 @@ export interface LoadedHint {
 export async function readHintFile(
   fileSystem: FileSystem,
   path: string,
-  dataFile: Pick<HintHeader, "storeId" | "salt"> & {
-    readonly id: number;
-    readonly cipher: FileCipher | undefined;
-  },
-  dataFileBytes: number,
+  file: DataFile,
+  storeId: string,
   slices: WorkSlices,
 ): Promise<LoadedHint | string | undefined> {
-  const bytes = await readContents(fileSystem, path, dataFile.cipher, slices).catch(readFault);
+  const bytes = await readContents(fileSystem, path, file.cipher, slices).catch(readFault);
   if (bytes === undefined || typeof bytes === "string") return bytes;
   const header = decodeHintHeader(bytes);
   if (typeof header === "string") return header;
-  const { fileId, storeId, salt, coveredBytes, entryCount, entriesCrc, isPacked } = header;
-  const isAbout = fileId === dataFile.id && storeId === dataFile.storeId && salt === dataFile.salt;
+  const { fileId, salt, coveredBytes, entryCount, entriesCrc, isPacked } = header;
+  const isAbout = fileId === file.id && header.storeId === storeId && salt === file.salt;
   if (!isAbout) return "about another data file";
-  if (coveredBytes > dataFileBytes) return "covers more than the data file holds";
+  if (coveredBytes > file.size) return "covers more than the data file holds";
   const entries = bytes.subarray(HINT_HEADER_BYTES);
   if ((await slices.run(crcOf(entries))) !== entriesCrc) return "entries checksum";
   const chunks = isPacked ? await slices.run(unpackAll(entries)) : [entries];
@@ -181,4 +184,34 @@ async function readContents(
   } finally {
     await handle.close();
   }
+}
+
+/**
+ * Writes the hint of a file that takes no more writes, by reading the file back. A damaged file gets
+ * none, so that opening reports the damage. A failure only makes the next opening slower.
+ */
+export async function writeHintOf(
+  { options: { fileSystem }, directory, files, manifest }: StoreParts,
+  file: DataFile,
+  pauses?: ScanPauses,
+): Promise<void> {
+  const hint = new HintBuilder();
+  const visit: RecordVisitor = (header, buffer, at, position) => {
+    const { sequence, valueSize } = header;
+    // A time floor takes the place of the expiry.
+    const flags = header.flags & CONTROL ? CONTROL | HAS_EXPIRY : header.flags;
+    const expiresAt = expiryOrFloor(header, buffer, at);
+    hint.add({ sequence, flags, valueSize, expiresAt, position }, keyOf(header, buffer, at));
+  };
+  const stop = await files.scan(file, visit, pauses);
+  if (stop.fault !== undefined || hint.isTooLarge) return;
+  const path = fileSystem.join(directory, hintFileName(file.id));
+  await unlinkIfPresent(fileSystem, `${path}.tmp`);
+  try {
+    await hint.save(fileSystem, path, file, manifest.current.storeId);
+  } catch (error) {
+    await unlinkIfPresent(fileSystem, `${path}.tmp`);
+    throw error;
+  }
+  file.hintedBytes = file.size;
 }

@@ -1,15 +1,18 @@
 /** Replaces the manifest atomically, one replacement at a time. */
-import { posixCode, readSmallFile, reasonOf, syncNames, turnOfEventLoop } from "@titan/platform";
-import { BitcaskError } from "../errors.js";
-import { encodeManifest, MANIFEST_NAME, type Manifest } from "../format/manifest.js";
+import { posixCode, readSmallFile, syncNames, turnOfEventLoop } from "@titan/platform";
+import {
+  encodeManifest,
+  MANIFEST_NAME,
+  type Manifest,
+  type ManifestFile,
+} from "../format/manifest.js";
 import type { Health } from "../health.js";
 import type { FileHandle, FileSystem } from "../ports.js";
-import {
-  isOutOfDescriptors,
-  isOutOfSpace,
-  isShortage,
-  toBitcaskError,
-} from "../system/io-errors.js";
+import { isOutOfDescriptors, isOutOfSpace, isShortage } from "../system/io-errors.js";
+import type { StoreTime } from "../time/store-time.js";
+import type { ActiveLog } from "../write/active-log.js";
+import type { DataFile } from "./data-file.js";
+import { writeFailure } from "./io-failures.js";
 import { SpareSpace } from "./spare-space.js";
 
 /** Turns of the event loop to wait for a descriptor. */
@@ -86,8 +89,8 @@ export class ManifestStore {
       }
       await this.#syncNames();
     } catch (error) {
-      if (isShortage(error)) throw refusal(error, path);
-      throw this.#poisoned("BITCASK_SYNC_FAILED", "sync", path, error);
+      if (isShortage(error)) throw writeFailure(error, "write", path, "not-applied");
+      throw this.#health.poisonByIo("BITCASK_SYNC_FAILED", "sync", path, error);
     }
   }
 
@@ -103,15 +106,15 @@ export class ManifestStore {
       await this.#syncNames();
     } catch (error) {
       if (!isOutOfDescriptors(error))
-        throw this.#poisoned("BITCASK_SYNC_FAILED", "sync", path, error);
+        throw this.#health.poisonByIo("BITCASK_SYNC_FAILED", "sync", path, error);
       await this.#fileSystem.unlink(aside).catch(() => undefined);
-      throw refusal(error, path);
+      throw writeFailure(error, "write", path, "not-applied");
     }
     try {
       await this.#fileSystem.rename(aside, path);
       await this.#syncNames();
     } catch (error) {
-      throw this.#poisoned("BITCASK_SYNC_FAILED", "replace", path, error);
+      throw this.#health.poisonByIo("BITCASK_SYNC_FAILED", "replace", path, error);
     }
     this.#manifest = next;
     for (const fileId of unlinked) {
@@ -148,17 +151,19 @@ export class ManifestStore {
     } catch (error) {
       await handle?.close();
       await this.#fileSystem.unlink(path).catch(() => undefined);
-      if (!isShortage(error)) throw this.#poisoned("BITCASK_WRITE_FAILED", "write", path, error);
-      throw refusal(error, path);
+      if (!isShortage(error))
+        throw this.#health.poisonByIo("BITCASK_WRITE_FAILED", "write", path, error);
+      throw writeFailure(error, "write", path, "not-applied");
     }
     try {
       await handle.sync();
     } catch (error) {
       await handle.close().catch(() => undefined);
-      if (!isOutOfSpace(error)) throw this.#poisoned("BITCASK_SYNC_FAILED", "sync", path, error);
+      if (!isOutOfSpace(error))
+        throw this.#health.poisonByIo("BITCASK_SYNC_FAILED", "sync", path, error);
       // A network share may say so as late as here. Nobody needs the bytes in doubt.
       await this.#fileSystem.unlink(path).catch(() => undefined);
-      throw refusal(error, path);
+      throw writeFailure(error, "write", path, "not-applied");
     }
     await handle.close();
   }
@@ -173,27 +178,38 @@ export class ManifestStore {
       return this.#fileSystem.open(path, "create-exclusive");
     }
   }
-
-  #poisoned(
-    code: "BITCASK_SYNC_FAILED" | "BITCASK_WRITE_FAILED",
-    action: string,
-    file: string,
-    cause: unknown,
-  ): BitcaskError {
-    const reason = reasonOf(cause);
-    const message = `cannot ${action} ${file}: ${reason}`;
-    return this.#health.poison(
-      new BitcaskError({ code, message, file, cause, outcome: "unknown" }),
-    );
-  }
 }
 
-/** Nothing happened. */
-function refusal(error: unknown, path: string): BitcaskError {
-  return toBitcaskError(error, {
-    action: "write",
-    file: path,
-    otherwise: "BITCASK_WRITE_FAILED",
-    outcome: "not-applied",
-  });
+// Each change below starts from the manifest on disk, never from the files in use: a rotation and a
+// merge overlap, and what one has not finished must not undo the other.
+
+/** `manifest` with the store's time and the next file id and sequence number. */
+export function withProgress(manifest: Manifest, time: StoreTime, log: ActiveLog): Manifest {
+  const nextFileId = Math.max(log.upcomingFileId, manifest.nextFileId);
+  return { ...withTime(manifest, time), nextFileId, nextSequence: log.upcomingSequence };
+}
+
+/** `manifest` with all that the next opening has to know of time. */
+export function withTime(manifest: Manifest, time: StoreTime): Manifest {
+  const timeFloorMs = Math.max(time.floor, manifest.timeFloorMs);
+  return { ...manifest, timeFloorMs, time: time.record() };
+}
+
+/**
+ * `listed` with `files` as they are now, replaced or added.
+ * @param sealed is listed as sealed, although it takes writes until the manifest is durable
+ */
+export function withFiles(
+  listed: readonly ManifestFile[],
+  files: readonly DataFile[],
+  sealed?: DataFile,
+): ManifestFile[] {
+  const entries = files.map((file) => ({
+    id: file.id,
+    durableBytes: file.durableSize,
+    isSealed: file.isSealed || file === sealed,
+    keptTombstoneBytes: file.keptTombstoneBytes,
+  }));
+  const others = listed.filter(({ id }) => !files.some((file) => file.id === id));
+  return [...others, ...entries].sort((a, b) => a.id - b.id);
 }

@@ -97,11 +97,6 @@ export class SpareSpace {
     });
   }
 
-  /** Resolves when nothing is under way any more. */
-  async settle(): Promise<void> {
-    await this.#last;
-  }
-
   /** Grows by no more than half of the room that there is: writes and other programs need the rest. */
   async #mostBeside(free: number, few: number): Promise<number> {
     if (free >= few || few / 2 <= MOST_BYTES) return MOST_BYTES;

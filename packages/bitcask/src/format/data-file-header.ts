@@ -16,7 +16,7 @@
  * ```
  */
 import { crc32 } from "node:zlib";
-import { BitcaskError } from "../errors.js";
+import { type BitcaskError, corruption } from "../errors.js";
 import { DATA_FILE_VERSIONS, isReadable, newerFormat } from "./format-versions.js";
 import { readUint64, writeUint64 } from "./record-format.js";
 
@@ -92,10 +92,5 @@ export function decodeDataFileHeader(bytes: Buffer, file: string): DataFileHeade
 }
 
 function corrupt(file: string, what: string): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_CORRUPT",
-    message: `${file} is damaged: ${what}; none of its records can be trusted`,
-    file,
-    offset: 0,
-  });
+  return corruption(`${file} is damaged: ${what}; none of its records can be trusted`, file, 0);
 }

@@ -62,6 +62,8 @@ export interface HintEntry {
   end: number;
 }
 
+export type HintFields = Omit<HintEntry, "keySize" | "keyStart" | "end">;
+
 export function createHintEntry(): HintEntry {
   return {
     sequence: 0,
@@ -124,20 +126,27 @@ export function hintEntryBytes(keySize: number, flags: number): number {
 export function writeHintEntry(
   into: Buffer,
   at: number,
-  entry: Pick<HintEntry, "sequence" | "flags" | "valueSize" | "position" | "expiresAt">,
+  entry: HintFields,
   key: Uint8Array,
 ): number {
+  const keyStart = writeHintFields(into, at, entry, key.length);
+  into.set(key, keyStart);
+  return keyStart + key.length;
+}
+
+/** Writes an entry up to its key. @returns where the key belongs */
+export function writeHintFields(
+  into: Buffer,
+  at: number,
+  entry: HintFields,
+  keySize: number,
+): number {
   writeUint64(into, entry.sequence, at);
-  into.writeUInt32LE((key.length * 256 + entry.flags) >>> 0, at + 8);
+  into.writeUInt32LE((keySize * 256 + entry.flags) >>> 0, at + 8);
   into.writeUInt32LE(entry.valueSize, at + 12);
   into.writeUIntLE(entry.position, at + 16, 6);
-  let end = at + HINT_ENTRY_BYTES;
-  if (entry.flags & HAS_EXPIRY) {
-    writeUint64(into, entry.expiresAt, end);
-    end += EXPIRY_BYTES;
-  }
-  into.set(key, end);
-  return end + key.length;
+  if (entry.flags & HAS_EXPIRY) writeUint64(into, entry.expiresAt, at + HINT_ENTRY_BYTES);
+  return at + hintEntryBytes(0, entry.flags);
 }
 
 /** Reads the entry at `at`. @returns false when it does not fit in the buffer */

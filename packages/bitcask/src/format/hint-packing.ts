@@ -26,6 +26,7 @@ import {
   hintEntryBytes,
   hintedRecordSize,
   readHintEntry,
+  writeHintFields,
 } from "./hint-format.js";
 import { HAS_EXPIRY, readUint64, writeUint64 } from "./record-format.js";
 
@@ -115,8 +116,8 @@ export function unpackBlock(head: Buffer, body: Buffer): Buffer | undefined {
     if (!reader.read()) return undefined;
     const end = at + hintEntryBytes(entry.keySize, entry.flags);
     if (end > unpacked || keyStart + entry.keySize > keyBytes) return undefined;
-    writeFields(entries, at, entry);
-    copyShort(keys, keyStart, entries, end - entry.keySize, entry.keySize);
+    const keyAt = writeHintFields(entries, at, entry, entry.keySize);
+    copyShort(keys, keyStart, entries, keyAt, entry.keySize);
     keyStart += entry.keySize;
     at = end;
   }
@@ -152,14 +153,6 @@ function copyShort(from: Buffer, start: number, into: Buffer, at: number, size: 
     return;
   }
   for (let index = 0; index < size; index++) into[at + index] = from[start + index] as number;
-}
-
-function writeFields(into: Buffer, at: number, entry: Readonly<HintEntry>): void {
-  writeUint64(into, entry.sequence, at);
-  into.writeUInt32LE((entry.keySize * 256 + entry.flags) >>> 0, at + 8);
-  into.writeUInt32LE(entry.valueSize, at + 12);
-  into.writeUIntLE(entry.position, at + 16, 6);
-  if (entry.flags & HAS_EXPIRY) writeUint64(into, entry.expiresAt, at + HINT_ENTRY_BYTES);
 }
 
 function isBelow(value: number, bound: number): boolean {

@@ -9,7 +9,7 @@
  * ```
  */
 import { crc32 } from "node:zlib";
-import { BitcaskError } from "../errors.js";
+import { type BitcaskError, corruption } from "../errors.js";
 import type { ExpiryCorrection, TimeRecord } from "../time/time-record.js";
 import { isReadable, MANIFEST_VERSIONS, newerFormat } from "./format-versions.js";
 
@@ -132,12 +132,8 @@ function isCount(value: unknown): value is number {
 }
 
 function corrupt(file: string, what: string): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_CORRUPT",
-    message:
-      `${file} is damaged: ${what}. It lists the store's data files; without it nothing can be ` +
-      "opened. Restore it from a copy of the same store",
-    file,
-    offset: 0,
-  });
+  const message =
+    `${file} is damaged: ${what}. It lists the store's data files; without it nothing can be ` +
+    "opened. Restore it from a copy of the same store";
+  return corruption(message, file, 0);
 }

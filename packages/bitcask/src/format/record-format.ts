@@ -27,7 +27,8 @@
  * A control record has CONTROL, no key, and a value that starts with its kind.
  */
 import { crc32 } from "node:zlib";
-import type { ByteView } from "./byte-view.js";
+import type { FileCipher } from "../encryption/file-cipher.js";
+import { ByteView } from "./byte-view.js";
 
 export const RECORD_HEADER_BYTES = 24;
 export const EXPIRY_BYTES = 8;
@@ -56,6 +57,7 @@ export const RESERVED_FLAG = 128;
 
 /** Control kind 1: the value is this byte and a u64, a time that expiry decisions never go below. */
 export const CONTROL_TIME_FLOOR = 1;
+export const TIME_FLOOR_BYTES = 9;
 
 /** A decoded header; reused by readers so that decoding allocates nothing. */
 export interface RecordHeader {
@@ -132,11 +134,6 @@ export function writeRecord(
   return flags & ENCRYPTED ? end + TAG_BYTES : end;
 }
 
-/** Encrypts records in place; see `encryption/file-cipher.ts`. */
-interface RecordSealer {
-  seal(buffer: Buffer, at: number, end: number, flags: number): void;
-}
-
 /** Completes the record in `[at, end)`. */
 export function sealRecord(
   buffer: Buffer,
@@ -147,7 +144,7 @@ export function sealRecord(
     readonly unsyncedBytes: number;
     readonly salt: number;
     /** There when the record has ENCRYPTED. */
-    readonly cipher?: RecordSealer | undefined;
+    readonly cipher?: FileCipher | undefined;
   },
 ): void {
   buffer.writeUInt32LE(Math.min(seal.unsyncedBytes, MAX_UINT32), at + 12);
@@ -156,29 +153,16 @@ export function sealRecord(
   buffer.writeUInt32LE(crc32(buffer.subarray(at + 4, end), seal.salt), at);
 }
 
-/**
- * Decodes the header at `at`. Checks nothing; see {@link headerFault}.
- * At least {@link RECORD_HEADER_BYTES} must be there; `expiresAt` is read when its bytes are.
- */
-export function readRecordHeader(buffer: Buffer, at: number, out: RecordHeader): void {
-  const word = buffer.readUInt32LE(at + 4);
-  out.crc = buffer.readUInt32LE(at);
-  out.flags = word & 0xff;
-  out.keySize = word >>> 8;
-  out.valueSize = buffer.readUInt32LE(at + 8);
-  out.unsyncedBytes = buffer.readUInt32LE(at + 12);
-  out.sequence = readUint64(buffer, at + 16);
-  out.keyStart = RECORD_HEADER_BYTES;
-  out.expiresAt = 0;
-  if (out.flags & HAS_EXPIRY) {
-    out.keyStart += EXPIRY_BYTES;
-    if (at + out.keyStart <= buffer.length) out.expiresAt = readUint64(buffer, at + 24);
-  }
-  out.recordSize = out.keyStart + out.keySize + out.valueSize;
-  if (out.flags & ENCRYPTED) addSeal(out);
+/** As {@link decodeRecordHeader}, for single records: it makes a view of `buffer` for each call. */
+export function readRecordHeader(buffer: Buffer, at = 0, out = createRecordHeader()): RecordHeader {
+  decodeRecordHeader(new ByteView(buffer), at, out);
+  return out;
 }
 
-/** As {@link readRecordHeader}, several times faster. */
+/**
+ * Decodes the header at `at` without checking it; see {@link headerFault}. At least
+ * {@link RECORD_HEADER_BYTES} must be there; `expiresAt` is read only if its bytes are.
+ */
 export function decodeRecordHeader(source: ByteView, at: number, out: RecordHeader): void {
   const { view } = source;
   const word = view.getUint32(at + 4, true);
@@ -197,12 +181,28 @@ export function decodeRecordHeader(source: ByteView, at: number, out: RecordHead
     }
   }
   out.recordSize = out.keyStart + out.keySize + out.valueSize;
-  if (out.flags & ENCRYPTED) addSeal(out);
+  if (out.flags & ENCRYPTED) {
+    out.keyStart += NONCE_BYTES;
+    out.recordSize += SEAL_BYTES;
+  }
 }
 
-function addSeal(out: RecordHeader): void {
-  out.keyStart += NONCE_BYTES;
-  out.recordSize += SEAL_BYTES;
+/** The key of the record at `at`, in the same memory. */
+export function keyOf(header: Readonly<RecordHeader>, buffer: Buffer, at: number): Buffer {
+  return buffer.subarray(at + header.keyStart, at + header.keyStart + header.keySize);
+}
+
+/** The expiry of the record at `at`, or its time floor if it is a control record. */
+export function expiryOrFloor(header: Readonly<RecordHeader>, buffer: Buffer, at: number): number {
+  return header.flags & CONTROL ? readUint64(buffer, at + header.keyStart + 1) : header.expiresAt;
+}
+
+/** The value of a control record with this time floor. */
+export function encodeTimeFloor(floor: number): Uint8Array {
+  const value = Buffer.alloc(TIME_FLOOR_BYTES);
+  value[0] = CONTROL_TIME_FLOOR;
+  writeUint64(value, floor, 1);
+  return value;
 }
 
 /** Larger than any record that options allow, with room for what a codec may add. */

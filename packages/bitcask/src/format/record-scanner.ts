@@ -2,8 +2,8 @@
 
 import { turnOfEventLoop } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
+import { readFailure } from "../files/io-failures.js";
 import type { FileHandle } from "../ports.js";
-import { toBitcaskError } from "../system/io-errors.js";
 import { ByteView } from "./byte-view.js";
 import { crc32Of } from "./crc32.js";
 import {
@@ -15,7 +15,6 @@ import {
   headerFault,
   RECORD_HEADER_BYTES,
   type RecordHeader,
-  readRecordHeader,
   syncedBefore,
 } from "./record-format.js";
 
@@ -23,6 +22,12 @@ const WINDOW_BYTES = 1024 * 1024;
 /** Bytes that are searched one by one in a single step. */
 const SEARCH_BYTES = 4096;
 const ZEROS = new Uint8Array(SEARCH_BYTES);
+const LONGEST_HEADER_BYTES = RECORD_HEADER_BYTES + EXPIRY_BYTES;
+/** No store has seen more writes. The bound keeps most garbage from looking like a record. */
+const MAX_LIKELY_SEQUENCE = 2 ** 48 - 1;
+
+type SaltedFile = Omit<ScanSource, "cipher">;
+type RecordFilter = (header: Readonly<RecordHeader>, position: number) => boolean;
 
 /** A file to be read in order. */
 export interface WindowedFile {
@@ -89,22 +94,9 @@ export async function scanRecords(
       pausedAt = position;
       slice = pauses.sliceBytes;
     }
-    const available = to - position;
-    if (available < RECORD_HEADER_BYTES) return { offset: position, fault: "header is cut short" };
-    const shown = window.show(position, Math.min(RECORD_HEADER_BYTES + EXPIRY_BYTES, available));
-    let at = typeof shown === "number" ? shown : await shown;
-    decodeRecordHeader(window.source, at, header);
-    const fault = headerFault(header, available);
-    if (fault !== undefined) return { offset: position, fault };
-    const whole = window.show(position, header.recordSize);
-    at = typeof whole === "number" ? whole : await whole;
-    const crc =
-      header.recordSize > WINDOW_BYTES
-        ? await crcInTurns(window.source, at + 4, at + header.recordSize, source.salt)
-        : crc32Of(window.source, at + 4, at + header.recordSize, source.salt);
-    if (crc !== header.crc) {
-      return { offset: position, fault: "checksum does not match" };
-    }
+    const shown = window.showRecord(position, header, source.salt);
+    const at = typeof shown === "object" ? await shown : shown;
+    if (typeof at === "string") return { offset: position, fault: at };
     if (header.flags & ENCRYPTED || source.cipher !== undefined) {
       const refusal = decryptInPlace(source.cipher, window.buffer, at, header);
       if (refusal !== undefined) return { offset: position, fault: refusal };
@@ -113,20 +105,6 @@ export async function scanRecords(
     position += header.recordSize;
   }
   return { offset: position, fault: undefined };
-}
-
-async function crcInTurns(
-  bytes: ByteView,
-  from: number,
-  to: number,
-  seed: number,
-): Promise<number> {
-  let crc = seed;
-  for (let at = from; at < to; at += WINDOW_BYTES) {
-    crc = crc32Of(bytes, at, Math.min(to, at + WINDOW_BYTES), crc);
-    await turnOfEventLoop();
-  }
-  return crc;
 }
 
 /** @returns why it cannot be decrypted, although its checksum is right: somebody meddled with it */
@@ -151,35 +129,51 @@ function decryptInPlace(
  * than the way back to the damage was unsynced.
  * @returns the position of the witness, or `undefined`: the damage may be a torn, unsynced end
  */
-export async function findWitness(
-  source: WindowedFile & Pick<ScanSource, "salt">,
+export function findWitness(
+  source: SaltedFile,
   damagedAt: number,
   to: number,
   lastSequence: number,
 ): Promise<number | undefined> {
-  const window = new FileWindow(source, to);
-  const header = createRecordHeader();
-  // Each record takes a number and at least a header: later numbers cannot be further ahead. Behind a
-  // first record that is damaged there is nothing to count from.
+  // Each record takes a number and at least a header, which bounds later numbers. If the first record
+  // is damaged, there is nothing to count from.
   const highest =
     lastSequence === 0
       ? Number.MAX_SAFE_INTEGER
       : lastSequence + Math.ceil((to - damagedAt) / RECORD_HEADER_BYTES) + 1;
-  let position = damagedAt + 1;
-  for (let step = 1; to - position >= RECORD_HEADER_BYTES; step++) {
+  const isWitness: RecordFilter = (header, position) => syncedBefore(header, position) > damagedAt;
+  return searchRecords(source, damagedAt + 1, to, [lastSequence + 1, highest], isWitness);
+}
+
+/** @returns the first offset in `[from, to)` where a sound record begins, or `to` */
+export async function findNextRecord(
+  source: SaltedFile,
+  from: number,
+  to: number,
+): Promise<number> {
+  return (await searchRecords(source, from, to, [1, MAX_LIKELY_SEQUENCE], () => true)) ?? to;
+}
+
+/** Tries every offset for a record with a sequence number in the range and a fitting checksum. */
+async function searchRecords(
+  source: SaltedFile,
+  from: number,
+  to: number,
+  [lowest, highest]: readonly [number, number],
+  isWanted: RecordFilter,
+): Promise<number | undefined> {
+  const window = new FileWindow(source, to);
+  const header = createRecordHeader();
+  for (let position = from, step = 1; to - position >= RECORD_HEADER_BYTES; step++) {
     if (step % SEARCH_BYTES === 0) await turnOfEventLoop();
-    const available = to - position;
-    const shown = window.show(position, Math.min(RECORD_HEADER_BYTES + EXPIRY_BYTES, available));
+    const shown = window.show(position, Math.min(LONGEST_HEADER_BYTES, to - position));
     let at = typeof shown === "number" ? shown : await shown;
-    readRecordHeader(window.buffer, at, header);
-    const isPlausible =
-      header.sequence > lastSequence &&
-      header.sequence <= highest &&
-      headerFault(header, available) === undefined;
-    if (isPlausible) {
+    decodeRecordHeader(window.source, at, header);
+    const isInRange = header.sequence >= lowest && header.sequence <= highest;
+    if (isInRange && headerFault(header, to - position) === undefined) {
       at = await window.show(position, header.recordSize);
       if (hasValidCrc(window.buffer, at, header, source.salt)) {
-        if (syncedBefore(header, position) > damagedAt) return position;
+        if (isWanted(header, position)) return position;
         position += header.recordSize;
         continue;
       }
@@ -247,26 +241,62 @@ export class FileWindow {
     return this.#fill(position, bytes);
   }
 
+  /**
+   * Brings the record at `position` into view, decodes its header and checks both.
+   * @returns where it lies in `buffer`, or a string saying why there is no record
+   */
+  showRecord(
+    position: number,
+    header: RecordHeader,
+    salt: number,
+  ): number | string | Promise<number | string> {
+    const available = this.#to - position;
+    if (available < RECORD_HEADER_BYTES) return "header is cut short";
+    const at = this.show(position, Math.min(LONGEST_HEADER_BYTES, available));
+    if (typeof at !== "number") return this.#showRecordAfter(at, position, header, salt);
+    decodeRecordHeader(this.source, at, header);
+    const fault = headerFault(header, available);
+    if (fault !== undefined) return fault;
+    const whole = this.show(position, header.recordSize);
+    if (typeof whole !== "number") return this.#showRecordAfter(whole, position, header, salt);
+    if (header.recordSize > WINDOW_BYTES) return this.#checkInTurns(at, header, salt);
+    const crc = crc32Of(this.source, at + 4, at + header.recordSize, salt);
+    return crc === header.crc ? at : "checksum does not match";
+  }
+
+  async #showRecordAfter(
+    filling: Promise<number>,
+    position: number,
+    header: RecordHeader,
+    salt: number,
+  ) {
+    await filling;
+    return this.showRecord(position, header, salt);
+  }
+
+  async #checkInTurns(at: number, header: RecordHeader, salt: number): Promise<number | string> {
+    const end = at + header.recordSize;
+    let crc = salt;
+    for (let from = at + 4; from < end; from += WINDOW_BYTES) {
+      crc = crc32Of(this.source, from, Math.min(end, from + WINDOW_BYTES), crc);
+      await turnOfEventLoop();
+    }
+    return crc === header.crc ? at : "checksum does not match";
+  }
+
   async #fill(position: number, bytes: number): Promise<number> {
     const { length } = this.buffer;
     if (bytes > length) this.source = ByteView.allocate(bytes);
     else if (length > 2 * WINDOW_BYTES) this.source = ByteView.allocate(WINDOW_BYTES);
     const size = Math.max(bytes, WINDOW_BYTES);
     const wanted = this.buffer.subarray(0, Math.min(size, this.#to - position));
-    const count = await this.#read(wanted, position);
+    const count = await this.#file.handle.read(wanted, position).catch((error: unknown) => {
+      throw readFailure(error, "read", this.#file.path);
+    });
     // A file that shrinks under us reads as zeros, which are no record.
     if (count < wanted.length) wanted.fill(0, count);
     this.#start = position;
     this.#length = wanted.length;
     return 0;
-  }
-
-  async #read(into: Buffer, position: number): Promise<number> {
-    try {
-      return await this.#file.handle.read(into, position);
-    } catch (error) {
-      const file = this.#file.path;
-      throw toBitcaskError(error, { action: "read", file, otherwise: "BITCASK_READ_FAILED" });
-    }
   }
 }

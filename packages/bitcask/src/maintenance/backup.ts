@@ -1,19 +1,10 @@
 /** Streams a store, every record checked on the way. */
 
-import { BitcaskError } from "../errors.js";
-import type { DataFile } from "../files/data-file.js";
-import type { FrozenFile } from "../files/frozen-files.js";
+import { corruption } from "../errors.js";
+import { type FrozenFile, freezeFiles } from "../files/frozen-files.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-header.js";
 import type { Manifest } from "../format/manifest.js";
-import {
-  createRecordHeader,
-  EXPIRY_BYTES,
-  hasValidCrc,
-  headerFault,
-  RECORD_HEADER_BYTES,
-  type RecordHeader,
-  readRecordHeader,
-} from "../format/record-format.js";
+import { createRecordHeader } from "../format/record-format.js";
 import { FileWindow } from "../format/record-scanner.js";
 import type { Store } from "../store.js";
 import type { StoreTime } from "../time/store-time.js";
@@ -38,11 +29,11 @@ import {
  */
 export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, void, undefined> {
   store.assertReadable();
-  const frozen = await store.freeze(Number.POSITIVE_INFINITY);
+  const frozen = await freezeFiles(store, Number.POSITIVE_INFINITY);
   try {
     const { manifest, files } = frozen;
     const times = timesBeyondHeader(manifest);
-    const header = encodeBackupHeader(headerOf(manifest, store.now), times !== undefined);
+    const header = encodeBackupHeader(headerOf(manifest, store.time), times !== undefined);
     let crc = header.readUInt32LE(header.length - 4);
     yield plain(header);
     const frame = (type: number, payload: Uint8Array): Uint8Array => {
@@ -97,8 +88,12 @@ async function* checkedBytes(
   const window = new FileWindow({ handle, path: file.path }, bytes);
   const header = createRecordHeader();
   for (let position = DATA_HEADER_BYTES; position < bytes; position += header.recordSize) {
-    const inView = showRecord(window, header, file, position, bytes);
-    const at = typeof inView === "number" ? inView : await inView;
+    const shown = window.showRecord(position, header, file.salt);
+    const at = typeof shown === "object" ? await shown : shown;
+    if (typeof at === "string") {
+      const message = `${file.path} is damaged at offset ${position}: ${at}`;
+      throw corruption(`${message}; there is no backup of what is damaged`, file.path, position);
+    }
     let record = window.buffer.subarray(at, at + header.recordSize);
     if (used + record.length > chunk.length) {
       yield chunk.subarray(0, used);
@@ -112,41 +107,6 @@ async function* checkedBytes(
     used += record.copy(chunk, used);
   }
   yield chunk.subarray(0, used);
-}
-
-/** Brings a sound record into view. @throws BitcaskError `BITCASK_CORRUPT` */
-function showRecord(
-  window: FileWindow,
-  header: RecordHeader,
-  file: DataFile,
-  position: number,
-  end: number,
-): number | Promise<number> {
-  const available = end - position;
-  if (available < RECORD_HEADER_BYTES) throw damaged(file, position, "header is cut short");
-  const headBytes = Math.min(RECORD_HEADER_BYTES + EXPIRY_BYTES, available);
-  const checkRecord = (at: number): number => {
-    if (hasValidCrc(window.buffer, at, header, file.salt)) return at;
-    throw damaged(file, position, "checksum does not match");
-  };
-  const checkHeader = (at: number): number | Promise<number> => {
-    readRecordHeader(window.buffer, at, header);
-    const fault = headerFault(header, available);
-    if (fault !== undefined) throw damaged(file, position, fault);
-    const whole = window.show(position, header.recordSize);
-    return typeof whole === "number" ? checkRecord(whole) : whole.then(checkRecord);
-  };
-  const shown = window.show(position, headBytes);
-  return typeof shown === "number" ? checkHeader(shown) : shown.then(checkHeader);
-}
-
-function damaged(file: DataFile, offset: number, fault: string): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_CORRUPT",
-    message: `${file.path} is damaged at offset ${offset}: ${fault}; there is no backup of what is damaged`,
-    file: file.path,
-    offset,
-  });
 }
 
 function plain(bytes: Buffer): Uint8Array {

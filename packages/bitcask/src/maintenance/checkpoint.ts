@@ -4,12 +4,12 @@
  * there is much of it.
  */
 
-import { posixCode } from "@titan/platform";
+import { createSyncedFile, posixCode } from "@titan/platform";
 import { dataFileName, hintFileName } from "../files/data-file.js";
-import type { FrozenFile, FrozenFiles } from "../files/frozen-files.js";
+import { type FrozenFile, type FrozenFiles, freezeFiles } from "../files/frozen-files.js";
+import { writeFailure } from "../files/io-failures.js";
 import type { Store } from "../store.js";
 import { linkOrCopy } from "../system/file-system-limits.js";
-import { toBitcaskError } from "../system/io-errors.js";
 import { CopyTarget } from "./copy-target.js";
 
 /** Up to so many bytes are copied; beyond, the active file is sealed and linked. */
@@ -30,7 +30,7 @@ export async function makeCheckpoint(store: Store, directory: string): Promise<C
   try {
     const target = await CopyTarget.begin(fileSystem, directory);
     try {
-      const frozen = await store.freeze(MAX_COPIED_BYTES);
+      const frozen = await freezeFiles(store, MAX_COPIED_BYTES);
       try {
         return await fill(store, frozen, target);
       } finally {
@@ -41,11 +41,7 @@ export async function makeCheckpoint(store: Store, directory: string): Promise<C
       throw error;
     }
   } catch (error) {
-    throw toBitcaskError(error, {
-      action: "make a checkpoint in",
-      file: directory,
-      otherwise: "BITCASK_WRITE_FAILED",
-    });
+    throw writeFailure(error, "make a checkpoint in", directory);
   }
 }
 
@@ -74,7 +70,7 @@ async function fill(
 
 async function linkHint(store: Store, fileId: number, target: CopyTarget): Promise<void> {
   const { fileSystem } = store.options;
-  const path = fileSystem.join(store.directory, hintFileName(fileId));
+  const path = fileSystem.join(store.parts.directory, hintFileName(fileId));
   try {
     await linkOrCopy(fileSystem, path, target.claim(hintFileName(fileId)));
   } catch (error) {
@@ -93,12 +89,5 @@ async function copyTail(store: Store, frozen: FrozenFile, target: CopyTarget): P
   } finally {
     store.files.endRead(file);
   }
-  const path = target.claim(dataFileName(file.id));
-  const copy = await target.fileSystem.open(path, "create-exclusive");
-  try {
-    await copy.write(bytes, 0);
-    await copy.sync();
-  } finally {
-    await copy.close();
-  }
+  await createSyncedFile(target.fileSystem, target.claim(dataFileName(file.id)), bytes);
 }

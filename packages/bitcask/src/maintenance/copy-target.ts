@@ -6,8 +6,12 @@
 import { createSyncedFile, syncNames } from "@titan/platform";
 import { BitcaskError } from "../errors.js";
 import { encodeManifest, MANIFEST_NAME, type Manifest } from "../format/manifest.js";
-import { absolutePath, createDirectory, syncAncestors } from "../open/directory.js";
-import { INCOMPLETE_NAME } from "../open/incomplete-copy.js";
+import {
+  absolutePath,
+  createDirectory,
+  INCOMPLETE_NAME,
+  syncAncestors,
+} from "../open/directory.js";
 import type { FileSystem } from "../ports.js";
 import { isSystemName } from "../system/file-system-limits.js";
 

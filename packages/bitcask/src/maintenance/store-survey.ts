@@ -18,8 +18,7 @@ import {
   type ManifestTime,
   salvageTime,
 } from "../format/manifest.js";
-import { DATA_NAME, type DirectoryContext } from "../open/directory.js";
-import { assertComplete } from "../open/incomplete-copy.js";
+import { assertComplete, DATA_NAME, type DirectoryContext } from "../open/directory.js";
 import { isSystemName } from "../system/file-system-limits.js";
 import { openIfPresent } from "./open-if-present.js";
 

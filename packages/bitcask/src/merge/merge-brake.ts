@@ -4,7 +4,6 @@
  * more. A merge that cannot run holds nobody up.
  */
 import { turnOfEventLoop } from "@titan/platform";
-import type { WriteBrake } from "../write/write-pace.js";
 
 /** Pressure from which on writers wait; the merge has been going as fast as it can from 1 on. */
 const FIRST_PRESSURE = 1.1;
@@ -19,7 +18,7 @@ const MOST_OWED = 16;
  */
 export type MergePhase = "idle" | "reading" | "finishing" | "waiting";
 
-export class MergeBrake implements WriteBrake {
+export class MergeBrake {
   readonly #pressure: () => number;
   /** Told when writers wait: a merge that rests is to go on. */
   readonly #onWait: () => void;

@@ -19,7 +19,7 @@ import {
 } from "../format/record-format.js";
 import type { FileHandle, FileSystem } from "../ports.js";
 import { isOutOfSpace } from "../system/io-errors.js";
-import type { MergeRoom } from "./merge-room.js";
+import type { MergeRoom } from "./merge-step.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 /** Bytes between two syncs: a large one at the end would hold up the syncs of those who write. */
@@ -112,15 +112,9 @@ export class MergeOutput {
     // Not every file system moves a file that is open.
     await this.closeHandle();
     await this.#fileSystem.rename(`${this.#dataPath}.tmp`, this.#dataPath);
-    await this.#writeHint();
-    const file = new DataFile({
-      id,
-      path: this.#dataPath,
-      salt,
-      isMerged: true,
-      cipher,
-      size: this.#written,
-    });
+    const path = this.#dataPath;
+    const file = new DataFile({ id, path, salt, isMerged: true, cipher, size: this.#written });
+    await this.#writeHint(file);
     file.durableSize = this.#written;
     file.isSealed = true;
     file.keptTombstoneBytes = this.#tombstoneBytes;
@@ -141,27 +135,14 @@ export class MergeOutput {
   }
 
   /** Without a hint the next opening takes longer, which is better than no merge on a full disk. */
-  async #writeHint(): Promise<void> {
+  async #writeHint(file: DataFile): Promise<void> {
     if (this.hint.isTooLarge) return;
-    const aside = `${this.#hintPath}.tmp`;
     try {
-      await this.#writeHintTo(aside);
+      await this.hint.save(this.#fileSystem, this.#hintPath, file, this.#identity.storeId);
     } catch (error) {
       if (!isOutOfSpace(error)) throw error;
-      await this.#fileSystem.unlink(aside).catch(() => undefined);
+      await this.#fileSystem.unlink(`${this.#hintPath}.tmp`).catch(() => undefined);
     }
-  }
-
-  async #writeHintTo(aside: string): Promise<void> {
-    const handle = await this.#fileSystem.open(aside, "create-exclusive");
-    try {
-      const { id, salt, storeId, cipher } = this.#identity;
-      const about = { fileId: id, salt, storeId, coveredBytes: this.#written };
-      await this.hint.write(handle, about, cipher);
-    } finally {
-      await handle.close();
-    }
-    await this.#fileSystem.rename(aside, this.#hintPath);
   }
 
   #reserve(bytes: number): void {

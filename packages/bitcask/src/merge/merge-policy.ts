@@ -5,14 +5,13 @@
  */
 import type { DataFile } from "../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
+import type { ResolvedOptions } from "../options.js";
 import { isDamage, isOutOfSpace } from "../system/io-errors.js";
 
-export interface MergeThresholds {
-  readonly mergeDeadFraction: number;
-  readonly mergeDeadBytes: number;
-  readonly mergeSmallFileBytes: number;
-  readonly dataFileMaxBytes: number;
-}
+type MergeThresholds = Pick<
+  ResolvedOptions,
+  "mergeDeadFraction" | "mergeDeadBytes" | "mergeSmallFileBytes" | "dataFileMaxBytes"
+>;
 
 /** A file that goes along needs this part of what makes one due. */
 const ALONG = 0.5;

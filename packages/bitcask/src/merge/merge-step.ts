@@ -10,45 +10,30 @@
  * Before the swap the log is synced: a record that was dropped because a newer one exists must not
  * go before that newer one is durable.
  */
-
 import { turnOfEventLoop } from "@titan/platform";
-import type { KeyRing } from "../encryption/key-ring.js";
-import { BitcaskError } from "../errors.js";
-import { type BitcaskObserver, tell } from "../events.js";
+import { corruption } from "../errors.js";
+import { tell } from "../events.js";
 import type { DataFile } from "../files/data-file.js";
-import type { FileSet } from "../files/file-set.js";
-import type { ManifestStore } from "../files/manifest-store.js";
-import { withFiles, withoutFiles, withTime } from "../files/store-files.js";
-import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
-import { createHintEntry, hintedRecordSize, readHintEntry } from "../format/hint-format.js";
+import { withFiles, withProgress } from "../files/manifest-store.js";
+import {
+  createHintEntry,
+  type HintEntry,
+  hintedRecordSize,
+  readHintEntry,
+} from "../format/hint-format.js";
 import { CONTROL, type RecordHeader, TOMBSTONE } from "../format/record-format.js";
-import { type RecordVisitor, type ScanPauses, scanRecords } from "../format/record-scanner.js";
-import type { Health } from "../health.js";
+import type { RecordVisitor, ScanPauses } from "../format/record-scanner.js";
 import { KeySlice } from "../keydir/key-probe.js";
-import type { Keydir } from "../keydir/keydir.js";
 import { createLocation } from "../keydir/location.js";
-import type { FileSystem, Random } from "../ports.js";
-import type { StoreTime } from "../time/store-time.js";
-import type { ActiveLog } from "../write/active-log.js";
+import type { StoreParts } from "../store.js";
+import { isOutOfSpace } from "../system/io-errors.js";
 import type { WriteQueue } from "../write/write-queue.js";
 import type { MergeBrake } from "./merge-brake.js";
 import { MergeOutput } from "./merge-output.js";
 import type { MergePace } from "./merge-pace.js";
-import { MergeRoom } from "./merge-room.js";
 
-export interface MergeParts {
-  readonly fileSystem: FileSystem;
-  readonly directory: string;
-  readonly random: Random;
-  readonly keydir: Keydir;
-  readonly files: FileSet;
-  readonly manifest: ManifestStore;
-  readonly log: ActiveLog;
+export interface MergeParts extends StoreParts {
   readonly queue: WriteQueue;
-  readonly time: StoreTime;
-  readonly health: Health;
-  readonly keys: KeyRing;
-  readonly observer: BitcaskObserver | undefined;
 }
 
 /** Entries between two turns of the event loop while the keydir is moved over. */
@@ -85,14 +70,14 @@ export class MergeStep implements ScanPauses {
     const oldest = others.map(({ minSequence }) => minSequence);
     this.#oldestElsewhere = Math.min(parts.log.upcomingSequence, ...oldest);
     const fileId = parts.log.takeFileId();
-    const salt = parts.random.nextInt(2 ** 32);
+    const salt = parts.options.random.nextInt(2 ** 32);
     const { storeId } = parts.manifest.current;
     const cipher = parts.keys.cipherOfNew({ fileId, salt, storeId });
     const createdAtMs = parts.time.now();
     const identity = { id: fileId, salt, storeId, createdAtMs, cipher };
     // Several files are merged one by one when there is no room for all.
     const spare = inputs.length === 1 ? this.#room : undefined;
-    this.#output = new MergeOutput(parts.fileSystem, parts.directory, identity, spare);
+    this.#output = new MergeOutput(parts.options.fileSystem, parts.directory, identity, spare);
   }
 
   /** @returns the new file; `undefined` when nothing of the inputs was needed any more */
@@ -118,20 +103,14 @@ export class MergeStep implements ScanPauses {
   }
 
   async #readInput(input: DataFile): Promise<void> {
-    const { files } = this.#parts;
-    const handle = files.beginRead(input);
-    try {
-      const { salt, cipher, path } = input;
-      const source = { handle, salt, cipher, path };
-      const visit: RecordVisitor = (header, buffer, at, position) => {
-        this.#consider(input, header, buffer, at, position);
-        this.doneBytes += header.recordSize;
-      };
-      const stop = await scanRecords(source, DATA_HEADER_BYTES, input.size, visit, this);
-      if (stop.fault !== undefined) throw damaged(input, stop.offset, stop.fault);
-    } finally {
-      files.endRead(input);
-    }
+    const visit: RecordVisitor = (header, buffer, at, position) => {
+      this.#consider(input, header, buffer, at, position);
+      this.doneBytes += header.recordSize;
+    };
+    const { offset, fault } = await this.#parts.files.scan(input, visit, this);
+    if (fault === undefined) return;
+    const message = `${input.path} is damaged at offset ${offset}: ${fault}`;
+    throw corruption(`${message}; it was not merged, nothing was changed`, input.path, offset);
   }
 
   /** Of the scan of an input. */
@@ -146,7 +125,7 @@ export class MergeStep implements ScanPauses {
     const { doneBytes, totalBytes } = this;
     if (doneBytes - this.#toldBytes >= PROGRESS_BYTES) {
       this.#toldBytes = doneBytes;
-      tell(this.#parts.observer, { type: "merge-progress", doneBytes, totalBytes });
+      tell(this.#parts.options.onEvent, { type: "merge-progress", doneBytes, totalBytes });
     }
     await this.#pace.pause(bytes);
   }
@@ -191,10 +170,9 @@ export class MergeStep implements ScanPauses {
   async #swap(created: DataFile | undefined): Promise<void> {
     const { files, manifest, log, time } = this.#parts;
     await manifest.replace((current) => {
-      const staying = withoutFiles(current.files, this.#inputIds);
+      const staying = current.files.filter(({ id }) => !this.#inputIds.has(id));
       return {
-        ...withTime(current, time),
-        nextFileId: Math.max(log.upcomingFileId, current.nextFileId),
+        ...withProgress(current, time, log),
         nextSequence: Math.max(log.upcomingSequence, current.nextSequence),
         files: withFiles(staying, created === undefined ? [] : [created]),
         obsoleteFileIds: [...current.obsoleteFileIds, ...this.#inputIds],
@@ -217,14 +195,13 @@ export class MergeStep implements ScanPauses {
           key.length = entry.keySize;
           this.#moveKey(key, created, entry);
         }
-        count += 1;
-        if (count % MOVE_SLICE === 0) await turnOfEventLoop();
+        if (++count % MOVE_SLICE === 0) await turnOfEventLoop();
       }
     }
   }
 
   /** Snapshots follow; versions that they alone see stay where they are, in files that they pin. */
-  #moveKey(key: KeySlice, created: DataFile, entry: ReturnType<typeof createHintEntry>): void {
+  #moveKey(key: KeySlice, created: DataFile, entry: HintEntry): void {
     const { keydir, files } = this.#parts;
     const found = this.#found;
     if (!keydir.get(key, found) || found.sequence !== entry.sequence) return;
@@ -244,17 +221,50 @@ export class MergeStep implements ScanPauses {
       if (isSame && keydir.forget(key, this.#found, this.#found)) {
         files.get(this.#found.fileId).liveBytes -= this.#found.size;
       }
-      count += 1;
-      if (count % MOVE_SLICE === 0) await turnOfEventLoop();
+      if (++count % MOVE_SLICE === 0) await turnOfEventLoop();
     }
   }
 }
 
-function damaged(file: DataFile, offset: number, fault: string): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_CORRUPT",
-    message: `${file.path} is damaged at offset ${offset}: ${fault}; it was not merged, nothing was changed`,
-    file: file.path,
-    offset,
-  });
+/**
+ * Lends merges the space that is kept for a full disk. Between being given up and being used, and between
+ * being freed and being kept again, it is free for all: so writes wait for these moments. What they
+ * took would be missing for every later merge.
+ */
+export class MergeRoom {
+  readonly #parts: MergeParts;
+  readonly #brake: MergeBrake;
+
+  constructor(parts: MergeParts, brake: MergeBrake) {
+    this.#parts = parts;
+    this.#brake = brake;
+  }
+
+  /** Runs `write`, and again with what is kept when it finds no room. */
+  async spend(write: () => Promise<void>): Promise<void> {
+    try {
+      await write();
+    } catch (error) {
+      if (!isOutOfSpace(error)) throw error;
+      await this.#alone(() => this.#parts.manifest.spare.spend(write));
+    }
+  }
+
+  /** Runs `remove`; what it frees makes up first for what was given up. */
+  giveBack(remove: () => Promise<void>): Promise<void> {
+    return this.#parts.manifest.spare.isShort ? this.#alone(remove) : remove();
+  }
+
+  #alone(work: () => Promise<void>): Promise<void> {
+    const { queue, log } = this.#parts;
+    return this.#brake.whileWaiting(() =>
+      queue.exclusively(async () => {
+        try {
+          await work();
+        } finally {
+          await log.disk.look();
+        }
+      }),
+    );
+  }
 }

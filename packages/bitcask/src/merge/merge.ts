@@ -9,13 +9,12 @@ import { posixCode } from "@titan/platform";
 import { type BitcaskError, isBitcaskError } from "../errors.js";
 import { tell } from "../events.js";
 import { type DataFile, hintFileName } from "../files/data-file.js";
-import { writeHintOf } from "../files/hint-job.js";
+import { writeHintOf } from "../files/hint-file.js";
+import { writeFailure } from "../files/io-failures.js";
 import type { ResolvedOptions } from "../options.js";
 import type { MergeStats } from "../stats.js";
-import { isDamage, isShortage, toBitcaskError } from "../system/io-errors.js";
+import { isDamage, isShortage } from "../system/io-errors.js";
 import { ExpirySweep } from "../time/expiry-sweep.js";
-import { FullDiskWatch } from "./full-disk-watch.js";
-import { GarbageWatch } from "./garbage-watch.js";
 import { BOUND_PRESSURE, MergeBrake } from "./merge-brake.js";
 import { MergePace } from "./merge-pace.js";
 import {
@@ -27,8 +26,8 @@ import {
   stepsAfter,
   wornOutBytes,
 } from "./merge-policy.js";
-import { MergeRoom } from "./merge-room.js";
-import { type MergeParts, MergeStep } from "./merge-step.js";
+import { type MergeParts, MergeRoom, MergeStep } from "./merge-step.js";
+import { FullDiskWatch, GarbageWatch } from "./merge-triggers.js";
 
 /** Less is read faster than a hint is worth. */
 const MIN_HINTED_BYTES = 4 * 1024 * 1024;
@@ -73,19 +72,19 @@ export class Merger {
     () => this.#pace.wakeUp(),
   );
   readonly #room: MergeRoom;
-  readonly #sweep: ExpirySweep;
+  readonly sweep: ExpirySweep;
   /** Garbage of the active file at which it is worth a look whether that gives way. */
   #wornBytes = 0;
   #cancelRetry: (() => void) | undefined;
   readonly #fullDisk: FullDiskWatch;
   /** To be told of writes that make bytes dead. */
   readonly garbage: GarbageWatch;
-  readonly #total = { steps: 0, failed: 0, filesRemoved: 0, bytesReclaimed: 0 };
+  readonly #total = { completedSteps: 0, failedSteps: 0, filesRemoved: 0, bytesReclaimed: 0 };
 
-  constructor(parts: MergeParts, options: ResolvedOptions) {
+  constructor(parts: MergeParts) {
+    const { options, queue } = parts;
     this.#parts = parts;
     this.#options = options;
-    const { queue } = parts;
     this.#pace = new MergePace(options.clock, options.mergeBytesPerSecond, {
       pressure: () => this.#pressure(),
       foregroundWrites: () => queue.written.groupCount,
@@ -101,18 +100,13 @@ export class Merger {
     this.garbage = new GarbageWatch(options.clock, () => this.#collect());
     this.#room = new MergeRoom(parts, this.#brake);
     queue.brake = this.#brake;
-    this.#sweep = new ExpirySweep(parts, options.clock, () => this.#collect());
+    this.sweep = new ExpirySweep(parts, () => this.#collect());
   }
 
   /** The store has been opened: of what was read, neither garbage nor expiries have been looked at. */
   begin(): void {
-    this.#sweep.expect(0);
+    this.sweep.expect(0);
     this.#collect();
-  }
-
-  /** A record was written that expires then. */
-  expectExpiry(expiresAt: number): void {
-    this.#sweep.expect(expiresAt);
   }
 
   /**
@@ -187,12 +181,12 @@ export class Merger {
     const unhinted = log.file.size - log.file.hintedBytes;
     const worthwhile = Math.min(MIN_HINTED_BYTES, this.#options.dataFileMaxBytes / 4);
     if (unhinted < worthwhile || unhinted * 4 < log.file.size || health.isPoisoned) return;
-    await writeHintOf(this.#parts, log.file, undefined).catch(() => undefined);
+    await writeHintOf(this.#parts, log.file).catch(() => undefined);
   }
 
   /** Lets the step under way finish and begins no other, but for a little that is due. */
   async stop(): Promise<void> {
-    this.#sweep.stop();
+    this.sweep.stop();
     this.garbage.stop();
     this.#pace.hurry();
     const due = this.#options.autoMerge ? this.#dueFiles() : [];
@@ -213,10 +207,7 @@ export class Merger {
   stats(): MergeStats {
     return {
       isRunning: this.#step !== undefined,
-      completedSteps: this.#total.steps,
-      failedSteps: this.#total.failed,
-      filesRemoved: this.#total.filesRemoved,
-      bytesReclaimed: this.#total.bytesReclaimed,
+      ...this.#total,
       currentBytes: this.#step?.doneBytes ?? 0,
       currentTotalBytes: this.#step?.totalBytes ?? 0,
     };
@@ -249,7 +240,7 @@ export class Merger {
 
   async #runAll(isForced: boolean): Promise<MergeResult> {
     const { log, files, keys } = this.#parts;
-    await this.#sweep.run();
+    await this.sweep.run();
     if (isForced || log.file.deadBytes > 0) await this.#sealActive();
     return this.#runSteps(
       files.list().filter(({ isSealed, deadBytes, keyId }) => {
@@ -268,12 +259,9 @@ export class Merger {
   #dueFiles(): DataFile[] {
     const { files, log } = this.#parts;
     // On a crowded disk files are small on purpose.
-    const few = log.disk.isCrowded ? { mergeSmallFileBytes: 0 } : {};
-    return filesToMerge(files.list(), {
-      ...this.#options,
-      ...few,
-      dataFileMaxBytes: log.disk.fileBytes,
-    });
+    const mergeSmallFileBytes = log.disk.isCrowded ? 0 : this.#options.mergeSmallFileBytes;
+    const dataFileMaxBytes = log.disk.fileBytes;
+    return filesToMerge(files.list(), { ...this.#options, mergeSmallFileBytes, dataFileMaxBytes });
   }
 
   /**
@@ -327,7 +315,7 @@ export class Merger {
   }
 
   async #runStep(inputs: readonly DataFile[]): Promise<DataFile | undefined> {
-    const { observer } = this.#parts;
+    const observer = this.#options.onEvent;
     const step = new MergeStep(this.#parts, inputs, this.#pace, this.#brake);
     this.#step = step;
     const fileIds = inputs.map(({ id }) => id);
@@ -336,22 +324,17 @@ export class Merger {
     this.#brake.enter("reading");
     try {
       const created = await step.run();
-      this.#total.steps += 1;
+      this.#total.completedSteps += 1;
       this.#total.filesRemoved += inputs.length;
       const bytesReclaimed = totalBytes - (created?.size ?? 0);
       this.#total.bytesReclaimed += bytesReclaimed;
-      tell(observer, {
-        type: "merge-ended",
-        fileIds,
-        createdFileId: created?.id,
-        bytesReclaimed,
-      });
+      tell(observer, { type: "merge-ended", fileIds, createdFileId: created?.id, bytesReclaimed });
       for (const file of inputs) {
         if (this.#parts.files.retire(file)) await this.#unlink(file);
       }
       return created;
     } catch (error) {
-      this.#total.failed += 1;
+      this.#total.failedSteps += 1;
       const failure = this.#failure(error);
       tell(observer, { type: "merge-failed", fileIds, error: failure });
       throw failure;
@@ -364,8 +347,8 @@ export class Merger {
 
   /** A file that cannot be unlinked now is listed as obsolete and goes at the next open. */
   async #unlink(file: DataFile): Promise<void> {
-    const { fileSystem, directory, files, manifest } = this.#parts;
-    const hint = fileSystem.join(directory, hintFileName(file.id));
+    const { directory, files, manifest } = this.#parts;
+    const hint = this.#options.fileSystem.join(directory, hintFileName(file.id));
     try {
       await this.#room.giveBack(() => files.unlinkRetired(file, [hint]));
       manifest.noteUnlinked(file.id);
@@ -378,11 +361,7 @@ export class Merger {
     const { health, directory } = this.#parts;
     // An error of our own is told already; one without a code is a broken assertion.
     if (health.isPoisoned || isBitcaskError(error) || posixCode(error) === undefined) return error;
-    const failure = toBitcaskError(error, {
-      action: "merge",
-      file: directory,
-      otherwise: "BITCASK_WRITE_FAILED",
-    });
+    const failure = writeFailure(error, "merge", directory);
     return isShortage(error) ? failure : health.poison(failure);
   }
 }

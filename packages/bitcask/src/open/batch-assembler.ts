@@ -3,7 +3,6 @@
  * straight through, and so may overtake those of a batch.
  */
 import { BATCH_END, BATCH_PART } from "../format/record-format.js";
-import { HeldRecords } from "./held-records.js";
 import type { LoadedRecord } from "./index-loader.js";
 
 /** Delivered in one step: some tenths of a millisecond. */
@@ -62,5 +61,65 @@ export class BatchAssembler {
       this.#held.shift(this.#deliver);
       if (--this.#completeCount % RECORDS_PER_STEP === 0) yield;
     }
+  }
+}
+
+const CHUNK_BYTES = 16 * 1024;
+/** The fields of a record and the length of its key, 8 bytes each. The key follows them. */
+const FIELDS = 6;
+
+interface Chunk {
+  readonly numbers: Float64Array;
+  readonly bytes: Uint8Array;
+  /** Indexes into `numbers`. */
+  read: number;
+  written: number;
+}
+
+/**
+ * A queue of records and their keys, off the JavaScript heap. As objects, the records of a large
+ * batch would make each garbage collection block the event loop for tens of milliseconds.
+ */
+class HeldRecords {
+  readonly #chunks: Chunk[] = [];
+  length = 0;
+
+  push(record: LoadedRecord, key: Uint8Array): void {
+    const size = FIELDS + Math.ceil(key.length / 8);
+    let chunk = this.#chunks.at(-1);
+    if (chunk === undefined || chunk.written + size > chunk.numbers.length) {
+      const numbers = new Float64Array(Math.max(CHUNK_BYTES / 8, size));
+      chunk = { numbers, bytes: new Uint8Array(numbers.buffer), read: 0, written: 0 };
+      this.#chunks.push(chunk);
+    }
+    const { numbers, written: at } = chunk;
+    numbers[at] = record.flags;
+    numbers[at + 1] = record.sequence;
+    numbers[at + 2] = record.recordSize;
+    numbers[at + 3] = record.position;
+    numbers[at + 4] = record.expiresAt;
+    numbers[at + 5] = key.length;
+    chunk.bytes.set(key, 8 * (at + FIELDS));
+    chunk.written += size;
+    this.length += 1;
+  }
+
+  /** Removes the oldest record, which must exist, and hands it to `take`. */
+  shift(take: (record: LoadedRecord, key: Uint8Array) => void): void {
+    if (this.#chunks[0]?.read === this.#chunks[0]?.written) this.#chunks.shift();
+    const chunk = this.#chunks[0] as Chunk;
+    const { numbers, read: at } = chunk;
+    const record = {
+      flags: numbers[at] as number,
+      sequence: numbers[at + 1] as number,
+      recordSize: numbers[at + 2] as number,
+      position: numbers[at + 3] as number,
+      expiresAt: numbers[at + 4] as number,
+    };
+    const keyStart = 8 * (at + FIELDS);
+    const keyEnd = keyStart + (numbers[at + 5] as number);
+    chunk.read = Math.ceil(keyEnd / 8);
+    this.length -= 1;
+    take(record, chunk.bytes.subarray(keyStart, keyEnd));
   }
 }

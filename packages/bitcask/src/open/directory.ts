@@ -2,9 +2,14 @@
  * What lies in a store's directory: creating it, finding the manifest or making the first one, telling
  * the store's own files from strangers, removing leftovers.
  */
-
-import { createSyncedFile, readSmallFile, syncNames, unlinkIfPresent } from "@titan/platform";
-import { BitcaskError } from "../errors.js";
+import {
+  createSyncedFile,
+  DirectoryLock,
+  readSmallFile,
+  syncNames,
+  unlinkIfPresent,
+} from "@titan/platform";
+import { BitcaskError, corruption } from "../errors.js";
 import type { ManifestStore } from "../files/manifest-store.js";
 import { SPARE_NAME } from "../files/spare-space.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader, isDataFile } from "../format/data-file-header.js";
@@ -17,14 +22,15 @@ import {
 } from "../format/manifest.js";
 import type { FileSystem, Random } from "../ports.js";
 import { isHeldOpen } from "../system/file-system-limits.js";
-import { assertComplete } from "./incomplete-copy.js";
-import { isOfLock, type StoreLock } from "./lock-file.js";
+import type { StoreLock } from "./lock-file.js";
 
 export interface DirectoryContext {
   readonly fileSystem: FileSystem;
   readonly directory: string;
 }
 
+/** Marks the directory of a checkpoint or restore until it is complete, so that half a copy never opens. */
+export const INCOMPLETE_NAME = "copy.incomplete";
 export const DATA_NAME = /^(\d{10})\.data$/;
 export const HINT_NAME = /^(\d{10})\.hint$/;
 /** More levels than a path can have in practice. */
@@ -51,7 +57,7 @@ export async function createDirectory(
     throw Object.assign(new Error(`${directory} is not a directory`), { code: "ENOTDIR" });
   }
   if (stat !== undefined) return;
-  if (!createIfMissing) throw notFound(directory);
+  if (!createIfMissing) throw noStore(directory, " and createIfMissing is off");
   await fileSystem.makeDirectory(directory);
 }
 
@@ -90,15 +96,12 @@ export async function prepareDirectory(
   if (bytes !== undefined) return { manifest: decodeManifest(bytes, path), names };
   const orphan = names.find((name) => DATA_NAME.test(name));
   if (orphan !== undefined) {
-    throw new BitcaskError({
-      code: "BITCASK_CORRUPT",
-      message:
-        `${path} is missing although there are data files (${orphan}); it lists the files of the ` +
-        "store. Restore it from a copy of the same store",
-      file: path,
-    });
+    const message =
+      `${path} is missing although there are data files (${orphan}); it lists the files of the ` +
+      "store. Restore it from a copy of the same store";
+    throw corruption(message, path);
   }
-  if (!options.createIfMissing) throw notFound(directory);
+  if (!options.createIfMissing) throw noStore(directory, " and createIfMissing is off");
   await syncAncestors({ fileSystem, directory });
   const manifest: Manifest = {
     storeId: newStoreId(options.random),
@@ -176,7 +179,7 @@ async function judge(
   name: string,
 ): Promise<"ours" | "leftover" | "foreign"> {
   const isOurs = name === MANIFEST_NAME || name === IMAGE_NAME || name === SPARE_NAME;
-  if (isOurs || isOfLock(name)) return "ours";
+  if (isOurs || DirectoryLock.owns(name)) return "ours";
   if (ASIDE_NAME.test(name)) return "leftover";
   const hint = HINT_NAME.exec(name);
   if (hint !== null) return listed.has(Number(hint[1])) ? "ours" : "leftover";
@@ -212,29 +215,30 @@ async function isLeftoverData(
   } finally {
     await handle.close();
   }
-  throw new BitcaskError({
-    code: "BITCASK_CORRUPT",
-    message:
-      `${path} belongs to the store and holds records, but the manifest does not list it: the ` +
-      "manifest is older than the data. Restore both from the same copy, or move the file away",
-    file: path,
-  });
+  const message =
+    `${path} belongs to the store and holds records, but the manifest does not list it: the ` +
+    "manifest is older than the data. Restore both from the same copy, or move the file away";
+  throw corruption(message, path);
 }
 
 function newStoreId(random: Random): string {
-  let id = "";
-  while (id.length < 32)
-    id += random
-      .nextInt(2 ** 32)
-      .toString(16)
-      .padStart(8, "0");
-  return id;
+  const words = Array.from({ length: 4 }, () => random.nextInt(2 ** 32));
+  return words.map((word) => word.toString(16).padStart(8, "0")).join("");
 }
 
-function notFound(directory: string): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_NOT_FOUND",
-    message: `there is no store in ${directory} and createIfMissing is off`,
+export function noStore(directory: string, remark = ""): BitcaskError {
+  const message = `there is no store in ${directory}${remark}`;
+  return new BitcaskError({ code: "BITCASK_NOT_FOUND", message, file: directory });
+}
+
+/** @throws BitcaskError `BITCASK_INCOMPLETE_COPY` */
+export function assertComplete(directory: string, names: readonly string[]): void {
+  if (!names.includes(INCOMPLETE_NAME)) return;
+  throw new BitcaskError({
+    code: "BITCASK_INCOMPLETE_COPY",
+    message:
+      `${directory} holds a checkpoint or restore that was interrupted (${INCOMPLETE_NAME} lies in ` +
+      "it); remove the directory and make the copy again",
     file: directory,
   });
 }

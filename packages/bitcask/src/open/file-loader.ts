@@ -8,8 +8,7 @@
  * checksum can cut acknowledged data).
  */
 
-import { asBuffer } from "../bytes.js";
-import { BitcaskError } from "../errors.js";
+import { BitcaskError, corruption } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
 import type { LoadedHint } from "../files/hint-file.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
@@ -17,9 +16,11 @@ import { createHintEntry, hintedRecordSize, readHintEntry } from "../format/hint
 import {
   CONTROL,
   CONTROL_TIME_FLOOR,
+  expiryOrFloor,
+  keyOf,
   type RecordHeader,
-  readUint64,
   syncedBefore,
+  TIME_FLOOR_BYTES,
 } from "../format/record-format.js";
 import {
   findWitness,
@@ -125,8 +126,7 @@ export async function loadRecords(
     if (brokenAt !== undefined || refusal !== undefined) return;
     refusal = unsupported(file, header, buffer, at, position);
     if (refusal !== undefined) return;
-    const keyStart = at + header.keyStart;
-    const key = buffer.subarray(keyStart, keyStart + header.keySize);
+    const key = keyOf(header, buffer, at);
     if (!batches.add(toLoaded(header, buffer, at, position), key, position)) {
       brokenAt = position;
       return;
@@ -155,14 +155,8 @@ export async function loadRecords(
   if (isSynced || stop.offset < provenDurable) throw corrupt(file, stop.offset, to, fault);
   if (stop.fault !== undefined) {
     const witness = await findWitness(source, stop.offset, to, lastSequence);
-    if (witness !== undefined) {
-      throw corrupt(
-        file,
-        stop.offset,
-        to,
-        `${fault}, yet the record at ${witness} proves it synced`,
-      );
-    }
+    const proof = `${fault}, yet the record at ${witness} proves it synced`;
+    if (witness !== undefined) throw corrupt(file, stop.offset, to, proof);
   }
   return { end: whole, fault, provenDurable: Math.min(provenDurable, whole), recordCount };
 }
@@ -195,9 +189,7 @@ function toLoaded(
   position: number,
 ): LoadedRecord {
   const { flags, sequence, recordSize } = header;
-  const isControl = (flags & CONTROL) !== 0;
-  const expiresAt = isControl ? readUint64(buffer, at + header.keyStart + 1) : header.expiresAt;
-  return { flags, sequence, recordSize, position, expiresAt };
+  return { flags, sequence, recordSize, position, expiresAt: expiryOrFloor(header, buffer, at) };
 }
 
 /** Sound records that this release does not understand. */
@@ -222,25 +214,9 @@ export function unsupported(
   });
 }
 
-/** Size of a time floor's value: its kind and a u64. */
-export const TIME_FLOOR_BYTES = 9;
-
-/** The value of a time floor. */
-export function encodeTimeFloor(floor: number): Uint8Array {
-  const value = asBuffer(new Uint8Array(TIME_FLOOR_BYTES));
-  value[0] = CONTROL_TIME_FLOOR;
-  value.writeUInt32LE(floor >>> 0, 1);
-  value.writeUInt32LE(Math.floor(floor / 2 ** 32), 5);
-  return value;
-}
-
 function corrupt(file: DataFile, offset: number, to: number, fault: string): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_CORRUPT",
-    message:
-      `${file.path} is damaged at offset ${offset}: ${fault}. The ${to - offset} bytes from there ` +
-      "on had been stored for good and cannot be trusted; nothing was changed. Restore the file from a copy",
-    file: file.path,
-    offset,
-  });
+  const message =
+    `${file.path} is damaged at offset ${offset}: ${fault}. The ${to - offset} bytes from there ` +
+    "on had been stored for good and cannot be trusted; nothing was changed. Restore the file from a copy";
+  return corruption(message, file.path, offset);
 }

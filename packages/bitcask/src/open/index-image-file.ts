@@ -5,17 +5,24 @@
  * background, so that removing it really frees its space.
  */
 
+import { crc32 } from "node:zlib";
 import { turnOfEventLoop, unlinkIfPresent } from "@titan/platform";
-import type { FileCipher } from "../encryption/file-cipher.js";
-import type { DataFile } from "../files/data-file.js";
-import { IMAGE_NAME } from "../format/image-format.js";
-import type { Manifest } from "../format/manifest.js";
+import { WHOLE_STORE, writeSealed } from "../encryption/sealed-file.js";
+import {
+  encodeContents,
+  encodeImageHeader,
+  IMAGE_HEADER_BYTES,
+  IMAGE_NAME,
+} from "../format/image-format.js";
 import type { Keydir } from "../keydir/keydir.js";
-import { TableWriter } from "../keydir/table-image.js";
-import type { FileSystem } from "../ports.js";
+import { type SavedBlock, TableWriter } from "../keydir/table-image.js";
+import type { FileHandle, FileSystem } from "../ports.js";
+import type { StoreParts } from "../store.js";
 import { type TailSize, tailBytes } from "./image-tail.js";
-import { writeIndexImage } from "./image-writer.js";
 import { IndexImage, openIndexImage } from "./index-image.js";
+
+/** Small blocks are joined into writes of this size. */
+const RUN_BYTES = 1024 * 1024;
 
 /** The image that a keydir was filled from. */
 export interface OpenedImage {
@@ -24,13 +31,6 @@ export interface OpenedImage {
   readonly room: TailSize;
   /** With fewer keys left, as after many have expired, it is outdated too. */
   readonly minKeys: number;
-}
-
-/** What the store is as it ends. */
-export interface ImageSubject {
-  readonly manifest: Manifest;
-  readonly files: readonly DataFile[];
-  readonly cipher: FileCipher | undefined;
 }
 
 export class IndexImageFile {
@@ -77,7 +77,8 @@ export class IndexImageFile {
   }
 
   /** Whether the next opening can use the image as it is. */
-  async isStillUsable({ manifest, files, cipher }: ImageSubject): Promise<boolean> {
+  async isStillUsable(parts: StoreParts): Promise<boolean> {
+    const { manifest, files, cipher } = subjectOf(parts);
     const kept = this.#kept;
     if (kept === undefined || this.#keydir.size < kept.minKeys) return false;
     if (manifest.imageCrc !== kept.source.header.contentsCrc) return false;
@@ -105,24 +106,21 @@ export class IndexImageFile {
    * Has an image of the store as it ends; nobody may use the keydir from now on. A failure costs the next
    * open some time and nothing else.
    */
-  async write(subject: ImageSubject): Promise<void> {
+  async write(parts: StoreParts): Promise<void> {
+    const subject = subjectOf(parts);
     // Without its image the store has lost nothing any more.
     this.#source?.reportTo(undefined);
     await this.#removal;
     await this.#reading;
-    const fileSystem = this.#fileSystem;
-    const path = this.#path;
-    const keydir = this.#keydir;
     try {
-      await inTurns(keydir.tables.prepare());
+      await inTurns(this.#keydir.tables.prepare());
       const tables = new TableWriter();
-      keydir.save(tables);
+      this.#keydir.save(tables);
       // All of it has been read. Not every file system replaces a file that is open.
       await this.#source?.close();
-      const { files, cipher } = subject;
-      await writeIndexImage(fileSystem, path, subject.manifest, { files, cipher, tables });
+      await writeIndexImage(this.#fileSystem, this.#path, subject, tables);
     } catch {
-      await unlinkIfPresent(fileSystem, `${path}.tmp`).catch(() => undefined);
+      await unlinkIfPresent(this.#fileSystem, `${this.#path}.tmp`).catch(() => undefined);
     }
   }
 
@@ -152,4 +150,91 @@ export class IndexImageFile {
 /** Takes steps with a turn of the event loop after each. */
 async function inTurns(steps: Iterator<void>, isEnough = () => false): Promise<void> {
   while (!isEnough() && steps.next().done !== true) await turnOfEventLoop();
+}
+
+/** The state of the closing store that an image goes with. The image is encrypted as the store is. */
+function subjectOf({ manifest: { current }, files, keys }: StoreParts) {
+  return { manifest: current, files: files.list(), cipher: keys.cipherOfStore(current.storeId) };
+}
+
+async function writeIndexImage(
+  fileSystem: FileSystem,
+  path: string,
+  { manifest, files, cipher }: ReturnType<typeof subjectOf>,
+  { blocks, numbers }: TableWriter,
+): Promise<void> {
+  const aside = `${path}.tmp`;
+  await unlinkIfPresent(fileSystem, aside);
+  const handle = await fileSystem.open(aside, "create-exclusive");
+  const end = (sums: readonly number[]) => {
+    const contents = encodeContents(files, sums, numbers);
+    const contentsAt = IMAGE_HEADER_BYTES + bytesIn(blocks);
+    const { storeId, generation } = manifest;
+    const sizes = { contentsAt, contentsBytes: contents.length, contentsCrc: crc32(contents) };
+    return { header: encodeImageHeader({ storeId, generation, ...sizes }), contents, contentsAt };
+  };
+  try {
+    if (cipher === undefined) {
+      const { header, contents, contentsAt } = end(await writeBlocks(handle, blocks));
+      await handle.write(contents, contentsAt);
+      await handle.write(header, 0);
+    } else {
+      const sums: number[] = [];
+      for (const block of blocks) {
+        for (const sum of sumsOf(block)) sums.push(sum);
+        await turnOfEventLoop();
+      }
+      const { header, contents } = end(sums);
+      const whole = [header, ...blocks.map(({ bytes }) => bytes), contents];
+      const size = header.length + bytesIn(blocks) + contents.length;
+      await writeSealed(handle, cipher, WHOLE_STORE, whole, size);
+    }
+  } finally {
+    await handle.close();
+  }
+  await fileSystem.rename(aside, path);
+}
+
+/** Writes the blocks behind the header's place. @returns the sums of their pieces */
+async function writeBlocks(handle: FileHandle, blocks: readonly SavedBlock[]): Promise<number[]> {
+  const sums: number[] = [];
+  let position = IMAGE_HEADER_BYTES;
+  for (const run of runsOf(blocks)) {
+    const parts = run.map((block) => block.bytes);
+    const bytes = parts.length === 1 ? (parts[0] as Uint8Array) : Buffer.concat(parts);
+    const writing = handle.write(bytes, position);
+    // A failure is waited for below.
+    writing.catch(() => undefined);
+    for (const block of run) for (const sum of sumsOf(block)) sums.push(sum);
+    await writing;
+    position += bytes.length;
+  }
+  return sums;
+}
+
+function sumsOf({ bytes, pieceBytes }: SavedBlock): number[] {
+  const sums: number[] = [];
+  for (let at = 0; at < bytes.length; at += pieceBytes) {
+    sums.push(crc32(bytes.subarray(at, at + pieceBytes)));
+  }
+  return sums;
+}
+
+/** Large blocks alone, small ones together. */
+function runsOf(blocks: readonly SavedBlock[]): SavedBlock[][] {
+  const runs: SavedBlock[][] = [];
+  let room = 0;
+  for (const block of blocks) {
+    if (block.bytes.length > room) {
+      runs.push([]);
+      room = RUN_BYTES;
+    }
+    runs.at(-1)?.push(block);
+    room -= block.bytes.length;
+  }
+  return runs;
+}
+
+function bytesIn(blocks: readonly SavedBlock[]): number {
+  return blocks.reduce((sum, { bytes }) => sum + bytes.length, 0);
 }

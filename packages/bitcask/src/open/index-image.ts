@@ -15,7 +15,7 @@ import { crc32 } from "node:zlib";
 import { isRangeError } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import { openContents, type ReadableFile } from "../encryption/sealed-file.js";
-import { BitcaskError, isBitcaskError } from "../errors.js";
+import { corruption, isBitcaskError } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
 import {
   decodeContents,
@@ -30,7 +30,8 @@ import type { Health } from "../health.js";
 import type { PieceSource } from "../keydir/image-block.js";
 import type { Keydir } from "../keydir/keydir.js";
 import { bytesOf, TableReader } from "../keydir/table-image.js";
-import type { Clock, FileHandle, FileSystem } from "../ports.js";
+import type { ResolvedOptions } from "../options.js";
+import type { FileSystem } from "../ports.js";
 import { readFault } from "../system/io-errors.js";
 import { checkPieces } from "./image-check.js";
 
@@ -79,16 +80,9 @@ export class IndexImage implements PieceSource {
   /**
    * Fills a fresh keydir, which goes on reading from here: the image must stay open while it is used, or
    * until its tables have read the rest. After anything but `undefined` it is to be thrown away.
-   * @param how.onProgress told the bytes checked so far, and of how many
    * @returns a string saying why the image is of no use; it may also take more memory than hints would
    */
-  async load(
-    keydir: Keydir,
-    how: {
-      readonly clock: Clock;
-      readonly onProgress: (loadedBytes: number, totalBytes: number) => void;
-    },
-  ): Promise<string | undefined> {
+  async load(keydir: Keydir, options: ResolvedOptions): Promise<string | undefined> {
     const handle = this.#handle;
     const blockBytes = this.#blockBytes;
     const { sums, tablesFrom } = this.#contents;
@@ -103,9 +97,9 @@ export class IndexImage implements PieceSource {
     const isWhole = sizes.length === sums.length && reader.blockBytes === blockBytes;
     if (!reader.isAtEnd || !isWhole) return "its blocks are not those of its tables";
     const pieces = { handle, position: IMAGE_HEADER_BYTES, sizes, sums };
-    return checkPieces(pieces, how.clock, (checked) => how.onProgress(checked, blockBytes)).catch(
-      readFault,
-    );
+    const onProgress = (loadedBytes: number) =>
+      options.onOpenProgress({ loadedBytes, totalBytes: blockBytes });
+    return checkPieces(pieces, options.clock, onProgress).catch(readFault);
   }
 
   /**
@@ -121,11 +115,8 @@ export class IndexImage implements PieceSource {
   read(into: Uint8Array, position: number, piece: number): void {
     const reason = this.#faultOf(into, position, piece);
     if (reason === undefined) return;
-    const failure = new BitcaskError({
-      code: "BITCASK_CORRUPT",
-      message: `${this.#path} was sound when the store was opened and is not any more: ${reason}. Nothing is lost: open the store again`,
-      file: this.#path,
-    });
+    const message = `${this.#path} was sound when the store was opened and is not any more: ${reason}`;
+    const failure = corruption(`${message}. Nothing is lost: open the store again`, this.#path);
     throw this.#health?.poison(failure) ?? failure;
   }
 
@@ -156,29 +147,18 @@ export async function openIndexImage(
   about: Manifest,
   cipher: FileCipher | undefined,
 ): Promise<IndexImage | string | undefined> {
-  try {
-    if ((await fileSystem.stat(path)) === undefined) return undefined;
-    return await readHead(path, await fileSystem.open(path, "read"), about, cipher);
-  } catch (error) {
-    return readFault(error);
-  }
-}
-
-/** Closes the handle unless it returns an image, which has it from then on. */
-async function readHead(
-  path: string,
-  handle: FileHandle,
-  about: Manifest,
-  cipher: FileCipher | undefined,
-): Promise<IndexImage | string | undefined> {
   let image: IndexImage | string | undefined = "its contents make no sense";
   try {
-    const file = await openContents(handle, cipher);
-    image = typeof file === "string" ? file : await readContents(path, file, about);
+    if ((await fileSystem.stat(path)) === undefined) return undefined;
+    const handle = await fileSystem.open(path, "read");
+    try {
+      const file = await openContents(handle, cipher);
+      image = typeof file === "string" ? file : await readContents(path, file, about);
+    } finally {
+      if (!(image instanceof IndexImage)) await handle.close();
+    }
   } catch (error) {
-    if (!isRangeError(error)) throw error;
-  } finally {
-    if (!(image instanceof IndexImage)) await handle.close();
+    if (!isRangeError(error)) return readFault(error);
   }
   return image;
 }

@@ -1,19 +1,9 @@
 /** The directory of a store, held and locked for the one process that writes there. */
 import { DirectoryInUse, DirectoryLock, HeldDirectory } from "@titan/platform";
 import { BitcaskError } from "../errors.js";
-import type { FileSystem, ProcessTable, Random } from "../ports.js";
-import { toBitcaskError } from "../system/io-errors.js";
-
-export interface LockDependencies {
-  readonly fileSystem: FileSystem;
-  readonly processes: ProcessTable;
-  readonly random: Random;
-}
-
-/** Whether a name in a store's directory belongs to its lock. */
-export function isOfLock(name: string): boolean {
-  return DirectoryLock.owns(name);
-}
+import { writeFailure } from "../files/io-failures.js";
+import type { BitcaskPorts } from "../options.js";
+import type { FileSystem } from "../ports.js";
 
 export class StoreLock {
   /** Its paths below the directory lead to this very directory, wherever it is moved. */
@@ -31,16 +21,13 @@ export class StoreLock {
    * @param directory absolute, and there
    * @throws BitcaskError `BITCASK_LOCKED` naming the holder
    */
-  static async acquire(dependencies: LockDependencies, directory: string): Promise<StoreLock> {
+  static async acquire(ports: BitcaskPorts, directory: string): Promise<StoreLock> {
     let held: HeldDirectory<FileSystem> | undefined;
     try {
-      held = new HeldDirectory(dependencies.fileSystem, directory);
+      held = new HeldDirectory(ports.fileSystem, directory);
       const { fileSystem, systemPath } = held;
       const subject = { directory, systemPath, noun: "store", isChecked: true };
-      return new StoreLock(
-        held,
-        await DirectoryLock.acquire({ ...dependencies, fileSystem }, subject),
-      );
+      return new StoreLock(held, await DirectoryLock.acquire({ ...ports, fileSystem }, subject));
     } catch (error) {
       held?.release();
       throw lockFailure(error, "lock", directory);
@@ -73,5 +60,5 @@ function lockFailure(error: unknown, action: string, file: string): BitcaskError
   if (error instanceof DirectoryInUse) {
     return new BitcaskError({ code: "BITCASK_LOCKED", message: error.message, file: error.file });
   }
-  return toBitcaskError(error, { action, file, otherwise: "BITCASK_WRITE_FAILED" });
+  return writeFailure(error, action, file);
 }

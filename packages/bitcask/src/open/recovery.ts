@@ -10,7 +10,7 @@
  */
 
 import type { KeyRing } from "../encryption/key-ring.js";
-import { BitcaskError, isBitcaskError } from "../errors.js";
+import { type BitcaskError, corruption, isBitcaskError } from "../errors.js";
 import { DataFile, dataFileName, hintFileName } from "../files/data-file.js";
 import type { FileSet } from "../files/file-set.js";
 import { readHintFile } from "../files/hint-file.js";
@@ -18,9 +18,11 @@ import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-hea
 import { IMAGE_NAME } from "../format/image-format.js";
 import type { Manifest, ManifestFile } from "../format/manifest.js";
 import { endOfContent } from "../format/record-scanner.js";
-import type { Keydir } from "../keydir/keydir.js";
-import type { Clock, FileHandle, FileSystem } from "../ports.js";
-import type { CutZeros, IgnoredFile, OpenProgress, TornTail } from "../stats.js";
+import { Keydir } from "../keydir/keydir.js";
+import type { ResolvedOptions } from "../options.js";
+import type { FileHandle, FileSystem } from "../ports.js";
+import type { IgnoredFile, OpenReport } from "../stats.js";
+import type { StoreParts } from "../store.js";
 import { WorkSlices } from "../work-slices.js";
 import { type FileScan, loadHint, loadRecords } from "./file-loader.js";
 import { ImageTail, tailBytes, tailLimit } from "./image-tail.js";
@@ -36,38 +38,13 @@ export interface RecoveredState {
   readonly timeFloorMs: number;
   /** The file that takes writes; `undefined` in a store that has none yet. */
   readonly active: DataFile | undefined;
-  readonly tornTail: TornTail | undefined;
-  readonly cutZeros: CutZeros | undefined;
-  readonly ignoredHints: readonly IgnoredFile[];
-  readonly recordsScanned: number;
-  readonly hintEntriesLoaded: number;
+  readonly report: OpenReport;
   /** What the keydir was filled from, and reads on from: it is closed with the files. */
   readonly image: OpenedImage | undefined;
 }
 
-/** What recovery fills. */
-export interface RecoveryTarget {
-  /** A fresh one; asked for once more when an image spoilt the first. */
-  readonly createKeydir: () => Keydir;
-  readonly files: FileSet;
-  readonly keys: KeyRing;
-  readonly clock: Clock;
-  readonly minImagedKeys: number;
-  /** Told how much has been read, and of how much. */
-  readonly onProgress: (progress: OpenProgress) => void;
-  /** Mends nothing, writes nothing, and keeps every file open. @default false */
-  readonly isReadOnly?: boolean;
-}
-
-/** @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`, `BITCASK_ENCRYPTION_KEY_MISSING`, … */
-export async function recoverFiles(
-  context: { readonly fileSystem: FileSystem; readonly directory: string },
-  manifest: Manifest,
-  into: RecoveryTarget,
-): Promise<RecoveredState> {
-  const recovery = new Recovery(context, manifest, into);
-  return recovery.run();
-}
+/** Where recovery reads, and the set of files that it fills. */
+export type RecoveryTarget = Pick<StoreParts, "directory" | "options" | "files" | "keys">;
 
 /** A filled index, and what was learnt on the way. */
 interface Loaded {
@@ -79,52 +56,40 @@ interface Loaded {
   readonly image?: OpenedImage;
 }
 
-/** What was cut off the file that takes writes: one of the two, or nothing. */
-interface MendedTail {
-  readonly tornTail?: TornTail;
-  readonly cutZeros?: CutZeros;
-}
-
-class Recovery {
+/** With the option `readOnly` it mends nothing, writes nothing, and keeps every file open. */
+export class Recovery {
+  readonly #options: ResolvedOptions;
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
   readonly #manifest: Manifest;
-  readonly #into: RecoveryTarget;
   readonly #files: FileSet;
   readonly #keys: KeyRing;
-  readonly #isReadOnly: boolean;
   readonly #slices: WorkSlices;
   readonly #ignoredHints: IgnoredFile[] = [];
   #recordsScanned = 0;
   #hintEntriesLoaded = 0;
 
-  constructor(
-    context: { readonly fileSystem: FileSystem; readonly directory: string },
-    manifest: Manifest,
-    into: RecoveryTarget,
-  ) {
-    this.#fileSystem = context.fileSystem;
-    this.#directory = context.directory;
+  constructor({ directory, options, files, keys }: RecoveryTarget, manifest: Manifest) {
+    this.#options = options;
+    this.#fileSystem = options.fileSystem;
+    this.#directory = directory;
     this.#manifest = manifest;
-    this.#files = into.files;
-    this.#keys = into.keys;
-    this.#into = into;
-    this.#isReadOnly = into.isReadOnly === true;
-    this.#slices = new WorkSlices(into.clock);
+    this.#files = files;
+    this.#keys = keys;
+    this.#slices = new WorkSlices(options.clock);
   }
 
+  /** @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`, `BITCASK_ENCRYPTION_KEY_MISSING`, … */
   async run(): Promise<RecoveredState> {
     const files: DataFile[] = [];
     for (const listed of this.#manifest.files) {
       const file = await this.#openFile(listed);
       this.#files.add(file);
-      if (file.isSealed && !this.#isReadOnly) this.#files.closeIdle(file);
+      if (file.isSealed && !this.#options.readOnly) this.#files.closeIdle(file);
       files.push(file);
     }
     const [active, second] = files.filter(({ isSealed }) => !isSealed);
-    if (second !== undefined) {
-      throw this.#corrupt(second.path, "the manifest names two active files");
-    }
+    if (second !== undefined) throw unusable(second.path, "the manifest names two active files");
     const loaded = (await this.#loadImage(files)) ?? (await this.#loadFiles(files));
     const { scan } = loaded;
     const mended = active && scan ? await this.#mendTail(active, scan) : undefined;
@@ -133,12 +98,17 @@ class Recovery {
       nextSequence: Math.max(this.#manifest.nextSequence, loaded.highestSequence + 1),
       timeFloorMs: Math.max(this.#manifest.timeFloorMs, loaded.timeFloorMs),
       active,
-      tornTail: mended?.tornTail,
-      cutZeros: mended?.cutZeros,
-      ignoredHints: this.#ignoredHints,
-      recordsScanned: this.#recordsScanned,
-      hintEntriesLoaded: this.#hintEntriesLoaded,
       image: loaded.image,
+      report: {
+        tornTail: mended?.tornTail,
+        cutZeros: mended?.cutZeros,
+        ignoredHints: this.#ignoredHints,
+        removedFiles: [],
+        foreignFiles: [],
+        recordsScanned: this.#recordsScanned,
+        hintEntriesLoaded: this.#hintEntriesLoaded,
+        staleLockTakenOver: false,
+      },
     };
   }
 
@@ -146,28 +116,21 @@ class Recovery {
   async #openFile(listed: ManifestFile): Promise<DataFile> {
     const path = this.#fileSystem.join(this.#directory, dataFileName(listed.id));
     const stat = await this.#fileSystem.stat(path);
-    if (stat === undefined) throw this.#corrupt(path, "it is missing, with all its records");
+    if (stat === undefined) throw unusable(path, "it is missing, with all its records");
     if (stat.size < listed.durableBytes || (listed.isSealed && stat.size > listed.durableBytes)) {
-      throw new BitcaskError({
-        code: "BITCASK_CORRUPT",
-        message:
-          `${path} has ${stat.size} bytes where ${listed.durableBytes} had been stored for good; ` +
-          "it was cut or replaced. Restore it from a copy",
-        file: path,
-        offset: Math.min(stat.size, listed.durableBytes),
-      });
+      const message =
+        `${path} has ${stat.size} bytes where ${listed.durableBytes} had been stored for good; ` +
+        "it was cut or replaced. Restore it from a copy";
+      throw corruption(message, path, Math.min(stat.size, listed.durableBytes));
     }
-    const mode = listed.isSealed || this.#isReadOnly ? "read" : "read-write";
+    const mode = listed.isSealed || this.#options.readOnly ? "read" : "read-write";
     const handle = await this.#fileSystem.open(path, mode);
     try {
       const bytes = Buffer.alloc(DATA_HEADER_BYTES);
       const count = await handle.read(bytes, 0);
       const header = decodeDataFileHeader(bytes.subarray(0, count), path);
       if (header.fileId !== listed.id || header.storeId !== this.#manifest.storeId) {
-        throw this.#corrupt(
-          path,
-          "its header names another file: it was renamed, swapped or copied in",
-        );
+        throw unusable(path, "its header names another file: it was renamed, swapped or copied in");
       }
       const { salt, isMerged } = header;
       const cipher = await this.#keys.cipherOf(header, path);
@@ -186,12 +149,8 @@ class Recovery {
   /** @returns `undefined` when there is no image, or none that is of use */
   async #loadImage(files: readonly DataFile[]): Promise<Loaded | undefined> {
     const path = this.#fileSystem.join(this.#directory, IMAGE_NAME);
-    const image = await openIndexImage(
-      this.#fileSystem,
-      path,
-      this.#manifest,
-      this.#keys.cipherOfStore(this.#manifest.storeId),
-    );
+    const cipher = this.#keys.cipherOfStore(this.#manifest.storeId);
+    const image = await openIndexImage(this.#fileSystem, path, this.#manifest, cipher);
     if (image === undefined) return undefined;
     if (typeof image === "string") return this.#ignoreHint(path, image);
     this.#files.closeLater(image);
@@ -210,14 +169,11 @@ class Recovery {
     const bytes = tailBytes(image.files, files);
     // A crash may leave an outdated image behind, which is no damage.
     if (bytes === Number.POSITIVE_INFINITY) return undefined;
-    const keydir = this.#into.createKeydir();
-    const fault = await image.load(keydir, {
-      clock: this.#into.clock,
-      onProgress: (loadedBytes, totalBytes) => this.#into.onProgress({ loadedBytes, totalBytes }),
-    });
+    const keydir = this.#createKeydir();
+    const fault = await image.load(keydir, this.#options);
     if (fault !== undefined) return this.#ignoreHint(path, fault);
     const keys = keydir.size;
-    const limit = tailLimit(keys, this.#into.minImagedKeys);
+    const limit = tailLimit(keys, this.#options.minImagedKeys);
     if (bytes > limit.bytes) return undefined;
     const tail = new ImageTail(limit.records);
     const scan = await this.#readTail(image, tail);
@@ -271,30 +227,25 @@ class Recovery {
   }
 
   async #loadFiles(files: readonly DataFile[]): Promise<Loaded> {
-    const keydir = this.#into.createKeydir();
+    const keydir = this.#createKeydir();
     const { expiryCorrections } = this.#manifest;
     const loader = new IndexLoader(keydir, (id) => this.#files.get(id), expiryCorrections);
     const totalBytes = files.reduce((sum, { size }) => sum + size, 0);
     let loadedBytes = 0;
     let scan: FileScan | undefined;
     for (const file of files) {
-      const found = await this.#loadFile(loader, file);
+      const handle = this.#files.handleOf(file);
+      const from = await this.#loadHintOf(loader, file);
+      const found = await loadRecords(loader, file, handle, { from, to: file.size }, this.#slices);
+      this.#recordsScanned += found.recordCount;
       if (!file.isSealed) scan = found;
-      else if (!this.#isReadOnly) this.#files.closeIdle(file);
+      else if (!this.#options.readOnly) this.#files.closeIdle(file);
       loadedBytes += file.size;
-      this.#into.onProgress({ loadedBytes, totalBytes });
+      this.#options.onOpenProgress({ loadedBytes, totalBytes });
     }
     await this.#slices.run(loader.finishing());
     const { highestSequence, timeFloorMs } = loader;
     return { keydir, scan, highestSequence, timeFloorMs };
-  }
-
-  async #loadFile(loader: IndexLoader, file: DataFile): Promise<FileScan> {
-    const handle = this.#files.handleOf(file);
-    const from = await this.#loadHintOf(loader, file);
-    const scan = await loadRecords(loader, file, handle, { from, to: file.size }, this.#slices);
-    this.#recordsScanned += scan.recordCount;
-    return scan;
   }
 
   #ignoreHint(file: string, reason: string): undefined {
@@ -305,9 +256,8 @@ class Recovery {
   /** @returns where the records begin that no hint covered */
   async #loadHintOf(loader: IndexLoader, file: DataFile): Promise<number> {
     const path = this.#fileSystem.join(this.#directory, hintFileName(file.id));
-    const { id, salt, cipher } = file;
-    const about = { id, salt, cipher, storeId: this.#manifest.storeId };
-    const hint = await readHintFile(this.#fileSystem, path, about, file.size, this.#slices);
+    const { storeId } = this.#manifest;
+    const hint = await readHintFile(this.#fileSystem, path, file, storeId, this.#slices);
     if (hint === undefined) return DATA_HEADER_BYTES;
     const fault =
       typeof hint === "string" ? hint : await this.#slices.run(loadHint(loader, file, hint));
@@ -320,10 +270,10 @@ class Recovery {
     return hint.coveredBytes;
   }
 
-  async #mendTail(file: DataFile, scan: FileScan): Promise<MendedTail> {
+  async #mendTail(file: DataFile, scan: FileScan): Promise<Partial<OpenReport>> {
     const handle = this.#files.handleOf(file);
     const before = file.size;
-    if (this.#isReadOnly) {
+    if (this.#options.readOnly) {
       // What lies behind may be a write under way.
       file.size = scan.end;
       return {};
@@ -344,13 +294,15 @@ class Recovery {
     return scan.end < before ? { cutZeros: { ...cut, bytes: before - scan.end } } : {};
   }
 
-  #corrupt(path: string, what: string): BitcaskError {
-    return new BitcaskError({
-      code: "BITCASK_CORRUPT",
-      message: `${path} is part of the store but cannot be used: ${what}. Restore it from a copy`,
-      file: path,
-    });
+  #createKeydir(): Keydir {
+    const { random, ordered, maxKeydirBytes } = this.#options;
+    return new Keydir({ random }, { ordered, maxBytes: maxKeydirBytes });
   }
+}
+
+function unusable(path: string, what: string): BitcaskError {
+  const message = `${path} is part of the store but cannot be used: ${what}. Restore it from a copy`;
+  return corruption(message, path);
 }
 
 /**

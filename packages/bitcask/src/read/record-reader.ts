@@ -1,5 +1,7 @@
 /** Point reads: value cache, else keydir and one read of the disk, checked. */
 
+import type { Key } from "../atomic/requests.js";
+import type { Entry } from "../bitcask.js";
 import { toBytes } from "../bytes.js";
 import type { ValueUnpacker } from "../compression/value-packer.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
@@ -20,33 +22,16 @@ import { createLocation, type Location } from "../keydir/location.js";
 import { LOOK_AHEAD_KEYS } from "../keydir/look-ahead.js";
 import type { IdRange } from "../keydir/record-batch.js";
 import type { ReadOptions } from "../options.js";
+import type { StoreParts } from "../store.js";
 import { toBitcaskError } from "../system/io-errors.js";
 import type { StoreTime } from "../time/store-time.js";
 import type { Address, CachedVersion } from "./cache-entries.js";
-import type { FrozenView } from "./frozen-view.js";
 import { MAX_SLAB_RECORD_BYTES, type ReadSlab } from "./read-slab.js";
+import type { FrozenView } from "./scan.js";
 import type { ValueCache } from "./value-cache.js";
 
 /** Records up to this size are read blocking even by asynchronous calls: it is faster than a promise. */
 const BLOCKING_READ_BYTES = 64 * 1024;
-
-export interface FoundValue {
-  readonly value: Uint8Array;
-  readonly expiresAtMs: number | undefined;
-}
-
-type Key = Uint8Array | string;
-
-interface ReaderParts {
-  readonly keydir: Keydir;
-  readonly files: FileSet;
-  readonly time: StoreTime;
-  /** `undefined` for a reader that keeps no values. */
-  readonly cache: ValueCache | undefined;
-  readonly unpacker: ValueUnpacker;
-  readonly slab: ReadSlab;
-  readonly verifyChecksums: boolean;
-}
 
 export class RecordReader {
   readonly #keydir: Keydir;
@@ -58,25 +43,25 @@ export class RecordReader {
   readonly #location = createLocation();
   readonly #header = createRecordHeader();
   readonly #slab: ReadSlab;
-  readonly #parts: ReaderParts;
+  readonly #parts: StoreParts;
   /** `undefined`: reads see the store as it is. */
   readonly #view: FrozenView | undefined;
 
-  constructor(parts: ReaderParts, view?: FrozenView) {
+  constructor(parts: StoreParts, cache: ValueCache | undefined, slab: ReadSlab, view?: FrozenView) {
     this.#parts = parts;
     this.#view = view;
-    this.#slab = parts.slab;
+    this.#slab = slab;
     this.#keydir = parts.keydir;
     this.#files = parts.files;
     this.#time = parts.time;
-    this.#cache = parts.cache;
-    this.#unpacker = parts.unpacker;
-    this.#verifyChecksums = parts.verifyChecksums;
+    this.#cache = cache;
+    this.#unpacker = parts.options.unpacker;
+    this.#verifyChecksums = parts.options.verifyChecksums;
   }
 
   /** A reader of the store as it was. */
   at(view: FrozenView): RecordReader {
-    return new RecordReader(this.#parts, view);
+    return new RecordReader(this.#parts, this.#cache, this.#slab, view);
   }
 
   has(key: Key): boolean {
@@ -146,7 +131,7 @@ export class RecordReader {
     return Promise.all(keys.map(read));
   }
 
-  getEntrySync(key: Key): FoundValue | undefined {
+  getEntrySync(key: Key): Entry | undefined {
     this.#keydir.probe.load(key);
     const location = this.#find();
     if (location === undefined) return undefined;
@@ -154,15 +139,15 @@ export class RecordReader {
     return { value: this.#valueSync(key, location), expiresAtMs };
   }
 
-  async getEntry(key: Key): Promise<FoundValue | undefined> {
+  async getEntry(key: Key): Promise<Entry | undefined> {
     this.#keydir.probe.load(key);
     const location = this.#find();
     if (location === undefined) return undefined;
     const expiresAtMs = this.#time.shown(location.expiresAt);
-    if (location.size <= BLOCKING_READ_BYTES) {
-      return { value: this.#valueSync(key, location), expiresAtMs };
-    }
-    const value = await this.#readRecord(key, location, this.#fileOf(location));
+    const value =
+      location.size <= BLOCKING_READ_BYTES
+        ? this.#valueSync(key, location)
+        : await this.#readRecord(key, location, this.#fileOf(location));
     return { value, expiresAtMs };
   }
 
@@ -244,7 +229,7 @@ export class RecordReader {
     try {
       count = handle.readSync(source.bytes, position, at, at + size);
     } catch (error) {
-      throw readFailure(error, key, location, file);
+      throw failedRead(error, key, location, file);
     }
     return this.#valueOf({ source, at, count }, key, location, file);
   }
@@ -257,7 +242,7 @@ export class RecordReader {
     const handle = this.#files.beginRead(file);
     try {
       const count = await handle.read(source.bytes, kept.position).catch((error: unknown) => {
-        throw readFailure(error, sought, kept, file);
+        throw failedRead(error, sought, kept, file);
       });
       return this.#valueOf({ source, at: 0, count }, sought, kept, file);
     } finally {
@@ -377,7 +362,7 @@ export function isLostValue(error: unknown): error is BitcaskError {
   return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";
 }
 
-function readFailure(
+function failedRead(
   error: unknown,
   key: Key,
   { position }: Readonly<Location>,

@@ -1,24 +1,20 @@
 /** Ordered walks over a frozen view of the store. */
-import { checkOptions, isError } from "@titan/platform";
+import { checkOptions } from "@titan/platform";
+import type { KeyedEntry } from "../bitcask.js";
 import { toBytes } from "../bytes.js";
-import { SCAN_OPTIONS } from "../call-options.js";
+import { SCAN_OPTIONS } from "../call-arguments.js";
+import { rejection } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
+import type { FileView } from "../files/file-set.js";
 import type { CursorOptions, KeyCursor } from "../keydir/key-cursor.js";
+import { MAX_KEY_BYTES } from "../keydir/key-probe.js";
 import { createLocation } from "../keydir/location.js";
+import type { KeydirSnapshot } from "../keydir/snapshot-registry.js";
 import { checkOnDamage, type ScanOptions } from "../options.js";
 import type { Store } from "../store.js";
-import { FrozenView } from "./frozen-view.js";
+import type { StoreTime } from "../time/store-time.js";
 import { isLostValue } from "./record-reader.js";
 
-/** What a walk yields. */
-export interface ScannedEntry {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array;
-  readonly expiresAtMs: number | undefined;
-}
-
-/** No key is longer, so bounds are cut there. */
-const MAX_KEY_BYTES = 131_071;
 const NO_KEY = new Uint8Array(0);
 const END = Symbol("end of the scan");
 export const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
@@ -32,17 +28,14 @@ export function scanEntries(
   store: Store,
   options: ScanOptions = {},
   view?: FrozenView,
-): AsyncIterableIterator<ScannedEntry> {
-  return walkAsync(
-    new Walk(store, options, { hasValues: true, view }),
-    ({ key, location, file }) => {
-      const expiresAtMs = store.now.shown(location.expiresAt);
-      const value = store.reader.readSoon(key, location, file);
-      if (value instanceof Promise)
-        return value.then((bytes) => ({ key, value: bytes, expiresAtMs }));
-      return { key, value, expiresAtMs };
-    },
-  );
+): AsyncIterableIterator<KeyedEntry> {
+  const walk = new Walk(store, options, { hasValues: true, view });
+  return walkAsync(walk, ({ key, location, file }) => {
+    const expiresAtMs = store.time.shown(location.expiresAt);
+    const value = store.reader.readSoon(key, location, file);
+    if (!(value instanceof Promise)) return { key, value, expiresAtMs };
+    return value.then((bytes) => ({ key, value: bytes, expiresAtMs }));
+  });
 }
 
 /** Values of the range, as {@link scanEntries}. */
@@ -69,15 +62,13 @@ export function scanEntriesSync(
   store: Store,
   options: ScanOptions = {},
   view?: FrozenView,
-): IterableIterator<ScannedEntry> {
-  return walkSync(
-    new Walk(store, options, { hasValues: true, view }),
-    ({ key, location, file }) => ({
-      key,
-      value: store.reader.readSync(key, location, file),
-      expiresAtMs: store.now.shown(location.expiresAt),
-    }),
-  );
+): IterableIterator<KeyedEntry> {
+  const walk = new Walk(store, options, { hasValues: true, view });
+  return walkSync(walk, ({ key, location, file }) => ({
+    key,
+    value: store.reader.readSync(key, location, file),
+    expiresAtMs: store.time.shown(location.expiresAt),
+  }));
 }
 
 /** As {@link scanKeys}. */
@@ -115,7 +106,7 @@ function walkAsync<T>(
       );
     } catch (error) {
       walk.end();
-      return Promise.reject(isError(error) ? error : new Error(String(error)));
+      return rejection(error);
     }
   };
   return {
@@ -296,4 +287,43 @@ function toLimit({ limit }: ScanOptions): number {
     throw new RangeError(`limit must be an integer of 0 or more: ${limit}`);
   }
   return limit;
+}
+
+/** The store as it was at one moment: a snapshot of the keydir and the files that it points into. */
+export class FrozenView {
+  readonly snapshot: KeydirSnapshot;
+  readonly #files: FileView;
+  readonly #time: StoreTime;
+  /** Expiry is judged as of one time, so that no key vanishes while the view is open. */
+  readonly #now: number;
+
+  /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` */
+  constructor(parts: Store) {
+    this.snapshot = parts.keydir.snapshot();
+    const files = parts.files.openView();
+    this.#files = files;
+    // Also when the view is given up, or forgotten by its owner and found by the collector.
+    this.snapshot.companion = files;
+    this.#time = parts.time;
+    this.#now = parts.time.now();
+  }
+
+  file(fileId: number): DataFile {
+    return this.#files.get(fileId);
+  }
+
+  /** Whether a key of this expiry was absent when the view was taken. */
+  hasExpired(expiresAt: number): boolean {
+    return expiresAt !== 0 && expiresAt <= this.#now && this.#time.hasExpired(expiresAt);
+  }
+
+  /** For a view of which only keys are read: merges may give the space of its values back. */
+  releaseFiles(): void {
+    this.#files.release();
+  }
+
+  /** Idempotent. */
+  release(): void {
+    this.snapshot.release();
+  }
 }

@@ -1,12 +1,18 @@
 import type { KeyedEntry } from "../bitcask.js";
 import { checkKey } from "../bytes.js";
-import { toOnDamage } from "../call-options.js";
-import { type ReadOptions, type ScanOptions } from "../options.js";
-import { rejection } from "../rejection.js";
+import { toOnDamage } from "../call-arguments.js";
+import { rejection } from "../errors.js";
+import type { ReadOptions, ScanOptions } from "../options.js";
 import type { Store } from "../store.js";
-import { FrozenView } from "./frozen-view.js";
 import type { RecordReader } from "./record-reader.js";
-import { scanEntries, scanEntriesSync, scanKeys, scanKeysSync, scanValues } from "./scan.js";
+import {
+  FrozenView,
+  scanEntries,
+  scanEntriesSync,
+  scanKeys,
+  scanKeysSync,
+  scanValues,
+} from "./scan.js";
 
 /**
  * Says that the snapshot serves one scan only: when too many are open, it may be ended once it has

@@ -6,6 +6,7 @@ import { turnOfEventLoop } from "@titan/platform";
 import type { FileSet } from "../files/file-set.js";
 import type { Keydir } from "../keydir/keydir.js";
 import type { Clock } from "../ports.js";
+import type { StoreParts } from "../store.js";
 import type { StoreTime } from "./store-time.js";
 
 /** Between two sweeps: it looks at every expiry there is, and keys that expire together go together. */
@@ -32,15 +33,11 @@ export class ExpirySweep {
   #running: Promise<void> | undefined;
   #isStopped = false;
 
-  constructor(
-    parts: { readonly keydir: Keydir; readonly files: FileSet; readonly time: StoreTime },
-    clock: Clock,
-    onSwept: () => void,
-  ) {
+  constructor(parts: StoreParts, onSwept: () => void) {
     this.#keydir = parts.keydir;
     this.#files = parts.files;
     this.#time = parts.time;
-    this.#clock = clock;
+    this.#clock = parts.options.clock;
     this.#onSwept = onSwept;
   }
 

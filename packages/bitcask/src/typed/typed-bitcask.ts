@@ -4,10 +4,10 @@ import type { Changes } from "../atomic/changes.js";
 import type { Key, StoredEntry, WriteOperation } from "../atomic/requests.js";
 import type { Bitcask, Entry } from "../bitcask.js";
 import { toBytes } from "../bytes.js";
+import { rejection } from "../errors.js";
 import type { CheckpointReport } from "../maintenance/checkpoint.js";
 import type { MergeOptions, MergeResult } from "../merge/merge.js";
 import type { PutOptions, ReadOptions, ScanOptions, WriteOptions } from "../options.js";
-import { rejection } from "../rejection.js";
 import type { BitcaskStats } from "../stats.js";
 import { type Coding, createCoding, type ViewOptions } from "./coding.js";
 import type { CreateView } from "./signatures.js";
@@ -40,7 +40,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
     this.view = viewsOf(raw, changes, coding.options);
     this.#changes = changes;
     this.#coding = coding;
-    this.#reads = new TypedReads(raw, coding, changes.store.now);
+    this.#reads = new TypedReads(raw, coding, changes.store.time);
     this.#isView = role === "view";
   }
 
@@ -106,7 +106,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
 
   /** The store as it is now, for reads that must fit together. It has to be released. */
   snapshot(): TypedSnapshot<V, K> {
-    return new TypedSnapshot(this.raw.snapshot(), this.#coding, this.#changes.store.now);
+    return new TypedSnapshot(this.raw.snapshot(), this.#coding, this.#changes.store.time);
   }
 
   /** Stores `value` under `key`; see {@link Bitcask.put}. */
@@ -168,7 +168,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
   #toEntry(key: Key, found: Entry | undefined): StoredEntry<V, K> | undefined {
     if (found === undefined) return undefined;
     const entry = { ...found, key: new Uint8Array(toBytes(key, "key")) };
-    return toStoredEntry(entry, this.#coding, this.#changes.store.now);
+    return toStoredEntry(entry, this.#coding, this.#changes.store.time);
   }
 }
 

@@ -5,25 +5,30 @@
  * A rotation syncs the old file, creates the new one, and takes effect when the manifest names it:
  * records only ever go to a file that a durable manifest names.
  */
-import { reasonOf } from "@titan/platform";
 import type { KeyRing } from "../encryption/key-ring.js";
-import { BitcaskError } from "../errors.js";
+import type { BitcaskError } from "../errors.js";
 import { DataFile, dataFileName } from "../files/data-file.js";
-import { DiskRoom, type DiskRoomDependencies } from "../files/disk-room.js";
-import { withRotation, withTime } from "../files/store-files.js";
+import { DiskRoom } from "../files/disk-room.js";
+import type { FileSet } from "../files/file-set.js";
+import { writeFailure } from "../files/io-failures.js";
+import { type ManifestStore, withFiles, withProgress } from "../files/manifest-store.js";
 import { DATA_HEADER_BYTES, encodeDataFileHeader } from "../format/data-file-header.js";
 import type { Health } from "../health.js";
-import type { FileHandle, Random } from "../ports.js";
-import { isOutOfSpace, isShortage, toBitcaskError } from "../system/io-errors.js";
+import type { ResolvedOptions } from "../options.js";
+import type { FileHandle } from "../ports.js";
+import { isOutOfSpace, isShortage } from "../system/io-errors.js";
 import type { StoreTime } from "../time/store-time.js";
-import { FileReserve } from "./file-reserve.js";
 import type { RecordBuffer } from "./record-buffer.js";
 
 /** Bytes that the active file grows by between two looks at the disk, at least. */
 const LEAST_LOOK_BYTES = 256 * 1024;
 
-export interface ActiveLogDependencies extends DiskRoomDependencies {
-  readonly random: Random;
+/** The parts of a store that its log needs. */
+export interface LogParts {
+  readonly directory: string;
+  readonly options: ResolvedOptions;
+  readonly files: FileSet;
+  readonly manifest: ManifestStore;
   readonly health: Health;
   readonly time: StoreTime;
   readonly keys: KeyRing;
@@ -32,7 +37,7 @@ export interface ActiveLogDependencies extends DiskRoomDependencies {
 export type NextSync = "none" | "blocking" | "pooled";
 
 export class ActiveLog {
-  readonly #dependencies: ActiveLogDependencies;
+  readonly #parts: LogParts;
   #activeFile: DataFile | undefined;
   /** Of the next record. Sequence numbers of refused writes are used again. */
   #nextSequence: number;
@@ -54,19 +59,17 @@ export class ActiveLog {
   onSealed: ((file: DataFile) => void) | undefined;
 
   constructor(
-    dependencies: ActiveLogDependencies,
-    state: {
-      readonly active: DataFile | undefined;
-      readonly nextSequence: number;
-      readonly nextFileId: number;
-    },
+    parts: LogParts,
+    active: DataFile | undefined,
+    nextSequence: number,
+    nextFileId: number,
   ) {
-    this.#dependencies = dependencies;
-    this.#reserve = new FileReserve(dependencies.dataFileMaxBytes);
-    this.disk = new DiskRoom(dependencies, () => this.file.size);
-    this.#activeFile = state.active;
-    this.#nextSequence = state.nextSequence;
-    this.#nextFileId = state.nextFileId;
+    this.#parts = parts;
+    this.#reserve = new FileReserve(parts.options.dataFileMaxBytes);
+    this.disk = new DiskRoom(parts, () => this.file.size);
+    this.#activeFile = active;
+    this.#nextSequence = nextSequence;
+    this.#nextFileId = nextFileId;
   }
 
   /** The file that takes writes. */
@@ -98,7 +101,7 @@ export class ActiveLog {
   isTooFullFor(bytes: number): boolean {
     const { size } = this.file;
     const isCrowded = size >= this.disk.crowdedAt;
-    return this.hasRecords && (isCrowded || size + bytes > this.#dependencies.dataFileMaxBytes);
+    return this.hasRecords && (isCrowded || size + bytes > this.#parts.options.dataFileMaxBytes);
   }
 
   get hasRecords(): boolean {
@@ -202,7 +205,7 @@ export class ActiveLog {
     try {
       await this.#handle.truncate(file.size);
     } catch (error) {
-      throw this.#poison("BITCASK_WRITE_FAILED", "cut", error);
+      throw this.#parts.health.poisonByIo("BITCASK_WRITE_FAILED", "cut", file.path, error);
     }
     // Until the cut is durable, a crash could bring pieces of refused records back.
     try {
@@ -220,25 +223,20 @@ export class ActiveLog {
    *   after any other failure the store is poisoned
    */
   async rotate(): Promise<void> {
-    const { files, manifest, time } = this.#dependencies;
+    const { files, manifest, time } = this.#parts;
     const before = this.#activeFile;
     this.disk.crowdedAt = Number.POSITIVE_INFINITY;
     if (before !== undefined) await this.trim();
     const created = await manifest.spare.spend(() => this.#createFile());
     try {
       await manifest.replace((current) => ({
-        ...withTime(current, time),
-        nextFileId: Math.max(this.#nextFileId, current.nextFileId),
-        nextSequence: this.#nextSequence,
-        files: withRotation(current.files, before, created),
+        ...withProgress(current, time, this),
+        files: withFiles(current.files, before ? [before, created] : [created], before),
       }));
     } catch (error) {
       // Poisoned: the manifest on disk may name the new file, so it stays.
-      if (this.#dependencies.health.isPoisoned) {
-        await created.handle?.close();
-      } else {
-        await this.#discard(created);
-      }
+      if (this.#parts.health.isPoisoned) await created.handle?.close();
+      else await this.#discard(created);
       throw error;
     }
     // Not before: what counts as sealed may be merged away, and a rotation that fails leaves the
@@ -253,7 +251,7 @@ export class ActiveLog {
   }
 
   get #handle(): FileHandle {
-    return this.#dependencies.files.handleOf(this.file);
+    return this.#parts.files.handleOf(this.file);
   }
 
   #advance(bytes: number, recordCount: number): void {
@@ -269,7 +267,8 @@ export class ActiveLog {
   }
 
   async #createFile(): Promise<DataFile> {
-    const { fileSystem, directory, random, manifest, time, keys } = this.#dependencies;
+    const { options, directory, manifest, time, keys } = this.#parts;
+    const { fileSystem, random } = options;
     const id = this.takeFileId();
     const path = fileSystem.join(directory, dataFileName(id));
     const salt = random.nextInt(2 ** 32);
@@ -284,13 +283,13 @@ export class ActiveLog {
       await file.handle.write(encodeDataFileHeader(header, cipher), 0);
     } catch (error) {
       await this.#discard(file);
-      throw this.#refusalOrPoison(error, path);
+      throw this.#writeFailure(error, "create", path);
     }
     try {
       await file.handle.sync();
     } catch (error) {
       await this.#discard(file);
-      throw this.#poison("BITCASK_SYNC_FAILED", "sync", error, path);
+      throw this.#parts.health.poisonByIo("BITCASK_SYNC_FAILED", "sync", path, error);
     }
     return file;
   }
@@ -298,27 +297,13 @@ export class ActiveLog {
   /** Drops a file that no manifest names. What is left of it, the next open removes. */
   async #discard(file: DataFile): Promise<void> {
     await file.handle?.close().catch(() => undefined);
-    await this.#dependencies.fileSystem.unlink(file.path).catch(() => undefined);
+    await this.#parts.options.fileSystem.unlink(file.path).catch(() => undefined);
   }
 
-  #refusalOrPoison(error: unknown, path: string): BitcaskError {
-    if (!isShortage(error)) return this.#poison("BITCASK_WRITE_FAILED", "create", error, path);
-    return toBitcaskError(error, {
-      action: "create",
-      file: path,
-      otherwise: "BITCASK_WRITE_FAILED",
-      outcome: "not-applied",
-    });
-  }
-
-  #writeFailure(error: unknown): BitcaskError {
-    if (!isShortage(error)) return this.#poison("BITCASK_WRITE_FAILED", "write to", error);
-    return toBitcaskError(error, {
-      action: "write to",
-      file: this.file.path,
-      otherwise: "BITCASK_WRITE_FAILED",
-      outcome: "not-applied",
-    });
+  /** A shortage of space or descriptors refuses the write; any other failure poisons the store. */
+  #writeFailure(error: unknown, action = "write to", path = this.file.path): BitcaskError {
+    if (isShortage(error)) return writeFailure(error, action, path, "not-applied");
+    return this.#parts.health.poisonByIo("BITCASK_WRITE_FAILED", action, path, error);
   }
 
   /**
@@ -328,23 +313,65 @@ export class ActiveLog {
   #syncFailure(error: unknown, from?: number): BitcaskError {
     const { file } = this;
     if (!isOutOfSpace(error) || from !== file.durableSize) {
-      return this.#poison("BITCASK_SYNC_FAILED", "sync", error);
+      return this.#parts.health.poisonByIo("BITCASK_SYNC_FAILED", "sync", file.path, error);
     }
     file.size = from;
     this.#nextSequence = this.#sealedSequence;
     return this.#writeFailure(error);
   }
+}
 
-  #poison(
-    code: "BITCASK_SYNC_FAILED" | "BITCASK_WRITE_FAILED",
-    action: string,
-    cause: unknown,
-    file = this.file.path,
-  ): BitcaskError {
-    const reason = reasonOf(cause);
-    const message = `cannot ${action} ${file}: ${reason}`;
-    return this.#dependencies.health.poison(
-      new BitcaskError({ code, message, file, cause, outcome: "unknown" }),
+/** Larger groups take as long to sync without. */
+const MAX_GROUP_BYTES = 96 * 1024;
+/** A reserve is as large as the file, within these bounds: a small store stays small. */
+const LEAST_BYTES = 16 * 1024;
+const MOST_BYTES = 512 * 1024;
+/** After the disk was full, so many bytes are written before the next attempt. */
+const BYTES_AFTER_SHORTAGE = 1024 * 1024;
+
+let zeros: Uint8Array | undefined;
+
+/**
+ * Zeros ahead of the log's end. An fdatasync of bytes that lie in blocks the file has already need not
+ * write the file's size and block list, which makes a small durable write a third cheaper. The zeros
+ * are written by the groups themselves, some ahead each time; what is left of them is cut off when the
+ * file is sealed or the store closed.
+ */
+class FileReserve {
+  readonly #dataFileMaxBytes: number;
+  #shortOfSpace: { readonly file: DataFile; readonly size: number } | undefined;
+
+  constructor(dataFileMaxBytes: number) {
+    this.#dataFileMaxBytes = dataFileMaxBytes;
+  }
+
+  /** Whether a group that ends at `end` and is synced at once should write zeros behind itself. */
+  isWanted(file: DataFile, groupBytes: number, end: number): boolean {
+    if (groupBytes > MAX_GROUP_BYTES || end <= file.reservedSize) return false;
+    const shortOfSpace = this.#shortOfSpace;
+    if (shortOfSpace?.file !== file) return true;
+    return end >= shortOfSpace.size + BYTES_AFTER_SHORTAGE;
+  }
+
+  /**
+   * Writes zeros from `end` on. Want of space is no failure: the group itself is written.
+   * @throws the operating system's error, for any other reason
+   */
+  extend(file: DataFile, handle: FileHandle, end: number): void {
+    const bytes = Math.min(
+      Math.max(LEAST_BYTES, Math.min(end, MOST_BYTES)),
+      this.#dataFileMaxBytes - end,
     );
+    if (bytes <= 0) return;
+    zeros ??= new Uint8Array(MOST_BYTES);
+    // Before it is tried: a failure may have written some.
+    file.reservedSize = end + bytes;
+    try {
+      handle.writeSync(zeros.subarray(0, bytes), end);
+      this.#shortOfSpace = undefined;
+    } catch (error) {
+      if (!isShortage(error)) throw error;
+      this.#shortOfSpace = { file, size: end };
+    }
   }
 }

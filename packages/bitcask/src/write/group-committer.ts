@@ -11,9 +11,8 @@ import type { Clock } from "../ports.js";
 import { isFileTooLarge, isOutOfSpace } from "../system/io-errors.js";
 import type { ActiveLog, NextSync } from "./active-log.js";
 import type { WriteApplier } from "./write-applier.js";
-import type { WriteCohort } from "./write-cohort.js";
+import type { WriteCohort, WriteSegment } from "./write-backlog.js";
 import { WritePace } from "./write-pace.js";
-import type { WriteSegment } from "./write-segment.js";
 
 /** Larger writes are left to the thread pool, even when only their sync is. */
 const MAX_BLOCKING_WRITE_BYTES = 1024 * 1024;

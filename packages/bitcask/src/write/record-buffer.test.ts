@@ -9,8 +9,9 @@ import {
   writeRecord,
 } from "../format/record-format.js";
 import { SeededRandom } from "../testing/index.js";
-import { PLAIN_RECORDS, RecordBuffer } from "./record-buffer.js";
+import { RecordBuffer } from "./record-buffer.js";
 
+const PLAIN_RECORDS = { packer: undefined, isEncrypted: false };
 const TEXTS = ["a", "sixteen bytes ok", "schlüssel", "鍵🔑", "x".repeat(49), "ü".repeat(49), ""];
 
 test("records are, byte for byte, those of the plain encoder, whatever keys and values are made of", () => {

@@ -6,7 +6,7 @@
 
 import { toBytes } from "../bytes.js";
 import type { ValuePacker } from "../compression/value-packer.js";
-import type { FileCipher } from "../encryption/file-cipher.js";
+import type { DataFile } from "../files/data-file.js";
 import { ByteView } from "../format/byte-view.js";
 import { crc32Of } from "../format/crc32.js";
 import {
@@ -23,6 +23,7 @@ import {
   TAG_BYTES,
   TOMBSTONE,
 } from "../format/record-format.js";
+import type { QueuedRecord } from "./write-backlog.js";
 
 const TWO_32 = 2 ** 32;
 /** Longer strings are left to the platform's encoder, which is slow to start and then fast. */
@@ -33,8 +34,6 @@ export interface RecordEncoding {
   readonly packer: ValuePacker | undefined;
   readonly isEncrypted: boolean;
 }
-
-export const PLAIN_RECORDS: RecordEncoding = { packer: undefined, isEncrypted: false };
 
 export class RecordBuffer {
   #memory: ByteView;
@@ -73,7 +72,7 @@ export class RecordBuffer {
     expiresAt: number,
     batchFlags: number,
   ): void {
-    const packed = this.#packer && value !== undefined ? this.#pack(value) : undefined;
+    const packed = value === undefined ? undefined : this.#packer?.pack(toBytes(value, "value"));
     const stored = packed ?? value;
     this.#reserve(
       RECORD_HEADER_BYTES + EXPIRY_BYTES + SEAL_BYTES + mostBytes(key) + mostBytes(stored),
@@ -146,10 +145,6 @@ export class RecordBuffer {
     if (this.#ciphertext && this.#ciphertext.bytes.length > keepBytes) this.#ciphertext = undefined;
   }
 
-  #pack(value: Uint8Array | string): Uint8Array | undefined {
-    return this.#packer?.pack(toBytes(value, "value"));
-  }
-
   /** Seals a copy: the index is filled from the records in the clear. */
   #encrypt({ cipher, salt }: SealedFor, at: number, end: number): void {
     if (cipher === undefined) throw new Error("assertion: encrypted records in a plain file");
@@ -203,13 +198,8 @@ export class RecordBuffer {
   }
 }
 
-/** The file that records will lie in: its salt, how much of it is written and durable, and its cipher. */
-export interface SealedFor {
-  readonly salt: number;
-  readonly size: number;
-  readonly durableSize: number;
-  readonly cipher: FileCipher | undefined;
-}
+/** The data file that records will be appended to. */
+type SealedFor = Pick<DataFile, "salt" | "size" | "durableSize" | "cipher">;
 
 /** Most bytes that the input can take up: a UTF-16 unit becomes three bytes at most. */
 export function mostBytes(input: Uint8Array | string | undefined): number {
@@ -218,13 +208,7 @@ export function mostBytes(input: Uint8Array | string | undefined): number {
 }
 
 /** Size on disk of records of their own, before they are compressed or encrypted. */
-export function plainBytes(
-  records: Iterable<{
-    readonly key: Uint8Array | string;
-    readonly value: Uint8Array | string | undefined;
-    readonly expiresAt: number;
-  }>,
-): number {
+export function plainBytes(records: readonly QueuedRecord[]): number {
   let bytes = 0;
   for (const { key, value, expiresAt } of records) {
     bytes += RECORD_HEADER_BYTES + (expiresAt === 0 ? 0 : EXPIRY_BYTES) + Buffer.byteLength(key);

@@ -5,12 +5,11 @@
  * calls, which the write queue counts. Syncs hold no bytes, and those next to each other share a place.
  */
 import { toBytes } from "../bytes.js";
-import { BitcaskError } from "../errors.js";
+import { notApplied } from "../errors.js";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "../format/record-format.js";
 import type { SyncMode } from "../options.js";
 import { mostBytes } from "./record-buffer.js";
-import type { CohortKind } from "./write-cohort.js";
-import type { QueuedRecord } from "./write-segment.js";
+import type { CohortKind, QueuedRecord } from "./write-backlog.js";
 
 /** What a call may take up: bytes at most, strings not being encoded yet; of puts, keys and their bytes. */
 export interface WriteSize {
@@ -72,8 +71,10 @@ export class WaitingCalls {
 
   #push(call: Omit<WaitingCall, "answer" | "resolve" | "reject">): Promise<unknown> {
     const { bytes } = call.size;
-    if (bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.#maxBytes)
-      throw this.#overloaded();
+    if (bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.#maxBytes) {
+      const message = `${this.bytes} bytes of writes wait outside (maxWaitingBytes); await earlier ones`;
+      throw notApplied("BITCASK_OVERLOADED", message);
+    }
     let resolve!: WaitingCall["resolve"];
     let reject!: WaitingCall["reject"];
     const answer = new Promise<unknown>((...settlers) => {
@@ -102,14 +103,6 @@ export class WaitingCalls {
     this.#calls = [];
     this.bytes = 0;
     return calls;
-  }
-
-  #overloaded(): BitcaskError {
-    return new BitcaskError({
-      code: "BITCASK_OVERLOADED",
-      message: `${this.bytes} bytes of writes wait outside (maxWaitingBytes); await earlier ones`,
-      outcome: "not-applied",
-    });
   }
 }
 

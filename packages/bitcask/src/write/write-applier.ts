@@ -52,9 +52,7 @@ export class WriteApplier {
 
   /** Puts the expiries right that are in the keydir, and those that are still to come there. */
   correctExpiries(correction: ExpiryCorrection): void {
-    const keydir = this.#keydir;
-    const cache = this.#cache;
-    for (const _ of keydir.expiries.correct(correction, (probe) => cache?.drop(probe)));
+    for (const _ of this.#keydir.expiries.correct(correction, (probe) => this.#cache?.drop(probe)));
     this.#corrections = withCorrection(this.#corrections, correction);
   }
 

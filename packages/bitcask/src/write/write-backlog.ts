@@ -3,19 +3,23 @@
  * of what they hold.
  */
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
-import { CONTROL } from "../format/record-format.js";
-import { encodeTimeFloor } from "../open/file-loader.js";
+import { BATCH_END, BATCH_PART, CONTROL, encodeTimeFloor } from "../format/record-format.js";
 import type { ResolvedOptions, SyncMode } from "../options.js";
-import type { RecordBuffer, RecordEncoding } from "./record-buffer.js";
-import { type CohortKind, WriteCohort } from "./write-cohort.js";
-import { type QueuedRecord, WriteSegment } from "./write-segment.js";
+import type { ActiveLog } from "./active-log.js";
+import { RecordBuffer, type RecordEncoding } from "./record-buffer.js";
+import type { WriteSize } from "./waiting-calls.js";
 
 const NO_KEY = new Uint8Array(0);
 /** Segments kept for the next writes: one being filled, one on its way to disk. */
 const MAX_SPARES = 2;
+/** Size at which a segment takes no further write. Some megabytes keep writes large. */
+const SEGMENT_BYTES = 4 * 1024 * 1024;
+const FIRST_BUFFER_BYTES = 16 * 1024;
+/** Most calls in a cohort, so that one promise does not wake too many at once. */
+const MAX_COHORT_CALLS = 256;
 
 export class WriteBacklog {
-  readonly #log: { readonly file: { readonly size: number } };
+  readonly #log: ActiveLog;
   readonly #dataFileMaxBytes: number;
   readonly #encoding: RecordEncoding;
   /** In order; the last takes new writes, until a group has taken some of it. */
@@ -29,11 +33,7 @@ export class WriteBacklog {
   /** Told of each cohort that leaves, while its records can still be read. */
   onLeaving: ((cohort: WriteCohort, isApplied: boolean) => void) | undefined;
 
-  /** @param log of which `file` is the one that takes the next record */
-  constructor(
-    log: { readonly file: { readonly size: number } },
-    options: Pick<ResolvedOptions, "dataFileMaxBytes" | "encoding">,
-  ) {
+  constructor(log: ActiveLog, options: ResolvedOptions) {
     this.#log = log;
     this.#dataFileMaxBytes = options.dataFileMaxBytes;
     this.#encoding = options.encoding;
@@ -61,7 +61,6 @@ export class WriteBacklog {
 
   /**
    * Takes a call's records.
-   * @param fresh of puts among them: how many, and the bytes of their keys
    * @returns the answer, shared by the calls of a cohort
    * @throws BitcaskError `BITCASK_INVALID_STRING`; nothing has changed
    */
@@ -69,7 +68,7 @@ export class WriteBacklog {
     kind: CohortKind,
     sync: SyncMode,
     records: readonly QueuedRecord[],
-    fresh: { readonly keys: number; readonly keyBytes: number },
+    size: WriteSize,
   ): Promise<unknown> {
     const segment = this.#openSegment();
     // Syncs next to each other are one, so that any number of them takes up one place.
@@ -77,7 +76,7 @@ export class WriteBacklog {
     const start = segment.records.length;
     segment.write(records);
     const cohort = this.#cohortOf(segment, start, kind, sync);
-    cohort.add(segment.records.length, fresh.keys, fresh.keyBytes);
+    cohort.add(segment.records.length, size.keys, size.keyBytes);
     return cohort.promise;
   }
 
@@ -116,20 +115,16 @@ export class WriteBacklog {
     const segment = this.#openSegment();
     const start = segment.records.length;
     segment.records.append(NO_KEY, encodeTimeFloor(floor), 0, CONTROL);
-    const end = segment.records.length;
-    this.#plan(end - start);
-    const cohort = new WriteCohort("control", sync, start);
-    cohort.add(end, 0, 0);
-    segment.cohorts.push(cohort);
-    this.calls += 1;
-    this.bytes += end - start;
+    const cohort = this.#cohortOf(segment, start, "control", sync);
+    cohort.add(segment.records.length, 0, 0);
     return cohort.promise;
   }
 
   /** Takes a cohort of syncs that {@link WriteBacklog.drain} gave out. */
   addAgain(sync: WriteCohort): void {
     const segment = this.#openSegment();
-    sync.moveTo(segment.records.length);
+    sync.start = segment.records.length;
+    sync.end = sync.start;
     segment.cohorts.push(sync);
     this.calls += sync.calls;
   }
@@ -182,5 +177,136 @@ export class WriteBacklog {
     const segment = this.#spares.pop() ?? new WriteSegment(this.#encoding);
     this.#segments.push(segment);
     return segment;
+  }
+}
+
+/** A put, or a delete when `value` is `undefined`. `expiresAt` in ms, 0 for never. */
+export interface QueuedRecord {
+  readonly key: Uint8Array | string;
+  readonly value: Uint8Array | string | undefined;
+  readonly expiresAt: number;
+}
+
+/**
+ * Encoded records waiting to be written, in one contiguous buffer, with the calls that wait for them.
+ * A group commit writes a run of cohorts of one segment in one go.
+ */
+export class WriteSegment {
+  readonly records: RecordBuffer;
+  /** In the order of the calls. Invariant: each begins where the one before ends. */
+  cohorts: WriteCohort[] = [];
+  /** Index of the first cohort that has not been taken by a group. */
+  taken = 0;
+  /** How many cohorts have been answered. Invariant: answered <= taken. */
+  answered = 0;
+
+  constructor(encoding: RecordEncoding) {
+    this.records = new RecordBuffer(FIRST_BUFFER_BYTES, SEGMENT_BYTES, encoding);
+  }
+
+  get isFull(): boolean {
+    return this.records.length >= SEGMENT_BYTES;
+  }
+
+  /** Whether groups have taken all cohorts. */
+  get isTaken(): boolean {
+    return this.taken === this.cohorts.length;
+  }
+
+  /** The cohort that the next call may join. */
+  get lastCohort(): WriteCohort | undefined {
+    return this.cohorts.at(-1);
+  }
+
+  /**
+   * Encodes the records behind the others; two or more are a batch.
+   * @throws BitcaskError `BITCASK_INVALID_STRING`; the segment is then as it was
+   */
+  write(records: readonly QueuedRecord[]): void {
+    const { length } = this.records;
+    const last = records.length - 1;
+    try {
+      for (let index = 0; index <= last; index++) {
+        const { key, value, expiresAt } = records[index] as QueuedRecord;
+        const flags = last === 0 ? 0 : index < last ? BATCH_PART : BATCH_END;
+        this.records.append(key, value, expiresAt, flags);
+      }
+    } catch (error) {
+      this.records.length = length;
+      throw error;
+    }
+  }
+
+  /** Makes the segment as new; keeps a buffer of moderate size. */
+  reset(): void {
+    this.records.clear(2 * SEGMENT_BYTES);
+    this.cohorts = [];
+    this.taken = 0;
+    this.answered = 0;
+  }
+}
+
+export type CohortKind = "write" | "delete" | "sync" | "control";
+
+/**
+ * Writes that stand next to each other in the queue and are answered together. Puts and batches that
+ * ask for the same durability share one cohort, and with it one promise: what is woken at the same
+ * moment with the same news needs no promise, no resolver and no book-keeping object of its own.
+ * A delete has an answer of its own, so it is a cohort by itself.
+ */
+export class WriteCohort {
+  readonly kind: CohortKind;
+  readonly sync: SyncMode;
+  /** The records lie in `[start, end)` of the segment's buffer. */
+  start: number;
+  end: number;
+  /** How many calls wait for the answer. */
+  calls = 0;
+  /** Records that may bring a fresh key, and the bytes of their keys. */
+  keys = 0;
+  keyBytes = 0;
+  /** Of a delete that has been applied: whether the key was there. */
+  existed = false;
+  isRefused = false;
+  readonly promise: Promise<unknown>;
+  #resolve!: (answer: boolean | undefined) => void;
+  #refuse!: (error: unknown) => void;
+
+  constructor(kind: CohortKind, sync: SyncMode, start: number) {
+    this.kind = kind;
+    this.sync = sync;
+    this.start = start;
+    this.end = start;
+    this.promise = new Promise((resolve, reject) => {
+      this.#resolve = resolve;
+      this.#refuse = reject;
+    });
+  }
+
+  /** Whether a call of this kind may be answered with those that are in already. */
+  takes(kind: CohortKind, sync: SyncMode): boolean {
+    const isShared = kind === "write" && kind === this.kind && sync === this.sync;
+    return isShared && this.calls < MAX_COHORT_CALLS;
+  }
+
+  /** Adds a call whose records end at `end`. */
+  add(end: number, keys: number, keyBytes: number): void {
+    this.end = end;
+    this.calls += 1;
+    this.keys += keys;
+    this.keyBytes += keyBytes;
+  }
+
+  get bytes(): number {
+    return this.end - this.start;
+  }
+
+  answer(): void {
+    this.#resolve(this.kind === "delete" ? this.existed : undefined);
+  }
+
+  reject(error: unknown): void {
+    this.isRefused = true;
+    this.#refuse(error);
   }
 }

@@ -19,14 +19,6 @@ const CALL_MS = 0.001;
 /** Of fewer, the processor is done before the thread pool has begun. */
 const LEAST_OVERLAPPED_CALLS = 512;
 
-/** What groups of writes may have to wait for. */
-export interface WriteBrake {
-  /** Whether a group has to have ended before the next is begun. */
-  readonly isOn: boolean;
-  /** Told how much was written. @returns a promise when the next group has to wait for it */
-  wrote(bytes: number): Promise<void> | undefined;
-}
-
 export class WritePace {
   readonly #clock: Clock;
   #blockedMs = 0;

@@ -10,13 +10,13 @@
  * Syncs are not, and need not be: those that no write comes between are one.
  */
 
-import { type BitcaskError, notApplied } from "../errors.js";
+import { type BitcaskError, notApplied, rejection, storeClosed } from "../errors.js";
 import type { Health } from "../health.js";
-import { IndexRoom } from "../index-room.js";
 import type { Keydir } from "../keydir/keydir.js";
+import type { MergeBrake } from "../merge/merge-brake.js";
 import type { ResolvedOptions, SyncMode } from "../options.js";
-import { rejection } from "../rejection.js";
-import type { StoreTime } from "../time/store-time.js";
+import type { StoreParts } from "../store.js";
+import { FLOOR_DELAY_MS, type StoreTime } from "../time/store-time.js";
 import type { ActiveLog } from "./active-log.js";
 import { GroupCommitter } from "./group-committer.js";
 import { mostBytes } from "./record-buffer.js";
@@ -28,20 +28,13 @@ import {
   type WriteSize,
 } from "./waiting-calls.js";
 import type { WriteApplier } from "./write-applier.js";
-import { WriteBacklog } from "./write-backlog.js";
-import type { CohortKind, WriteCohort } from "./write-cohort.js";
-import type { WriteBrake } from "./write-pace.js";
-import type { QueuedRecord, WriteSegment } from "./write-segment.js";
-import { WriteTimers } from "./write-timers.js";
-
-export interface WriteQueueDependencies {
-  readonly log: ActiveLog;
-  readonly applier: WriteApplier;
-  readonly keydir: Keydir;
-  readonly time: StoreTime;
-  readonly health: Health;
-  readonly options: ResolvedOptions;
-}
+import {
+  type CohortKind,
+  type QueuedRecord,
+  WriteBacklog,
+  type WriteCohort,
+  type WriteSegment,
+} from "./write-backlog.js";
 
 const NO_RECORDS: readonly QueuedRecord[] = [];
 const SETTLED = Promise.resolve();
@@ -58,34 +51,36 @@ export class WriteQueue {
   readonly #waiting: WaitingCalls;
   #isPumping = false;
   #isStopped = false;
-  readonly #timers: WriteTimers;
+  #cancelTimedSync: (() => void) | undefined;
+  /** When the timed sync is due, by the monotonic clock. */
+  #syncDueMs = 0;
+  #cancelFloorTimer: (() => void) | undefined;
   /** Returns nothing: waiting for a promise that it returned would take three more. */
   readonly #begin = (): void => {
     void this.#pump();
   };
 
-  readonly #indexRoom: IndexRoom;
+  /** Room in the keydir that is reserved for the keys of unanswered puts. */
+  #reservedKeys = 0;
+  #reservedKeyBytes = 0;
   /** Those who wait for the log to be free. */
   #idleWaiters: (() => void)[] = [];
 
   /** Slows writers down. */
-  brake: WriteBrake | undefined;
+  brake: MergeBrake | undefined;
 
-  constructor(dependencies: WriteQueueDependencies) {
-    this.#log = dependencies.log;
-    this.#keydir = dependencies.keydir;
-    this.#time = dependencies.time;
-    this.#health = dependencies.health;
-    this.#options = dependencies.options;
-    this.#indexRoom = new IndexRoom(this.#keydir);
-    this.backlog = new WriteBacklog(this.#log, this.#options);
-    this.#waiting = new WaitingCalls(this.#options.maxWaitingBytes);
-    this.#timers = new WriteTimers(this.#options.clock, this.#options.syncIntervalMs);
-    const { log, applier, health, options } = dependencies;
+  constructor({ log, keydir, time, health, options }: StoreParts, applier: WriteApplier) {
+    this.#log = log;
+    this.#keydir = keydir;
+    this.#time = time;
+    this.#health = health;
+    this.#options = options;
+    this.backlog = new WriteBacklog(log, options);
+    this.#waiting = new WaitingCalls(options.maxWaitingBytes);
     this.#committer = new GroupCommitter(log, applier, health, options.clock);
     this.#committer.nextSegment = () => (this.brake?.isOn ? undefined : this.#nextSegment());
     this.#committer.onAnswered = (cohort) => this.#answered(cohort);
-    this.#committer.onRefused = (error) => this.#refuseFollowers(error);
+    this.#committer.onRefused = (error) => this.#refuseQueued(error);
     this.#committer.onTimedWrite = () => this.#scheduleSync();
     this.#time.onFloorWanted = () => this.#scheduleFloor();
   }
@@ -121,7 +116,7 @@ export class WriteQueue {
     } catch (error) {
       return rejection(error);
     }
-    this.#indexRoom.reserve(1, keyBytes);
+    this.#reserveKeys(1, keyBytes);
     this.#startPump();
     return answer as Promise<void>;
   }
@@ -160,10 +155,10 @@ export class WriteQueue {
     const isDurable = sync !== "always" || !this.#log.hasUnsynced;
     if (records.length === 0 && this.backlog.calls === 0 && isDurable) return SETTLED;
     const size = sizeOf(records);
-    const refusal = this.#indexRoom.refusalOf(records, size);
+    const refusal = this.#indexRefusal(records, size);
     if (refusal !== undefined) throw refusal;
     const answer = this.#enqueue("write", records, size, sync);
-    this.#indexRoom.reserve(size.keys, size.keyBytes);
+    this.#reserveKeys(size.keys, size.keyBytes);
     this.#startPump();
     return answer;
   }
@@ -205,13 +200,15 @@ export class WriteQueue {
   /** Cancels timers and refuses every further call; queued writes must have settled. */
   stop(): void {
     this.#isStopped = true;
-    this.#timers.stop();
+    this.#cancelTimedSync?.();
+    this.#cancelTimedSync = undefined;
+    this.#cancelFloor();
     this.#time.onFloorWanted = undefined;
   }
 
   #submit(kind: CohortKind, records: readonly QueuedRecord[], sync: SyncMode): Promise<unknown> {
     const size = sizeOf(records);
-    const refusal = this.#refusalOf(kind) ?? this.#indexRoom.refusalOf(records, size);
+    const refusal = this.#refusalOf(kind) ?? this.#indexRefusal(records, size);
     if (refusal !== undefined) return Promise.reject(refusal);
     let answer: Promise<unknown>;
     try {
@@ -223,7 +220,7 @@ export class WriteQueue {
       // A string that UTF-8 cannot express, a codec that throws, too much outside: nothing was queued.
       return rejection(error);
     }
-    this.#indexRoom.reserve(size.keys, size.keyBytes);
+    this.#reserveKeys(size.keys, size.keyBytes);
     this.#startPump();
     return answer;
   }
@@ -236,15 +233,38 @@ export class WriteQueue {
       this.backlog.calls < this.#options.maxQueuedWrites &&
       this.#fits(bytes) &&
       !this.#time.wantsFloor &&
-      this.#indexRoom.fits(1, keyBytes)
+      this.#hasIndexRoom(1, keyBytes)
     );
   }
 
   #refusalOf(kind: CohortKind): BitcaskError | undefined {
-    if (this.#isStopped) return notApplied("BITCASK_CLOSED", "the store is closed");
+    if (this.#isStopped) return storeClosed("not-applied");
     if (this.queuedWrites < this.#options.maxQueuedWrites || kind === "sync") return undefined;
     const message = `${this.queuedWrites} writes are waiting (maxQueuedWrites); await earlier ones`;
     return notApplied("BITCASK_OVERLOADED", message);
+  }
+
+  /** Refuses only fresh keys: overwriting and deleting take no room in the keydir. */
+  #indexRefusal(records: readonly QueuedRecord[], size: WriteSize): BitcaskError | undefined {
+    if (this.#hasIndexRoom(size.keys, size.keyBytes)) return undefined;
+    const isFresh = ({ key, value }: QueuedRecord) => value !== undefined && !this.#keydir.has(key);
+    if (!records.some(isFresh)) return undefined;
+    const message = "the index has no room for another key; delete some or raise maxKeydirBytes";
+    return notApplied("BITCASK_INDEX_FULL", message);
+  }
+
+  #hasIndexRoom(keys: number, keyBytes: number): boolean {
+    return this.#keydir.hasRoomFor(this.#reservedKeys + keys, this.#reservedKeyBytes + keyBytes);
+  }
+
+  #reserveKeys(keys: number, keyBytes: number): void {
+    this.#reservedKeys += keys;
+    this.#reservedKeyBytes += keyBytes;
+  }
+
+  #releaseKeys({ keys, keyBytes }: WriteSize): void {
+    this.#reservedKeys -= keys;
+    this.#reservedKeyBytes -= keyBytes;
   }
 
   #fits(bytes: number): boolean {
@@ -270,14 +290,14 @@ export class WriteQueue {
   #enqueueFloor(): void {
     const { floor } = this.#time;
     this.#time.markRecorded(floor);
-    this.#timers.cancelFloor();
+    this.#cancelFloor();
     const sync = this.#options.sync === "interval" ? "interval" : "never";
     this.backlog.addFloor(floor, sync).catch(() => this.#time.markRefused());
   }
 
   #answered(cohort: WriteCohort): void {
     this.backlog.answered(cohort);
-    this.#indexRoom.release(cohort);
+    this.#releaseKeys(cohort);
   }
 
   #startPump(): void {
@@ -291,11 +311,7 @@ export class WriteQueue {
   /** One function: a put of a caller on its own pays for each promise. */
   async #pump(): Promise<void> {
     try {
-      for (
-        let segment = this.#nextSegment();
-        segment !== undefined;
-        segment = this.#nextSegment()
-      ) {
+      for (let segment = this.#nextSegment(); segment; segment = this.#nextSegment()) {
         const before = this.#committer.writtenBytes;
         const pause = this.#committer.commit(segment);
         if (pause !== undefined) await pause;
@@ -305,7 +321,7 @@ export class WriteQueue {
     } catch (error) {
       this.#health.poisonUnexpected(error);
     }
-    if (this.#health.isPoisoned) this.#rejectAll();
+    if (this.#health.isPoisoned) this.#refuseQueued(this.#health.refusal("not-applied"));
     this.#passOn();
   }
 
@@ -341,54 +357,59 @@ export class WriteQueue {
       if (step !== undefined) resolve(step());
       else this.#enqueue(kind, records, size, sync).then(resolve, reject);
     } catch (error) {
-      this.#indexRoom.release(size);
+      this.#releaseKeys(size);
       reject(error);
     }
   }
 
   /**
-   * A group was refused, for lack of space say. Writes called after it may build on it, so they are
-   * refused as well: what is applied is always a prefix of what was called. Syncs stay.
+   * Refuses all that no group has taken. Writes may build on a refused group before them, and what is
+   * applied must be a prefix of what was called. Syncs stay, unless the store is poisoned.
    */
-  #refuseFollowers(error: unknown): void {
+  #refuseQueued(error: unknown): void {
+    const keepsSyncs = !this.#health.isPoisoned;
     const left = this.backlog.drain();
     const waiting = this.#waiting.drain();
     for (const cohort of left) {
-      this.#indexRoom.release(cohort);
-      if (cohort.kind === "sync") this.backlog.addAgain(cohort);
+      this.#releaseKeys(cohort);
+      if (keepsSyncs && cohort.kind === "sync") this.backlog.addAgain(cohort);
       else cohort.reject(error);
     }
     for (const call of waiting) {
-      this.#indexRoom.release(call.size);
-      if (call.kind === "sync") this.#admit(call);
+      this.#releaseKeys(call.size);
+      if (keepsSyncs && call.kind === "sync") this.#admit(call);
       else call.reject(error);
     }
   }
 
-  /** The store is poisoned: what has not been written will not be. */
-  #rejectAll(): void {
-    const refusal = this.#health.refusal("not-applied");
-    const waiting = this.#waiting.drain();
-    for (const cohort of this.backlog.drain()) {
-      this.#indexRoom.release(cohort);
-      cohort.reject(refusal);
-    }
-    for (const call of waiting) {
-      this.#indexRoom.release(call.size);
-      call.reject(refusal);
+  /** Syncs once within the interval; at once if the timer is late because the event loop got no turn. */
+  #scheduleSync(): void {
+    const { clock, syncIntervalMs } = this.#options;
+    const now = clock.monotonicMs();
+    if (this.#cancelTimedSync === undefined) {
+      this.#syncDueMs = now + syncIntervalMs;
+      this.#cancelTimedSync = clock.schedule(syncIntervalMs, () => this.#timedSync());
+    } else if (now >= this.#syncDueMs) {
+      this.#cancelTimedSync();
+      this.#timedSync();
     }
   }
 
-  #scheduleSync(): void {
-    this.#timers.syncSoon(() => {
-      // A failure poisons the store, so that every later call reports it.
-      if (!this.#health.isPoisoned) this.sync().catch(() => undefined);
-    });
+  #timedSync(): void {
+    this.#cancelTimedSync = undefined;
+    // A failure poisons the store, so that every later call reports it.
+    if (!this.#health.isPoisoned) this.sync().catch(() => undefined);
+  }
+
+  #cancelFloor(): void {
+    this.#cancelFloorTimer?.();
+    this.#cancelFloorTimer = undefined;
   }
 
   /** Nothing was written since an expiry was judged: the floor goes on its own after a while. */
   #scheduleFloor(): void {
-    this.#timers.floorSoon(() => {
+    this.#cancelFloorTimer ??= this.#options.clock.schedule(FLOOR_DELAY_MS, () => {
+      this.#cancelFloorTimer = undefined;
       if (this.#health.isPoisoned || !this.#time.wantsFloor) return;
       this.#enqueueFloor();
       this.#startPump();
