@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { expect, test, vi } from "vitest";
 import { KeyProbe } from "../keydir/key-probe.js";
+import { MemoryBudget } from "../keydir/memory-budget.js";
 import { SeededRandom } from "../testing/index.js";
 import { CacheBudget } from "./cache-budget.js";
 import { CacheEntries } from "./cache-entries.js";
@@ -184,4 +185,13 @@ test.each([20_000, 200_000])("within %i bytes it never tells anything but the ne
     assert.ok(cache.bytes <= bound, "cache.bytes <= bound");
   }
   expect(cache.hits).toBeGreaterThan(10_000);
+});
+
+test("a cache that holds nothing builds no index when it is asked", () => {
+  const allocations = vi.spyOn(MemoryBudget.prototype, "take");
+  const cache = cacheOf(1024 * 1024);
+  expect(cache.isEmpty).toBe(true);
+  expect(cache.find(keyOf(1))).toBe(0);
+  expect(allocations).not.toHaveBeenCalled();
+  allocations.mockRestore();
 });

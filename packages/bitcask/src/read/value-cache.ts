@@ -85,7 +85,7 @@ export class ValueCache implements BudgetMember {
   }
 
   get isEmpty(): boolean {
-    return this.#index === undefined || this.#index.size === 0;
+    return this.#builtIndex === undefined || this.#builtIndex.size === 0;
   }
 
   get nextEvictionTick(): number {
@@ -115,7 +115,7 @@ export class ValueCache implements BudgetMember {
 
   /** @returns the entry of the probe's key, valid until the next call that adds; 0 when there is none */
   find(probe: KeyProbe): Address {
-    return this.#index === undefined ? 0 : this.#index.find(probe);
+    return this.#builtIndex === undefined ? 0 : this.#builtIndex.find(probe);
   }
 
   /** When the key of an entry expires, in ms since the Unix epoch; 0 for never. */
