@@ -232,7 +232,7 @@ function loadInto(keydir: Keydir, count: number, files: number): number {
   const location = createLocation();
   const start = performance.now();
   const loader = keydir.load();
-  loader.expect(count);
+  for (const _ of loader.expecting(count));
   const slice: KeySlice = { bytes: new Uint8Array(0), start: 0, length: KEY_BYTES };
   for (const [file, run] of runs.entries()) {
     location.fileId = file;
@@ -244,7 +244,7 @@ function loadInto(keydir: Keydir, count: number, files: number): number {
       loader.add(slice, location);
     }
   }
-  loader.finish();
+  for (const _ of loader.finishing());
   keydir.get(keyBytes(0), createLocation());
   return performance.now() - start;
 }

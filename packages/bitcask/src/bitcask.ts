@@ -4,8 +4,7 @@
  * `merge.ts`, put together by `store.ts`.
  */
 import { checkOptions } from "@titan/platform";
-import { AtomicCalls } from "./atomic/atomic-calls.js";
-import { Changes } from "./atomic/changes.js";
+import { AtomicCalls, Changes } from "./atomic/atomic-calls.js";
 import { checkKey, checkValue } from "./bytes.js";
 import {
   batchRecords,

@@ -36,7 +36,7 @@ export type {
 export { Bitcask } from "./bitcask.js"; // For applications.
 export { brotliCodec, type Codec, deflateCodec } from "./compression/codec.js";
 export type { CompressionOptions } from "./compression/value-packer.js";
-export type { EncryptionKeySource, EncryptionOptions } from "./encryption/encryption-options.js";
+export type { EncryptionKeySource, EncryptionOptions } from "./encryption/key-ring.js";
 export {
   BitcaskError,
   type BitcaskErrorCode,
@@ -44,10 +44,10 @@ export {
   type WriteOutcome,
 } from "./errors.js";
 export type { BitcaskEvent, BitcaskObserver } from "./events.js";
-export type { ByteSource } from "./maintenance/backup-reader.js";
 export type { CheckpointReport } from "./maintenance/checkpoint.js";
 export type { Damage, DamageKind, LostRecord } from "./maintenance/damage.js"; // For looking after a store.
 export { type RepairOptions, type RepairReport, repair } from "./maintenance/repair.js";
+export type { ByteSource } from "./maintenance/restore.js";
 export { type RestoreOptions, type RestoreReport, restore } from "./maintenance/restore.js";
 export type { CareProgress } from "./maintenance/store-examination.js";
 export {

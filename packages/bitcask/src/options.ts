@@ -3,14 +3,14 @@
  * that no inner code meets an optional or a nonsense value.
  */
 import { checkOptions, type OptionNames, unknownOption } from "@titan/platform";
-import { type Codec } from "./compression/codec.js";
+import type { Codec } from "./compression/codec.js";
 import {
   type CompressionOptions,
   checkCodec,
   ValuePacker,
   ValueUnpacker,
 } from "./compression/value-packer.js";
-import { checkEncryption, type EncryptionOptions } from "./encryption/encryption-options.js";
+import { checkEncryption, type EncryptionOptions } from "./encryption/key-ring.js";
 import type { BitcaskError } from "./errors.js";
 import type { BitcaskObserver } from "./events.js";
 import type { Clock, FileSystem, ProcessTable, Random } from "./ports.js";

@@ -1,11 +1,11 @@
 import { type Change, checkOptions, type OptionNames } from "@titan/platform";
 import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
+import { notApplied } from "../errors.js";
 import type { PutOptions, WriteOptions } from "../options.js";
+import type { Store } from "../store.js";
 import { type Coding, decodeEntry } from "../typed/coding.js";
-import type { Changes } from "./changes.js";
-import { deleteRange } from "./delete-range.js";
-import { setExpiry } from "./expire.js";
-import { increment } from "./increment.js";
+import { LatestState } from "./latest-state.js";
+import { deleteRange } from "./range-walk.js";
 import type {
   CasRequest,
   CasResult,
@@ -21,8 +21,10 @@ import type {
   UpdateOptions,
   WriteOperation,
 } from "./requests.js";
+import { increment, setExpiry } from "./single-key.js";
+import { Takes } from "./takes.js";
 import { casTransaction, transact } from "./transaction.js";
-import { Update } from "./update.js";
+import { KeyTurns, Update } from "./update.js";
 
 const ENTRY_FIELDS: OptionNames<PutEntry<unknown>> = {
   key: true,
@@ -157,5 +159,61 @@ export abstract class AtomicCalls<V, K extends Key, W> {
     // Copies, because a codec may change the bytes that it decodes.
     const taken = entries.map(({ key, value }) => ({ key, value: new Uint8Array(value) }));
     return entries.map((entry) => decodeEntry(this.#coding, entry, { outcome: "applied", taken }));
+  }
+}
+
+/** What the atomic calls of a store work with. */
+interface Parts {
+  readonly state: LatestState;
+  readonly takes: Takes;
+  readonly turns: KeyTurns;
+}
+
+/** What a store and all its views share for atomic changes. */
+export class Changes {
+  readonly store: Store;
+  /** Calls of several steps that are under way. Closing the store waits for them. */
+  readonly #running = new Set<Promise<unknown>>();
+  readonly #assertWritable: () => void;
+  /** Made on first use, so that a store without atomic changes pays nothing for them. */
+  #parts: Parts | undefined;
+
+  constructor(store: Store, assertWritable: () => void) {
+    this.store = store;
+    this.#assertWritable = assertWritable;
+  }
+
+  /** Admits a call. @throws BitcaskError `BITCASK_CLOSED`, `BITCASK_READ_ONLY` */
+  begin(): Parts {
+    this.#assertWritable();
+    if (this.#parts === undefined) {
+      const state = new LatestState(this.store);
+      const turns = new KeyTurns(this.store.options.clock);
+      this.#parts = { state, takes: new Takes(state), turns };
+    }
+    return this.#parts;
+  }
+
+  /** Ends the waiting of takes. @returns the calls that closing has to wait for */
+  stop(): Iterable<Promise<unknown>> {
+    this.#parts?.takes.waiting.stop();
+    return this.#running;
+  }
+
+  /** Admits and runs a call of several steps. */
+  async run<T>(call: (parts: Parts) => Promise<T>): Promise<T> {
+    const parts = this.begin();
+    const { size } = this.#running;
+    if (size >= this.store.options.maxQueuedWrites) {
+      const message = `${size} changes are under way (maxQueuedWrites); await earlier ones`;
+      throw notApplied("BITCASK_OVERLOADED", message);
+    }
+    const work = call(parts);
+    this.#running.add(work);
+    try {
+      return await work;
+    } finally {
+      this.#running.delete(work);
+    }
   }
 }

@@ -8,12 +8,12 @@
  * nothing waits in the queue too, so its answer never rests on a write that did not happen.
  */
 import { turnOfEventLoop } from "@titan/platform";
+import { asBuffer } from "../bytes.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { createLocation } from "../keydir/location.js";
 import type { SyncMode } from "../options.js";
 import type { Store } from "../store.js";
 import type { QueuedRecord } from "../write/write-backlog.js";
-import { toKeyText } from "./key-text.js";
 import { type QueuedWrite, QueuedWrites } from "./queued-writes.js";
 import type { StoredEntry } from "./requests.js";
 
@@ -133,4 +133,14 @@ function asNotApplied(error: unknown): unknown {
   if (!isBitcaskError(error) || error.outcome !== undefined) return error;
   const { code, message, file, offset, key, cause } = error;
   return new BitcaskError({ code, message, file, offset, key, cause, outcome: "not-applied" });
+}
+
+/** Keys as Latin-1 strings, one character per byte: they sort in byte order and can index a Map. */
+/** A key as a Latin-1 string, one character per byte: such strings sort in byte order and index a Map. */
+export function toKeyText(key: Uint8Array): string {
+  return asBuffer(key).toString("latin1");
+}
+
+export function fromKeyText(text: string): Uint8Array {
+  return new Uint8Array(Buffer.from(text, "latin1"));
 }

@@ -3,8 +3,9 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import { checkDuration, checkSignal, toSyncMode } from "../call-arguments.js";
 import { notApplied } from "../errors.js";
 import { RECORD_HEADER_BYTES } from "../format/record-format.js";
-import { RANGE_OPTIONS } from "./delete-range.js";
-import { Holds } from "./holds.js";
+import { createLocation } from "../keydir/location.js";
+import type { Store } from "../store.js";
+import type { WriteCohort } from "../write/write-backlog.js";
 import {
   type ByteEntry,
   type Decision,
@@ -12,7 +13,7 @@ import {
   type FoundVersion,
   type LatestState,
 } from "./latest-state.js";
-import { type BoundedRange, RangeWalk, toBoundedRange } from "./range-walk.js";
+import { type BoundedRange, RANGE_OPTIONS, RangeWalk, toBoundedRange } from "./range-walk.js";
 import type { TakeOptions } from "./requests.js";
 import { type TakeAttempt, WaitingTakes } from "./waiting-takes.js";
 
@@ -29,6 +30,8 @@ const MAX_LIMIT = 1000;
 const MAX_RESUME_MS = 250;
 /** Takes of further ranges begin at the start of their range. */
 const MAX_RESUMED_RANGES = 1024;
+/** Fewer holds than this are not swept. */
+const MIN_SWEEP_SIZE = 1024;
 
 /** A walk that has left nothing to take behind it, until the first hold there ends. */
 interface Progress {
@@ -115,5 +118,65 @@ export class Takes {
     this.#stops.delete(range.name);
     if (last && nowMs < Math.min(last.holdEndMs, last.resumeUntilMs ?? nowMs)) return last;
     return { walk: new RangeWalk(this.#state, range), holdEndMs: Number.POSITIVE_INFINITY };
+  }
+}
+
+interface Hold {
+  readonly key: Uint8Array;
+  /** By the monotonic clock. */
+  readonly untilMs: number;
+  /** The writes with which the take is answered. If they are refused, the hold never began. */
+  readonly cohort: WriteCohort | undefined;
+}
+
+/**
+ * The entries that `take` has handed out with `holdMs`. Holds live in memory only, because their
+ * takers end with the process. A hold belongs to one version of a key, so a write ends it without
+ * having to look here. Holds that have ended are swept out whenever the table has doubled.
+ */
+class Holds {
+  readonly #store: Store;
+  readonly #byOrigin = new Map<FoundVersion["origin"], Hold>();
+  #sweepSize = 0;
+
+  constructor({ store, queued }: LatestState) {
+    this.#store = store;
+    queued.onApplied = (write, sequence) => {
+      const hold = this.#byOrigin.get(write);
+      if (hold === undefined) return;
+      this.#byOrigin.delete(write);
+      this.#byOrigin.set(sequence, hold);
+    };
+  }
+
+  /** When the hold on a version ends, or `undefined` if it is not held at `nowMs`. */
+  heldUntil(origin: FoundVersion["origin"], nowMs: number): number | undefined {
+    const hold = this.#byOrigin.get(origin);
+    if (hold === undefined || hold.untilMs <= nowMs || hold.cohort?.isRefused) return undefined;
+    return hold.untilMs;
+  }
+
+  /** @throws BitcaskError `BITCASK_OVERLOADED` when `count` more holds would be too many */
+  makeRoom(count: number, nowMs: number): void {
+    if (this.#byOrigin.size + count <= this.#sweepSize) return;
+    const location = createLocation();
+    for (const [origin, { key }] of this.#byOrigin) {
+      const isReplaced =
+        typeof origin === "number" &&
+        !(this.#store.keydir.get(key, location) && location.sequence === origin);
+      if (isReplaced || this.heldUntil(origin, nowMs) === undefined) this.#byOrigin.delete(origin);
+    }
+    const { maxHolds } = this.#store.options;
+    const needed = this.#byOrigin.size + count;
+    this.#sweepSize = Math.min(maxHolds, Math.max(MIN_SWEEP_SIZE, 2 * needed));
+    if (needed <= maxHolds) return;
+    const message = `take() holds at most ${maxHolds} keys at once; delete those that are done`;
+    throw notApplied("BITCASK_OVERLOADED", message);
+  }
+
+  /** Holds the versions for the take that has just been queued. */
+  add(versions: readonly FoundVersion[], untilMs: number): void {
+    const cohort = this.#store.queue.backlog.lastCohort;
+    for (const { key, origin } of versions) this.#byOrigin.set(origin, { key, untilMs, cohort });
   }
 }

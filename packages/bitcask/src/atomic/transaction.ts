@@ -5,8 +5,7 @@ import { batchRecords, toList } from "../call-arguments.js";
 import type { SyncMode } from "../options.js";
 import type { Store } from "../store.js";
 import type { QueuedRecord } from "../write/write-backlog.js";
-import { toKeyText } from "./key-text.js";
-import type { Decision, LatestState, Version } from "./latest-state.js";
+import { type Decision, type LatestState, toKeyText, type Version } from "./latest-state.js";
 import type {
   CasRequest,
   Comparison,

@@ -9,17 +9,17 @@ import {
   checkOptions,
   checkUntouched,
   type OptionNames,
+  onAbort,
   REMOVE,
   turnOfEventLoop,
 } from "@titan/platform";
 import { keyBytes, valueBytes } from "../bytes.js";
 import { checkDuration, checkSignal, toExpiry, toSyncMode } from "../call-arguments.js";
+import { type BitcaskError, notApplied } from "../errors.js";
 import type { SyncMode } from "../options.js";
+import type { Clock } from "../ports.js";
 import type { Coding } from "../typed/coding.js";
-import { Deadline } from "./deadline.js";
-import { toKeyText } from "./key-text.js";
-import type { KeyTurns } from "./key-turns.js";
-import { deletionOf, type LatestState } from "./latest-state.js";
+import { deletionOf, type LatestState, toKeyText } from "./latest-state.js";
 import type { Key, UpdateOptions } from "./requests.js";
 
 const OPTIONS: OptionNames<UpdateOptions> = {
@@ -161,4 +161,110 @@ export class Update<V, W> {
 
 function isThenable<T>(value: T | PromiseLike<T>): value is PromiseLike<T> {
   return typeof (value as Partial<PromiseLike<T>> | undefined)?.then === "function";
+}
+
+/** The `timeoutMs` and `signal` of one `update`. It has a timer only while the call waits. */
+class Deadline {
+  readonly #clock: Clock;
+  readonly #timeoutMs: number;
+  readonly #endMs: number;
+  readonly #signal: AbortSignal | undefined;
+  #failure: BitcaskError | undefined;
+  #isLifted = false;
+
+  constructor(clock: Clock, timeoutMs: number, signal: AbortSignal | undefined) {
+    this.#clock = clock;
+    this.#timeoutMs = timeoutMs;
+    this.#endMs = clock.monotonicMs() + timeoutMs;
+    this.#signal = signal;
+  }
+
+  /** @throws BitcaskError `BITCASK_ABORTED`, `BITCASK_TIMEOUT` */
+  check(): void {
+    const isOver = this.#signal?.aborted || this.#clock.monotonicMs() >= this.#endMs;
+    if (isOver || this.#failure !== undefined) throw this.#fail();
+  }
+
+  /** Called once the write is queued: from then on, "not-applied" would be untrue. */
+  lift(): void {
+    this.#isLifted = true;
+  }
+
+  /** Waits for `work`. @throws BitcaskError `BITCASK_ABORTED`, `BITCASK_TIMEOUT` */
+  async race<T>(work: PromiseLike<T>): Promise<T> {
+    let end!: () => void;
+    const ended = new Promise<never>((_, reject) => {
+      end = () => {
+        if (!this.#isLifted) reject(this.#fail());
+      };
+    });
+    const leftMs = Math.max(0, this.#endMs - this.#clock.monotonicMs());
+    const cancel = this.#clock.schedule(leftMs, end, true);
+    const stopListening = this.#signal && onAbort(this.#signal, end);
+    try {
+      return await Promise.race([work, ended]);
+    } finally {
+      cancel();
+      stopListening?.();
+    }
+  }
+
+  #fail(): BitcaskError {
+    this.#failure ??= this.#signal?.aborted
+      ? notApplied("BITCASK_ABORTED", "update() was aborted", this.#signal.reason)
+      : notApplied(
+          "BITCASK_TIMEOUT",
+          `update() did not write within ${this.#timeoutMs} ms: its function did not return, ` +
+            "the key kept changing, or the write queue stayed full",
+        );
+    return this.#failure;
+  }
+}
+
+export interface Turn {
+  readonly begun: Promise<void>;
+  /** Ends the turn, or gives up waiting for it. Idempotent. */
+  end(): void;
+}
+
+/**
+ * Lets the updates of a contended key run one after the other, so that n of them need about 2n
+ * attempts instead of n²/2. Correctness does not depend on it, so a turn that lasts too long ends.
+ */
+export class KeyTurns {
+  readonly #clock: Clock;
+  /** For each contended key, the functions that begin its turns. The first one has been called. */
+  readonly #lines = new Map<string, Set<() => void>>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  isContended(keyText: string): boolean {
+    return this.#lines.has(keyText);
+  }
+
+  /** Joins the key's line. The turn ends by itself `maxMs` after it has begun. */
+  join(keyText: string, maxMs: number): Turn {
+    const line = this.#lines.get(keyText) ?? new Set();
+    this.#lines.set(keyText, line);
+    let cancelTimer: (() => void) | undefined;
+    let begin!: () => void;
+    const end = (): void => {
+      if (!line.delete(begin) || cancelTimer === undefined) return;
+      cancelTimer();
+      const [next] = line;
+      if (next === undefined) this.#lines.delete(keyText);
+      else next();
+    };
+    const begun = new Promise<void>((resolve) => {
+      begin = () => {
+        cancelTimer = this.#clock.schedule(maxMs, end);
+        resolve();
+      };
+    });
+    line.add(begin);
+    if (line.size === 1) begin();
+    return { begun, end };
+  }
 }

@@ -1,11 +1,24 @@
-/** Runs one command line. */
+/** Runs one command line. Commands that only read work beside a process that has the store open. */
 import { reasonOf } from "@titan/platform";
+import { Bitcask } from "../bitcask.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
-import { COMMANDS } from "./commands.js";
-import { EXIT, type ExitCode } from "./exit-codes.js";
-import { LoadError } from "./load.js";
+import { repair } from "../maintenance/repair.js";
+import { restore } from "../maintenance/restore.js";
+import { verify } from "../maintenance/verify.js";
+import type { BitcaskOptions } from "../options.js";
+import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
+import { readKeys } from "./keys.js";
+import { LoadError, load } from "./load.js";
+import { formatLine } from "./ndjson.js";
 import { type CliPorts, OutputClosed } from "./ports.js";
-import { HELP, parseCommandLine, UsageError } from "./usage.js";
+import {
+  type CommandLine,
+  EXIT,
+  type ExitCode,
+  HELP,
+  parseCommandLine,
+  UsageError,
+} from "./usage.js";
 
 /** @param argv without the program's name. Never rejects. */
 export async function runCli(argv: readonly string[], ports: CliPorts): Promise<ExitCode> {
@@ -42,4 +55,124 @@ function report(error: unknown, ports: CliPorts): ExitCode {
   const code = isBitcaskError(known) ? ` (${known.code})` : "";
   ports.writeError(`bitcask: ${message}${code}\n`);
   return isBitcaskError(known) && known.code === "BITCASK_LOCKED" ? EXIT.locked : EXIT.failed;
+}
+
+/** Characters of output that are collected before they are written. */
+const OUTPUT_CHARACTERS = 64 * 1024;
+
+type Command = (line: CommandLine, ports: CliPorts) => Promise<ExitCode>;
+
+/** Largest keys and values of any store: the command does not know what its owner allows. */
+const LIMITS: BitcaskOptions = { maxKeyBytes: 131_071, maxValueBytes: 1024 * 1024 * 1024 };
+
+const COMMANDS: Readonly<Record<string, Command>> = {
+  async stat(line, ports) {
+    const stats = await withStore(line, ports, "read", async (db) => db.stats());
+    return print(line, ports, stats, describeStats(stats));
+  },
+
+  async verify(line, ports) {
+    const encryption = await readKeys(line.keyFiles, ports);
+    const report = await verify(directoryOf(line), { encryption, ports: ports.store });
+    await print(line, ports, report, describeVerification(report));
+    return report.ok ? EXIT.ok : EXIT.damaged;
+  },
+
+  async repair(line, ports) {
+    const encryption = await readKeys(line.keyFiles, ports);
+    const report = await repair(directoryOf(line), { encryption, ports: ports.store });
+    await print(line, ports, report, describeRepair(report));
+    const isLossless = report.found.damages.every(({ kind }) => kind === "hint");
+    return isLossless && report.found.moreDamages === 0 ? EXIT.ok : EXIT.damaged;
+  },
+
+  async merge(line, ports) {
+    const result = await withStore(line, ports, "write", (db) => db.merge({ all: line.mergesAll }));
+    const { filesMerged, filesCreated, bytesReclaimed } = result;
+    const text = `${filesMerged} files became ${filesCreated}, ${bytesReclaimed} bytes less\n`;
+    return print(line, ports, result, text);
+  },
+
+  async dump(line, ports) {
+    await withStore(line, ports, "read", async (db) => {
+      const { prefix, limit } = line;
+      let output = "";
+      for await (const entry of db.entries({ prefix, limit })) {
+        output += formatLine(entry);
+        if (output.length < OUTPUT_CHARACTERS) continue;
+        await ports.write(output);
+        output = "";
+      }
+      await ports.write(output);
+    });
+    return EXIT.ok;
+  },
+
+  async load(line, ports) {
+    const file = line.arguments[1] ?? "-";
+    const source = file === "-" ? ports.stdin : ports.openInput(file);
+    const result = await withStore(line, ports, "write", (db) => load(db, source, line.batchLines));
+    return print(line, ports, result, `${result.entries} entries in ${result.batches} batches\n`);
+  },
+
+  async checkpoint(line, ports) {
+    const target = line.arguments[1] ?? "";
+    const report = await withStore(line, ports, "write", (db) => db.checkpoint(target));
+    const text = `${report.files} files, ${report.bytes} bytes, ${report.copiedBytes} of them copied\n`;
+    return print(line, ports, report, text);
+  },
+
+  async backup(line, ports) {
+    const file = line.arguments[1] ?? "-";
+    await withStore(line, ports, "read", async (db) => {
+      if (file !== "-") return ports.writeFile(file, db.backup());
+      for await (const chunk of db.backup()) await ports.write(chunk);
+    });
+    return file === "-" ? EXIT.ok : print(line, ports, { file }, `written to ${file}\n`);
+  },
+
+  async restore(line, ports) {
+    const [file = "-", directory = ""] = line.arguments;
+    const source = file === "-" ? ports.stdin : ports.openInput(file);
+    const report = await restore(source, directory, { ports: ports.store });
+    const madeAt = new Date(report.createdAtMs).toISOString();
+    const text = `${report.files} files, ${report.bytes} bytes, as of ${madeAt}\n`;
+    return print(line, ports, report, text);
+  },
+};
+
+function directoryOf({ arguments: [directory = ""] }: CommandLine): string {
+  return directory;
+}
+
+/** Opens the store, runs `work`, and closes the store. */
+async function withStore<T>(
+  line: CommandLine,
+  ports: CliPorts,
+  access: "read" | "write",
+  work: (db: Bitcask) => Promise<T>,
+): Promise<T> {
+  const db = await Bitcask.open(directoryOf(line), {
+    ...LIMITS,
+    readOnly: access === "read",
+    createIfMissing: line.mayCreate,
+    autoMerge: false,
+    encryption: await readKeys(line.keyFiles, ports),
+    ports: ports.store,
+  });
+  try {
+    return await work(db);
+  } finally {
+    await db.close();
+  }
+}
+
+async function print(
+  line: CommandLine,
+  ports: CliPorts,
+  result: unknown,
+  text: string,
+): Promise<ExitCode> {
+  await ports.write(line.isJson ? toJson(result) : text);
+  return EXIT.ok;
 }

@@ -51,7 +51,7 @@ export async function load(
       line += 1;
       if (text.trim() === "") continue;
       const entry = parsed(text, (error) => refusal(`line ${line}`, error));
-      batch.push(toOperation(entry));
+      batch.push({ type: "put", ...entry });
       batchBytes += entry.key.length + entry.value.length;
       if (batch.length >= batchLines || batchBytes >= BATCH_BYTES) await write();
     }
@@ -72,8 +72,4 @@ function parsed(text: string, refusal: (error: unknown) => LoadError): LineEntry
   } catch (error) {
     throw refusal(error);
   }
-}
-
-function toOperation({ key, value, expiresAtMs, ttlMs }: LineEntry): BatchOperation {
-  return { type: "put", key, value, expiresAtMs, ttlMs };
 }

@@ -192,6 +192,12 @@ export function keyOf(header: Readonly<RecordHeader>, buffer: Buffer, at: number
   return buffer.subarray(at + header.keyStart, at + header.keyStart + header.keySize);
 }
 
+/** The value of the record at `at`, in the same memory and perhaps compressed. */
+export function storedValueOf(header: Readonly<RecordHeader>, buffer: Buffer, at: number): Buffer {
+  const start = at + header.keyStart + header.keySize;
+  return buffer.subarray(start, start + header.valueSize);
+}
+
 /** The expiry of the record at `at`, or its time floor if it is a control record. */
 export function expiryOrFloor(header: Readonly<RecordHeader>, buffer: Buffer, at: number): number {
   return header.flags & CONTROL ? readUint64(buffer, at + header.keyStart + 1) : header.expiresAt;

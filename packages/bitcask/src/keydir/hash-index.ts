@@ -13,13 +13,10 @@
  * Invariant: between a slot and the home of the hash in it no slot is empty.
  */
 
-import { BitcaskError } from "../errors.js";
-import { ImageBlocks } from "./image-block.js";
+import { grownSlots, MAX_SLOTS, MIN_SLOTS, SegmentScratch, slotsFor } from "./hash-segment.js";
 import type { KeyProbe } from "./key-probe.js";
-import { MemoryBudget } from "./memory-budget.js";
-import { SegmentScratch } from "./segment-scratch.js";
-import { grownSlots, MAX_SLOTS, MIN_SLOTS, slotsFor } from "./segment-slots.js";
-import { bytesOf, type TableReader, type TableWriter } from "./table-image.js";
+import { indexFull, MemoryBudget } from "./memory-budget.js";
+import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
 
 const SEGMENT_BITS = 14;
 const SEGMENT_BYTES = 4 * (1 << SEGMENT_BITS);
@@ -46,7 +43,7 @@ export class HashIndex {
   /** The top `depths[segment]` bits that all hashes of a segment share. */
   readonly #prefixes: number[] = [];
   /** For segments that grow or split. */
-  readonly #scratch = new SegmentScratch(MAX_SLOTS);
+  readonly #scratch = new SegmentScratch();
   readonly #records: KeyedRecords;
   readonly #budget: MemoryBudget;
   /** Of slabs that are still in the image, wholly or in part. */
@@ -197,12 +194,7 @@ export class HashIndex {
     this.#total--;
   }
 
-  /** Grows ahead of a bulk load, so that it splits nothing. @throws BitcaskError `BITCASK_INDEX_FULL` */
-  reserveTotal(records: number): void {
-    for (const _ of this.reserving(records));
-  }
-
-  /** As {@link HashIndex.reserveTotal}, some segments a step. */
+  /** Grows ahead of a bulk load, in steps, so that the load splits no segment. */
   *reserving(records: number): Generator<void> {
     // One ninth in hand: random hashes fill segments unevenly.
     const wanted = Math.ceil((records * 10) / 9 / ((MAX_SLOTS * 4) / 5));
@@ -358,12 +350,7 @@ export class HashIndex {
 
   #split(segment: number): void {
     const depth = this.#depths[segment] as number;
-    if (depth === MAX_DEPTH) {
-      throw new BitcaskError({
-        code: "BITCASK_INDEX_FULL",
-        message: "the hash table is at its limit of 65536 segments",
-      });
-    }
+    if (depth === MAX_DEPTH) throw indexFull("the hash table is at its limit of 65536 segments");
     const prefix = 2 * (this.#prefixes[segment] as number);
     const twin = this.#createSegment(depth + 1, prefix + 1);
     this.#depths[segment] = depth + 1;

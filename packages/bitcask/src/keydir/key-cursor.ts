@@ -1,14 +1,13 @@
-import { BitcaskError } from "../errors.js";
+import type { ScanOptions } from "../options.js";
 import type { KeyOrder } from "./key-order.js";
 import type { KeyProbe } from "./key-probe.js";
-import { type KeyRange, type KeyRangeOptions, type RangeEnd, toKeyWords } from "./key-range.js";
-import { compareKeyWords } from "./key-words.js";
+import { compareKeyWords, type KeyWords, prefixOf } from "./key-words.js";
+import type { KeydirTables } from "./keydir-tables.js";
 import type { Leaf } from "./leaf.js";
 import type { Location } from "./location.js";
 import { type IdRange, touchRecords } from "./record-batch.js";
-import { DEAD, type RecordTable } from "./record-table.js";
-import type { KeydirSnapshot } from "./snapshot-registry.js";
-import type { VersionHistory } from "./version-history.js";
+import { DEAD } from "./record-table.js";
+import { type KeydirSnapshot, snapshotGone } from "./snapshot-registry.js";
 
 /** What a cursor walks over. */
 export interface CursorOptions extends KeyRangeOptions {
@@ -27,14 +26,6 @@ export interface CursorOptions extends KeyRangeOptions {
 /** Rows whose cache lines are fetched side by side. */
 const ROWS_AHEAD = 32;
 
-interface Tables {
-  readonly records: RecordTable;
-  readonly order: KeyOrder;
-  readonly history: VersionHistory;
-  /** Scratch for keys that callers pass. */
-  readonly probe: KeyProbe;
-}
-
 /**
  * Walks the keys of a range as a snapshot saw them. Writes, merges and other cursors may go on
  * meanwhile; the cursor finds its place again when the tables have changed under it.
@@ -42,7 +33,8 @@ interface Tables {
  * A cursor that runs to its end closes itself; one that is left early must be closed.
  */
 export class KeyCursor {
-  readonly #tables: Tables;
+  readonly #tables: KeydirTables;
+  readonly #order: KeyOrder;
   readonly #snapshot: KeydirSnapshot;
   readonly #ownsSnapshot: boolean;
   readonly #first: RangeEnd | undefined;
@@ -64,18 +56,21 @@ export class KeyCursor {
   readonly #onAhead: CursorOptions["onAhead"];
   #isDone = false;
 
-  /** Made by `Keydir.cursor`. */
+  /** @param openSnapshot called unless `options` has a snapshot, once all arguments are checked */
   constructor(
-    tables: Tables,
-    view: { readonly snapshot: KeydirSnapshot; readonly owned: boolean },
-    range: KeyRange,
+    tables: KeydirTables,
+    order: KeyOrder,
     options: CursorOptions,
+    openSnapshot: () => KeydirSnapshot,
   ) {
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
     if (!(limit >= 0)) throw new RangeError(`limit is a number from 0, not ${limit}`);
     this.#tables = tables;
-    this.#snapshot = view.snapshot;
-    this.#ownsSnapshot = view.owned;
+    const range = toKeyRange(options, tables.probe);
+    this.#order = order;
+    this.#snapshot = options.snapshot ?? openSnapshot();
+    this.#ownsSnapshot = options.snapshot === undefined;
+    this.#checkSnapshot();
     this.#step = reverse ? -1 : 1;
     this.#first = reverse ? range.upper : range.lower;
     this.#last = reverse ? range.lower : range.upper;
@@ -94,7 +89,8 @@ export class KeyCursor {
     if (this.#isDone) return false;
     this.#checkSnapshot();
     if (this.#remaining < 1) return this.#finish();
-    const { records, order, history } = this.#tables;
+    const { records, history } = this.#tables;
+    const order = this.#order;
     const sequence = this.#snapshot.sequence;
     for (;;) {
       if (this.#orderVersion !== order.version || this.#leaf?.version !== this.#leafVersion) {
@@ -130,20 +126,9 @@ export class KeyCursor {
     this.#orderVersion = -1;
   }
 
-  /** Length in bytes of the key that {@link next} went to. @throws BitcaskError, RangeError */
-  get keyLength(): number {
-    return this.#tables.records.keyLength(this.#currentRecord());
-  }
-
-  /** Copies that key to `into`, from `at`. @returns its length @throws RangeError without room */
-  readKey(into: Uint8Array, at = 0): number {
-    if (at + this.keyLength > into.length) throw new RangeError("no room for the key");
-    return this.#tables.records.readKey(this.#current, into, at);
-  }
-
-  /** That key, as bytes of its own. */
+  /** A copy of the key that {@link next} went to. @throws BitcaskError, RangeError */
   key(): Uint8Array {
-    const bytes = new Uint8Array(this.keyLength);
+    const bytes = new Uint8Array(this.#tables.records.keyLength(this.#currentRecord()));
     this.#tables.records.readKey(this.#current, bytes, 0);
     return bytes;
   }
@@ -170,11 +155,7 @@ export class KeyCursor {
   }
 
   #checkSnapshot(): void {
-    if (this.#snapshot.isOpen) return;
-    throw new BitcaskError({
-      code: "BITCASK_SNAPSHOT_GONE",
-      message: "the snapshot was released or given up",
-    });
+    if (!this.#snapshot.isOpen) throw snapshotGone();
   }
 
   /** Fetches the next rows of the leaf from memory, all at once. */
@@ -196,7 +177,8 @@ export class KeyCursor {
   }
 
   #findPlace(): void {
-    const { records, order } = this.#tables;
+    const { records } = this.#tables;
+    const order = this.#order;
     const begin =
       this.#current === 0
         ? this.#begin
@@ -215,7 +197,7 @@ export class KeyCursor {
 
   /** @returns false when there is no such leaf */
   #enterLeaf(leafIndex: number): boolean {
-    const { order } = this.#tables;
+    const order = this.#order;
     if (leafIndex < 0 || leafIndex >= order.leafCount) return false;
     this.#leaf = order.sortedLeaf(leafIndex);
     this.#leafIndex = leafIndex;
@@ -230,4 +212,61 @@ export class KeyCursor {
     const order = this.#tables.records.compareTo(id, end.key) * this.#step;
     return order > 0 || (order === 0 && !end.inclusive);
   }
+}
+
+/** Which keys; bounds combine, and a contradiction is an empty range. Bytes, or UTF-8 of strings. */
+type KeyRangeOptions = Pick<ScanOptions, "gt" | "gte" | "lt" | "lte" | "prefix">;
+
+/** One end of a range. */
+interface RangeEnd {
+  readonly key: KeyWords;
+  /** Whether the key itself belongs to the range. */
+  readonly inclusive: boolean;
+}
+
+/** The ends of the range; one that is `undefined` is open. It overwrites `probe`. */
+function toKeyRange(options: KeyRangeOptions, probe: KeyProbe) {
+  const end = (key: string | Uint8Array | undefined, inclusive: boolean): RangeEnd | undefined =>
+    key === undefined ? undefined : { key: toKeyWords(key, probe), inclusive };
+  let lower = tighter(end(options.gt, false), end(options.gte, true), 1);
+  let upper = tighter(end(options.lt, false), end(options.lte, true), -1);
+  if (options.prefix !== undefined) {
+    const prefix = toKeyWords(options.prefix, probe);
+    const after = afterPrefix(prefix);
+    lower = tighter(lower, { key: prefix, inclusive: true }, 1);
+    if (after !== undefined) upper = tighter(upper, { key: after, inclusive: false }, -1);
+  }
+  return { lower, upper };
+}
+
+/** A key in the tables' own form. */
+function toKeyWords(key: string | Uint8Array, probe: KeyProbe): KeyWords {
+  probe.load(key);
+  const { wordCount, length } = probe;
+  return { words: probe.words.slice(0, wordCount), wordCount, length };
+}
+
+/** The end that leaves less; `direction` 1 for lower ends, -1 for upper ones. */
+function tighter(
+  a: RangeEnd | undefined,
+  b: RangeEnd | undefined,
+  direction: 1 | -1,
+): RangeEnd | undefined {
+  if (a === undefined || b === undefined) return a ?? b;
+  const order = compareKeyWords(a.key, b.key) * direction;
+  if (order !== 0) return order > 0 ? a : b;
+  return a.inclusive ? b : a;
+}
+
+/** The first key after all that begin with `prefix`; `undefined` when none is (empty, or all 0xff). */
+function afterPrefix(prefix: KeyWords): KeyWords | undefined {
+  for (let length = prefix.length; length > 0; length--) {
+    const word = (length - 1) >>> 2;
+    const shift = 24 - ((length - 1) & 3) * 8;
+    if ((((prefix.words[word] as number) >>> shift) & 0xff) === 0xff) continue;
+    const after = prefixOf(prefix, length);
+    after.words[word] = (after.words[word] as number) + (1 << shift);
+    return after;
+  }
+  return undefined;
 }

@@ -1,14 +1,13 @@
 /** Keys by their expiry: those that have run out leave the keydir, and expiries can be put right. */
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
-import type { HashIndex } from "./hash-index.js";
 import type { KeyProbe } from "./key-probe.js";
+import type { KeydirTables } from "./keydir-tables.js";
 import { createLocation, type Location } from "./location.js";
-import { DEAD, HAS_EXPIRY, type RecordTable, TOMBSTONE } from "./record-table.js";
+import { DEAD, HAS_EXPIRY, TOMBSTONE } from "./record-table.js";
 
-interface Tables {
-  readonly records: RecordTable;
-  readonly hash: HashIndex;
-  /** For this class alone, and for `remove`. */
+/** How keys are taken out of the keydir. */
+interface KeyRemoval {
+  /** Shared only with `remove`, so that a caller's key stays in the keydir's probe. */
   readonly probe: KeyProbe;
   /** To be called before the lookup of a key that is to go. */
   readonly trim: () => void;
@@ -20,11 +19,12 @@ interface Tables {
 const KEYS_PER_STEP = 256;
 
 export class KeyExpiries {
-  readonly #tables: Tables;
+  readonly #tables: KeydirTables;
+  readonly #removal: KeyRemoval;
   readonly #location = createLocation();
 
-  /** Made by the keydir. */
-  constructor(tables: Tables) {
+  constructor(tables: KeydirTables, removal: KeyRemoval) {
+    this.#removal = removal;
     this.#tables = tables;
   }
 
@@ -54,30 +54,31 @@ export class KeyExpiries {
 
   /** Puts expiries right, in steps. @param onChanged told each key */
   *correct(correction: ExpiryCorrection, onChanged: (probe: KeyProbe) => void): Generator<void> {
-    const { records, probe } = this.#tables;
+    const { records } = this.#tables;
     yield* records.expiries((id, expiresAt) => {
       if (!records.hasState(id, HAS_EXPIRY)) return;
       const corrected = correctedExpiry([correction], records.sequenceOf(id), expiresAt);
       if (corrected === expiresAt) return;
       records.setExpiry(id, corrected);
-      if (this.#isHead(id)) onChanged(probe);
+      if (this.#isHead(id)) onChanged(this.#removal.probe);
     });
   }
 
   #forgetOne(id: number, time: number, onForgotten: (from: Location) => void): void {
     const location = this.#location;
-    this.#tables.trim();
+    this.#removal.trim();
     if (!this.#isHead(id)) return;
     this.#tables.records.readLocation(id, location);
     // Since it was listed the key may have been written anew.
     if (location.expiresAt === 0 || location.expiresAt > time) return;
-    this.#tables.remove(id, location.sequence);
+    this.#removal.remove(id, location.sequence);
     onForgotten(location);
   }
 
   /** Whether the record, which has an expiry, is a key's newest. Its key is in the probe then, and was found last. */
   #isHead(id: number): boolean {
-    const { records, hash, probe } = this.#tables;
+    const { records, hash } = this.#tables;
+    const { probe } = this.#removal;
     const mayBe = records.hasState(id, HAS_EXPIRY) && !records.hasState(id, TOMBSTONE | DEAD);
     if (!mayBe || records.keyLength(id) === 0) return false;
     probe.loadWords(records.keyWords(id));

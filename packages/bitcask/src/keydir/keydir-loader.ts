@@ -1,19 +1,10 @@
-import type { HashIndex } from "./hash-index.js";
-import type { KeyOrder } from "./key-order.js";
-import { type KeyProbe, KeySlice } from "./key-probe.js";
+import { KeySlice } from "./key-probe.js";
+import { compareKeyWords, type KeyWords, shortestBetween } from "./key-words.js";
+import type { KeydirTables } from "./keydir-tables.js";
+import { LEAF_RECORDS, Leaf } from "./leaf.js";
 import { checkLocation, createLocation, type Location } from "./location.js";
-import type { MemoryBudget } from "./memory-budget.js";
-import { buildOrder } from "./order-build.js";
 import type { IdRange } from "./record-batch.js";
 import { type RecordTable, TOMBSTONE } from "./record-table.js";
-
-interface Tables {
-  readonly records: RecordTable;
-  readonly hash: HashIndex;
-  readonly order: KeyOrder | undefined;
-  readonly budget: MemoryBudget;
-  readonly probe: KeyProbe;
-}
 
 /** Entries taken in before any of them is worked on: their slots fit the first-level cache. */
 const BATCH = 256;
@@ -22,6 +13,12 @@ const FIELDS = 6;
 const MIN_RUN = 256;
 /** Of the hash table per key, at most, when it is made for a number of keys. */
 const SLOT_BYTES = 32;
+/** Leaves begin three quarters full, so that the first fresh keys divide none. */
+const FILL = (LEAF_RECORDS * 3) / 4;
+/** Records put into order in one step, which takes some tenths of a millisecond. */
+const RECORDS_PER_STEP = 256;
+/** Samples per leaf, evenly spaced over the runs. */
+const SAMPLES = 8;
 
 /**
  * Fills an empty keydir from the records of all files, in any order of files: of each key the highest
@@ -34,8 +31,9 @@ const SLOT_BYTES = 32;
  * `BITCASK_INDEX_FULL` it is unknown which of them went in: the keydir is to be thrown away.
  */
 export class KeydirLoader {
-  readonly #tables: Tables;
-  readonly #callbacks: LoadCallbacks;
+  readonly #tables: KeydirTables;
+  readonly #onDead: ((location: Location) => void) | undefined;
+  readonly #onFinish: (lastSequence: number) => void;
   /** The records that have been tombstones lie in this range. */
   readonly #tombstones = { from: Number.POSITIVE_INFINITY, to: 0 };
   /** The long ascending runs of records. */
@@ -55,25 +53,24 @@ export class KeydirLoader {
   readonly #states = new Int32Array(BATCH);
   readonly #fields = new Float64Array(BATCH * FIELDS);
 
-  /** Made by `Keydir.load`. */
-  constructor(tables: Tables, callbacks: LoadCallbacks) {
+  constructor(
+    tables: KeydirTables,
+    onDead: ((location: Location) => void) | undefined,
+    onFinish: (lastSequence: number) => void,
+  ) {
     this.#tables = tables;
-    this.#callbacks = callbacks;
+    this.#onDead = onDead;
+    this.#onFinish = onFinish;
   }
 
-  /** Makes room at once for that many keys more, if there is so much; fewer or others may come. */
-  expect(keys: number): void {
-    for (const _ of this.expecting(keys));
-  }
-
-  /** As {@link KeydirLoader.expect}, in steps. */
+  /** Makes room for that many more keys, in steps, if the budget allows. The number is only a hint. */
   *expecting(keys: number): Generator<void> {
     const { hash, budget } = this.#tables;
     if (budget.allows((hash.size + keys) * SLOT_BYTES)) yield* hash.reserving(hash.size + keys);
   }
 
   /**
-   * Adds a record. Its key's bytes must stay as they are until {@link flush} or {@link finish}.
+   * Adds a record. Its key's bytes must stay as they are until {@link flush} or {@link finishing}.
    * @throws BitcaskError `BITCASK_INDEX_FULL`
    * @throws RangeError on a field out of range or a key too long
    */
@@ -95,22 +92,15 @@ export class KeydirLoader {
     for (let index = 0; index < count; index++) this.#put(index);
   }
 
-  /** Puts the keys into order and hands the keydir over for use. @throws BitcaskError `BITCASK_INDEX_FULL` */
-  finish(): void {
-    for (const _ of this.finishing());
-  }
-
-  /** As {@link KeydirLoader.finish}, in steps: the keydir is ready after the last. */
+  /** Puts the keys into order, in steps. The keydir is ready after the last one. */
   *finishing(): Generator<void> {
     if (this.#isFinished) return;
     this.flush();
     this.#endRun();
-    const { records, order, budget } = this.#tables;
-    if (order !== undefined)
-      yield* buildOrder({ records, order, budget }, this.#runs, this.#lastId);
+    yield* buildOrder(this.#tables, this.#runs, this.#lastId);
     this.#isFinished = true;
     this.#buffers.length = 0;
-    this.#callbacks.onFinish(this.#lastSequence);
+    this.#onFinish(this.#lastSequence);
     yield* this.#forgetTombstones();
   }
 
@@ -200,21 +190,133 @@ export class KeydirLoader {
   #wins(id: number, state: number): boolean {
     const { records } = this.#tables;
     const location = this.#location;
-    const callbacks = this.#callbacks;
     const wins = records.sequenceOf(id) <= location.sequence;
-    if (callbacks.onDead === undefined) return wins;
+    if (this.#onDead === undefined) return wins;
     if (!wins) {
-      if (state === 0) callbacks.onDead(location);
+      if (state === 0) this.#onDead(location);
     } else if (!records.hasState(id, TOMBSTONE)) {
       records.readLocation(id, this.#loser);
-      callbacks.onDead(this.#loser);
+      this.#onDead(this.#loser);
     }
     return wins;
   }
 }
 
-/** What the loader calls. */
-interface LoadCallbacks {
-  readonly onDead: ((location: Location) => void) | undefined;
-  readonly onFinish: (lastSequence: number) => void;
+/**
+ * Builds the order over records 1 to `lastId`. `runs` are the long ascending runs among them.
+ *
+ * Bounds come from a sample; each long run is then cut at the bounds by binary search and its pieces
+ * are appended, so a store of sorted hint files costs little more than writing the record numbers
+ * down. Pieces of several runs in one leaf are sorted by the first scan that comes there. In steps.
+ */
+function* buildOrder(
+  { records, order, budget }: KeydirTables,
+  runs: readonly IdRange[],
+  lastId: number,
+): Generator<void> {
+  if (order === undefined || lastId === 0) return;
+  const bounds = yield* chooseBounds(records, lastId);
+  const leaves = [new Leaf(LEAF_RECORDS, budget)];
+  while (leaves.length <= bounds.length) leaves.push(new Leaf(LEAF_RECORDS, budget));
+  order.adopt(leaves, bounds);
+  // Ranges, because growing an array of millions of numbers blocks the event loop.
+  const stragglers: IdRange[] = [];
+  let next = 1;
+  for (const { from, to } of runs) {
+    if (to - from < 4 * leaves.length) continue;
+    stragglers.push({ from: next, to: from });
+    yield* cutRun(records, leaves, bounds, { from, to }, stragglers);
+    next = to;
+  }
+  stragglers.push({ from: next, to: lastId + 1 });
+  // Otherwise the first few thousand records would allocate all leaves in one step.
+  for (const leaf of leaves) {
+    leaf.read();
+    yield;
+  }
+  let count = 0;
+  for (const { from, to } of stragglers) {
+    for (let id = from; id < to; id++) {
+      order.insert(id);
+      if (++count % RECORDS_PER_STEP !== 0) continue;
+      order.settle();
+      yield;
+    }
+  }
+  order.settle();
+}
+
+function* cutRun(
+  records: RecordTable,
+  leaves: readonly Leaf[],
+  bounds: readonly KeyWords[],
+  { from, to }: IdRange,
+  stragglers: IdRange[],
+): Generator<void> {
+  let start = from;
+  for (let index = 0; index < leaves.length; index++) {
+    const bound = bounds[index];
+    const end = bound === undefined ? to : firstNotBefore(records, bound, start, to);
+    const leaf = leaves[index] as Leaf;
+    if (leaf.count + end - start > LEAF_RECORDS) {
+      // The sample misjudged this range; the leaf will be divided.
+      stragglers.push({ from: start, to: end });
+    } else {
+      const isFirst = leaf.count === 0;
+      for (let id = start; id < end; id++) leaf.append(id);
+      if (isFirst) leaf.sorted = leaf.count;
+    }
+    start = end;
+    yield;
+  }
+}
+
+/** @returns the first of the ascending records `[from, to)` whose key is not before `bound` */
+function firstNotBefore(records: RecordTable, bound: KeyWords, from: number, to: number): number {
+  let low = from;
+  let high = to;
+  while (low < high) {
+    const middle = low + ((high - low) >>> 1);
+    if (records.compareTo(middle, bound) < 0) low = middle + 1;
+    else high = middle;
+  }
+  return low;
+}
+
+/** A merge sort in steps. */
+function* sorted(keys: KeyWords[]): Generator<void, KeyWords[]> {
+  if (keys.length <= RECORDS_PER_STEP) return keys.sort(compareKeyWords);
+  const left = yield* sorted(keys.slice(0, keys.length >>> 1));
+  const right = yield* sorted(keys.slice(keys.length >>> 1));
+  const merged: KeyWords[] = [];
+  for (let taken = 0; merged.length < keys.length; ) {
+    const a = left[taken];
+    const b = right[merged.length - taken];
+    const isLeft = b === undefined || (a !== undefined && compareKeyWords(a, b) <= 0);
+    if (isLeft) taken += 1;
+    if (merged.push((isLeft ? a : b) as KeyWords) % RECORDS_PER_STEP === 0) yield;
+  }
+  return merged;
+}
+
+function* chooseBounds(records: RecordTable, lastId: number): Generator<void, KeyWords[]> {
+  const leafCount = Math.ceil(lastId / FILL);
+  const picked: KeyWords[] = [];
+  const step = lastId / (leafCount * SAMPLES);
+  for (let pick = 0; pick < leafCount * SAMPLES; pick++) {
+    const id = 1 + Math.floor(pick * step);
+    if (id <= lastId) picked.push(records.keyWords(id));
+    if (pick % RECORDS_PER_STEP === 0) yield;
+  }
+  const sample = yield* sorted(picked);
+  const bounds: KeyWords[] = [];
+  for (let leaf = 1; leaf < leafCount; leaf++) {
+    const at = leaf * SAMPLES;
+    const upTo = sample[at];
+    const before = sample[at - 1];
+    if (upTo === undefined || before === undefined) break;
+    bounds.push(shortestBetween(before, upTo));
+    if (leaf % RECORDS_PER_STEP === 0) yield;
+  }
+  return bounds;
 }

@@ -164,7 +164,7 @@ describe("a bulk load", () => {
       const keydir = new Keydir({ random: new SeededRandom(seed) });
       let dead = 0;
       const loader = keydir.load(() => dead++);
-      loader.expect(10_000);
+      for (const _ of loader.expecting(10_000));
       const newest = new Map<string, { location: Location; gone: boolean }>();
       let puts = 0;
       for (const file of randomFiles(sorted)) {
@@ -180,7 +180,7 @@ describe("a bulk load", () => {
         }
       }
       expect(() => keydir.snapshot()).toThrow(RangeError);
-      loader.finish();
+      for (const _ of loader.finishing());
       const live = [...newest].filter(([, { gone }]) => !gone);
       expect(keydir.size).toBe(live.length);
       expect(dead).toBe(puts - live.length);

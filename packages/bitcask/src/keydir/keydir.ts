@@ -14,26 +14,24 @@
  * must be above all that the newest of them has seen; without any, numbers may come in any order
  * (`set` always wins; it is `load` that compares).
  */
+
+import { BitcaskError } from "../errors.js";
 import type { Random } from "../ports.js";
-import type { HashSeed } from "./half-siphash.js";
-import { HashIndex } from "./hash-index.js";
-import { ImagedTables } from "./imaged-tables.js";
+import type { HashIndex } from "./hash-index.js";
 import { type CursorOptions, KeyCursor } from "./key-cursor.js";
 import { KeyExpiries } from "./key-expiries.js";
-import { KeyOrder } from "./key-order.js";
+import type { KeyOrder } from "./key-order.js";
 import { type KeyInput, KeyProbe } from "./key-probe.js";
-import { toKeyRange } from "./key-range.js";
-import { snapshotGone, unordered } from "./keydir-errors.js";
 import { KeydirLoader } from "./keydir-loader.js";
 import { type KeydirOptions, resolveKeydirOptions } from "./keydir-options.js";
-import type { KeydirStats } from "./keydir-stats.js";
+import { KeydirTables } from "./keydir-tables.js";
 import { checkLocation, checkPlace, type Location, type RecordPlace } from "./location.js";
 import { LookAhead } from "./look-ahead.js";
-import { MemoryBudget } from "./memory-budget.js";
-import { HAS_HISTORY, RecordTable, TOMBSTONE } from "./record-table.js";
-import { type KeydirSnapshot, SnapshotRegistry } from "./snapshot-registry.js";
+import type { MemoryBudget } from "./memory-budget.js";
+import { HAS_HISTORY, type RecordTable, TOMBSTONE } from "./record-table.js";
+import { type KeydirSnapshot, type SnapshotRegistry, snapshotGone } from "./snapshot-registry.js";
 import type { TableReader, TableWriter } from "./table-image.js";
-import { VersionHistory } from "./version-history.js";
+import type { VersionHistory } from "./version-history.js";
 
 /** What a write replaced: `"none"` for a key that was not there. */
 export type Displaced = "none" | "location";
@@ -57,54 +55,38 @@ export class Keydir {
   /** To be used before the lookups of many keys. */
   readonly ahead: LookAhead;
   /** For what an image takes besides {@link Keydir.save} and {@link Keydir.restore}. */
-  readonly tables: ImagedTables;
+  readonly tables: KeydirTables;
   /** For what has expired, or expires at another time than was thought. */
   readonly expiries: KeyExpiries;
   #highest = 0;
   /** Deleted keys that stay in the hash for a snapshot. */
   #tombstones = 0;
   #loader: KeydirLoader | undefined;
-  #seed: HashSeed;
 
   /**
    * @param deps.random seeds the hash, so that no one outside can choose colliding keys
    * @throws RangeError on an option out of range
    */
   constructor(deps: { readonly random: Random }, options: KeydirOptions = {}) {
-    const resolved = resolveKeydirOptions(options);
-    this.#seed = {
-      k0: deps.random.nextInt(2 ** 32) | 0,
-      k1: deps.random.nextInt(2 ** 32) | 0,
-    };
-    this.probe = new KeyProbe(this.#seed);
-    this.#ownProbe = new KeyProbe(this.#seed);
-    this.#budget = new MemoryBudget(resolved.maxBytes);
-    this.#records = new RecordTable(this.#budget);
-    this.#hash = new HashIndex(this.#records, this.#budget);
-    this.#order = resolved.ordered ? new KeyOrder(this.#records, this.#budget) : undefined;
-    this.ahead = new LookAhead({ records: this.#records, hash: this.#hash, probe: this.probe });
-    this.#snapshots = new SnapshotRegistry(resolved.maxSnapshots);
-    this.#history = new VersionHistory({
-      records: this.#records,
-      snapshots: this.#snapshots,
-      budget: this.#budget,
-      maxVersions: () => resolved.maxVersions(this.#hash.size),
-      forget: (id) => {
-        this.#tombstones--;
-        this.#takeOut(id);
-      },
+    const seed = { k0: deps.random.nextInt(2 ** 32) | 0, k1: deps.random.nextInt(2 ** 32) | 0 };
+    const tables = new KeydirTables(resolveKeydirOptions(options), seed, (id) => {
+      this.#tombstones--;
+      this.#takeOut(id);
     });
-    const records = this.#records;
-    const hash = this.#hash;
-    const order = this.#order;
-    const history = this.#history;
-    this.tables = new ImagedTables({ records, hash, order, history });
-    this.expiries = new KeyExpiries({
-      records,
-      hash,
+    this.tables = tables;
+    this.probe = tables.probe;
+    this.#ownProbe = new KeyProbe(seed);
+    this.#budget = tables.budget;
+    this.#records = tables.records;
+    this.#hash = tables.hash;
+    this.#order = tables.order;
+    this.#snapshots = tables.snapshots;
+    this.#history = tables.history;
+    this.ahead = new LookAhead(tables);
+    this.expiries = new KeyExpiries(tables, {
       probe: this.#ownProbe,
       trim: () => this.#trimSome(),
-      // As in `forget`.
+      // The sequence number is chosen as in `forget`.
       remove: (id, written) =>
         this.#removeNewest(id, Math.max(this.#snapshots.newest + 1, written), this.#ownProbe),
     });
@@ -251,8 +233,10 @@ export class Keydir {
   }
 
   /** @throws BitcaskError `BITCASK_UNORDERED` when cursors would be refused */
-  assertOrdered(): void {
-    if (this.#order === undefined) throw unordered();
+  assertOrdered(): KeyOrder {
+    if (this.#order !== undefined) return this.#order;
+    const message = "the store was opened with `ordered: false`: it has no order to scan in";
+    throw new BitcaskError({ code: "BITCASK_UNORDERED", message });
   }
 
   /**
@@ -260,23 +244,10 @@ export class Keydir {
    * @throws BitcaskError `BITCASK_UNORDERED`, `BITCASK_SNAPSHOT_GONE`, `BITCASK_TOO_MANY_SNAPSHOTS`
    */
   cursor(options: CursorOptions = {}): KeyCursor {
-    if (this.#order === undefined) throw unordered();
+    const order = this.assertOrdered();
     this.#refuseWhileLoading();
-    this.#order.settle();
-    const snapshot = options.snapshot ?? this.snapshot();
-    const owned = snapshot !== options.snapshot;
-    if (!snapshot.isOpen) throw snapshotGone();
-    const { probe } = this;
-    const records = this.#records;
-    const order = this.#order;
-    const history = this.#history;
-    try {
-      const tables = { records, order, history, probe };
-      return new KeyCursor(tables, { snapshot, owned }, toKeyRange(options, this.probe), options);
-    } catch (error) {
-      if (owned) snapshot.release();
-      throw error;
-    }
+    order.settle();
+    return new KeyCursor(this.tables, order, options, () => this.snapshot());
   }
 
   /**
@@ -289,23 +260,18 @@ export class Keydir {
     this.#refuseWhileLoading();
     if (this.#highest > 0) throw new RangeError("only a fresh keydir can be loaded");
     this.#budget.isEnforced = true;
-    const { probe } = this;
-    const records = this.#records;
-    const hash = this.#hash;
-    const order = this.#order;
-    const budget = this.#budget;
     const onFinish = (lastSequence: number): void => {
       this.#loader = undefined;
       this.#budget.isEnforced = false;
       this.#highest = lastSequence;
     };
-    this.#loader = new KeydirLoader({ records, hash, order, budget, probe }, { onDead, onFinish });
+    this.#loader = new KeydirLoader(this.tables, onDead, onFinish);
     return this.#loader;
   }
 
   /** Puts the tables, which are prepared, into an image. */
   save(image: TableWriter): void {
-    const { k0, k1 } = this.#seed;
+    const { k0, k1 } = this.probe.seed;
     image.number(k0, k1, this.#highest, this.#order === undefined ? 0 : 1);
     this.tables.save(image);
   }
@@ -316,9 +282,8 @@ export class Keydir {
    * @throws BitcaskError `BITCASK_INDEX_FULL`; RangeError when the image makes no sense
    */
   restore(image: TableReader): boolean {
-    this.#seed = { k0: image.number(), k1: image.number() };
-    this.probe.seed = this.#seed;
-    this.#ownProbe.seed = this.#seed;
+    this.probe.seed = { k0: image.number(), k1: image.number() };
+    this.#ownProbe.seed = this.probe.seed;
     this.#highest = image.number();
     if (image.number() !== (this.#order === undefined ? 0 : 1)) return false;
     this.#budget.isEnforced = true;
@@ -335,7 +300,8 @@ export class Keydir {
     return this.#history.trim(limit);
   }
 
-  stats(): KeydirStats {
+  /** `bytes` includes pages that were allocated and never touched. */
+  stats(): Readonly<Record<"keys" | "bytes" | "openSnapshots" | "keptVersions", number>> {
     return {
       keys: this.size,
       bytes: this.#budget.bytes + (this.#order?.boundBytes ?? 0),
@@ -376,11 +342,8 @@ export class Keydir {
   /** Takes the record that `hash.find(probe)` just returned out of the tables. */
   #removeFound(id: number, probe: KeyProbe): void {
     this.#hash.removeFound();
-    if (this.#order === undefined) {
-      this.#records.free(id, true);
-      return;
-    }
-    this.#order.retire(id, probe);
+    if (this.#order === undefined) this.#records.free(id, true);
+    else this.#order.retire(id, probe);
   }
 
   #takeOut(id: number): void {

@@ -1,5 +1,5 @@
-import type { ImageBlock } from "./image-block.js";
 import type { MemoryBudget } from "./memory-budget.js";
+import type { ImageBlock } from "./table-image.js";
 
 /** Most records per leaf: what a first scan sorts (about 1 ms), and what a split goes through. */
 export const LEAF_RECORDS = 8192;

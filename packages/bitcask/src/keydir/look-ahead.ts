@@ -1,16 +1,9 @@
-import type { HashIndex } from "./hash-index.js";
-import type { KeyInput, KeyProbe } from "./key-probe.js";
+import type { KeyInput } from "./key-probe.js";
+import type { KeydirTables } from "./keydir-tables.js";
 import { type IdRange, touchRecords } from "./record-batch.js";
-import type { RecordTable } from "./record-table.js";
 
 /** Keys whose cache lines are fetched side by side: two lines each fit the first-level cache. */
 export const LOOK_AHEAD_KEYS = 64;
-
-interface Tables {
-  readonly records: RecordTable;
-  readonly hash: HashIndex;
-  readonly probe: KeyProbe;
-}
 
 /**
  * Fetches from memory what the lookups of some keys are about to need. A lookup alone waits for two or
@@ -19,9 +12,9 @@ interface Tables {
 export class LookAhead {
   readonly #hashes = new Int32Array(LOOK_AHEAD_KEYS);
   readonly #guesses = new Int32Array(LOOK_AHEAD_KEYS);
-  readonly #tables: Tables;
+  readonly #tables: KeydirTables;
 
-  constructor(tables: Tables) {
+  constructor(tables: KeydirTables) {
     this.#tables = tables;
   }
 

@@ -26,12 +26,10 @@ export class MemoryBudget {
    */
   take(bytes: number): void {
     if (this.isEnforced && this.#taken + bytes > this.#maxBytes * 1.25 + SLACK_BYTES) {
-      throw new BitcaskError({
-        code: "BITCASK_INDEX_FULL",
-        message:
-          `the index of keys takes ${this.#taken} bytes, needs ${bytes} more and may take ` +
+      throw indexFull(
+        `the index of keys takes ${this.#taken} bytes, needs ${bytes} more and may take ` +
           `${this.#maxBytes}; raise maxKeydirBytes`,
-      });
+      );
     }
     this.#taken += bytes;
   }
@@ -49,4 +47,8 @@ export class MemoryBudget {
   get bytes(): number {
     return this.#taken;
   }
+}
+
+export function indexFull(message: string): BitcaskError {
+  return new BitcaskError({ code: "BITCASK_INDEX_FULL", message });
 }

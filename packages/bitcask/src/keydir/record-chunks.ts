@@ -2,9 +2,9 @@
  * The memory of the record table: chunks of 32,768 records. Those of a table that was restored from an
  * image are made, and read, when one of their records is first needed.
  */
-import { ImageBlocks } from "./image-block.js";
+
 import type { MemoryBudget } from "./memory-budget.js";
-import { bytesOf, type TableReader, type TableWriter } from "./table-image.js";
+import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
 
 export const RECORD_WORDS = 10;
 export const CHUNK_BITS = 15;
@@ -16,6 +16,10 @@ const FIRST_RECORDS = 256;
 /** Records that are read from an image at once: 5 KiB. */
 const PIECE_BITS = 7;
 const PIECE_BYTES = RECORD_BYTES << PIECE_BITS;
+/** Records that a move prefetches at once. */
+const BATCH = 128;
+/** Records looked at in one step of a move, which takes about half a millisecond. */
+const STEP_RECORDS = 8192;
 
 export class RecordChunks {
   /** Records that there is room for. */
@@ -102,4 +106,100 @@ export class RecordChunks {
 /** Records of a chunk that are below `next`. */
 function usedIn(chunk: number, next: number): number {
   return Math.max(0, Math.min(CHUNK_RECORDS, next - chunk * CHUNK_RECORDS));
+}
+
+/**
+ * Moves record `id` to place `numbers[id]`, in steps; one with the number 0 is in nobody's way.
+ * @param numbers used up: 0 for every place that has been seen to
+ */
+export function* moveRecords(chunks: RecordChunks, numbers: Int32Array): Generator<void> {
+  const move = new RecordMove(chunks, numbers);
+  let seen = 0;
+  for (let id = 1; id < numbers.length; id++) {
+    seen++;
+    move.takeUp(id);
+    do {
+      seen += move.putDown();
+      if (seen < STEP_RECORDS) continue;
+      seen = 0;
+      yield;
+    } while (move.isUnderWay);
+  }
+}
+
+/**
+ * Takes up a record, puts it where it belongs, takes up the one that was there, and so on, until it comes
+ * to a place whose record has gone, or was nobody's.
+ */
+class RecordMove {
+  readonly #chunks: RecordChunks;
+  readonly #numbers: Int32Array;
+  readonly #record = new Int32Array(RECORD_WORDS);
+  readonly #places = new Int32Array(BATCH);
+  /** Where the record in hand belongs; 0 when there is none. */
+  #target = 0;
+  /** What fetching cache lines has read: kept, so that the reads are not optimised away. */
+  touched = 0;
+
+  constructor(chunks: RecordChunks, numbers: Int32Array) {
+    this.#chunks = chunks;
+    this.#numbers = numbers;
+  }
+
+  get isUnderWay(): boolean {
+    return this.#target !== 0;
+  }
+
+  /** Begins with a record, unless it is nobody's, has moved, or is in its place. */
+  takeUp(id: number): void {
+    const target = this.#numbers[id] as number;
+    this.#numbers[id] = 0;
+    if (target === 0 || target === id) return;
+    this.#target = target;
+    this.#exchange(id);
+  }
+
+  /** Goes on for up to {@link BATCH} records. @returns how many have come to their places */
+  putDown(): number {
+    const places = this.#places;
+    const count = this.#lookAhead();
+    for (let index = 0; index < count; index++) this.#exchange(places[index] as number);
+    return count;
+  }
+
+  /** Lists the places that come next, and fetches what lies there from memory. */
+  #lookAhead(): number {
+    const chunks = this.#chunks;
+    const numbers = this.#numbers;
+    const places = this.#places;
+    let count = 0;
+    let target = this.#target;
+    while (target !== 0 && count < BATCH) {
+      places[count++] = target;
+      const next = numbers[target] as number;
+      numbers[target] = 0;
+      target = next;
+    }
+    this.#target = target;
+    let seen = 0;
+    for (let index = 0; index < count; index++) {
+      const id = places[index] as number;
+      const chunk = chunks.of(id);
+      const base = (id & CHUNK_MASK) * RECORD_WORDS;
+      seen ^= (chunk[base] as number) ^ (chunk[base + RECORD_WORDS - 1] as number);
+    }
+    this.touched ^= seen;
+    return count;
+  }
+
+  #exchange(id: number): void {
+    const record = this.#record;
+    const chunk = this.#chunks.of(id);
+    const base = (id & CHUNK_MASK) * RECORD_WORDS;
+    for (let word = 0; word < RECORD_WORDS; word++) {
+      const there = chunk[base + word] as number;
+      chunk[base + word] = record[word] as number;
+      record[word] = there;
+    }
+  }
 }

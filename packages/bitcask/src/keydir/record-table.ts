@@ -1,7 +1,7 @@
 /**
  * Fixed-size records of 40 bytes in chunks off the JavaScript heap, addressed by a number that stays
  * the same for the life of the record, so that hash table and order may both hold on to it. Only
- * `renumbering.ts` changes it, when the keydir is about to be saved.
+ * {@link RecordTable.renumber} changes it, when the keydir is about to be saved.
  *
  * ```
  * word 0  sequence, low 32 bits
@@ -19,13 +19,17 @@
  * key, a kept old version (`VersionHistory`), or dead (left the hash, still named by the order).
  */
 
-import { BitcaskError } from "../errors.js";
 import type { KeyProbe } from "./key-probe.js";
 import { compareWords, type KeyWords } from "./key-words.js";
 import type { Location } from "./location.js";
-import type { MemoryBudget } from "./memory-budget.js";
-import { CHUNK_BITS, CHUNK_MASK, RECORD_WORDS, RecordChunks } from "./record-chunks.js";
-import { moveRecords } from "./record-move.js";
+import { indexFull, type MemoryBudget } from "./memory-budget.js";
+import {
+  CHUNK_BITS,
+  CHUNK_MASK,
+  moveRecords,
+  RECORD_WORDS,
+  RecordChunks,
+} from "./record-chunks.js";
 import { SparseColumn } from "./sparse-column.js";
 import { SuffixArena } from "./suffix-arena.js";
 import type { TableReader, TableWriter } from "./table-image.js";
@@ -79,10 +83,7 @@ export class RecordTable {
     if (keyBytes > 16) this.#suffixes.reserve(suffixWords(keyBytes));
     while (this.#freeCount + this.#chunks.capacity - this.#next < count) {
       if (this.#next + count > MAX_RECORDS) {
-        throw new BitcaskError({
-          code: "BITCASK_INDEX_FULL",
-          message: `the keydir holds its limit of ${MAX_RECORDS} records`,
-        });
+        throw indexFull(`the keydir holds its limit of ${MAX_RECORDS} records`);
       }
       this.#chunks.grow();
     }
@@ -337,7 +338,7 @@ export class RecordTable {
   }
 
   /**
-   * Gives record `id` the number `numbers[id]`, in steps; see `renumbering.ts`.
+   * Gives record `id` the number `numbers[id]`, in steps.
    * @param numbers 1 to `end - 1`, once each; 0 for free records, which are gone afterwards. Used up.
    */
   *renumber(numbers: Int32Array, end: number): Generator<void> {

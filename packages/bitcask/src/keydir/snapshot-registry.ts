@@ -4,22 +4,7 @@ interface Releasable {
   release(): void;
 }
 
-/** A view of the keydir as it was; see `Keydir.snapshot`. */
-export interface KeydirSnapshot {
-  /** The last sequence number that the view includes. */
-  readonly sequence: number;
-  /** False once released or given up. */
-  readonly isOpen: boolean;
-  /** Whether it belongs to a scan, which may have been left half-way without a word. @default false */
-  isOfScan: boolean;
-  /** Released when the view ends, whoever ends it. It must not refer to the view itself. */
-  companion: Releasable | undefined;
-  /** Says that the view is being read: of scans, the one that has rested longest makes room first. */
-  touch(): void;
-  /** Lets go of what was kept for this view. Idempotent. */
-  release(): void;
-}
-
+/** The state of a snapshot. It must not refer to the snapshot, or the collector would never find that. */
 interface Entry {
   readonly sequence: number;
   isOfScan: boolean;
@@ -61,16 +46,10 @@ export class SnapshotRegistry {
       });
     }
     const usedAt = ++this.#ticks;
-    const entry: Entry = {
-      sequence,
-      isOfScan: false,
-      isOpen: true,
-      usedAt,
-      companion: undefined,
-    };
+    const entry: Entry = { sequence, isOfScan: false, isOpen: true, usedAt, companion: undefined };
     this.#entries.push(entry);
     this.#refresh();
-    const snapshot = new Snapshot(entry, this);
+    const snapshot = new KeydirSnapshot(entry, this);
     this.#leaked.register(snapshot, entry, entry);
     return snapshot;
   }
@@ -122,7 +101,13 @@ export class SnapshotRegistry {
   }
 }
 
-class Snapshot implements KeydirSnapshot {
+export function snapshotGone(): BitcaskError {
+  const message = "the snapshot was released or given up";
+  return new BitcaskError({ code: "BITCASK_SNAPSHOT_GONE", message });
+}
+
+/** A view of the keydir as it was; see `Keydir.snapshot`. */
+export class KeydirSnapshot {
   readonly #entry: Entry;
   readonly #registry: SnapshotRegistry;
 
@@ -131,6 +116,7 @@ class Snapshot implements KeydirSnapshot {
     this.#registry = registry;
   }
 
+  /** The last sequence number that the view includes. */
   get sequence(): number {
     return this.#entry.sequence;
   }
@@ -139,22 +125,17 @@ class Snapshot implements KeydirSnapshot {
     return this.#entry.isOpen;
   }
 
-  get isOfScan(): boolean {
-    return this.#entry.isOfScan;
+  /** Lets the registry end the view when it needs room, because scans may be abandoned half-way. */
+  markAsScan(): void {
+    this.#entry.isOfScan = true;
   }
 
-  set isOfScan(isOfScan: boolean) {
-    this.#entry.isOfScan = isOfScan;
-  }
-
-  get companion(): Releasable | undefined {
-    return this.#entry.companion;
-  }
-
-  set companion(companion: Releasable | undefined) {
+  /** Releases `companion` when the view ends, whoever ends it. It must not refer to the view. */
+  releaseWith(companion: Releasable): void {
     this.#entry.companion = companion;
   }
 
+  /** Notes that the view is being read. The scan that has been idle longest is ended first. */
   touch(): void {
     this.#registry.touch(this.#entry);
   }

@@ -1,6 +1,5 @@
-import { ImageBlocks } from "./image-block.js";
 import type { MemoryBudget } from "./memory-budget.js";
-import { bytesOf, type TableReader, type TableWriter } from "./table-image.js";
+import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
 
 /** Of any width: what 2^31 rows need at the least. */
 const MAX_BLOCKS = 2 ** 16;

@@ -12,10 +12,9 @@
  * Invariant: free words <= max(one chunk, a third of all words), but for what the running move is
  * about to give back.
  */
-import { BitcaskError } from "../errors.js";
-import { ImageBlocks } from "./image-block.js";
-import type { MemoryBudget } from "./memory-budget.js";
-import { bytesOf, type TableReader, type TableWriter } from "./table-image.js";
+
+import { indexFull, type MemoryBudget } from "./memory-budget.js";
+import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
 
 const ARENA_BITS = 18;
 const CHUNK_WORDS = 1 << ARENA_BITS;
@@ -66,10 +65,7 @@ export class SuffixArena {
     if (this.#current >= 0 && (this.#filled[this.#current] as number) + words <= CHUNK_WORDS)
       return;
     if (this.#vacant.length === 0 && this.#chunks.length === MAX_CHUNKS) {
-      throw new BitcaskError({
-        code: "BITCASK_INDEX_FULL",
-        message: "the keys beyond 16 bytes take 16 GiB, their limit",
-      });
+      throw indexFull("the keys beyond 16 bytes take 16 GiB, their limit");
     }
     this.#budget.take(CHUNK_BYTES);
     const index = this.#vacant.pop() ?? this.#chunks.length;
@@ -120,11 +116,7 @@ export class SuffixArena {
   /** Puts the arena into an image. */
   save(image: TableWriter): void {
     const chunks = this.#chunks;
-    const current = this.#current;
-    const emptying = this.#emptying;
-    const emptiedTo = this.#emptiedTo;
-    const freeWords = this.#freeWords;
-    image.number(chunks.length, current, emptying, emptiedTo, freeWords);
+    image.number(chunks.length, this.#current, this.#emptying, this.#emptiedTo, this.#freeWords);
     for (const [index, chunk] of chunks.entries()) {
       image.number(chunk === undefined ? -1 : (this.#filled[index] as number));
       if (chunk === undefined) continue;

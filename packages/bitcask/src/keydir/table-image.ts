@@ -4,9 +4,12 @@
  * docs/formats/index-image.md.
  *
  * Numbers are there at once. The memory of a block stays in the file until somebody needs it, and comes
- * piece by piece; see `image-block.ts`.
+ * piece by piece, as the pages of a mapped file would.
+ *
+ * Invariant: a piece is read before any of it is looked at or changed, so a table calls `need` on every
+ * way to its memory. What a table adds behind the end of a block belongs to no piece, or to the last
+ * one, which ends where the block does.
  */
-import { ImageBlock, type PieceSource } from "./image-block.js";
 
 /** Memory as it goes into the file, and how much of it is read back at once. */
 export interface SavedBlock {
@@ -93,4 +96,132 @@ export function bytesOf(
   count: number = array.length,
 ): Uint8Array {
   return new Uint8Array(array.buffer, array.byteOffset, count * array.BYTES_PER_ELEMENT);
+}
+
+/** Where the pieces are. */
+export interface PieceSource {
+  /**
+   * Fills `into` from `position` on, counted from the first block, and checks it against sum `piece`.
+   * @throws when it cannot be read, or is not what was written; the table is then of no use
+   */
+  read(into: Uint8Array, position: number, piece: number): void;
+}
+
+interface BlockPlace {
+  readonly position: number;
+  /** Number of its first piece among those of all blocks. */
+  readonly firstPiece: number;
+  readonly bytes: number;
+  readonly pieceBytes: number;
+}
+
+/** Read in one step of reading a table as a whole: about a millisecond. */
+const STEP_BYTES = 256 * 1024;
+
+/** The memory that a block is to be read into: at least as long as the block. */
+type TableMemory = Int32Array | Float64Array;
+
+/**
+ * Memory of tables that is still in the image that the store was opened from. A piece is read when it is
+ * first needed, as a page of a mapped file would be: opening takes the same time however many keys there
+ * are, and who asks for few of them pays for few.
+ *
+ * Invariant: a piece is read before anything of it is looked at or changed, so a table goes through
+ * `need` on every way to its memory. What a table adds behind the end of a block belongs to no piece, or
+ * to the last one, which ends where the block does.
+ */
+export class ImageBlock {
+  readonly #source: PieceSource;
+  readonly #place: BlockPlace;
+  /** 1 for each piece that has been read. */
+  readonly #states: Uint8Array;
+  #unreadCount: number;
+
+  constructor(source: PieceSource, place: BlockPlace) {
+    this.#source = source;
+    this.#place = place;
+    this.#unreadCount = Math.ceil(place.bytes / place.pieceBytes);
+    this.#states = new Uint8Array(this.#unreadCount);
+  }
+
+  get pieceCount(): number {
+    return this.#states.length;
+  }
+
+  /** Puts the bytes of each piece into `sizes`, at the pieces' numbers. */
+  listSizes(sizes: Float64Array): void {
+    const { firstPiece, pieceBytes } = this.#place;
+    const last = this.pieceCount - 1;
+    if (last < 0) return;
+    sizes.fill(pieceBytes, firstPiece, firstPiece + last);
+    sizes[firstPiece + last] = this.#sizeOf(last);
+  }
+
+  /** Reads a piece unless it has been, or lies behind the block. */
+  need(piece: number, memory: TableMemory): void {
+    if (this.#states[piece] === 0) this.#read(piece, memory);
+  }
+
+  needAll(memory: TableMemory): void {
+    for (let piece = 0; this.#unreadCount > 0; piece++) this.need(piece, memory);
+  }
+
+  /**
+   * Has everything read, in steps.
+   * @param memory asked for before each piece, for it may have been replaced; `undefined`: it has gone
+   */
+  *readAll(memory: () => TableMemory | undefined): Generator<void> {
+    const pieces = Math.ceil(STEP_BYTES / this.#place.pieceBytes);
+    for (let piece = 0; this.#unreadCount > 0; piece++) {
+      const into = memory();
+      if (into === undefined) return;
+      this.need(piece, into);
+      if (piece % pieces === pieces - 1) yield;
+    }
+  }
+
+  /** The last piece has what is left. */
+  #sizeOf(piece: number): number {
+    const { bytes, pieceBytes } = this.#place;
+    return Math.min(pieceBytes, bytes - piece * pieceBytes);
+  }
+
+  #read(piece: number, { buffer, byteOffset }: TableMemory): void {
+    const { position, firstPiece, pieceBytes } = this.#place;
+    const from = piece * pieceBytes;
+    const into = new Uint8Array(buffer, byteOffset + from, this.#sizeOf(piece));
+    this.#source.read(into, position + from, firstPiece + piece);
+    this.#states[piece] = 1;
+    this.#unreadCount--;
+  }
+}
+
+/** The blocks of a table whose memory is in chunks, one block for each of them. */
+export class ImageBlocks {
+  readonly #blocks: (ImageBlock | undefined)[] = [];
+
+  /** Says which block a chunk is to be read from. */
+  set(chunk: number, block: ImageBlock): void {
+    this.#blocks[chunk] = block;
+  }
+
+  /** Has a piece of a chunk read before it is used. */
+  need(chunk: number, piece: number, memory: TableMemory): void {
+    this.#blocks[chunk]?.need(piece, memory);
+  }
+
+  /** Has all of a chunk read. */
+  needAll(chunk: number, memory: TableMemory): void {
+    this.#blocks[chunk]?.needAll(memory);
+    this.#blocks[chunk] = undefined;
+  }
+
+  /** Has all chunks read, in steps. @param memoryOf see {@link ImageBlock.readAll} */
+  *readAll(memoryOf: (chunk: number) => TableMemory | undefined): Generator<void> {
+    for (const [chunk, block] of this.#blocks.entries()) {
+      if (block === undefined) continue;
+      yield* block.readAll(() => memoryOf(chunk));
+      yield;
+    }
+  }
 }

@@ -16,7 +16,8 @@
  * Invariants: sequences fall along a key's chain; a chain is not longer than there are distinct open
  * or recently closed snapshots; the front of the queue is the end of its key's chain.
  */
-import type { MemoryBudget } from "./memory-budget.js";
+
+import type { KeydirTables } from "./keydir-tables.js";
 import { CHUNK_BITS } from "./record-chunks.js";
 import { HAS_HISTORY, type RecordTable, TOMBSTONE } from "./record-table.js";
 import type { SnapshotRegistry } from "./snapshot-registry.js";
@@ -39,18 +40,12 @@ export class VersionHistory {
   #kept = 0;
 
   /** @param forget called with a tombstone's record once no snapshot needs it any more */
-  constructor(init: {
-    readonly records: RecordTable;
-    readonly snapshots: SnapshotRegistry;
-    readonly budget: MemoryBudget;
-    readonly maxVersions: () => number;
-    readonly forget: (id: number) => void;
-  }) {
-    this.#newestOf = new SparseColumn(CHUNK_BITS, init.budget);
-    this.#records = init.records;
-    this.#snapshots = init.snapshots;
-    this.#maxVersions = init.maxVersions;
-    this.#forget = init.forget;
+  constructor(tables: KeydirTables, maxVersions: () => number, forget: (id: number) => void) {
+    this.#newestOf = new SparseColumn(CHUNK_BITS, tables.budget);
+    this.#records = tables.records;
+    this.#snapshots = tables.snapshots;
+    this.#maxVersions = maxVersions;
+    this.#forget = forget;
   }
 
   /** Old versions kept now. */

@@ -5,9 +5,9 @@
 import { EventEmitter } from "node:events";
 import { Bitcask } from "../bitcask.js";
 import { asBuffer } from "../bytes.js";
-import { BitcaskError } from "../errors.js";
+import { notApplied } from "../errors.js";
 import { deleteRange } from "../level/delete-range.js";
-import type { BatchOperation, BitcaskOptions, PutOptions } from "../options.js";
+import type { BatchOperation, BitcaskOptions } from "../options.js";
 import type { ViewOptions } from "../typed/coding.js";
 
 /** One entry of {@link KeyvBitcask.setMany}. */
@@ -59,11 +59,8 @@ export class KeyvBitcask extends EventEmitter {
       throw new TypeError("an open store has its options already");
     }
     const { values, keys } = (options ?? {}) as ViewOptions;
-    if (
-      values !== undefined ||
-      keys !== undefined ||
-      (typeof store !== "string" && "raw" in store)
-    ) {
+    const isTyped = typeof store !== "string" && "raw" in store;
+    if (isTyped || values !== undefined || keys !== undefined) {
       throw new TypeError("Keyv needs a store of bytes: leave out values and keys, or give db.raw");
     }
     this.#ownsStore = typeof store === "string";
@@ -101,7 +98,7 @@ export class KeyvBitcask extends EventEmitter {
     const operation = toOperation({ key, value, ttl });
     const store = await this.#opened();
     if (operation.type === "delete") await store.delete(key);
-    else await store.put(key, operation.value, expiryOf(operation));
+    else await store.put(key, operation.value, { ttlMs: operation.ttlMs });
     return true;
   }
 
@@ -163,10 +160,7 @@ export class KeyvBitcask extends EventEmitter {
 
   #opened(): Promise<Bitcask> {
     if (this.#isDisconnected) {
-      const message = "the adapter is disconnected";
-      return Promise.reject(
-        new BitcaskError({ code: "BITCASK_CLOSED", message, outcome: "not-applied" }),
-      );
+      return Promise.reject(notApplied("BITCASK_CLOSED", "the adapter is disconnected"));
     }
     this.#store ??= this.#open();
     return this.#store;
@@ -185,14 +179,12 @@ export class KeyvBitcask extends EventEmitter {
 
 /** By shape: the package may be installed twice, or loaded both by `import` and by `require`. */
 function isStore(candidate: unknown): candidate is Bitcask {
-  return (
-    typeof candidate === "object" &&
-    candidate !== null &&
-    ["get", "put", "batch", "entries"].every(
-      (name) => typeof (candidate as Record<string, unknown>)[name] === "function",
-    ) &&
-    typeof (candidate as Record<string, unknown>)["directory"] === "string"
+  if (typeof candidate !== "object" || candidate === null) return false;
+  const members = candidate as Record<string, unknown>;
+  const hasCalls = ["get", "put", "batch", "entries"].every(
+    (name) => typeof members[name] === "function",
   );
+  return hasCalls && typeof members["directory"] === "string";
 }
 
 function text(value: Uint8Array | undefined): string | undefined {
@@ -218,8 +210,4 @@ function toOperation({ key, value, ttl }: KeyvBitcaskEntry): BatchOperation {
     throw new TypeError(`ttl must be a number of milliseconds: ${String(ttl)}`);
   }
   return ttl <= 0 ? { type: "delete", key } : { type: "put", key, value, ttlMs: Math.ceil(ttl) };
-}
-
-function expiryOf({ ttlMs }: { readonly ttlMs?: number | undefined }): PutOptions | undefined {
-  return ttlMs === undefined ? undefined : { ttlMs };
 }

@@ -1,17 +1,17 @@
 import { type AbstractChainedBatch, AbstractLevel } from "abstract-level";
-import type { Bitcask } from "../bitcask.js";
+import { Bitcask } from "../bitcask.js";
+import { isBitcaskError } from "../errors.js";
 import type { MergeResult } from "../merge/merge.js";
 import type { BatchOperation } from "../options.js";
-import { ofScan } from "../read/snapshot.js";
 import type { BitcaskStats } from "../stats.js";
 import { deleteRange } from "./delete-range.js";
 import {
-  BitcaskIterator,
-  BitcaskKeyIterator,
-  BitcaskValueIterator,
+  EntryIterator,
   type IteratorRequest,
+  KeyIterator,
+  SnapshotScan,
+  ValueIterator,
 } from "./iterators.js";
-import { KeyBounds, type LevelRange, toScanOptions } from "./key-bounds.js";
 import { BitcaskLevelError, toLevelError } from "./level-error.js";
 import {
   assertNoOtherExpiry,
@@ -20,16 +20,15 @@ import {
   type BitcaskLevelDelOptions,
   type BitcaskLevelOptions,
   type BitcaskLevelPutOptions,
+  type LevelRange,
   type OpenRequest,
   toOpenRequest,
   toPutOptions,
+  toScanOptions,
   toSyncMode,
 } from "./level-options.js";
 import { BitcaskLevelSnapshot, type SnapshotRequest, sourceOf } from "./level-snapshot.js";
-import { openLevelStore } from "./open-store.js";
-import { SnapshotScan } from "./snapshot-scan.js";
-import { type LevelKey, toStoredKey } from "./stored-key.js";
-import { inFormat, type LevelFormat } from "./value-format.js";
+import { inFormat, type LevelFormat, type LevelKey, toStoredKey } from "./stored-key.js";
 
 /** What the database can do, for abstract-level and for plugins that ask. */
 const MANIFEST = {
@@ -139,13 +138,13 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   /** Resolves once every write that resolved before the call is on stable storage. */
   async sync(): Promise<void> {
     if (this.status === "opening") return this.deferAsync(() => this.sync());
-    return this.#reading((store) => store.sync());
+    return this.#use((store) => store.sync());
   }
 
   /** Reclaims dead bytes now instead of in the background; see `Bitcask.merge`. */
   async merge(): Promise<MergeResult> {
     if (this.status === "opening") return this.deferAsync(() => this.merge());
-    return this.#reading((store) => store.merge());
+    return this.#use((store) => store.merge());
   }
 
   /** The store's figures of this moment. @throws BitcaskLevelError `LEVEL_DATABASE_NOT_OPEN` */
@@ -159,17 +158,14 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected async _close(): Promise<void> {
-    const store = this.#opened();
-    this.#store = undefined;
-    try {
-      await store.close();
-    } catch (error) {
-      throw toLevelError(error);
-    }
+    await this.#use((store) => {
+      this.#store = undefined;
+      return store.close();
+    });
   }
 
   protected _get(key: LevelKey, options: ReadRequest): Promise<string | Uint8Array | undefined> {
-    return this.#reading(async (store) => {
+    return this.#use(async (store) => {
       const value = await sourceOf(store, options).get(toStoredKey(key));
       return value && inFormat(value, options.valueEncoding);
     });
@@ -188,50 +184,49 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     keys: readonly LevelKey[],
     options: ReadRequest,
   ): Promise<Array<string | Uint8Array | undefined>> {
-    return this.#reading(async (store) => {
+    return this.#use(async (store) => {
       const values = await sourceOf(store, options).getMany(keys.map(toStoredKey));
       return values.map((value) => value && inFormat(value, options.valueEncoding));
     });
   }
 
   protected _has(key: LevelKey, options: SnapshotRequest): Promise<boolean> {
-    return this.#reading(async (store) => sourceOf(store, options).has(toStoredKey(key)));
+    return this.#use((store) => sourceOf(store, options).has(toStoredKey(key)));
   }
 
   protected _hasMany(keys: readonly LevelKey[], options: SnapshotRequest): Promise<boolean[]> {
-    return this.#reading(async (store) => {
+    return this.#use((store) => {
       const source = sourceOf(store, options);
       return keys.map((key) => source.has(toStoredKey(key)));
     });
   }
 
   protected _snapshot(options: object): BitcaskLevelSnapshot {
-    try {
-      return new BitcaskLevelSnapshot(options, this.#opened().snapshot());
-    } catch (error) {
-      throw toLevelError(error);
-    }
+    return new BitcaskLevelSnapshot(
+      options,
+      this.#useSync((store) => store.snapshot()),
+    );
   }
 
   protected _put(key: LevelKey, value: LevelKey, options: WriteRequest): Promise<void> {
-    return this.#writing((store) => store.put(toStoredKey(key), value, toPutOptions(options)));
+    return this.#use((store) => store.put(toStoredKey(key), value, toPutOptions(options)));
   }
 
   protected _del(key: LevelKey, options: WriteRequest): Promise<void> {
-    return this.#writing(async (store) => {
+    return this.#use(async (store) => {
       await store.delete(toStoredKey(key), { sync: toSyncMode(options.sync) });
     });
   }
 
   protected _batch(operations: readonly LevelOperation[], options: WriteRequest): Promise<void> {
-    return this.#writing((store) =>
+    return this.#use((store) =>
       store.batch(operations.map(toBatchOperation), { sync: toSyncMode(options.sync) }),
     );
   }
 
   protected _clear(options: ClearRequest): Promise<void> {
     const limit = options.limit < 0 ? undefined : options.limit;
-    return this.#writing((store) =>
+    return this.#use((store) =>
       deleteRange(store, sourceOf(store, options).keys({ ...toScanOptions(options), limit }), {
         sync: toSyncMode(options.sync),
         maxBatchBytes: this.#request?.store.maxBatchBytes,
@@ -239,53 +234,40 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     );
   }
 
-  protected _iterator(request: IteratorRequest): BitcaskIterator<KDefault, VDefault> {
-    return new BitcaskIterator(this, this.#scanParts(request, request.values !== false));
+  protected _iterator(request: IteratorRequest): object {
+    return new EntryIterator(this, this.#scan(request, request.values !== false));
   }
 
-  protected _keys(request: IteratorRequest): BitcaskKeyIterator<KDefault, VDefault> {
-    return new BitcaskKeyIterator(this, this.#scanParts(request, false));
+  protected _keys(request: IteratorRequest): object {
+    return new KeyIterator(this, this.#scan(request, false));
   }
 
-  protected _values(request: IteratorRequest): BitcaskValueIterator<KDefault, VDefault> {
-    return new BitcaskValueIterator(this, this.#scanParts(request, true));
+  protected _values(request: IteratorRequest): object {
+    return new ValueIterator(this, this.#scan(request, true));
   }
 
-  #scanParts(request: IteratorRequest, hasValues: boolean) {
-    const store = this.#opened();
-    try {
-      const bounds = new KeyBounds(request);
-      const ownsSnapshot = request.snapshot === undefined;
-      const snapshot = request.snapshot?.source ?? ofScan(store.snapshot());
-      // As abstract-level reads it: anything else means none.
-      const limit =
-        Number.isInteger(request.limit) && request.limit >= 0 ? request.limit : Infinity;
-      const scan = new SnapshotScan({ snapshot, ownsSnapshot, bounds, hasValues, limit });
-      return { request, scan };
-    } catch (error) {
-      throw toLevelError(error);
-    }
+  #scan(request: IteratorRequest, hasValues: boolean): SnapshotScan {
+    return this.#useSync((store) => new SnapshotScan(store, request, hasValues));
   }
 
   #opened(): Bitcask {
     if (this.#store !== undefined) return this.#store;
-    throw new BitcaskLevelError({
-      code: "LEVEL_DATABASE_NOT_OPEN",
-      message: "the database is not open",
-    });
+    const message = "the database is not open";
+    throw new BitcaskLevelError({ code: "LEVEL_DATABASE_NOT_OPEN", message });
   }
 
-  async #reading<T>(read: (store: Bitcask) => Promise<T>): Promise<T> {
+  /** Runs `work` on the open store, and translates its errors. */
+  async #use<T>(work: (store: Bitcask) => T | Promise<T>): Promise<T> {
     try {
-      return await read(this.#opened());
+      return await work(this.#opened());
     } catch (error) {
       throw toLevelError(error);
     }
   }
 
-  async #writing(write: (store: Bitcask) => Promise<void>): Promise<void> {
+  #useSync<T>(work: (store: Bitcask) => T): T {
     try {
-      await write(this.#opened());
+      return work(this.#opened());
     } catch (error) {
       throw toLevelError(error);
     }
@@ -297,4 +279,32 @@ function toBatchOperation(operation: LevelOperation): BatchOperation {
   if (operation.type === "del") return { type: "delete", key };
   assertNoOtherExpiry(operation);
   return { type: "put", key, value: operation.value, ttlMs: operation.ttlMs as number | undefined };
+}
+
+/** @throws BitcaskLevelError; TypeError, RangeError for options that the store does not take */
+async function openLevelStore(location: string, request: OpenRequest): Promise<Bitcask> {
+  try {
+    if (request.errorIfExists) await assertMissing(location, request);
+    const { createIfMissing } = request;
+    return await Bitcask.open(location, { ...request.store, createIfMissing });
+  } catch (error) {
+    if (isBitcaskError(error) && error.code === "BITCASK_NOT_FOUND") {
+      const message = `the database does not exist: ${location}`;
+      throw new BitcaskLevelError({ code: "LEVEL_DATABASE_MISSING", message, cause: error });
+    }
+    throw toLevelError(error);
+  }
+}
+
+async function assertMissing(location: string, { store }: OpenRequest): Promise<void> {
+  let existing: Bitcask;
+  try {
+    existing = await Bitcask.open(location, { ...store, createIfMissing: false });
+  } catch (error) {
+    if (isBitcaskError(error) && error.code === "BITCASK_NOT_FOUND") return;
+    throw error;
+  }
+  await existing.close();
+  const message = `the database already exists: ${location}`;
+  throw new BitcaskLevelError({ code: "LEVEL_DATABASE_EXISTS", message });
 }

@@ -1,17 +1,18 @@
-/** The three kinds of iterators: entries, keys and values over a {@link SnapshotScan}. */
-import {
-  AbstractIterator,
-  type AbstractIteratorOptions,
-  AbstractKeyIterator,
-  AbstractValueIterator,
-} from "abstract-level";
-import type { BitcaskLevel } from "./bitcask-level.js";
-import { type LevelRange, storedBytes } from "./key-bounds.js";
+/** Level's iterators over entries, keys and values. Each reads a snapshot of the store. */
+import { AbstractIterator, AbstractKeyIterator, AbstractValueIterator } from "abstract-level";
+import type { Bitcask } from "../bitcask.js";
+import type { ScanOptions } from "../options.js";
+import { ofScan, type Snapshot } from "../read/snapshot.js";
 import { BitcaskLevelError, toLevelError } from "./level-error.js";
+import { type LevelRange, toScanOptions } from "./level-options.js";
 import type { SnapshotRequest } from "./level-snapshot.js";
-import type { Row, SnapshotScan } from "./snapshot-scan.js";
-import { fromStoredKey, type LevelKey } from "./stored-key.js";
-import { inFormat, type LevelFormat } from "./value-format.js";
+import {
+  fromStoredKey,
+  inFormat,
+  type LevelFormat,
+  type LevelKey,
+  storedBytes,
+} from "./stored-key.js";
 
 /** What abstract-level hands to `_iterator`, `_keys` and `_values`. */
 export interface IteratorRequest extends LevelRange, SnapshotRequest {
@@ -23,57 +24,123 @@ export interface IteratorRequest extends LevelRange, SnapshotRequest {
   readonly limit: number;
 }
 
-interface IteratorParts {
-  readonly scan: SnapshotScan;
-  readonly request: IteratorRequest;
+/** A stored key, and its value unless the scan is of keys only. */
+interface Row {
+  readonly key: Uint8Array;
+  readonly value?: Uint8Array;
 }
 
-/** What the three have in common; `T` is what they yield. */
-class Reader<T> {
-  readonly #parts: IteratorParts;
-  readonly #toItem: (row: Row, request: IteratorRequest) => T;
+/** A range of a snapshot that can be walked, and sought in both directions. */
+export class SnapshotScan {
+  readonly request: IteratorRequest;
+  readonly #range: ScanOptions;
+  readonly #snapshot: Snapshot;
+  readonly #hasValues: boolean;
+  #rows: AsyncIterableIterator<Row>;
+  #isOutside = false;
+  #remaining: number;
 
-  constructor(parts: IteratorParts, toItem: (row: Row, request: IteratorRequest) => T) {
-    this.#parts = parts;
-    this.#toItem = toItem;
+  constructor(store: Bitcask, request: IteratorRequest, hasValues: boolean) {
+    const { limit, snapshot } = request;
+    this.request = request;
+    this.#range = toScanOptions(request);
+    this.#snapshot = snapshot?.source ?? ofScan(store.snapshot());
+    this.#hasValues = hasValues;
+    // abstract-level takes any other value for no limit.
+    this.#remaining = Number.isInteger(limit) && limit >= 0 ? limit : Infinity;
+    this.#rows = this.#walk(this.#range);
+    if (this.#remaining === 0) this.close();
   }
 
-  async next(): Promise<T | undefined> {
-    const { scan, request } = this.#parts;
-    let row: Row | undefined;
-    try {
-      row = await scan.next();
-    } catch (error) {
-      throw toLevelError(error);
+  /** Goes to `target` or, if that is absent, to the next key in the scan's direction. */
+  seek(target: Uint8Array): void {
+    this.#isOutside = !isInRange(target, this.#range);
+    if (this.#isOutside) return;
+    const start = this.#range.reverse
+      ? { lt: undefined, lte: target }
+      : { gt: undefined, gte: target };
+    this.#rows = this.#walk({ ...this.#range, ...start });
+  }
+
+  /** @returns `undefined` at the end of the range */
+  async next(): Promise<Row | undefined> {
+    if (this.#isOutside) return undefined;
+    const result = await this.#rows.next();
+    if (result.done === true) return undefined;
+    // A caller that asks for one row takes one step, and often never closes the iterator.
+    if (--this.#remaining <= 0) this.close();
+    return result.value;
+  }
+
+  close(): void {
+    this.#isOutside = true;
+    if (this.request.snapshot === undefined) this.#snapshot.release();
+  }
+
+  /** A walk over a snapshot holds nothing itself, so it can be dropped without being ended. */
+  #walk(range: ScanOptions): AsyncIterableIterator<Row> {
+    return this.#hasValues ? this.#snapshot.entries(range) : keysOnly(this.#snapshot.keys(range));
+  }
+}
+
+async function* keysOnly(keys: AsyncIterable<Uint8Array>): AsyncIterableIterator<Row> {
+  for await (const key of keys) yield { key };
+}
+
+function isInRange(key: Uint8Array, { gt, gte, lt, lte }: ScanOptions): boolean {
+  const order = (bound: LevelKey) => Buffer.compare(key, Buffer.from(bound));
+  if (gt !== undefined && order(gt) <= 0) return false;
+  if (gte !== undefined && order(gte) < 0) return false;
+  if (lt !== undefined && order(lt) >= 0) return false;
+  return lte === undefined || order(lte) <= 0;
+}
+
+type IteratorClass = new (db: object, scan: SnapshotScan) => object;
+
+/** Extends one of abstract-level's three iterator classes, which all have the same hooks. */
+function overScan(
+  base: unknown,
+  toItem: (row: Row, request: IteratorRequest) => unknown,
+): IteratorClass {
+  return class BitcaskIterator extends (base as new (db: object, options: object) => object) {
+    readonly #scan: SnapshotScan;
+
+    constructor(db: object, scan: SnapshotScan) {
+      super(db, scan.request);
+      this.#scan = scan;
     }
-    if (request.signal?.aborted === true) {
-      const { reason: cause } = request.signal as { reason: unknown };
-      throw new BitcaskLevelError({
-        code: "LEVEL_ABORTED",
-        message: "the read was aborted",
-        cause,
-      });
+
+    async _next(): Promise<unknown> {
+      let row: Row | undefined;
+      try {
+        row = await this.#scan.next();
+      } catch (error) {
+        throw toLevelError(error);
+      }
+      const { request } = this.#scan;
+      if (request.signal?.aborted !== true) return row && toItem(row, request);
+      const message = "the read was aborted";
+      throw new BitcaskLevelError({ code: "LEVEL_ABORTED", message, cause: request.signal.reason });
     }
-    return row && this.#toItem(row, request);
-  }
 
-  async nextv(size: number): Promise<T[]> {
-    const items: T[] = [];
-    while (items.length < size) {
-      const item = await this.next();
-      if (item === undefined) break;
-      items.push(item);
+    async _nextv(size: number): Promise<unknown[]> {
+      const items: unknown[] = [];
+      while (items.length < size) {
+        const item = await this._next();
+        if (item === undefined) break;
+        items.push(item);
+      }
+      return items;
     }
-    return items;
-  }
 
-  seek(target: LevelKey): void {
-    this.#parts.scan.seek(storedBytes(target));
-  }
+    _seek(target: LevelKey): void {
+      this.#scan.seek(storedBytes(target));
+    }
 
-  async close(): Promise<void> {
-    this.#parts.scan.close();
-  }
+    async _close(): Promise<void> {
+      this.#scan.close();
+    }
+  };
 }
 
 function keyOf({ key }: Row, { keyEncoding }: IteratorRequest): string | Uint8Array {
@@ -85,87 +152,9 @@ function valueOf({ value }: Row, { valueEncoding }: IteratorRequest): string | U
   return inFormat(value, valueEncoding);
 }
 
-type Item = string | Uint8Array;
-type Entry = [Item | undefined, Item | undefined];
-
-function entryOf(row: Row, request: IteratorRequest): Entry {
-  return [
-    request.keys === false ? undefined : keyOf(row, request),
-    request.values === false ? undefined : valueOf(row, request),
-  ];
-}
-
-export class BitcaskIterator<K, V> extends AbstractIterator<BitcaskLevel<K, V>, K, V> {
-  readonly #reader: Reader<Entry>;
-
-  constructor(db: BitcaskLevel<K, V>, parts: IteratorParts) {
-    super(db, parts.request as AbstractIteratorOptions<K, V>);
-    this.#reader = new Reader(parts, entryOf);
-  }
-
-  protected _next(): Promise<Entry | undefined> {
-    return this.#reader.next();
-  }
-
-  protected _nextv(size: number): Promise<Entry[]> {
-    return this.#reader.nextv(size);
-  }
-
-  protected _seek(target: LevelKey): void {
-    this.#reader.seek(target);
-  }
-
-  protected _close(): Promise<void> {
-    return this.#reader.close();
-  }
-}
-
-export class BitcaskKeyIterator<K, V> extends AbstractKeyIterator<BitcaskLevel<K, V>, K> {
-  readonly #reader: Reader<Item>;
-
-  constructor(db: BitcaskLevel<K, V>, parts: IteratorParts) {
-    super(db, parts.request as AbstractIteratorOptions<K, V>);
-    this.#reader = new Reader(parts, keyOf);
-  }
-
-  protected _next(): Promise<Item | undefined> {
-    return this.#reader.next();
-  }
-
-  protected _nextv(size: number): Promise<Item[]> {
-    return this.#reader.nextv(size);
-  }
-
-  protected _seek(target: LevelKey): void {
-    this.#reader.seek(target);
-  }
-
-  protected _close(): Promise<void> {
-    return this.#reader.close();
-  }
-}
-
-export class BitcaskValueIterator<K, V> extends AbstractValueIterator<BitcaskLevel<K, V>, K, V> {
-  readonly #reader: Reader<Item>;
-
-  constructor(db: BitcaskLevel<K, V>, parts: IteratorParts) {
-    super(db, parts.request as AbstractIteratorOptions<K, V>);
-    this.#reader = new Reader(parts, valueOf);
-  }
-
-  protected _next(): Promise<Item | undefined> {
-    return this.#reader.next();
-  }
-
-  protected _nextv(size: number): Promise<Item[]> {
-    return this.#reader.nextv(size);
-  }
-
-  protected _seek(target: LevelKey): void {
-    this.#reader.seek(target);
-  }
-
-  protected _close(): Promise<void> {
-    return this.#reader.close();
-  }
-}
+export const EntryIterator = overScan(AbstractIterator, (row, request) => [
+  request.keys === false ? undefined : keyOf(row, request),
+  request.values === false ? undefined : valueOf(row, request),
+]);
+export const KeyIterator = overScan(AbstractKeyIterator, keyOf);
+export const ValueIterator = overScan(AbstractValueIterator, valueOf);

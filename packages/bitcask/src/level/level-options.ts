@@ -1,5 +1,5 @@
 /** What callers of the Level interface may say beyond what abstract-level knows. */
-import { misnamedOptionCheck } from "@titan/platform";
+import { misnamedOptionCheck, unknownOption } from "@titan/platform";
 import type {
   AbstractBatchDelOperation,
   AbstractBatchOptions,
@@ -8,7 +8,14 @@ import type {
   AbstractDelOptions,
   AbstractPutOptions,
 } from "abstract-level";
-import { type BitcaskOptions, type PutOptions, STORE_OPTIONS, type SyncMode } from "../options.js";
+import {
+  type BitcaskOptions,
+  type PutOptions,
+  type ScanOptions,
+  STORE_OPTIONS,
+  type SyncMode,
+} from "../options.js";
+import { toStoredKey } from "./stored-key.js";
 
 /** Options of the constructor: abstract-level's and the store's. */
 export interface BitcaskLevelOptions<K, V>
@@ -90,5 +97,29 @@ export function toOpenRequest(options: Readonly<Record<string, unknown>>): OpenR
     createIfMissing: createIfMissing !== false,
     errorIfExists: errorIfExists === true,
     store: Object.fromEntries(known),
+  };
+}
+
+/** Range options as abstract-level hands them over. `gte` outranks `gt`, `lte` outranks `lt`. */
+export type LevelRange = Pick<ScanOptions, "gt" | "gte" | "lt" | "lte" | "reverse">;
+
+const BOUNDS = { gt: true, gte: true, lt: true, lte: true };
+const assertNoOtherBounds = misnamedOptionCheck(BOUNDS, "a range");
+
+/**
+ * The same range in stored keys, as the store's scans take it.
+ * @throws TypeError for bounds by other names: without them the range would be the whole store
+ */
+export function toScanOptions(range: LevelRange): ScanOptions {
+  assertNoOtherBounds(range);
+  if ("prefix" in range && range.prefix !== undefined)
+    throw unknownOption("prefix", BOUNDS, "a range");
+  const { gt, gte, lt, lte, reverse = false } = range;
+  return {
+    gte: gte === undefined ? undefined : toStoredKey(gte),
+    gt: gt === undefined || gte !== undefined ? undefined : toStoredKey(gt),
+    lte: lte === undefined ? undefined : toStoredKey(lte),
+    lt: lt === undefined || lte !== undefined ? undefined : toStoredKey(lt),
+    reverse,
   };
 }

@@ -1,8 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
 import { seedFrom } from "../testing/index.js";
-import { storedBytes } from "./key-bounds.js";
-import { fromStoredKey } from "./stored-key.js";
+import { fromStoredKey, storedBytes } from "./stored-key.js";
 
 const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
 

@@ -9,6 +9,7 @@
  * A bijection between all keys and the keys that are not empty, which keeps their order; bounds of
  * ranges map by the same rule.
  */
+import { asBuffer } from "../bytes.js";
 
 /** A key in one of the formats that the database takes from its encodings. */
 export type LevelKey = Uint8Array | string;
@@ -27,4 +28,22 @@ export function fromStoredKey(stored: Uint8Array): Uint8Array {
 
 function isAllZero(key: LevelKey): boolean {
   return typeof key === "string" ? /^\0*$/.test(key) : key.every((byte) => byte === 0);
+}
+
+/** The formats that the database stores and hands out itself, without a detour over another one. */
+export type LevelFormat = "utf8" | "buffer" | "view";
+
+/** @param bytes the caller's to keep; the result shares its memory */
+export function inFormat(bytes: Uint8Array, format: LevelFormat): string | Uint8Array {
+  if (format === "utf8") return asBuffer(bytes).toString("utf8");
+  if (format === "buffer") return asBuffer(bytes);
+  return Buffer.isBuffer(bytes)
+    ? new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
+    : bytes;
+}
+
+/** The bytes of a Level key as the store holds them. */
+export function storedBytes(key: LevelKey): Uint8Array {
+  const stored = toStoredKey(key);
+  return typeof stored === "string" ? Buffer.from(stored, "utf8") : stored;
 }

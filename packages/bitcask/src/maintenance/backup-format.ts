@@ -18,7 +18,7 @@
 import { crc32 } from "node:zlib";
 import { BitcaskError } from "../errors.js";
 import { BACKUP_VERSIONS, isReadable, newerFormat } from "../format/format-versions.js";
-import type { Manifest } from "../format/manifest.js";
+import type { ManifestTime } from "../format/manifest.js";
 import { readUint64, writeUint64 } from "../format/record-format.js";
 
 const MAGIC = Buffer.from("TITANBKB", "latin1");
@@ -54,7 +54,7 @@ export interface BackupFile {
 }
 
 /** What version 2 adds to the end: all that the store's manifest says of time. */
-export type BackupTimes = Pick<Manifest, "time" | "expiryCorrections">;
+export type BackupTimes = ManifestTime;
 
 /** 40 bytes: u64 files, bytes in files, next sequence, next file id, time floor; then the times, as JSON. */
 export interface BackupEnd {

@@ -3,7 +3,7 @@
  * of it counts as damage.
  */
 import { BATCH_END, BATCH_PART, type RecordHeader } from "../format/record-format.js";
-import type { ByteRange } from "./record-walk.js";
+import type { ByteRange } from "./damage.js";
 
 /** What is known of the last record inside a damaged range. */
 export type BeforeWalkGoesOn = "inside a batch" | "between batches" | "unknown";

@@ -3,7 +3,7 @@
  * and until the manifest is durable: after a crash it is whole, or refused, or not there.
  */
 
-import { createSyncedFile, syncNames } from "@titan/platform";
+import { createSyncedFile, posixCode, syncNames } from "@titan/platform";
 import { BitcaskError } from "../errors.js";
 import { encodeManifest, MANIFEST_NAME, type Manifest } from "../format/manifest.js";
 import {
@@ -74,7 +74,7 @@ export class CopyTarget {
       if (name === INCOMPLETE_NAME && !isClean) return;
       const path = fileSystem.join(directory, name);
       await fileSystem.unlink(path).catch((error: unknown) => {
-        if ((error as { code?: unknown }).code !== "ENOENT") isClean = false;
+        if (posixCode(error) !== "ENOENT") isClean = false;
       });
     }
     if (this.#hasMadeDirectory) await fileSystem.removeDirectory(directory).catch(() => undefined);

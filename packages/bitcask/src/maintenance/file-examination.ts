@@ -3,39 +3,42 @@
  * the hint tells the same as the records. Bounded memory, whatever the size of the file.
  */
 
+import type { ManifestFile } from "../format/manifest.js";
 import {
   CONTROL,
+  ENCRYPTED,
+  expiryOrFloor,
+  headerFault,
+  keyOf,
+  RECORD_HEADER_BYTES,
   type RecordHeader,
-  readUint64,
+  readRecordHeader,
   syncedBefore,
   TOMBSTONE,
 } from "../format/record-format.js";
-import { endOfContent, findWitness, isZeroed, type ScanSource } from "../format/record-scanner.js";
+import {
+  endOfContent,
+  everyMegabyte,
+  findNextRecord,
+  findWitness,
+  isZeroed,
+  type RecordVisitor,
+  type ScanSource,
+  scanRecords,
+} from "../format/record-scanner.js";
 import { unsupported } from "../open/file-loader.js";
 import type { FileHandle } from "../ports.js";
 import type { TornTail } from "../stats.js";
 import { BatchCheck } from "./batch-check.js";
-import type { DamageList, LostRecord } from "./damage.js";
-import { probableRecord } from "./damaged-record.js";
-import { HintComparison, type HintedLoss } from "./hint-comparison.js";
-import type { HintCursor } from "./hint-cursor.js";
-import { type ByteRange, walkRecords } from "./record-walk.js";
+import type { ByteRange, DamageList, LostRecord } from "./damage.js";
+import { HintComparison, type HintCursor, type HintedLoss } from "./hint-comparison.js";
 
 export interface ExaminationSubject extends ScanSource {
   readonly handle: FileHandle;
   /** Where records lie. */
   readonly range: ByteRange;
-  /** Below this offset everything had been synced. */
-  readonly durableBytes: number;
-  readonly isSealed: boolean;
-  /** From here on the file may end with zeros; `undefined`: nowhere. */
-  readonly reserveFrom: number | undefined;
-}
-
-/** A deletion whose record is damaged but known from the hint, so that it can be made again. */
-export interface KnownDeletion {
-  readonly key: Uint8Array;
-  readonly sequence: number;
+  /** The file's entry in the manifest, if there is one. */
+  readonly listed: ManifestFile | undefined;
 }
 
 export class FileExamination {
@@ -45,7 +48,8 @@ export class FileExamination {
   timeFloorMs = 0;
   /** Nothing in them may be kept. They may overlap. */
   readonly badRanges: ByteRange[] = [];
-  readonly knownDeletions: KnownDeletion[] = [];
+  /** Deletions whose records are damaged but known from the hint, so that repair can write them again. */
+  readonly knownDeletions: LostRecord[] = [];
   /** A torn end that was never acknowledged as durable: no damage, the next open cuts it. */
   tornTail: TornTail | undefined;
   /** Whether the file ends with zeros that were kept for further records. */
@@ -58,7 +62,8 @@ export class FileExamination {
   readonly #hint: HintComparison;
   readonly #batches: BatchCheck;
   #provenDurable = 0;
-  #hinted: HintedLoss | undefined;
+  /** Where the last sound record begins. */
+  #position = 0;
 
   constructor(subject: ExaminationSubject, damages: DamageList, hint: HintCursor | undefined) {
     this.#subject = subject;
@@ -67,20 +72,32 @@ export class FileExamination {
     this.#batches = new BatchCheck((range, what) => this.#reject(range, what, undefined));
   }
 
-  /** @throws BitcaskError `BITCASK_NEWER_FORMAT` for a sound record of an unknown kind */
-  async run(progress: (position: number) => Promise<void>): Promise<void> {
-    const { range } = this.#subject;
-    await walkRecords(this.#subject, range, {
-      record: (header, buffer, at, position) => this.#visit(header, buffer, at, position),
-      isReserve: (offset) => this.#isReserve(offset),
-      mayGoOn: async (offset, what) => !(await this.#isTorn(offset, what)),
-      nextKnown: (offset) => {
-        this.#hinted = this.#hint.take(offset, range.to);
-        return this.#hinted?.end;
-      },
-      damage: (damaged, what) => this.#stepOver(damaged, what),
-      progress,
-    });
+  /**
+   * Scans the records. After damage it goes on where the hint says that the next record begins, or else
+   * at the first place whose checksum fits.
+   * @param progress called about once per megabyte
+   * @throws BitcaskError `BITCASK_NEWER_FORMAT` for a sound record of an unknown kind
+   */
+  async run(progress: (position: number) => void): Promise<void> {
+    const subject = this.#subject;
+    const { to } = subject.range;
+    const visit: RecordVisitor = (...record) => this.#visit(...record);
+    const pauses = everyMegabyte(async () => progress(this.#position));
+    let rescannedAt = -1;
+    for (let from = subject.range.from; from < to; ) {
+      const { offset, fault } = await scanRecords(subject, from, to, visit, pauses);
+      if (fault === undefined || (await this.#isReserve(offset))) break;
+      if (offset !== rescannedAt) {
+        // A writer in another process may have completed the record meanwhile.
+        from = offset;
+        rescannedAt = offset;
+        continue;
+      }
+      if (await this.#isTorn(offset, fault)) break;
+      const hinted = this.#hint.take(offset, to);
+      from = hinted?.end ?? (await findNextRecord(subject, offset + 1, to));
+      this.#stepOver({ from: offset, to: from }, fault, hinted);
+    }
     if (this.tornTail === undefined) await this.#finishBatches();
     this.hintFault = this.#hint.finish();
   }
@@ -92,21 +109,17 @@ export class FileExamination {
     this.records += 1;
     this.highestSequence = Math.max(this.highestSequence, header.sequence);
     this.#provenDurable = Math.max(this.#provenDurable, syncedBefore(header, position));
-    const keyStart = at + header.keyStart;
-    const key = buffer.subarray(keyStart, keyStart + header.keySize);
+    this.#position = position;
+    const time = expiryOrFloor(header, buffer, at);
     if (header.flags & TOMBSTONE) this.tombstones += 1;
-    if (header.flags & CONTROL) {
-      const floor = readUint64(buffer, keyStart + 1);
-      this.timeFloorMs = Math.max(this.timeFloorMs, floor);
-      this.#hint.compare(header, key, floor, position);
-    } else {
-      this.#hint.compare(header, key, header.expiresAt, position);
-    }
+    if (header.flags & CONTROL) this.timeFloorMs = Math.max(this.timeFloorMs, time);
+    this.#hint.compare(header, keyOf(header, buffer, at), time, position);
   }
 
   async #isReserve(offset: number): Promise<boolean> {
-    const { range, reserveFrom } = this.#subject;
-    if (reserveFrom === undefined || offset < reserveFrom) return false;
+    const { range, listed } = this.#subject;
+    // A file that no manifest lists may have been the active one.
+    if (listed !== undefined && (listed.isSealed || offset < listed.durableBytes)) return false;
     if (!(await isZeroed(this.#subject, offset, range.to))) return false;
     this.hasReserve = true;
     this.badRanges.push({ from: offset, to: range.to });
@@ -125,8 +138,9 @@ export class FileExamination {
   }
 
   #isSynced(offset: number, whole: number): boolean {
-    const { isSealed, durableBytes } = this.#subject;
-    return isSealed || whole < durableBytes || offset < this.#provenDurable;
+    const { listed } = this.#subject;
+    if (listed === undefined || listed.isSealed) return true;
+    return whole < listed.durableBytes || offset < this.#provenDurable;
   }
 
   async #cutAt(offset: number, reason: string): Promise<void> {
@@ -143,9 +157,7 @@ export class FileExamination {
     else await this.#cutAt(openBatch, "a batch without its end");
   }
 
-  #stepOver(range: ByteRange, what: string): void {
-    const hinted = this.#hinted;
-    this.#hinted = undefined;
+  #stepOver(range: ByteRange, what: string, hinted: HintedLoss | undefined): void {
     const lost = hinted ? hinted.lost : probableRecord(this.#subject.handle, range);
     this.#reject(range, what, lost);
     this.#batches.skip(range, hinted?.before ?? "unknown");
@@ -165,4 +177,22 @@ export class FileExamination {
       lost: lost === undefined ? [] : [lost],
     });
   }
+}
+
+/**
+ * The record that lay in `range`, when its sizes still fill the range exactly: then the damage hit its
+ * value, its key or its checksum, and the key is probably right.
+ */
+function probableRecord(handle: FileHandle, range: ByteRange): LostRecord | undefined {
+  const bytes = range.to - range.from;
+  if (bytes < RECORD_HEADER_BYTES) return undefined;
+  const head = Buffer.alloc(RECORD_HEADER_BYTES + 8);
+  handle.readSync(head.subarray(0, Math.min(head.length, bytes)), range.from);
+  const header = readRecordHeader(head);
+  const fits = header.recordSize === bytes && headerFault(header, bytes) === undefined;
+  if (!fits || header.flags & (CONTROL | ENCRYPTED)) return undefined;
+  const key = new Uint8Array(header.keySize);
+  handle.readSync(key, range.from + header.keyStart);
+  const isDeletion = (header.flags & TOMBSTONE) !== 0;
+  return { key, sequence: header.sequence, isDeletion, source: "record" };
 }

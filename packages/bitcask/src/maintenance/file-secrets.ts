@@ -3,6 +3,7 @@
  * damaged header has neither; its hint, its records, and the keys at hand may still prove them.
  */
 
+import { crc32 } from "node:zlib";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import type { KeyRing } from "../encryption/key-ring.js";
 import { readSealedAbout } from "../encryption/sealed-file.js";
@@ -10,17 +11,17 @@ import { hintFileName } from "../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { decodeHintHeader, HINT_HEADER_BYTES } from "../format/hint-format.js";
 import {
-  createRecordHeader,
   ENCRYPTED,
+  hasValidCrc,
+  headerFault,
   RECORD_HEADER_BYTES,
   readRecordHeader,
 } from "../format/record-format.js";
+import { findNextRecord } from "../format/record-scanner.js";
 import type { DirectoryContext } from "../open/directory.js";
 import type { FileHandle } from "../ports.js";
-import { openIfPresent } from "./open-if-present.js";
-import { findNextRecord } from "./record-walk.js";
-import { recoverSalt } from "./salt-recovery.js";
 import type { MemberFile } from "./store-survey.js";
+import { openIfPresent } from "./unreadable-blocks.js";
 
 export interface FileSecrets {
   /** `undefined`: the header is damaged and nothing proves another. */
@@ -29,6 +30,10 @@ export interface FileSecrets {
   readonly cipher: FileCipher | undefined;
 }
 
+/** Larger records are not read to find a salt. */
+const MAX_RECORD_BYTES = 64 * 1024 * 1024;
+/** Where a data file's header keeps the salt. */
+const SALT_OFFSET = 32;
 const NOTHING: FileSecrets = { salt: undefined, cipher: undefined };
 
 /** @throws BitcaskError `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG` */
@@ -44,12 +49,12 @@ export async function secretsOf(
   }
   const hint = await readHintHead(context, id);
   if (hint?.keyId !== undefined) await keys.prepare(hint.keyId, path);
-  const salt = await recoverSalt(handle, size, hint?.salt);
+  const salt = hint?.salt ?? (await recoverSalt(handle, size));
   if (salt === undefined) return NOTHING;
-  const record = await firstRecord({ handle, salt, path }, size);
+  const first = await findNextRecord({ handle, salt, path }, DATA_HEADER_BYTES, size);
+  const record = await readRecord(handle, first, size - first);
   if (record === undefined) return { salt, cipher: undefined };
-  const found = createRecordHeader();
-  readRecordHeader(record, 0, found);
+  const found = readRecordHeader(record);
   if (!(found.flags & ENCRYPTED)) return { salt, cipher: undefined };
   const cipher = keys
     .candidates({ fileId: id, storeId, salt })
@@ -75,18 +80,73 @@ async function readHintHead(
   }
 }
 
-/** The first record whose checksum fits. */
-async function firstRecord(
-  source: { readonly handle: FileHandle; readonly salt: number; readonly path: string },
-  size: number,
+/**
+ * Finds the salt of a file whose header is damaged. A CRC is linear in its initial value, so the first
+ * record gives the one salt under which it is sound; the second record must confirm it.
+ * @returns `undefined` when nothing proves a salt
+ */
+async function recoverSalt(handle: FileHandle, fileBytes: number): Promise<number | undefined> {
+  const recordAt = (at: number) =>
+    readRecord(handle, at, Math.min(fileBytes - at, MAX_RECORD_BYTES));
+  const first = await recordAt(DATA_HEADER_BYTES);
+  if (first === undefined) return undefined;
+  const head = Buffer.alloc(DATA_HEADER_BYTES);
+  await handle.read(head, 0);
+  const written = head.readUInt32LE(SALT_OFFSET);
+  if (isSound(first, written)) return written;
+  const solved = solveSalt(first);
+  const second = await recordAt(DATA_HEADER_BYTES + first.length);
+  const isConfirmed = solved !== undefined && second !== undefined && isSound(second, solved);
+  return isConfirmed ? solved : undefined;
+}
+
+/** @returns `undefined` unless a plausible record of up to `available` bytes begins at `position` */
+async function readRecord(
+  handle: FileHandle,
+  position: number,
+  available: number,
 ): Promise<Buffer | undefined> {
-  const at = await findNextRecord(source, DATA_HEADER_BYTES, size);
-  if (at >= size) return undefined;
+  if (available < RECORD_HEADER_BYTES) return undefined;
   const head = Buffer.alloc(RECORD_HEADER_BYTES);
-  await source.handle.read(head, at);
-  const header = createRecordHeader();
-  readRecordHeader(head, 0, header);
+  await handle.read(head, position);
+  const header = readRecordHeader(head);
+  if (headerFault(header, available) !== undefined) return undefined;
   const record = Buffer.alloc(header.recordSize);
-  await source.handle.read(record, at);
+  await handle.read(record, position);
   return record;
+}
+
+function isSound(record: Buffer, salt: number): boolean {
+  const header = readRecordHeader(record);
+  return header.recordSize === record.length && hasValidCrc(record, 0, header, salt);
+}
+
+/** The initial value that gives `record` the CRC it bears: 32 linear equations over GF(2). */
+function solveSalt(record: Buffer): number | undefined {
+  const body = record.subarray(4);
+  const plain = crc32(body, 0);
+  // One row per bit of the salt: what it adds to the CRC, and which bits of the salt make up the row.
+  const rows = Array.from({ length: 32 }, (_, bit) => ({
+    effect: (crc32(body, 2 ** bit) ^ plain) >>> 0,
+    bits: 2 ** bit,
+  }));
+  let wanted = (record.readUInt32LE(0) ^ plain) >>> 0;
+  let salt = 0;
+  for (let column = 0; column < 32; column += 1) {
+    const mask = 2 ** column;
+    const index = rows.findIndex(({ effect }) => (effect & mask) >>> 0 !== 0);
+    if (index < 0) return undefined;
+    const [pivot] = rows.splice(index, 1);
+    if (pivot === undefined) return undefined;
+    for (const row of rows) {
+      if ((row.effect & mask) >>> 0 === 0) continue;
+      row.effect = (row.effect ^ pivot.effect) >>> 0;
+      row.bits = (row.bits ^ pivot.bits) >>> 0;
+    }
+    if ((wanted & mask) >>> 0 !== 0) {
+      wanted = (wanted ^ pivot.effect) >>> 0;
+      salt = (salt ^ pivot.bits) >>> 0;
+    }
+  }
+  return salt;
 }

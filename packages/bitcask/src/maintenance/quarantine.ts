@@ -3,6 +3,7 @@
  * names before the first ones go, so that no byte is without a name at any moment.
  */
 import { syncNames } from "@titan/platform";
+import { MANIFEST_NAME } from "../format/manifest.js";
 import type { FileSystem } from "../ports.js";
 import { linkOrCopy } from "../system/file-system-limits.js";
 
@@ -32,15 +33,14 @@ export class Quarantine {
   async keep(names: readonly string[]): Promise<void> {
     const { directory } = this;
     const fileSystem = this.#fileSystem;
-    const source = this.#source;
     for (const name of names) {
-      const path = fileSystem.join(source, name);
+      const path = fileSystem.join(this.#source, name);
       if ((await fileSystem.stat(path)) === undefined) continue;
       this.#names.push(name);
       await linkOrCopy(fileSystem, path, fileSystem.join(directory, name));
     }
     await syncNames(fileSystem, directory);
-    await syncNames(fileSystem, source);
+    await syncNames(fileSystem, this.#source);
   }
 
   /** Paths of everything kept. */
@@ -50,13 +50,11 @@ export class Quarantine {
 
   /** Removes the first names, which the store no longer needs. */
   async removeOriginals(): Promise<void> {
-    const fileSystem = this.#fileSystem;
-    const source = this.#source;
-    // The manifest has been replaced: the name stands for the new one.
-    for (const name of this.#names.filter((name) => name !== "manifest")) {
-      await fileSystem.unlink(fileSystem.join(source, name));
+    // The manifest has been replaced, so its name stands for the new one.
+    for (const name of this.#names.filter((name) => name !== MANIFEST_NAME)) {
+      await this.#fileSystem.unlink(this.#fileSystem.join(this.#source, name));
     }
-    await syncNames(fileSystem, source);
+    await syncNames(this.#fileSystem, this.#source);
   }
 
   /** The repair failed before it changed anything: the second names go again. */

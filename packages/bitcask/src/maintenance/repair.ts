@@ -8,31 +8,23 @@
  * replaced, and only then the first names go.
  */
 
-import type { EncryptionOptions } from "../encryption/encryption-options.js";
 import { KeyRing } from "../encryption/key-ring.js";
 import { hintFileName } from "../files/data-file.js";
-import { ManifestStore } from "../files/manifest-store.js";
+import { readFailure } from "../files/io-failures.js";
+import { ManifestStore, withFiles } from "../files/manifest-store.js";
 import { IMAGE_NAME } from "../format/image-format.js";
 import { MANIFEST_NAME, type Manifest, type ManifestFile } from "../format/manifest.js";
 import { Health } from "../health.js";
-import { absolutePath, type DirectoryContext } from "../open/directory.js";
+import { absolutePath, type DirectoryContext, dataFileId } from "../open/directory.js";
 import { StoreLock } from "../open/lock-file.js";
-import { type OptionalPorts, type ResolvedOptions, resolveOptions } from "../options.js";
-import { toBitcaskError } from "../system/io-errors.js";
+import { type ResolvedOptions, resolveOptions } from "../options.js";
 import { Quarantine } from "./quarantine.js";
 import { type SalvagedFile, salvageFile } from "./salvage.js";
-import { type CareProgress, examineStore, type StoreExamination } from "./store-examination.js";
+import { examineStore, type StoreExamination } from "./store-examination.js";
 import { surveyStore } from "./store-survey.js";
-import { toReport, type VerifyReport } from "./verify.js";
+import { toReport, type VerifyOptions, type VerifyReport } from "./verify.js";
 
-export interface RepairOptions {
-  /** The keys of an encrypted store, as for opening it. */
-  readonly encryption?: EncryptionOptions | undefined;
-  /** @default the real ones */
-  readonly ports?: OptionalPorts | undefined;
-  /** Called about once per megabyte examined. */
-  readonly onProgress?: ((progress: CareProgress) => void) | undefined;
-}
+export interface RepairOptions extends VerifyOptions {}
 
 export interface RepairReport {
   /** False: nothing was damaged, and nothing was done. */
@@ -75,11 +67,7 @@ export async function repair(path: string, options: RepairOptions = {}): Promise
       await lock.release();
     }
   } catch (error) {
-    throw toBitcaskError(error, {
-      action: "repair the store in",
-      file: directory,
-      otherwise: "BITCASK_READ_FAILED",
-    });
+    throw readFailure(error, "repair the store in", directory);
   }
 }
 
@@ -193,17 +181,10 @@ function nextManifest(
   const { manifest, storeId } = survey;
   const kept = files.filter(({ mustBeSalvaged }) => !mustBeSalvaged);
   const created = salvaged.flatMap(({ created }) => (created === undefined ? [] : [created]));
-  const listed: ManifestFile[] = [
-    ...kept.map(({ member }) => member.listed ?? sealedAsIs(member)),
-    ...created.map(({ id, size, keptTombstoneBytes }) => {
-      return { id, durableBytes: size, isSealed: true, keptTombstoneBytes };
-    }),
-  ];
+  const listed = kept.map(({ member }) => member.listed ?? sealedAsIs(member));
   const highest = Math.max(0, ...files.map(({ examination }) => examination.highestSequence));
   const floor = Math.max(0, ...files.map(({ examination }) => examination.timeFloorMs));
-  const replaced = replacedNames(examination).map((name) =>
-    Number(/^(\d{10})\.data$/.exec(name)?.[1] ?? 0),
-  );
+  const replaced = replacedNames(examination).flatMap((name) => dataFileId(name) ?? []);
   return {
     // Its time above all: expiries are counted by it.
     ...(manifest ?? survey.salvagedTime),
@@ -212,7 +193,7 @@ function nextManifest(
     nextFileId,
     nextSequence: Math.max(manifest?.nextSequence ?? 1, highest + 1),
     timeFloorMs: Math.max(manifest?.timeFloorMs ?? 0, floor),
-    files: listed.sort((a, b) => a.id - b.id),
+    files: withFiles(listed, created),
     obsoleteFileIds: [
       ...new Set([...(manifest?.obsoleteFileIds ?? []), ...replaced.filter((id) => id > 0)]),
     ],

@@ -1,13 +1,16 @@
 /** Makes a store of a backup, in a new or empty directory: all of it, or nothing that could be opened. */
+
+import { isBytes } from "@titan/platform";
 import { dataFileName } from "../files/data-file.js";
+import { readFailure, writeFailure } from "../files/io-failures.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-header.js";
 import type { ManifestFile } from "../format/manifest.js";
 import { absolutePath } from "../open/directory.js";
 import { type OptionalPorts, resolveOptions } from "../options.js";
 import type { FileHandle } from "../ports.js";
-import { toBitcaskError } from "../system/io-errors.js";
 import { recordOf } from "../time/time-record.js";
 import {
+  BACKUP_HEADER_BYTES,
   type BackupEnd,
   type BackupFile,
   type BackupHeader,
@@ -15,10 +18,13 @@ import {
   DATA_FRAME,
   decodeBackupEnd,
   decodeBackupFile,
+  decodeBackupHeader,
   END_FRAME,
   FILE_FRAME,
+  FRAME_HEADER_BYTES,
+  frameCrc,
+  MAX_PAYLOAD_BYTES,
 } from "./backup-format.js";
-import { type BackupFrame, BackupReader, type ByteSource } from "./backup-reader.js";
 import { CopyTarget } from "./copy-target.js";
 
 export interface RestoreOptions {
@@ -52,19 +58,14 @@ export async function restore(
     const header = await reader.header();
     const target = await CopyTarget.begin(fileSystem, path);
     try {
-      const copy = new Restoration(reader, target, header);
-      const end = await copy.run();
+      const end = await new Restoration(reader, target, header).run();
       return { files: end.fileCount, bytes: end.bytes, createdAtMs: header.createdAtMs };
     } catch (error) {
       await target.abandon();
       throw error;
     }
   } catch (error) {
-    throw toBitcaskError(error, {
-      action: "restore into",
-      file: directory,
-      otherwise: "BITCASK_WRITE_FAILED",
-    });
+    throw writeFailure(error, "restore into", directory);
   } finally {
     await reader.close();
   }
@@ -78,7 +79,6 @@ class Restoration {
   #current: BackupFile | undefined;
   #handle: FileHandle | undefined;
   #written = 0;
-  #totalBytes = 0;
 
   constructor(reader: BackupReader, target: CopyTarget, header: BackupHeader) {
     this.#reader = reader;
@@ -89,10 +89,10 @@ class Restoration {
   async run(): Promise<BackupEnd> {
     try {
       for (;;) {
-        const frame = await this.#reader.frame();
-        if (frame.type === END_FRAME) return await this.#finish(frame);
-        if (frame.type === FILE_FRAME) await this.#beginFile(frame);
-        else if (frame.type === DATA_FRAME) await this.#append(frame);
+        const { type, payload } = await this.#reader.frame();
+        if (type === END_FRAME) return await this.#finish(payload);
+        if (type === FILE_FRAME) await this.#beginFile(payload);
+        else if (type === DATA_FRAME) await this.#append(payload);
         else throw this.#damaged("a frame has an unknown type");
       }
     } finally {
@@ -100,7 +100,7 @@ class Restoration {
     }
   }
 
-  async #beginFile({ payload }: BackupFrame): Promise<void> {
+  async #beginFile(payload: Buffer): Promise<void> {
     await this.#endFile();
     const file = decodeBackupFile(payload);
     const last = this.#files.at(-1)?.id ?? 0;
@@ -113,9 +113,8 @@ class Restoration {
     this.#written = 0;
   }
 
-  async #append({ payload }: BackupFrame): Promise<void> {
+  async #append(payload: Buffer): Promise<void> {
     const current = this.#current;
-    const handle = this.#handle;
     if (current === undefined || this.#written + payload.length > current.bytes) {
       throw this.#damaged("a file holds more than was announced");
     }
@@ -125,28 +124,27 @@ class Restoration {
         throw this.#damaged("a file is another than was announced");
       }
     }
-    await handle?.write(payload, this.#written);
+    await this.#handle?.write(payload, this.#written);
     this.#written += payload.length;
   }
 
   async #endFile(): Promise<void> {
     const current = this.#current;
-    const handle = this.#handle;
     if (current === undefined) return;
     if (this.#written !== current.bytes) throw this.#damaged("a file is not complete");
-    await handle?.sync();
-    await handle?.close();
+    await this.#handle?.sync();
+    await this.#handle?.close();
     this.#handle = undefined;
     const { id, bytes, isSealed, keptTombstoneBytes } = current;
     this.#files.push({ id, durableBytes: bytes, isSealed, keptTombstoneBytes });
-    this.#totalBytes += bytes;
     this.#current = undefined;
   }
 
-  async #finish({ payload }: BackupFrame): Promise<BackupEnd> {
+  async #finish(payload: Buffer): Promise<BackupEnd> {
     await this.#endFile();
     const end = decodeBackupEnd(payload);
-    const isWhole = end?.fileCount === this.#files.length && end.bytes === this.#totalBytes;
+    const totalBytes = this.#files.reduce((sum, { durableBytes }) => sum + durableBytes, 0);
+    const isWhole = end?.fileCount === this.#files.length && end.bytes === totalBytes;
     if (end === undefined || !isWhole) throw this.#damaged("its end does not fit what came before");
     await this.#reader.assertEnd();
     const { nextSequence, nextFileId, timeFloorMs } = end;
@@ -168,5 +166,90 @@ class Restoration {
 
   #damaged(what: string): Error {
     return backupDamaged(what, this.#reader.offset);
+  }
+}
+
+/** A stream of bytes in chunks of any size: an array, a generator, a Node `Readable`, a web stream. */
+export type ByteSource = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
+
+/** Cuts a stream of bytes into the checked frames of a backup. Holds one frame and one chunk. */
+class BackupReader {
+  readonly #chunks: Iterator<Uint8Array> | AsyncIterator<Uint8Array>;
+  #chunk: Uint8Array = new Uint8Array(0);
+  #crc = 0;
+  /** Bytes taken so far. */
+  offset = 0;
+
+  constructor(source: ByteSource) {
+    this.#chunks =
+      Symbol.asyncIterator in source ? source[Symbol.asyncIterator]() : source[Symbol.iterator]();
+  }
+
+  /** @throws BitcaskError `BITCASK_BACKUP_DAMAGED`, `BITCASK_NEWER_FORMAT` */
+  async header(): Promise<BackupHeader> {
+    const bytes = await this.#take(BACKUP_HEADER_BYTES);
+    const header = decodeBackupHeader(bytes);
+    this.#crc = bytes.readUInt32LE(BACKUP_HEADER_BYTES - 4);
+    return header;
+  }
+
+  /** The next frame. @throws BitcaskError `BITCASK_BACKUP_DAMAGED`, also at the end of the stream */
+  async frame(): Promise<{ readonly type: number; readonly payload: Buffer }> {
+    const start = this.offset;
+    const head = await this.#take(FRAME_HEADER_BYTES);
+    const word = head.readUInt32LE(0);
+    const payloadBytes = word >>> 8;
+    if (payloadBytes > MAX_PAYLOAD_BYTES) throw backupDamaged("a frame is too large", start);
+    const payload = await this.#take(payloadBytes);
+    const crc = head.readUInt32LE(4);
+    if (frameCrc(Buffer.concat([head, payload]), this.#crc) !== crc) {
+      throw backupDamaged("the checksum of a frame does not match", start);
+    }
+    this.#crc = crc;
+    return { type: word & 0xff, payload };
+  }
+
+  /** @throws BitcaskError `BITCASK_BACKUP_DAMAGED` when there is more */
+  async assertEnd(): Promise<void> {
+    while (this.#chunk.length === 0) {
+      if (!(await this.#refill())) return;
+    }
+    throw backupDamaged("bytes follow its end", this.offset);
+  }
+
+  /** Lets the source go. */
+  async close(): Promise<void> {
+    await this.#chunks.return?.();
+  }
+
+  async #take(count: number): Promise<Buffer> {
+    const bytes = Buffer.allocUnsafe(count);
+    let filled = 0;
+    while (filled < count) {
+      if (this.#chunk.length === 0) {
+        if (!(await this.#refill())) throw backupDamaged("it ends too early", this.offset);
+        continue;
+      }
+      const part = this.#chunk.subarray(0, count - filled);
+      bytes.set(part, filled);
+      filled += part.length;
+      this.offset += part.length;
+      this.#chunk = this.#chunk.subarray(part.length);
+    }
+    return bytes;
+  }
+
+  async #refill(): Promise<boolean> {
+    let result: IteratorResult<Uint8Array>;
+    try {
+      result = await this.#chunks.next();
+    } catch (error) {
+      throw readFailure(error, "read", "the backup");
+    }
+    if (result.done === true) return false;
+    const chunk: unknown = result.value;
+    if (!isBytes(chunk)) throw backupDamaged("it is not a stream of bytes", 0);
+    this.#chunk = chunk;
+    return true;
   }
 }

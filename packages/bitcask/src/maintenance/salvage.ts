@@ -2,11 +2,11 @@
 
 import { BitcaskError } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
-import { CONTROL, TOMBSTONE } from "../format/record-format.js";
+import { CONTROL, keyOf, storedValueOf, TOMBSTONE } from "../format/record-format.js";
 import { everyMegabyte, type RecordVisitor, scanRecords } from "../format/record-scanner.js";
 import { MergeOutput, type MergeOutputIdentity } from "../merge/merge-output.js";
 import type { FileSystem } from "../ports.js";
-import type { ByteRange } from "./record-walk.js";
+import type { ByteRange } from "./damage.js";
 import type { ExaminedFile } from "./store-examination.js";
 import { withoutBadBlocks } from "./unreadable-blocks.js";
 
@@ -33,15 +33,9 @@ export async function salvageFile(
   let recordsKept = 0;
   const visit: RecordVisitor = (header, buffer, at) => {
     if (header.flags & CONTROL) return; // Time floors go to the manifest.
-    const keyStart = at + header.keyStart;
-    const valueStart = keyStart + header.keySize;
-    const isDeletion = (header.flags & TOMBSTONE) !== 0;
-    const content = {
-      key: buffer.subarray(keyStart, valueStart),
-      value: isDeletion ? undefined : buffer.subarray(valueStart, valueStart + header.valueSize),
-      expiresAt: header.expiresAt,
-    };
-    output.add(content, header.sequence, header.flags);
+    const key = keyOf(header, buffer, at);
+    const value = header.flags & TOMBSTONE ? undefined : storedValueOf(header, buffer, at);
+    output.add({ key, value, expiresAt: header.expiresAt }, header.sequence, header.flags);
     recordsKept += 1;
   };
   try {

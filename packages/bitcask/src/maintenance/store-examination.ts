@@ -1,20 +1,18 @@
 /** Examines every file of a store, for verification and for repair. Changes nothing. */
 
 import { posixCode } from "@titan/platform";
-import type { FileCipher } from "../encryption/file-cipher.js";
 import type { KeyRing } from "../encryption/key-ring.js";
 import { isBitcaskError } from "../errors.js";
 import { dataFileName, hintFileName } from "../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { MANIFEST_NAME } from "../format/manifest.js";
 import { type DirectoryContext, findLeftovers } from "../open/directory.js";
-import { DamageList } from "./damage.js";
+import { type ByteRange, DamageList } from "./damage.js";
 import { FileExamination } from "./file-examination.js";
 import { type FileSecrets, secretsOf } from "./file-secrets.js";
-import { COVERS_MORE, HintCursor } from "./hint-cursor.js";
-import { openIfPresent } from "./open-if-present.js";
-import type { ByteRange } from "./record-walk.js";
+import { COVERS_MORE, HintCursor } from "./hint-comparison.js";
 import { type MemberFile, type StoreSurvey, surveyStore } from "./store-survey.js";
+import { openIfPresent } from "./unreadable-blocks.js";
 
 /** How far an examination is. All bytes; a file with damage may be read in part twice. */
 export interface CareProgress {
@@ -23,13 +21,9 @@ export interface CareProgress {
   readonly totalBytes: number;
 }
 
-export interface ExaminedFile {
+export interface ExaminedFile extends FileSecrets {
   readonly member: MemberFile;
   readonly examination: FileExamination;
-  /** `undefined`: the header is damaged and no salt could be proved; nothing in the file can be read. */
-  readonly salt: number | undefined;
-  /** `undefined`: the file is not encrypted, or nothing in it can be read. */
-  readonly cipher: FileCipher | undefined;
   readonly range: ByteRange;
   readonly hint: "sound" | "missing" | "damaged";
   /** The file cannot stay in the store as it is and where it is. */
@@ -148,21 +142,10 @@ async function examineFile(
     const before = damages.count;
     const range = rangeOf(member, damages);
     reportHeader(member, secrets, damages);
-    const examination = new FileExamination(
-      {
-        path: member.path,
-        handle,
-        range,
-        salt: salt ?? 0,
-        cipher,
-        durableBytes: member.listed?.durableBytes ?? range.to,
-        isSealed: member.listed?.isSealed ?? true,
-        reserveFrom: reserveOf(member.listed),
-      },
-      damages,
-      cursor,
-    );
-    if (salt !== undefined) await examination.run(async (position) => progress(position));
+    const { path, listed } = member;
+    const subject = { path, handle, range, salt: salt ?? 0, cipher, listed };
+    const examination = new FileExamination(subject, damages, cursor);
+    if (salt !== undefined) await examination.run(progress);
     const { tornTail, hasReserve } = examination;
     const isTornStranger = (tornTail !== undefined || hasReserve) && member.listed === undefined;
     const isMisnamed = member.name !== dataFileName(member.id);
@@ -178,12 +161,6 @@ async function examineFile(
     if (typeof hint === "object") await hint.close();
     await handle.close();
   }
-}
-
-/** Of a file that no manifest lists, nobody knows whether it took writes. */
-function reserveOf(listed: MemberFile["listed"]): number | undefined {
-  if (listed === undefined) return DATA_HEADER_BYTES;
-  return listed.isSealed ? undefined : listed.durableBytes;
 }
 
 /** Where records may lie; a size that cannot be is damage. */
@@ -214,11 +191,7 @@ function reportHeader(
   const what = "its header is damaged";
   damages.add({ kind: "data", file: path, offset: 0, bytes, what });
   if (salt !== undefined || size <= DATA_HEADER_BYTES) return;
-  damages.add({
-    kind: "data",
-    file: path,
-    offset: DATA_HEADER_BYTES,
-    bytes: size - DATA_HEADER_BYTES,
-    what: "without its header its records cannot be told from noise",
-  });
+  const rest = { file: path, offset: DATA_HEADER_BYTES, bytes: size - DATA_HEADER_BYTES };
+  const why = "without its header its records cannot be told from noise";
+  damages.add({ kind: "data", ...rest, what: why });
 }

@@ -3,7 +3,7 @@
  * names, and what else there is. Reads headers only; changes nothing.
  */
 import { readSmallFile } from "@titan/platform";
-import { BitcaskError, isBitcaskError } from "../errors.js";
+import { isBitcaskError } from "../errors.js";
 import {
   DATA_HEADER_BYTES,
   type DataFileHeader,
@@ -18,9 +18,9 @@ import {
   type ManifestTime,
   salvageTime,
 } from "../format/manifest.js";
-import { assertComplete, DATA_NAME, type DirectoryContext } from "../open/directory.js";
+import { assertComplete, type DirectoryContext, dataFileId, noStore } from "../open/directory.js";
 import { isSystemName } from "../system/file-system-limits.js";
-import { openIfPresent } from "./open-if-present.js";
+import { openIfPresent } from "./unreadable-blocks.js";
 
 /** A data file that belongs to the store. */
 export interface MemberFile {
@@ -50,20 +50,16 @@ export interface StoreSurvey {
   readonly intruders: readonly string[];
 }
 
-interface SeenFile {
-  readonly name: string;
-  readonly path: string;
-  readonly size: number;
-  /** As in the name; `undefined` under a name that is not that of a data file. */
+interface SeenFile extends Omit<MemberFile, "id" | "listed"> {
+  /** The id in the name; `undefined` if the name is not that of a data file. */
   readonly nameId: number | undefined;
-  readonly header: DataFileHeader | undefined;
 }
 
 /** @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_NEWER_FORMAT` */
 export async function surveyStore(context: DirectoryContext): Promise<StoreSurvey> {
   const { fileSystem, directory } = context;
   const stat = await fileSystem.stat(directory);
-  if (stat === undefined) throw notFound(directory);
+  if (stat === undefined) throw noStore(directory);
   const names = [...(await fileSystem.list(directory))].sort();
   assertComplete(directory, names);
   const { manifest, fault: manifestFault, salvagedTime } = await readManifest(context);
@@ -75,7 +71,7 @@ export async function surveyStore(context: DirectoryContext): Promise<StoreSurve
     if (file !== undefined) seen.push(file);
   }
   const storeId = manifest?.storeId ?? mostCommonStore(seen);
-  if (storeId === undefined) throw notFound(directory);
+  if (storeId === undefined) throw noStore(directory);
   const { members, missing, intruders } = assign(seen, storeId, manifest);
   return { storeId, manifest, manifestFault, salvagedTime, names, members, missing, intruders };
 }
@@ -100,7 +96,7 @@ async function readManifest(
 async function look(context: DirectoryContext, name: string): Promise<SeenFile | undefined> {
   const { fileSystem, directory } = context;
   const path = fileSystem.join(directory, name);
-  const nameId = idOf(name);
+  const nameId = dataFileId(name);
   const stat = await fileSystem.stat(path);
   if (stat?.kind !== "file") return undefined;
   const handle = await openIfPresent(fileSystem, path);
@@ -122,11 +118,6 @@ function decodeHeader(bytes: Buffer, path: string): DataFileHeader | undefined {
     if (isBitcaskError(error) && error.code === "BITCASK_CORRUPT") return undefined;
     throw error;
   }
-}
-
-function idOf(name: string): number | undefined {
-  const match = DATA_NAME.exec(name);
-  return match === null ? undefined : Number(match[1]);
 }
 
 function mostCommonStore(seen: readonly SeenFile[]): string | undefined {
@@ -172,12 +163,4 @@ function assign(
 function isNews({ header, size, nameId }: SeenFile, manifest: Manifest): boolean {
   if (header === undefined || header.isMerged || size <= DATA_HEADER_BYTES) return false;
   return nameId !== undefined && header.fileId >= manifest.nextFileId;
-}
-
-function notFound(directory: string): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_NOT_FOUND",
-    message: `there is no store in ${directory}`,
-    file: directory,
-  });
 }

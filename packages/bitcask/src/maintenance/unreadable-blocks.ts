@@ -3,7 +3,7 @@
  * Here such blocks read as zeros, which are no record: they count as damage, and the rest is saved.
  */
 import { posixCode } from "@titan/platform";
-import type { FileHandle } from "../ports.js";
+import type { FileHandle, FileSystem } from "../ports.js";
 
 const BLOCK_BYTES = 4096;
 
@@ -39,4 +39,17 @@ async function readBlocks(read: Read, into: Uint8Array, position: number): Promi
     at += block.length;
   }
   return at;
+}
+
+/** Opens a file for reading; `undefined` when it is not there, or was removed this moment. */
+export async function openIfPresent(
+  fileSystem: FileSystem,
+  path: string,
+): Promise<FileHandle | undefined> {
+  try {
+    return withoutBadBlocks(await fileSystem.open(path, "read"));
+  } catch (error) {
+    if (posixCode(error) === "ENOENT") return undefined;
+    throw error;
+  }
 }

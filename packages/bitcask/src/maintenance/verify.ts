@@ -1,12 +1,11 @@
 /** Reads everything that a store consists of and says what is not as it should be. Changes nothing. */
 import { checkOptions, readSmallFile } from "@titan/platform";
-import type { EncryptionOptions } from "../encryption/encryption-options.js";
-import { KeyRing } from "../encryption/key-ring.js";
+import { type EncryptionOptions, KeyRing } from "../encryption/key-ring.js";
+import { readFailure } from "../files/io-failures.js";
 import { decodeManifest, MANIFEST_NAME, type ManifestFile } from "../format/manifest.js";
 import { absolutePath, type DirectoryContext } from "../open/directory.js";
 import { type OptionalPorts, resolveOptions, STORE_OPTIONS } from "../options.js";
 import type { TornTail } from "../stats.js";
-import { toBitcaskError } from "../system/io-errors.js";
 import type { Damage } from "./damage.js";
 import { type CareProgress, examineStore, type StoreExamination } from "./store-examination.js";
 
@@ -68,11 +67,7 @@ export async function verify(path: string, options: VerifyOptions = {}): Promise
     const examination = await examineStore(context, keys, options.onProgress);
     return toReport(examination, await stillThere(context, examination));
   } catch (error) {
-    throw toBitcaskError(error, {
-      action: "verify",
-      file: directory,
-      otherwise: "BITCASK_READ_FAILED",
-    });
+    throw readFailure(error, "verify", directory);
   }
 }
 

@@ -21,7 +21,13 @@ import {
   hintedRecordSize,
   readHintEntry,
 } from "../format/hint-format.js";
-import { CONTROL, type RecordHeader, TOMBSTONE } from "../format/record-format.js";
+import {
+  CONTROL,
+  keyOf,
+  type RecordHeader,
+  storedValueOf,
+  TOMBSTONE,
+} from "../format/record-format.js";
 import type { RecordVisitor, ScanPauses } from "../format/record-scanner.js";
 import { KeySlice } from "../keydir/key-probe.js";
 import { createLocation } from "../keydir/location.js";
@@ -139,9 +145,7 @@ export class MergeStep implements ScanPauses {
   ): void {
     if (header.flags & CONTROL) return; // The swap records the time floor anew.
     const { sequence, expiresAt } = header;
-    const keyStart = at + header.keyStart;
-    const valueStart = keyStart + header.keySize;
-    const key = buffer.subarray(keyStart, valueStart);
+    const key = keyOf(header, buffer, at);
     const { keydir, time } = this.#parts;
     if (!keydir.get(key, this.#found)) {
       // Deleted; or expired and forgotten, whatever its record says: expiries are put right in the index.
@@ -158,7 +162,7 @@ export class MergeStep implements ScanPauses {
       this.#keepTombstone(key, sequence);
       return;
     }
-    const value = buffer.subarray(valueStart, valueStart + header.valueSize);
+    const value = storedValueOf(header, buffer, at);
     this.#output.add({ key, value, expiresAt }, sequence, header.flags);
   }
 

@@ -31,12 +31,18 @@ export interface DirectoryContext {
 
 /** Marks the directory of a checkpoint or restore until it is complete, so that half a copy never opens. */
 export const INCOMPLETE_NAME = "copy.incomplete";
-export const DATA_NAME = /^(\d{10})\.data$/;
-export const HINT_NAME = /^(\d{10})\.hint$/;
+const DATA_NAME = /^(\d{10})\.data$/;
+const HINT_NAME = /^(\d{10})\.hint$/;
 /** More levels than a path can have in practice. */
 const MAX_ANCESTORS = 128;
 /** Written aside, never renamed: worth nothing. */
-export const ASIDE_NAME = /^(manifest|keydir\.image|\d{10}\.(data|hint))\.tmp$/;
+const ASIDE_NAME = /^(manifest|keydir\.image|\d{10}\.(data|hint))\.tmp$/;
+
+/** The id in the name of a data file; `undefined` for any other name. */
+export function dataFileId(name: string): number | undefined {
+  const match = DATA_NAME.exec(name);
+  return match === null ? undefined : Number(match[1]);
+}
 
 /** `path` as it is meant now: the working directory may change while it is used. */
 export function absolutePath(fileSystem: FileSystem, path: string): string {
@@ -146,7 +152,7 @@ export async function findLeftovers(
     const verdict = await judge(context, manifest, listed, name);
     if (verdict === "foreign") foreign.push(name);
     if (verdict === "leftover") removed.push(name);
-    highestId = Math.max(highestId, Number(DATA_NAME.exec(name)?.[1] ?? 0));
+    highestId = Math.max(highestId, dataFileId(name) ?? 0);
   }
   return { removed, foreign, highestId };
 }
@@ -167,8 +173,8 @@ export async function removeLeftovers(
       if (!isHeldOpen(error)) throw error;
       continue;
     }
-    const data = DATA_NAME.exec(name);
-    if (data !== null) manifest.noteUnlinked(Number(data[1]));
+    const id = dataFileId(name);
+    if (id !== undefined) manifest.noteUnlinked(id);
   }
 }
 
@@ -183,9 +189,8 @@ async function judge(
   if (ASIDE_NAME.test(name)) return "leftover";
   const hint = HINT_NAME.exec(name);
   if (hint !== null) return listed.has(Number(hint[1])) ? "ours" : "leftover";
-  const data = DATA_NAME.exec(name);
-  if (data === null) return "foreign";
-  const id = Number(data[1]);
+  const id = dataFileId(name);
+  if (id === undefined) return "foreign";
   if (listed.has(id)) return "ours";
   return (await isLeftoverData(context, manifest, id, name)) ? "leftover" : "foreign";
 }

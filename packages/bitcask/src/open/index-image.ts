@@ -27,9 +27,8 @@ import {
 } from "../format/image-format.js";
 import type { Manifest } from "../format/manifest.js";
 import type { Health } from "../health.js";
-import type { PieceSource } from "../keydir/image-block.js";
 import type { Keydir } from "../keydir/keydir.js";
-import { bytesOf, TableReader } from "../keydir/table-image.js";
+import { bytesOf, type PieceSource, TableReader } from "../keydir/table-image.js";
 import type { ResolvedOptions } from "../options.js";
 import type { FileSystem } from "../ports.js";
 import { readFault } from "../system/io-errors.js";

@@ -244,7 +244,7 @@ class Walk {
 
   #freeze(): FrozenView {
     const view = new FrozenView(this.#store);
-    view.snapshot.isOfScan = true;
+    view.snapshot.markAsScan();
     if (!this.#hasValues) view.releaseFiles();
     return view;
   }
@@ -303,7 +303,7 @@ export class FrozenView {
     const files = parts.files.openView();
     this.#files = files;
     // Also when the view is given up, or forgotten by its owner and found by the collector.
-    this.snapshot.companion = files;
+    this.snapshot.releaseWith(files);
     this.#time = parts.time;
     this.#now = parts.time.now();
   }

@@ -32,7 +32,7 @@ export class Snapshot {
   /** For {@link ofScan}, which is no part of the interface. */
   static {
     ofScan = (snapshot) => {
-      snapshot.#view.snapshot.isOfScan = true;
+      snapshot.#view.snapshot.markAsScan();
       return snapshot;
     };
   }

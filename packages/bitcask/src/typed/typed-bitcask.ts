@@ -1,6 +1,5 @@
 import { checkOptions, type OptionNames } from "@titan/platform";
-import { AtomicCalls } from "../atomic/atomic-calls.js";
-import type { Changes } from "../atomic/changes.js";
+import { AtomicCalls, type Changes } from "../atomic/atomic-calls.js";
 import type { Key, StoredEntry, WriteOperation } from "../atomic/requests.js";
 import type { Bitcask, Entry } from "../bitcask.js";
 import { toBytes } from "../bytes.js";

@@ -4,7 +4,6 @@ import type { ReadOptions, ScanOptions } from "../options.js";
 import type { Snapshot } from "../read/snapshot.js";
 import type { StoreTime } from "../time/store-time.js";
 import type { Coding } from "./coding.js";
-import { mapScan, mapScanSync } from "./mapped-scan.js";
 
 /** The reads that a typed store and its snapshots share. `TypedBitcask` documents them. */
 export class TypedReads<V, K extends Key> {
@@ -96,4 +95,17 @@ export function toStoredEntry<V, K extends Key>(
   const entry = { key: coding.key(key), value: coding.value(value, key) };
   if (expiresAtMs === undefined) return entry;
   return { ...entry, ttlMs: Math.max(1, time.fromWall(expiresAtMs) - time.now()) };
+}
+
+/** Scans whose rows are converted. A conversion that throws ends the scan and releases its view. */
+/** Converts the rows of a scan. A conversion that throws ends the scan and releases its view. */
+async function* mapScan<T, U>(
+  rows: AsyncIterable<T>,
+  convert: (row: T) => U,
+): AsyncIterableIterator<U> {
+  for await (const row of rows) yield convert(row);
+}
+
+function* mapScanSync<T, U>(rows: Iterable<T>, convert: (row: T) => U): IterableIterator<U> {
+  for (const row of rows) yield convert(row);
 }

@@ -1,8 +1,9 @@
-/** Counters are decimal integers stored as text, as in a Titan cluster. */
+/** `increment`, `expire` and `persist`. Counters are decimal integers stored as text, as in a cluster. */
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { asBuffer, keyBytes, valueBytes } from "../bytes.js";
-import { checkDuration, toExpiry, toSyncMode } from "../call-arguments.js";
+import { checkDuration, toExpiry, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
 import { notApplied } from "../errors.js";
+import type { WriteOptions } from "../options.js";
 import type { LatestState } from "./latest-state.js";
 import type { IncrementOptions, IncrementResult, Key } from "./requests.js";
 
@@ -10,6 +11,7 @@ const OPTIONS: OptionNames<IncrementOptions> = { ttlMs: true, initialTtlMs: true
 const LONGEST_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
 const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
 
+/** Counters are decimal integers stored as text, as in a Titan cluster. */
 export function increment(
   state: LatestState,
   givenKey: Key,
@@ -45,4 +47,26 @@ function parseCounter(stored: Uint8Array): number {
   if (DECIMAL.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
   const message = "the stored value is not a decimal integer within ±(2^53 - 1)";
   throw notApplied("BITCASK_NOT_A_COUNTER", message);
+}
+
+/**
+ * Writes the key's value again with another expiry, because the expiry is part of the record.
+ * @param ttlMs `undefined` removes the expiry
+ * @returns whether the key exists
+ */
+export function setExpiry(
+  state: LatestState,
+  givenKey: Key,
+  ttlMs: number | undefined,
+  options: WriteOptions | undefined,
+): Promise<boolean> {
+  const { time, options: settings } = state.store;
+  const key = keyBytes(givenKey, settings.maxKeyBytes);
+  checkOptions(options, WRITE_OPTIONS, ttlMs === undefined ? "persist()" : "expire()");
+  const expiresAt = toExpiry({ ttlMs }, time);
+  return state.change(key.length, toSyncMode(options, settings.sync), () => {
+    const old = state.find(key);
+    if (old === undefined) return { records: [], result: false };
+    return { records: [{ key, value: old.read(), expiresAt }], result: true };
+  });
 }

@@ -1,3 +1,21 @@
+/** How many slots a segment of the hash index has. */
+/** A segment of the hash index has between MIN_SLOTS and MAX_SLOTS slots. */
+export const MAX_SLOTS = 8192;
+export const MIN_SLOTS = 64;
+const STEP_SLOTS = MAX_SLOTS / 4;
+
+/** The next larger number. */
+export function grownSlots(slots: number): number {
+  return slots < MAX_SLOTS / 2 ? slots * 2 : slots + STEP_SLOTS;
+}
+
+/** The fewest slots that leave `count` records below 7/10. */
+export function slotsFor(count: number): number {
+  let slots = MIN_SLOTS;
+  while (slots * 7 < count * 10 && slots < MAX_SLOTS) slots = grownSlots(slots);
+  return slots;
+}
+
 /**
  * Where a segment of the hash index is emptied to when it grows or splits, and filled again from.
  * No branch depends on a record: when a segment splits, every second one would be mispredicted.
@@ -6,14 +24,8 @@ export class SegmentScratch {
   /** How many records were taken out to stay in their segment, and how many to move to its twin. */
   staying = 0;
   moving = 0;
-  readonly #stayingSlots: Int32Array;
-  readonly #movingSlots: Int32Array;
-
-  /** @param slots the most that a segment has */
-  constructor(slots: number) {
-    this.#stayingSlots = new Int32Array(2 * slots);
-    this.#movingSlots = new Int32Array(2 * slots);
-  }
+  readonly #stayingSlots = new Int32Array(2 * MAX_SLOTS);
+  readonly #movingSlots = new Int32Array(2 * MAX_SLOTS);
 
   /** Empties a segment of `slots` slots at `base`; all its records stay. */
   takeAll(slab: Int32Array, base: number, slots: number): void {

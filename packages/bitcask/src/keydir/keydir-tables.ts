@@ -1,0 +1,82 @@
+import type { HashSeed } from "./half-siphash.js";
+import { HashIndex } from "./hash-index.js";
+import { KeyOrder } from "./key-order.js";
+import { KeyProbe } from "./key-probe.js";
+import type { ResolvedKeydirOptions } from "./keydir-options.js";
+import { MemoryBudget } from "./memory-budget.js";
+import { RecordTable } from "./record-table.js";
+import { SnapshotRegistry } from "./snapshot-registry.js";
+import type { TableReader, TableWriter } from "./table-image.js";
+import { VersionHistory } from "./version-history.js";
+
+/**
+ * The tables of a keydir, and their way into an image and out of it. Long work is a generator whose
+ * steps take up to a few milliseconds, so that the caller can let the event loop turn in between.
+ */
+export class KeydirTables {
+  readonly budget: MemoryBudget;
+  readonly records: RecordTable;
+  /** {@link KeydirTables.prepare} may replace it with a smaller one. */
+  hash: HashIndex;
+  readonly order: KeyOrder | undefined;
+  readonly snapshots: SnapshotRegistry;
+  readonly history: VersionHistory;
+  /** Holds the key of the call under way. */
+  readonly probe: KeyProbe;
+
+  /** @param forget called with a tombstone's record once no snapshot needs it any more */
+  constructor(options: ResolvedKeydirOptions, seed: HashSeed, forget: (id: number) => void) {
+    this.probe = new KeyProbe(seed);
+    this.budget = new MemoryBudget(options.maxBytes);
+    this.records = new RecordTable(this.budget);
+    this.hash = new HashIndex(this.records, this.budget);
+    this.order = options.ordered ? new KeyOrder(this.records, this.budget) : undefined;
+    this.snapshots = new SnapshotRegistry(options.maxSnapshots);
+    this.history = new VersionHistory(this, () => options.maxVersions(this.hash.size), forget);
+  }
+
+  save(image: TableWriter): void {
+    this.records.save(image);
+    this.hash.save(image);
+    this.order?.save(image);
+  }
+
+  /** Their memory stays in the image until it is needed. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  restore(image: TableReader): void {
+    this.records.restore(image);
+    this.hash.restore(image);
+    this.order?.restore(image);
+  }
+
+  /** Puts fresh keys into their leaves now, which may read those from the image. */
+  settle(): void {
+    this.order?.settle();
+  }
+
+  /** Reads what is still in the image that the tables were restored from, so that it may go. */
+  *readRest(): Generator<void> {
+    yield* this.records.readRest();
+    yield* this.hash.readRest();
+    if (this.order !== undefined) yield* this.order.readRest();
+  }
+
+  /**
+   * Gets the tables ready to be saved: all of them read, without old versions, and in the order of keys for
+   * the first scans to come. Gives up all snapshots. Until it is through, and after an error, the keydir
+   * must not be used.
+   */
+  *prepare(): Generator<void> {
+    yield* this.readRest();
+    yield* this.history.giveUpAll();
+    if (this.hash.isSparse) this.hash = yield* this.hash.compacted();
+    const { records, hash, order } = this;
+    if (order === undefined) return;
+    yield* order.sortAll();
+    // Records are renumbered in key order, or a scan after the next opening would read another piece
+    // of the image for each row. That also drops the numbers of deleted keys, which shrinks the table.
+    const numbers = new Int32Array(records.end);
+    const end = yield* order.renumber(numbers);
+    yield* hash.renumber(numbers);
+    yield* records.renumber(numbers, end);
+  }
+}
