@@ -30,7 +30,6 @@ import {
   type WriteOptions,
 } from "./options.js";
 import type { RecordReader } from "./read/record-reader.js";
-import { scanEntries, scanEntriesSync, scanKeys, scanKeysSync, scanValues } from "./read/scan.js";
 import { Snapshot } from "./read/snapshot.js";
 import type { BitcaskStats } from "./stats.js";
 import type { Store } from "./store.js";
@@ -233,27 +232,27 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
    *   `BITCASK_TOO_MANY_SNAPSHOTS` and those of {@link Bitcask.getSync}
    */
   entries(options?: ScanOptions): AsyncIterableIterator<KeyedEntry> {
-    return scanEntries(this.#readable(), options);
+    return this.#readable().scans.entries(options);
   }
 
   /** As {@link Bitcask.entries}, keys only. Reads no disk. */
   keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
-    return scanKeys(this.#readable(), options);
+    return this.#readable().scans.keys(options);
   }
 
   /** As {@link Bitcask.entries}, values only. */
   values(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
-    return scanValues(this.#readable(), options);
+    return this.#readable().scans.values(options);
   }
 
   /** As {@link Bitcask.entries}, blocking for each read of the disk: several times faster per row. */
   entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {
-    return scanEntriesSync(this.#readable(), options);
+    return this.#readable().scans.entriesSync(options);
   }
 
   /** As {@link Bitcask.keys}, without promises. */
   keysSync(options?: ScanOptions): IterableIterator<Uint8Array> {
-    return scanKeysSync(this.#readable(), options);
+    return this.#readable().scans.keysSync(options);
   }
 
   /**

@@ -95,5 +95,4 @@ export { NodeProcessTable } from "./system/node-process-table.js";
 export { SystemClock } from "./system/system-clock.js";
 export { SystemRandom } from "./system/system-random.js";
 export type { KeysOption, ViewOptions } from "./typed/coding.js";
-export type { TypedBitcask } from "./typed/typed-bitcask.js";
-export type { TypedSnapshot } from "./typed/typed-reads.js";
+export type { TypedBitcask, TypedSnapshot } from "./typed/typed-bitcask.js";

@@ -2,7 +2,7 @@
  * Settings of a store. Defaults live in one constant; `resolveOptions` checks everything once, so
  * that no inner code meets an optional or a nonsense value.
  */
-import { checkOptions, type OptionNames, unknownOption } from "@titan/platform";
+import { checkOptions, unknownOption } from "@titan/platform";
 import type { Codec } from "./compression/codec.js";
 import {
   type CompressionOptions,
@@ -200,7 +200,7 @@ export interface ResolvedOptions
 const MIB = 1024 * 1024;
 const MIN_KEYDIR_BYTES = 4 * MIB;
 
-const DEFAULTS = {
+const PUBLIC_DEFAULTS = {
   sync: "always" as SyncMode,
   syncIntervalMs: 100,
   createIfMissing: true,
@@ -218,9 +218,6 @@ const DEFAULTS = {
   // Stands for its type only: a store without this option uses the shared budget.
   valueCacheBytes: 0,
   indexImage: true,
-  minImagedKeys: 16_384,
-  minSpareBytes: 65_536,
-  maxHolds: 100_000,
   onOpenProgress: (_progress: OpenProgress): void => undefined,
   verifyChecksums: true,
   autoMerge: true,
@@ -230,40 +227,21 @@ const DEFAULTS = {
   mergeBytesPerSecond: 64 * MIB,
 };
 
-/** The names of all options that a store takes. */
-export const STORE_OPTIONS: OptionNames<BitcaskOptions> = {
-  sync: true,
-  syncIntervalMs: true,
-  createIfMissing: true,
-  readOnly: true,
-  dataFileMaxBytes: true,
-  maxKeyBytes: true,
-  maxValueBytes: true,
-  maxBatchBytes: true,
-  maxQueuedBytes: true,
-  maxWaitingBytes: true,
-  maxQueuedWrites: true,
-  maxOpenFiles: true,
-  ordered: true,
-  maxKeydirBytes: true,
-  valueCacheBytes: true,
-  indexImage: true,
-  onOpenProgress: true,
-  verifyChecksums: true,
-  autoMerge: true,
-  mergeDeadFraction: true,
-  mergeDeadBytes: true,
-  mergeSmallFileBytes: true,
-  mergeBytesPerSecond: true,
-  onEvent: true,
-  encryption: true,
-  compression: true,
-  codecs: true,
-  ports: true,
+const DEFAULTS = {
+  ...PUBLIC_DEFAULTS,
+  minImagedKeys: 16_384,
+  minSpareBytes: 65_536,
+  maxHolds: 100_000,
 };
 
 /** Options that are objects or functions, with checks of their own. */
-const SEPARATE = new Set(["ports", "encryption", "compression", "codecs", "onEvent", "cacheGroup"]);
+const SEPARATE = { ports: true, encryption: true, compression: true, codecs: true, onEvent: true };
+
+/** Its keys are the options that a store takes. */
+export const STORE_OPTIONS: Readonly<Record<keyof BitcaskOptions, unknown>> = {
+  ...PUBLIC_DEFAULTS,
+  ...SEPARATE,
+};
 
 /** For each port, what else people call it, and a method by which it is recognised. */
 const PORT_SIGNS = [
@@ -299,7 +277,7 @@ const INTEGER_RANGES: Readonly<Record<string, readonly [number, number]>> = {
 export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
   const merged: Record<string, unknown> = { ...DEFAULTS };
   for (const [name, value] of Object.entries(options)) {
-    if (SEPARATE.has(name) || value === undefined) continue;
+    if (Object.hasOwn(SEPARATE, name) || name === "cacheGroup" || value === undefined) continue;
     if (!(name in DEFAULTS)) throw unknownOption(name, STORE_OPTIONS, "a store");
     const expected = typeof DEFAULTS[name as keyof typeof DEFAULTS];
     if (typeof value !== expected) {
@@ -310,22 +288,16 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
   for (const [name, [lowest, highest]] of Object.entries(INTEGER_RANGES)) {
     const value = merged[name] as number;
     if (!Number.isSafeInteger(value) || value < lowest || value > highest) {
-      throw new RangeError(
-        `option ${name} must be an integer from ${lowest} to ${highest}: ${value}`,
-      );
+      throw outOfRange(name, `an integer from ${lowest} to ${highest}`, value);
     }
   }
   const resolved = merged as typeof DEFAULTS;
   checkSyncMode(resolved.sync);
   if (!(resolved.maxKeydirBytes >= MIN_KEYDIR_BYTES)) {
-    throw new RangeError(
-      `option maxKeydirBytes must be at least ${MIN_KEYDIR_BYTES}: ${resolved.maxKeydirBytes}`,
-    );
+    throw outOfRange("maxKeydirBytes", `at least ${MIN_KEYDIR_BYTES}`, resolved.maxKeydirBytes);
   }
   if (!(resolved.mergeDeadFraction > 0 && resolved.mergeDeadFraction <= 1)) {
-    throw new RangeError(
-      `option mergeDeadFraction must be in (0, 1]: ${resolved.mergeDeadFraction}`,
-    );
+    throw outOfRange("mergeDeadFraction", "in (0, 1]", resolved.mergeDeadFraction);
   }
   const { onEvent, valueCacheBytes, cacheGroup } = options;
   if (onEvent !== undefined && typeof onEvent !== "function") {
@@ -334,6 +306,10 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
   const encoding = resolveEncoding(options);
   const ports = resolvePorts(options.ports);
   return { ...resolved, ...encoding, ...ports, onEvent, valueCacheBytes, cacheGroup };
+}
+
+function outOfRange(name: string, range: string, value: number): RangeError {
+  return new RangeError(`option ${name} must be ${range}: ${value}`);
 }
 
 function resolveEncoding({ encryption, compression, codecs = [] }: BitcaskOptions) {

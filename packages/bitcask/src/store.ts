@@ -12,6 +12,7 @@ import type { ResolvedOptions } from "./options.js";
 import { budgetOf, sharedCacheBudget } from "./read/cache-budget.js";
 import { ReadSlab } from "./read/read-slab.js";
 import { RecordReader } from "./read/record-reader.js";
+import { Scans } from "./read/scan.js";
 import { ValueCache } from "./read/value-cache.js";
 import type { BitcaskStats, OpenReport } from "./stats.js";
 import { isOutOfSpace } from "./system/io-errors.js";
@@ -40,6 +41,7 @@ export class Store {
   readonly health: Health;
   readonly time: StoreTime;
   readonly reader: RecordReader;
+  readonly scans = new Scans(this);
   readonly queue: WriteQueue;
   readonly merger: Merger;
   readonly #cache: ValueCache | undefined;

@@ -27,8 +27,6 @@ export interface CompressionOptions {
   readonly minGain?: number | undefined;
 }
 
-const DEFAULTS = { minBytes: 256, minGain: 0.125 };
-
 /** Compresses values where it pays. */
 export class ValuePacker {
   readonly #codec: Codec;
@@ -38,8 +36,8 @@ export class ValuePacker {
   /** @throws RangeError */
   constructor(options: CompressionOptions) {
     this.#codec = options.codec;
-    this.#minBytes = options.minBytes ?? DEFAULTS.minBytes;
-    const minGain = options.minGain ?? DEFAULTS.minGain;
+    this.#minBytes = options.minBytes ?? 256;
+    const minGain = options.minGain ?? 0.125;
     if (!Number.isSafeInteger(this.#minBytes) || this.#minBytes < 1) {
       throw new RangeError(`compression.minBytes must be a positive integer: ${this.#minBytes}`);
     }
@@ -86,7 +84,12 @@ export class ValueUnpacker {
     const id = bytes.readUInt8(0);
     const size = bytes.readUInt32LE(1);
     const codec = this.#codecs.get(id);
-    if (codec === undefined) throw unknownCodec(id, place);
+    if (codec === undefined) {
+      const message =
+        `the value at ${place.offset} of ${place.file} was compressed with codec ${id}, which is ` +
+        "not known; name it in options.codecs";
+      throw new BitcaskError({ code: "BITCASK_UNKNOWN_CODEC", message, ...place });
+    }
     if (size === 0 || size > MAX_VALUE_BYTES) return "the size of its value is impossible";
     try {
       const value = codec.decompress(bytes.subarray(COMPRESSED_PREFIX_BYTES), size);
@@ -107,18 +110,4 @@ export function checkCodec(codec: unknown, what: string): asserts codec is Codec
   if (!Number.isInteger(id) || (id as number) < 1 || (id as number) > 255) {
     throw new RangeError(`the id of a codec is an integer from 1 to 255: ${String(id)}`);
   }
-}
-
-function unknownCodec(
-  id: number,
-  { file, offset }: { readonly file: string; readonly offset: number },
-): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_UNKNOWN_CODEC",
-    message:
-      `the value at ${offset} of ${file} was compressed with codec ${id}, which is not known; ` +
-      "name it in options.codecs",
-    file,
-    offset,
-  });
 }

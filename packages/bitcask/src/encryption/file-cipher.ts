@@ -33,8 +33,8 @@ import {
 } from "../format/record-format.js";
 import type { Random } from "../ports.js";
 
-const ALGORITHM = "aes-256-gcm";
-const GCM = { authTagLength: TAG_BYTES };
+export const ALGORITHM = "aes-256-gcm";
+export const GCM = { authTagLength: TAG_BYTES };
 const KEY_BYTES = 32;
 const SALT_BYTES = 16;
 export const KEY_CHECK_BYTES = 8;
@@ -111,16 +111,9 @@ export class FileCipher {
     const nonceStart = bodyStart - NONCE_BYTES;
     const bodyEnd = at + header.recordSize - TAG_BYTES;
     const nonce = buffer.subarray(nonceStart, bodyStart);
-    const decipher = createDecipheriv(ALGORITHM, this.#key, nonce, GCM);
-    decipher.setAAD(buffer.subarray(at + BOUND_FROM, nonceStart));
-    decipher.setAuthTag(buffer.subarray(bodyEnd, bodyEnd + TAG_BYTES));
-    const body = decipher.update(buffer.subarray(bodyStart, bodyEnd));
-    try {
-      decipher.final();
-    } catch {
-      return undefined;
-    }
-    return body;
+    const bound = buffer.subarray(at + BOUND_FROM, nonceStart);
+    const tag = buffer.subarray(bodyEnd, bodyEnd + TAG_BYTES);
+    return decrypt(this.#key, nonce, bound, buffer.subarray(bodyStart, bodyEnd), tag);
   }
 
   #nextNonce(): Buffer {
@@ -132,6 +125,26 @@ export class FileCipher {
     this.#nonce.writeUInt32LE(this.#count, 8);
     this.#count += 1;
     return this.#nonce;
+  }
+}
+
+/** @param bound the additional data @returns `undefined` when the ciphertext is not authentic */
+export function decrypt(
+  key: KeyObject,
+  nonce: Buffer,
+  bound: Buffer,
+  ciphertext: Buffer,
+  tag: Buffer,
+): Buffer | undefined {
+  const decipher = createDecipheriv(ALGORITHM, key, nonce, GCM);
+  decipher.setAAD(bound);
+  decipher.setAuthTag(tag);
+  const plain = decipher.update(ciphertext);
+  try {
+    decipher.final();
+    return plain;
+  } catch {
+    return undefined;
   }
 }
 

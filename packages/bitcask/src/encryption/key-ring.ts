@@ -112,7 +112,14 @@ export class KeyRing {
   async #master(keyId: number, file: string | undefined): Promise<KeyObject> {
     const known = this.#known.get(keyId);
     if (known !== undefined) return known;
-    const bytes = await this.#ask(keyId, file);
+    const given = this.#options?.key;
+    let bytes: Uint8Array | undefined;
+    try {
+      if (typeof given === "function") bytes = await given.call(this.#options, keyId);
+      else if (keyId === this.currentKeyId) bytes = given;
+    } catch (error) {
+      throw missing(keyId, file, error);
+    }
     if (bytes === undefined) throw missing(keyId, file, undefined);
     if (!isBytes(bytes)) throw wrong(keyId, "it is no Uint8Array", file);
     if (bytes.length !== ENCRYPTION_KEY_BYTES) {
@@ -123,38 +130,16 @@ export class KeyRing {
     this.#known.set(keyId, master);
     return master;
   }
-
-  async #ask(keyId: number, file: string | undefined): Promise<Uint8Array | undefined> {
-    const options = this.#options;
-    if (options === undefined) return undefined;
-    if (typeof options.key !== "function") {
-      return keyId === options.keyId ? options.key : undefined;
-    }
-    try {
-      return await options.key(keyId);
-    } catch (error) {
-      throw missing(keyId, file, error);
-    }
-  }
 }
 
 function missing(keyId: number, file: string | undefined, cause: unknown): BitcaskError {
   const who = file === undefined ? "new files are to be" : `${file} is`;
   const why = isError(cause) ? `: ${cause.message}` : "";
-  return new BitcaskError({
-    code: "BITCASK_ENCRYPTION_KEY_MISSING",
-    message: `${who} encrypted with key ${keyId}, which was not given${why}; see options.encryption`,
-    file,
-    keyId,
-    cause,
-  });
+  const message = `${who} encrypted with key ${keyId}, which was not given${why}; see options.encryption`;
+  return new BitcaskError({ code: "BITCASK_ENCRYPTION_KEY_MISSING", message, file, keyId, cause });
 }
 
 function wrong(keyId: number, what: string, file: string | undefined): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_ENCRYPTION_KEY_WRONG",
-    message: `the encryption key ${keyId} is not the right one: ${what}`,
-    file,
-    keyId,
-  });
+  const message = `the encryption key ${keyId} is not the right one: ${what}`;
+  return new BitcaskError({ code: "BITCASK_ENCRYPTION_KEY_WRONG", message, file, keyId });
 }

@@ -17,18 +17,16 @@
  * ```
  * The salt is drawn anew for every writing, so no key encrypts two contents.
  */
-import { createCipheriv, createDecipheriv, type KeyObject } from "node:crypto";
+import { createCipheriv, type KeyObject } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { NONCE_BYTES, readUint64, TAG_BYTES, writeUint64 } from "../format/record-format.js";
 import type { FileHandle } from "../ports.js";
-import type { FileCipher } from "./file-cipher.js";
+import { ALGORITHM, decrypt, type FileCipher, GCM } from "./file-cipher.js";
 
 const SEALED_HEADER_BYTES = 64;
 const SEGMENT_BYTES = 64 * 1024;
 const VERSION = 1;
 const MAGIC = Buffer.from("TITANBKS", "latin1");
-const ALGORITHM = "aes-256-gcm";
-const GCM = { authTagLength: TAG_BYTES };
 
 /** The part of {@link FileHandle} that reading needs. */
 export type ReadableFile = Pick<FileHandle, "read" | "readSync" | "size" | "close">;
@@ -81,14 +79,6 @@ export async function writeSealed(
   if (filled > 0) await flush();
 }
 
-/** What the file says of itself without a key. @returns `undefined` when it is no sound sealed file */
-export function readSealedAbout(
-  head: Buffer,
-): (SealedAbout & { readonly keyId: number }) | undefined {
-  const header = decodeHeader(head);
-  return typeof header === "string" ? undefined : header;
-}
-
 /**
  * The contents of a file that may be sealed, to be read as any other. Reads end where the bytes are not
  * authentic, as if the file ended there.
@@ -104,7 +94,7 @@ export async function openContents(
   const isSealed = head.subarray(0, MAGIC.length).equals(MAGIC);
   if (cipher === undefined) return isSealed ? "encrypted, unlike what it is about" : handle;
   if (!isSealed) return "not encrypted, unlike what it is about";
-  const header = decodeHeader(head.subarray(0, count));
+  const header = decodeSealedHeader(head.subarray(0, count));
   if (typeof header === "string") return header;
   if (header.keyId !== cipher.keyId) return "about another data file";
   return new SealedFile(handle, cipher.sidecarKey(header.keySalt), head, header.contentBytes);
@@ -139,10 +129,8 @@ class SealedFile implements ReadableFile {
     while (from + filled < to) {
       const place = position + filled;
       const bytes = this.#show(Math.floor(place / SEGMENT_BYTES));
-      const part = bytes?.subarray(
-        place % SEGMENT_BYTES,
-        (place % SEGMENT_BYTES) + to - from - filled,
-      );
+      const start = place % SEGMENT_BYTES;
+      const part = bytes?.subarray(start, start + to - from - filled);
       if (part === undefined || part.length === 0) break;
       into.set(part, from + filled);
       filled += part.length;
@@ -161,7 +149,13 @@ class SealedFile implements ReadableFile {
     const position = SEALED_HEADER_BYTES + index * (SEGMENT_BYTES + TAG_BYTES);
     const count = this.#handle.readSync(this.#sealed, position, 0, size + TAG_BYTES);
     if (count < size + TAG_BYTES) return undefined;
-    const bytes = openSegment(this.#key, this.#head, index, this.#sealed.subarray(0, count));
+    const bytes = decrypt(
+      this.#key,
+      nonceOf(index),
+      this.#head,
+      this.#sealed.subarray(0, size),
+      this.#sealed.subarray(size, count),
+    );
     if (bytes !== undefined) this.#segment = { index, bytes };
     return bytes;
   }
@@ -171,24 +165,6 @@ function sealSegment(key: KeyObject, head: Buffer, index: number, plain: Buffer)
   const cipher = createCipheriv(ALGORITHM, key, nonceOf(index), GCM);
   cipher.setAAD(head);
   return Buffer.concat([cipher.update(plain), cipher.final(), cipher.getAuthTag()]);
-}
-
-function openSegment(
-  key: KeyObject,
-  head: Buffer,
-  index: number,
-  sealed: Buffer,
-): Buffer | undefined {
-  const decipher = createDecipheriv(ALGORITHM, key, nonceOf(index), GCM);
-  decipher.setAAD(head);
-  decipher.setAuthTag(sealed.subarray(sealed.length - TAG_BYTES));
-  const plain = decipher.update(sealed.subarray(0, sealed.length - TAG_BYTES));
-  try {
-    decipher.final();
-    return plain;
-  } catch {
-    return undefined;
-  }
 }
 
 function nonceOf(index: number): Buffer {
@@ -211,7 +187,7 @@ function encodeHeader({ keyId, keySalt, contentBytes, fileId, salt }: SealedHead
 }
 
 /** @returns the header, or in words why it cannot be used */
-function decodeHeader(bytes: Buffer): SealedHeader | string {
+export function decodeSealedHeader(bytes: Buffer): SealedHeader | string {
   if (bytes.length < SEALED_HEADER_BYTES) return "header is cut short";
   if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return "not a sealed file";
   if (bytes.readUInt32LE(60) !== crc32(bytes.subarray(0, 60))) return "header checksum";

@@ -27,7 +27,7 @@ export class DataFile {
   /** Bytes written, header included; the next record begins here. */
   size: number;
   /** Bytes known to be on stable storage. Invariant: durableSize <= size. */
-  durableSize: number;
+  durableSize: number = DATA_HEADER_BYTES;
   /**
    * Where the zeros end that were written ahead of the records, at most; no more than `size` when there
    * are none. The file on disk is as large as the larger of the two, or smaller.
@@ -54,21 +54,13 @@ export class DataFile {
   /** Tick of the last use of the descriptor. */
   lastUsed = 0;
 
-  constructor(identity: {
-    readonly id: number;
-    readonly path: string;
-    readonly salt: number;
-    readonly isMerged: boolean;
-    readonly cipher: FileCipher | undefined;
-    readonly size: number;
-  }) {
+  constructor(identity: Pick<DataFile, "id" | "path" | "salt" | "isMerged" | "cipher" | "size">) {
     this.id = identity.id;
     this.path = identity.path;
     this.salt = identity.salt;
     this.isMerged = identity.isMerged;
     this.cipher = identity.cipher;
     this.size = identity.size;
-    this.durableSize = DATA_HEADER_BYTES;
   }
 
   /** Names the key that the file is encrypted with; 0: none. */

@@ -161,7 +161,7 @@ export class FileSet {
 
   /** Keeps every file on disk that holds a record of now, wherever merges move it. */
   openView(): FileView {
-    const view = new FileView(this, (closed) => this.#views.delete(closed));
+    const view = new FileView(this, this.#views);
     for (const file of this.#files.values()) view.take(file);
     this.#views.add(view);
     return view;
@@ -232,13 +232,12 @@ export class FileSet {
 /** The files that a frozen view of the keydir points into; they are not unlinked before its release. */
 export class FileView {
   readonly #set: FileSet;
-  readonly #onRelease: (view: FileView) => void;
+  readonly #openViews: Set<FileView>;
   readonly #files = new Map<number, DataFile>();
 
-  /** Made by {@link FileSet.openView}. */
-  constructor(set: FileSet, onRelease: (view: FileView) => void) {
+  constructor(set: FileSet, openViews: Set<FileView>) {
     this.#set = set;
-    this.#onRelease = onRelease;
+    this.#openViews = openViews;
   }
 
   /** Pins `file`, once. */
@@ -256,7 +255,7 @@ export class FileView {
 
   /** Idempotent. */
   release(): void {
-    this.#onRelease(this);
+    this.#openViews.delete(this);
     for (const file of this.#files.values()) this.#set.unpin(file);
     this.#files.clear();
   }

@@ -27,14 +27,9 @@ export interface ImageHeader {
 }
 
 /** What an image says of a data file. */
-export interface ImagedFile {
-  readonly id: number;
-  readonly size: number;
-  readonly salt: number;
-  readonly liveBytes: number;
-  readonly minSequence: number;
-  readonly hintedBytes: number;
-}
+export type ImagedFile = Readonly<
+  Pick<DataFile, "id" | "size" | "salt" | "liveBytes" | "minSequence" | "hintedBytes">
+>;
 
 /** The contents, taken apart. */
 export interface ImageContents {

@@ -29,6 +29,12 @@ const MAX_LIKELY_SEQUENCE = 2 ** 48 - 1;
 type SaltedFile = Omit<ScanSource, "cipher">;
 type RecordFilter = (header: Readonly<RecordHeader>, position: number) => boolean;
 
+/** A half-open range of bytes. */
+export interface ByteRange {
+  readonly from: number;
+  readonly to: number;
+}
+
 /** A file to be read in order. */
 export interface WindowedFile {
   readonly handle: Pick<FileHandle, "read">;

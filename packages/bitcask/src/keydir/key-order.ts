@@ -12,11 +12,10 @@
  */
 import { MAX_KEY_BYTES } from "./key-probe.js";
 import { compareKeyWords, type KeyWords, prefixOf, shortestBetween } from "./key-words.js";
-import { createLeaf, LEAF_RECORDS, type Leaf } from "./leaf.js";
-import { LeafDivision, PARTS } from "./leaf-division.js";
+import { createLeaf, LEAF_RECORDS, type Leaf, LeafDivision, PARTS } from "./leaf.js";
 import { LeafSort } from "./leaf-sort.js";
 import type { MemoryBudget } from "./memory-budget.js";
-import { type IdRange, RecordSweep } from "./record-batch.js";
+import { type IdRange, sweepDead } from "./record-batch.js";
 import { DEAD, type RecordTable } from "./record-table.js";
 import { Separators } from "./separators.js";
 import { bytesOf, type TableReader, type TableWriter } from "./table-image.js";
@@ -36,7 +35,6 @@ export class KeyOrder {
   readonly #separators = new Separators();
   readonly #leaves: Leaf[];
   readonly #sorter: LeafSort;
-  readonly #sweeper: RecordSweep;
   readonly #division: LeafDivision;
   readonly #records: RecordTable;
   readonly #budget: MemoryBudget;
@@ -50,7 +48,6 @@ export class KeyOrder {
     this.#records = records;
     this.#budget = budget;
     this.#sorter = new LeafSort(records);
-    this.#sweeper = new RecordSweep(records);
     this.#division = new LeafDivision(records);
     this.#leaves = [createLeaf(budget)];
   }
@@ -239,8 +236,8 @@ export class KeyOrder {
   #sweep(leaf: Leaf): void {
     if (leaf.dead === 0) return;
     const { ids, count, sorted } = leaf;
-    leaf.sorted = this.#sweeper.sweepDead(ids, { from: 0, to: sorted }, 0);
-    const kept = this.#sweeper.sweepDead(ids, { from: sorted, to: count }, leaf.sorted);
+    leaf.sorted = sweepDead(this.#records, ids, { from: 0, to: sorted }, 0);
+    const kept = sweepDead(this.#records, ids, { from: sorted, to: count }, leaf.sorted);
     leaf.count = kept;
     leaf.dead = 0;
     leaf.version++;

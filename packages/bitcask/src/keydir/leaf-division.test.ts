@@ -1,8 +1,7 @@
 import { expect, test } from "vitest";
 import { SeededRandom } from "../testing/seeded-random.js";
 import { KeyProbe } from "./key-probe.js";
-import { createLeaf, LEAF_RECORDS } from "./leaf.js";
-import { LeafDivision, PARTS } from "./leaf-division.js";
+import { createLeaf, LEAF_RECORDS, LeafDivision, PARTS } from "./leaf.js";
 import { MemoryBudget } from "./memory-budget.js";
 import { RecordTable } from "./record-table.js";
 

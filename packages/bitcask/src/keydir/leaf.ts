@@ -1,4 +1,7 @@
+import { headOf, type KeyWords, wordAt } from "./key-words.js";
 import type { MemoryBudget } from "./memory-budget.js";
+import { gatherHeads, type IdRange } from "./record-batch.js";
+import type { RecordTable } from "./record-table.js";
 import type { ImageBlock } from "./table-image.js";
 
 /** Most records per leaf: what a first scan sorts (about 1 ms), and what a split goes through. */
@@ -69,4 +72,82 @@ export function createLeaf(budget: MemoryBudget, records = 0, block?: ImageBlock
   let capacity = MIN_RECORDS;
   while (capacity < records) capacity *= 2;
   return new Leaf(capacity, budget, block);
+}
+
+/**
+ * Parts that a full leaf is divided into. Half as many would have each record looked at, which is a cache
+ * miss, twice instead of 1.3 times until its leaf is divided no more.
+ */
+export const PARTS = 4;
+
+/** Divides a leaf by key, without sorting it. */
+export class LeafDivision {
+  readonly #records: RecordTable;
+  readonly #heads = new Float64Array(LEAF_RECORDS);
+  /** The part that each record goes to, and how many go to each. */
+  readonly #parts = new Uint8Array(LEAF_RECORDS);
+  readonly #counts = new Int32Array(PARTS);
+
+  constructor(records: RecordTable) {
+    this.#records = records;
+  }
+
+  /**
+   * Leaves those before the first bound in the leaf.
+   * @param bounds ascending, `PARTS - 1` of them
+   * @param skip words that all keys of the leaf share
+   * @returns the other parts, in order
+   * @throws BitcaskError `BITCASK_INDEX_FULL`; nothing has changed then
+   */
+  divide(leaf: Leaf, bounds: readonly KeyWords[], skip: number, budget: MemoryBudget): Leaf[] {
+    const { ids, count, sorted } = leaf;
+    const parts = this.#parts;
+    const counts = this.#counts;
+    gatherHeads(this.#records, ids, { from: 0, to: count }, skip, this.#heads);
+    counts.fill(0);
+    this.#choose(ids, { from: 0, to: sorted }, bounds, skip);
+    // What ascends in the leaf ascends in each part.
+    const sortedCounts = counts.slice();
+    this.#choose(ids, { from: sorted, to: count }, bounds, skip);
+    const others = bounds.map((_, index) => createLeaf(budget, counts[index + 1]));
+    const targets = [ids, ...others.map((part) => part.ids)];
+    counts.fill(0);
+    for (let at = 0; at < count; at++) {
+      const part = parts[at] as number;
+      const to = counts[part] as number;
+      (targets[part] as Int32Array)[to] = ids[at] as number;
+      counts[part] = to + 1;
+    }
+    for (const [index, part] of [leaf, ...others].entries()) {
+      part.count = counts[index] as number;
+      part.sorted = sortedCounts[index] as number;
+    }
+    leaf.version++;
+    return others;
+  }
+
+  /** Finds the parts of `ids[from, to)`, whose heads have been gathered. */
+  #choose(ids: Int32Array, { from, to }: IdRange, bounds: readonly KeyWords[], skip: number): void {
+    const heads = this.#heads;
+    const parts = this.#parts;
+    const counts = this.#counts;
+    const [first = 0, second = 0, third = 0] = bounds.map((bound) =>
+      headOf(wordAt(bound, skip), wordAt(bound, skip + 1)),
+    );
+    for (let at = from; at < to; at++) {
+      const head = heads[at] as number;
+      let part = head < second ? (head < first ? 0 : 1) : head < third ? 2 : 3;
+      // The rest of the key decides.
+      if (head === first || head === second || head === third) {
+        part = this.#partOf(ids[at] as number, bounds);
+      }
+      parts[at] = part;
+      counts[part] = (counts[part] as number) + 1;
+    }
+  }
+
+  #partOf(id: number, bounds: readonly KeyWords[]): number {
+    const part = bounds.findIndex((bound) => this.#records.compareTo(id, bound) < 0);
+    return part < 0 ? bounds.length : part;
+  }
 }

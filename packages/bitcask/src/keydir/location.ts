@@ -23,10 +23,7 @@ export interface Location {
 }
 
 /** Where a record lies, as in {@link Location}. */
-export interface RecordPlace {
-  readonly fileId: number;
-  readonly position: number;
-}
+export type RecordPlace = Readonly<Pick<Location, "fileId" | "position">>;
 
 /** A fresh, zeroed `Location` to be reused as an out-parameter. */
 export function createLocation(): Location {
@@ -45,8 +42,7 @@ export const MAX_FLAGS = 63;
  */
 export function checkLocation(location: Location): void {
   const { fileId, position, size, sequence, expiresAt, flags } = location;
-  if (!isIntegerUpTo(fileId, MAX_UINT32)) throw outOfRange("fileId", fileId);
-  if (!isIntegerUpTo(position, MAX_POSITION)) throw outOfRange("position", position);
+  checkPlace(fileId, position);
   if (!isIntegerUpTo(size, MAX_UINT32)) throw outOfRange("size", size);
   if (!isIntegerUpTo(sequence, Number.MAX_SAFE_INTEGER)) throw outOfRange("sequence", sequence);
   if (!isIntegerUpTo(expiresAt, Number.MAX_SAFE_INTEGER)) throw outOfRange("expiresAt", expiresAt);

@@ -1,5 +1,8 @@
-/** Work on many records at once. */
+/** Work on many records at once, in tight loops whose cache misses overlap. */
+
+import type { KeyInput } from "./key-probe.js";
 import { headOf } from "./key-words.js";
+import type { KeydirTables } from "./keydir-tables.js";
 import type { RecordTable } from "./record-table.js";
 
 /** Indexes `[from, to)` of an array of record numbers. */
@@ -55,44 +58,95 @@ export function touchRecords(records: RecordTable, ids: Int32Array, { from, to }
   return seen;
 }
 
-/** Frees dead records. */
-export class RecordSweep {
-  readonly #records: RecordTable;
-  readonly #swept = new Int32Array(SWEEP_RECORDS);
+/** Scratch of {@link sweepDead}, which never yields, so all keydirs can share it. */
+const swept = new Int32Array(SWEEP_RECORDS);
 
-  constructor(records: RecordTable) {
-    this.#records = records;
+/**
+ * Frees the dead among `ids[from, to)` and moves the others together, from `into` on.
+ * @returns where those end
+ */
+export function sweepDead(
+  records: RecordTable,
+  ids: Int32Array,
+  { from, to }: IdRange,
+  into: number,
+): number {
+  let kept = into;
+  let deadCount = 0;
+  for (let at = from; at < to; at++) {
+    const id = ids[at] as number;
+    const meta = records.chunkOf(id)[records.baseOf(id) + 1] as number;
+    const isDead = (meta >>> 24) & 1;
+    swept[deadCount] = id;
+    deadCount += isDead;
+    ids[kept] = id;
+    kept += 1 - isDead;
+    if (deadCount === swept.length) {
+      freeSwept(records, deadCount);
+      deadCount = 0;
+    }
+  }
+  freeSwept(records, deadCount);
+  return kept;
+}
+
+function freeSwept(records: RecordTable, count: number): void {
+  for (let index = 0; index < count; index++) records.free(swept[index] as number, true);
+}
+
+/** Keys whose cache lines are fetched side by side: two lines each fit the first-level cache. */
+export const LOOK_AHEAD_KEYS = 64;
+
+/**
+ * Fetches from memory what the lookups of some keys are about to need. A lookup alone waits for two or
+ * three cache misses one after the other; those of different keys overlap.
+ */
+export class LookAhead {
+  readonly #hashes = new Int32Array(LOOK_AHEAD_KEYS);
+  readonly #guesses = new Int32Array(LOOK_AHEAD_KEYS);
+  readonly #tables: KeydirTables;
+
+  constructor(tables: KeydirTables) {
+    this.#tables = tables;
   }
 
   /**
-   * Frees the dead among `ids[from, to)` and moves the others together, in place.
-   * @returns how many are left
+   * @param count of keys from `from` on, up to {@link LOOK_AHEAD_KEYS}
+   * @returns their hashes, valid until the next call
    */
-  sweepDead(ids: Int32Array, { from, to }: IdRange, into: number): number {
-    const records = this.#records;
-    const swept = this.#swept;
-    let kept = into;
-    let deadCount = 0;
-    for (let at = from; at < to; at++) {
-      const id = ids[at] as number;
-      const meta = records.chunkOf(id)[records.baseOf(id) + 1] as number;
-      const isDead = (meta >>> 24) & 1;
-      swept[deadCount] = id;
-      deadCount += isDead;
-      ids[kept] = id;
-      kept += 1 - isDead;
-      if (deadCount === swept.length) {
-        this.#freeAll(deadCount);
-        deadCount = 0;
-      }
-    }
-    this.#freeAll(deadCount);
-    return kept;
+  fetch(keys: readonly KeyInput[], from: number, count: number): Int32Array {
+    const hashes = this.hashesOf(keys, from, count);
+    this.fetchHashed(hashes, count);
+    return hashes;
   }
 
-  #freeAll(count: number): void {
+  /** As {@link LookAhead.fetch}, for the keys of these hashes. */
+  fetchHashed(hashes: Int32Array, count: number): void {
+    const { records, hash } = this.#tables;
+    hash.guess(hashes, count, this.#guesses);
+    touchRecords(records, this.#guesses, { from: 0, to: count });
+  }
+
+  /** The hashes of keys as in {@link LookAhead.fetch}, valid until the next call. */
+  hashesOf(keys: readonly KeyInput[], from: number, count: number): Int32Array {
+    const { probe } = this.#tables;
     for (let index = 0; index < count; index++) {
-      this.#records.free(this.#swept[index] as number, true);
+      probe.load(keys[from + index] as KeyInput);
+      this.#hashes[index] = probe.hash;
     }
+    return this.#hashes;
+  }
+
+  /** The hashes of the keys of up to {@link LOOK_AHEAD_KEYS} records, valid until the next call. */
+  hashesOfRecords(ids: Int32Array, { from, to }: IdRange): Int32Array {
+    const { records, probe } = this.#tables;
+    for (let at = from; at < to; at++) {
+      const id = ids[at] as number;
+      const length = records.keyLength(id);
+      if (length > 16) probe.loadWords(records.keyWords(id));
+      else probe.loadFrom(records.chunkOf(id), records.baseOf(id) + 6, length);
+      this.#hashes[at - from] = probe.hash;
+    }
+    return this.#hashes;
   }
 }

@@ -23,13 +23,7 @@ import type { KeyProbe } from "./key-probe.js";
 import { compareWords, type KeyWords } from "./key-words.js";
 import type { Location } from "./location.js";
 import { indexFull, type MemoryBudget } from "./memory-budget.js";
-import {
-  CHUNK_BITS,
-  CHUNK_MASK,
-  moveRecords,
-  RECORD_WORDS,
-  RecordChunks,
-} from "./record-chunks.js";
+import { CHUNK_MASK, moveRecords, RECORD_WORDS, RecordChunks } from "./record-chunks.js";
 import { SparseColumn } from "./sparse-column.js";
 import { SuffixArena } from "./suffix-arena.js";
 import type { TableReader, TableWriter } from "./table-image.js";
@@ -60,7 +54,7 @@ export class RecordTable {
 
   constructor(budget: MemoryBudget) {
     this.#chunks = new RecordChunks(budget);
-    this.#expiry = new SparseColumn(CHUNK_BITS, budget);
+    this.#expiry = new SparseColumn(budget);
     this.#suffixes = new SuffixArena(budget, (owner, at) => {
       this.chunkOf(owner)[this.baseOf(owner) + 9] = at;
     });

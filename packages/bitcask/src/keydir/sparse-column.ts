@@ -1,4 +1,5 @@
 import type { MemoryBudget } from "./memory-budget.js";
+import { CHUNK_BITS, CHUNK_MASK } from "./record-chunks.js";
 import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
 
 /** Of any width: what 2^31 rows need at the least. */
@@ -15,43 +16,40 @@ const PIECE_MASK = (1 << PIECE_BITS) - 1;
  */
 export class SparseColumn {
   readonly #blocks: (Float64Array | undefined)[] = [];
-  readonly #rowBits: number;
   readonly #budget: MemoryBudget;
   #blockCount = 0;
   /** Of blocks that are still in the image, wholly or in part. */
   #unread: ImageBlocks | undefined;
 
-  /** @param rowBits log2 of the rows per block */
-  constructor(rowBits: number, budget: MemoryBudget) {
-    this.#rowBits = rowBits;
+  constructor(budget: MemoryBudget) {
     this.#budget = budget;
   }
 
   /** The row's value, 0 when it was never set. */
   get(row: number): number {
-    const block = this.#blocks[row >>> this.#rowBits];
+    const block = this.#blocks[row >>> CHUNK_BITS];
     if (block === undefined) return 0;
     this.#fetch(row, block);
-    return block[row & ((1 << this.#rowBits) - 1)] as number;
+    return block[row & CHUNK_MASK] as number;
   }
 
   /** @throws BitcaskError `BITCASK_INDEX_FULL` */
   set(row: number, value: number): void {
-    const index = row >>> this.#rowBits;
+    const index = row >>> CHUNK_BITS;
     let block = this.#blocks[index];
     if (block === undefined) {
       if (value === 0) return;
       block = this.#addBlock(index);
     }
     this.#fetch(row, block);
-    block[row & ((1 << this.#rowBits) - 1)] = value;
+    block[row & CHUNK_MASK] = value;
   }
 
   /** Visits every row with a value, a block a step. What was read of an image is looked at only. */
   *visit(visitor: (row: number, value: number) => void): Generator<void> {
     for (const [index, block] of this.#blocks.entries()) {
       if (block === undefined) continue;
-      const first = index << this.#rowBits;
+      const first = index << CHUNK_BITS;
       for (let at = 0; at < block.length; at++) {
         if ((at & PIECE_MASK) === 0) this.#fetch(first + at, block);
         if (block[at] !== 0) visitor(first + at, block[at] as number);
@@ -88,14 +86,14 @@ export class SparseColumn {
 
   #fetch(row: number, block: Float64Array): void {
     if (this.#unread === undefined) return;
-    const piece = (row & ((1 << this.#rowBits) - 1)) >>> PIECE_BITS;
-    this.#unread.need(row >>> this.#rowBits, piece, block);
+    const piece = (row & CHUNK_MASK) >>> PIECE_BITS;
+    this.#unread.need(row >>> CHUNK_BITS, piece, block);
   }
 
   #addBlock(index: number): Float64Array {
-    this.#budget.take(8 << this.#rowBits);
+    this.#budget.take(8 << CHUNK_BITS);
     while (this.#blocks.length <= index) this.#blocks.push(undefined);
-    const block = new Float64Array(1 << this.#rowBits);
+    const block = new Float64Array(1 << CHUNK_BITS);
     this.#blocks[index] = block;
     this.#blockCount++;
     return block;
@@ -107,7 +105,7 @@ export class SparseColumn {
     this.clear();
     for (const [index, block] of blocks.entries()) {
       if (block === undefined) continue;
-      const first = index << this.#rowBits;
+      const first = index << CHUNK_BITS;
       for (let row = 0; row < block.length; row++) {
         const number = numbers[first + row] ?? 0;
         if (number !== 0) this.set(number, block[row] as number);
@@ -119,7 +117,7 @@ export class SparseColumn {
   /** Gives all blocks back; every row reads 0 again. */
   clear(): void {
     this.#blocks.length = 0;
-    this.#budget.give(this.#blockCount * (8 << this.#rowBits));
+    this.#budget.give(this.#blockCount * (8 << CHUNK_BITS));
     this.#blockCount = 0;
   }
 }

@@ -18,7 +18,6 @@
  */
 
 import type { KeydirTables } from "./keydir-tables.js";
-import { CHUNK_BITS } from "./record-chunks.js";
 import { HAS_HISTORY, type RecordTable, TOMBSTONE } from "./record-table.js";
 import type { SnapshotRegistry } from "./snapshot-registry.js";
 import { SparseColumn } from "./sparse-column.js";
@@ -41,7 +40,7 @@ export class VersionHistory {
 
   /** @param forget called with a tombstone's record once no snapshot needs it any more */
   constructor(tables: KeydirTables, maxVersions: () => number, forget: (id: number) => void) {
-    this.#newestOf = new SparseColumn(CHUNK_BITS, tables.budget);
+    this.#newestOf = new SparseColumn(tables.budget);
     this.#records = tables.records;
     this.#snapshots = tables.snapshots;
     this.#maxVersions = maxVersions;

@@ -6,10 +6,13 @@ import type { BatchOperation } from "../options.js";
 import type { BitcaskStats } from "../stats.js";
 import { deleteRange } from "./delete-range.js";
 import {
+  BitcaskLevelSnapshot,
   EntryIterator,
   type IteratorRequest,
   KeyIterator,
+  type SnapshotRequest,
   SnapshotScan,
+  sourceOf,
   ValueIterator,
 } from "./iterators.js";
 import { BitcaskLevelError, toLevelError } from "./level-error.js";
@@ -27,7 +30,6 @@ import {
   toScanOptions,
   toSyncMode,
 } from "./level-options.js";
-import { BitcaskLevelSnapshot, type SnapshotRequest, sourceOf } from "./level-snapshot.js";
 import { inFormat, type LevelFormat, type LevelKey, toStoredKey } from "./stored-key.js";
 
 /** What the database can do, for abstract-level and for plugins that ask. */

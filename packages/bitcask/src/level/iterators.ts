@@ -1,11 +1,15 @@
 /** Level's iterators over entries, keys and values. Each reads a snapshot of the store. */
-import { AbstractIterator, AbstractKeyIterator, AbstractValueIterator } from "abstract-level";
+import {
+  AbstractIterator,
+  AbstractKeyIterator,
+  AbstractSnapshot,
+  AbstractValueIterator,
+} from "abstract-level";
 import type { Bitcask } from "../bitcask.js";
 import type { ScanOptions } from "../options.js";
 import { ofScan, type Snapshot } from "../read/snapshot.js";
 import { BitcaskLevelError, toLevelError } from "./level-error.js";
 import { type LevelRange, toScanOptions } from "./level-options.js";
-import type { SnapshotRequest } from "./level-snapshot.js";
 import {
   fromStoredKey,
   inFormat,
@@ -158,3 +162,33 @@ export const EntryIterator = overScan(AbstractIterator, (row, request) => [
 ]);
 export const KeyIterator = overScan(AbstractKeyIterator, keyOf);
 export const ValueIterator = overScan(AbstractValueIterator, valueOf);
+
+/** abstract-level's class, with the constructor that its types leave out. */
+const ResourceSnapshot = AbstractSnapshot as unknown as new (options: object) => AbstractSnapshot;
+
+/** What `db.snapshot()` gives: the store's snapshot, released when it is closed. */
+export class BitcaskLevelSnapshot extends ResourceSnapshot {
+  /** For reads of the database. */
+  readonly source: Snapshot;
+
+  /** @param options as abstract-level hands them over: they name the owner */
+  constructor(options: object, source: Snapshot) {
+    super(options);
+    this.source = source;
+  }
+
+  /** Called by abstract-level once nobody uses the snapshot. */
+  protected async _close(): Promise<void> {
+    this.source.release();
+  }
+}
+
+/** What a read is to read: the explicit snapshot among its options, or the store. */
+export function sourceOf(store: Bitcask, { snapshot }: SnapshotRequest): Bitcask | Snapshot {
+  return snapshot === undefined ? store : snapshot.source;
+}
+
+/** Options of a read, as abstract-level hands them over. */
+export interface SnapshotRequest {
+  readonly snapshot?: BitcaskLevelSnapshot | undefined;
+}

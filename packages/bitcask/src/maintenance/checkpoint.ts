@@ -26,20 +26,11 @@ export interface CheckpointReport {
 
 /** @throws BitcaskError; the target is then as it was, or marked as incomplete */
 export async function makeCheckpoint(store: Store, directory: string): Promise<CheckpointReport> {
-  const { fileSystem } = store.options;
   try {
-    const target = await CopyTarget.begin(fileSystem, directory);
-    try {
+    return await CopyTarget.fill(store.options.fileSystem, directory, async (target) => {
       const frozen = await freezeFiles(store, MAX_COPIED_BYTES);
-      try {
-        return await fill(store, frozen, target);
-      } finally {
-        frozen.release();
-      }
-    } catch (error) {
-      await target.abandon();
-      throw error;
-    }
+      return fill(store, frozen, target).finally(() => frozen.release());
+    });
   } catch (error) {
     throw writeFailure(error, "make a checkpoint in", directory);
   }

@@ -27,21 +27,31 @@ export class CopyTarget {
     this.#hasMadeDirectory = hasMadeDirectory;
   }
 
-  /** @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY` */
-  static async begin(fileSystem: FileSystem, path: string): Promise<CopyTarget> {
+  /**
+   * Marks the directory and runs `fill`, which has to call `complete`. A failure removes what was made.
+   * @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY`
+   */
+  static async fill<T>(
+    fileSystem: FileSystem,
+    path: string,
+    fill: (target: CopyTarget) => Promise<T>,
+  ): Promise<T> {
     const directory = absolutePath(fileSystem, path);
     const isMissing = (await fileSystem.stat(directory)) === undefined;
     await createDirectory(fileSystem, directory, true);
     const target = new CopyTarget(fileSystem, directory, isMissing);
     const found = (await fileSystem.list(directory)).find((name) => !isSystemName(name));
-    if (found !== undefined) throw notEmpty(directory, found);
+    if (found !== undefined) {
+      const message = `${directory} is not empty (${found}); copies are made in new or empty directories only`;
+      throw new BitcaskError({ code: "BITCASK_TARGET_NOT_EMPTY", message, file: directory });
+    }
     try {
       await createSyncedFile(fileSystem, target.claim(INCOMPLETE_NAME), new Uint8Array(0));
       await syncNames(fileSystem, directory);
       await syncAncestors({ fileSystem, directory });
-      return target;
+      return await fill(target);
     } catch (error) {
-      await target.abandon();
+      await target.#abandon();
       throw error;
     }
   }
@@ -66,7 +76,7 @@ export class CopyTarget {
   }
 
   /** Removes what was made; what cannot be removed stays marked. */
-  async abandon(): Promise<void> {
+  async #abandon(): Promise<void> {
     const { fileSystem, directory } = this;
     // The mark goes last, and only when nothing that it warns of is left.
     let isClean = true;
@@ -79,12 +89,4 @@ export class CopyTarget {
     }
     if (this.#hasMadeDirectory) await fileSystem.removeDirectory(directory).catch(() => undefined);
   }
-}
-
-function notEmpty(directory: string, found: string): BitcaskError {
-  return new BitcaskError({
-    code: "BITCASK_TARGET_NOT_EMPTY",
-    message: `${directory} is not empty (${found}); copies are made in new or empty directories only`,
-    file: directory,
-  });
 }

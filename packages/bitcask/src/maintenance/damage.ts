@@ -31,12 +31,6 @@ export interface Damage {
   readonly lost: readonly LostRecord[];
 }
 
-/** A half-open range of bytes. */
-export interface ByteRange {
-  readonly from: number;
-  readonly to: number;
-}
-
 /** Damages listed per report; more are counted. */
 export const MAX_DAMAGES = 10_000;
 

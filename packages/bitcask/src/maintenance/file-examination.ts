@@ -2,9 +2,10 @@
  * Reads one data file from end to end beside its hint: every checksum, the rules of batches, and that
  * the hint tells the same as the records. Bounded memory, whatever the size of the file.
  */
-
 import type { ManifestFile } from "../format/manifest.js";
 import {
+  BATCH_END,
+  BATCH_PART,
   CONTROL,
   ENCRYPTED,
   expiryOrFloor,
@@ -17,6 +18,7 @@ import {
   TOMBSTONE,
 } from "../format/record-format.js";
 import {
+  type ByteRange,
   endOfContent,
   everyMegabyte,
   findNextRecord,
@@ -29,9 +31,13 @@ import {
 import { unsupported } from "../open/file-loader.js";
 import type { FileHandle } from "../ports.js";
 import type { TornTail } from "../stats.js";
-import { BatchCheck } from "./batch-check.js";
-import type { ByteRange, DamageList, LostRecord } from "./damage.js";
-import { HintComparison, type HintCursor, type HintedLoss } from "./hint-comparison.js";
+import type { DamageList, LostRecord } from "./damage.js";
+import {
+  type BatchState,
+  HintComparison,
+  type HintCursor,
+  type HintedLoss,
+} from "./hint-comparison.js";
 
 export interface ExaminationSubject extends ScanSource {
   readonly handle: FileHandle;
@@ -195,4 +201,73 @@ function probableRecord(handle: FileHandle, range: ByteRange): LostRecord | unde
   handle.readSync(key, range.from + header.keyStart);
   const isDeletion = (header.flags & TOMBSTONE) !== 0;
   return { key, sequence: header.sequence, isDeletion, source: "record" };
+}
+
+/**
+ * Watches the rules of batches along a walk that may step over damage: a batch is whole, or every part
+ * of it counts as damage.
+ */
+class BatchCheck {
+  readonly #onBroken: (range: ByteRange, what: string) => void;
+  /** Where the batch begins that is still open. */
+  #openSince: number | undefined;
+  #lastSequence = 0;
+  #state: BatchState = "between batches";
+
+  constructor(onBroken: (range: ByteRange, what: string) => void) {
+    this.#onBroken = onBroken;
+  }
+
+  /** Where the batch begins that has not ended yet. */
+  get openBatch(): number | undefined {
+    return this.#openSince;
+  }
+
+  add({ flags, sequence, recordSize }: Readonly<RecordHeader>, position: number): void {
+    const isMember = (flags & (BATCH_PART | BATCH_END)) !== 0;
+    const end = position + recordSize;
+    if (this.#openSince !== undefined && !(isMember && sequence === this.#lastSequence + 1)) {
+      this.#breakOff(position, "a batch is interrupted by another record");
+    }
+    this.#lastSequence = sequence;
+    if (!isMember) {
+      this.#state = "between batches";
+      return;
+    }
+    const isLast = (flags & BATCH_END) !== 0;
+    if (this.#state === "between batches") {
+      if (isLast && this.#openSince === undefined) {
+        this.#onBroken({ from: position, to: end }, "a batch ends that never began");
+      } else if (isLast) {
+        this.#openSince = undefined;
+      } else {
+        this.#openSince ??= position;
+      }
+      return;
+    }
+    // The beginning of this batch may have been damaged: without proof that it is whole, it is not.
+    const what =
+      this.#state === "unknown"
+        ? "a batch whose beginning may lie in the damage before it"
+        : "a batch whose beginning is damaged";
+    this.#onBroken({ from: position, to: end }, what);
+    if (isLast) this.#state = "between batches";
+  }
+
+  /** Bytes up to `range.to` were damaged. */
+  skip(range: ByteRange, before: BatchState): void {
+    if (this.#openSince !== undefined) this.#breakOff(range.from, "a batch with a damaged part");
+    this.#state = before;
+  }
+
+  /** The walk is over. */
+  finish(end: number): void {
+    if (this.#openSince !== undefined) this.#breakOff(end, "a batch without its end");
+  }
+
+  #breakOff(end: number, what: string): void {
+    if (this.#openSince === undefined) return;
+    this.#onBroken({ from: this.#openSince, to: end }, what);
+    this.#openSince = undefined;
+  }
 }

@@ -6,7 +6,7 @@
 import { crc32 } from "node:zlib";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import type { KeyRing } from "../encryption/key-ring.js";
-import { readSealedAbout } from "../encryption/sealed-file.js";
+import { decodeSealedHeader } from "../encryption/sealed-file.js";
 import { hintFileName } from "../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { decodeHintHeader, HINT_HEADER_BYTES } from "../format/hint-format.js";
@@ -21,7 +21,7 @@ import { findNextRecord } from "../format/record-scanner.js";
 import type { DirectoryContext } from "../open/directory.js";
 import type { FileHandle } from "../ports.js";
 import type { MemberFile } from "./store-survey.js";
-import { openIfPresent } from "./unreadable-blocks.js";
+import { readHead } from "./unreadable-blocks.js";
 
 export interface FileSecrets {
   /** `undefined`: the header is damaged and nothing proves another. */
@@ -67,17 +67,12 @@ async function readHintHead(
   { fileSystem, directory }: DirectoryContext,
   fileId: number,
 ): Promise<{ readonly salt: number; readonly keyId?: number } | undefined> {
-  const hint = await openIfPresent(fileSystem, fileSystem.join(directory, hintFileName(fileId)));
-  if (hint === undefined) return undefined;
-  try {
-    const bytes = Buffer.alloc(HINT_HEADER_BYTES);
-    await hint.read(bytes, 0);
-    const plain = decodeHintHeader(bytes);
-    const about = typeof plain === "string" ? readSealedAbout(bytes) : plain;
-    return about?.fileId === fileId ? about : undefined;
-  } finally {
-    await hint.close();
-  }
+  const path = fileSystem.join(directory, hintFileName(fileId));
+  const bytes = await readHead(fileSystem, path, HINT_HEADER_BYTES);
+  if (bytes === undefined) return undefined;
+  const plain = decodeHintHeader(bytes);
+  const about = typeof plain === "string" ? decodeSealedHeader(bytes) : plain;
+  return typeof about !== "string" && about.fileId === fileId ? about : undefined;
 }
 
 /**

@@ -20,12 +20,14 @@ import {
   TOMBSTONE,
 } from "../format/record-format.js";
 import type { FileSystem } from "../ports.js";
-import type { BeforeWalkGoesOn } from "./batch-check.js";
 import type { LostRecord } from "./damage.js";
 import type { FileSecrets } from "./file-secrets.js";
 import { openIfPresent } from "./unreadable-blocks.js";
 
 const CHUNK_BYTES = 256 * 1024;
+
+/** Whether a scan resumes inside a batch after a damaged range. */
+export type BatchState = "inside a batch" | "between batches" | "unknown";
 
 /** What a hint knows of one damaged record. */
 export interface HintedLoss {
@@ -35,7 +37,7 @@ export interface HintedLoss {
   readonly end: number;
   readonly sequence: number;
   readonly isBatchMember: boolean;
-  readonly before: BeforeWalkGoesOn;
+  readonly before: BatchState;
 }
 
 export class HintComparison {

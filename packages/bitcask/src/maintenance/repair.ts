@@ -8,20 +8,31 @@
  * replaced, and only then the first names go.
  */
 
+import { syncNames } from "@titan/platform";
 import { KeyRing } from "../encryption/key-ring.js";
-import { hintFileName } from "../files/data-file.js";
+import { BitcaskError } from "../errors.js";
+import { type DataFile, hintFileName } from "../files/data-file.js";
 import { readFailure } from "../files/io-failures.js";
 import { ManifestStore, withFiles } from "../files/manifest-store.js";
 import { IMAGE_NAME } from "../format/image-format.js";
 import { MANIFEST_NAME, type Manifest, type ManifestFile } from "../format/manifest.js";
+import { CONTROL, keyOf, storedValueOf, TOMBSTONE } from "../format/record-format.js";
+import {
+  type ByteRange,
+  everyMegabyte,
+  type RecordVisitor,
+  scanRecords,
+} from "../format/record-scanner.js";
 import { Health } from "../health.js";
+import { MergeOutput, type MergeOutputIdentity } from "../merge/merge-output.js";
 import { absolutePath, type DirectoryContext, dataFileId } from "../open/directory.js";
-import { StoreLock } from "../open/lock-file.js";
+import { lockStore } from "../open/lock-file.js";
 import { type ResolvedOptions, resolveOptions } from "../options.js";
-import { Quarantine } from "./quarantine.js";
-import { type SalvagedFile, salvageFile } from "./salvage.js";
-import { examineStore, type StoreExamination } from "./store-examination.js";
+import type { FileSystem } from "../ports.js";
+import { linkOrCopy } from "../system/file-system-limits.js";
+import { type ExaminedFile, examineStore, type StoreExamination } from "./store-examination.js";
 import { surveyStore } from "./store-survey.js";
+import { withoutBadBlocks } from "./unreadable-blocks.js";
 import { toReport, type VerifyOptions, type VerifyReport } from "./verify.js";
 
 export interface RepairOptions extends VerifyOptions {}
@@ -58,7 +69,7 @@ export async function repair(path: string, options: RepairOptions = {}): Promise
     // Before the lock: a directory without a store is to be left as it is.
     await surveyStore({ fileSystem: resolved.fileSystem, directory });
     const keys = await KeyRing.open(options.encryption, resolved.random);
-    const lock = await StoreLock.acquire(resolved, directory);
+    const lock = await lockStore(resolved, directory);
     try {
       const context = { fileSystem: lock.fileSystem, directory };
       const examination = await examineStore(context, keys, onProgress);
@@ -97,7 +108,7 @@ async function mend(
       const cipher = keys.cipherOfNew({ fileId: id, salt, storeId });
       const createdAtMs = Math.floor(options.clock.wallMs());
       const identity = { id, salt, storeId, createdAtMs, cipher };
-      salvaged.push(await salvageFile(fileSystem, directory, examined, identity));
+      salvaged.push(await salvageFile(context, examined, identity));
     }
     quarantine = await Quarantine.create(fileSystem, directory);
     await quarantine.keep(replacedNames(examination));
@@ -202,4 +213,140 @@ function nextManifest(
 
 function sealedAsIs({ id, size }: { readonly id: number; readonly size: number }): ManifestFile {
   return { id, durableBytes: size, isSealed: true, keptTombstoneBytes: 0 };
+}
+
+interface SalvagedFile {
+  /** `undefined`: there was nothing to keep. */
+  readonly created: DataFile | undefined;
+  readonly recordsKept: number;
+  /** Takes back what was written. */
+  abandon(): Promise<void>;
+}
+
+/**
+ * Copies what is intact in a damaged file to a new one, sequence numbers and deletions included. The
+ * new file has its final name and is synced; the name is durable after a sync of the directory.
+ * Batches lose their marks: only whole ones are copied, and the new file counts as a whole or not at all.
+ */
+async function salvageFile(
+  { fileSystem, directory }: DirectoryContext,
+  examined: ExaminedFile,
+  identity: MergeOutputIdentity,
+): Promise<SalvagedFile> {
+  const { member, examination, range } = examined;
+  const output = new MergeOutput(fileSystem, directory, identity);
+  let recordsKept = 0;
+  const visit: RecordVisitor = (header, buffer, at) => {
+    if (header.flags & CONTROL) return; // Time floors go to the manifest.
+    const key = keyOf(header, buffer, at);
+    const value = header.flags & TOMBSTONE ? undefined : storedValueOf(header, buffer, at);
+    output.add({ key, value, expiresAt: header.expiresAt }, header.sequence, header.flags);
+    recordsKept += 1;
+  };
+  try {
+    if (examined.salt !== undefined) {
+      const handle = withoutBadBlocks(await fileSystem.open(member.path, "read"));
+      try {
+        const { salt, cipher } = examined;
+        const source = { handle, salt, cipher, path: member.path };
+        for (const { from, to } of goodRanges(range, examination.badRanges)) {
+          const flushing = everyMegabyte(() => output.flushIfLarge());
+          const stop = await scanRecords(source, from, to, visit, flushing);
+          if (stop.fault !== undefined) throw changed(member.path, stop.offset);
+        }
+      } finally {
+        await handle.close();
+      }
+      for (const { key, sequence } of examination.knownDeletions) {
+        output.add({ key, value: undefined, expiresAt: 0 }, sequence, 0);
+      }
+    }
+    const created = await output.finish();
+    return { created, recordsKept, abandon: () => output.abandon() };
+  } catch (error) {
+    await output.abandon();
+    throw error;
+  }
+}
+
+/** What is left of `range` without the bad ones. */
+function goodRanges(range: ByteRange, badRanges: readonly ByteRange[]): ByteRange[] {
+  const good: ByteRange[] = [];
+  let { from } = range;
+  for (const bad of [...badRanges].sort((a, b) => a.from - b.from)) {
+    if (bad.from > from) good.push({ from, to: bad.from });
+    from = Math.max(from, bad.to);
+  }
+  if (from < range.to) good.push({ from, to: range.to });
+  return good;
+}
+
+function changed(file: string, offset: number): BitcaskError {
+  return new BitcaskError({
+    code: "BITCASK_READ_FAILED",
+    message: `${file} reads differently at offset ${offset} than a moment ago; is the disk failing?`,
+    file,
+    offset,
+  });
+}
+
+/**
+ * Where repair keeps what it takes out of a store: a folder in the store's directory, filled with second
+ * names before the first ones go, so that no byte is without a name at any moment.
+ */
+class Quarantine {
+  readonly directory: string;
+  readonly #fileSystem: FileSystem;
+  readonly #source: string;
+  readonly #names: string[] = [];
+
+  private constructor(fileSystem: FileSystem, source: string, directory: string) {
+    this.#fileSystem = fileSystem;
+    this.#source = source;
+    this.directory = directory;
+  }
+
+  /** Makes `damaged-<n>` in `source`, the first that is free. */
+  static async create(fileSystem: FileSystem, source: string): Promise<Quarantine> {
+    for (let number = 1; ; number += 1) {
+      const directory = fileSystem.join(source, `damaged-${number}`);
+      if ((await fileSystem.stat(directory)) !== undefined) continue;
+      await fileSystem.makeDirectory(directory);
+      return new Quarantine(fileSystem, source, directory);
+    }
+  }
+
+  /** Gives the files of these names in the store a second name here, durably. Missing ones are skipped. */
+  async keep(names: readonly string[]): Promise<void> {
+    const { directory } = this;
+    const fileSystem = this.#fileSystem;
+    for (const name of names) {
+      const path = fileSystem.join(this.#source, name);
+      if ((await fileSystem.stat(path)) === undefined) continue;
+      this.#names.push(name);
+      await linkOrCopy(fileSystem, path, fileSystem.join(directory, name));
+    }
+    await syncNames(fileSystem, directory);
+    await syncNames(fileSystem, this.#source);
+  }
+
+  /** Paths of everything kept. */
+  get paths(): string[] {
+    return this.#names.map((name) => this.#fileSystem.join(this.directory, name));
+  }
+
+  /** Removes the first names, which the store no longer needs. */
+  async removeOriginals(): Promise<void> {
+    // The manifest has been replaced, so its name stands for the new one.
+    for (const name of this.#names.filter((name) => name !== MANIFEST_NAME)) {
+      await this.#fileSystem.unlink(this.#fileSystem.join(this.#source, name));
+    }
+    await syncNames(this.#fileSystem, this.#source);
+  }
+
+  /** The repair failed before it changed anything: the second names go again. */
+  async abandon(): Promise<void> {
+    for (const path of this.paths) await this.#fileSystem.unlink(path).catch(() => undefined);
+    await this.#fileSystem.removeDirectory(this.directory).catch(() => undefined);
+  }
 }

@@ -1,13 +1,13 @@
 /** Makes a store of a backup, in a new or empty directory: all of it, or nothing that could be opened. */
 
 import { isBytes } from "@titan/platform";
+import type { BitcaskError } from "../errors.js";
 import { dataFileName } from "../files/data-file.js";
 import { readFailure, writeFailure } from "../files/io-failures.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-header.js";
 import type { ManifestFile } from "../format/manifest.js";
 import { absolutePath } from "../open/directory.js";
 import { type OptionalPorts, resolveOptions } from "../options.js";
-import type { FileHandle } from "../ports.js";
 import { recordOf } from "../time/time-record.js";
 import {
   BACKUP_HEADER_BYTES,
@@ -56,14 +56,10 @@ export async function restore(
   const path = absolutePath(fileSystem, directory);
   try {
     const header = await reader.header();
-    const target = await CopyTarget.begin(fileSystem, path);
-    try {
-      const end = await new Restoration(reader, target, header).run();
-      return { files: end.fileCount, bytes: end.bytes, createdAtMs: header.createdAtMs };
-    } catch (error) {
-      await target.abandon();
-      throw error;
-    }
+    const end = await CopyTarget.fill(fileSystem, path, (target) =>
+      restoreFiles(reader, target, header),
+    );
+    return { files: end.fileCount, bytes: end.bytes, createdAtMs: header.createdAtMs };
   } catch (error) {
     throw writeFailure(error, "restore into", directory);
   } finally {
@@ -71,102 +67,76 @@ export async function restore(
   }
 }
 
-class Restoration {
-  readonly #reader: BackupReader;
-  readonly #target: CopyTarget;
-  readonly #header: BackupHeader;
-  readonly #files: ManifestFile[] = [];
-  #current: BackupFile | undefined;
-  #handle: FileHandle | undefined;
-  #written = 0;
-
-  constructor(reader: BackupReader, target: CopyTarget, header: BackupHeader) {
-    this.#reader = reader;
-    this.#target = target;
-    this.#header = header;
+async function restoreFiles(
+  reader: BackupReader,
+  target: CopyTarget,
+  header: BackupHeader,
+): Promise<BackupEnd> {
+  const files: ManifestFile[] = [];
+  let frame = await reader.frame();
+  while (frame.type === FILE_FRAME) {
+    const file = decodeBackupFile(frame.payload);
+    if (
+      file === undefined ||
+      file.id <= (files.at(-1)?.id ?? 0) ||
+      file.bytes < DATA_HEADER_BYTES
+    ) {
+      throw reader.damaged("it describes an impossible file");
+    }
+    frame = await restoreFile(reader, target, file, header.storeId);
+    const { id, bytes, isSealed, keptTombstoneBytes } = file;
+    files.push({ id, durableBytes: bytes, isSealed, keptTombstoneBytes });
   }
+  if (frame.type === DATA_FRAME) throw reader.damaged("a file holds more than was announced");
+  const end = decodeBackupEnd(frame.payload);
+  const totalBytes = files.reduce((sum, { durableBytes }) => sum + durableBytes, 0);
+  if (end?.fileCount !== files.length || end.bytes !== totalBytes) {
+    throw reader.damaged("its end does not fit what came before");
+  }
+  await reader.assertEnd();
+  const { nextSequence, nextFileId, timeFloorMs } = end;
+  const { storeId, createdAtMs, storeTimeMs } = header;
+  const time = storeTimeMs === 0 ? undefined : recordOf(storeTimeMs, createdAtMs);
+  const times = end.times ?? (time && { time });
+  const manifest = { storeId, generation: 0, nextFileId, nextSequence, timeFloorMs, ...times };
+  await target.complete({ ...manifest, files, obsoleteFileIds: [] });
+  return end;
+}
 
-  async run(): Promise<BackupEnd> {
-    try {
-      for (;;) {
-        const { type, payload } = await this.#reader.frame();
-        if (type === END_FRAME) return await this.#finish(payload);
-        if (type === FILE_FRAME) await this.#beginFile(payload);
-        else if (type === DATA_FRAME) await this.#append(payload);
-        else throw this.#damaged("a frame has an unknown type");
+/** Writes and syncs one file from its data frames. @returns the frame that follows them */
+async function restoreFile(
+  reader: BackupReader,
+  target: CopyTarget,
+  file: BackupFile,
+  storeId: string,
+): Promise<Frame> {
+  const name = dataFileName(file.id);
+  const handle = await target.fileSystem.open(target.claim(name), "create-exclusive");
+  try {
+    let written = 0;
+    let frame = await reader.frame();
+    for (; frame.type === DATA_FRAME; frame = await reader.frame()) {
+      const { payload } = frame;
+      if (written + payload.length > file.bytes)
+        throw reader.damaged("a file holds more than was announced");
+      const header = written === 0 ? decodeDataFileHeader(payload, name) : undefined;
+      if (header !== undefined && (header.fileId !== file.id || header.storeId !== storeId)) {
+        throw reader.damaged("a file is another than was announced");
       }
-    } finally {
-      await this.#handle?.close();
+      await handle.write(payload, written);
+      written += payload.length;
     }
+    if (written !== file.bytes) throw reader.damaged("a file is not complete");
+    await handle.sync();
+    return frame;
+  } finally {
+    await handle.close();
   }
+}
 
-  async #beginFile(payload: Buffer): Promise<void> {
-    await this.#endFile();
-    const file = decodeBackupFile(payload);
-    const last = this.#files.at(-1)?.id ?? 0;
-    if (file === undefined || file.id <= last || file.bytes < DATA_HEADER_BYTES) {
-      throw this.#damaged("it describes an impossible file");
-    }
-    const path = this.#target.claim(dataFileName(file.id));
-    this.#handle = await this.#target.fileSystem.open(path, "create-exclusive");
-    this.#current = file;
-    this.#written = 0;
-  }
-
-  async #append(payload: Buffer): Promise<void> {
-    const current = this.#current;
-    if (current === undefined || this.#written + payload.length > current.bytes) {
-      throw this.#damaged("a file holds more than was announced");
-    }
-    if (this.#written === 0) {
-      const header = decodeDataFileHeader(payload, dataFileName(current.id));
-      if (header.fileId !== current.id || header.storeId !== this.#header.storeId) {
-        throw this.#damaged("a file is another than was announced");
-      }
-    }
-    await this.#handle?.write(payload, this.#written);
-    this.#written += payload.length;
-  }
-
-  async #endFile(): Promise<void> {
-    const current = this.#current;
-    if (current === undefined) return;
-    if (this.#written !== current.bytes) throw this.#damaged("a file is not complete");
-    await this.#handle?.sync();
-    await this.#handle?.close();
-    this.#handle = undefined;
-    const { id, bytes, isSealed, keptTombstoneBytes } = current;
-    this.#files.push({ id, durableBytes: bytes, isSealed, keptTombstoneBytes });
-    this.#current = undefined;
-  }
-
-  async #finish(payload: Buffer): Promise<BackupEnd> {
-    await this.#endFile();
-    const end = decodeBackupEnd(payload);
-    const totalBytes = this.#files.reduce((sum, { durableBytes }) => sum + durableBytes, 0);
-    const isWhole = end?.fileCount === this.#files.length && end.bytes === totalBytes;
-    if (end === undefined || !isWhole) throw this.#damaged("its end does not fit what came before");
-    await this.#reader.assertEnd();
-    const { nextSequence, nextFileId, timeFloorMs } = end;
-    const { storeId, createdAtMs, storeTimeMs } = this.#header;
-    const time = storeTimeMs === 0 ? undefined : recordOf(storeTimeMs, createdAtMs);
-    const times = end.times ?? (time && { time });
-    await this.#target.complete({
-      storeId,
-      generation: 0,
-      nextFileId,
-      nextSequence,
-      timeFloorMs,
-      ...times,
-      files: this.#files,
-      obsoleteFileIds: [],
-    });
-    return end;
-  }
-
-  #damaged(what: string): Error {
-    return backupDamaged(what, this.#reader.offset);
-  }
+interface Frame {
+  readonly type: number;
+  readonly payload: Buffer;
 }
 
 /** A stream of bytes in chunks of any size: an array, a generator, a Node `Readable`, a web stream. */
@@ -194,7 +164,7 @@ class BackupReader {
   }
 
   /** The next frame. @throws BitcaskError `BITCASK_BACKUP_DAMAGED`, also at the end of the stream */
-  async frame(): Promise<{ readonly type: number; readonly payload: Buffer }> {
+  async frame(): Promise<Frame> {
     const start = this.offset;
     const head = await this.#take(FRAME_HEADER_BYTES);
     const word = head.readUInt32LE(0);
@@ -206,7 +176,14 @@ class BackupReader {
       throw backupDamaged("the checksum of a frame does not match", start);
     }
     this.#crc = crc;
-    return { type: word & 0xff, payload };
+    const type = word & 0xff;
+    if (type < FILE_FRAME || type > END_FRAME) throw this.damaged("a frame has an unknown type");
+    return { type, payload };
+  }
+
+  /** The error for damage that shows at the current offset. */
+  damaged(what: string): BitcaskError {
+    return backupDamaged(what, this.offset);
   }
 
   /** @throws BitcaskError `BITCASK_BACKUP_DAMAGED` when there is more */
@@ -214,7 +191,7 @@ class BackupReader {
     while (this.#chunk.length === 0) {
       if (!(await this.#refill())) return;
     }
-    throw backupDamaged("bytes follow its end", this.offset);
+    throw this.damaged("bytes follow its end");
   }
 
   /** Lets the source go. */
@@ -227,7 +204,7 @@ class BackupReader {
     let filled = 0;
     while (filled < count) {
       if (this.#chunk.length === 0) {
-        if (!(await this.#refill())) throw backupDamaged("it ends too early", this.offset);
+        if (!(await this.#refill())) throw this.damaged("it ends too early");
         continue;
       }
       const part = this.#chunk.subarray(0, count - filled);

@@ -20,7 +20,7 @@ import {
 } from "../format/manifest.js";
 import { assertComplete, type DirectoryContext, dataFileId, noStore } from "../open/directory.js";
 import { isSystemName } from "../system/file-system-limits.js";
-import { openIfPresent } from "./unreadable-blocks.js";
+import { readHead } from "./unreadable-blocks.js";
 
 /** A data file that belongs to the store. */
 export interface MemberFile {
@@ -99,16 +99,9 @@ async function look(context: DirectoryContext, name: string): Promise<SeenFile |
   const nameId = dataFileId(name);
   const stat = await fileSystem.stat(path);
   if (stat?.kind !== "file") return undefined;
-  const handle = await openIfPresent(fileSystem, path);
-  if (handle === undefined) return undefined;
-  try {
-    const bytes = Buffer.alloc(Math.min(DATA_HEADER_BYTES, stat.size));
-    await handle.read(bytes, 0);
-    if (nameId === undefined && !isDataFile(bytes)) return undefined;
-    return { name, path, nameId, size: stat.size, header: decodeHeader(bytes, path) };
-  } finally {
-    await handle.close();
-  }
+  const bytes = await readHead(fileSystem, path, Math.min(DATA_HEADER_BYTES, stat.size));
+  if (bytes === undefined || (nameId === undefined && !isDataFile(bytes))) return undefined;
+  return { name, path, nameId, size: stat.size, header: decodeHeader(bytes, path) };
 }
 
 function decodeHeader(bytes: Buffer, path: string): DataFileHeader | undefined {

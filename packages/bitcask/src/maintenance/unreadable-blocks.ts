@@ -41,6 +41,19 @@ async function readBlocks(read: Read, into: Uint8Array, position: number): Promi
   return at;
 }
 
+/** The first `size` bytes of a file, zero-padded; `undefined` when the file is not there. */
+export async function readHead(
+  fileSystem: FileSystem,
+  path: string,
+  size: number,
+): Promise<Buffer | undefined> {
+  const handle = await openIfPresent(fileSystem, path);
+  if (handle === undefined) return undefined;
+  const bytes = Buffer.alloc(size);
+  await handle.read(bytes, 0).finally(() => handle.close());
+  return bytes;
+}
+
 /** Opens a file for reading; `undefined` when it is not there, or was removed this moment. */
 export async function openIfPresent(
   fileSystem: FileSystem,

@@ -96,7 +96,7 @@ export async function prepareDirectory(
 ): Promise<{ manifest: Manifest; names: readonly string[] }> {
   const names = await fileSystem.list(directory);
   assertComplete(directory, names);
-  await lock.removeLeftovers(names);
+  await lock.directoryLock.removeLeftovers(names);
   const path = fileSystem.join(directory, MANIFEST_NAME);
   const bytes = await readSmallFile(fileSystem, path);
   if (bytes !== undefined) return { manifest: decodeManifest(bytes, path), names };

@@ -23,6 +23,7 @@ import {
   TIME_FLOOR_BYTES,
 } from "../format/record-format.js";
 import {
+  type ByteRange,
   findWitness,
   isZeroed,
   type RecordVisitor,
@@ -35,7 +36,7 @@ import { KeySlice } from "../keydir/key-probe.js";
 import type { FileHandle } from "../ports.js";
 import type { WorkSlices } from "../work-slices.js";
 import { BatchAssembler } from "./batch-assembler.js";
-import type { IndexLoader, LoadedRecord } from "./index-loader.js";
+import type { IndexLoader } from "./index-loader.js";
 
 export interface FileScan {
   /** End of the last whole record or batch; what lies behind is to be cut. */
@@ -110,7 +111,7 @@ export async function loadRecords(
   loader: Pick<IndexLoader, "loadCopy">,
   file: DataFile,
   handle: FileHandle,
-  range: { readonly from: number; readonly to: number },
+  range: ByteRange,
   slices: WorkSlices,
 ): Promise<FileScan> {
   const { from, to } = range;
@@ -126,8 +127,10 @@ export async function loadRecords(
     if (brokenAt !== undefined || refusal !== undefined) return;
     refusal = unsupported(file, header, buffer, at, position);
     if (refusal !== undefined) return;
-    const key = keyOf(header, buffer, at);
-    if (!batches.add(toLoaded(header, buffer, at, position), key, position)) {
+    const { flags, sequence, recordSize } = header;
+    const expiresAt = expiryOrFloor(header, buffer, at);
+    const record = { flags, sequence, recordSize, position, expiresAt };
+    if (!batches.add(record, keyOf(header, buffer, at), position)) {
       brokenAt = position;
       return;
     }
@@ -165,7 +168,7 @@ export async function loadRecords(
 async function scanToReserve(
   file: DataFile,
   source: ScanSource,
-  { from, to }: { readonly from: number; readonly to: number },
+  { from, to }: ByteRange,
   visit: RecordVisitor,
   pauses: ScanPauses,
 ): Promise<ScanEnd> {
@@ -174,22 +177,12 @@ async function scanToReserve(
     const { offset } = stop;
     const mayBeReserve = !file.isSealed && offset >= file.durableSize;
     if (mayBeReserve && (await isZeroed(source, offset, to))) return { offset, fault: undefined };
-    // A writer beside us fills its reserve. Whatever lies behind this place was written after it: so
-    // it is looked at once more now, and only then called damage.
+    // A writer in another process may have filled this place meanwhile, before the bytes behind it.
+    // So it is read once more, and only then called damage.
     stop = await scanRecords(source, offset, to, visit, pauses);
     if (stop.offset === offset) break;
   }
   return stop;
-}
-
-function toLoaded(
-  header: Readonly<RecordHeader>,
-  buffer: Buffer,
-  at: number,
-  position: number,
-): LoadedRecord {
-  const { flags, sequence, recordSize } = header;
-  return { flags, sequence, recordSize, position, expiresAt: expiryOrFloor(header, buffer, at) };
 }
 
 /** Sound records that this release does not understand. */

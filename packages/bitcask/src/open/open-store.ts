@@ -28,7 +28,7 @@ import {
   removeLeftovers,
 } from "./directory.js";
 import { IndexImageFile } from "./index-image-file.js";
-import { StoreLock } from "./lock-file.js";
+import { lockStore, type StoreLock } from "./lock-file.js";
 import { type RecoveredState, Recovery, type RecoveryTarget } from "./recovery.js";
 
 /** How often a read-only opening starts over because a writer's merge removed a file under it. */
@@ -41,7 +41,7 @@ export async function openStore(path: string, options: ResolvedOptions): Promise
     if (options.readOnly) return await openReadOnly(directory, options);
     await createDirectory(options.fileSystem, directory, options.createIfMissing);
     const spare = new SpareSpace(options.fileSystem, directory);
-    const lock = await spare.spend(() => StoreLock.acquire(options, directory)).catch(adviseIfFull);
+    const lock = await spare.spend(() => lockStore(options, directory)).catch(adviseIfFull);
     const { fileSystem } = lock;
     const files = new FileSet(fileSystem, options.maxOpenFiles);
     try {
@@ -101,7 +101,7 @@ async function openLocked(
     ...state.report,
     removedFiles: leftovers.removed,
     foreignFiles: leftovers.foreign,
-    staleLockTakenOver: lock.hasTakenOver,
+    staleLockTakenOver: lock.directoryLock.hasTakenOver,
   };
   const store = new Store({ ...parts, lock, report });
   store.merger.begin();
@@ -171,9 +171,7 @@ async function recoverTime(clock: Clock, found: Manifest, state: RecoveredState)
   const { keydir, timeFloorMs: floor, nextSequence: beforeSequence } = state;
   const wallMs = Math.floor(clock.wallMs());
   const correction =
-    record === undefined
-      ? correctionOfFrozen({ floorMs: floor, wallMs, beforeSequence })
-      : undefined;
+    record === undefined ? correctionOfFrozen(floor, wallMs, beforeSequence) : undefined;
   const time = new StoreTime(clock, { floor, record, isEmpty: keydir.size === 0 });
   if (correction === undefined) return { time, expiryCorrections, hasHealed: false };
   for (const _ of keydir.expiries.correct(correction, () => undefined)) await turnOfEventLoop();

@@ -3,7 +3,6 @@ import { totalmem } from "node:os";
 import { isMainThread } from "node:worker_threads";
 import { ByteView } from "../format/byte-view.js";
 import { MAX_CACHED_VALUE_BYTES } from "./cache-entries.js";
-import { GhostTable } from "./ghost-table.js";
 
 /** Emptying one, entry by entry, takes a millisecond when values are small. */
 const MAX_SEGMENT_BYTES = 1024 * 1024;
@@ -137,4 +136,37 @@ function segmentBytesFor(maxBytes: number): number {
   const forLargest = Math.min(maxBytes / MIN_SEGMENTS, 2 * MAX_CACHED_VALUE_BYTES);
   const wanted = Math.max(maxBytes / WANTED_SEGMENTS, forLargest, MIN_SEGMENT_BYTES);
   return 1 << (31 - Math.clz32(wanted));
+}
+
+/**
+ * Remembers roughly the last so many keys that were pushed out unread, by their hashes. A key is
+ * forgotten when another one falls on its slot; one in billions is taken for another.
+ */
+export class GhostTable {
+  readonly #count: number;
+  readonly #shift: number;
+  /** Made for the first key: until then, as after opening a store, no page of it is touched. */
+  #slots: Int32Array | undefined;
+
+  /** @param count slots, rounded up to a power of two */
+  constructor(count: number) {
+    const bits = Math.max(4, Math.ceil(Math.log2(Math.max(1, count))));
+    this.#count = 1 << bits;
+    this.#shift = 32 - bits;
+  }
+
+  add(hash: number): void {
+    this.#slots ??= new Int32Array(this.#count);
+    this.#slots[hash >>> this.#shift] = hash;
+  }
+
+  /** @returns whether the key was remembered; it no longer is */
+  takeOut(hash: number): boolean {
+    const slots = this.#slots;
+    const slot = hash >>> this.#shift;
+    // An empty slot has 0, which is no key's here.
+    if (slots === undefined || hash === 0 || slots[slot] !== hash) return false;
+    slots[slot] = 0;
+    return true;
+  }
 }

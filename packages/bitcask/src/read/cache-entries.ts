@@ -40,21 +40,14 @@ export const MAX_CACHED_KEY_BYTES = KEY_MASK;
 /** Beyond it a copy takes as long from here as from the page cache. */
 export const MAX_CACHED_VALUE_BYTES = 64 * 1024;
 
-export class Segment {
+export interface Segment {
   readonly index: number;
   readonly source: ByteView;
   readonly words: Int32Array;
   /** Words in use. */
-  filled = 0;
+  filled: number;
   /** Orders the segments of all caches of a budget by age. */
   readonly tick: number;
-
-  constructor(index: number, source: ByteView, tick: number) {
-    this.index = index;
-    this.source = source;
-    this.tick = tick;
-    this.words = new Int32Array(source.buffer, 0, source.bytes.length >>> 2);
-  }
 }
 
 export class CacheEntries {
@@ -70,10 +63,12 @@ export class CacheEntries {
     this.#segmentBits = 29 - Math.clz32(segmentBytes);
   }
 
-  addSegment(memory: ByteView, tick: number): Segment {
-    const segment = new Segment(this.#freeIndexes.pop() ?? this.#segments.length, memory, tick);
-    this.#segments[segment.index] = segment;
-    this.#words[segment.index] = segment.words;
+  addSegment(source: ByteView, tick: number): Segment {
+    const index = this.#freeIndexes.pop() ?? this.#segments.length;
+    const words = new Int32Array(source.buffer, 0, source.bytes.length >>> 2);
+    const segment = { index, source, words, filled: 0, tick };
+    this.#segments[index] = segment;
+    this.#words[index] = words;
     return segment;
   }
 

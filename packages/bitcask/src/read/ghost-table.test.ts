@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { GhostTable } from "./ghost-table.js";
+import { GhostTable } from "./cache-budget.js";
 
 test("a key is remembered from when it is added until it is taken out", () => {
   const ghosts = new GhostTable(1000);

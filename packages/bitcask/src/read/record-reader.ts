@@ -19,13 +19,12 @@ import {
 } from "../format/record-format.js";
 import type { Keydir } from "../keydir/keydir.js";
 import { createLocation, type Location } from "../keydir/location.js";
-import { LOOK_AHEAD_KEYS } from "../keydir/look-ahead.js";
-import type { IdRange } from "../keydir/record-batch.js";
+import { type IdRange, LOOK_AHEAD_KEYS } from "../keydir/record-batch.js";
 import type { ReadOptions } from "../options.js";
 import type { StoreParts } from "../store.js";
 import { toBitcaskError } from "../system/io-errors.js";
 import type { StoreTime } from "../time/store-time.js";
-import type { Address, CachedVersion } from "./cache-entries.js";
+import type { Address } from "./cache-entries.js";
 import { MAX_SLAB_RECORD_BYTES, type ReadSlab } from "./read-slab.js";
 import type { FrozenView } from "./scan.js";
 import type { ValueCache } from "./value-cache.js";
@@ -157,16 +156,8 @@ export class RecordReader {
    * @param location as the keydir has told it in this turn
    */
   readSync(key: Uint8Array, location: Readonly<Location>, file: DataFile): Uint8Array {
-    const cache = this.#cache;
-    if (cache === undefined || !location.isNewest) return this.#readRecordSync(key, location, file);
-    const { probe } = this.#keydir;
-    probe.load(key);
-    const address = cache.find(probe);
-    if (address !== 0) return cache.read(address, this.#slab);
-    cache.misses += 1;
-    const value = this.#readRecordSync(key, location, file);
-    cache.addToFreeRoom(probe, versionOf(value, location));
-    return value;
+    if (this.#cache !== undefined && location.isNewest) this.#keydir.probe.load(key);
+    return this.#valueSync(key, location, file, true);
   }
 
   /** As {@link RecordReader.readSync}, without blocking for large records: those come as a promise. */
@@ -194,17 +185,23 @@ export class RecordReader {
     ahead.fetchHashed(hashes, this.#cache?.touch(hashes, count) ?? count);
   }
 
-  /** The value of the key in the probe; what is read of its newest version is kept. */
-  #valueSync(key: Key, location: Readonly<Location>): Uint8Array {
+  /** The value of the key in the probe. A newest version is cached; for a scan only in free room. */
+  #valueSync(
+    key: Key,
+    location: Readonly<Location>,
+    file = this.#fileOf(location),
+    isScan = false,
+  ): Uint8Array {
     const cache = this.#cache;
-    const file = this.#fileOf(location);
     if (cache === undefined || !location.isNewest) return this.#readRecordSync(key, location, file);
     const { probe } = this.#keydir;
     const address = cache.find(probe);
     if (address !== 0) return cache.read(address, this.#slab);
     cache.misses += 1;
     const value = this.#readRecordSync(key, location, file);
-    cache.add(probe, versionOf(value, location));
+    const version = { value, expiresAt: location.expiresAt, isBuffer: Buffer.isBuffer(value) };
+    if (isScan) cache.addToFreeRoom(probe, version);
+    else cache.add(probe, version);
     return value;
   }
 
@@ -329,10 +326,6 @@ interface ReadBytes {
   readonly source: ByteView;
   readonly at: number;
   readonly count: number;
-}
-
-function versionOf(value: Uint8Array, { expiresAt }: Readonly<Location>): CachedVersion {
-  return { value, expiresAt, isBuffer: Buffer.isBuffer(value) };
 }
 
 function isKeyAt(bytes: Buffer, start: number, size: number, key: Key): boolean {

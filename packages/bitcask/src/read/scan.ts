@@ -21,63 +21,53 @@ export const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
 type BoundName = (typeof BOUND_NAMES)[number];
 
 /**
- * Entries of the range in order, as of the first `next()`. Reads the disk once per entry.
- * @throws TypeError, RangeError for bad options, BitcaskError `BITCASK_UNORDERED`, at the call
+ * The scans of a store or of a snapshot; `Bitcask` documents them. Bad options and `BITCASK_UNORDERED`
+ * are thrown at the call, not at the first step.
  */
-export function scanEntries(
-  store: Store,
-  options: ScanOptions = {},
-  view?: FrozenView,
-): AsyncIterableIterator<KeyedEntry> {
-  const walk = new Walk(store, options, { hasValues: true, view });
-  return walkAsync(walk, ({ key, location, file }) => {
-    const expiresAtMs = store.time.shown(location.expiresAt);
-    const value = store.reader.readSoon(key, location, file);
-    if (!(value instanceof Promise)) return { key, value, expiresAtMs };
-    return value.then((bytes) => ({ key, value: bytes, expiresAtMs }));
-  });
-}
+export class Scans {
+  readonly #store: Store;
+  /** Without one, each scan freezes the store at its first step. */
+  readonly #view: FrozenView | undefined;
 
-/** Values of the range, as {@link scanEntries}. */
-export function scanValues(
-  store: Store,
-  options: ScanOptions = {},
-  view?: FrozenView,
-): AsyncIterableIterator<Uint8Array> {
-  const walk = new Walk(store, options, { hasValues: true, view });
-  return walkAsync(walk, ({ key, location, file }) => store.reader.readSoon(key, location, file));
-}
+  constructor(store: Store, view?: FrozenView) {
+    this.#store = store;
+    this.#view = view;
+  }
 
-/** Keys of the range, as {@link scanEntries}. Reads no disk. */
-export function scanKeys(
-  store: Store,
-  options: ScanOptions = {},
-  view?: FrozenView,
-): AsyncIterableIterator<Uint8Array> {
-  return walkAsync(new Walk(store, options, { hasValues: false, view }), ({ key }) => key);
-}
+  entries(options?: ScanOptions): AsyncIterableIterator<KeyedEntry> {
+    const { reader, time } = this.#store;
+    return walkAsync(this.#walk(options, true), ({ key, location, file }) => {
+      const expiresAtMs = time.shown(location.expiresAt);
+      const value = reader.readSoon(key, location, file);
+      if (!(value instanceof Promise)) return { key, value, expiresAtMs };
+      return value.then((bytes) => ({ key, value: bytes, expiresAtMs }));
+    });
+  }
 
-/** As {@link scanEntries}, blocking for each read. */
-export function scanEntriesSync(
-  store: Store,
-  options: ScanOptions = {},
-  view?: FrozenView,
-): IterableIterator<KeyedEntry> {
-  const walk = new Walk(store, options, { hasValues: true, view });
-  return walkSync(walk, ({ key, location, file }) => ({
-    key,
-    value: store.reader.readSync(key, location, file),
-    expiresAtMs: store.time.shown(location.expiresAt),
-  }));
-}
+  values(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
+    const walk = this.#walk(options, true);
+    return walkAsync(walk, (row) => this.#store.reader.readSoon(row.key, row.location, row.file));
+  }
 
-/** As {@link scanKeys}. */
-export function scanKeysSync(
-  store: Store,
-  options: ScanOptions = {},
-  view?: FrozenView,
-): IterableIterator<Uint8Array> {
-  return walkSync(new Walk(store, options, { hasValues: false, view }), ({ key }) => key);
+  keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
+    return walkAsync(this.#walk(options, false), ({ key }) => key);
+  }
+
+  entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {
+    const { reader, time } = this.#store;
+    return walkSync(this.#walk(options, true), ({ key, location, file }) => {
+      const value = reader.readSync(key, location, file);
+      return { key, value, expiresAtMs: time.shown(location.expiresAt) };
+    });
+  }
+
+  keysSync(options?: ScanOptions): IterableIterator<Uint8Array> {
+    return walkSync(this.#walk(options, false), ({ key }) => key);
+  }
+
+  #walk(options: ScanOptions = {}, hasValues: boolean): Walk {
+    return new Walk(this.#store, options, hasValues, this.#view);
+  }
 }
 
 /** Not a generator: that would cost each row two promises more. */
@@ -159,15 +149,11 @@ class Walk {
   readonly location = createLocation();
   key: Uint8Array = NO_KEY;
 
-  constructor(
-    store: Store,
-    options: ScanOptions,
-    how: { readonly hasValues: boolean; readonly view: FrozenView | undefined },
-  ) {
+  constructor(store: Store, options: ScanOptions, hasValues: boolean, view?: FrozenView) {
     this.#store = store;
-    this.#hasValues = how.hasValues;
-    this.#view = how.view;
-    this.#ownsView = how.view === undefined;
+    this.#hasValues = hasValues;
+    this.#view = view;
+    this.#ownsView = view === undefined;
     checkOptions(options, SCAN_OPTIONS, "a scan");
     this.#onDamage = checkOnDamage(options);
     this.#range = toRange(options);
@@ -300,10 +286,9 @@ export class FrozenView {
   /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` */
   constructor(parts: Store) {
     this.snapshot = parts.keydir.snapshot();
-    const files = parts.files.openView();
-    this.#files = files;
+    this.#files = parts.files.openView();
     // Also when the view is given up, or forgotten by its owner and found by the collector.
-    this.snapshot.releaseWith(files);
+    this.snapshot.releaseWith(this.#files);
     this.#time = parts.time;
     this.#now = parts.time.now();
   }

@@ -5,14 +5,7 @@ import { rejection } from "../errors.js";
 import type { ReadOptions, ScanOptions } from "../options.js";
 import type { Store } from "../store.js";
 import type { RecordReader } from "./record-reader.js";
-import {
-  FrozenView,
-  scanEntries,
-  scanEntriesSync,
-  scanKeys,
-  scanKeysSync,
-  scanValues,
-} from "./scan.js";
+import { FrozenView, Scans } from "./scan.js";
 
 /**
  * Says that the snapshot serves one scan only: when too many are open, it may be ended once it has
@@ -40,12 +33,14 @@ export class Snapshot {
   readonly #store: Store;
   readonly #view: FrozenView;
   readonly #reader: RecordReader;
+  readonly #scans: Scans;
 
   /** Made by {@link Bitcask.snapshot}. */
   constructor(store: Store) {
     this.#store = store;
     this.#view = new FrozenView(store);
     this.#reader = store.reader.at(this.#view);
+    this.#scans = new Scans(store, this.#view);
   }
 
   /** False once released or given up. */
@@ -88,27 +83,27 @@ export class Snapshot {
 
   /** As {@link Bitcask.entries}. */
   entries(options?: ScanOptions): AsyncIterableIterator<KeyedEntry> {
-    return scanEntries(this.#store, options, this.#view);
+    return this.#scans.entries(options);
   }
 
   /** As {@link Bitcask.keys}. */
   keys(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
-    return scanKeys(this.#store, options, this.#view);
+    return this.#scans.keys(options);
   }
 
   /** As {@link Bitcask.values}. */
   values(options?: ScanOptions): AsyncIterableIterator<Uint8Array> {
-    return scanValues(this.#store, options, this.#view);
+    return this.#scans.values(options);
   }
 
   /** As {@link Bitcask.entriesSync}. */
   entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {
-    return scanEntriesSync(this.#store, options, this.#view);
+    return this.#scans.entriesSync(options);
   }
 
   /** As {@link Bitcask.keysSync}. */
   keysSync(options?: ScanOptions): IterableIterator<Uint8Array> {
-    return scanKeysSync(this.#store, options, this.#view);
+    return this.#scans.keysSync(options);
   }
 
   /** Lets go of what is kept for it; scans through it that are under way end with an error. Idempotent. */

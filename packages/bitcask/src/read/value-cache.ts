@@ -21,8 +21,8 @@
 
 import { HashIndex } from "../keydir/hash-index.js";
 import { KeyProbe } from "../keydir/key-probe.js";
-import { LOOK_AHEAD_KEYS } from "../keydir/look-ahead.js";
 import { MemoryBudget } from "../keydir/memory-budget.js";
+import { LOOK_AHEAD_KEYS } from "../keydir/record-batch.js";
 import type { BudgetMember, CacheBudget } from "./cache-budget.js";
 import {
   type Address,
@@ -246,7 +246,7 @@ export class ValueCache implements BudgetMember {
     const segment = queue.shift();
     if (segment === undefined) throw new Error("assertion: nothing to evict");
     for (let at = 0; at < segment.filled; at += wordsOfEntry(segment.words[at] as number)) {
-      this.#release(segment, at, { isSmall: queue === this.#small, isSifted });
+      this.#release(segment, at, queue === this.#small, isSifted);
     }
     this.#entries.removeSegment(segment);
     this.#budget.recycle(segment.source);
@@ -255,11 +255,7 @@ export class ValueCache implements BudgetMember {
   }
 
   /** Lets an entry go, or moves it to the youngest of the main queue when it was read. */
-  #release(
-    segment: Segment,
-    at: number,
-    { isSmall, isSifted }: { readonly isSmall: boolean; readonly isSifted: boolean },
-  ): void {
+  #release(segment: Segment, at: number, isSmall: boolean, isSifted: boolean): void {
     const entries = this.#entries;
     const index = this.#index;
     const leaving = this.#leaving;

@@ -70,19 +70,18 @@ export function correctedExpiry(
  * be gone: those that expire nearer to now than to the floor.
  * @returns `undefined` when time did not stand still
  */
-export function correctionOfFrozen(init: {
-  readonly floorMs: number;
-  readonly wallMs: number;
-  readonly beforeSequence: number;
-}): ExpiryCorrection | undefined {
-  const byMs = init.floorMs - init.wallMs;
+export function correctionOfFrozen(
+  floorMs: number,
+  wallMs: number,
+  beforeSequence: number,
+): ExpiryCorrection | undefined {
+  const byMs = floorMs - wallMs;
   if (byMs <= 0) return undefined;
-  const { beforeSequence, floorMs, wallMs: afterMs } = init;
   if (byMs < FROZEN_MS) {
     // Nothing beyond the floor was judged: that expires when the wall clock says so.
     const upToMs = Number.MAX_SAFE_INTEGER - byMs;
     return { fromSequence: 0, beforeSequence, afterMs: floorMs, upToMs, byMs };
   }
-  const upToMs = init.wallMs + Math.floor(byMs / 2);
-  return { fromSequence: 0, beforeSequence, afterMs, upToMs, byMs };
+  const upToMs = wallMs + Math.floor(byMs / 2);
+  return { fromSequence: 0, beforeSequence, afterMs: wallMs, upToMs, byMs };
 }

@@ -8,10 +8,10 @@
 import type { KeyRing } from "../encryption/key-ring.js";
 import type { BitcaskError } from "../errors.js";
 import { DataFile, dataFileName } from "../files/data-file.js";
-import { DiskRoom } from "../files/disk-room.js";
 import type { FileSet } from "../files/file-set.js";
 import { writeFailure } from "../files/io-failures.js";
 import { type ManifestStore, withFiles, withProgress } from "../files/manifest-store.js";
+import { DiskRoom } from "../files/spare-space.js";
 import { DATA_HEADER_BYTES, encodeDataFileHeader } from "../format/data-file-header.js";
 import type { Health } from "../health.js";
 import type { ResolvedOptions } from "../options.js";

@@ -13,7 +13,7 @@ import {
 import { KeySlice } from "../keydir/key-probe.js";
 import type { Keydir } from "../keydir/keydir.js";
 import { createLocation } from "../keydir/location.js";
-import { LOOK_AHEAD_KEYS } from "../keydir/look-ahead.js";
+import { LOOK_AHEAD_KEYS } from "../keydir/record-batch.js";
 import type { ValueCache } from "../read/value-cache.js";
 import type { StoreTime } from "../time/store-time.js";
 import { correctedExpiry, type ExpiryCorrection, withCorrection } from "../time/time-record.js";
