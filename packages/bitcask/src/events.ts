@@ -34,7 +34,7 @@ export type BitcaskEvent =
 export type BitcaskObserver = (event: BitcaskEvent) => void;
 
 /** Tells `observer`, who cannot disturb. */
-export function tell(observer: BitcaskObserver | undefined, event: BitcaskEvent): void {
+export function notify(observer: BitcaskObserver | undefined, event: BitcaskEvent): void {
   try {
     observer?.(event);
   } catch {

@@ -7,7 +7,7 @@ import type { BitcaskStats } from "../stats.js";
 import { toJsonBytes } from "./ndjson.js";
 
 /** Damages and keys told to people; `--json` has them all. */
-const MAX_TOLD = 20;
+const MAX_LISTED = 20;
 
 export function describeStats(stats: BitcaskStats): string {
   const { keys, liveBytes, deadBytes, files, open } = stats;
@@ -33,8 +33,8 @@ export function describeVerification(report: VerifyReport): string {
       `${tornTail.file}: an unfinished end of ${tornTail.bytes} bytes, never acknowledged`,
     );
   }
-  lines.push(...damages.slice(0, MAX_TOLD).flatMap(describeDamage));
-  const more = damages.length + moreDamages - Math.min(damages.length, MAX_TOLD);
+  lines.push(...damages.slice(0, MAX_LISTED).flatMap(describeDamage));
+  const more = damages.length + moreDamages - Math.min(damages.length, MAX_LISTED);
   if (more > 0) lines.push(`and ${more} more`);
   lines.push(report.ok ? "nothing is damaged" : `${damages.length + moreDamages} damages`);
   return `${lines.join("\n")}\n`;

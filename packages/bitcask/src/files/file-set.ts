@@ -92,7 +92,7 @@ export class FileSet {
     // If all descriptors are in use, the limit is exceeded: reads under way are few.
     while (this.#openCount >= this.#maxOpenFiles && this.#closeOldest());
     try {
-      file.handle = this.#openAnyhow(file.path);
+      file.handle = this.#openOrEvict(file.path);
     } catch (error) {
       const isGone = posixCode(error) === "ENOENT";
       const otherwise = isGone ? "BITCASK_CORRUPT" : "BITCASK_READ_FAILED";
@@ -196,12 +196,12 @@ export class FileSet {
   }
 
   /** Has something else that is open closed with the files, unless it has been by then. */
-  closeLater(other: { close(): Promise<void> }): void {
+  closeWithFiles(other: { close(): Promise<void> }): void {
     this.#others.push(other);
   }
 
   /** When the process has no descriptor left, one of our own is given up for it. */
-  #openAnyhow(path: string): FileHandle {
+  #openOrEvict(path: string): FileHandle {
     try {
       return this.#fileSystem.openSync(path, "read");
     } catch (error) {

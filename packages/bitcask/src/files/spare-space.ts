@@ -183,7 +183,7 @@ export class DiskRoom {
   /** Size at which the active file gives way, although it might grow on. */
   crowdedAt: number = Number.POSITIVE_INFINITY;
   /** A look at the disk; never rejects. */
-  #looking: Promise<void> = Promise.resolve();
+  #refreshing: Promise<void> = Promise.resolve();
   /** Size of a full file on this disk: `dataFileMaxBytes` at most. */
   fileBytes: number;
   /** As of the last look. */
@@ -203,7 +203,7 @@ export class DiskRoom {
     } catch (error) {
       if (!isBitcaskError(error) || !isOutOfSpace(error)) throw error;
       // Else puts would take what was given up in vain.
-      await this.look();
+      await this.refresh();
       const { code, file, cause, outcome } = error;
       const message = `${error.message} (or await merge() and delete again, fewer keys at once)`;
       throw new BitcaskError({ code, file, cause, outcome, message });
@@ -214,10 +214,10 @@ export class DiskRoom {
    * Keeps some space on the disk, and says how large files may be there. A merge needs room for what it copies:
    * so each file fits into what will be kept, and takes a third of what is left at most, which others may want.
    */
-  look(): Promise<void> {
+  refresh(): Promise<void> {
     const { directory, files, manifest, options } = this.#parts;
     const { fileSystem, minSpareBytes, dataFileMaxBytes } = options;
-    const look = async (): Promise<void> => {
+    const check = async (): Promise<void> => {
       const free = await fileSystem.freeBytes(directory).catch(() => Number.POSITIVE_INFINITY);
       this.freeBytes = free;
       const store = files.totalBytes;
@@ -226,17 +226,17 @@ export class DiskRoom {
       this.crowdedAt = Math.min(third, mergeableFileBytes(store + free));
       await manifest.spare.refill({ store, free, file: this.fileBytes }, minSpareBytes);
     };
-    this.#looking = this.#looking.then(look).catch(() => undefined);
-    return this.#looking;
+    this.#refreshing = this.#refreshing.then(check).catch(() => undefined);
+    return this.#refreshing;
   }
 
   /** Resolves when nothing goes on in the background. */
   settle(): Promise<void> {
-    return this.#looking;
+    return this.#refreshing;
   }
 
   /** How much the active file may grow before the next look, which costs writers system calls. */
-  get bytesUntilLook(): number {
+  get bytesUntilRefresh(): number {
     const bytes = this.#activeBytes();
     const isRoomy =
       this.crowdedAt >= Math.max(ROOMY_STEP_BYTES, this.#parts.options.dataFileMaxBytes);

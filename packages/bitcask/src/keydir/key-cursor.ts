@@ -18,7 +18,7 @@ export interface CursorOptions extends KeyRangeOptions {
   /** Keys that will be asked for, as far as is known: no more are looked ahead at. @default Infinity */
   readonly expected?: number;
   /** Told which records it will come to next, so that their values can be fetched, too. */
-  readonly onAhead?: ((ids: Int32Array, range: IdRange) => void) | undefined;
+  readonly onPrefetch?: ((ids: Int32Array, range: IdRange) => void) | undefined;
   /** The view to read; the cursor opens, and on `close` releases, one of its own without it. */
   readonly snapshot?: KeydirSnapshot;
 }
@@ -53,7 +53,7 @@ export class KeyCursor {
   /** Rows left of those that were looked ahead at. */
   #ahead = 0;
   #expected: number;
-  readonly #onAhead: CursorOptions["onAhead"];
+  readonly #onPrefetch: CursorOptions["onPrefetch"];
   #isDone = false;
 
   /** @param openSnapshot called unless `options` has a snapshot, once all arguments are checked */
@@ -77,7 +77,7 @@ export class KeyCursor {
     this.#begin = this.#first;
     this.#remaining = limit;
     this.#expected = options.expected ?? limit;
-    this.#onAhead = options.onAhead;
+    this.#onPrefetch = options.onPrefetch;
   }
 
   /**
@@ -102,7 +102,7 @@ export class KeyCursor {
         if (!this.#enterLeaf(this.#leafIndex + this.#step)) return this.#finish();
         continue;
       }
-      if (--this.#ahead < 0) this.#lookAhead(leaf);
+      if (--this.#ahead < 0) this.#prefetch(leaf);
       const id = leaf.ids[this.#index] as number;
       if (records.hasState(id, DEAD) || history.visibleAt(id, sequence) === 0) continue;
       if (this.#last !== undefined && this.#isBeyond(id, this.#last)) return this.#finish();
@@ -159,7 +159,7 @@ export class KeyCursor {
   }
 
   /** Fetches the next rows of the leaf from memory, all at once. */
-  #lookAhead({ ids, sorted }: Leaf): void {
+  #prefetch({ ids, sorted }: Leaf): void {
     this.#snapshot.touch();
     const count = Math.max(1, Math.min(ROWS_AHEAD, this.#expected));
     this.#expected -= count;
@@ -167,7 +167,7 @@ export class KeyCursor {
     const range = { from, to: this.#step > 0 ? Math.min(sorted, from + count) : this.#index + 1 };
     this.#ahead = range.to - range.from - 1;
     touchRecords(this.#tables.records, ids, range);
-    this.#onAhead?.(ids, range);
+    this.#onPrefetch?.(ids, range);
   }
 
   #currentRecord(): number {

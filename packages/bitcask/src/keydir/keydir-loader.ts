@@ -220,22 +220,22 @@ function* buildOrder(
   while (leaves.length <= bounds.length) leaves.push(new Leaf(LEAF_RECORDS, budget));
   order.adopt(leaves, bounds);
   // Ranges, because growing an array of millions of numbers blocks the event loop.
-  const stragglers: IdRange[] = [];
+  const unplaced: IdRange[] = [];
   let next = 1;
   for (const { from, to } of runs) {
     if (to - from < 4 * leaves.length) continue;
-    stragglers.push({ from: next, to: from });
-    yield* cutRun(records, leaves, bounds, { from, to }, stragglers);
+    unplaced.push({ from: next, to: from });
+    yield* cutRun(records, leaves, bounds, { from, to }, unplaced);
     next = to;
   }
-  stragglers.push({ from: next, to: lastId + 1 });
+  unplaced.push({ from: next, to: lastId + 1 });
   // Otherwise the first few thousand records would allocate all leaves in one step.
   for (const leaf of leaves) {
     leaf.read();
     yield;
   }
   let count = 0;
-  for (const { from, to } of stragglers) {
+  for (const { from, to } of unplaced) {
     for (let id = from; id < to; id++) {
       order.insert(id);
       if (++count % RECORDS_PER_STEP !== 0) continue;
@@ -251,7 +251,7 @@ function* cutRun(
   leaves: readonly Leaf[],
   bounds: readonly KeyWords[],
   { from, to }: IdRange,
-  stragglers: IdRange[],
+  unplaced: IdRange[],
 ): Generator<void> {
   let start = from;
   for (let index = 0; index < leaves.length; index++) {
@@ -260,7 +260,7 @@ function* cutRun(
     const leaf = leaves[index] as Leaf;
     if (leaf.count + end - start > LEAF_RECORDS) {
       // The sample misjudged this range; the leaf will be divided.
-      stragglers.push({ from: start, to: end });
+      unplaced.push({ from: start, to: end });
     } else {
       const isFirst = leaf.count === 0;
       for (let id = start; id < end; id++) leaf.append(id);

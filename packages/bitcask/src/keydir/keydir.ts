@@ -27,7 +27,7 @@ import { type KeydirOptions, resolveKeydirOptions } from "./keydir-options.js";
 import { KeydirTables } from "./keydir-tables.js";
 import { checkLocation, checkPlace, type Location, type RecordPlace } from "./location.js";
 import type { MemoryBudget } from "./memory-budget.js";
-import { LookAhead } from "./record-batch.js";
+import { Prefetcher } from "./record-batch.js";
 import { HAS_HISTORY, type RecordTable, TOMBSTONE } from "./record-table.js";
 import { type KeydirSnapshot, type SnapshotRegistry, snapshotGone } from "./snapshot-registry.js";
 import type { TableReader, TableWriter } from "./table-image.js";
@@ -53,7 +53,7 @@ export class Keydir {
   /** For keys that the keydir itself looks up while a caller's key is in `probe`. */
   readonly #ownProbe: KeyProbe;
   /** To be used before the lookups of many keys. */
-  readonly ahead: LookAhead;
+  readonly prefetcher: Prefetcher;
   /** For what an image takes besides {@link Keydir.save} and {@link Keydir.restore}. */
   readonly tables: KeydirTables;
   /** For what has expired, or expires at another time than was thought. */
@@ -82,7 +82,7 @@ export class Keydir {
     this.#order = tables.order;
     this.#snapshots = tables.snapshots;
     this.#history = tables.history;
-    this.ahead = new LookAhead(tables);
+    this.prefetcher = new Prefetcher(tables);
     this.expiries = new KeyExpiries(tables, {
       probe: this.#ownProbe,
       trim: () => this.#trimSome(),

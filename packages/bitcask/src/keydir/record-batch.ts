@@ -95,15 +95,15 @@ function freeSwept(records: RecordTable, count: number): void {
 }
 
 /** Keys whose cache lines are fetched side by side: two lines each fit the first-level cache. */
-export const LOOK_AHEAD_KEYS = 64;
+export const PREFETCH_KEYS = 64;
 
 /**
  * Fetches from memory what the lookups of some keys are about to need. A lookup alone waits for two or
  * three cache misses one after the other; those of different keys overlap.
  */
-export class LookAhead {
-  readonly #hashes = new Int32Array(LOOK_AHEAD_KEYS);
-  readonly #guesses = new Int32Array(LOOK_AHEAD_KEYS);
+export class Prefetcher {
+  readonly #hashes = new Int32Array(PREFETCH_KEYS);
+  readonly #guesses = new Int32Array(PREFETCH_KEYS);
   readonly #tables: KeydirTables;
 
   constructor(tables: KeydirTables) {
@@ -111,7 +111,7 @@ export class LookAhead {
   }
 
   /**
-   * @param count of keys from `from` on, up to {@link LOOK_AHEAD_KEYS}
+   * @param count of keys from `from` on, up to {@link PREFETCH_KEYS}
    * @returns their hashes, valid until the next call
    */
   fetch(keys: readonly KeyInput[], from: number, count: number): Int32Array {
@@ -120,14 +120,14 @@ export class LookAhead {
     return hashes;
   }
 
-  /** As {@link LookAhead.fetch}, for the keys of these hashes. */
+  /** As {@link Prefetcher.fetch}, for the keys of these hashes. */
   fetchHashed(hashes: Int32Array, count: number): void {
     const { records, hash } = this.#tables;
     hash.guess(hashes, count, this.#guesses);
     touchRecords(records, this.#guesses, { from: 0, to: count });
   }
 
-  /** The hashes of keys as in {@link LookAhead.fetch}, valid until the next call. */
+  /** The hashes of keys as in {@link Prefetcher.fetch}, valid until the next call. */
   hashesOf(keys: readonly KeyInput[], from: number, count: number): Int32Array {
     const { probe } = this.#tables;
     for (let index = 0; index < count; index++) {
@@ -137,7 +137,7 @@ export class LookAhead {
     return this.#hashes;
   }
 
-  /** The hashes of the keys of up to {@link LOOK_AHEAD_KEYS} records, valid until the next call. */
+  /** The hashes of the keys of up to {@link PREFETCH_KEYS} records, valid until the next call. */
   hashesOfRecords(ids: Int32Array, { from, to }: IdRange): Int32Array {
     const { records, probe } = this.#tables;
     for (let at = from; at < to; at++) {

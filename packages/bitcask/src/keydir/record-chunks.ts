@@ -162,13 +162,13 @@ class RecordMove {
   /** Goes on for up to {@link BATCH} records. @returns how many have come to their places */
   putDown(): number {
     const places = this.#places;
-    const count = this.#lookAhead();
+    const count = this.#prefetch();
     for (let index = 0; index < count; index++) this.#exchange(places[index] as number);
     return count;
   }
 
   /** Lists the places that come next, and fetches what lies there from memory. */
-  #lookAhead(): number {
+  #prefetch(): number {
     const chunks = this.#chunks;
     const numbers = this.#numbers;
     const places = this.#places;

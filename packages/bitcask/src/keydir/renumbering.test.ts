@@ -197,7 +197,7 @@ describe("a keydir that was saved and restored", () => {
     subject.write(50_000);
     for (const _step of subject.keydir.tables.prepare());
     const cursor = subject.keydir.cursor({
-      onAhead: (ids, { from, to }) => {
+      onPrefetch: (ids, { from, to }) => {
         for (let at = from; at < to; at++) seen.push(ids[at] as number);
       },
     });

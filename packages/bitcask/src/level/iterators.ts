@@ -7,7 +7,7 @@ import {
 } from "abstract-level";
 import type { Bitcask } from "../bitcask.js";
 import type { ScanOptions } from "../options.js";
-import { ofScan, type Snapshot } from "../read/snapshot.js";
+import { markAsScan, type Snapshot } from "../read/snapshot.js";
 import { BitcaskLevelError, toLevelError } from "./level-error.js";
 import { type LevelRange, toScanOptions } from "./level-options.js";
 import {
@@ -48,7 +48,7 @@ export class SnapshotScan {
     const { limit, snapshot } = request;
     this.request = request;
     this.#range = toScanOptions(request);
-    this.#snapshot = snapshot?.source ?? ofScan(store.snapshot());
+    this.#snapshot = snapshot?.source ?? markAsScan(store.snapshot());
     this.#hasValues = hasValues;
     // abstract-level takes any other value for no limit.
     this.#remaining = Number.isInteger(limit) && limit >= 0 ? limit : Infinity;

@@ -67,7 +67,7 @@ export async function surveyStore(context: DirectoryContext): Promise<StoreSurve
   for (const name of names) {
     // An NFS client keeps removed files under such names: their records are gone.
     if (isSystemName(name)) continue;
-    const file = await look(context, name);
+    const file = await readCandidate(context, name);
     if (file !== undefined) seen.push(file);
   }
   const storeId = manifest?.storeId ?? mostCommonStore(seen);
@@ -93,7 +93,10 @@ async function readManifest(
 }
 
 /** @returns `undefined` for what is no data file, or has gone meanwhile */
-async function look(context: DirectoryContext, name: string): Promise<SeenFile | undefined> {
+async function readCandidate(
+  context: DirectoryContext,
+  name: string,
+): Promise<SeenFile | undefined> {
   const { fileSystem, directory } = context;
   const path = fileSystem.join(directory, name);
   const nameId = dataFileId(name);
@@ -138,7 +141,8 @@ function assign(
     if (header !== undefined && header.storeId !== storeId) continue;
     const id = header?.fileId ?? nameId;
     if (id === undefined || found.has(id) || isObsolete(id)) continue;
-    const isExpected = manifest === undefined || listed.has(id) || isNews(file, manifest);
+    const isExpected =
+      manifest === undefined || listed.has(id) || isNewerThanManifest(file, manifest);
     if (isExpected) found.set(id, file);
   }
   const members = [...found].map(([id, file]) => ({ ...file, id, listed: listed.get(id) }));
@@ -153,7 +157,7 @@ function assign(
 }
 
 /** Records in a file that came after the manifest and that no merge wrote: the manifest is too old. */
-function isNews({ header, size, nameId }: SeenFile, manifest: Manifest): boolean {
+function isNewerThanManifest({ header, size, nameId }: SeenFile, manifest: Manifest): boolean {
   if (header === undefined || header.isMerged || size <= DATA_HEADER_BYTES) return false;
   return nameId !== undefined && header.fileId >= manifest.nextFileId;
 }

@@ -19,7 +19,7 @@ import {
 } from "../format/record-format.js";
 import type { FileHandle, FileSystem } from "../ports.js";
 import { isOutOfSpace } from "../system/io-errors.js";
-import type { MergeRoom } from "./merge-step.js";
+import type { MergeSpace } from "./merge-step.js";
 
 const CHUNK_BYTES = 1024 * 1024;
 /** Bytes between two syncs: a large one at the end would hold up the syncs of those who write. */
@@ -37,7 +37,7 @@ export interface MergeOutputIdentity {
 export class MergeOutput {
   readonly #fileSystem: FileSystem;
   readonly #identity: MergeOutputIdentity;
-  readonly #spare: MergeRoom | undefined;
+  readonly #spare: MergeSpace | undefined;
   readonly #dataPath: string;
   readonly #hintPath: string;
   #handle: FileHandle | undefined;
@@ -56,7 +56,7 @@ export class MergeOutput {
     fileSystem: FileSystem,
     directory: string,
     identity: MergeOutputIdentity,
-    spare?: MergeRoom,
+    spare?: MergeSpace,
   ) {
     this.#spare = spare;
     this.#fileSystem = fileSystem;

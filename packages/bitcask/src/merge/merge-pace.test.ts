@@ -75,16 +75,16 @@ test("a merge is not rationed once somebody waits for it", async () => {
   await pace.pause(BURST);
   const rest = pace.pause(100 * MIB);
   for (let turn = 0; turn < 5; turn++) await new Promise((resolve) => setImmediate(resolve));
-  pace.unration();
+  pace.liftRateLimit();
   await rest;
   await pace.pause(100 * MIB);
 });
 
 test("the ration is back for the next merge in the background", async () => {
   const bench = paceOf();
-  bench.pace.unration();
+  bench.pace.liftRateLimit();
   await bench.pace.pause(100 * MIB);
-  bench.pace.ration();
+  bench.pace.limitRate();
   await restOf(bench, BURST);
   expect(await restOf(bench, MIB / 2)).toBe(500);
 });

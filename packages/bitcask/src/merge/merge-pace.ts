@@ -36,7 +36,7 @@ export class MergePace implements ScanPauses {
   #lastWrites = 0;
   #wake: (() => void) | undefined;
   #isHurrying = false;
-  #isRationed = true;
+  #isRateLimited = true;
 
   constructor(clock: Clock, bytesPerSecond: number, load: MergeLoad) {
     this.#clock = clock;
@@ -58,7 +58,7 @@ export class MergePace implements ScanPauses {
   async pause(bytes: number): Promise<void> {
     await turnOfEventLoop();
     const isBusy = this.#isBusy();
-    if (this.#isHurrying || !this.#isRationed || this.#load.pressure() >= 1) return;
+    if (this.#isHurrying || !this.#isRateLimited || this.#load.pressure() >= 1) return;
     const rate = this.#bytesPerSecond * (isBusy ? BUSY_SHARE : 1);
     const now = this.#clock.monotonicMs();
     const earned = ((now - this.#refilledAtMs) / 1000) * rate;
@@ -68,13 +68,13 @@ export class MergePace implements ScanPauses {
   }
 
   /** Rations bytes from now on: the merge runs in the background. */
-  ration(): void {
-    this.#isRationed = true;
+  limitRate(): void {
+    this.#isRateLimited = true;
   }
 
   /** Ends a rest under way. Somebody waits: the merge only lets the event loop turn. */
-  unration(): void {
-    this.#isRationed = false;
+  liftRateLimit(): void {
+    this.#isRateLimited = false;
     this.#wake?.();
   }
 

@@ -21,16 +21,16 @@ const CHEAP_BYTES = 8 * 1024 * 1024;
 const SMALL_FILES = 8;
 
 /** So much garbage is not worth a step, however small the store is. */
-const LEAST_WORN_BYTES = 8 * 1024 * 1024;
+const MIN_GARBAGE_LIMIT = 8 * 1024 * 1024;
 /** Garbage of the active file that is worth one, as a multiple of all live data, which a merge may copy. */
-const WORN_PER_LIVE = 4;
+const GARBAGE_PER_LIVE = 4;
 
 /**
  * Dead bytes at which the file that takes writes gives way although it is not full: a small store that is
  * overwritten again and again is to stay small.
  */
-export function wornOutBytes(liveBytes: number, dataFileMaxBytes: number): number {
-  return Math.min(dataFileMaxBytes, Math.max(LEAST_WORN_BYTES, WORN_PER_LIVE * liveBytes));
+export function activeGarbageLimit(liveBytes: number, dataFileMaxBytes: number): number {
+  return Math.min(dataFileMaxBytes, Math.max(MIN_GARBAGE_LIMIT, GARBAGE_PER_LIVE * liveBytes));
 }
 
 /** Files to merge now, none when nothing is due. Those in which damage was found are left alone. */

@@ -12,7 +12,7 @@
  */
 import { turnOfEventLoop } from "@titan/platform";
 import { corruption } from "../errors.js";
-import { tell } from "../events.js";
+import { notify } from "../events.js";
 import type { DataFile } from "../files/data-file.js";
 import { withFiles, withProgress } from "../files/manifest-store.js";
 import {
@@ -34,9 +34,9 @@ import { createLocation } from "../keydir/location.js";
 import type { StoreParts } from "../store.js";
 import { isOutOfSpace } from "../system/io-errors.js";
 import type { WriteQueue } from "../write/write-queue.js";
-import type { MergeBrake } from "./merge-brake.js";
 import { MergeOutput } from "./merge-output.js";
 import type { MergePace } from "./merge-pace.js";
+import type { WriteThrottle } from "./write-throttle.js";
 
 export interface MergeParts extends StoreParts {
   readonly queue: WriteQueue;
@@ -53,9 +53,9 @@ export class MergeStep implements ScanPauses {
   readonly #inputIds: ReadonlySet<number>;
   readonly #output: MergeOutput;
   readonly #pace: MergePace;
-  readonly #brake: MergeBrake;
-  readonly #room: MergeRoom;
-  #toldBytes = 0;
+  readonly #throttle: WriteThrottle;
+  readonly #space: MergeSpace;
+  #reportedBytes = 0;
   /** No file outside of the step holds a record older than this. */
   readonly #oldestElsewhere: number;
   readonly #found = createLocation();
@@ -64,10 +64,15 @@ export class MergeStep implements ScanPauses {
   doneBytes = 0;
   readonly totalBytes: number;
 
-  constructor(parts: MergeParts, inputs: readonly DataFile[], pace: MergePace, brake: MergeBrake) {
+  constructor(
+    parts: MergeParts,
+    inputs: readonly DataFile[],
+    pace: MergePace,
+    throttle: WriteThrottle,
+  ) {
     this.#parts = parts;
-    this.#brake = brake;
-    this.#room = new MergeRoom(parts, brake);
+    this.#throttle = throttle;
+    this.#space = new MergeSpace(parts, throttle);
     this.#pace = pace;
     this.#inputs = inputs;
     this.#inputIds = new Set(inputs.map(({ id }) => id));
@@ -82,7 +87,7 @@ export class MergeStep implements ScanPauses {
     const createdAtMs = parts.time.now();
     const identity = { id: fileId, salt, storeId, createdAtMs, cipher };
     // Several files are merged one by one when there is no room for all.
-    const spare = inputs.length === 1 ? this.#room : undefined;
+    const spare = inputs.length === 1 ? this.#space : undefined;
     this.#output = new MergeOutput(parts.options.fileSystem, parts.directory, identity, spare);
   }
 
@@ -91,16 +96,16 @@ export class MergeStep implements ScanPauses {
     let created: DataFile | undefined;
     try {
       for (const input of this.#inputs) await this.#readInput(input);
-      this.#brake.enter("finishing");
+      this.#throttle.enter("finishing");
       created = await this.#output.finish();
-      this.#brake.enter("waiting");
+      this.#throttle.enter("waiting");
       await this.#parts.queue.settle();
-      this.#brake.enter("finishing");
+      this.#throttle.enter("finishing");
       await this.#swap(created);
     } catch (error) {
       // Poisoned: the manifest on disk may name the file, so it stays.
       if (this.#parts.health.isPoisoned) await this.#output.closeHandle();
-      else await this.#room.giveBack(() => this.#output.abandon());
+      else await this.#space.giveBack(() => this.#output.abandon());
       throw error;
     }
     if (created !== undefined) await this.#moveKeys(created);
@@ -126,12 +131,12 @@ export class MergeStep implements ScanPauses {
 
   /** Of the scan of an input. */
   async pause(bytes: number): Promise<void> {
-    this.#brake.merged(bytes);
+    this.#throttle.merged(bytes);
     await this.#output.flushIfLarge();
     const { doneBytes, totalBytes } = this;
-    if (doneBytes - this.#toldBytes >= PROGRESS_BYTES) {
-      this.#toldBytes = doneBytes;
-      tell(this.#parts.options.onEvent, { type: "merge-progress", doneBytes, totalBytes });
+    if (doneBytes - this.#reportedBytes >= PROGRESS_BYTES) {
+      this.#reportedBytes = doneBytes;
+      notify(this.#parts.options.onEvent, { type: "merge-progress", doneBytes, totalBytes });
     }
     await this.#pace.pause(bytes);
   }
@@ -235,13 +240,13 @@ export class MergeStep implements ScanPauses {
  * being freed and being kept again, it is free for all: so writes wait for these moments. What they
  * took would be missing for every later merge.
  */
-export class MergeRoom {
+export class MergeSpace {
   readonly #parts: MergeParts;
-  readonly #brake: MergeBrake;
+  readonly #throttle: WriteThrottle;
 
-  constructor(parts: MergeParts, brake: MergeBrake) {
+  constructor(parts: MergeParts, throttle: WriteThrottle) {
     this.#parts = parts;
-    this.#brake = brake;
+    this.#throttle = throttle;
   }
 
   /** Runs `write`, and again with what is kept when it finds no room. */
@@ -250,23 +255,23 @@ export class MergeRoom {
       await write();
     } catch (error) {
       if (!isOutOfSpace(error)) throw error;
-      await this.#alone(() => this.#parts.manifest.spare.spend(write));
+      await this.#withWritesPaused(() => this.#parts.manifest.spare.spend(write));
     }
   }
 
   /** Runs `remove`; what it frees makes up first for what was given up. */
   giveBack(remove: () => Promise<void>): Promise<void> {
-    return this.#parts.manifest.spare.isShort ? this.#alone(remove) : remove();
+    return this.#parts.manifest.spare.isShort ? this.#withWritesPaused(remove) : remove();
   }
 
-  #alone(work: () => Promise<void>): Promise<void> {
+  #withWritesPaused(work: () => Promise<void>): Promise<void> {
     const { queue, log } = this.#parts;
-    return this.#brake.whileWaiting(() =>
+    return this.#throttle.whileWaiting(() =>
       queue.exclusively(async () => {
         try {
           await work();
         } finally {
-          await log.disk.look();
+          await log.disk.refresh();
         }
       }),
     );

@@ -7,7 +7,7 @@
 
 import { posixCode } from "@titan/platform";
 import { type BitcaskError, isBitcaskError } from "../errors.js";
-import { tell } from "../events.js";
+import { notify } from "../events.js";
 import { type DataFile, hintFileName } from "../files/data-file.js";
 import { writeHintOf } from "../files/hint-file.js";
 import { writeFailure } from "../files/io-failures.js";
@@ -15,19 +15,19 @@ import type { ResolvedOptions } from "../options.js";
 import type { MergeStats } from "../stats.js";
 import { isDamage, isShortage } from "../system/io-errors.js";
 import { ExpirySweep } from "../time/expiry-sweep.js";
-import { BOUND_PRESSURE, MergeBrake } from "./merge-brake.js";
 import { MergePace } from "./merge-pace.js";
 import {
+  activeGarbageLimit,
   filesToMerge,
   groupIntoSteps,
   isWorthMerging,
   oneByOne,
   roomFor,
   stepsAfter,
-  wornOutBytes,
 } from "./merge-policy.js";
-import { type MergeParts, MergeRoom, MergeStep } from "./merge-step.js";
+import { type MergeParts, MergeSpace, MergeStep } from "./merge-step.js";
 import { FullDiskWatch, GarbageWatch } from "./merge-triggers.js";
+import { BOUND_PRESSURE, WriteThrottle } from "./write-throttle.js";
 
 /** Less is read faster than a hint is worth. */
 const MIN_HINTED_BYTES = 4 * 1024 * 1024;
@@ -67,14 +67,14 @@ export class Merger {
   #isAutoQueued = false;
   #step: MergeStep | undefined;
   readonly #pace: MergePace;
-  readonly #brake = new MergeBrake(
+  readonly #throttle = new WriteThrottle(
     () => this.#pressure(),
     () => this.#pace.wakeUp(),
   );
-  readonly #room: MergeRoom;
+  readonly #space: MergeSpace;
   readonly sweep: ExpirySweep;
   /** Garbage of the active file at which it is worth a look whether that gives way. */
-  #wornBytes = 0;
+  #garbageLimit = 0;
   #cancelRetry: (() => void) | undefined;
   readonly #fullDisk: FullDiskWatch;
   /** To be told of writes that make bytes dead. */
@@ -96,10 +96,10 @@ export class Merger {
       this.#enqueue(() => this.#mergeGarbage()).catch(() => undefined),
     );
     if (options.autoMerge) parts.log.onFull = () => this.#fullDisk.begin();
-    if (options.autoMerge) parts.log.isWornOut = () => this.#isWornOut();
+    if (options.autoMerge) parts.log.hasMuchGarbage = () => this.#hasMuchGarbage();
     this.garbage = new GarbageWatch(options.clock, () => this.#collect());
-    this.#room = new MergeRoom(parts, this.#brake);
-    queue.brake = this.#brake;
+    this.#space = new MergeSpace(parts, this.#throttle);
+    queue.throttle = this.#throttle;
     this.sweep = new ExpirySweep(parts, () => this.#collect());
   }
 
@@ -115,12 +115,12 @@ export class Merger {
    */
   mergeAll(isForced: boolean): Promise<MergeResult> {
     // At once: what is in the queue before it has to end first.
-    this.#pace.unration();
+    this.#pace.liftRateLimit();
     if (this.#asked !== undefined && (this.#asked.isForced || !isForced)) return this.#asked.result;
     const result = this.#enqueue(() => this.#runAll(isForced)).finally(() => {
       if (this.#asked !== asked) return;
       this.#asked = undefined;
-      this.#pace.ration();
+      this.#pace.limitRate();
     });
     const asked: AskedMerge = { isForced, result };
     this.#asked = asked;
@@ -131,14 +131,14 @@ export class Merger {
   #collect(): void {
     if (this.#parts.health.isPoisoned) return;
     // It was reckoned from live data that may have gone since.
-    this.#wornBytes = 0;
+    this.#garbageLimit = 0;
     this.#mergeIfDue();
-    if (!this.#options.autoMerge || !this.#isWornOut()) return;
+    if (!this.#options.autoMerge || !this.#hasMuchGarbage()) return;
     const { queue, log } = this.#parts;
     // Sealed, it is due.
     void this.#enqueue(() =>
       queue.exclusively(async () => {
-        if (!this.#isStopping && this.#isWornOut()) await log.rotate();
+        if (!this.#isStopping && this.#hasMuchGarbage()) await log.rotate();
       }),
     ).catch((error: unknown) => this.#tryLater(error));
   }
@@ -226,13 +226,13 @@ export class Merger {
         return;
       // About to be merged, it is read once and not twice.
       if (this.#options.autoMerge && this.#dueFiles().includes(file)) return;
-      this.#brake.enter("finishing");
+      this.#throttle.enter("finishing");
       try {
         await writeHintOf(this.#parts, file, this.#pace);
       } catch (error) {
         throw this.#failure(error);
       } finally {
-        this.#brake.enter("idle");
+        this.#throttle.enter("idle");
       }
     }).catch(() => undefined);
     this.#mergeIfDue();
@@ -270,16 +270,19 @@ export class Merger {
    */
   #pressure(): number {
     const { liveBytes, sealedDeadBytes } = this.#parts.files.totals();
-    const fileBytes = wornOutBytes(liveBytes, this.#options.dataFileMaxBytes);
+    const fileBytes = activeGarbageLimit(liveBytes, this.#options.dataFileMaxBytes);
     return (BOUND_PRESSURE * sealedDeadBytes) / (liveBytes + 2 * fileBytes);
   }
 
   /** Whether the file that takes writes holds so much garbage that it had better be merged. */
-  #isWornOut(): boolean {
+  #hasMuchGarbage(): boolean {
     const { log, files } = this.#parts;
-    if (log.file.deadBytes < this.#wornBytes) return false;
-    this.#wornBytes = wornOutBytes(files.totals().liveBytes, this.#options.dataFileMaxBytes);
-    return log.file.deadBytes >= this.#wornBytes;
+    if (log.file.deadBytes < this.#garbageLimit) return false;
+    this.#garbageLimit = activeGarbageLimit(
+      files.totals().liveBytes,
+      this.#options.dataFileMaxBytes,
+    );
+    return log.file.deadBytes >= this.#garbageLimit;
   }
 
   /**
@@ -316,19 +319,24 @@ export class Merger {
 
   async #runStep(inputs: readonly DataFile[]): Promise<DataFile | undefined> {
     const observer = this.#options.onEvent;
-    const step = new MergeStep(this.#parts, inputs, this.#pace, this.#brake);
+    const step = new MergeStep(this.#parts, inputs, this.#pace, this.#throttle);
     this.#step = step;
     const fileIds = inputs.map(({ id }) => id);
     const { totalBytes } = step;
-    tell(observer, { type: "merge-begun", fileIds, totalBytes });
-    this.#brake.enter("reading");
+    notify(observer, { type: "merge-begun", fileIds, totalBytes });
+    this.#throttle.enter("reading");
     try {
       const created = await step.run();
       this.#total.completedSteps += 1;
       this.#total.filesRemoved += inputs.length;
       const bytesReclaimed = totalBytes - (created?.size ?? 0);
       this.#total.bytesReclaimed += bytesReclaimed;
-      tell(observer, { type: "merge-ended", fileIds, createdFileId: created?.id, bytesReclaimed });
+      notify(observer, {
+        type: "merge-ended",
+        fileIds,
+        createdFileId: created?.id,
+        bytesReclaimed,
+      });
       for (const file of inputs) {
         if (this.#parts.files.retire(file)) await this.#unlink(file);
       }
@@ -336,12 +344,12 @@ export class Merger {
     } catch (error) {
       this.#total.failedSteps += 1;
       const failure = this.#failure(error);
-      tell(observer, { type: "merge-failed", fileIds, error: failure });
+      notify(observer, { type: "merge-failed", fileIds, error: failure });
       throw failure;
     } finally {
-      this.#brake.enter("idle");
+      this.#throttle.enter("idle");
       this.#step = undefined;
-      await this.#parts.log.disk.look();
+      await this.#parts.log.disk.refresh();
     }
   }
 
@@ -350,7 +358,7 @@ export class Merger {
     const { directory, files, manifest } = this.#parts;
     const hint = this.#options.fileSystem.join(directory, hintFileName(file.id));
     try {
-      await this.#room.giveBack(() => files.unlinkRetired(file, [hint]));
+      await this.#space.giveBack(() => files.unlinkRetired(file, [hint]));
       manifest.noteUnlinked(file.id);
     } catch {
       // The manifest goes on calling it obsolete.

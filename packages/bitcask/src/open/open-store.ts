@@ -3,7 +3,7 @@
 import { readSmallFile, turnOfEventLoop } from "@titan/platform";
 import { KeyRing } from "../encryption/key-ring.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
-import { tell } from "../events.js";
+import { notify } from "../events.js";
 import { FileSet } from "../files/file-set.js";
 import { readFailure } from "../files/io-failures.js";
 import { ManifestStore, withFiles, withTime } from "../files/manifest-store.js";
@@ -76,10 +76,10 @@ async function openLocked(
   const target = { directory, options, files, keys };
   const state = await new Recovery(target, found).run();
   const leftovers = await findLeftovers(context, found, names);
-  const { time, expiryCorrections, hasHealed } = await recoverTime(options.clock, found, state);
+  const { time, expiryCorrections, hasCorrected } = await recoverTime(options.clock, found, state);
   const parts = createParts(target, found, state, time, leftovers.highestId + 1);
   const { manifest, log, image } = parts;
-  const keptImage = options.indexImage && !hasHealed ? state.image?.source : undefined;
+  const keptImage = options.indexImage && !hasCorrected ? state.image?.source : undefined;
   // The manifest that was read may have been in the page cache only. It is written again even if
   // nothing has changed, and only then may the files go that it calls obsolete.
   const replaced = manifest.replace((current) => ({
@@ -90,13 +90,13 @@ async function openLocked(
     files: withFiles(current.files, state.active === undefined ? [] : [state.active]),
   }));
   await unlessFull(replaced, () => manifest.renew());
-  if (!manifest.hasDurableNames) tell(options.onEvent, { type: "names-not-durable", directory });
+  if (!manifest.hasDurableNames) notify(options.onEvent, { type: "names-not-durable", directory });
   await removeLeftovers(context, manifest, leftovers.removed);
   if (keptImage === undefined) await image.remove();
   log.onAppend = (records, bytes) => image.noteAppend(records, bytes, log.disk.freeBytes);
   // A file has one encryption key, so another key needs a new file.
   if (state.active?.keyId !== keys.currentKeyId) await log.rotate();
-  await log.disk.look();
+  await log.disk.refresh();
   const report: OpenReport = {
     ...state.report,
     removedFiles: leftovers.removed,
@@ -165,7 +165,7 @@ function createParts(
   return { ...parts, log, image };
 }
 
-/** Starts the store's time. `hasHealed` says that expiries in the keydir had to be corrected. */
+/** Starts the store's time. `hasCorrected` says that expiries in the keydir had to be corrected. */
 async function recoverTime(clock: Clock, found: Manifest, state: RecoveredState) {
   const { time: record, expiryCorrections = [] } = found;
   const { keydir, timeFloorMs: floor, nextSequence: beforeSequence } = state;
@@ -173,8 +173,8 @@ async function recoverTime(clock: Clock, found: Manifest, state: RecoveredState)
   const correction =
     record === undefined ? correctionOfFrozen(floor, wallMs, beforeSequence) : undefined;
   const time = new StoreTime(clock, { floor, record, isEmpty: keydir.size === 0 });
-  if (correction === undefined) return { time, expiryCorrections, hasHealed: false };
+  if (correction === undefined) return { time, expiryCorrections, hasCorrected: false };
   for (const _ of keydir.expiries.correct(correction, () => undefined)) await turnOfEventLoop();
   const all = withCorrection(expiryCorrections, correction);
-  return { time, expiryCorrections: all, hasHealed: true };
+  return { time, expiryCorrections: all, hasCorrected: true };
 }

@@ -153,7 +153,7 @@ export class Recovery {
     const image = await openIndexImage(this.#fileSystem, path, this.#manifest, cipher);
     if (image === undefined) return undefined;
     if (typeof image === "string") return this.#ignoreHint(path, image);
-    this.#files.closeLater(image);
+    this.#files.closeWithFiles(image);
     const loaded = await this.#loadTables(path, image, files);
     if (loaded === undefined) await image.close();
     return loaded;
@@ -282,7 +282,7 @@ export class Recovery {
     const bytes =
       scan.fault === undefined ? 0 : (await endOfContent(source, scan.end, before)) - scan.end;
     const durable = Math.max(file.durableSize, scan.provenDurable);
-    if (durable < scan.end) await storeAnew(handle, durable, scan.end);
+    if (durable < scan.end) await rewriteRange(handle, durable, scan.end);
     if (scan.end < before || durable < scan.end) {
       await handle.truncate(scan.end);
       await handle.sync();
@@ -310,7 +310,7 @@ function unusable(path: string, what: string): BitcaskError {
  * although the disk never got them. Each is written over itself; one byte more makes the size change,
  * too. At no instant is less on the disk than before; the byte too many is cut by the caller.
  */
-async function storeAnew(handle: FileHandle, from: number, to: number): Promise<void> {
+async function rewriteRange(handle: FileHandle, from: number, to: number): Promise<void> {
   const buffer = Buffer.allocUnsafe(Math.min(REWRITE_CHUNK_BYTES, to - from));
   for (let position = from; position < to; position += buffer.length) {
     const chunk = buffer.subarray(0, Math.min(buffer.length, to - position));

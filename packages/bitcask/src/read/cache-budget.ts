@@ -21,8 +21,8 @@ const SHARED = Symbol.for("@titan/bitcask.cacheBudget.1");
 export interface BudgetMember {
   /** The budget's `tick` when the segment that it would evict next was taken. */
   readonly nextEvictionTick: number;
-  /** @param isSifted whether entries that were read stay */
-  evict(isSifted: boolean, asker: BudgetMember): void;
+  /** @param keepsHot whether entries that were read stay */
+  evict(keepsHot: boolean, asker: BudgetMember): void;
 }
 
 export class CacheBudget {
@@ -79,12 +79,12 @@ export class CacheBudget {
   }
 
   /** Evicts the oldest segment of all members, so that memory moves from idle to busy stores. */
-  evictFor(asker: BudgetMember, isSifted: boolean): void {
+  evictFor(asker: BudgetMember, keepsHot: boolean): void {
     let oldest = asker;
     for (const member of this.members) {
       if (member.nextEvictionTick < oldest.nextEvictionTick) oldest = member;
     }
-    oldest.evict(isSifted, asker);
+    oldest.evict(keepsHot, asker);
   }
 }
 

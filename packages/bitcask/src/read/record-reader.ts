@@ -19,7 +19,7 @@ import {
 } from "../format/record-format.js";
 import type { Keydir } from "../keydir/keydir.js";
 import { createLocation, type Location } from "../keydir/location.js";
-import { type IdRange, LOOK_AHEAD_KEYS } from "../keydir/record-batch.js";
+import { type IdRange, PREFETCH_KEYS } from "../keydir/record-batch.js";
 import type { ReadOptions } from "../options.js";
 import type { StoreParts } from "../store.js";
 import { toBitcaskError } from "../system/io-errors.js";
@@ -96,7 +96,7 @@ export class RecordReader {
     const values: (Uint8Array | undefined)[] = [];
     const large: Promise<void>[] = [];
     for (const [index, key] of keys.entries()) {
-      if (index % LOOK_AHEAD_KEYS === 0 && keys.length > 1) this.#lookAhead(keys, index);
+      if (index % PREFETCH_KEYS === 0 && keys.length > 1) this.#prefetch(keys, index);
       const found = this.getSoon(key);
       if (found instanceof Promise) {
         const read = found.then((value) => {
@@ -171,18 +171,18 @@ export class RecordReader {
   }
 
   /** Fetches cached values from memory that a scan is about to read. */
-  readonly lookAheadAt = (records: Int32Array, range: IdRange): void => {
+  readonly prefetchValues = (records: Int32Array, range: IdRange): void => {
     if (this.#cache === undefined || this.#cache.isEmpty) return;
-    const hashes = this.#keydir.ahead.hashesOfRecords(records, range);
+    const hashes = this.#keydir.prefetcher.hashesOfRecords(records, range);
     this.#cache.touch(hashes, range.to - range.from);
   };
 
   /** Fetches from memory what the next keys need: their cached values, or else their records. */
-  #lookAhead(keys: readonly Key[], from: number): void {
-    const { ahead } = this.#keydir;
-    const count = Math.min(LOOK_AHEAD_KEYS, keys.length - from);
-    const hashes = ahead.hashesOf(keys, from, count);
-    ahead.fetchHashed(hashes, this.#cache?.touch(hashes, count) ?? count);
+  #prefetch(keys: readonly Key[], from: number): void {
+    const { prefetcher } = this.#keydir;
+    const count = Math.min(PREFETCH_KEYS, keys.length - from);
+    const hashes = prefetcher.hashesOf(keys, from, count);
+    prefetcher.fetchHashed(hashes, this.#cache?.touch(hashes, count) ?? count);
   }
 
   /** The value of the key in the probe. A newest version is cached; for a scan only in free room. */

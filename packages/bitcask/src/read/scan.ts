@@ -237,8 +237,8 @@ class Walk {
 
   #open(range: CursorOptions, { snapshot }: FrozenView): KeyCursor {
     const { keydir, reader } = this.#store;
-    const onAhead = this.#hasValues ? reader.lookAheadAt : undefined;
-    this.#cursor = keydir.cursor({ ...range, snapshot, expected: this.#remaining, onAhead });
+    const onPrefetch = this.#hasValues ? reader.prefetchValues : undefined;
+    this.#cursor = keydir.cursor({ ...range, snapshot, expected: this.#remaining, onPrefetch });
     return this.#cursor;
   }
 }

@@ -11,7 +11,7 @@ import { FrozenView, Scans } from "./scan.js";
  * Says that the snapshot serves one scan only: when too many are open, it may be ended once it has
  * rested longest. For iterators of adapters, which their users may leave half-way without a word.
  */
-export let ofScan: (snapshot: Snapshot) => Snapshot;
+export let markAsScan: (snapshot: Snapshot) => Snapshot;
 
 /**
  * The store as it was when {@link Bitcask.snapshot} was called: whatever is written or merged since,
@@ -22,9 +22,9 @@ export let ofScan: (snapshot: Snapshot) => Snapshot;
  * each key, a million at least; reads then fail with `BITCASK_SNAPSHOT_GONE`, as they do after its release.
  */
 export class Snapshot {
-  /** For {@link ofScan}, which is no part of the interface. */
+  /** For {@link markAsScan}, which is no part of the interface. */
   static {
-    ofScan = (snapshot) => {
+    markAsScan = (snapshot) => {
       snapshot.#view.snapshot.markAsScan();
       return snapshot;
     };

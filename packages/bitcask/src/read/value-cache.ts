@@ -22,7 +22,7 @@
 import { HashIndex } from "../keydir/hash-index.js";
 import { KeyProbe } from "../keydir/key-probe.js";
 import { MemoryBudget } from "../keydir/memory-budget.js";
-import { LOOK_AHEAD_KEYS } from "../keydir/record-batch.js";
+import { PREFETCH_KEYS } from "../keydir/record-batch.js";
 import type { BudgetMember, CacheBudget } from "./cache-budget.js";
 import {
   type Address,
@@ -42,7 +42,7 @@ const SMALL_SHARE = 0.1;
  * Segments that are emptied for one entry while what was read in them stays. When nearly all of the cache
  * is in use, hardly any frees room; the next one then goes with all that it holds.
  */
-const MAX_SIFTED = 4;
+const MAX_GENTLE_EVICTIONS = 4;
 /** A hit saves about as much time as the cache adds to so many writes. */
 const WRITES_PER_HIT = 4;
 /** Unpaid writes at which a default cache is emptied: a share of its entries, and a minimum. */
@@ -59,7 +59,7 @@ export class ValueCache implements BudgetMember {
   readonly #main: Segment[] = [];
   /** For the keys of entries that are to go. */
   readonly #leaving: KeyProbe;
-  readonly #ahead = new Int32Array(LOOK_AHEAD_KEYS);
+  readonly #ahead = new Int32Array(PREFETCH_KEYS);
   #unpaidWrites = 0;
   #readsAtLastWrite = 0;
   hits = 0;
@@ -130,8 +130,8 @@ export class ValueCache implements BudgetMember {
   }
 
   /**
-   * Fetches the entries of keys from memory, side by side, as `LookAhead` does their records.
-   * @param hashes of up to {@link LOOK_AHEAD_KEYS} keys; those that are surely not cached are moved to the front
+   * Fetches the entries of keys from memory, side by side, as `Prefetcher` does their records.
+   * @param hashes of up to {@link PREFETCH_KEYS} keys; those that are surely not cached are moved to the front
    * @returns how many those are
    */
   touch(hashes: Int32Array, count: number): number {
@@ -228,7 +228,7 @@ export class ValueCache implements BudgetMember {
       const young = queue.at(-1);
       if (young !== undefined && this.#fits(young, words)) return young;
       if (this.#budget.hasRoom()) return this.#nextSegment(queue);
-      this.#budget.evictFor(this, emptied < MAX_SIFTED);
+      this.#budget.evictFor(this, emptied < MAX_GENTLE_EVICTIONS);
     }
   }
 
@@ -241,12 +241,12 @@ export class ValueCache implements BudgetMember {
   }
 
   /** Empties the oldest segment of the queue that has more than its share. */
-  evict(isSifted: boolean, asker: BudgetMember): void {
+  evict(keepsHot: boolean, asker: BudgetMember): void {
     const queue = this.#evictionQueue;
     const segment = queue.shift();
     if (segment === undefined) throw new Error("assertion: nothing to evict");
     for (let at = 0; at < segment.filled; at += wordsOfEntry(segment.words[at] as number)) {
-      this.#release(segment, at, queue === this.#small, isSifted);
+      this.#release(segment, at, queue === this.#small, keepsHot);
     }
     this.#entries.removeSegment(segment);
     this.#budget.recycle(segment.source);
@@ -255,7 +255,7 @@ export class ValueCache implements BudgetMember {
   }
 
   /** Lets an entry go, or moves it to the youngest of the main queue when it was read. */
-  #release(segment: Segment, at: number, isSmall: boolean, isSifted: boolean): void {
+  #release(segment: Segment, at: number, isSmall: boolean, keepsHot: boolean): void {
     const entries = this.#entries;
     const index = this.#index;
     const leaving = this.#leaving;
@@ -264,7 +264,7 @@ export class ValueCache implements BudgetMember {
     if (index.find(leaving) !== entries.addressOf(segment, at)) return;
     const state = segment.words[at] as number;
     const reads = readsOf(state);
-    if (reads === 0 || !isSifted) {
+    if (reads === 0 || !keepsHot) {
       index.removeFound();
       if (isSmall) this.#budget.ghosts.add(leaving.hash);
       return;

@@ -49,7 +49,7 @@ export class StoreTime {
   /** The wall clock's time, and the machine's uptime, less the monotonic clock's, as last looked at. */
   #wallOffset: number;
   #uptimeOffset: number;
-  #nextLookMs = 0;
+  #nextComparisonMs = 0;
   /** Expiries on disk are the wall clock's, which has no time yet: its next jump tells the time. */
   #isWallUnset: boolean;
   /** Latest expiry judged as passed. Invariant: recordedFloor <= judgedFloor <= certain time. */
@@ -92,7 +92,7 @@ export class StoreTime {
   /** What the store's time is at the least, whatever the wall clock was when it was opened. */
   certainNow(): number {
     const monotonic = this.#clock.monotonicMs();
-    if (monotonic >= this.#nextLookMs) this.#look(monotonic);
+    if (monotonic >= this.#nextComparisonMs) this.#compareClocks(monotonic);
     return Math.floor(monotonic + this.#certainOffset);
   }
 
@@ -165,19 +165,19 @@ export class StoreTime {
 
   /** By how much the store's time is ahead of the wall clock's. */
   get #aheadMs(): number {
-    this.#look(this.#clock.monotonicMs());
+    this.#compareClocks(this.#clock.monotonicMs());
     const ahead = this.#certainOffset + Math.max(0, this.#claimMs) - this.#wallOffset;
     return Math.round(ahead);
   }
 
   /** Compares the clocks: has the machine slept, was the wall clock set, has a claim stood long enough? */
-  #look(monotonic: number): void {
+  #compareClocks(monotonic: number): void {
     if (this.#claimMs !== 0 && monotonic >= this.#settledAtMs) {
       this.#certainOffset += Math.max(0, this.#claimMs);
       this.#claimMs = 0;
     }
     // A claim is to be taken back at once: somebody may be told that a key is gone which is not.
-    this.#nextLookMs = this.#claimMs === 0 ? monotonic + JUMP_MS : 0;
+    this.#nextComparisonMs = this.#claimMs === 0 ? monotonic + JUMP_MS : 0;
     const jump = Math.round(this.#clock.wallMs() - monotonic - this.#wallOffset);
     if (Math.abs(jump) < JUMP_MS) return;
     this.#wallOffset += jump;

@@ -21,7 +21,7 @@ import type { StoreTime } from "../time/store-time.js";
 import type { RecordBuffer } from "./record-buffer.js";
 
 /** Bytes that the active file grows by between two looks at the disk, at least. */
-const LEAST_LOOK_BYTES = 256 * 1024;
+const MIN_REFRESH_BYTES = 256 * 1024;
 
 /** The parts of a store that its log needs. */
 export interface LogParts {
@@ -46,13 +46,13 @@ export class ActiveLog {
   /** Of the first record that was sealed last. */
   #sealedSequence = 0;
   /** Size at which it is time to look how much room the disk has. */
-  #nextLookAt = LEAST_LOOK_BYTES;
+  #nextRefreshAt = MIN_REFRESH_BYTES;
   readonly disk: DiskRoom;
   syncCount = 0;
   /** Told of written records, for as long as it returns true. */
   onAppend: ((recordCount: number, bytes: number) => boolean) | undefined;
   /** Whether the active file had better give way although it has room. */
-  isWornOut: () => boolean = () => false;
+  hasMuchGarbage: () => boolean = () => false;
   /** Told when something found no room on the disk. */
   onFull: (() => void) | undefined;
   /** Told after a rotation, with the file that was sealed. */
@@ -245,8 +245,8 @@ export class ActiveLog {
     time.markRecorded(manifest.current.timeFloorMs);
     files.add(created);
     this.#activeFile = created;
-    this.#nextLookAt = LEAST_LOOK_BYTES;
-    await this.disk.look();
+    this.#nextRefreshAt = MIN_REFRESH_BYTES;
+    await this.disk.refresh();
     if (before !== undefined) this.onSealed?.(before);
   }
 
@@ -259,9 +259,9 @@ export class ActiveLog {
     if (file.minSequence > this.#nextSequence) file.minSequence = this.#nextSequence;
     file.size += bytes;
     this.#nextSequence += recordCount;
-    if (file.size >= this.#nextLookAt) {
-      this.#nextLookAt = file.size + Math.max(LEAST_LOOK_BYTES, this.disk.bytesUntilLook);
-      void this.disk.look();
+    if (file.size >= this.#nextRefreshAt) {
+      this.#nextRefreshAt = file.size + Math.max(MIN_REFRESH_BYTES, this.disk.bytesUntilRefresh);
+      void this.disk.refresh();
     }
     if (this.onAppend?.(recordCount, bytes) === false) this.onAppend = undefined;
   }

@@ -60,7 +60,7 @@ export class GroupCommitter {
   commit(segment: WriteSegment): Promise<void> | undefined {
     const next = segment.cohorts[segment.taken];
     if (next === undefined) return undefined;
-    if (this.#log.isTooFullFor(next.bytes) || this.#log.isWornOut()) {
+    if (this.#log.isTooFullFor(next.bytes) || this.#log.hasMuchGarbage()) {
       return this.#commitAfterRotation(segment, next.bytes);
     }
     const group = this.#take(segment);
@@ -87,7 +87,7 @@ export class GroupCommitter {
       if (!this.#health.isPoisoned && !this.#log.isTooFullFor(bytes)) {
         return this.#commitPooled(this.#take(segment));
       }
-      this.#reject(this.#takeAll(segment), this.#toldFrom(error, "not-applied"));
+      this.#reject(this.#takeAll(segment), this.#errorForCallers(error, "not-applied"));
       return;
     }
     await this.#commitPooled(this.#take(segment));
@@ -243,7 +243,7 @@ export class GroupCommitter {
     }
     if (this.#health.isPoisoned) {
       const isBegun = group.position !== undefined;
-      this.#reject(group, this.#toldFrom(error, isBegun ? "unknown" : "not-applied"));
+      this.#reject(group, this.#errorForCallers(error, isBegun ? "unknown" : "not-applied"));
       return;
     }
     // Out of space: nothing of the group counts, the tail is put back as it was.
@@ -255,14 +255,14 @@ export class GroupCommitter {
     }
     let stored: Group | undefined;
     try {
-      stored = await this.#storeAfterAll(group, error);
+      stored = await this.#retryWithRoom(group, error);
     } catch (second) {
-      this.#reject(group, this.#toldFrom(second, "not-applied"));
+      this.#reject(group, this.#errorForCallers(second, "not-applied"));
       return;
     }
     if (stored !== undefined) this.#finish(stored);
     const rest = group.cohorts.slice(stored?.cohorts.length ?? 0);
-    const told = this.#toldFrom(error, "not-applied");
+    const told = this.#errorForCallers(error, "not-applied");
     if (rest.length > 0) this.#reject(groupOf(group.segment, rest), told);
   }
 
@@ -270,7 +270,7 @@ export class GroupCommitter {
    * Finds room for what a group begins with, if there may be some.
    * @returns what was stored
    */
-  async #storeAfterAll(group: Group, error: unknown): Promise<Group | undefined> {
+  async #retryWithRoom(group: Group, error: unknown): Promise<Group | undefined> {
     if (isFileTooLarge(error) && this.#log.hasRecords) {
       await this.#log.rotate();
       await this.#storeOrUndo(group);
@@ -315,7 +315,7 @@ export class GroupCommitter {
    * What callers hear of a failure: once the store has stopped, whoever stopped it, that and no passing
    * shortage; what becomes of the records is then as `outcome` says.
    */
-  #toldFrom(error: unknown, outcome: WriteOutcome): unknown {
+  #errorForCallers(error: unknown, outcome: WriteOutcome): unknown {
     const isPassing = isBitcaskError(error) && error.outcome === "not-applied";
     return this.#health.isPoisoned && isPassing ? this.#health.refusal(outcome) : error;
   }

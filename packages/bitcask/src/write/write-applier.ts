@@ -13,7 +13,7 @@ import {
 import { KeySlice } from "../keydir/key-probe.js";
 import type { Keydir } from "../keydir/keydir.js";
 import { createLocation } from "../keydir/location.js";
-import { LOOK_AHEAD_KEYS } from "../keydir/record-batch.js";
+import { PREFETCH_KEYS } from "../keydir/record-batch.js";
 import type { ValueCache } from "../read/value-cache.js";
 import type { StoreTime } from "../time/store-time.js";
 import { correctedExpiry, type ExpiryCorrection, withCorrection } from "../time/time-record.js";
@@ -31,7 +31,7 @@ export class WriteApplier {
   readonly #location = createLocation();
   readonly #displaced = createLocation();
   readonly #key = new KeySlice();
-  readonly #ahead = Array.from({ length: LOOK_AHEAD_KEYS }, () => new KeySlice());
+  readonly #ahead = Array.from({ length: PREFETCH_KEYS }, () => new KeySlice());
 
   /** Whether the latest records needed the cache. Fresh keys do not, so it is not prefetched. */
   #hasAskedCache = false;
@@ -76,7 +76,7 @@ export class WriteApplier {
     let existed = false;
     let fetchedUpTo = from;
     for (let at = from; at < to; at += header.recordSize) {
-      if (at === fetchedUpTo) fetchedUpTo = this.#fetchAhead(records, at, to);
+      if (at === fetchedUpTo) fetchedUpTo = this.#prefetch(records, at, to);
       records.readHeader(at, header);
       const keyStart = at + header.keyStart;
       if (header.flags & CONTROL) {
@@ -115,7 +115,7 @@ export class WriteApplier {
    * one by one would wait for each.
    * @returns where the records end that were looked at
    */
-  #fetchAhead(records: RecordBuffer, from: number, to: number): number {
+  #prefetch(records: RecordBuffer, from: number, to: number): number {
     const header = this.#header;
     const ahead = this.#ahead;
     let count = 0;
@@ -130,7 +130,7 @@ export class WriteApplier {
       at += header.recordSize;
     }
     if (count >= LEAST_AHEAD) {
-      const hashes = this.#keydir.ahead.fetch(ahead, 0, count);
+      const hashes = this.#keydir.prefetcher.fetch(ahead, 0, count);
       if (this.#hasAskedCache) this.#cache?.touch(hashes, count);
       this.#hasAskedCache = false;
     }

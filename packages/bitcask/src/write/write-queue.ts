@@ -13,7 +13,7 @@
 import { type BitcaskError, notApplied, rejection, storeClosed } from "../errors.js";
 import type { Health } from "../health.js";
 import type { Keydir } from "../keydir/keydir.js";
-import type { MergeBrake } from "../merge/merge-brake.js";
+import type { WriteThrottle } from "../merge/write-throttle.js";
 import type { ResolvedOptions, SyncMode } from "../options.js";
 import type { StoreParts } from "../store.js";
 import { FLOOR_DELAY_MS, type StoreTime } from "../time/store-time.js";
@@ -67,7 +67,7 @@ export class WriteQueue {
   #idleWaiters: (() => void)[] = [];
 
   /** Slows writers down. */
-  brake: MergeBrake | undefined;
+  throttle: WriteThrottle | undefined;
 
   constructor({ log, keydir, time, health, options }: StoreParts, applier: WriteApplier) {
     this.#log = log;
@@ -78,7 +78,7 @@ export class WriteQueue {
     this.backlog = new WriteBacklog(log, options);
     this.#waiting = new WaitingCalls(options.maxWaitingBytes);
     this.#committer = new GroupCommitter(log, applier, health, options.clock);
-    this.#committer.nextSegment = () => (this.brake?.isOn ? undefined : this.#nextSegment());
+    this.#committer.nextSegment = () => (this.throttle?.isOn ? undefined : this.#nextSegment());
     this.#committer.onAnswered = (cohort) => this.#answered(cohort);
     this.#committer.onRefused = (error) => this.#refuseQueued(error);
     this.#committer.onTimedWrite = () => this.#scheduleSync();
@@ -193,7 +193,7 @@ export class WriteQueue {
     try {
       return await work();
     } finally {
-      this.#passOn();
+      this.#releaseLog();
     }
   }
 
@@ -315,14 +315,14 @@ export class WriteQueue {
         const before = this.#committer.writtenBytes;
         const pause = this.#committer.commit(segment);
         if (pause !== undefined) await pause;
-        const rest = this.brake?.wrote(this.#committer.writtenBytes - before);
+        const rest = this.throttle?.wrote(this.#committer.writtenBytes - before);
         if (rest !== undefined) await rest;
       }
     } catch (error) {
       this.#health.poisonUnexpected(error);
     }
     if (this.#health.isPoisoned) this.#refuseQueued(this.#health.refusal("not-applied"));
-    this.#passOn();
+    this.#releaseLog();
   }
 
   /** What is to be written next, unless the store has stopped or somebody waits for the log. */
@@ -333,7 +333,7 @@ export class WriteQueue {
   }
 
   /** Hands the log to whoever waits for it, first come first served; writes come last. */
-  #passOn(): void {
+  #releaseLog(): void {
     const next = this.#idleWaiters.shift();
     if (next !== undefined) {
       next(); // The log stays taken.

@@ -18,7 +18,7 @@ const MOST_OWED = 16;
  */
 export type MergePhase = "idle" | "reading" | "finishing" | "waiting";
 
-export class MergeBrake {
+export class WriteThrottle {
   readonly #pressure: () => number;
   /** Told when writers wait: a merge that rests is to go on. */
   readonly #onWait: () => void;
