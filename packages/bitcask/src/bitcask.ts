@@ -1,7 +1,6 @@
 /**
- * The store as its users see it: checks arguments, then hands over to the parts. One directory, one
- * writing process. The parts: `write-queue.ts` (group commit), `record-reader.ts`, `scan.ts`,
- * `merge.ts`, put together by `store.ts`.
+ * The public face of the store: it checks arguments, then hands over to `write-queue.ts`,
+ * `record-reader.ts`, `scan.ts` and `merge.ts`, which `store.ts` wires together.
  */
 import { checkOptions } from "@titan/platform";
 import { AtomicCalls, Changes } from "./atomic/atomic-calls.js";
@@ -37,9 +36,9 @@ import { createCoding, RAW_CODING, type ViewOptions } from "./typed/coding.js";
 import type { CreateView, OpenBitcask } from "./typed/signatures.js";
 import { TypedBitcask, viewsOf } from "./typed/typed-bitcask.js";
 
-/** A value with what else is known of its key. */
+/** A value with its expiry. */
 export interface Entry {
-  /** The caller's to keep and change. */
+  /** The caller may keep and change these bytes. */
   readonly value: Uint8Array;
   /** When the key counts as absent, in ms since the Unix epoch; `undefined`: never. */
   readonly expiresAtMs: number | undefined;
@@ -55,12 +54,13 @@ export interface KeyedEntry extends Entry {
  *
  * **Order.** Writes take effect in the order in which they were called, decided before the call
  * returns its promise. **Visibility.** Reads and scans see a write from the moment it is as durable
- * as it asked to be, which is when its promise resolves; never before. **Failures.** A rejected write
- * says in `outcome` whether it happened. After a failed write or fsync every call fails with the
- * same code until the store is reopened.
+ * as it asked to be, which is when its promise resolves; never before. **Failures.** A rejected
+ * write says in `outcome` whether it happened. After a failed write or fsync every call fails with
+ * the same code until the store is reopened.
  *
- * Buffers passed in must not change until the promise has settled; buffers handed out are the caller's.
- * A small value's `buffer` is shared with other values and cannot be transferred: copy it (`slice()`) first.
+ * Buffers passed in must not change until the promise has settled; buffers handed out are the
+ * caller's. A small value's `buffer` is shared with other values and cannot be transferred: copy it
+ * (`slice()`) first.
  */
 export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | string> {
   /** The directory, as given to {@link Bitcask.open}. */
@@ -85,7 +85,8 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
    * @throws BitcaskError `BITCASK_LOCKED`, `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`,
    *   `BITCASK_NOT_FOUND`, `BITCASK_ACCESS_DENIED`, `BITCASK_DISK_FULL`, `BITCASK_INDEX_FULL`,
    *   `BITCASK_INCOMPLETE_COPY`, `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`,
-   *   `BITCASK_TOO_MANY_FILES`, `BITCASK_READ_FAILED`, `BITCASK_WRITE_FAILED`, `BITCASK_SYNC_FAILED`
+   *   `BITCASK_TOO_MANY_FILES`, `BITCASK_READ_FAILED`, `BITCASK_WRITE_FAILED`,
+   *   `BITCASK_SYNC_FAILED`
    */
   static open = ((directory: string, options?: BitcaskOptions & ViewOptions) =>
     Bitcask.#open(directory, options)) as OpenBitcask;
@@ -141,10 +142,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
     }
   }
 
-  /**
-   * Removes `key`.
-   * @returns whether it was there, judged at the delete's place in the order of writes
-   */
+  /** Removes `key`. @returns whether it was there, at the delete's place in the order of writes */
   delete(key: Uint8Array | string, options?: WriteOptions): Promise<boolean> {
     try {
       const store = this.#writable();
@@ -157,8 +155,8 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   /**
-   * Applies all operations in order, or none: also across a crash. Readers and scans see all of them
-   * at once. An empty batch does nothing.
+   * Applies all operations in order, or none: also across a crash. Readers and scans see all of
+   * them at once. An empty batch does nothing.
    * @throws BitcaskError `BITCASK_BATCH_TOO_LARGE` and those of {@link Bitcask.put}
    */
   batch(operations: readonly BatchOperation[], options?: WriteOptions): Promise<void> {
@@ -203,8 +201,9 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   /**
-   * The values of `keys`, in their order, all as of the call; `undefined` for those that are not there.
-   * Blocks for one read of the disk per small value. With `onDamage`, damage to one fails no other.
+   * The values of `keys`, in their order, all as of the call; `undefined` for those that are not
+   * there. Blocks for one read of the disk per small value. With `onDamage`, a damaged value does
+   * not fail the others.
    */
   getMany(
     keys: readonly (Uint8Array | string)[],
@@ -225,11 +224,11 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   /**
-   * Entries in byte order of their keys, as of the first `next()`: later writes don't show, merges
-   * don't disturb. The view ends with the last row, or when the loop is left. One that is abandoned without
-   * `return()` ends when the collector finds it, or when another scan needs its place.
-   * @throws BitcaskError `BITCASK_UNORDERED`, `BITCASK_SNAPSHOT_GONE`,
-   *   `BITCASK_TOO_MANY_SNAPSHOTS` and those of {@link Bitcask.getSync}
+   * Entries in byte order of their keys, as of the first `next()`: later writes and merges do not
+   * change them. The view ends with the last row, or when the loop is left. One that is abandoned
+   * without `return()` ends when the collector finds it, or when another scan needs its place.
+   * @throws BitcaskError `BITCASK_UNORDERED`, `BITCASK_SNAPSHOT_GONE`, `BITCASK_TOO_MANY_SNAPSHOTS`
+   *   and those of {@link Bitcask.getSync}
    */
   entries(options?: ScanOptions): AsyncIterableIterator<KeyedEntry> {
     return this.#readable().scans.entries(options);
@@ -245,7 +244,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
     return this.#readable().scans.values(options);
   }
 
-  /** As {@link Bitcask.entries}, blocking for each read of the disk: several times faster per row. */
+  /** As {@link Bitcask.entries}, blocking for each read: several times faster per row. */
   entriesSync(options?: ScanOptions): IterableIterator<KeyedEntry> {
     return this.#readable().scans.entriesSync(options);
   }
@@ -256,7 +255,8 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   /**
-   * A view of the store as it is now, for reads and scans that must fit together. To be released.
+   * A view of the store as it is now, for reads and scans that must fit together. It has to be
+   * released.
    * @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS`: 4,096 are open
    */
   snapshot(): Snapshot {
@@ -273,9 +273,9 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   /**
-   * Rewrites what is live in files with dead bytes, or with another encryption key than the store's, and
-   * removes the files; seals the active file first when it has dead bytes. Reads and writes go on. A
-   * call during another that does as much joins it; `all` during one that does less runs after it.
+   * Reclaims space: rewrites the live records of files that have dead bytes or an old encryption
+   * key, and removes those files. The active file is sealed first if it has dead bytes. Reads and
+   * writes go on. A call joins a merge under way, unless it asks for `all` and that one does not.
    * @throws BitcaskError `BITCASK_DISK_FULL` when there is no room; the store is unharmed
    */
   async merge(options: MergeOptions = {}): Promise<MergeResult> {
@@ -284,9 +284,10 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   /**
-   * Makes a copy of the store in `directory`, new or empty, by hard links: in milliseconds, whatever
-   * the size. Where there are none (exFAT, another file system) files are copied. It holds every write that resolved before the call, all of each batch, and is a store of
-   * its own, durable when the promise resolves. Interrupted by a crash, it is refused when opened.
+   * Copies the store into `directory`, which must be new or empty. With hard links that takes
+   * milliseconds at any size; without them (exFAT, another file system) files are copied. The copy
+   * has every write that resolved before the call, and is durable when the promise resolves. A copy
+   * that a crash interrupted is refused when opened.
    * @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY`, `BITCASK_DISK_FULL`, …
    */
   async checkpoint(directory: string): Promise<CheckpointReport> {
@@ -301,16 +302,16 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   }
 
   /**
-   * The whole store as of the first `next()`, as a stream of bytes for {@link restore}: every record is
-   * checked, reads and writes go on. Chunks are of about 1 MiB and the taker's to keep. End the loop, or
-   * call `return()`, to let merges remove the files again.
+   * The whole store as of the first `next()`, as a stream of bytes for {@link restore}: every
+   * record is checked, reads and writes go on. Chunks are of about 1 MiB and the caller may keep
+   * them. End the loop, or call `return()`, to let merges remove the files again.
    * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record, …
    */
   backup(): AsyncIterableIterator<Uint8Array> {
     return streamBackup(this.#readable());
   }
 
-  /** Figures of this moment; see {@link BitcaskStats}. */
+  /** The store's current figures; see {@link BitcaskStats}. */
   stats(): BitcaskStats {
     return this.#readable().stats();
   }

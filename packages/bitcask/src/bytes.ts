@@ -1,4 +1,4 @@
-/** Keys and values at the edge: strings become UTF-8, sizes are checked, nothing else is changed. */
+/** Checks the sizes of keys and values, and turns strings into UTF-8. */
 import { isBytes } from "@titan/platform";
 import { notApplied } from "./errors.js";
 
@@ -18,8 +18,9 @@ export function keyBytes(key: Uint8Array | string, maxKeyBytes: number): Uint8Ar
 }
 
 /**
- * The bytes of a value; none at all is fine.
- * @throws TypeError for another type; BitcaskError `BITCASK_VALUE_TOO_LARGE`, `BITCASK_INVALID_STRING`
+ * The bytes of a value; it may be empty.
+ * @throws TypeError for another type; BitcaskError `BITCASK_VALUE_TOO_LARGE`,
+ *   `BITCASK_INVALID_STRING`
  */
 export function valueBytes(value: Uint8Array | string, maxValueBytes: number): Uint8Array {
   const bytes = toBytes(value, "value");
@@ -31,7 +32,7 @@ export function valueBytes(value: Uint8Array | string, maxValueBytes: number): U
 }
 
 /**
- * Checks the size of a key that is encoded later. Whether a string can be is found then.
+ * Checks the size of a key without encoding it. A lone surrogate is found when it is encoded.
  * @throws TypeError for another type; BitcaskError `BITCASK_KEY_EMPTY`, `BITCASK_KEY_TOO_LARGE`
  */
 export function checkKey(key: Uint8Array | string, maxKeyBytes: number): void {

@@ -33,7 +33,7 @@ export const SCAN_OPTIONS: OptionNames<ScanOptions> = {
   onDamage: true,
 };
 const READ_OPTIONS: OptionNames<ReadOptions> = { onDamage: true };
-/** Those of a put: a deletion may be written with the same fields. */
+/** The fields of a put. A deletion may have them too, and ignores the ones it does not need. */
 const OPERATION_FIELDS: OptionNames<Extract<BatchOperation, { readonly type: "put" }>> = {
   type: true,
   key: true,
@@ -56,10 +56,7 @@ export function toSyncMode(options: WriteOptions | undefined, otherwise: SyncMod
   return mode;
 }
 
-/**
- * When what is written expires, in the store's time; 0: never.
- * @throws TypeError, RangeError
- */
+/** The expiry of a write in the store's time, or 0 for never. @throws TypeError, RangeError */
 export function toExpiry(
   { ttlMs, expiresAtMs }: Pick<PutOptions, "ttlMs" | "expiresAtMs">,
   time: StoreTime,
@@ -105,7 +102,7 @@ export function batchRecords(
     records.push(record);
     bytes += mostBytes(record.key) + mostBytes(record.value);
   }
-  // A string may take up to three bytes for each of its units: counted exactly when that matters.
+  // The estimate allows three bytes per UTF-16 unit. Bytes are counted exactly only near the limit.
   const overhead = records.length * (RECORD_HEADER_BYTES + EXPIRY_BYTES);
   if (bytes + overhead > maxBatchBytes && plainBytes(records) > maxBatchBytes) {
     const message = `the batch exceeds maxBatchBytes (${maxBatchBytes}); split it or raise the option`;

@@ -1,6 +1,6 @@
 /**
- * Every failure that the store reports on purpose. Callers test `code`, not `instanceof`: two copies
- * of the package may be installed. Codes are API; messages are prose and may change.
+ * Every failure that the store reports on purpose. Callers test `code`, not `instanceof`: two
+ * copies of the package may be installed. Codes are API; messages are prose and may change.
  *
  * A wrong type (a number for a key, an unknown option) is a plain `TypeError` or `RangeError`.
  */
@@ -10,7 +10,7 @@ import { isError } from "@titan/platform";
 export type BitcaskErrorCode =
   /** The call came after `close()`. */
   | "BITCASK_CLOSED"
-  /** Bytes on disk are not what was written. `file`, `offset` say where; nothing wrong is served. */
+  /** Bytes on disk are not what was written; `file` and `offset` say where. */
   | "BITCASK_CORRUPT"
   /** The directory is in use; the message names the holder. */
   | "BITCASK_LOCKED"
@@ -30,9 +30,9 @@ export type BitcaskErrorCode =
   | "BITCASK_DISK_FULL"
   /** Out of file descriptors. The call did nothing and may be repeated. */
   | "BITCASK_TOO_MANY_FILES"
-  /** A write failed. The store is poisoned: every later call fails with this code until reopened. */
+  /** A write failed. Every later call fails with this code until the store is reopened. */
   | "BITCASK_WRITE_FAILED"
-  /** An fsync failed. The store is poisoned: every later call fails with this code until reopened. */
+  /** An fsync failed. Every later call fails with this code until the store is reopened. */
   | "BITCASK_SYNC_FAILED"
   /** A read failed in the operating system. Nothing is known to be damaged. */
   | "BITCASK_READ_FAILED"
@@ -47,9 +47,9 @@ export type BitcaskErrorCode =
   | "BITCASK_INCOMPLETE_COPY"
   /** The directory for a copy has something in it. Nothing happened. */
   | "BITCASK_TARGET_NOT_EMPTY"
-  /** Of earlier releases: where no hard link can be made, files are copied. */
+  /** Only earlier releases report this. Files are copied where no hard link can be made. */
   | "BITCASK_CANNOT_LINK"
-  /** The bytes are not a backup, or not all of one, or not as they were written. Nothing is restored. */
+  /** The bytes are no backup, or an incomplete or changed one. Nothing is restored. */
   | "BITCASK_BACKUP_DAMAGED"
   /** The key is empty. */
   | "BITCASK_KEY_EMPTY"
@@ -71,7 +71,7 @@ export type BitcaskErrorCode =
   | "BITCASK_ABORTED"
   /** The index of keys needs more memory than `maxKeydirBytes`. A refused write did not happen. */
   | "BITCASK_INDEX_FULL"
-  /** A scan, on a store opened with `ordered: false`. */
+  /** A scan was begun on a store opened with `ordered: false`. */
   | "BITCASK_UNORDERED"
   /** The scan's view was given up: too much was overwritten while it was open. Begin a new scan. */
   | "BITCASK_SNAPSHOT_GONE"
@@ -92,7 +92,7 @@ export interface TakenBytes {
   readonly value: Uint8Array;
 }
 
-/** What a {@link BitcaskError} is made of beside its message. */
+/** The arguments of the constructor of {@link BitcaskError}. */
 export interface BitcaskErrorInit {
   readonly code: BitcaskErrorCode;
   readonly message: string;
@@ -114,7 +114,7 @@ export class BitcaskError extends Error {
   readonly file: string | undefined;
   /** Byte offset in `file`, where one is known. */
   readonly offset: number | undefined;
-  /** The key whose value cannot be read. Others can: a scan goes on behind it with `gt: error.key`. */
+  /** The key whose value cannot be read. A scan can go on behind it with `gt: error.key`. */
   readonly key: Uint8Array | undefined;
   /** Id of the encryption key concerned, where there is one. */
   readonly keyId: number | undefined;
@@ -138,7 +138,7 @@ export function notApplied(code: BitcaskErrorCode, message: string, cause?: unkn
   return new BitcaskError({ code, message, cause, outcome: "not-applied" });
 }
 
-/** @param outcome of a write; reads have none */
+/** @param outcome is set for writes; reads have none */
 export function storeClosed(outcome?: WriteOutcome): BitcaskError {
   return new BitcaskError({ code: "BITCASK_CLOSED", message: "the store is closed", outcome });
 }
@@ -148,12 +148,12 @@ export function corruption(message: string, file: string, offset?: number): Bitc
   return new BitcaskError({ code: "BITCASK_CORRUPT", message, file, offset });
 }
 
-/** A rejected promise, for functions that avoid `async` because it costs each call another promise. */
+/** A rejected promise, for functions that avoid `async` to save a promise per call. */
 export function rejection(error: unknown): Promise<never> {
   return Promise.reject(isError(error) ? error : new Error(String(error)));
 }
 
-/** Whoever hears of damage hears what to do about it. */
+/** Adds to every message about damage how to repair the store. */
 function withAdvice({ code, message, file }: BitcaskErrorInit): string {
   if (code !== "BITCASK_CORRUPT" || message.includes(ADVICE)) return message;
   const directory = file?.replace(/[/\\][^/\\]*$/, "") ?? "<directory>";

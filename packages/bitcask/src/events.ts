@@ -1,11 +1,10 @@
-/** What a store tells its observer as it happens; see the option `onEvent`. */
+/** The events that a store reports to its option `onEvent`. */
 
-/** Work in the background, and what the store cannot promise where it lies. Sizes are bytes. */
+/** Progress of merges, and warnings about the file system. Sizes are bytes. */
 export type BitcaskEvent =
   /**
-   * Told once, on opening: the file system of `directory` cannot be asked to make the names of files durable.
-   * Where it does not do so by itself, a power cut may take a new data file with all that is in it. Crashes
-   * of the process alone lose nothing.
+   * Reported once, on opening: the file system cannot sync `directory`. Unless it makes file names
+   * durable by itself, a power cut may lose a new data file. A crash of the process loses nothing.
    */
   | { readonly type: "names-not-durable"; readonly directory: string }
   /** A merge step begins: these files are to be rewritten as one. */
@@ -14,7 +13,7 @@ export type BitcaskEvent =
       readonly fileIds: readonly number[];
       readonly totalBytes: number;
     }
-  /** So much of the step's files has been read. At most one event per megabyte. */
+  /** The step has read `doneBytes` of its files. There is at most one event per megabyte. */
   | { readonly type: "merge-progress"; readonly doneBytes: number; readonly totalBytes: number }
   /** The step took effect; `createdFileId` is `undefined` when nothing was left to keep. */
   | {
@@ -33,11 +32,11 @@ export type BitcaskEvent =
 /** Called within the store's own work: it must be short. What it throws is ignored. */
 export type BitcaskObserver = (event: BitcaskEvent) => void;
 
-/** Tells `observer`, who cannot disturb. */
+/** Calls `observer` and ignores what it throws. */
 export function notify(observer: BitcaskObserver | undefined, event: BitcaskEvent): void {
   try {
     observer?.(event);
   } catch {
-    // An observer's failure is not the store's.
+    // A failing observer must not disturb the store.
   }
 }

@@ -1,7 +1,7 @@
 /**
- * Whether the store may still be used. After a failed write or fsync nothing is known of the bytes in
- * flight, and a later fsync that succeeds proves nothing (fsyncgate; Rebello et al., ATC 2020): the
- * store stops until it is reopened, which reads back what is really there.
+ * Whether the store may still be used. After a failed write or fsync nothing is known of the bytes
+ * in flight, and a later fsync that succeeds proves nothing (fsyncgate; Rebello et al., ATC 2020):
+ * the store stops until it is reopened, which reads back what is really there.
  */
 import { reasonOf } from "@titan/platform";
 import { BitcaskError, type WriteOutcome } from "./errors.js";
@@ -30,7 +30,7 @@ export class Health {
     return this.poison(new BitcaskError({ code, message, file, cause, outcome: "unknown" }));
   }
 
-  /** Stops the store after an error that it has no name for: nothing is known of its state. */
+  /** Stops the store after an unexpected error, since nothing is known of its state. */
   poisonUnexpected(error: unknown): BitcaskError {
     const reason = reasonOf(error);
     const message = `a write failed for a reason that should not exist: ${reason}`;

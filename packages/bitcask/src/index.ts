@@ -33,7 +33,7 @@ export type {
   UpdateOptions,
   WriteOperation,
 } from "./atomic/requests.js";
-export { Bitcask } from "./bitcask.js"; // For applications.
+export { Bitcask } from "./bitcask.js";
 export { brotliCodec, type Codec, deflateCodec } from "./compression/codec.js";
 export type { CompressionOptions } from "./compression/value-packer.js";
 export type { EncryptionKeySource, EncryptionOptions } from "./encryption/key-ring.js";
@@ -45,7 +45,7 @@ export {
 } from "./errors.js";
 export type { BitcaskEvent, BitcaskObserver } from "./events.js";
 export type { CheckpointReport } from "./maintenance/checkpoint.js";
-export type { Damage, DamageKind, LostRecord } from "./maintenance/damage.js"; // For looking after a store.
+export type { Damage, DamageKind, LostRecord } from "./maintenance/damage.js";
 export { type RepairOptions, type RepairReport, repair } from "./maintenance/repair.js";
 export type { ByteSource } from "./maintenance/restore.js";
 export { type RestoreOptions, type RestoreReport, restore } from "./maintenance/restore.js";
@@ -77,7 +77,7 @@ export type {
   ProcessTable,
   Random,
   Uptime,
-} from "./ports.js"; // For bring-your-own I/O.
+} from "./ports.js";
 export { Snapshot } from "./read/snapshot.js";
 export type {
   BitcaskStats,

@@ -29,7 +29,7 @@ import type { RecordEncoding } from "./write/record-buffer.js";
  */
 export type SyncMode = "always" | "interval" | "never";
 
-/** The outside world. Every part has a real implementation as its default. */
+/** The store's access to the outside world. Each port defaults to the real one. */
 export interface BitcaskPorts {
   readonly fileSystem: FileSystem;
   readonly clock: Clock;
@@ -52,8 +52,8 @@ export interface BitcaskOptions {
   /** Opens without a lock and changes nothing; writes are refused with `BITCASK_READ_ONLY`. See
    *  {@link Bitcask.openReadOnly}. @default false */
   readonly readOnly?: boolean | undefined;
-  /** Bytes at which the active data file is sealed and a new one begun. A larger batch or value gets
-   *  a file of its own. Smaller files make finer merges. @default 268_435_456 (256 MiB) */
+  /** Bytes at which the active data file is sealed and a new one begun. A larger batch or value
+   *  gets a file of its own. Smaller files make finer merges. @default 268_435_456 (256 MiB) */
   readonly dataFileMaxBytes?: number | undefined;
   /** Largest key in bytes, at most 131,071. @default 65_535 */
   readonly maxKeyBytes?: number | undefined;
@@ -64,68 +64,68 @@ export interface BitcaskOptions {
   /** Bytes of unwritten records above which further writes wait. A larger write is let in alone.
    *  @default 67_108_864 (64 MiB) */
   readonly maxQueuedBytes?: number | undefined;
-  /** Bytes of the writes that wait beyond `maxQueuedBytes`, above which `BITCASK_OVERLOADED` refuses. A
-   *  larger write waits alone. @default 268_435_456 (256 MiB) */
+  /** Most bytes of writes that wait beyond `maxQueuedBytes`; more are refused with
+   *  `BITCASK_OVERLOADED`. A larger write waits alone. @default 268_435_456 (256 MiB) */
   readonly maxWaitingBytes?: number | undefined;
-  /** Writes waiting at once, beyond which `BITCASK_OVERLOADED` refuses. @default 1_000_000 */
+  /** Most unanswered writes; more are refused with `BITCASK_OVERLOADED`. @default 1_000_000 */
   readonly maxQueuedWrites?: number | undefined;
   /** Descriptors of data files held open; the least recently read is closed. @default 256 */
   readonly maxOpenFiles?: number | undefined;
-  /** Keeps an order over keys, for scans. Without it `entries`, `keys` and `values` are refused, and
-   *  fresh keys, deletions and some memory (6 bytes per key) cost less. @default true */
+  /** Keeps keys in order, for scans. Without it scans are refused, fresh keys and deletions are
+   *  faster, and each key takes 6 bytes less. @default true */
   readonly ordered?: boolean | undefined;
-  /** Bytes of memory that the index of keys may take, 4 MiB or more: some 64 per key, and its own bytes
-   *  beyond 16. Fresh keys beyond are refused with `BITCASK_INDEX_FULL`; so is opening a store that
-   *  needs a quarter more. Growing tables may pass it for a moment. @default Infinity */
+  /**
+   * Bytes of memory that the index of keys may take, 4 MiB or more: some 64 per key, and its own
+   * bytes beyond 16. Fresh keys beyond are refused with `BITCASK_INDEX_FULL`; so is opening a store
+   * that needs a quarter more. Growing tables may pass it for a moment. @default Infinity
+   */
   readonly maxKeydirBytes?: number | undefined;
-  /** Bytes of memory for values of up to 64 KiB that were read lately, each with its key and 4 more; up to
-   *  4 GiB. Beside them 10 to 20 bytes per value. A tenth of the data serves most reads when some keys are
-   *  read more than others. A scan pushes nothing out. 0 turns the cache off.
-   *  @default one budget shared with other stores: a sixteenth of the memory of the machine or
-   *  container, at most 1 GiB, allocated as values are read */
+  /**
+   * Memory for recently read values of up to 64 KiB, at most 4 GiB; 0 turns the cache off. Each
+   * value counts with its key and 4 bytes; 10 to 20 more bytes come on top. A scan evicts nothing.
+   * @default one budget shared with other stores: a sixteenth of the memory of the machine or
+   * container, at most 1 GiB, allocated as values are read
+   */
   readonly valueCacheBytes?: number | undefined;
-  /** Writes an image of the index when a store of 16,384 keys or more is closed, some 60 bytes per key,
-   *  which the next opening reads, in a tenth of the time that hint files take, and which stays
-   *  until many records have been written.
-   *  @default true */
+  /** Writes an image of the index (about 60 bytes per key) on closing a store of 16,384 keys or
+   *  more. The next opening reads it in a tenth of the time that hint files take. @default true */
   readonly indexImage?: boolean | undefined;
-  /** Told how far opening has come, after each data file or each half megabyte of an image. @default nobody */
+  /** Called while opening, after each data file or half megabyte of an image. */
   readonly onOpenProgress?: ((progress: OpenProgress) => void) | undefined;
   /** Checks the CRC of every record read. @default true */
   readonly verifyChecksums?: boolean | undefined;
   /** Merges in the background when a file crosses `mergeDeadFraction`. @default true */
   readonly autoMerge?: boolean | undefined;
-  /** Share of dead bytes, in (0, 1], at which a sealed file is merged in the background. Files with half
-   *  as much go along. @default 0.5 */
+  /** Share of dead bytes, in (0, 1], at which a sealed file is merged in the background. Files
+   *  with half as much go along. @default 0.5 */
   readonly mergeDeadFraction?: number | undefined;
-  /** Dead bytes at which a sealed file is merged whatever their share. @default 134_217_728 (128 MiB) */
+  /** Dead bytes at which a sealed file is merged whatever their share. @default 128 MiB */
   readonly mergeDeadBytes?: number | undefined;
-  /** Eight sealed files smaller than this, and than an eighth of `dataFileMaxBytes`, are merged into one;
-   *  0: never. @default 10_485_760 (10 MiB) */
+  /** Eight sealed files smaller than this, and than an eighth of `dataFileMaxBytes`, are merged
+   *  into one; 0: never. @default 10_485_760 (10 MiB) */
   readonly mergeSmallFileBytes?: number | undefined;
-  /** Bytes that merges in the background read per second; a quarter of it while writes go on. Does not
-   *  hold while there is much to reclaim; writers wait before it is more than live data and two data files. @default 67_108_864 (64 MiB) */
+  /** Bytes per second that background merges read; a quarter of it while writes go on. The limit
+   *  is lifted while there is much to reclaim. @default 67_108_864 (64 MiB) */
   readonly mergeBytesPerSecond?: number | undefined;
-  /** Told what goes on in the background; see {@link BitcaskEvent}. */
+  /** Called for merges and warnings; see {@link BitcaskEvent}. */
   readonly onEvent?: BitcaskObserver | undefined;
   /** Encrypts keys and values. Files written before stay as they are until a merge rewrites them.
    *  @default nothing is encrypted */
   readonly encryption?: EncryptionOptions | undefined;
-  /** Compresses values where it pays; those written before stay as they are. @default nothing is */
+  /** Compresses values where it pays; those written earlier stay as they are. @default off */
   readonly compression?: CompressionOptions | undefined;
-  /** Codecs of your own that values in the store may have been compressed with. Those of this package
-   *  and the one in `compression` need not be named. @default none */
+  /** Codecs of your own that values in the store may have been compressed with. Those of this
+   *  package and the one in `compression` need not be named. @default none */
   readonly codecs?: readonly Codec[] | undefined;
-  /** Replacements for disk, clock, dice and process table. @default the real ones */
+  /** Replacements for disk, clock, random numbers and process table. @default the real ones */
   readonly ports?: OptionalPorts | undefined;
 }
 
 /** Settings that only this package's own tests and Titan's server change. */
 export interface InternalOptions extends BitcaskOptions {
-  /** Keys from which on closing writes an image of the index: fewer are read from hints, or records,
-   *  as fast. @default 16_384 */
+  /** Fewest keys for which closing writes an image; fewer load as fast without. @default 16_384 */
   readonly minImagedKeys?: number | undefined;
-  /** Bytes that are kept for a full disk, at least. @default 65_536 (64 KiB) */
+  /** The least size of the spare file. @default 65_536 (64 KiB) */
   readonly minSpareBytes?: number | undefined;
   /** Most keys that `take` holds at once. @default 100_000 */
   readonly maxHolds?: number | undefined;
@@ -133,7 +133,6 @@ export interface InternalOptions extends BitcaskOptions {
   readonly cacheGroup?: object | undefined;
 }
 
-/** Options of one write. */
 export interface WriteOptions {
   /** @default the store's `sync` */
   readonly sync?: SyncMode | undefined;
@@ -142,8 +141,8 @@ export interface WriteOptions {
 export interface PutOptions extends WriteOptions {
   /** Milliseconds until the key counts as absent; a positive integer. @default never */
   readonly ttlMs?: number | undefined;
-  /** As `ttlMs`, as an absolute time in ms since the Unix epoch, by the wall clock as it is at the call. Not
-   *  both. A time that has passed stores a key that is already absent. @default never */
+  /** As `ttlMs`, but in ms since the Unix epoch, by the wall clock at the call; give only one of
+   *  the two. A time that has passed stores a key that is already absent. @default never */
   readonly expiresAtMs?: number | undefined;
 }
 
@@ -158,15 +157,17 @@ export interface ScanOptions {
   readonly reverse?: boolean | undefined;
   /** Most entries yielded, 0 or more. @default no limit */
   readonly limit?: number | undefined;
-  /** As {@link ReadOptions.onDamage}: told of each entry whose value cannot be read, and which is left out.
-   *  @default such an entry ends the scan with an error that names its `key` */
+  /** Called for each entry whose value cannot be read; the scan leaves it out. @default such an
+   *  entry ends the scan with an error that names its `key` */
   readonly onDamage?: ((error: BitcaskError) => void) | undefined;
 }
 
 /** Options of reads of many keys. */
 export interface ReadOptions {
-  /** Told of each value that cannot be read, by an error that names `key`, `file` and `offset`; the others are read,
-   *  and it comes as `undefined`. @default the call fails with the first such error */
+  /**
+   * Called for each value that cannot be read, with an error that names `key`, `file` and `offset`.
+   * That value comes as `undefined`. @default the call fails with the first such error
+   */
   readonly onDamage?: ((error: BitcaskError) => void) | undefined;
 }
 
@@ -188,7 +189,6 @@ export type BatchOperation =
     }
   | { readonly type: "delete"; readonly key: Uint8Array | string };
 
-/** Options with every default filled in. */
 export interface ResolvedOptions
   extends BitcaskPorts,
     Readonly<Omit<typeof DEFAULTS, "valueCacheBytes">>,
@@ -215,7 +215,7 @@ const PUBLIC_DEFAULTS = {
   maxOpenFiles: 256,
   ordered: true,
   maxKeydirBytes: Number.POSITIVE_INFINITY,
-  // Stands for its type only: a store without this option uses the shared budget.
+  // Only the type counts: a store without this option uses the shared budget.
   valueCacheBytes: 0,
   indexImage: true,
   onOpenProgress: (_progress: OpenProgress): void => undefined,

@@ -5,13 +5,11 @@ export interface OpenReport {
   /** A torn end of the newest file that was cut off; never acknowledged as durable. */
   readonly tornTail: TornTail | undefined;
   /**
-   * Zeros at the end of the newest file that were cut off after an end that was not clean. They are what
-   * durable writes reserve ahead; but a last group that was synced and has since come to read as zeros
-   * cannot be told from that, and would be lost with them.
+   * Zeros cut off the newest file after a crash. Durable writes preallocate them; a synced last
+   * group that the disk has since zeroed looks the same, and would be lost with them.
    */
   readonly cutZeros: CutZeros | undefined;
-  /** Hint files that could not be used, so that their data files were read in full; and an image of the
-   *  index, so that hint files were. */
+  /** Hint files, or an image of the index, that were unusable and made opening slower. */
   readonly ignoredHints: readonly IgnoredFile[];
   /** Leftovers of an interrupted rotation or merge that were removed. */
   readonly removedFiles: readonly string[];
@@ -25,7 +23,7 @@ export interface OpenReport {
   readonly staleLockTakenOver: boolean;
 }
 
-/** How far an opening has come: bytes of what is read for the index, data files that hints cover included. */
+/** How far an opening has come. A data file counts in full even if its hint is read instead. */
 export interface OpenProgress {
   readonly loadedBytes: number;
   readonly totalBytes: number;
@@ -61,7 +59,7 @@ export interface DataFileStats {
   readonly liveBytes: number;
   /** The rest, header excluded: overwritten, deleted, tombstones. */
   readonly deadBytes: number;
-  /** The file that takes writes. */
+  /** Whether this is the file that takes writes. */
   readonly isActive: boolean;
   /** Names the key that the file is encrypted with; `undefined`: it is not. */
   readonly encryptionKeyId: number | undefined;
@@ -94,11 +92,11 @@ export interface WriteStats {
 }
 
 export interface CacheStats {
-  /** Values held, with their keys, within the cache's budget; the tables that find them come on top. */
+  /** Memory for cached values and their keys. The tables that find them come on top. */
   readonly bytes: number;
   /**
-   * Reads of keys that are there, served from memory and from disk. Those of older versions, through a
-   * snapshot, do not count.
+   * Reads of keys that are there, served from memory and from disk. Those of older versions,
+   * through a snapshot, do not count.
    */
   readonly hits: number;
   readonly misses: number;

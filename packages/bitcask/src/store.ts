@@ -34,7 +34,7 @@ export interface StoreParts extends LogParts {
 
 export class Store {
   readonly parts: StoreParts;
-  // Every call needs these parts, so they are one step nearer.
+  // Every call needs these parts, so they are fields of the store itself.
   readonly options: ResolvedOptions;
   readonly keydir: Keydir;
   readonly files: FileSet;
@@ -115,7 +115,7 @@ export class Store {
     };
   }
 
-  /** Settles, records the clean end, releases. @throws BitcaskError the poisoning error */
+  /** Completes all writes and releases everything. @throws BitcaskError the poisoning error */
   async close(): Promise<void> {
     this.#isClosing = true;
     this.#cache?.clear();
@@ -139,7 +139,7 @@ export class Store {
     this.health.assertSound();
   }
 
-  /** What has been written since the opening expires as long after its write as it was told to. */
+  /** Shifts the expiries written since the opening, so that each keeps its time to live. */
   #correctExpiries(byMs: number): void {
     const fromSequence = this.#firstSequence;
     const beforeSequence = this.parts.log.upcomingSequence;
@@ -151,31 +151,31 @@ export class Store {
       ...current,
       expiryCorrections: withCorrection(current.expiryCorrections, correction),
     }));
-    // Failing for want of space, it goes unnoted: these keys then keep to the wrong time after a restart.
+    // On a full disk the correction is lost: after a restart these keys expire by the wrong time.
     noted.catch(() => undefined);
   }
 
   #recordTime(): void {
-    // Failing for want of space, it is caught up with by the next change of the manifest.
+    // If this fails on a full disk, the next manifest records the time.
     this.parts.manifest.replace((current) => withTime(current, this.time)).catch(() => undefined);
   }
 
   async #endCleanly(): Promise<void> {
-    // The clean end records all that there is to say of time.
+    // The manifest of the clean end records the time.
     this.time.onWallSet = undefined;
     if (!this.health.isPoisoned) await this.parts.log.trim();
     const keepsImage = await this.parts.image.isStillUsable(this.parts);
     if (!keepsImage) await this.merger.hintActive();
     if (!this.health.isPoisoned) await this.#recordCleanEnd();
-    // What that has found the wall clock to be still counts; nothing may follow the image.
+    // Recording the time may have corrected expiries. No correction may follow the image.
     this.time.onClaimCorrected = undefined;
     await this.parts.manifest.settled();
     if (this.options.indexImage && !keepsImage) await this.#writeImage();
   }
 
   /**
-   * With the exact size of the active file on record, any later change of it is found. On a full disk the
-   * next opening reads as after a crash: nothing is lost by that.
+   * Records the exact size of the active file, so that any later change is detected. On a full disk
+   * the next opening recovers as after a crash instead, which loses nothing.
    */
   async #recordCleanEnd(): Promise<void> {
     const { manifest, log, time } = this.parts;

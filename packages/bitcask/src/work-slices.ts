@@ -4,7 +4,7 @@ import type { Clock } from "./ports.js";
 /** Two slices and a garbage collection can fall into one turn, which should stay below 20 ms. */
 const SLICE_MS = 3;
 
-/** Work that comes in small steps and would hold up the event loop if they followed each other. */
+/** Runs work that comes in small steps, and lets the event loop turn every few milliseconds. */
 export class WorkSlices {
   readonly #clock: Pick<Clock, "monotonicMs">;
   #turnedAtMs: number;
@@ -14,7 +14,7 @@ export class WorkSlices {
     this.#turnedAtMs = clock.monotonicMs();
   }
 
-  /** To be called after each step. @returns a promise when the event loop is due for a turn */
+  /** Call it after each step. @returns a promise when the event loop is due for a turn */
   pause(): Promise<void> | undefined {
     return this.#clock.monotonicMs() - this.#turnedAtMs < SLICE_MS ? undefined : this.#turn();
   }

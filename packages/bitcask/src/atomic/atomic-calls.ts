@@ -162,7 +162,7 @@ export abstract class AtomicCalls<V, K extends Key, W> {
   }
 }
 
-/** What the atomic calls of a store work with. */
+/** The state that the atomic calls of a store share. */
 interface Parts {
   readonly state: LatestState;
   readonly takes: Takes;

@@ -137,8 +137,7 @@ function asNotApplied(error: unknown): unknown {
   return new BitcaskError({ code, message, file, offset, key, cause, outcome: "not-applied" });
 }
 
-/** Keys as Latin-1 strings, one character per byte: they sort in byte order and can index a Map. */
-/** A key as a Latin-1 string, one character per byte: such strings sort in byte order and index a Map. */
+/** A key as a Latin-1 string: such strings sort in byte order and can index a Map. */
 export function toKeyText(key: Uint8Array): string {
   return asBuffer(key).toString("latin1");
 }
@@ -172,9 +171,9 @@ class QueuedWrites {
   readonly newest = new Map<string, QueuedWrite>();
   /** Changes whenever a key may have appeared: a put was indexed, or a cohort left the backlog. */
   generation = 0;
-  /** Told the sequence number of each indexed write that has become visible. */
+  /** Called with the sequence number of each indexed write that has become visible. */
   onApplied: ((write: QueuedWrite, sequence: number) => void) | undefined;
-  /** Told of every put that becomes visible. While it is set, all writes are indexed. */
+  /** Called for every put that becomes visible. While it is set, all writes are indexed. */
   onPut: ((keyText: string) => void) | undefined;
 
   constructor(backlog: WriteBacklog, unpacker: ValueUnpacker) {

@@ -12,7 +12,7 @@ export interface StoredEntry<V, K extends Key = string> {
   readonly ttlMs?: number;
 }
 
-/** One of many puts. */
+/** One entry of `putMany`. */
 export interface PutEntry<W> extends Pick<PutOptions, "ttlMs" | "expiresAtMs"> {
   readonly key: Key;
   readonly value: W;

@@ -1,4 +1,4 @@
-/** `increment`, `expire` and `persist`. Counters are decimal integers stored as text, as in a cluster. */
+/** `increment`, `expire` and `persist`. Counters are stored as decimal text, as in a cluster. */
 import { checkOptions, type OptionNames } from "@titan/platform";
 import { asBuffer, keyBytes, valueBytes } from "../bytes.js";
 import { checkDuration, toExpiry, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
@@ -11,7 +11,6 @@ const OPTIONS: OptionNames<IncrementOptions> = { ttlMs: true, initialTtlMs: true
 const LONGEST_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
 const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
 
-/** Counters are decimal integers stored as text, as in a Titan cluster. */
 export function increment(
   state: LatestState,
   givenKey: Key,

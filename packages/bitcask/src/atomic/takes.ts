@@ -25,14 +25,14 @@ const OPTIONS: OptionNames<TakeOptions> = {
   signal: true,
 };
 const MAX_LIMIT = 1000;
-/** Keys that seemed expired come back without a write when a wrong wall clock is corrected. */
+/** Resuming is limited, because correcting a wrong clock brings keys back without a write. */
 const MAX_RESUME_MS = 250;
-/** Takes of further ranges begin at the start of their range. */
+/** Most ranges whose position is remembered. Takes of further ranges begin at the start. */
 const MAX_RESUMED_RANGES = 1024;
 /** Fewer holds than this are not swept. */
 const MIN_SWEEP_SIZE = 1024;
 
-/** A walk that has left nothing to take behind it, until the first hold there ends. */
+/** A walk with nothing left to take behind it until `holdEndMs`, when the first hold there ends. */
 interface Progress {
   readonly walk: RangeWalk;
   /** Counts from the end of the first take, so that a long walk is not repeated at once. */
@@ -122,7 +122,7 @@ export class Takes {
 
 interface Hold {
   readonly key: Uint8Array;
-  /** By the monotonic clock. */
+  /** When the hold ends, by the monotonic clock. */
   readonly untilMs: number;
   /** The writes with which the take is answered. If they are refused, the hold never began. */
   readonly cohort: WriteCohort | undefined;
@@ -200,7 +200,7 @@ interface Waiter {
  */
 class WaitingTakes {
   readonly #state: LatestState;
-  /** By the name of the range. No line is empty. */
+  /** The waiting takes, by the name of their range. No line is empty. */
   readonly #lines = new Map<string, Set<Waiter>>();
   #isStopped = false;
 

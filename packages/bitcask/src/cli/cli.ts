@@ -20,7 +20,7 @@ import {
   UsageError,
 } from "./usage.js";
 
-/** @param argv without the program's name. Never rejects. */
+/** Never rejects. @param argv the arguments without the program's name */
 export async function runCli(argv: readonly string[], ports: CliPorts): Promise<ExitCode> {
   try {
     const line = parseCommandLine(argv);
@@ -37,7 +37,7 @@ export async function runCli(argv: readonly string[], ports: CliPorts): Promise<
   }
 }
 
-/** What to type, where the error speaks of an option of the library. */
+/** Names the flag to type instead of the library's option. */
 function withAdvice(error: unknown): unknown {
   if (!isBitcaskError(error) || error.code !== "BITCASK_NOT_FOUND") return error;
   const message = `there is no store in ${error.file}; --create makes one`;
@@ -62,7 +62,7 @@ const OUTPUT_CHARACTERS = 64 * 1024;
 
 type Command = (line: CommandLine, ports: CliPorts) => Promise<ExitCode>;
 
-/** Largest keys and values of any store: the command does not know what its owner allows. */
+/** The largest limits there are, since the command does not know those of the store's owner. */
 const LIMITS: BitcaskOptions = { maxKeyBytes: 131_071, maxValueBytes: 1024 * 1024 * 1024 };
 
 const COMMANDS: Readonly<Record<string, Command>> = {

@@ -1,4 +1,4 @@
-/** Results in words, for people. With `--json` none of this is used. */
+/** Formats results for people, or as JSON. */
 import { isBytes } from "@titan/platform";
 import type { Damage, LostRecord } from "../maintenance/damage.js";
 import type { RepairReport } from "../maintenance/repair.js";
@@ -6,7 +6,7 @@ import type { VerifyReport } from "../maintenance/verify.js";
 import type { BitcaskStats } from "../stats.js";
 import { toJsonBytes } from "./ndjson.js";
 
-/** Damages and keys told to people; `--json` has them all. */
+/** Most damages that are printed; `--json` lists all. */
 const MAX_LISTED = 20;
 
 export function describeStats(stats: BitcaskStats): string {

@@ -1,6 +1,6 @@
 /**
- * Encryption keys for the command: from files and the environment, never from the command line, which
- * other users of the machine can read. Messages never show a key.
+ * Encryption keys for the command: from files and the environment, never from the command line,
+ * which other users of the machine can read. Messages never show a key.
  */
 import { reasonOf } from "@titan/platform";
 import { ENCRYPTION_KEY_BYTES, type EncryptionOptions } from "../encryption/key-ring.js";
@@ -11,7 +11,7 @@ import { UsageError } from "./usage.js";
 export const KEYS_VARIABLE = "BITCASK_KEYS";
 
 /**
- * The keys at hand; the last one named is written with.
+ * Reads all keys that were given. New files are written with the last one.
  * @param keyFiles `[ID=]PATH`, in the order of the command line
  * @returns `undefined` when there are none
  * @throws UsageError
@@ -39,7 +39,7 @@ export async function readKeys(
   return keyId === 0 ? undefined : { keyId, key: (id) => keys.get(id) };
 }
 
-/** Takes an id off the front; 1 when there is none. A `=` at the end of base64 is no id. */
+/** Splits `[ID=]REST`; the id defaults to 1. A `=` at the end of base64 does not mark an id. */
 function withId(entry: string, where: string): { readonly id: number; readonly rest: string } {
   const match = /^(\d{1,10})=(?=[^=])/.exec(entry);
   if (match === null) return { id: 1, rest: entry };
@@ -64,7 +64,7 @@ async function readKeyFile(path: string, ports: CliPorts): Promise<Buffer> {
   return Buffer.concat(chunks);
 }
 
-/** 32 bytes as they are, in hexadecimal, or in base64. @throws UsageError */
+/** Decodes a key given as 32 raw bytes, in hexadecimal, or in base64. @throws UsageError */
 function decoded(bytes: Buffer, where: string): Buffer {
   if (bytes.length === ENCRYPTION_KEY_BYTES) return bytes;
   const text = bytes.toString("latin1").trim();

@@ -1,4 +1,4 @@
-/** `bitcask load`: lines to entries, some at a time, each batch atomic. */
+/** `bitcask load`: stores lines of JSON as entries, in atomic batches. */
 import { reasonOf } from "@titan/platform";
 import type { Bitcask } from "../bitcask.js";
 import type { BatchOperation } from "../options.js";
@@ -12,7 +12,7 @@ export interface LoadResult {
   readonly batches: number;
 }
 
-/** Carries what was loaded before the line that could not be. */
+/** Its message says which line failed, and which lines were loaded before it. */
 export class LoadError extends Error {
   override readonly name: string = "LoadError";
 }
@@ -59,7 +59,7 @@ export async function load(
     return result;
   } catch (error) {
     if (error instanceof LoadError) throw error;
-    // A line that cannot even be cut out is the one after the last.
+    // `linesOf` failed before it yielded the line, so the line has not been counted.
     if (error instanceof LineError) throw refusal(`line ${line + 1}`, error);
     const where = line === 0 ? "the input" : `lines ${firstLine}-${line}`;
     throw refusal(where, error);

@@ -1,10 +1,10 @@
-/** The process around the command. */
+/** The entry point of the `bitcask` command: connects it to the process. */
 import { createReadStream } from "node:fs";
 import { runCli } from "./cli.js";
 import { writeNewFile } from "./new-file.js";
 import { OutputClosed } from "./ports.js";
 
-// A failed write says so itself; and when standard error is gone there is nobody to tell.
+// A failed write reports through its callback, and a broken standard error cannot be reported.
 process.stdout.on("error", () => undefined);
 process.stderr.on("error", () => undefined);
 
@@ -23,7 +23,7 @@ function isClosed({ code }: NodeJS.ErrnoException): boolean {
   return code === "EPIPE" || code === "ERR_STREAM_DESTROYED" || code === "ECONNRESET";
 }
 
-/** Opened when it is first read: a file that is not there fails that read and nothing else. */
+/** Opens the file at the first read, so that a missing file fails only that read. */
 async function* openInput(path: string): AsyncGenerator<Uint8Array, void, undefined> {
   yield* createReadStream(path) as AsyncIterable<Buffer>;
 }
@@ -37,5 +37,5 @@ const ports = {
   environment: process.env,
 };
 
-// An open standard input would keep the process.
+// An open standard input would keep the process alive.
 void runCli(process.argv.slice(2), ports).then((code) => process.exit(code));

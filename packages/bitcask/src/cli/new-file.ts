@@ -1,10 +1,10 @@
-/** A file that appears whole: written under another name, synced, then given its own. */
+/** Writes a file under a temporary name, syncs it, and only then gives it its name. */
 import { type FileHandle, link, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
 import { isUnableToLink } from "../system/file-system-limits.js";
 import { NodeFileSystem } from "../system/node-file-system.js";
 
-/** For its owner's eyes. @throws Error when there is such a file; it stays as it was */
+/** Only the owner can read the file. @throws Error when the file exists; it stays as it was */
 export async function writeNewFile(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   const aside = `${path}.${process.pid}.partial`;
   const file = await create(aside);
@@ -35,7 +35,7 @@ async function nameAnew(aside: string, path: string): Promise<void> {
     await link(aside, path);
   } catch (error) {
     if (!isUnableToLink(error)) throw error;
-    // Without links the name is taken by an empty file first: a rename would replace another's.
+    // Without hard links an empty file claims the name first, since a rename would replace a file.
     await (await create(path)).close();
     await rename(aside, path);
   }

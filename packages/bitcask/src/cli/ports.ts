@@ -1,7 +1,7 @@
 /** What the command asks of the process around it. */
 import type { OptionalPorts } from "../options.js";
 
-/** The one who reads our output has gone: nothing is left to do, and nothing is wrong. */
+/** The reader of the output has gone. The command ends without an error. */
 export class OutputClosed extends Error {
   override readonly name: string = "OutputClosed";
 }
@@ -14,8 +14,8 @@ export interface CliPorts {
   readonly openInput: (path: string) => AsyncIterable<Uint8Array>;
   /** Writes all of `chunks` to a new file, synced; nothing has its name before it is complete. */
   readonly writeFile: (path: string, chunks: AsyncIterable<Uint8Array>) => Promise<void>;
-  /** Variables of the process. */
+  /** The environment variables of the process. */
   readonly environment: Readonly<Record<string, string | undefined>>;
-  /** For tests. @default the real ones */
+  /** The store's ports, which tests replace. @default the real ones */
   readonly store?: OptionalPorts | undefined;
 }

@@ -1,4 +1,4 @@
-/** The command line: what there is, and what is wrong with what was typed. */
+/** The help text, the parser of the command line, and the exit codes. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { reasonOf } from "@titan/platform";
 
@@ -60,10 +60,10 @@ const OPTIONS = {
   "key-file": { type: "string", multiple: true },
 } as const satisfies ParseArgsConfig["options"];
 
-/** Taken by every command. */
+/** The options that every command takes. */
 const COMMON = ["json", "help", "key-file"];
 
-/** Command to: fewest and most arguments, options beside the common ones. */
+/** For each command: its fewest and most arguments, and its own options. */
 const COMMANDS: Readonly<Record<string, readonly [number, number, readonly string[]]>> = {
   stat: [1, 1, []],
   verify: [1, 1, []],
@@ -127,11 +127,11 @@ function count(option: string, text: string, lowest: number, highest: number): n
   throw new UsageError(`--${option} must be a whole number of at least ${lowest}: ${text}`);
 }
 
-/** What the command ends with. The numbers are API: scripts test them. */
+/** The exit codes. The numbers are API: scripts test them. */
 export const EXIT = Object.freeze({
   /** Done. Also when the reader of the output went away early, as in `bitcask dump … | head -1`. */
   ok: 0,
-  /** It could not be done; the message says why, and what was done before. */
+  /** The command failed; the message says why, and what it had done by then. */
   failed: 1,
   /** The command line is wrong; nothing was done. */
   usage: 2,

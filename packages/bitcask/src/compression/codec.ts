@@ -15,7 +15,7 @@ export interface Codec {
   /** Kept with each compressed value, 1 to 255. 1 to 63 are this package's; choose from 64 on, and
    *  never give an id a second meaning. */
   readonly id: number;
-  /** For messages. */
+  /** Names the codec in error messages. */
   readonly name: string;
   /** A smaller form of `value`, which must not change. One that is not smaller is not used. */
   compress(value: Uint8Array): Uint8Array;
@@ -60,7 +60,7 @@ export function brotliCodec(quality = 4): Codec {
   });
 }
 
-/** One chunk of output of the exact size: it is the value's memory, and there is no other. */
+/** Makes zlib write one chunk of the exact size, which becomes the value without a copy. */
 function boundedBy(size: number): { chunkSize: number; maxOutputLength: number } {
   return { chunkSize: Math.max(size, MIN_CHUNK_BYTES), maxOutputLength: size };
 }

@@ -6,8 +6,8 @@
  *  1  u32  size of the value
  *  5  .    compressed bytes
  * ```
- * Values are compressed first and encrypted after: ciphertext cannot be compressed. The stored size of an
- * encrypted value tells how well it compressed; who cannot accept that leaves compression off.
+ * Values are compressed first and encrypted after: ciphertext cannot be compressed. The stored size
+ * of an encrypted value tells how well it compressed; leave compression off if that leak matters.
  */
 import { asBuffer } from "../bytes.js";
 import { BitcaskError } from "../errors.js";
@@ -47,7 +47,7 @@ export class ValuePacker {
     this.#keptShare = 1 - minGain;
   }
 
-  /** What is to be stored in the place of `value`; `undefined`: the value itself. */
+  /** The bytes to store instead of `value`, or `undefined` if compressing does not pay. */
   pack(value: Uint8Array): Uint8Array | undefined {
     const size = value.length;
     if (size < this.#minBytes) return undefined;
@@ -66,7 +66,7 @@ export class ValuePacker {
 export class ValueUnpacker {
   readonly #codecs = new Map<number, Codec>();
 
-  /** @param own beside the built-in ones */
+  /** @param own the user's codecs, in addition to the built-in ones */
   constructor(own: readonly Codec[]) {
     for (const codec of [deflateCodec(), brotliCodec(), ...own]) this.#codecs.set(codec.id, codec);
   }
@@ -95,7 +95,7 @@ export class ValueUnpacker {
       const value = codec.decompress(bytes.subarray(COMPRESSED_PREFIX_BYTES), size);
       if (value.length === size) return value;
     } catch {
-      // Told below.
+      // Reported below, like a result of the wrong size.
     }
     return `its value cannot be decompressed (${codec.name})`;
   }

@@ -1,20 +1,21 @@
 /**
  * AES-256-GCM over the records of one data file (NIST SP 800-38D), under a key of that file's own.
  *
- * **File key.** HKDF-SHA-256 (RFC 5869) of the user's key, with the store's id as salt and purpose, key id,
- * file id and the file's random salt as info. The same derivation gives eight bytes that the file's
- * header keeps, so that a wrong key is told from damage.
+ * **File key.** HKDF-SHA-256 (RFC 5869) of the user's key, with the store's id as salt and purpose,
+ * key id, file id and the file's random salt as info. The same derivation gives eight bytes that
+ * the file's header keeps, so that a wrong key can be told from damage.
  *
- * **Nonces**, 12 bytes in each record, are never used twice under one file key, by construction: eight
- * bytes are drawn at random when a process first writes to the file, four count the records that it
- * encrypts from then on. The count never steps back, also when an append is refused and its place is
- * written again. After a crash, whatever was torn off and is written again at the same offset with the
- * same sequence number, it comes from another process, whose eight bytes are others: two of n such
- * processes meet with a probability below n² / 2^65. A file that never got into a manifest may leave its
+ * **Nonces**, 12 bytes in each record, are never used twice under one file key, by construction:
+ * eight bytes are drawn at random when a process first writes to the file, four count the records
+ * that it encrypts from then on. The count never steps back, also when an append is refused and its
+ * place is written again. After a crash, a torn record may be written again at the same offset with
+ * the same sequence number, but by another process with other random bytes: two of n such processes
+ * collide with a probability below n² / 2^65. A file that never got into a manifest may leave its
  * id to another one; that has another salt, and thereby another key.
  *
- * **Bound to each ciphertext** (as additional data): flags, sizes, sequence number, unsynced distance
- * and expiry. A record moved to another file, or given another expiry, is not authentic any more.
+ * **Bound to each ciphertext** (as additional data): flags, sizes, sequence number, unsynced
+ * distance and expiry. A record moved to another file, or given another expiry, is not authentic
+ * any more.
  */
 import {
   createCipheriv,
@@ -38,7 +39,7 @@ export const GCM = { authTagLength: TAG_BYTES };
 const KEY_BYTES = 32;
 const SALT_BYTES = 16;
 export const KEY_CHECK_BYTES = 8;
-/** Where the part of a record begins that is bound to its ciphertext: behind the CRC. */
+/** The authenticated part of a record's header begins at this offset, behind the CRC. */
 const BOUND_FROM = 4;
 
 /** The data file that a key is derived for. */
@@ -52,7 +53,7 @@ export interface CipherIdentity {
 
 export class FileCipher {
   readonly keyId: number;
-  /** What the file's header says of the key. */
+  /** Stored in the file's header, to recognise a wrong key. */
   readonly keyCheck: Buffer;
   readonly #key: KeyObject;
   readonly #sidecar: Buffer;
@@ -71,7 +72,7 @@ export class FileCipher {
     this.#random = random;
   }
 
-  /** The key of a file that speaks of this one, such as its hint; see `sealed-file.ts`. */
+  /** Derives the key of a file that describes this one, such as its hint; see `sealed-file.ts`. */
   sidecarKey(salt: Uint8Array): KeyObject {
     const secret = hkdfSync("sha256", this.#sidecar, salt, "titan-bitcask 1 sealed", KEY_BYTES);
     return createSecretKey(Buffer.from(secret));
@@ -87,8 +88,8 @@ export class FileCipher {
   }
 
   /**
-   * Encrypts the record in `[at, end)`, whose header is complete, in place. Its nonce and its tag are
-   * written where they belong; the CRC comes after.
+   * Encrypts the record in `[at, end)`, whose header is complete, in place. Its nonce and its tag
+   * are written where they belong; the CRC comes after.
    */
   seal(buffer: Buffer, at: number, end: number, flags: number): void {
     const nonceStart = at + nonceOffset(flags);
@@ -103,7 +104,7 @@ export class FileCipher {
   }
 
   /**
-   * Key and value of the record at `at`, one behind the other.
+   * Decrypts the key and value of the record at `at` into one buffer.
    * @returns `undefined` when the record is not what was encrypted under this key
    */
   open(buffer: Buffer, at: number, header: Readonly<RecordHeader>): Buffer | undefined {
@@ -128,7 +129,7 @@ export class FileCipher {
   }
 }
 
-/** @param bound the additional data @returns `undefined` when the ciphertext is not authentic */
+/** Decrypts with `bound` as additional data. @returns `undefined` if it is not authentic */
 export function decrypt(
   key: KeyObject,
   nonce: Buffer,

@@ -7,7 +7,6 @@ import type { Random } from "../ports.js";
 import { type CipherIdentity, FileCipher } from "./file-cipher.js";
 import { WHOLE_STORE } from "./sealed-file.js";
 
-/** Bytes of a key. */
 export const ENCRYPTION_KEY_BYTES = 32;
 
 /** Gives the key of an id; `undefined` when there is none. */
@@ -16,10 +15,12 @@ export type EncryptionKeySource = (
 ) => Uint8Array | undefined | Promise<Uint8Array | undefined>;
 
 export interface EncryptionOptions {
-  /** Names the key that new files are written with: 1 to 2^32 - 1. Every file says which it needs. */
+  /** The id of the key for new files, 1 to 2^32 - 1. Every file names the key that it needs. */
   readonly keyId: number;
-  /** The key of `keyId`, 32 random bytes; or a function that is asked once per opening for the key of
-   *  each id that a file names, so that keys can be changed. */
+  /**
+   * The key of `keyId`, 32 random bytes; or a function that is asked once per opening for the key
+   * of each id that a file names, so that keys can be changed.
+   */
   readonly key: Uint8Array | EncryptionKeySource;
 }
 
@@ -77,7 +78,7 @@ export class KeyRing {
     return master && new FileCipher(master, { ...identity, keyId }, this.#random);
   }
 
-  /** The cipher for files that speak of the whole store, such as the image of its index. */
+  /** The cipher for files that describe the whole store, such as the image of its index. */
   cipherOfStore(storeId: string): FileCipher | undefined {
     return this.cipherOfNew({ ...WHOLE_STORE, storeId });
   }

@@ -1,6 +1,6 @@
 /**
- * Encrypted files that belong to a data file, such as its hint, or to the store as a whole (data file 0),
- * such as the image of its index. Little-endian.
+ * Encrypted files that belong to a data file, such as its hint, or to the store as a whole (data
+ * file 0), such as the image of its index. Little-endian.
  *
  * ```
  * header, 64 bytes                             segment
@@ -31,7 +31,7 @@ const MAGIC = Buffer.from("TITANBKS", "latin1");
 /** The part of {@link FileHandle} that reading needs. */
 export type ReadableFile = Pick<FileHandle, "read" | "readSync" | "size" | "close">;
 
-/** The data file that the contents speak of. */
+/** The data file that the contents describe. */
 export interface SealedAbout {
   readonly fileId: number;
   readonly salt: number;
@@ -46,7 +46,7 @@ interface SealedHeader extends SealedAbout {
   readonly contentBytes: number;
 }
 
-/** Writes the contents, encrypted. @param contents in pieces of any size, together `contentBytes` */
+/** Writes `contents`, whose pieces have `contentBytes` in all, encrypted. */
 export async function writeSealed(
   handle: FileHandle,
   cipher: FileCipher,
@@ -80,9 +80,9 @@ export async function writeSealed(
 }
 
 /**
- * The contents of a file that may be sealed, to be read as any other. Reads end where the bytes are not
+ * Opens a file that may be encrypted for plain reading. Reads end where the bytes are not
  * authentic, as if the file ended there.
- * @param cipher of the data file; `undefined`: that is not encrypted, so this must not be
+ * @param cipher the data file's; without one, this file must not be encrypted either
  * @returns the handle itself, or one that decrypts; a string saying why neither is possible
  */
 export async function openContents(

@@ -1,4 +1,4 @@
-/** One data file as the running store knows it: where it is, how much of it is durable, what lives in it. */
+/** The in-memory state of one data file: its size, how much is durable, and how much is live. */
 
 import type { FileCipher } from "../encryption/file-cipher.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
@@ -22,16 +22,13 @@ export class DataFile {
   readonly path: string;
   readonly salt: number;
   readonly isMerged: boolean;
-  /** Of an encrypted file. */
+  /** `undefined` unless the file is encrypted. */
   readonly cipher: FileCipher | undefined;
   /** Bytes written, header included; the next record begins here. */
   size: number;
   /** Bytes known to be on stable storage. Invariant: durableSize <= size. */
   durableSize: number = DATA_HEADER_BYTES;
-  /**
-   * Where the zeros end that were written ahead of the records, at most; no more than `size` when there
-   * are none. The file on disk is as large as the larger of the two, or smaller.
-   */
+  /** Upper bound of where the preallocated zeros end; at most `size` if there are none. */
   reservedSize = 0;
   /** Bytes of records that the keydir points to. Invariant: 0 <= liveBytes <= size - header. */
   liveBytes = 0;
@@ -41,7 +38,7 @@ export class DataFile {
   hintedBytes = DATA_HEADER_BYTES;
   /** Lowest sequence number in the file; Infinity while it holds no record. */
   minSequence = Number.POSITIVE_INFINITY;
-  /** A merge found damage in it: it stays as it is, for whoever reads the damaged record to be told. */
+  /** A merge found damage in the file. It is left alone, so that reads can report the damage. */
   isUnmergeable = false;
   /** Sealed files never change again. */
   isSealed = false;

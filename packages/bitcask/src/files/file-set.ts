@@ -1,8 +1,8 @@
 /**
  * The data files of a store and their descriptors. At most `maxOpenFiles` descriptors are open; the
  * least recently used one without a read under way is closed to make room. A file that a merge has
- * replaced is unlinked once no reader pins it, unless the set is closed by then: its directory may be
- * another's, and the next opening removes such files.
+ * replaced is unlinked once no reader pins it, unless the set is closed by then: another process
+ * may own the directory, and the next opening removes such files.
  */
 
 import { posixCode } from "@titan/platform";
@@ -32,7 +32,7 @@ export class FileSet {
   readonly #others: { close(): Promise<void> }[] = [];
   // Invariant: once true, no descriptor is open and no file is opened or unlinked any more.
   #isClosed = false;
-  /** Told when a retired file may be unlinked. */
+  /** Called when a retired file may be unlinked. */
   onUnpinned: ((file: DataFile) => void) | undefined;
 
   constructor(fileSystem: FileSystem, maxOpenFiles: number) {
@@ -42,12 +42,12 @@ export class FileSet {
 
   add(file: DataFile): void {
     this.#files.set(file.id, file);
-    // A merge's file: records that views see move there, and must stay there as long.
+    // A sealed file is a merge's output. Records that open views see move there, so they pin it.
     if (file.isSealed) for (const view of this.#views) view.take(file);
     if (file.handle !== undefined) this.#openCount += 1;
   }
 
-  /** The file; it must be there, or have been retired while pinned. */
+  /** The file with this id, which must be in use. */
   get(fileId: number): DataFile {
     const file = this.#files.get(fileId);
     if (file === undefined) throw new Error(`assertion: no data file ${fileId}`);
@@ -63,14 +63,13 @@ export class FileSet {
     return [...this.#files.values()].sort((a, b) => a.id - b.id);
   }
 
-  /** Bytes of all files in use. */
   get totalBytes(): number {
     let bytes = 0;
     for (const { size } of this.#files.values()) bytes += size;
     return bytes;
   }
 
-  /** What the files hold together, and what sealed ones hold that nothing points to. */
+  /** The live bytes of all files, and the dead bytes of the sealed ones. */
   totals(): { readonly liveBytes: number; readonly sealedDeadBytes: number } {
     let liveBytes = 0;
     let sealedDeadBytes = 0;
@@ -123,7 +122,7 @@ export class FileSet {
     if (this.#readCount === 0) this.#onReadsDone?.();
   }
 
-  /** Reads of a pinned file with any time between them: closing the store waits for none but each one. */
+  /** A reader of a pinned file. Closing the store waits only for a read that is under way. */
   readerOf(file: DataFile): Pick<FileHandle, "read"> {
     return {
       read: async (into, position) => {
@@ -159,7 +158,7 @@ export class FileSet {
     if (file.pinCount === 0 && this.#retired.has(file)) this.onUnpinned?.(file);
   }
 
-  /** Keeps every file on disk that holds a record of now, wherever merges move it. */
+  /** Pins all files, and those that later merges move their records to. */
   openView(): FileView {
     const view = new FileView(this, this.#views);
     for (const file of this.#files.values()) view.take(file);
@@ -174,7 +173,7 @@ export class FileSet {
     return file.pinCount === 0;
   }
 
-  /** Closes and removes a retired file and forgets it. A failure leaves an orphan for the next open. */
+  /** Closes and removes a retired file. After a failure, the next opening removes it. */
   async unlinkRetired(file: DataFile, extraPaths: readonly string[]): Promise<void> {
     if (this.#isClosed) throw new Error("assertion: unlink in a closed set of files");
     this.#retired.delete(file);
@@ -195,12 +194,12 @@ export class FileSet {
     for (const other of this.#others) await other.close().catch(() => undefined);
   }
 
-  /** Has something else that is open closed with the files, unless it has been by then. */
+  /** Closes `other` together with the data files. */
   closeWithFiles(other: { close(): Promise<void> }): void {
     this.#others.push(other);
   }
 
-  /** When the process has no descriptor left, one of our own is given up for it. */
+  /** If the process has no descriptor left, the least recently used one is closed for this file. */
   #openOrEvict(path: string): FileHandle {
     try {
       return this.#fileSystem.openSync(path, "read");
@@ -229,7 +228,7 @@ export class FileSet {
   }
 }
 
-/** The files that a frozen view of the keydir points into; they are not unlinked before its release. */
+/** Pins the files that a snapshot of the keydir points into, until it is released. */
 export class FileView {
   readonly #set: FileSet;
   readonly #openViews: Set<FileView>;

@@ -12,13 +12,13 @@ import { withProgress, withTime } from "./manifest-store.js";
 
 export interface FrozenFile {
   readonly file: DataFile;
-  /** Bytes that count; a file that takes writes goes on growing behind them. */
+  /** The size when it was frozen; the active file goes on growing behind it. */
   readonly bytes: number;
   readonly isSealed: boolean;
 }
 
 export interface FrozenFiles {
-  /** What the manifest of an exact copy says. */
+  /** The manifest of an exact copy. */
   readonly manifest: Manifest;
   readonly files: readonly FrozenFile[];
   /** Lets merges remove the files. Idempotent. */
@@ -33,17 +33,17 @@ export function freezeFiles(store: Store, maxTailBytes: number): Promise<FrozenF
   const { files, manifest, log, time } = store.parts;
   if (store.isReadOnly) {
     const { current } = manifest;
-    // A manifest without a record of time stays so: the copy then corrects expiries as this store did.
+    // Without a record of time, the copy corrects its expiries as this store did.
     const known = current.time === undefined ? current : withTime(current, time);
     const nextSequence = log.upcomingSequence;
     return Promise.resolve(freeze(files, files.list(), { ...known, nextSequence }));
   }
   return store.queue.exclusively(async () => {
     if (log.file.size - DATA_HEADER_BYTES > maxTailBytes) await log.rotate();
-    // If the wall clock was set, this is when it is noticed; what follows from it is then on record.
+    // Reading the time notices a wall clock that was set, which may queue a new manifest.
     time.now();
     await manifest.settled();
-    // A merge's file is listed some microtasks before it is in use.
+    // The manifest lists a merge's output some microtasks before the file set has it.
     const isInUse = () => manifest.current.files.every(({ id }) => files.has(id));
     while (!isInUse()) await turnOfEventLoop();
     const listed = manifest.current.files.map(({ id }) => files.get(id));
@@ -51,10 +51,9 @@ export function freezeFiles(store: Store, maxTailBytes: number): Promise<FrozenF
   });
 }
 
-/** Of copies that their owners have left half-way and forgotten. */
+/** Releases the files of backups that were abandoned without `return()`. */
 const forgotten = new FinalizationRegistry<() => void>((release) => release());
 
-/** Pins `listed` as they are now. */
 function freeze(set: FileSet, listed: readonly DataFile[], manifest: Manifest): FrozenFiles {
   for (const file of listed) set.pin(file);
   let isReleased = false;

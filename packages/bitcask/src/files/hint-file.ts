@@ -26,7 +26,7 @@ import type { WorkSlices } from "../work-slices.js";
 import { type DataFile, hintFileName } from "./data-file.js";
 
 const CHUNK_BYTES = 256 * 1024;
-/** A larger one is not read: it would take more memory than scanning the data file. */
+/** A larger hint is not read: it would take more memory than scanning the data file. */
 const MAX_HINT_BYTES = 2 ** 31 - 1;
 
 /** Collects entries, then writes them. Holds them in memory: some 40 bytes beside each key. */
@@ -56,7 +56,7 @@ export class HintBuilder {
     yield this.#chunk.subarray(0, this.#chunkBytes);
   }
 
-  /** Writes and syncs the hint of `file` under `path` + ".tmp", then renames it. A failure leaves the former. */
+  /** Writes and syncs a ".tmp" file, then renames it. After a failure the caller removes it. */
   async save(fileSystem: FileSystem, path: string, file: DataFile, storeId: string): Promise<void> {
     const handle = await fileSystem.open(`${path}.tmp`, "create-exclusive");
     try {
@@ -78,7 +78,7 @@ export class HintBuilder {
       if (chunk.length === 0) continue;
       const block = packer.pack(chunk);
       entriesCrc = crc32(block, entriesCrc);
-      // Bit by bit, with turns of the event loop between: all at once it would be held up for long.
+      // Each block is written by itself, so that the event loop turns between two of them.
       if (cipher === undefined) await handle.write(block, HINT_HEADER_BYTES + packed);
       else blocks.push(block);
       packed += block.length;
@@ -107,7 +107,7 @@ export interface LoadedHint {
 }
 
 /**
- * Reads a hint file and checks that it speaks of that data file.
+ * Reads a hint file and checks that it describes `file`.
  * @returns the hint; a string saying why it is of no use; `undefined` when there is none
  */
 export async function readHintFile(
@@ -140,7 +140,7 @@ function* crcOf(bytes: Buffer): Generator<void, number> {
   return crc;
 }
 
-/** A block a step. @returns `undefined` when one makes no sense */
+/** Unpacks one block per step. @returns `undefined` when a block is malformed */
 function* unpackAll(blocks: Buffer): Generator<void, Buffer[] | undefined> {
   const chunks: Buffer[] = [];
   let at = 0;
@@ -158,7 +158,7 @@ function* unpackAll(blocks: Buffer): Generator<void, Buffer[] | undefined> {
   return chunks;
 }
 
-/** @returns the hint in the clear; a string saying why it is of no use; `undefined`: there is none */
+/** @returns the decrypted hint, why it is of no use, or `undefined` if there is none */
 async function readContents(
   fileSystem: FileSystem,
   path: string,
@@ -187,8 +187,8 @@ async function readContents(
 }
 
 /**
- * Writes the hint of a file that takes no more writes, by reading the file back. A damaged file gets
- * none, so that opening reports the damage. A failure only makes the next opening slower.
+ * Writes the hint of a file that takes no more writes, by reading the file back. A damaged file
+ * gets none, so that opening reports the damage. A failure only makes the next opening slower.
  */
 export async function writeHintOf(
   { options: { fileSystem }, directory, files, manifest }: StoreParts,

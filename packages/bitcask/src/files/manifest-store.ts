@@ -22,14 +22,14 @@ export class ManifestStore {
   readonly #fileSystem: FileSystem;
   readonly #directory: string;
   readonly #health: Health;
-  /** For a manifest on a full disk, and for all else that its owner needs there. */
+  /** Space that is given up on a full disk for manifests, deletions and merges. */
   readonly spare: SpareSpace;
   #manifest: Manifest;
   /** Obsolete files that were unlinked since the last sync of the directory. */
   readonly #unlinked = new Set<number>();
   /** Unlinked files whose names are gone for good. */
   readonly #forgettable = new Set<number>();
-  /** False where a directory cannot be synced: names are as durable as the file system makes them. */
+  /** False if the file system cannot sync a directory. */
   hasDurableNames = true;
   /** Settles when the replacement under way does; never rejects. */
   #last: Promise<unknown> = Promise.resolve();
@@ -42,14 +42,13 @@ export class ManifestStore {
     this.#manifest = manifest;
   }
 
-  /** What is on disk. */
   get current(): Manifest {
     return this.#manifest;
   }
 
   /**
-   * Notes that an obsolete file was unlinked. Its name may come back in a crash until the directory has
-   * been synced, so the manifest goes on calling it obsolete until after that.
+   * Notes that an obsolete file was unlinked. Its name may come back in a crash until the directory
+   * has been synced, so the manifest goes on calling it obsolete until after that.
    */
   noteUnlinked(fileId: number): void {
     this.#unlinked.add(fileId);
@@ -73,7 +72,7 @@ export class ManifestStore {
   }
 
   /**
-   * Makes the manifest durable as it lies there, without taking space: its bytes are written over themselves.
+   * Makes the manifest on disk durable without taking space, by writing its bytes over themselves.
    * @throws BitcaskError as {@link ManifestStore.replace}
    */
   async renew(): Promise<void> {
@@ -123,7 +122,7 @@ export class ManifestStore {
     }
   }
 
-  /** A directory that could not be opened has not been synced in vain: that may be tried again. */
+  /** Retries only if the directory could not be opened, because then no sync has failed. */
   async #syncNames(): Promise<void> {
     for (let attempt = 1; ; attempt++) {
       try {
@@ -161,7 +160,7 @@ export class ManifestStore {
       await handle.close().catch(() => undefined);
       if (!isOutOfSpace(error))
         throw this.#health.poisonByIo("BITCASK_SYNC_FAILED", "sync", path, error);
-      // A network share may say so as late as here. Nobody needs the bytes in doubt.
+      // A network share may report a full disk only here. The temporary file is simply dropped.
       await this.#fileSystem.unlink(path).catch(() => undefined);
       throw writeFailure(error, "write", path, "not-applied");
     }
@@ -189,7 +188,7 @@ export function withProgress(manifest: Manifest, time: StoreTime, log: ActiveLog
   return { ...withTime(manifest, time), nextFileId, nextSequence: log.upcomingSequence };
 }
 
-/** `manifest` with all that the next opening has to know of time. */
+/** `manifest` with the store's current time and time floor. */
 export function withTime(manifest: Manifest, time: StoreTime): Manifest {
   const timeFloorMs = Math.max(time.floor, manifest.timeFloorMs);
   return { ...manifest, timeFloorMs, time: time.record() };

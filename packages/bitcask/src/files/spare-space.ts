@@ -1,10 +1,10 @@
 /**
- * Space kept on disk for what makes room there, or lets the owner in: deletions, merges, manifests, locks.
- * It is a file of bytes that mean nothing, beside those of the store. On a full disk it is given up piece
- * by piece, since others may take what is freed, and made again as soon as there is room.
+ * The spare file keeps space on the disk for what a full store must still do: lock, write a
+ * manifest, delete and merge. On a full disk it is given up piece by piece, since other programs
+ * may take what is freed, and it is refilled as soon as there is room.
  *
- * Deletions take room and only a merge gives it back. So they leave what a merge needs, and data files
- * are kept so small that this is a part of what is kept.
+ * Deletions take room and only a merge gives it back. So deletions leave what a merge needs, and
+ * data files are kept small enough to be merged within the spare space.
  */
 
 import { BitcaskError, isBitcaskError } from "../errors.js";
@@ -15,26 +15,26 @@ import type { LogParts } from "../write/active-log.js";
 
 export const SPARE_NAME = "spare";
 
-/** Part of the store's bytes that is kept, up to a bound. */
+/** The spare space is this share of the store's bytes, up to MOST_BYTES. */
 const SHARE = 1 / 16;
 const MOST_BYTES = 2 * 1024 * 1024;
-/** Once the disk has room for fewer data files than that, the bound is half as many of them. */
+/** If the disk has room for fewer data files, the spare space may grow to half as many. */
 const FEW_FILES = 4;
-/** Part of what is kept that a data file takes when the store has filled its disk; more, if hints are large. */
+/** The share of the spare space that one data file may take when the store has filled its disk. */
 const FILE_SHARE = 1 / 3;
 const LEAST_FILE_BYTES = 64 * 1024;
-/** Part of what is kept that may be held back from deletions. */
+/** The share of the spare space that may be held back from deletions. */
 const MERGE_SHARE = 3 / 4;
-/** For the lock, the head of a new file and a manifest. */
+/** Enough for the lock, the header of a new file and a manifest. */
 const BOOKKEEPING_BYTES = 24 * 1024;
-/** Less than a block would keep nothing. */
+/** A spare file smaller than one block would free nothing. */
 const LEAST_BYTES = 4096;
-/** What is given up first; then twice as much each time. Two blocks are enough for a manifest. */
+/** The first piece that is given up, enough for a manifest. Each further one is twice as large. */
 const FIRST_PIECE_BYTES = 8 * 1024;
 const CHUNK_BYTES = 256 * 1024;
 /** However full the disk is, a data file may grow to this size. */
 const LEAST_CROWDED_BYTES = 512 * 1024;
-/** On a disk with plenty of room, the steps between two checks of free space double up to this size. */
+/** With plenty of room, the steps between two checks of free space double up to this size. */
 const ROOMY_STEP_BYTES = 16 * 1024 * 1024;
 
 /** Size of the data files that can still be merged when a store has taken all of `diskBytes`. */
@@ -46,15 +46,15 @@ export class SpareSpace {
   readonly #fileSystem: FileSystem;
   readonly #path: string;
   readonly #imagePath: string;
-  /** Bytes that the next merge on a full disk needs, whatever the store's size: writes must not take them. */
+  /** Bytes that the next merge on a full disk needs. They are kept whatever the store's size. */
   needed = 0;
-  /** Whether less is kept than should be, for want of room. */
+  /** Whether the spare file is smaller than it should be, for lack of room. */
   isShort = false;
-  /** What a store of this size keeps when there is room. */
+  /** The size of the spare file when there is room. */
   #share = 0;
-  /** Bound of the share. It does not fall while the disk is nearly full: what was lent is taken back. */
+  /** The upper bound of `#share`. It does not fall while the disk is nearly full. */
   #most = MOST_BYTES;
-  /** One change at a time; never rejects. */
+  /** The latest change of the file; changes run one at a time. Never rejects. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(fileSystem: FileSystem, directory: string) {
@@ -64,9 +64,8 @@ export class SpareSpace {
   }
 
   /**
-   * Runs `work`, and again after giving up some space for as long as it finds none.
-   * @param keptBytes so much is not given up
-   * @throws what `work` throws in the end
+   * Runs `work`, and repeats it after giving up more space for as long as the disk is full.
+   * @param keptBytes bytes that are not given up
    */
   async spend<T>(work: () => Promise<T>, keptBytes = 0): Promise<T> {
     for (let piece = FIRST_PIECE_BYTES; ; piece *= 2) {
@@ -79,7 +78,7 @@ export class SpareSpace {
     }
   }
 
-  /** What deletions must leave: room to merge any of these files, but those that are too large anyway. */
+  /** Bytes that deletions must leave: enough to merge any file that is not too large anyway. */
   keptForMerging(files: readonly { readonly liveBytes: number }[]): number {
     const needs = files.map(({ liveBytes }) => liveBytes + BOOKKEEPING_BYTES);
     const possible = needs.filter((bytes) => bytes <= this.#share * MERGE_SHARE);
@@ -87,8 +86,8 @@ export class SpareSpace {
   }
 
   /**
-   * Keeps as much as a store of this size should have, or as much as there is. Never fails.
-   * @param leastBytes enough to open it and to close it
+   * Grows or shrinks the spare file to fit the store, as far as there is room. Never fails.
+   * @param leastBytes enough to open and close the store
    */
   refill(
     bytes: Readonly<Record<"store" | "file" | "free", number>>,
@@ -104,7 +103,7 @@ export class SpareSpace {
     });
   }
 
-  /** Grows by no more than half of the room that there is: writes and other programs need the rest. */
+  /** The bound grows by at most half of the free space: writes and other programs need the rest. */
   async #mostBeside(free: number, few: number): Promise<number> {
     if (free >= few || few / 2 <= MOST_BYTES) return MOST_BYTES;
     const kept = (await this.#fileSystem.stat(this.#path).catch(() => undefined))?.size ?? 0;
@@ -127,7 +126,7 @@ export class SpareSpace {
       await this.#change((handle) => handle.truncate(left));
       return true;
     }
-    // An image of the index costs no more than time at the next opening.
+    // Removing the image of the index only makes the next opening slower.
     for (const path of left > 0 ? [this.#imagePath] : [this.#path, this.#imagePath]) {
       if ((await this.#fileSystem.stat(path)) === undefined) continue;
       await this.#fileSystem.unlink(path);
@@ -175,18 +174,17 @@ function noise(seed: number, bytes: number): Uint8Array {
   return new Uint8Array(words.buffer, 0, bytes);
 }
 
-/** What the room on the disk means for the log: how large its files may be, and what is kept for merging them. */
 /** Derives from the free space how large data files may be, and keeps the spare space filled. */
 export class DiskRoom {
   readonly #parts: LogParts;
   readonly #activeBytes: () => number;
-  /** Size at which the active file gives way, although it might grow on. */
+  /** The size at which the active file is sealed early because the disk is nearly full. */
   crowdedAt: number = Number.POSITIVE_INFINITY;
-  /** A look at the disk; never rejects. */
+  /** The latest check of the free space. Never rejects. */
   #refreshing: Promise<void> = Promise.resolve();
   /** Size of a full file on this disk: `dataFileMaxBytes` at most. */
   fileBytes: number;
-  /** As of the last look. */
+  /** The free space on the disk at the last check. */
   freeBytes: number = Number.POSITIVE_INFINITY;
 
   constructor(parts: LogParts, activeBytes: () => number) {
@@ -195,14 +193,14 @@ export class DiskRoom {
     this.fileBytes = parts.options.dataFileMaxBytes;
   }
 
-  /** Writes deletions with their part of the space that is kept. `work` must leave no trace when it finds none. */
+  /** Writes deletions with their part of the spare space. A failing `work` must leave no trace. */
   async spendOnDeletions(work: () => Promise<void>): Promise<void> {
     const { files, manifest } = this.#parts;
     try {
       await manifest.spare.spend(work, manifest.spare.keptForMerging(files.list()));
     } catch (error) {
       if (!isBitcaskError(error) || !isOutOfSpace(error)) throw error;
-      // Else puts would take what was given up in vain.
+      // The spare file is refilled, or puts would take the space that was given up in vain.
       await this.refresh();
       const { code, file, cause, outcome } = error;
       const message = `${error.message} (or await merge() and delete again, fewer keys at once)`;
@@ -211,8 +209,8 @@ export class DiskRoom {
   }
 
   /**
-   * Keeps some space on the disk, and says how large files may be there. A merge needs room for what it copies:
-   * so each file fits into what will be kept, and takes a third of what is left at most, which others may want.
+   * Checks the free space, sets the size of files and refills the spare file. A merge needs room
+   * for its copy, so a file fits into the spare space and takes at most a third of what is free.
    */
   refresh(): Promise<void> {
     const { directory, files, manifest, options } = this.#parts;
@@ -230,12 +228,12 @@ export class DiskRoom {
     return this.#refreshing;
   }
 
-  /** Resolves when nothing goes on in the background. */
+  /** Resolves when the check under way has ended. */
   settle(): Promise<void> {
     return this.#refreshing;
   }
 
-  /** How much the active file may grow before the next look, which costs writers system calls. */
+  /** How much the active file may grow before the next check, which costs system calls. */
   get bytesUntilRefresh(): number {
     const bytes = this.#activeBytes();
     const isRoomy =
@@ -243,7 +241,7 @@ export class DiskRoom {
     return Math.max(bytes / 8, isRoomy ? Math.min(bytes, ROOMY_STEP_BYTES) : 0);
   }
 
-  /** Whether files are kept smaller still for want of space. */
+  /** Whether files are sealed early for lack of space. */
   get isCrowded(): boolean {
     return this.crowdedAt < this.fileBytes;
   }

@@ -1,11 +1,11 @@
 /**
- * A buffer with a `DataView` over the same memory. Numbers go through the view several times faster than
- * through `Buffer`, but making one costs more than it saves for a single record: it is made once per
- * buffer.
+ * A buffer with a `DataView` over the same memory. Numbers go through the view several times faster
+ * than through `Buffer`, but making one costs more than it saves for a single record: it is made
+ * once per buffer.
  */
 export class ByteView {
   readonly bytes: Buffer;
-  // Where `bytes` lie: asking them for it takes as long as making a view of it.
+  // Copied from `bytes`, whose getters are as slow as making a view.
   readonly buffer: ArrayBufferLike;
   readonly byteOffset: number;
   readonly view: DataView;
@@ -17,7 +17,7 @@ export class ByteView {
     this.view = new DataView(this.buffer, this.byteOffset, bytes.length);
   }
 
-  /** Uninitialised memory of its own. */
+  /** Allocates uninitialised memory outside of Node's pool. */
   static allocate(size: number): ByteView {
     return new ByteView(Buffer.allocUnsafeSlow(size));
   }

@@ -1,19 +1,19 @@
 /**
  * CRC-32 (ISO 3309, as zlib's) of part of a buffer. Short ranges are done here, eight bytes a step
- * through tables ("slicing-by-8", Kounavis and Berry, ISCC 2005): a call into zlib, with the view that it
- * needs, costs 150 to 250 ns before it looks at a byte; this takes 90 ns for 136 bytes.
+ * through tables ("slicing-by-8", Kounavis and Berry, ISCC 2005): a call into zlib, with the view
+ * that it needs, costs 150 to 250 ns before it looks at a byte; this takes 90 ns for 136 bytes.
  */
 import { crc32 } from "node:zlib";
 import type { ByteView } from "./byte-view.js";
 
-/** From here on zlib is faster. */
+/** From this length on, zlib is faster. */
 const NATIVE_FROM_BYTES = 224;
 const POLYNOMIAL = 0xedb8_8320;
 
 /** `TABLES[256 * n + b]`: what byte `b` does to the sum when `n` bytes follow it. */
 const TABLES = buildTables();
 
-/** @param seed the sum so far; 0 to begin with @returns unsigned */
+/** The unsigned checksum of `[from, to)`. @param seed the checksum so far, 0 at the start */
 export function crc32Of(source: ByteView, from: number, to: number, seed: number): number {
   if (to - from >= NATIVE_FROM_BYTES) return crc32(source.bytes.subarray(from, to), seed);
   const { bytes, view } = source;

@@ -64,10 +64,7 @@ export function isDataFile(bytes: Buffer): boolean {
   return bytes.subarray(0, 8).equals(MAGIC);
 }
 
-/**
- * @throws BitcaskError `BITCASK_CORRUPT`, or `BITCASK_NEWER_FORMAT` for a sound header of a later
- *   version
- */
+/** @throws BitcaskError `BITCASK_CORRUPT`; `BITCASK_NEWER_FORMAT` for a sound later header */
 export function decodeDataFileHeader(bytes: Buffer, file: string): DataFileHeader {
   if (bytes.length < DATA_HEADER_BYTES) throw corrupt(file, "its header is cut short");
   if (!isDataFile(bytes)) throw corrupt(file, "it does not begin as a data file");

@@ -1,7 +1,7 @@
 /**
- * Which format versions of each kind of file this release reads; it writes the newest. Every kind has a
- * version of its own, so that a new form of one leaves the others as they are. The oldest never rises:
- * stores live longer than releases.
+ * Which format versions of each kind of file this release reads; it writes the newest. Every kind
+ * has a version of its own, so that a new form of one leaves the others as they are. The oldest
+ * never rises: stores live longer than releases.
  */
 import { BitcaskError } from "../errors.js";
 
@@ -10,11 +10,11 @@ export interface FormatVersions {
   readonly newest: number;
 }
 
-/** Data files: header and records. */
+/** The version of the header and the records of data files. */
 export const FORMAT_VERSION = 1;
 export const DATA_FILE_VERSIONS: FormatVersions = { oldest: 1, newest: FORMAT_VERSION };
 export const MANIFEST_VERSIONS: FormatVersions = { oldest: 1, newest: 1 };
-/** A backup is of version 1 unless it has to say more of time than that can. */
+/** A backup is of version 1 unless the store's time does not fit its header. */
 export const BACKUP_VERSIONS: FormatVersions = { oldest: 1, newest: 2 };
 
 export function isReadable(version: number, { oldest, newest }: FormatVersions): boolean {

@@ -1,8 +1,8 @@
 /**
  * A hint file says what a data file holds, without the values, so that opening need not read them.
- * Format version 2; version 1 is read as well, in which the entries lie in the file as they are here, and
- * not packed as `hint-packing.ts` has it. Little-endian. It is only ever a shortcut: when anything about
- * it is wrong, the data file is read instead.
+ * Format version 2; version 1 is read as well, in which the entries lie in the file as they are
+ * here, and not packed as `hint-packing.ts` has it. Little-endian. It is only ever a shortcut: when
+ * anything about it is wrong, the data file is read instead.
  *
  * ```
  * header, 64 bytes                             entry, unpacked
@@ -32,7 +32,7 @@ import {
 
 export const HINT_HEADER_BYTES = 64;
 export const HINT_ENTRY_BYTES = 22;
-/** Entries lie in the file as they are. Not written any more. */
+/** The version without packing. It is read, but not written. */
 const PLAIN_VERSION = 1;
 const PACKED_VERSION = 2;
 const MAGIC = Buffer.from("TITANBKH", "latin1");
@@ -77,7 +77,6 @@ export function createHintEntry(): HintEntry {
   };
 }
 
-/** Size of the data record that an entry stands for. */
 export function hintedRecordSize(entry: HintEntry): number {
   const expiry = entry.flags & HAS_EXPIRY ? EXPIRY_BYTES : 0;
   const seal = entry.flags & ENCRYPTED ? SEAL_BYTES : 0;
@@ -117,7 +116,6 @@ export function decodeHintHeader(bytes: Buffer): HintHeader | string {
   };
 }
 
-/** Size of the entry for a key of `keySize` bytes. */
 export function hintEntryBytes(keySize: number, flags: number): number {
   return HINT_ENTRY_BYTES + (flags & HAS_EXPIRY ? EXPIRY_BYTES : 0) + keySize;
 }

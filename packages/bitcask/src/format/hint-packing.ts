@@ -1,7 +1,7 @@
 /**
- * Hint entries as they lie in a file of format version 2: in blocks, each packed by itself. An entry says
- * little that the one before does not say already, so it is told as steps from that; keys lie apart from
- * the rest, and both are deflated. What is unpacked are entries as `hint-format.ts` describes them.
+ * Hint entries as they lie in a file of format version 2: in blocks, each packed by itself. Fields
+ * are stored as differences to the entry before, keys are stored apart from them, and both are
+ * deflated. What is unpacked are entries as `hint-format.ts` describes them.
  *
  * ```
  * block                                        fields of an entry, n: a number in groups of 7 bits
@@ -15,8 +15,8 @@
  *     when deflating does not shorten them
  * ```
  *
- * A step is n: twice the difference to the entry before (0 before the first), or twice its negative less
- * one; `0xffffffff` says that the number itself follows, as u64.
+ * A step is n: twice the difference to the entry before (0 before the first), or twice its negative
+ * less one; `0xffffffff` says that the number itself follows, as u64.
  */
 import { constants, deflateRawSync, inflateRawSync, type ZlibOptions } from "node:zlib";
 import {
@@ -31,9 +31,9 @@ import {
 import { HAS_EXPIRY, readUint64, writeUint64 } from "./record-format.js";
 
 export const BLOCK_HEADER_BYTES = 24;
-/** Of a block's entries: those of one chunk, or a single one with the longest key. */
+/** Most bytes of a block's entries: one chunk, or a single entry with the longest key. */
 const MAX_UNPACKED_BYTES = 2 ** 25;
-/** Flags, two sizes and three steps, each as long as can be. */
+/** The longest fields of an entry: flags, two sizes and three steps. */
 const MAX_FIELD_BYTES = 1 + 2 * 5 + 3 * 13;
 const FAR = 0xffff_ffff;
 const MAX_STEP = 2 ** 30;
@@ -45,10 +45,10 @@ const CODE_ONLY: ZlibOptions = { level: 1, strategy: constants.Z_HUFFMAN_ONLY };
 /** Packs the blocks of one file. */
 export class EntryPacker {
   readonly #entry = createHintEntry();
-  /** Found out with the first block. */
+  /** The better way to deflate keys, chosen by trying both on the first block. */
   #keyPacking: ZlibOptions | undefined;
 
-  /** @param entries whole ones, back to back. @returns the block */
+  /** Packs whole entries, which lie back to back, into one block. */
   pack(entries: Buffer): Buffer {
     const entry = this.#entry;
     const fields = new FieldWriter(entries.length);
@@ -194,7 +194,7 @@ class FieldWriter {
     this.length += 8;
   }
 
-  /** Below 2^32. */
+  /** Writes a number below 2^32 as a varint. */
   #number(value: number): void {
     let rest = value;
     while (rest >= 0x80) {
@@ -219,7 +219,7 @@ class FieldReader {
     return this.#at === this.#bytes.length;
   }
 
-  /** Reads the next entry. @returns false when the fields end before it does, or say what cannot be */
+  /** Reads the next entry. @returns false when its fields are cut short or out of range */
   read(): boolean {
     const { entry } = this;
     const bytes = this.#bytes;

@@ -1,6 +1,6 @@
 /**
- * The image of the index as bytes: header, and contents up to the numbers of the tables. Format version 3;
- * described byte by byte in docs/formats/index-image.md.
+ * The image of the index as bytes: header, and contents up to the numbers of the tables. Format
+ * version 3; described byte by byte in docs/formats/index-image.md.
  */
 import { crc32 } from "node:zlib";
 import type { DataFile } from "../files/data-file.js";
@@ -10,15 +10,15 @@ import { readUint64, writeUint64 } from "./record-format.js";
 export const IMAGE_NAME = "keydir.image";
 export const IMAGE_HEADER_BYTES = 64;
 const MAGIC = Buffer.from("TITANBKI", "latin1");
-/** In version 2 freed records kept their flags, and expiries may be those of a time that stood still. */
+/** Version 2 is not read: its freed records kept their flags, and its expiries may be wrong. */
 const IMAGE_VERSION = 3;
-/** Read as another number where words lie the other way round. */
+/** Reads as another number on a machine with another byte order. */
 const WORD_ORDER = 0x0102_0304;
 const FILE_FIELDS = 6;
 
 export interface ImageHeader {
   readonly storeId: string;
-  /** Of the manifest that the image goes with. */
+  /** The generation of the manifest that the image goes with. */
   readonly generation: number;
   /** Where the blocks end. */
   readonly contentsAt: number;
@@ -31,16 +31,15 @@ export type ImagedFile = Readonly<
   Pick<DataFile, "id" | "size" | "salt" | "liveBytes" | "minSequence" | "hintedBytes">
 >;
 
-/** The contents, taken apart. */
 export interface ImageContents {
   readonly files: readonly ImagedFile[];
   /** CRC-32 of each piece of a block, in the order of the file. */
   readonly sums: Float64Array;
-  /** Index of the first number that is the tables'. */
+  /** The index of the first number that belongs to the keydir's tables. */
   readonly tablesFrom: number;
 }
 
-/** @param sums see {@link ImageContents}; @param numbers of the tables */
+/** Encodes the {@link ImageContents}, followed by the `numbers` of the keydir's tables. */
 export function encodeContents(
   files: readonly DataFile[],
   sums: readonly number[],

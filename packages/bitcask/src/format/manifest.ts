@@ -1,7 +1,7 @@
 /**
- * The manifest says which data files make up the store. It is replaced whole (written aside, synced,
- * renamed, directory synced), so that a rotation or a merge takes effect at one instant. A file that
- * it does not name holds nothing that was acknowledged.
+ * The manifest says which data files make up the store. It is replaced whole (written aside,
+ * synced, renamed, directory synced), so that a rotation or a merge takes effect at one instant. A
+ * file that it does not name holds nothing that was acknowledged.
  *
  * ```
  * TITAN-BITCASK <version of the manifest> <CRC-32 of what follows the first line, 8 hexadecimal digits>\n
@@ -32,14 +32,13 @@ export interface Manifest {
   readonly generation: number;
   /** No file of this id or a higher one was ever part of the store. */
   readonly nextFileId: number;
-  /** No record of this sequence number or a higher one was durable when the manifest was written
-   *  into a file that is sealed. */
+  /** All durable records in sealed files have lower sequence numbers. */
   readonly nextSequence: number;
   /** See `StoreTime`. */
   readonly timeFloorMs: number;
-  /** When the manifest was written. Missing in stores of releases that did not say so. */
+  /** When the manifest was written. Earlier releases did not record it. */
   readonly time?: TimeRecord;
-  /** Missing: none. */
+  /** Corrections of expiries on disk; absent if there are none. */
   readonly expiryCorrections?: readonly ExpiryCorrection[];
   /** CRC-32 of the contents of the index image that the store was last opened from. */
   readonly imageCrc?: number | undefined;
@@ -71,7 +70,7 @@ export function decodeManifest(bytes: Buffer, file: string): Manifest {
   return manifest;
 }
 
-/** What a manifest says that no data file does, and without which expiries mean other moments. */
+/** The parts of a manifest that give expiries their meaning, and that no data file has. */
 export type ManifestTime = Pick<Manifest, "time" | "expiryCorrections">;
 
 /** The time in a manifest that has one bad byte; `undefined` when it cannot be read any more. */
@@ -89,7 +88,7 @@ export function salvageTime(bytes: Buffer): ManifestTime | undefined {
   }
 }
 
-/** CRC-32 is linear: run backwards, the difference of two checksums shrinks to the byte that made it. */
+/** A CRC is linear: run backwards, the difference of two checksums shrinks to the bad byte. */
 function mendOneByte(body: Buffer, checksum: number): void {
   let difference = crc32(body) ^ checksum;
   for (let at = body.length - 1; at >= 0; at--) {

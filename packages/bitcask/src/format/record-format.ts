@@ -17,9 +17,9 @@
  * `encryption/file-cipher.ts`. The CRC is of the bytes as they lie on disk, so that damage is found
  * without a key.
  *
- * *Unsynced distance*: how many bytes before this record were not known to be on stable storage when
- * it was written, at most 2^32 - 1. It lets recovery tell rot from a torn tail: damage further back
- * than a later record's distance hit bytes that had been synced.
+ * *Unsynced distance*: how many bytes before this record were not known to be on stable storage
+ * when it was written, at most 2^32 - 1. It lets recovery tell corruption from a torn tail: damage
+ * further back than a later record's distance hit bytes that had been synced.
  *
  * A batch is a run of records with consecutive sequence numbers in one file: all but the last carry
  * BATCH_PART, the last BATCH_END. A run without its end never happened.
@@ -47,15 +47,14 @@ export const HAS_EXPIRY = 2;
 export const BATCH_PART = 4;
 /** The last record of a batch of two or more. */
 export const BATCH_END = 8;
-/** The value is compressed. */
 export const COMPRESSED = 16;
-/** Key and value are encrypted: in all records of a file whose header names a key, and in no other. */
+/** Key and value are encrypted. It is set if and only if the file's header names a key. */
 export const ENCRYPTED = 32;
 export const CONTROL = 64;
 /** Always zero in version 1. */
 export const RESERVED_FLAG = 128;
 
-/** Control kind 1: the value is this byte and a u64, a time that expiry decisions never go below. */
+/** Control kind 1: this byte is followed by a u64, the time floor; see `store-time.ts`. */
 export const CONTROL_TIME_FLOOR = 1;
 export const TIME_FLOOR_BYTES = 9;
 
@@ -89,14 +88,13 @@ export function createRecordHeader(): RecordHeader {
   };
 }
 
-/** What is to be stored: a tombstone when `value` is `undefined`; `expiresAt` in ms, 0 for never. */
+/** A record to store: a tombstone if `value` is `undefined`. An `expiresAt` of 0 is never. */
 export interface RecordContent {
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
   readonly expiresAt: number;
 }
 
-/** Size of the record that {@link writeRecord} makes of `content`. */
 export function recordBytes(content: RecordContent, flags: number): number {
   const extra = (content.expiresAt === 0 ? 0 : EXPIRY_BYTES) + (flags & ENCRYPTED ? SEAL_BYTES : 0);
   return RECORD_HEADER_BYTES + extra + content.key.length + (content.value?.length ?? 0);
@@ -134,7 +132,6 @@ export function writeRecord(
   return flags & ENCRYPTED ? end + TAG_BYTES : end;
 }
 
-/** Completes the record in `[at, end)`. */
 export function sealRecord(
   buffer: Buffer,
   at: number,
@@ -143,7 +140,7 @@ export function sealRecord(
     readonly sequence: number;
     readonly unsyncedBytes: number;
     readonly salt: number;
-    /** There when the record has ENCRYPTED. */
+    /** Required when the record has ENCRYPTED. */
     readonly cipher?: FileCipher | undefined;
   },
 ): void {
@@ -215,8 +212,8 @@ export function encodeTimeFloor(floor: number): Uint8Array {
 const MAX_RECORD_BYTES = 1024 * 1024 * 1024 + 1024 * 1024;
 
 /**
- * Below which offset everything had been synced when the record at `position` was written; 0 when its
- * distance is as large as it can be, and so may have been larger.
+ * The offset below which the file had been synced when the record at `position` was written; 0 if
+ * its unsynced distance is the maximum, and so may have been larger.
  */
 export function syncedBefore(header: Readonly<RecordHeader>, position: number): number {
   const { unsyncedBytes } = header;
@@ -240,7 +237,7 @@ export function headerFault(header: RecordHeader, available: number): string | u
     return "compressed value too short";
   if (flags & BATCH_PART && flags & BATCH_END) return "contradictory batch flags";
   if (!(sequence >= 1 && sequence <= Number.MAX_SAFE_INTEGER)) return "impossible sequence number";
-  // Also where the file would have room for it: garbage must not make a reader ask for gigabytes.
+  // Checked even if the file is that large: garbage must not make a reader allocate gigabytes.
   if (header.recordSize > MAX_RECORD_BYTES) return "record is larger than any can be";
   if (header.recordSize > available) return "record runs past the end of the file";
   return undefined;

@@ -19,7 +19,7 @@ import {
 } from "./record-format.js";
 
 const WINDOW_BYTES = 1024 * 1024;
-/** Bytes that are searched one by one in a single step. */
+/** Offsets that a search tries before it lets the event loop turn. */
 const SEARCH_BYTES = 4096;
 const ZEROS = new Uint8Array(SEARCH_BYTES);
 const LONGEST_HEADER_BYTES = RECORD_HEADER_BYTES + EXPIRY_BYTES;
@@ -38,13 +38,13 @@ export interface ByteRange {
 /** A file to be read in order. */
 export interface WindowedFile {
   readonly handle: Pick<FileHandle, "read">;
-  /** For messages. */
+  /** Names the file in error messages. */
   readonly path: string;
 }
 
 export interface ScanSource extends WindowedFile {
   readonly salt: number;
-  /** Of an encrypted file. */
+  /** `undefined` unless the file is encrypted. */
   readonly cipher: FileCipher | undefined;
 }
 
@@ -60,7 +60,7 @@ export type RecordVisitor = (
   position: number,
 ) => void;
 
-/** What a scan does between two records now and then. */
+/** Lets a long scan pause between two records. */
 export interface ScanPauses {
   /** Bytes until the next pause, as of now. */
   readonly sliceBytes: number;
@@ -79,9 +79,7 @@ export interface ScanEnd {
   readonly fault: string | undefined;
 }
 
-/**
- * Visits the records in `[from, to)`; `to` is at most the size of the file.
- */
+/** Visits the records in `[from, to)`; `to` is at most the size of the file. */
 export async function scanRecords(
   source: ScanSource,
   from: number,
@@ -113,7 +111,7 @@ export async function scanRecords(
   return { offset: position, fault: undefined };
 }
 
-/** @returns why it cannot be decrypted, although its checksum is right: somebody meddled with it */
+/** @returns why a record with a right checksum cannot be decrypted, which means tampering */
 function decryptInPlace(
   cipher: FileCipher | undefined,
   buffer: Buffer,
@@ -131,8 +129,8 @@ function decryptInPlace(
 
 /**
  * Looks behind damage at `damagedAt` for a record which proves that those bytes had been synced.
- * Such a record was written later than `lastSequence` (0: none before it is known) and says that less
- * than the way back to the damage was unsynced.
+ * Such a record was written later than `lastSequence` (0: none before it is known) and says that
+ * less than the way back to the damage was unsynced.
  * @returns the position of the witness, or `undefined`: the damage may be a torn, unsynced end
  */
 export function findWitness(
@@ -141,8 +139,8 @@ export function findWitness(
   to: number,
   lastSequence: number,
 ): Promise<number | undefined> {
-  // Each record takes a number and at least a header, which bounds later numbers. If the first record
-  // is damaged, there is nothing to count from.
+  // Each record takes a number and at least a header, which bounds later numbers. If the first
+  // record is damaged, there is nothing to count from.
   const highest =
     lastSequence === 0
       ? Number.MAX_SAFE_INTEGER
@@ -189,10 +187,7 @@ async function searchRecords(
   return undefined;
 }
 
-/**
- * Whether every byte in `[from, to)` is zero: behind the last record of a file that takes writes, that is
- * a reserve and no damage.
- */
+/** Whether `[from, to)` is all zeros, as the preallocated end of an active file is. */
 export async function isZeroed(source: WindowedFile, from: number, to: number): Promise<boolean> {
   return (await endOfContent(source, from, to)) === from;
 }
@@ -232,7 +227,7 @@ export class FileWindow {
     this.#to = to;
   }
 
-  /** The bytes in view; another buffer after a call of {@link FileWindow.show}. */
+  /** The bytes in view. {@link FileWindow.show} may replace the buffer. */
   get buffer(): Buffer {
     return this.source.bytes;
   }

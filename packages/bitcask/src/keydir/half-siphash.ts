@@ -3,9 +3,9 @@
  * (Documentation/security/siphash.rst; J.-P. Aumasson, D. J. Bernstein, "SipHash", 2012).
  *
  * Keyed because keys come from users: with an unkeyed hash, or one like murmur3 whose collisions do
- * not depend on the seed, a stranger could choose keys that all land in one bucket. It is not a MAC.
- * Words are big-endian and zero-padded; the byte length is hashed as a last word of its own, so that
- * padding cannot make two keys alike.
+ * not depend on the seed, a stranger could choose keys that all land in one bucket. It is not a
+ * MAC. Words are big-endian and zero-padded; the byte length is hashed as a last word of its own,
+ * so that padding cannot make two keys alike.
  * @param words the key, `wordCount` of them count
  * @param byteLength length of the key before padding
  * @returns a signed 32-bit integer (signed, because V8 keeps those unboxed)
@@ -22,7 +22,7 @@ export function halfSipHash(
   let v1 = k1;
   let v2 = 0x6c796765 ^ k0;
   let v3 = 0x74656462 ^ k1;
-  // The length goes in as one word more, and three empty rounds finish: one loop for all of them.
+  // One loop hashes the words, then the length, then runs the three finishing rounds.
   const rounds = wordCount + 4;
   for (let i = 0; i < rounds; i++) {
     const m = i < wordCount ? (words[i] as number) : i === wordCount ? byteLength : 0;

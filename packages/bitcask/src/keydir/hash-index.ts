@@ -7,8 +7,9 @@
  * slab        16 segments in one allocation of 1 MiB; the first begins with 2
  * ```
  * A full segment grows in place by a quarter of its final size and, once full-grown, splits in two.
- * The stored hash makes both a pass over 64 KiB that touches no record: at most about 0.1 ms, so growth
- * never stops the world. Deletion shifts back what follows: there are no tombstones to clean up.
+ * The stored hash makes both a pass over 64 KiB that touches no record: at most about 0.1 ms, so
+ * growth never stops the world. Deletion shifts back what follows: there are no tombstones to clean
+ * up.
  *
  * Invariant: between a slot and the home of the hash in it no slot is empty.
  */
@@ -25,28 +26,28 @@ const SLAB_SEGMENTS = 16;
 const FIRST_SEGMENTS = 2;
 /** The low 16 bits of a hash choose the slot, the high ones the segment. */
 const MAX_DEPTH = 16;
-/** The fullest of 65,536 segments is full first; at 5,500 of 6,553 records on average none is. */
+/** With 5,500 of 6,553 records per segment on average, none of the 65,536 segments overflows. */
 const MAX_TOTAL = 65_536 * 5500;
 
-/** What the numbers in the index stand for. */
+/** The records that the numbers in the index refer to. */
 export interface KeyedRecords {
   /** Whether the key of a record is the probe's. */
   keyEquals(id: number, probe: KeyProbe): boolean;
 }
 
 export class HashIndex {
-  /** Those of a restored table are made when they are first needed. */
+  /** The slabs of a restored table are allocated when they are first needed. */
   readonly #slabs: (Int32Array | undefined)[] = [];
   readonly #slots: number[] = [];
   readonly #counts: number[] = [];
   readonly #depths: number[] = [];
   /** The top `depths[segment]` bits that all hashes of a segment share. */
   readonly #prefixes: number[] = [];
-  /** For segments that grow or split. */
+  /** Holds the entries of a segment while it grows or splits. */
   readonly #scratch = new SegmentScratch();
   readonly #records: KeyedRecords;
   readonly #budget: MemoryBudget;
-  /** Of slabs that are still in the image, wholly or in part. */
+  /** The slabs that are still in the image, wholly or in part. */
   #unread: ImageBlocks | undefined;
   #directory: Int32Array;
   #depth = 1;
@@ -69,7 +70,6 @@ export class HashIndex {
     return this.#total + count <= MAX_TOTAL;
   }
 
-  /** Number of records. */
   get size(): number {
     return this.#total;
   }
@@ -102,8 +102,8 @@ export class HashIndex {
   }
 
   /**
-   * Reads the home slots of many hashes in one tight loop, so that the processor fetches their cache
-   * lines side by side; lookups that follow find them near.
+   * Reads the home slots of many hashes in one tight loop, so that the processor fetches their
+   * cache lines in parallel before the lookups need them.
    * @returns nothing of use, but the reads cannot be optimised away
    */
   touch(hashes: Int32Array, count: number): number {
@@ -120,7 +120,8 @@ export class HashIndex {
 
   /**
    * Looks many hashes up without comparing keys, in one tight loop as {@link HashIndex.touch} does.
-   * @param ids receives, of each, a record that bears the hash, or 0: a guess at the key's record
+   * @param ids receives for each hash a record with that hash, or 0 that bears the hash, or 0: a
+   *   guess at the key's record
    */
   guess(hashes: Int32Array, count: number, ids: Int32Array): void {
     this.touch(hashes, count);
@@ -149,9 +150,7 @@ export class HashIndex {
     }
   }
 
-  /**
-   * Adds a record that is not there yet. Needs {@link reserve} before, and counts on it.
-   */
+  /** Adds a record that is not there yet. {@link reserve} must have been called. */
   insert(hash: number, id: number): void {
     const segment = this.#directory[hash >>> (32 - this.#depth)] as number;
     this.#place(segment, hash, id);
@@ -196,7 +195,7 @@ export class HashIndex {
 
   /** Grows ahead of a bulk load, in steps, so that the load splits no segment. */
   *reserving(records: number): Generator<void> {
-    // One ninth in hand: random hashes fill segments unevenly.
+    // A ninth more is reserved, because random hashes fill segments unevenly.
     const wanted = Math.ceil((records * 10) / 9 / ((MAX_SLOTS * 4) / 5));
     while (this.#depth < MAX_DEPTH && 1 << this.#depth < wanted) {
       const width = 1 << this.#depth;
@@ -213,7 +212,7 @@ export class HashIndex {
     }
   }
 
-  /** A table of the same records that is as small as they allow, in steps. */
+  /** Builds the smallest table that holds the same records, in steps. */
   *compacted(): Generator<void, HashIndex> {
     const smaller = new HashIndex(this.#records, new MemoryBudget(Number.POSITIVE_INFINITY));
     yield* smaller.reserving(this.#total);
@@ -229,7 +228,6 @@ export class HashIndex {
     return smaller;
   }
 
-  /** Puts the table into an image. */
   save(image: TableWriter): void {
     image.number(this.#depth, this.#total, this.#slots.length);
     for (let segment = 0; segment < this.#slots.length; segment++) {
@@ -270,7 +268,7 @@ export class HashIndex {
     this.#unread = undefined;
   }
 
-  /** Puts `numbers[id]` in the place of each record, a slab a step. `numbers[0]` is 0, as empty slots are. */
+  /** Replaces each record `id` with `numbers[id]`, one slab per step. `numbers[0]` must be 0. */
   *renumber(numbers: Int32Array): Generator<void> {
     for (const index of this.#slabs.keys()) {
       const slab = this.#slabAt(index);
@@ -279,7 +277,7 @@ export class HashIndex {
     }
   }
 
-  /** The slab that holds a segment, of which at least that segment is there. */
+  /** The slab that holds a segment. The segment is read from the image if necessary. */
   #slabOf(segment: number): Int32Array {
     if (this.#unread !== undefined) this.#fetch(this.#unread, segment);
     return this.#slabs[segment >>> 4] as Int32Array;
@@ -318,7 +316,7 @@ export class HashIndex {
     return segment;
   }
 
-  /** Counts a segment in; its slab may have to be made. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  /** Registers a segment without allocating its slab. @throws BitcaskError `BITCASK_INDEX_FULL` */
   #addSegment(depth: number, prefix: number): number {
     const segment = this.#slots.length;
     const outgrown = segment === FIRST_SEGMENTS ? this.#slabs[0] : undefined;

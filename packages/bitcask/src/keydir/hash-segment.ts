@@ -1,15 +1,14 @@
-/** How many slots a segment of the hash index has. */
 /** A segment of the hash index has between MIN_SLOTS and MAX_SLOTS slots. */
 export const MAX_SLOTS = 8192;
 export const MIN_SLOTS = 64;
 const STEP_SLOTS = MAX_SLOTS / 4;
 
-/** The next larger number. */
+/** The next larger size of a segment. */
 export function grownSlots(slots: number): number {
   return slots < MAX_SLOTS / 2 ? slots * 2 : slots + STEP_SLOTS;
 }
 
-/** The fewest slots that leave `count` records below 7/10. */
+/** The fewest slots that `count` records fill to less than 7/10. */
 export function slotsFor(count: number): number {
   let slots = MIN_SLOTS;
   while (slots * 7 < count * 10 && slots < MAX_SLOTS) slots = grownSlots(slots);
@@ -17,8 +16,8 @@ export function slotsFor(count: number): number {
 }
 
 /**
- * Where a segment of the hash index is emptied to when it grows or splits, and filled again from.
- * No branch depends on a record: when a segment splits, every second one would be mispredicted.
+ * Holds the entries of a segment of the hash index while it grows or splits. No branch depends on
+ * an entry, because in a split every second one would be mispredicted.
  */
 export class SegmentScratch {
   /** How many records were taken out to stay in their segment, and how many to move to its twin. */
@@ -37,12 +36,10 @@ export class SegmentScratch {
     this.#take(slab, base, slots, bit, 1);
   }
 
-  /** Puts the records that stay into an empty segment. */
   putStaying(slab: Int32Array, base: number, slots: number): void {
     put(this.#stayingSlots, this.staying, slab, base, slots);
   }
 
-  /** Puts the records that move into an empty segment. */
   putMoving(slab: Int32Array, base: number, slots: number): void {
     put(this.#movingSlots, this.moving, slab, base, slots);
   }
@@ -60,7 +57,7 @@ export class SegmentScratch {
       stayingSlots[staying + 1] = id;
       movingSlots[moving] = hash;
       movingSlots[moving + 1] = id;
-      // Numbers of records are positive: the sign of -id tells a taken slot.
+      // Record numbers are positive, so the sign bit of -id is set for a used slot.
       const taken = -id >>> 31;
       const moves = (hash >>> bit) & taken & isSplit;
       moving += 2 * moves;

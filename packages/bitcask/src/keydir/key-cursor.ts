@@ -15,15 +15,15 @@ export interface CursorOptions extends KeyRangeOptions {
   readonly reverse?: boolean;
   /** Most keys to return. @default Infinity */
   readonly limit?: number;
-  /** Keys that will be asked for, as far as is known: no more are looked ahead at. @default Infinity */
+  /** How many keys the caller expects to read; no more are prefetched. @default Infinity */
   readonly expected?: number;
-  /** Told which records it will come to next, so that their values can be fetched, too. */
+  /** Called with the records that come next, so that their values can be prefetched too. */
   readonly onPrefetch?: ((ids: Int32Array, range: IdRange) => void) | undefined;
-  /** The view to read; the cursor opens, and on `close` releases, one of its own without it. */
+  /** The view to read. Without one, the cursor opens its own and releases it on `close`. */
   readonly snapshot?: KeydirSnapshot;
 }
 
-/** Rows whose cache lines are fetched side by side. */
+/** Rows that are prefetched at once. */
 const ROWS_AHEAD = 32;
 
 /**
@@ -50,7 +50,7 @@ export class KeyCursor {
   #index = 0;
   #leafVersion = -1;
   #orderVersion = -1;
-  /** Rows left of those that were looked ahead at. */
+  /** How many of the prefetched rows are left. */
   #ahead = 0;
   #expected: number;
   readonly #onPrefetch: CursorOptions["onPrefetch"];
@@ -114,7 +114,8 @@ export class KeyCursor {
 
   /**
    * Makes the next call of {@link next} return the first key at or behind this one, in the cursor's
-   * direction and within its range. The limit goes on counting. No effect once the cursor is closed.
+   * direction and within its range. The limit goes on counting. No effect once the cursor is
+   * closed.
    */
   seek(target: string | Uint8Array): void {
     const first = this.#first;
@@ -158,7 +159,7 @@ export class KeyCursor {
     if (!this.#snapshot.isOpen) throw snapshotGone();
   }
 
-  /** Fetches the next rows of the leaf from memory, all at once. */
+  /** Prefetches the next rows of the leaf. */
   #prefetch({ ids, sorted }: Leaf): void {
     this.#snapshot.touch();
     const count = Math.max(1, Math.min(ROWS_AHEAD, this.#expected));
@@ -190,7 +191,7 @@ export class KeyCursor {
     this.#enterLeaf(order.findLeaf(begin.key));
     const forward = this.#step > 0;
     const leaf = this.#leaf as Leaf;
-    // One before the first to return, as `next` begins with a step.
+    // `next` begins with a step, so the index is set one before the first key to return.
     const at = order.position(leaf, begin.key, forward !== begin.inclusive);
     this.#index = forward ? at - 1 : at;
   }
@@ -214,10 +215,9 @@ export class KeyCursor {
   }
 }
 
-/** Which keys; bounds combine, and a contradiction is an empty range. Bytes, or UTF-8 of strings. */
+/** The bounds of a range. All must hold, so a contradiction is an empty range. */
 type KeyRangeOptions = Pick<ScanOptions, "gt" | "gte" | "lt" | "lte" | "prefix">;
 
-/** One end of a range. */
 interface RangeEnd {
   readonly key: KeyWords;
   /** Whether the key itself belongs to the range. */
@@ -246,7 +246,7 @@ function toKeyWords(key: string | Uint8Array, probe: KeyProbe): KeyWords {
   return { words: probe.words.slice(0, wordCount), wordCount, length };
 }
 
-/** The end that leaves less; `direction` 1 for lower ends, -1 for upper ones. */
+/** The narrower of two ends; `direction` is 1 for lower ends and -1 for upper ones. */
 function tighter(
   a: RangeEnd | undefined,
   b: RangeEnd | undefined,
@@ -258,7 +258,7 @@ function tighter(
   return a.inclusive ? b : a;
 }
 
-/** The first key after all that begin with `prefix`; `undefined` when none is (empty, or all 0xff). */
+/** The first key after all that begin with `prefix`; none if that is empty or all 0xff. */
 function afterPrefix(prefix: KeyWords): KeyWords | undefined {
   for (let length = prefix.length; length > 0; length--) {
     const word = (length - 1) >>> 2;

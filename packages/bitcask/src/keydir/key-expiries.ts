@@ -1,4 +1,4 @@
-/** Keys by their expiry: those that have run out leave the keydir, and expiries can be put right. */
+/** Removes expired keys from the keydir, and corrects expiries. */
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
 import type { KeyProbe } from "./key-probe.js";
 import type { KeydirTables } from "./keydir-tables.js";
@@ -9,9 +9,9 @@ import { DEAD, HAS_EXPIRY, TOMBSTONE } from "./record-table.js";
 interface KeyRemoval {
   /** Shared only with `remove`, so that a caller's key stays in the keydir's probe. */
   readonly probe: KeyProbe;
-  /** To be called before the lookup of a key that is to go. */
+  /** Must be called before the lookup of a key that is to be removed. */
   readonly trim: () => void;
-  /** Takes out the key that is in `probe` and was found last; its record was written as `sequence`. */
+  /** Removes the key in `probe`, which was found last and was written as `sequence`. */
   readonly remove: (id: number, sequence: number) => void;
 }
 
@@ -29,9 +29,9 @@ export class KeyExpiries {
   }
 
   /**
-   * Forgets, as `Keydir.forget` does, every key that expired at or before `time`; in steps, between which the
-   * keydir may be used.
-   * @param onForgotten told where its record lies; the object is reused
+   * Removes, as `Keydir.forget` does, every key that expired at or before `time`. The keydir may be
+   * used between two steps.
+   * @param onForgotten called with each key's location; the object is reused
    * @returns the earliest expiry that is left, Infinity for none
    */
   *forget(time: number, onForgotten: (from: Location) => void): Generator<void, number> {
@@ -52,7 +52,7 @@ export class KeyExpiries {
     return earliest;
   }
 
-  /** Puts expiries right, in steps. @param onChanged told each key */
+  /** Corrects expiries, in steps. @param onChanged called with each key */
   *correct(correction: ExpiryCorrection, onChanged: (probe: KeyProbe) => void): Generator<void> {
     const { records } = this.#tables;
     yield* records.expiries((id, expiresAt) => {
@@ -75,7 +75,7 @@ export class KeyExpiries {
     onForgotten(location);
   }
 
-  /** Whether the record, which has an expiry, is a key's newest. Its key is in the probe then, and was found last. */
+  /** Whether the record is a key's newest. If so, its key is in the probe and was found last. */
   #isHead(id: number): boolean {
     const { records, hash } = this.#tables;
     const { probe } = this.#removal;

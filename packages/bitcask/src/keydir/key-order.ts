@@ -1,14 +1,14 @@
 /**
  * The order over keys: leaves of up to 8192 records, each the records of one range of keys.
  *
- * Records are put into the right leaf but sorted within it only when a scan comes by: a fresh key costs
- * one search among a few thousand bounds and one append, a scan sorts the one or two leaves it begins in
- * (about 1 ms each), and reads and overwrites of a key that is there cost nothing at all. Fresh records
- * wait until there are 4096 of them, because the cache misses of a batch overlap.
- * A leaf that is full is divided at the quartiles of a sample, without sorting it.
+ * Records are put into the right leaf but sorted within it only when a scan comes by: a fresh key
+ * costs one search among a few thousand bounds and one append, a scan sorts the one or two leaves
+ * it begins in (about 1 ms each), and reads and overwrites of a key that is there cost nothing at
+ * all. Fresh records wait until there are 4096 of them, because the cache misses of a batch
+ * overlap. A leaf that is full is divided at the quartiles of a sample, without sorting it.
  *
- * Deleted records are marked dead and swept out when they are a third of their leaf.
- * Leaves that have become small join a neighbour.
+ * Deleted records are marked dead and swept out when they are a third of their leaf. Leaves that
+ * have become small join a neighbour.
  */
 import { MAX_KEY_BYTES } from "./key-probe.js";
 import { compareKeyWords, type KeyWords, prefixOf, shortestBetween } from "./key-words.js";
@@ -20,7 +20,7 @@ import { DEAD, type RecordTable } from "./record-table.js";
 import { Separators } from "./separators.js";
 import { bytesOf, type TableReader, type TableWriter } from "./table-image.js";
 
-/** Records looked at for quartiles: parts hold 11 to 39 % nearly always. */
+/** Records sampled to find quartiles. The parts then nearly always hold 11 to 39 % each. */
 const SAMPLE_RECORDS = 63;
 /** Fewer dead records than this are not worth a sweep. */
 const MIN_SWEEP = 64;
@@ -38,7 +38,7 @@ export class KeyOrder {
   readonly #division: LeafDivision;
   readonly #records: RecordTable;
   readonly #budget: MemoryBudget;
-  /** Records that are in no leaf yet, and a place for the leaves that they belong to. */
+  /** Records that are in no leaf yet. `#places` receives the leaves that they belong to. */
   readonly #fresh = new Int32Array(FRESH_RECORDS);
   readonly #places = new Int32Array(FRESH_RECORDS);
   #freshCount = 0;
@@ -67,7 +67,7 @@ export class KeyOrder {
     if (this.#freshCount === FRESH_RECORDS) this.settle();
   }
 
-  /** Puts all records into their leaves. To be called before leaves are looked at. */
+  /** Puts all records into their leaves. It must be called before leaves are read. */
   settle(): void {
     const records = this.#records;
     const fresh = this.#fresh;
@@ -83,7 +83,7 @@ export class KeyOrder {
 
   /** Marks a record of this key dead; frees it, now or later. */
   retire(id: number, key: KeyWords): void {
-    // Before it is dead: putting others into its leaf could free it before it is counted.
+    // This comes first: settling may sweep the leaf, and free a dead record before it is counted.
     this.settle();
     this.#records.setState(id, DEAD);
     const index = this.#separators.find(key);
@@ -95,12 +95,10 @@ export class KeyOrder {
     if (leaf.count < LEAF_RECORDS / 8) this.#join(index);
   }
 
-  /** The index of the leaf whose range holds the key. */
   findLeaf(key: KeyWords): number {
     return this.#separators.find(key);
   }
 
-  /** Leaf `index`, sorted. */
   sortedLeaf(index: number): Leaf {
     const leaf = this.#leaves[index] as Leaf;
     if (leaf.sorted < leaf.count) this.#sortLeaf(leaf);
@@ -132,7 +130,6 @@ export class KeyOrder {
     this.version++;
   }
 
-  /** Puts leaves and bounds into an image. */
   save(image: TableWriter): void {
     this.settle();
     image.number(this.#leaves.length);
@@ -143,7 +140,7 @@ export class KeyOrder {
     }
   }
 
-  /** Sorts all leaves, one a step, so that scans of an image of them need not. No dead records are left. */
+  /** Sorts all leaves and frees their dead records, one leaf per step. */
   *sortAll(): Generator<void> {
     this.settle();
     for (const leaf of this.#leaves) {
@@ -153,7 +150,8 @@ export class KeyOrder {
   }
 
   /**
-   * Numbers all records from 1 on in the order of their keys, a leaf a step. The leaves must be sorted.
+   * Numbers all records from 1 on in the order of their keys, a leaf a step. The leaves must be
+   * sorted.
    * @param numbers receives the new number of each record
    * @returns the first number that is free
    */
@@ -187,7 +185,7 @@ export class KeyOrder {
 
   /** Reads what is still in the image, a leaf a step. */
   *readRest(): Generator<void> {
-    // Of a list that stays: leaves are joined and divided meanwhile. New ones are in memory.
+    // The list is copied, because leaves are joined and divided meanwhile. New ones are in memory.
     for (const leaf of [...this.#leaves]) {
       leaf.read();
       yield;
@@ -232,7 +230,6 @@ export class KeyOrder {
     leaf.version++;
   }
 
-  /** Frees the dead records of a leaf. */
   #sweep(leaf: Leaf): void {
     if (leaf.dead === 0) return;
     const { ids, count, sorted } = leaf;
@@ -246,7 +243,7 @@ export class KeyOrder {
   /** Divides a leaf without dead records. @throws BitcaskError `BITCASK_INDEX_FULL` */
   #divide(index: number, key: KeyWords): void {
     const leaf = this.#leaves[index] as Leaf;
-    // Keys that come in ascending order shall leave full leaves behind, not half-full ones.
+    // Keys that come in ascending order leave full leaves behind, not half-full ones.
     if (index === this.#leaves.length - 1 && this.#isBehind(leaf, key)) {
       this.#addLeaf(index + 1, createLeaf(this.#budget), prefixOf(key, key.length));
       return;
@@ -276,7 +273,7 @@ export class KeyOrder {
     return true;
   }
 
-  /** Bounds between which about as many records of the leaf lie. */
+  /** Bounds that divide the leaf into parts of about equal size. */
   #innerBounds(leaf: Leaf): KeyWords[] {
     const { count, ids } = leaf;
     const isSorted = leaf.sorted === count;

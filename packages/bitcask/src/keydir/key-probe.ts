@@ -2,7 +2,7 @@ import { toBytes } from "../bytes.js";
 import { type HashSeed, halfSipHash } from "./half-siphash.js";
 import type { KeyWords } from "./key-words.js";
 
-/** Longest key, in bytes: what a record has bits for. */
+/** The longest key whose length a record of the table can store, in bytes. */
 export const MAX_KEY_BYTES = 131_071;
 const EMPTY = new Uint8Array(0);
 const MAX_KEY_WORDS = Math.ceil(MAX_KEY_BYTES / 4);
@@ -18,13 +18,12 @@ export class KeySlice {
 export type KeyInput = string | Uint8Array | KeySlice;
 
 /**
- * The key of the call under way, as the tables want it. One probe is reused by all calls: loading
- * allocates nothing.
+ * The key of the call under way, as words with their hash. All calls reuse one probe, so loading a
+ * key allocates nothing.
  */
 export class KeyProbe implements KeyWords {
   /** Valid up to `wordCount`, and zero from there up to word 3. */
   readonly words: Int32Array = new Int32Array(MAX_KEY_WORDS);
-  /** Length of the key in bytes. */
   length = 0;
   wordCount = 0;
   /** Signed 32 bits; set by `load` and `loadSlice`. */

@@ -6,12 +6,12 @@ import { checkLocation, createLocation, type Location } from "./location.js";
 import type { IdRange } from "./record-batch.js";
 import { type RecordTable, TOMBSTONE } from "./record-table.js";
 
-/** Entries taken in before any of them is worked on: their slots fit the first-level cache. */
+/** Entries are collected in batches of this size, whose hash slots fit the first-level cache. */
 const BATCH = 256;
 const FIELDS = 6;
-/** Shorter runs are not worth remembering. */
+/** Shorter ascending runs are not worth remembering. */
 const MIN_RUN = 256;
-/** Of the hash table per key, at most, when it is made for a number of keys. */
+/** Most bytes per key of a hash table that is sized for a number of keys. */
 const SLOT_BYTES = 32;
 /** Leaves begin three quarters full, so that the first fresh keys divide none. */
 const FILL = (LEAF_RECORDS * 3) / 4;
@@ -21,8 +21,8 @@ const RECORDS_PER_STEP = 256;
 const SAMPLES = 8;
 
 /**
- * Fills an empty keydir from the records of all files, in any order of files: of each key the highest
- * sequence wins, and of equal ones the record added last.
+ * Fills an empty keydir from the records of all files, in any order of files: of each key the
+ * highest sequence wins, and of equal ones the record added last.
  *
  * Keys that come in ascending order (a hint file sorted by key) are put into order by a few binary
  * searches for the whole run; only what comes unordered is searched for key by key.
@@ -63,7 +63,7 @@ export class KeydirLoader {
     this.#onFinish = onFinish;
   }
 
-  /** Makes room for that many more keys, in steps, if the budget allows. The number is only a hint. */
+  /** Makes room for about that many more keys, in steps, if the budget allows. */
   *expecting(keys: number): Generator<void> {
     const { hash, budget } = this.#tables;
     if (budget.allows((hash.size + keys) * SLOT_BYTES)) yield* hash.reserving(hash.size + keys);
@@ -83,7 +83,7 @@ export class KeydirLoader {
     this.#take(key, location, TOMBSTONE);
   }
 
-  /** Works off what was added; key buffers may be reused after it. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  /** Inserts what was added, which frees its buffers. @throws BitcaskError `BITCASK_INDEX_FULL` */
   flush(): void {
     const { hash } = this.#tables;
     const count = this.#pending;
@@ -186,7 +186,7 @@ export class KeydirLoader {
     return id;
   }
 
-  /** Whether the entry at hand is newer than what is known; tells the caller of the loser. */
+  /** Whether the entry is newer than record `id`. The loser is reported to `onDead`. */
   #wins(id: number, state: number): boolean {
     const { records } = this.#tables;
     const location = this.#location;
@@ -205,9 +205,9 @@ export class KeydirLoader {
 /**
  * Builds the order over records 1 to `lastId`. `runs` are the long ascending runs among them.
  *
- * Bounds come from a sample; each long run is then cut at the bounds by binary search and its pieces
- * are appended, so a store of sorted hint files costs little more than writing the record numbers
- * down. Pieces of several runs in one leaf are sorted by the first scan that comes there. In steps.
+ * Bounds come from a sample; each long run is then cut at the bounds by binary search and its
+ * pieces are appended, so a store of sorted hint files costs little more than writing the record
+ * numbers down. Pieces of several runs in one leaf are sorted by the first scan that comes there.
  */
 function* buildOrder(
   { records, order, budget }: KeydirTables,

@@ -1,4 +1,3 @@
-/** Settings of a keydir; all optional. */
 export interface KeydirOptions {
   /**
    * Keep an order over keys, for scans. Without it about 6 bytes per key, a third of the time of
@@ -12,8 +11,8 @@ export interface KeydirOptions {
   readonly maxBytes?: number;
   /**
    * Most old versions kept for open snapshots (each about 50 bytes). Beyond it the oldest snapshots
-   * are given up: reading through them throws `BITCASK_SNAPSHOT_GONE`. One snapshot needs no more than
-   * there are keys. @default 1_048_576, or two for each key when that is more
+   * are given up: reading through them throws `BITCASK_SNAPSHOT_GONE`. One snapshot needs no more
+   * than there are keys. @default 1_048_576, or two for each key when that is more
    */
   readonly maxVersions?: number;
   /** Most snapshots open at once, those of cursors included. @default 4096 */
@@ -23,9 +22,8 @@ export interface KeydirOptions {
 const LEAST_VERSIONS = 1_048_576;
 const VERSIONS_PER_KEY = 2;
 
-/** Options with every default filled in. */
 export interface ResolvedKeydirOptions extends Omit<Required<KeydirOptions>, "maxVersions"> {
-  /** @param keys in the tables, those included that are deleted but seen by a snapshot */
+  /** @param keys the keys in the tables, including deleted ones that a snapshot sees */
   readonly maxVersions: (keys: number) => number;
 }
 

@@ -41,7 +41,7 @@ export class KeydirTables {
     this.order?.save(image);
   }
 
-  /** Their memory stays in the image until it is needed. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  /** Restores the tables, to be read when needed. @throws BitcaskError `BITCASK_INDEX_FULL` */
   restore(image: TableReader): void {
     this.records.restore(image);
     this.hash.restore(image);
@@ -61,9 +61,8 @@ export class KeydirTables {
   }
 
   /**
-   * Gets the tables ready to be saved: all of them read, without old versions, and in the order of keys for
-   * the first scans to come. Gives up all snapshots. Until it is through, and after an error, the keydir
-   * must not be used.
+   * Prepares the tables for saving: reads all of them, ends all snapshots, and sorts the keys.
+   * Until it has finished, and after an error, the keydir must not be used.
    */
   *prepare(): Generator<void> {
     yield* this.readRest();
@@ -72,8 +71,9 @@ export class KeydirTables {
     const { records, hash, order } = this;
     if (order === undefined) return;
     yield* order.sortAll();
-    // Records are renumbered in key order, or a scan after the next opening would read another piece
-    // of the image for each row. That also drops the numbers of deleted keys, which shrinks the table.
+    // Records are renumbered in key order, or a scan after the next opening would read another
+    // piece of the image for each row. That also drops the numbers of deleted keys, which shrinks
+    // the table.
     const numbers = new Int32Array(records.end);
     const end = yield* order.renumber(numbers);
     yield* hash.renumber(numbers);

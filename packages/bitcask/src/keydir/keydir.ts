@@ -6,13 +6,14 @@
  *               KeyOrder  ──record numbers─▶               leaves of 8192, sorted when scanned
  *               VersionHistory ────────────▶               old versions that snapshots see
  * ```
- * Everything is synchronous, and nothing does I/O but what is restored from an image. Point reads are one hash lookup and allocate
- * nothing. No call does work in proportion to the number of keys, but for `load`.
+ * Everything is synchronous, and only tables restored from an image do I/O. Point reads are one
+ * hash lookup and allocate nothing. No call does work in proportion to the number of keys, except
+ * `load`.
  *
- * Keys are bytes, strings their UTF-8 form. The caller's buffers are never kept.
- * Sequence numbers are the store's write order, from 1. While snapshots are open every write's number
- * must be above all that the newest of them has seen; without any, numbers may come in any order
- * (`set` always wins; it is `load` that compares).
+ * Keys are bytes, strings their UTF-8 form. The caller's buffers are never kept. Sequence numbers
+ * are the store's write order, from 1. While snapshots are open every write's number must be above
+ * all that the newest of them has seen; without any, numbers may come in any order (`set` always
+ * wins; it is `load` that compares).
  */
 
 import { BitcaskError } from "../errors.js";
@@ -36,7 +37,7 @@ import type { VersionHistory } from "./version-history.js";
 /** What a write replaced: `"none"` for a key that was not there. */
 export type Displaced = "none" | "location";
 
-/** With room to grow; the key's own bytes come on top. */
+/** Memory per key, including room to grow. The key's own bytes come on top. */
 const BYTES_PER_KEY = 64;
 /** Old versions freed per write; keeps up with one kept per write. */
 const TRIM_PER_WRITE = 4;
@@ -48,15 +49,15 @@ export class Keydir {
   readonly #order: KeyOrder | undefined;
   readonly #snapshots: SnapshotRegistry;
   readonly #history: VersionHistory;
-  /** The key of the last call. Whoever loads another may use {@link Keydir.find}. */
+  /** Holds the key of the last call. A caller may load a key and use {@link Keydir.find}. */
   readonly probe: KeyProbe;
   /** For keys that the keydir itself looks up while a caller's key is in `probe`. */
   readonly #ownProbe: KeyProbe;
-  /** To be used before the lookups of many keys. */
+  /** Speeds up the lookups of many keys. */
   readonly prefetcher: Prefetcher;
-  /** For what an image takes besides {@link Keydir.save} and {@link Keydir.restore}. */
+  /** The tables, for preparing and reading an image. */
   readonly tables: KeydirTables;
-  /** For what has expired, or expires at another time than was thought. */
+  /** Removes expired keys and corrects expiries. */
   readonly expiries: KeyExpiries;
   #highest = 0;
   /** Deleted keys that stay in the hash for a snapshot. */
@@ -92,12 +93,11 @@ export class Keydir {
     });
   }
 
-  /** Number of live keys. */
   get size(): number {
     return this.#hash.size - this.#tombstones;
   }
 
-  /** Of any write so far; 0 before the first. */
+  /** The highest sequence number of any write so far; 0 before the first. */
   get highestSequence(): number {
     return this.#highest;
   }
@@ -124,9 +124,9 @@ export class Keydir {
   }
 
   /**
-   * Whether there is room for so many fresh keys. To be asked before they are written to disk: `set`
-   * takes what it is given, and a growing hash table may pass the limit by a sixth for a moment.
-   * @param keyBytes of all of them together
+   * Whether there is room for this many fresh keys. Ask before they are written to disk, because
+   * `set` never refuses. A growing hash table may pass the limit by a sixth for a moment.
+   * @param keyBytes the bytes of all these keys together
    */
   hasRoomFor(keys: number, keyBytes: number): boolean {
     return (
@@ -136,7 +136,6 @@ export class Keydir {
     );
   }
 
-  /** Whether a key is there now. */
   has(key: KeyInput): boolean {
     this.probe.load(key);
     const id = this.#hash.find(this.probe);
@@ -146,7 +145,8 @@ export class Keydir {
   /**
    * Makes `location` the newest of the key.
    * @param displaced receives the location that was the newest until now, if there was one
-   * @throws RangeError on a field out of range, a key too long, or a sequence that a snapshot has seen
+   * @throws RangeError on a field out of range, a key too long, or a sequence that a snapshot has
+   *   seen
    */
   set(key: KeyInput, location: Location, displaced?: Location): Displaced {
     checkLocation(location);
@@ -189,8 +189,9 @@ export class Keydir {
   }
 
   /**
-   * Takes out a key whose newest version lies at `place` although nobody has deleted it: it has expired,
-   * and its record is about to go. Open snapshots go on seeing it; later ones may or may not.
+   * Takes out a key whose newest version lies at `place` although nobody has deleted it: it has
+   * expired, and its record is about to go. Open snapshots go on seeing it; later ones may or may
+   * not.
    * @param displaced receives its location
    * @returns false when the newest version lies elsewhere; nothing is changed then
    */
@@ -201,14 +202,15 @@ export class Keydir {
     if (id === 0 || this.#records.hasState(id, TOMBSTONE)) return false;
     if (!this.#records.isAt(id, place.fileId, place.position)) return false;
     this.#records.readLocation(id, displaced);
-    // No write has this number, so that the next one may: snapshots are judged by it, nothing else.
+    // The removal gets a number that no open snapshot sees, without using up one of the log's.
     this.#removeNewest(id, Math.max(this.#snapshots.newest + 1, displaced.sequence));
     return true;
   }
 
   /**
-   * Tells the keydir that a merge has copied a record: if `from` is where the key's newest version or
-   * one kept for a snapshot lies, it lies at `to` from now on. Sequence, expiry, size and flags stay.
+   * Tells the keydir that a merge has copied a record: if `from` is where the key's newest version
+   * or one kept for a snapshot lies, it lies at `to` from now on. Sequence, expiry, size and flags
+   * stay.
    * @returns false when no version lies at `from`: the copy is dead
    * @throws RangeError when `to` is out of range
    */
@@ -225,7 +227,8 @@ export class Keydir {
 
   /**
    * Opens a view of everything up to the last `set` or `delete`. A key overwritten or deleted while
-   * it is open keeps its old version, about 50 bytes. @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS`
+   * it is open keeps its old version, about 50 bytes. @throws BitcaskError
+   * `BITCASK_TOO_MANY_SNAPSHOTS`
    */
   snapshot(): KeydirSnapshot {
     this.#refuseWhileLoading();
@@ -251,7 +254,8 @@ export class Keydir {
   }
 
   /**
-   * Begins to fill a fresh keydir, from records in any order. Until the loader's `finish` all else throws.
+   * Begins to fill a fresh keydir, from records in any order. Writes and snapshots throw until the
+   * loader has finished.
    * @param onDead called with the location of each record that lost against a newer one of its key,
    *   for the count of dead bytes; the object is reused
    * @throws BitcaskError `BITCASK_INDEX_FULL`
@@ -269,7 +273,7 @@ export class Keydir {
     return this.#loader;
   }
 
-  /** Puts the tables, which are prepared, into an image. */
+  /** Puts the tables into an image. They must have been prepared. */
   save(image: TableWriter): void {
     const { k0, k1 } = this.probe.seed;
     image.number(k0, k1, this.#highest, this.#order === undefined ? 0 : 1);
@@ -293,7 +297,8 @@ export class Keydir {
   }
 
   /**
-   * Frees up to `limit` old versions that no snapshot sees any more; writes do it too, a few at a time.
+   * Frees up to `limit` old versions that no snapshot sees any more; writes do it too, a few at a
+   * time.
    * @returns whether more are due
    */
   trim(limit: number): boolean {
@@ -315,7 +320,7 @@ export class Keydir {
     const records = this.#records;
     this.#hash.reserve(probe.hash);
     records.reserve(1, probe.length);
-    // Everything that may refuse lies behind us.
+    // Nothing below can be refused.
     const id = records.allocate();
     records.writeKey(id, probe);
     records.writeLocation(id, location);
@@ -352,7 +357,7 @@ export class Keydir {
     this.#removeFound(id, this.#ownProbe);
   }
 
-  /** Comes before any lookup of a write: it may take tombstones out of the tables. */
+  /** Must come before the lookup of a write, because it may take tombstones out of the tables. */
   #trimSome(): void {
     if (this.#history.versionCount === 0) return;
     this.#history.trim(TRIM_PER_WRITE);

@@ -1,15 +1,15 @@
 /**
  * Sorts record numbers by key. Of each key 39 bits that tell it from the others go, with the
- * record's index, into one double; `Float64Array.sort` then runs in native code without a comparator.
- * Runs of equal heads are sorted again by what follows, so shared prefixes cost a round, not a compare
- * of whole keys for each step.
+ * record's index, into one double; `Float64Array.sort` then runs in native code without a
+ * comparator. Runs of equal heads are sorted again by what follows, so shared prefixes cost a
+ * round, not a compare of whole keys for each step.
  */
 import { LEAF_RECORDS } from "./leaf.js";
 import { gatherHeads } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
 
 const INDEX_RANGE = LEAF_RECORDS;
-/** What is left of a double's 53 bits, with one in hand: the range may begin a step earlier. */
+/** The heads get what is left of a double's 53 bits, less one because `base` is rounded down. */
 const HEAD_RANGE = 2 ** 52 / INDEX_RANGE;
 /** Runs up to this long are sorted by insertion. */
 const SHORT_RUN = 12;
@@ -34,7 +34,7 @@ export class LeafSort {
     const tail = this.#scratch;
     tail.set(ids.subarray(sorted, count));
     let end = sorted;
-    // From the largest of the tail down: each block of the sorted part moves once, to its last place.
+    // Going down from the tail's largest key, each block of the sorted part moves only once.
     for (let index = count - sorted - 1; index >= 0 && end > 0; index--) {
       const id = tail[index] as number;
       let low = 0;
@@ -75,9 +75,9 @@ export class LeafSort {
       if (head < lowest) lowest = head;
       if (head > highest) highest = head;
     }
-    // The keys of a leaf lie close together: without what they share, more of the rest has room.
+    // A leaf's keys lie close together, so subtracting the lowest head makes room for more bits.
     const step = Math.max(1, 2 ** Math.ceil(Math.log2((highest - lowest + 1) / HEAD_RANGE)));
-    // Whole steps from 0 on, so that heads of one step never differ in the first of their two words.
+    // `base` is a whole number of steps, so heads within one step share their first word.
     const base = lowest - (lowest % step);
     for (let index = 0; index < count; index++) {
       const head = Math.floor(((composites[index] as number) - base) / step);

@@ -4,7 +4,7 @@ import { gatherHeads, type IdRange } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
 import type { ImageBlock } from "./table-image.js";
 
-/** Most records per leaf: what a first scan sorts (about 1 ms), and what a split goes through. */
+/** Most records per leaf. The first scan of a leaf sorts them, which takes about 1 ms. */
 export const LEAF_RECORDS = 8192;
 const MIN_RECORDS = 64;
 
@@ -22,11 +22,11 @@ export class Leaf {
   version = 0;
   #memory: Int32Array | undefined;
   readonly #capacity: number;
-  /** Where the records are until somebody looks at them. */
+  /** The block of the image that holds the records until they are first needed. */
   readonly #block: ImageBlock | undefined;
 
   /**
-   * @param block of an image, with the records; `count` and the like are for the caller to set
+   * @param block holds the records in an image; the caller sets `count`, `sorted` and `dead`
    * @throws BitcaskError `BITCASK_INDEX_FULL`
    */
   constructor(capacity: number, budget: MemoryBudget, block?: ImageBlock) {
@@ -43,7 +43,7 @@ export class Leaf {
     this.#memory = ids;
   }
 
-  /** Has the records in memory from now on. */
+  /** Allocates the leaf's memory, and fills it from the image if there is one. */
   read(): Int32Array {
     if (this.#memory !== undefined) return this.#memory;
     const ids = new Int32Array(this.#capacity);
@@ -52,7 +52,7 @@ export class Leaf {
     return ids;
   }
 
-  /** Room for one more record; doubles. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  /** Makes room for one more record by doubling. @throws BitcaskError `BITCASK_INDEX_FULL` */
   grow(budget: MemoryBudget): void {
     if (this.count < this.ids.length) return;
     const ids = this.ids;
@@ -61,7 +61,6 @@ export class Leaf {
     this.ids.set(ids);
   }
 
-  /** Appends a record to the unsorted part. */
   append(id: number): void {
     this.ids[this.count++] = id;
   }
@@ -75,8 +74,8 @@ export function createLeaf(budget: MemoryBudget, records = 0, block?: ImageBlock
 }
 
 /**
- * Parts that a full leaf is divided into. Half as many would have each record looked at, which is a cache
- * miss, twice instead of 1.3 times until its leaf is divided no more.
+ * Parts that a full leaf is divided into. With two, dividing would cost each record two cache
+ * misses instead of 1.3.
  */
 export const PARTS = 4;
 
@@ -93,7 +92,7 @@ export class LeafDivision {
   }
 
   /**
-   * Leaves those before the first bound in the leaf.
+   * Keeps the records before the first bound in `leaf`, and moves the others to new leaves.
    * @param bounds ascending, `PARTS - 1` of them
    * @param skip words that all keys of the leaf share
    * @returns the other parts, in order
@@ -106,7 +105,7 @@ export class LeafDivision {
     gatherHeads(this.#records, ids, { from: 0, to: count }, skip, this.#heads);
     counts.fill(0);
     this.#choose(ids, { from: 0, to: sorted }, bounds, skip);
-    // What ascends in the leaf ascends in each part.
+    // The sorted part of the leaf gives each new leaf its sorted part.
     const sortedCounts = counts.slice();
     this.#choose(ids, { from: sorted, to: count }, bounds, skip);
     const others = bounds.map((_, index) => createLeaf(budget, counts[index + 1]));
@@ -137,7 +136,7 @@ export class LeafDivision {
     for (let at = from; at < to; at++) {
       const head = heads[at] as number;
       let part = head < second ? (head < first ? 0 : 1) : head < third ? 2 : 3;
-      // The rest of the key decides.
+      // On a tie with a bound, the whole key decides.
       if (head === first || head === second || head === third) {
         part = this.#partOf(ids[at] as number, bounds);
       }

@@ -1,15 +1,15 @@
 /**
  * Where the newest record of a key lies, and what a reader must know before it goes there.
  *
- * The keydir never hands out objects of its own: callers pass one `Location` and reuse it, so that a
- * lookup allocates nothing. What is stored stays numbers for the same reason.
+ * The keydir never hands out objects of its own: callers pass one `Location` and reuse it, so that
+ * a lookup allocates nothing. What is stored stays numbers for the same reason.
  */
 export interface Location {
   /** Data file, 0 to 2^32 - 1. */
   fileId: number;
   /** Byte offset of the record in its file, 0 to 2^48 - 1. */
   position: number;
-  /** Size in bytes, of the record or of its value as the engine likes, 0 to 2^32 - 1. */
+  /** Size of the record in bytes, 0 to 2^32 - 1. */
   size: number;
   /** Sequence number of the write, 0 to 2^53 - 1. */
   sequence: number;
@@ -17,8 +17,7 @@ export interface Location {
   expiresAt: number;
   /** Six bits for the engine, 0 to 63. */
   flags: number;
-  /** Out only, and of lookups and cursors only: whether this was the key's newest version just then,
-   *  not one that is kept for snapshots. */
+  /** Set by lookups and cursors: false for an old version that is kept for a snapshot. */
   isNewest: boolean;
 }
 
@@ -31,15 +30,10 @@ export function createLocation(): Location {
 }
 
 const MAX_UINT32 = 0xffff_ffff;
-/** Largest record position, in bytes. */
 export const MAX_POSITION = 2 ** 48 - 1;
-/** Largest value of {@link Location.flags}. */
 export const MAX_FLAGS = 63;
 
-/**
- * Refuses a location that the packed form would cut short.
- * @throws RangeError naming the field
- */
+/** Refuses a location that the table cannot store. @throws RangeError naming the field */
 export function checkLocation(location: Location): void {
   const { fileId, position, size, sequence, expiresAt, flags } = location;
   checkPlace(fileId, position);

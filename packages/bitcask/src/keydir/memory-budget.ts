@@ -1,14 +1,14 @@
 import { BitcaskError } from "../errors.js";
 
-/** A chunk more of everything that comes in chunks. */
+/** Headroom for one further chunk of each table. */
 const SLACK_BYTES = 4 * 1024 * 1024;
 
 /**
  * Counts what the tables allocate. While it is enforced an allocation that would pass the limit is
  * refused; structures ask before they change anything, so a refusal leaves them as they were.
  *
- * It is enforced during a load only. A write that the keydir is told about is on disk already, so it
- * must go in; whether there is room is asked before, through {@link MemoryBudget.allows}.
+ * It is enforced during a load only. A write that the keydir is told about is on disk already, so
+ * it must go in; whether there is room is asked before, through {@link MemoryBudget.allows}.
  */
 export class MemoryBudget {
   readonly #maxBytes: number;
@@ -20,9 +20,9 @@ export class MemoryBudget {
   }
 
   /**
-   * @throws BitcaskError `BITCASK_INDEX_FULL` when enforced, and fewer than `bytes` are left of the
-   *   limit and a quarter: what was filled to the limit by writes must load again, and tables that
-   *   grow at once take more than their share
+   * Counts `bytes` as allocated. A load may pass the limit by a quarter, because a store that
+   * writes filled to the limit must open again.
+   * @throws BitcaskError `BITCASK_INDEX_FULL` when the budget is enforced and even that is exceeded
    */
   take(bytes: number): void {
     if (this.isEnforced && this.#taken + bytes > this.#maxBytes * 1.25 + SLACK_BYTES) {
@@ -34,7 +34,6 @@ export class MemoryBudget {
     this.#taken += bytes;
   }
 
-  /** Whether so many bytes are left. */
   allows(bytes: number): boolean {
     return this.#taken + bytes <= this.#maxBytes;
   }

@@ -42,8 +42,8 @@ export function gatherHeads(
 }
 
 /**
- * Reads the first and the last word of many records in one tight loop, so that the processor fetches
- * their cache lines side by side; whoever looks at them next finds them near.
+ * Reads the first and the last word of many records in one tight loop, so that the processor
+ * fetches their cache lines in parallel before they are needed.
  * @returns nothing of use, but the reads cannot be optimised away
  */
 export function touchRecords(records: RecordTable, ids: Int32Array, { from, to }: IdRange): number {
@@ -61,10 +61,7 @@ export function touchRecords(records: RecordTable, ids: Int32Array, { from, to }
 /** Scratch of {@link sweepDead}, which never yields, so all keydirs can share it. */
 const swept = new Int32Array(SWEEP_RECORDS);
 
-/**
- * Frees the dead among `ids[from, to)` and moves the others together, from `into` on.
- * @returns where those end
- */
+/** Frees the dead in `ids[from, to)` and packs the rest from `into` on. @returns their end */
 export function sweepDead(
   records: RecordTable,
   ids: Int32Array,
@@ -94,12 +91,12 @@ function freeSwept(records: RecordTable, count: number): void {
   for (let index = 0; index < count; index++) records.free(swept[index] as number, true);
 }
 
-/** Keys whose cache lines are fetched side by side: two lines each fit the first-level cache. */
+/** Keys that are prefetched at once; two cache lines for each fit the first-level cache. */
 export const PREFETCH_KEYS = 64;
 
 /**
- * Fetches from memory what the lookups of some keys are about to need. A lookup alone waits for two or
- * three cache misses one after the other; those of different keys overlap.
+ * Loads into the processor's cache what the lookups of some keys will need. A single lookup waits
+ * for two or three cache misses in a row, while the misses of different keys overlap.
  */
 export class Prefetcher {
   readonly #hashes = new Int32Array(PREFETCH_KEYS);
@@ -111,7 +108,7 @@ export class Prefetcher {
   }
 
   /**
-   * @param count of keys from `from` on, up to {@link PREFETCH_KEYS}
+   * @param count how many keys from `from` on, at most {@link PREFETCH_KEYS}
    * @returns their hashes, valid until the next call
    */
   fetch(keys: readonly KeyInput[], from: number, count: number): Int32Array {

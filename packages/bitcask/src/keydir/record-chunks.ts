@@ -1,6 +1,6 @@
 /**
- * The memory of the record table: chunks of 32,768 records. Those of a table that was restored from an
- * image are made, and read, when one of their records is first needed.
+ * The memory of the record table: chunks of 32,768 records. Those of a table that was restored from
+ * an image are made, and read, when one of their records is first needed.
  */
 
 import type { MemoryBudget } from "./memory-budget.js";
@@ -24,30 +24,33 @@ const STEP_RECORDS = 8192;
 export class RecordChunks {
   /** Records that there is room for. */
   capacity = 0;
-  // Invariant: none but the first chunk is ever smaller than CHUNK_RECORDS, and only while it is alone.
+  // Invariant: only the first chunk is ever smaller than CHUNK_RECORDS, while it is alone.
   readonly #chunks: (Int32Array | undefined)[] = [];
   readonly #budget: MemoryBudget;
-  /** Of chunks that are still in the image, wholly or in part. */
+  /** The chunks that are still in the image, wholly or in part. */
   #unread: ImageBlocks | undefined;
 
   constructor(budget: MemoryBudget) {
     this.#budget = budget;
   }
 
-  /** The chunk that holds a record, with that record in it. */
+  /** The chunk that holds a record. The record is read from the image if necessary. */
   of(id: number): Int32Array {
     if (this.#unread !== undefined) this.#fetch(this.#unread, id);
     return this.#chunks[id >>> CHUNK_BITS] as Int32Array;
   }
 
-  /** Doubles the first chunk until it is whole, then adds whole ones. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  /**
+   * Doubles the first chunk until it is whole, then adds whole ones. @throws BitcaskError
+   * `BITCASK_INDEX_FULL`
+   */
   grow(): void {
     this.#addCapacity();
     const outgrown = this.capacity <= CHUNK_RECORDS ? this.#chunks.pop() : undefined;
     this.#chunkAt(this.#chunks.length).set(outgrown ?? []);
   }
 
-  /** Gives back what is behind the records below `next`, but for the rest of the last chunk. */
+  /** Frees the chunks that hold no record below `next`. */
   truncate(next: number): void {
     const count = next > 1 ? Math.ceil(next / CHUNK_RECORDS) : 0;
     const capacity = Math.min(this.capacity, count * CHUNK_RECORDS);
@@ -64,9 +67,12 @@ export class RecordChunks {
     }
   }
 
-  /** Makes room for the records below `next`, which stay in the image. @throws BitcaskError `BITCASK_INDEX_FULL` */
+  /**
+   * Makes room for the records below `next`, which stay in the image. @throws BitcaskError
+   * `BITCASK_INDEX_FULL`
+   */
   restore(image: TableReader, next: number): void {
-    // Record 0 is nobody's: a table of no other has no chunk.
+    // Record 0 is never used, so a table without others needs no chunk.
     const needed = next > 1 ? next : 0;
     while (this.capacity < needed) this.#addCapacity();
     this.#chunks.length = Math.ceil(this.capacity / CHUNK_RECORDS);
@@ -109,8 +115,8 @@ function usedIn(chunk: number, next: number): number {
 }
 
 /**
- * Moves record `id` to place `numbers[id]`, in steps; one with the number 0 is in nobody's way.
- * @param numbers used up: 0 for every place that has been seen to
+ * Moves record `id` to place `numbers[id]`, in steps. A record with the number 0 is dropped.
+ * @param numbers is overwritten with zeros
  */
 export function* moveRecords(chunks: RecordChunks, numbers: Int32Array): Generator<void> {
   const move = new RecordMove(chunks, numbers);
@@ -128,8 +134,8 @@ export function* moveRecords(chunks: RecordChunks, numbers: Int32Array): Generat
 }
 
 /**
- * Takes up a record, puts it where it belongs, takes up the one that was there, and so on, until it comes
- * to a place whose record has gone, or was nobody's.
+ * Follows one cycle of a permutation: puts a record in its place and picks up the one that was
+ * there, until it reaches a place that is free.
  */
 class RecordMove {
   readonly #chunks: RecordChunks;
@@ -138,7 +144,7 @@ class RecordMove {
   readonly #places = new Int32Array(BATCH);
   /** Where the record in hand belongs; 0 when there is none. */
   #target = 0;
-  /** What fetching cache lines has read: kept, so that the reads are not optimised away. */
+  /** The result of prefetching, kept so that the reads are not optimised away. */
   touched = 0;
 
   constructor(chunks: RecordChunks, numbers: Int32Array) {
@@ -150,7 +156,7 @@ class RecordMove {
     return this.#target !== 0;
   }
 
-  /** Begins with a record, unless it is nobody's, has moved, or is in its place. */
+  /** Picks up a record, unless it is dropped, has moved, or is in its place. */
   takeUp(id: number): void {
     const target = this.#numbers[id] as number;
     this.#numbers[id] = 0;
@@ -159,7 +165,7 @@ class RecordMove {
     this.#exchange(id);
   }
 
-  /** Goes on for up to {@link BATCH} records. @returns how many have come to their places */
+  /** Moves up to {@link BATCH} records. @returns how many it moved */
   putDown(): number {
     const places = this.#places;
     const count = this.#prefetch();
@@ -167,7 +173,7 @@ class RecordMove {
     return count;
   }
 
-  /** Lists the places that come next, and fetches what lies there from memory. */
+  /** Lists the places that come next, and prefetches their records. */
   #prefetch(): number {
     const chunks = this.#chunks;
     const numbers = this.#numbers;

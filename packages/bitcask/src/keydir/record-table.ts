@@ -1,7 +1,7 @@
 /**
- * Fixed-size records of 40 bytes in chunks off the JavaScript heap, addressed by a number that stays
- * the same for the life of the record, so that hash table and order may both hold on to it. Only
- * {@link RecordTable.renumber} changes it, when the keydir is about to be saved.
+ * Fixed-size records of 40 bytes in chunks off the JavaScript heap, addressed by a number that
+ * stays the same for the life of the record, so that hash table and order may both hold on to it.
+ * Only {@link RecordTable.renumber} changes it, when the keydir is about to be saved.
  *
  * ```
  * word 0  sequence, low 32 bits
@@ -34,7 +34,7 @@ const MAX_RECORDS = 0x7fff_ffff;
 export const HAS_EXPIRY = 1 << 22;
 /** The key is deleted, and a snapshot may still need to know what came before. */
 export const TOMBSTONE = 1 << 23;
-/** Out of the hash; its number is still listed by the order. */
+/** The record has left the hash index, but the order still lists its number. */
 export const DEAD = 1 << 24;
 /** `VersionHistory` keeps older versions of this key. */
 export const HAS_HISTORY = 1 << 25;
@@ -60,7 +60,7 @@ export class RecordTable {
     });
   }
 
-  /** The chunk that holds a record; with {@link baseOf}, the way to its words. */
+  /** The chunk that holds a record, whose words begin at {@link baseOf}. */
   chunkOf(id: number): Int32Array {
     return this.#chunks.of(id);
   }
@@ -83,7 +83,7 @@ export class RecordTable {
     }
   }
 
-  /** A record whose words are unspecified. Needs {@link reserve} before. */
+  /** Allocates a record with unspecified words. {@link reserve} must have been called. */
   allocate(): number {
     const id = this.#freeHead;
     if (id === 0) return this.#next++;
@@ -101,7 +101,7 @@ export class RecordTable {
       if (length > 16) this.#suffixes.free(chunk[base + 9] as number, suffixWords(length));
     }
     chunk[base] = this.#freeHead;
-    // So that nobody takes it for one that may expire.
+    // Clears the flags, so that the sweep of expiries does not take it for a key.
     chunk[base + 1] = 0;
     this.#freeHead = id;
     this.#freeCount++;
@@ -178,14 +178,14 @@ export class RecordTable {
   }
 
   /**
-   * Visits all expiries there are, in steps: also some that their records have lost since. Records are not
-   * looked at, as they may be in an image still.
+   * Visits all expiries, in steps, including stale ones of records that have none any more. It does
+   * not read the records, which may still be in an image.
    */
   expiries(visitor: (id: number, expiresAt: number) => void): Generator<void> {
     return this.#expiry.visit(visitor);
   }
 
-  /** Changes a record's expiry, which it has. */
+  /** Changes the expiry of a record that has one. */
   setExpiry(id: number, expiresAt: number): void {
     this.#expiry.set(id, expiresAt);
   }
@@ -237,7 +237,6 @@ export class RecordTable {
     chunk[at] = (chunk[at] as number) & ~state;
   }
 
-  /** Length of the key in bytes. */
   keyLength(id: number): number {
     const chunk = this.chunkOf(id);
     const base = this.baseOf(id);
@@ -283,7 +282,7 @@ export class RecordTable {
     return this.keyLength(id) - key.length;
   }
 
-  /** Negative, zero or positive as the first record's key sorts before, with or after the second's. */
+  /** Negative, zero or positive as the key of `a` sorts before, with or after that of `b`. */
   compareKeys(a: number, b: number): number {
     const count = (Math.min(this.keyLength(a), this.keyLength(b)) + 3) >>> 2;
     for (let index = 0; index < count; index++) {
@@ -294,7 +293,6 @@ export class RecordTable {
     return this.keyLength(a) - this.keyLength(b);
   }
 
-  /** A copy of the record's key. */
   keyWords(id: number): KeyWords {
     const length = this.keyLength(id);
     const wordCount = (length + 3) >>> 2;
@@ -317,7 +315,7 @@ export class RecordTable {
     return length;
   }
 
-  /** Words 6 to 9 of a kept old version, which has no key of its own: its links. */
+  /** A kept old version has no key, so its key words hold its links. */
   link(id: number, slot: 0 | 1 | 2): number {
     return this.chunkOf(id)[this.baseOf(id) + 6 + slot] as number;
   }
@@ -326,14 +324,14 @@ export class RecordTable {
     this.chunkOf(id)[this.baseOf(id) + 6 + slot] = target;
   }
 
-  /** Above all numbers that have been handed out. */
+  /** One more than the highest number that has been handed out. */
   get end(): number {
     return this.#next;
   }
 
   /**
    * Gives record `id` the number `numbers[id]`, in steps.
-   * @param numbers 1 to `end - 1`, once each; 0 for free records, which are gone afterwards. Used up.
+   * @param numbers has 1 to `end - 1` once each, and 0 for free records; it is overwritten
    */
   *renumber(numbers: Int32Array, end: number): Generator<void> {
     yield* this.#expiry.renumber(numbers);
@@ -371,7 +369,7 @@ export class RecordTable {
     yield* this.#suffixes.readRest();
   }
 
-  /** Whether `count` more records, with so many bytes of keys in all, keep within the tables' limits. */
+  /** Whether `count` more records with `keyBytes` in all keep within the tables' limits. */
   canHold(count: number, keyBytes: number): boolean {
     return this.#next + count <= MAX_RECORDS && this.#suffixes.canHold(count, keyBytes);
   }

@@ -8,17 +8,17 @@ import { compareKeyWords, compareWords, headOf, type KeyWords, wordAt } from "./
 import type { IdRange } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
 
-/** Heads in one coarse head, which are the first 31 bits. */
+/** A coarse head is the first 31 bits of a head. */
 const HEADS_PER_COARSE = 2 ** 21;
 const MOST_COARSE = 2 ** 31 - 1;
-/** Fewer records are found one by one before coarse heads are made of all bounds. */
+/** Fewer records are searched one by one, because making the coarse heads would not pay. */
 const LEAST_BATCH = 64;
 
 export class Separators {
   /** `bounds[0]` stands for "before every key" and is never looked at. */
   readonly #bounds: KeyWords[] = [{ words: new Int32Array(0), wordCount: 0, length: 0 }];
   #heads = new Float64Array(64);
-  /** Of the heads, for {@link Separators.findRecords}; made anew by each call. */
+  /** The coarse heads; each call of {@link Separators.findRecords} makes them anew. */
   #coarse = new Int32Array(64);
   /** Words that all bounds from 1 on share. */
   #skip = 0;
@@ -154,7 +154,6 @@ export class Separators {
     this.#refreshSkip();
   }
 
-  /** Bytes taken by bounds and heads. */
   get bytes(): number {
     let bytes = this.#heads.byteLength;
     for (const bound of this.#bounds) bytes += 64 + bound.words.byteLength;
@@ -176,7 +175,7 @@ export class Separators {
     const width = 2 ** Math.ceil(Math.log2(count));
     if (this.#coarse.length < width) this.#coarse = new Int32Array(width);
     const coarse = this.#coarse;
-    // Before every key.
+    // The first bound lies before every key.
     coarse[0] = -1;
     for (let index = 1; index < count; index++) {
       coarse[index] = (heads[index] as number) / HEADS_PER_COARSE;

@@ -4,7 +4,7 @@ interface Releasable {
   release(): void;
 }
 
-/** The state of a snapshot. It must not refer to the snapshot, or the collector would never find that. */
+/** A snapshot's state. It must not refer to the snapshot, or that would never be collected. */
 interface Entry {
   readonly sequence: number;
   isOfScan: boolean;
@@ -14,12 +14,12 @@ interface Entry {
 }
 
 /**
- * The open snapshots, oldest first. A snapshot object that its owner has dropped without a release is
- * released when the collector finds it. That may take long, so when there are too many, the scan ends
- * that has rested longest: as many have been begun since as may be open at all.
+ * The open snapshots, oldest first. A snapshot that was dropped without a release is released when
+ * the garbage collector finds it. That may take long, so when too many are open, the scan that has
+ * been idle longest is ended.
  */
 export class SnapshotRegistry {
-  /** Sequence of the newest open snapshot, -1 when there is none. Plain fields: every write looks. */
+  /** Sequence of the newest open snapshot, or -1. It is a field, since every write reads it. */
   newest = -1;
   /** Sequence of the oldest open snapshot, -1 when there is none. */
   oldest = -1;
@@ -37,7 +37,7 @@ export class SnapshotRegistry {
     return this.#entries.length;
   }
 
-  /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` when none of those that are open is a scan's */
+  /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` when no open scan can be ended instead */
   open(sequence: number): KeydirSnapshot {
     if (this.#entries.length >= this.#maxSnapshots && !this.#giveUpIdlest()) {
       throw new BitcaskError({
@@ -54,7 +54,7 @@ export class SnapshotRegistry {
     return snapshot;
   }
 
-  /** Its owner lets go of it. */
+  /** Ends a snapshot that its owner has released. */
   release(entry: Entry): void {
     if (!entry.isOpen) return;
     this.#close(entry);

@@ -2,7 +2,7 @@ import type { MemoryBudget } from "./memory-budget.js";
 import { CHUNK_BITS, CHUNK_MASK } from "./record-chunks.js";
 import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
 
-/** Of any width: what 2^31 rows need at the least. */
+/** Most blocks in a column; enough for 2^31 rows. */
 const MAX_BLOCKS = 2 ** 16;
 /** Rows that are read from an image at once: 4 KiB. */
 const PIECE_BITS = 9;
@@ -10,15 +10,15 @@ const PIECE_BYTES = 8 << PIECE_BITS;
 const PIECE_MASK = (1 << PIECE_BITS) - 1;
 
 /**
- * A column of numbers beside the record table, for facts that few records have. A block of rows takes
- * memory once one of them is set, so a store without expiries pays nothing for them, and nothing is
- * ever rehashed or moved.
+ * A column of numbers beside the record table, for facts that few records have. A block of rows
+ * takes memory once one of them is set, so a store without expiries pays nothing for them, and
+ * nothing is ever rehashed or moved.
  */
 export class SparseColumn {
   readonly #blocks: (Float64Array | undefined)[] = [];
   readonly #budget: MemoryBudget;
   #blockCount = 0;
-  /** Of blocks that are still in the image, wholly or in part. */
+  /** The blocks that are still in the image, wholly or in part. */
   #unread: ImageBlocks | undefined;
 
   constructor(budget: MemoryBudget) {
@@ -45,7 +45,7 @@ export class SparseColumn {
     block[row & CHUNK_MASK] = value;
   }
 
-  /** Visits every row with a value, a block a step. What was read of an image is looked at only. */
+  /** Visits every row with a value, one block per step. */
   *visit(visitor: (row: number, value: number) => void): Generator<void> {
     for (const [index, block] of this.#blocks.entries()) {
       if (block === undefined) continue;
@@ -58,7 +58,6 @@ export class SparseColumn {
     }
   }
 
-  /** Puts the column into an image. */
   save(image: TableWriter): void {
     image.number(this.#blockCount);
     for (const [index, block] of this.#blocks.entries()) {
@@ -99,7 +98,7 @@ export class SparseColumn {
     return block;
   }
 
-  /** Makes row `row` row `numbers[row]`, a block a step; rows with the number 0 are dropped. */
+  /** Moves each row to `numbers[row]`, one block per step; rows with the number 0 are dropped. */
   *renumber(numbers: Int32Array): Generator<void> {
     const blocks = [...this.#blocks];
     this.clear();

@@ -20,7 +20,7 @@ const ARENA_BITS = 18;
 const CHUNK_WORDS = 1 << ARENA_BITS;
 const CHUNK_MASK = CHUNK_WORDS - 1;
 const CHUNK_BYTES = CHUNK_WORDS * 4;
-/** What a block's 32-bit place can express. */
+/** A block's place has 32 bits, which address this many chunks. */
 const MAX_CHUNKS = 2 ** (32 - ARENA_BITS);
 const HEADER_WORDS = 2;
 /** Words that are read from an image at once: 4 KiB. */
@@ -34,7 +34,7 @@ export class SuffixArena {
   readonly #chunks: (Int32Array | undefined)[] = [];
   /** Words up to which a chunk is filled. */
   readonly #filled: number[] = [];
-  /** Words of it that belong to live blocks, headers included. */
+  /** Words of each chunk that belong to live blocks, headers included. */
   readonly #live: number[] = [];
   readonly #vacant: number[] = [];
   readonly #budget: MemoryBudget;
@@ -43,7 +43,7 @@ export class SuffixArena {
   #emptying = -1;
   #emptiedTo = 0;
   #freeWords = 0;
-  /** Of chunks that are still in the image, wholly or in part. */
+  /** The chunks that are still in the image, wholly or in part. */
   #unread: ImageBlocks | undefined;
 
   /** @param moved called when a block has a new place, before its old one is reused */
@@ -79,7 +79,7 @@ export class SuffixArena {
     this.#current = index;
   }
 
-  /** Stores words 3 and on of a key. Needs {@link reserve} before. @returns where the block lies */
+  /** Stores a key from word 3 on, after {@link reserve}. @returns where the block lies */
   store(owner: number, words: Int32Array, count: number): number {
     const at = this.#claim(owner, count);
     const chunk = this.#chunkAt(at);
@@ -113,7 +113,6 @@ export class SuffixArena {
     return true;
   }
 
-  /** Puts the arena into an image. */
   save(image: TableWriter): void {
     const chunks = this.#chunks;
     image.number(chunks.length, this.#current, this.#emptying, this.#emptiedTo, this.#freeWords);
@@ -167,14 +166,14 @@ export class SuffixArena {
     }
   }
 
-  /** The chunk with the block that lies there, of which at least that block is read. */
+  /** The chunk with the block at `at`. The block is read from the image if necessary. */
   #chunkAt(at: number): Int32Array {
     const chunk = this.#chunks[at >>> ARENA_BITS] as Int32Array;
     if (this.#unread !== undefined) this.#fetch(this.#unread, at, chunk);
     return chunk;
   }
 
-  /** A block may lie across pieces, even its header, which says how far it goes. */
+  /** A block may span pieces, and so may its header, which holds its length. */
   #fetch(unread: ImageBlocks, at: number, chunk: Int32Array): void {
     const index = at >>> ARENA_BITS;
     const offset = at & CHUNK_MASK;
@@ -185,7 +184,7 @@ export class SuffixArena {
     while (piece < last) unread.need(index, ++piece, chunk);
   }
 
-  /** A chunk read as a whole: before blocks are added, because a piece read later would undo that. */
+  /** Reads a whole chunk before blocks are added, which a later read would overwrite. */
   #chunk(index: number): Int32Array {
     const chunk = this.#chunks[index] as Int32Array;
     this.#unread?.needAll(index, chunk);

@@ -1,17 +1,17 @@
 /**
- * The tables of a keydir, taken apart for a file and put together again: numbers, and blocks of memory.
- * Both sides go through the same steps in the same order; what they mean is told by
+ * The tables of a keydir, taken apart for a file and put together again: numbers, and blocks of
+ * memory. Both sides go through the same steps in the same order; their meaning is described in
  * docs/formats/index-image.md.
  *
- * Numbers are there at once. The memory of a block stays in the file until somebody needs it, and comes
+ * Numbers are there at once. The memory of a block stays in the file until it is needed, and comes
  * piece by piece, as the pages of a mapped file would.
  *
- * Invariant: a piece is read before any of it is looked at or changed, so a table calls `need` on every
- * way to its memory. What a table adds behind the end of a block belongs to no piece, or to the last
- * one, which ends where the block does.
+ * Invariant: a piece is read before any of it is looked at or changed, so a table calls `need` on
+ * every way to its memory. What a table adds behind the end of a block belongs to no piece, or to
+ * the last one, which ends where the block does.
  */
 
-/** Memory as it goes into the file, and how much of it is read back at once. */
+/** A block of memory for the file, and the size of the pieces in which it is read back. */
 export interface SavedBlock {
   readonly bytes: Uint8Array;
   readonly pieceBytes: number;
@@ -41,7 +41,7 @@ export class TableReader {
   #pieceCount = 0;
   #position = 0;
 
-  /** @param from index of the first number that is the tables' */
+  /** @param from the index of the first number that belongs to the tables */
   constructor(numbers: Float64Array, from: number, source: PieceSource) {
     this.#numbers = numbers;
     this.#next = from;
@@ -84,7 +84,6 @@ export class TableReader {
     return sizes;
   }
 
-  /** Bytes of the blocks so far. */
   get blockBytes(): number {
     return this.#position;
   }
@@ -98,10 +97,11 @@ export function bytesOf(
   return new Uint8Array(array.buffer, array.byteOffset, count * array.BYTES_PER_ELEMENT);
 }
 
-/** Where the pieces are. */
+/** Reads the pieces of an image. */
 export interface PieceSource {
   /**
-   * Fills `into` from `position` on, counted from the first block, and checks it against sum `piece`.
+   * Fills `into` from `position` on, counted from the first block, and checks it against sum
+   * `piece`.
    * @throws when it cannot be read, or is not what was written; the table is then of no use
    */
   read(into: Uint8Array, position: number, piece: number): void;
@@ -115,21 +115,13 @@ interface BlockPlace {
   readonly pieceBytes: number;
 }
 
-/** Read in one step of reading a table as a whole: about a millisecond. */
+/** Bytes read in one step of reading a whole table, which takes about a millisecond. */
 const STEP_BYTES = 256 * 1024;
 
 /** The memory that a block is to be read into: at least as long as the block. */
 type TableMemory = Int32Array | Float64Array;
 
-/**
- * Memory of tables that is still in the image that the store was opened from. A piece is read when it is
- * first needed, as a page of a mapped file would be: opening takes the same time however many keys there
- * are, and who asks for few of them pays for few.
- *
- * Invariant: a piece is read before anything of it is looked at or changed, so a table goes through
- * `need` on every way to its memory. What a table adds behind the end of a block belongs to no piece, or
- * to the last one, which ends where the block does.
- */
+/** Memory of a table that is still in the image. Each piece is read when it is first needed. */
 export class ImageBlock {
   readonly #source: PieceSource;
   readonly #place: BlockPlace;
@@ -166,10 +158,7 @@ export class ImageBlock {
     for (let piece = 0; this.#unreadCount > 0; piece++) this.need(piece, memory);
   }
 
-  /**
-   * Has everything read, in steps.
-   * @param memory asked for before each piece, for it may have been replaced; `undefined`: it has gone
-   */
+  /** Reads all pieces, in steps. It asks for the `memory` each time, which may be replaced. */
   *readAll(memory: () => TableMemory | undefined): Generator<void> {
     const pieces = Math.ceil(STEP_BYTES / this.#place.pieceBytes);
     for (let piece = 0; this.#unreadCount > 0; piece++) {
@@ -200,23 +189,21 @@ export class ImageBlock {
 export class ImageBlocks {
   readonly #blocks: (ImageBlock | undefined)[] = [];
 
-  /** Says which block a chunk is to be read from. */
   set(chunk: number, block: ImageBlock): void {
     this.#blocks[chunk] = block;
   }
 
-  /** Has a piece of a chunk read before it is used. */
+  /** Reads a piece of a chunk unless it has been read. */
   need(chunk: number, piece: number, memory: TableMemory): void {
     this.#blocks[chunk]?.need(piece, memory);
   }
 
-  /** Has all of a chunk read. */
   needAll(chunk: number, memory: TableMemory): void {
     this.#blocks[chunk]?.needAll(memory);
     this.#blocks[chunk] = undefined;
   }
 
-  /** Has all chunks read, in steps. @param memoryOf see {@link ImageBlock.readAll} */
+  /** Reads all chunks, in steps. @param memoryOf see {@link ImageBlock.readAll} */
   *readAll(memoryOf: (chunk: number) => TableMemory | undefined): Generator<void> {
     for (const [chunk, block] of this.#blocks.entries()) {
       if (block === undefined) continue;

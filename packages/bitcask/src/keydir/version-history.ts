@@ -1,8 +1,9 @@
 /**
  * Old versions of keys, kept for the snapshots that can still see them.
  *
- * A snapshot is a sequence number: it sees, of each key, the newest version not above it. When a write
- * replaces a version that the newest open snapshot sees, the old one moves into a record of its own:
+ * A snapshot is a sequence number: it sees, of each key, the newest version not above it. When a
+ * write replaces a version that the newest open snapshot sees, the old one moves into a record of
+ * its own:
  *
  * ```
  * head record ──(column)──▶ newest kept version ──▶ older ──▶ … (link 0)
@@ -10,11 +11,11 @@
  * ```
  * Versions are given up from the front of that queue, a few per write, as soon as the oldest open
  * snapshot does not see them. At most `maxVersions` are kept: beyond that the oldest snapshots are
- * given up, so that a forgotten one costs a bounded amount of memory. A single snapshot never gets there,
- * unless the bound was set by hand: it sees one version of a key.
+ * given up, so that a forgotten one costs a bounded amount of memory. A single snapshot never gets
+ * there, unless the bound was set by hand: it sees one version of a key.
  *
- * Invariants: sequences fall along a key's chain; a chain is not longer than there are distinct open
- * or recently closed snapshots; the front of the queue is the end of its key's chain.
+ * Invariants: sequences fall along a key's chain; a chain is not longer than there are distinct
+ * open or recently closed snapshots; the front of the queue is the end of its key's chain.
  */
 
 import type { KeydirTables } from "./keydir-tables.js";
@@ -47,7 +48,6 @@ export class VersionHistory {
     this.#forget = forget;
   }
 
-  /** Old versions kept now. */
   get versionCount(): number {
     return this.#kept;
   }
@@ -58,8 +58,8 @@ export class VersionHistory {
   }
 
   /**
-   * Gives up old snapshots when the next version kept would be one too many. May take tombstones out
-   * of the tables, so it comes before the lookup of the key that is to be kept.
+   * Gives up old snapshots when the next version kept would be one too many. May take tombstones
+   * out of the tables, so it comes before the lookup of the key that is to be kept.
    */
   makeRoom(): void {
     while (this.#kept >= this.#maxVersions() && this.#snapshots.giveUpOldest()) this.trim(64);

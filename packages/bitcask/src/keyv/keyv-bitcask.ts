@@ -1,6 +1,7 @@
 /**
- * A storage adapter for Keyv: the contract of Keyv 5, which Keyv 6 takes through its own bridge. The
- * class is typed by shape and imports nothing of Keyv's, so it fits whichever of the two is there.
+ * A storage adapter for Keyv: the contract of Keyv 5, which Keyv 6 takes through its own bridge.
+ * The class is typed by shape and imports nothing of Keyv's, so it fits whichever of the two is
+ * there.
  */
 import { EventEmitter } from "node:events";
 import { Bitcask } from "../bitcask.js";
@@ -20,7 +21,7 @@ export interface KeyvBitcaskEntry {
 
 /** What Keyv reads from an adapter's `opts`. */
 export interface KeyvBitcaskOpts {
-  /** The directory. */
+  /** The store's directory. */
   url: string;
   dialect: string;
   [name: string]: unknown;
@@ -30,11 +31,11 @@ export interface KeyvBitcaskOpts {
  * Keeps Keyv's entries in a Bitcask store: durable, with exact expiry and without a server.
  *
  * Keys are stored as Keyv gives them, its namespace prefix included; values are strings, which is
- * what Keyv's serializers make. Use one adapter per Keyv instance, since Keyv writes its namespace into
- * the adapter; several adapters may share one open store.
+ * what Keyv's serializers make. Use one adapter per Keyv instance, since Keyv writes its namespace
+ * into the adapter; several adapters may share one open store.
  */
 export class KeyvBitcask extends EventEmitter {
-  /** Keyv 5 offers `iterator()` only for dialects of a fixed list. This one is embedded, as we are. */
+  /** The dialect is "sqlite", since Keyv 5 offers `iterator()` only for a fixed list of them. */
   readonly opts: KeyvBitcaskOpts;
   /** Set by Keyv 5. Bounds {@link KeyvBitcask.clear} and {@link KeyvBitcask.iterator}. */
   declare namespace?: string | undefined;
@@ -70,8 +71,8 @@ export class KeyvBitcask extends EventEmitter {
   }
 
   /**
-   * @throws BitcaskError; it is emitted as `"error"` as well, since Keyv 5 takes a failed read for a
-   *   missing key
+   * @throws BitcaskError; it is emitted as `"error"` as well, since Keyv 5 takes a failed read for
+   *   a missing key
    */
   async get(key: string): Promise<string | undefined> {
     try {
@@ -82,7 +83,7 @@ export class KeyvBitcask extends EventEmitter {
     }
   }
 
-  /** All of one moment. */
+  /** Reads all keys as of one moment. */
   async getMany(keys: readonly string[]): Promise<Array<string | undefined>> {
     const store = await this.#opened();
     return (await Promise.all(keys.map((key) => store.get(key)))).map(text);
@@ -133,7 +134,7 @@ export class KeyvBitcask extends EventEmitter {
     return keys.map((key) => store.has(key));
   }
 
-  /** Removes the keys of the namespace or, without one, all; those that are there at the call. */
+  /** Removes the keys that the namespace has at the call; without a namespace, all keys. */
   async clear(): Promise<void> {
     const prefix = prefixOf(this.namespace);
     const store = await this.#opened();
@@ -152,7 +153,7 @@ export class KeyvBitcask extends EventEmitter {
     }
   }
 
-  /** Closes the store when the adapter opened it. Later calls fail with `BITCASK_CLOSED`. Idempotent. */
+  /** Closes the store if the adapter opened it. Later calls fail with `BITCASK_CLOSED`. */
   async disconnect(): Promise<void> {
     this.#isDisconnected = true;
     if (this.#ownsStore) await (await this.#store)?.close();
@@ -170,14 +171,14 @@ export class KeyvBitcask extends EventEmitter {
     try {
       return await Bitcask.open(this.opts.url, this.#options);
     } catch (error) {
-      // A lock may be gone by the next call: let that one try again.
+      // The next call tries again, since a lock may be gone by then.
       this.#store = undefined;
       throw error;
     }
   }
 }
 
-/** By shape: the package may be installed twice, or loaded both by `import` and by `require`. */
+/** Judges by shape: the package may be installed twice, or loaded by `import` and `require`. */
 function isStore(candidate: unknown): candidate is Bitcask {
   if (typeof candidate !== "object" || candidate === null) return false;
   const members = candidate as Record<string, unknown>;

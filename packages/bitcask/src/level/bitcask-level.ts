@@ -62,7 +62,7 @@ type LevelOperation = WriteRequest &
   );
 
 interface ClearRequest extends LevelRange, WriteRequest, SnapshotRequest {
-  /** -1 for none. */
+  /** Most keys to delete; -1 for no limit. */
   readonly limit: number;
 }
 
@@ -70,10 +70,10 @@ interface ClearRequest extends LevelRange, WriteRequest, SnapshotRequest {
  * A Bitcask store as an abstract-level database. Everything of that interface works: sublevels,
  * hooks, events, encodings and explicit snapshots (`db.snapshot()`) included.
  *
- * Batches are atomic, also across a crash. Iterators see the database as it was when they were made,
- * seeks included. Writes take the store's durability (`"always"` unless `sync` says otherwise) or
- * their own by `{ sync }`. Errors have abstract-level's codes, the store's error as `cause` and, for
- * writes, `outcome`.
+ * Batches are atomic, also across a crash. Iterators see the database as it was when they were
+ * made, seeks included. Writes take the store's durability (`"always"` unless `sync` says
+ * otherwise) or their own by `{ sync }`. Errors have abstract-level's codes, the store's error as
+ * `cause` and, for writes, `outcome`.
  */
 export class BitcaskLevel<KDefault = string, VDefault = string> extends AbstractLevel<
   string | Buffer | Uint8Array,
@@ -149,7 +149,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#use((store) => store.merge());
   }
 
-  /** The store's figures of this moment. @throws BitcaskLevelError `LEVEL_DATABASE_NOT_OPEN` */
+  /** The store's current figures. @throws BitcaskLevelError `LEVEL_DATABASE_NOT_OPEN` */
   stats(): BitcaskStats {
     return this.#opened().stats();
   }

@@ -10,13 +10,13 @@ export interface DeleteRangeOptions {
   readonly maxBatchBytes?: number | undefined;
 }
 
-/** Bytes that a delete takes in a batch beside its key; generously. */
+/** An upper bound of the bytes that a delete takes in a batch besides its key. */
 const RECORD_OVERHEAD_BYTES = 64;
 const BATCH_BYTES = 1024 * 1024;
 
 /**
- * Deletes the keys of a scan. Not atomic: each batch is, and a crash or an error may leave keys behind.
- * A key put meanwhile may be deleted when it was there as the scan sees it.
+ * Deletes the keys of a scan. Not atomic: each batch is, and a crash or an error may leave keys
+ * behind. A key put meanwhile may be deleted when it was there as the scan sees it.
  */
 export async function deleteRange(
   store: Bitcask,
@@ -38,7 +38,7 @@ export async function deleteRange(
     bytes += size;
   }
   mergeCount += await deleteAll(store, operations, sync);
-  // Merges half-way had to keep the tombstones, which never become due by themselves.
+  // Earlier merges had to keep the tombstones, which would never trigger a merge by themselves.
   if (mergeCount > 0) await mergeWhatFits(store);
 }
 

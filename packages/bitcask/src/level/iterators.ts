@@ -168,7 +168,7 @@ const ResourceSnapshot = AbstractSnapshot as unknown as new (options: object) =>
 
 /** What `db.snapshot()` gives: the store's snapshot, released when it is closed. */
 export class BitcaskLevelSnapshot extends ResourceSnapshot {
-  /** For reads of the database. */
+  /** The store's snapshot, which reads go through. */
   readonly source: Snapshot;
 
   /** @param options as abstract-level hands them over: they name the owner */
@@ -183,7 +183,7 @@ export class BitcaskLevelSnapshot extends ResourceSnapshot {
   }
 }
 
-/** What a read is to read: the explicit snapshot among its options, or the store. */
+/** The explicit snapshot among a read's options, or else the store. */
 export function sourceOf(store: Bitcask, { snapshot }: SnapshotRequest): Bitcask | Snapshot {
   return snapshot === undefined ? store : snapshot.source;
 }

@@ -1,9 +1,7 @@
-/** How failures of the store look to users of Level: known codes, the store's own error as `cause`. */
+/** Translates the store's errors to Level's codes, with the original as `cause`. */
 import { isBitcaskError, type WriteOutcome } from "../errors.js";
 
-/**
- * Codes of {@link BitcaskLevelError}. They are those of abstract-level, where it has a fitting one.
- */
+/** The codes of {@link BitcaskLevelError}: abstract-level's, where it has a fitting one. */
 export type BitcaskLevelErrorCode =
   /** The read was aborted through its `signal`. */
   | "LEVEL_ABORTED"
@@ -19,12 +17,14 @@ export type BitcaskLevelErrorCode =
   | "LEVEL_INVALID_KEY"
   /** The value, or the batch as a whole, is too large. */
   | "LEVEL_INVALID_VALUE"
-  /** The disk is full, a read, write or fsync failed, too much is waiting to be written, or any other
-   *  failure of the store; its own code is in `cause`. */
+  /**
+   * The disk is full, a read, write or fsync failed, too much is waiting to be written, or any
+   * other failure of the store; its own code is in `cause`.
+   */
   | "LEVEL_IO_ERROR"
   /** The directory is in use by another process or instance. */
   | "LEVEL_LOCKED"
-  /** The format of the store is newer than this release, or the store keeps no order to iterate in. */
+  /** The store's format is newer than this release, or the store keeps no order. */
   | "LEVEL_NOT_SUPPORTED";
 
 interface BitcaskLevelErrorInit {
@@ -49,7 +49,7 @@ export class BitcaskLevelError extends Error {
   }
 }
 
-/** The store's codes that are not about its disk. Those that are become `LEVEL_IO_ERROR`. */
+/** Level's codes for the store's. All others become `LEVEL_IO_ERROR`. */
 const CODES: Readonly<Record<string, BitcaskLevelErrorCode | undefined>> = {
   BITCASK_CLOSED: "LEVEL_DATABASE_NOT_OPEN",
   BITCASK_CORRUPT: "LEVEL_CORRUPTION",

@@ -1,4 +1,4 @@
-/** What callers of the Level interface may say beyond what abstract-level knows. */
+/** The options that the Level adapter adds to those of abstract-level. */
 import { misnamedOptionCheck, unknownOption } from "@titan/platform";
 import type {
   AbstractBatchDelOperation,
@@ -58,7 +58,7 @@ export function toSyncMode(sync: unknown): SyncMode | undefined {
 
 /**
  * The store's options for a put.
- * @throws TypeError for a time to live by another store's name: it would be let through, and the key stay for ever
+ * @throws TypeError for a time to live by another store's name: the key would never expire
  */
 export function toPutOptions(options: { sync?: unknown; ttlMs?: unknown }): PutOptions | undefined {
   assertNoOtherExpiry(options);
@@ -79,7 +79,7 @@ export interface OpenRequest {
   readonly store: BitcaskOptions;
 }
 
-/** The store's options that are passed on. abstract-level has its own `createIfMissing`, and needs the order. */
+/** abstract-level has its own `createIfMissing`, and cannot do without the order. */
 const { createIfMissing: _, ordered: __, ...PASSED_ON } = STORE_OPTIONS;
 
 const assertNoneMisnamed = misnamedOptionCheck(PASSED_ON, "a database");

@@ -33,7 +33,7 @@ function isAllZero(key: LevelKey): boolean {
 /** The formats that the database stores and hands out itself, without a detour over another one. */
 export type LevelFormat = "utf8" | "buffer" | "view";
 
-/** @param bytes the caller's to keep; the result shares its memory */
+/** Converts bytes to the format that an encoding asked for. The result may share their memory. */
 export function inFormat(bytes: Uint8Array, format: LevelFormat): string | Uint8Array {
   if (format === "utf8") return asBuffer(bytes).toString("utf8");
   if (format === "buffer") return asBuffer(bytes);

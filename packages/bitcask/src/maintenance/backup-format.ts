@@ -1,6 +1,6 @@
 /**
- * A backup: the files of a store as one stream of bytes. Format versions 1 and 2, described byte by byte
- * in `docs/formats/backup.md`. Little-endian.
+ * A backup: the files of a store as one stream of bytes. Format versions 1 and 2, described byte by
+ * byte in `docs/formats/backup.md`. Little-endian.
  *
  * ```
  * header, 48 bytes                    frame
@@ -12,8 +12,8 @@
  * 36  u64  the store's time then, ms; 0: not said
  * 44  u32  CRC-32 of bytes 0 to 43
  * ```
- * Each CRC begins where the one before ended (the first: the header's), so that a frame that is lost,
- * repeated or moved is as plain as a flipped bit.
+ * Each CRC begins where the one before ended (the first: the header's), so that a frame that is
+ * lost, repeated or moved is detected like a flipped bit.
  */
 import { crc32 } from "node:zlib";
 import { BitcaskError } from "../errors.js";
@@ -24,7 +24,6 @@ import { readUint64, writeUint64 } from "../format/record-format.js";
 const MAGIC = Buffer.from("TITANBKB", "latin1");
 export const BACKUP_HEADER_BYTES = 48;
 export const FRAME_HEADER_BYTES = 8;
-/** Largest payload. */
 export const MAX_PAYLOAD_BYTES = 1024 * 1024;
 
 /** A file begins; payload: {@link BackupFile}. */
@@ -38,10 +37,7 @@ const END_BYTES = 40;
 export interface BackupHeader {
   readonly storeId: string;
   readonly createdAtMs: number;
-  /**
-   * By which expiries are to be read, unless the end says more; see `StoreTime`. 0 when nobody knows, as in
-   * backups and of stores of releases that did not say so.
-   */
+  /** The store's time, by which expiries are read; 0 if an earlier release did not record it. */
   readonly storeTimeMs: number;
 }
 
@@ -53,17 +49,17 @@ export interface BackupFile {
   readonly keptTombstoneBytes: number;
 }
 
-/** What version 2 adds to the end: all that the store's manifest says of time. */
+/** What version 2 adds to the end: the manifest's record of time and its corrections. */
 export type BackupTimes = ManifestTime;
 
-/** 40 bytes: u64 files, bytes in files, next sequence, next file id, time floor; then the times, as JSON. */
+/** Five u64 (40 bytes) in the order of these fields, then the times as JSON. */
 export interface BackupEnd {
   readonly fileCount: number;
   readonly bytes: number;
   readonly nextSequence: number;
   readonly nextFileId: number;
   readonly timeFloorMs: number;
-  /** `undefined`: the header's times are all. */
+  /** `undefined` if the header's times are enough. */
   readonly times: BackupTimes | undefined;
 }
 
@@ -72,7 +68,7 @@ export function encodeBackupHeader(header: BackupHeader, hasTimes: boolean): Buf
   const { storeId, createdAtMs, storeTimeMs } = header;
   const bytes = Buffer.alloc(BACKUP_HEADER_BYTES);
   MAGIC.copy(bytes, 0);
-  // What an earlier release can restore, it is to restore.
+  // Version 1 is written whenever possible, so that earlier releases can restore the backup.
   bytes.writeUInt16LE(hasTimes ? 2 : 1, 8);
   bytes.write(storeId, 12, "hex");
   writeUint64(bytes, createdAtMs, 28);
@@ -99,7 +95,7 @@ export function decodeBackupHeader(bytes: Buffer): BackupHeader {
   };
 }
 
-/** Header and payload of a frame. @param crc of what came before */
+/** Encodes a frame. @param crc the checksum of the previous frame, or of the header */
 export function encodeFrame(type: number, payload: Uint8Array, crc: number): Buffer {
   const frame = Buffer.allocUnsafe(FRAME_HEADER_BYTES + payload.length);
   frame.writeUInt32LE((payload.length * 256 + type) >>> 0, 0);
@@ -161,7 +157,7 @@ export function decodeBackupEnd(bytes: Buffer): BackupEnd | undefined {
   };
 }
 
-/** @param offset in the stream */
+/** @param offset the position in the stream */
 export function backupDamaged(what: string, offset: number): BitcaskError {
   return new BitcaskError({
     code: "BITCASK_BACKUP_DAMAGED",

@@ -23,8 +23,9 @@ import {
 } from "./backup-format.js";
 
 /**
- * The backup, in chunks of at most about 1 MiB, the taker's to keep. The store is frozen at the first
- * `next()`; files that merges replace meanwhile stay on disk until the end, or `return()`.
+ * The backup, in chunks of at most about 1 MiB, which the caller may keep. The store is frozen at
+ * the first `next()`; files that merges replace meanwhile stay on disk until the end, or
+ * `return()`.
  * @throws BitcaskError `BITCASK_CORRUPT` at the first damaged record, and what reading throws
  */
 export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, void, undefined> {
@@ -60,27 +61,27 @@ export async function* streamBackup(store: Store): AsyncGenerator<Uint8Array, vo
 }
 
 function headerOf({ storeId, time }: Manifest, now: StoreTime): BackupHeader {
-  // The copy is to find out for itself, as the store would.
+  // Without a record of time, the restored store corrects its expiries as this one did.
   if (time === undefined) return { storeId, createdAtMs: now.toWall(now.now()), storeTimeMs: 0 };
   const storeTimeMs = time.storeMs + Math.max(0, time.claimMs);
   return { storeId, createdAtMs: time.wallMs, storeTimeMs };
 }
 
-/** For a header, a time is a time: it cannot say that one is merely claimed, nor which expiries are wrong. */
+/** The header cannot say that part of the time is only claimed, nor which expiries are wrong. */
 function timesBeyondHeader({ time, expiryCorrections = [] }: Manifest): BackupTimes | undefined {
   const isAll = (time?.claimMs ?? 0) === 0 && expiryCorrections.length === 0;
   return isAll ? undefined : { ...(time && { time }), expiryCorrections };
 }
 
 /**
- * The bytes of a file in pieces, each valid until the next is asked for. Every record is checked before
- * its first byte is handed out.
+ * The bytes of a file in pieces, each valid until the next is asked for. Every record is checked
+ * before its first byte is handed out.
  */
 async function* checkedBytes(
   store: Store,
   { file, bytes }: FrozenFile,
 ): AsyncGenerator<Buffer, void, undefined> {
-  // Not one read from end to end: closing would wait for a taker who has gone away.
+  // Each chunk is a read of its own, or closing would wait for a consumer that has gone away.
   const handle = store.files.readerOf(file);
   const chunk = Buffer.allocUnsafe(MAX_PAYLOAD_BYTES);
   let used = await handle.read(chunk.subarray(0, DATA_HEADER_BYTES), 0);

@@ -1,7 +1,7 @@
 /**
- * A copy of a running store by hard links: sealed files never change, so a second name is a copy. Where no
- * link can be made, they are copied. The end of the file that takes writes is copied, or sealed when
- * there is much of it.
+ * A copy of a running store by hard links: sealed files never change, so a second name is a copy.
+ * Where no link can be made, they are copied. The end of the file that takes writes is copied, or
+ * sealed when there is much of it.
  */
 
 import { createSyncedFile, posixCode } from "@titan/platform";
@@ -15,7 +15,6 @@ import { CopyTarget } from "./copy-target.js";
 /** Up to so many bytes are copied; beyond, the active file is sealed and linked. */
 const MAX_COPIED_BYTES = 1024 * 1024;
 
-/** What a checkpoint consists of. */
 export interface CheckpointReport {
   readonly files: number;
   /** Bytes of data files, most of them shared with the store. */
@@ -65,7 +64,7 @@ async function linkHint(store: Store, fileId: number, target: CopyTarget): Promi
   try {
     await linkOrCopy(fileSystem, path, target.claim(hintFileName(fileId)));
   } catch (error) {
-    // Not written yet: the copy's first open reads the data file instead.
+    // The hint has not been written yet; the copy's first opening reads the data file instead.
     if (posixCode(error) !== "ENOENT") throw error;
   }
 }

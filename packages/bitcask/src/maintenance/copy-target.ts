@@ -1,6 +1,6 @@
 /**
- * The directory that a checkpoint or a restore fills. Marked as incomplete before the first file comes
- * and until the manifest is durable: after a crash it is whole, or refused, or not there.
+ * The directory that a checkpoint or a restore fills. Marked as incomplete before the first file
+ * comes and until the manifest is durable: after a crash it is whole, or refused, or not there.
  */
 
 import { createSyncedFile, posixCode, syncNames } from "@titan/platform";
@@ -28,7 +28,8 @@ export class CopyTarget {
   }
 
   /**
-   * Marks the directory and runs `fill`, which has to call `complete`. A failure removes what was made.
+   * Marks the directory and runs `fill`, which has to call `complete`. A failure removes what was
+   * made.
    * @throws BitcaskError `BITCASK_TARGET_NOT_EMPTY`
    */
   static async fill<T>(
@@ -62,7 +63,7 @@ export class CopyTarget {
     return this.fileSystem.join(this.directory, name);
   }
 
-  /** All files are there and synced: makes them a store. */
+  /** Writes the manifest and removes the mark. All files must have been written and synced. */
   async complete(manifest: Manifest): Promise<void> {
     const { fileSystem, directory } = this;
     const path = this.claim(MANIFEST_NAME);

@@ -1,4 +1,4 @@
-/** What verification finds and repair puts right, told in one shape. */
+/** The damage that `verify` and `repair` report. */
 
 /**
  * - `"manifest"`: the list of files is missing or unreadable.
@@ -12,22 +12,22 @@ export type DamageKind = "manifest" | "name" | "data" | "hint";
 export interface LostRecord {
   readonly key: Uint8Array;
   readonly sequence: number;
-  /** It was a deletion. */
   readonly isDeletion: boolean;
-  /** `"hint"` vouches by its checksum; `"record"` was read from the damaged bytes themselves, and only
-   *  because their layout still fits. */
+  /**
+   * Where this is known from: a hint with a right checksum, or the damaged record itself, whose key
+   * is then only probable.
+   */
   readonly source: "hint" | "record";
 }
 
 export interface Damage {
   readonly kind: DamageKind;
-  /** Path of the file. */
   readonly file: string;
   /** Where the damage begins, and how many bytes it covers. */
   readonly offset: number;
   readonly bytes: number;
   readonly what: string;
-  /** Records that are known to have lain there. A key may live on in another record, older or newer. */
+  /** The records known to have been there. Their keys may have other records elsewhere. */
   readonly lost: readonly LostRecord[];
 }
 

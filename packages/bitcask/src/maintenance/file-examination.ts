@@ -1,6 +1,6 @@
 /**
- * Reads one data file from end to end beside its hint: every checksum, the rules of batches, and that
- * the hint tells the same as the records. Bounded memory, whatever the size of the file.
+ * Checks one data file from end to end in bounded memory: every checksum, the rules of batches, and
+ * that its hint agrees with its records.
  */
 import type { ManifestFile } from "../format/manifest.js";
 import {
@@ -52,9 +52,9 @@ export class FileExamination {
   tombstones = 0;
   highestSequence = 0;
   timeFloorMs = 0;
-  /** Nothing in them may be kept. They may overlap. */
+  /** Ranges of which repair keeps nothing. They may overlap. */
   readonly badRanges: ByteRange[] = [];
-  /** Deletions whose records are damaged but known from the hint, so that repair can write them again. */
+  /** Damaged deletions that the hint knows, so that repair can write them again. */
   readonly knownDeletions: LostRecord[] = [];
   /** A torn end that was never acknowledged as durable: no damage, the next open cuts it. */
   tornTail: TornTail | undefined;
@@ -79,8 +79,8 @@ export class FileExamination {
   }
 
   /**
-   * Scans the records. After damage it goes on where the hint says that the next record begins, or else
-   * at the first place whose checksum fits.
+   * Scans the records. After damage it goes on where the hint says that the next record begins, or
+   * else at the first place whose checksum fits.
    * @param progress called about once per megabyte
    * @throws BitcaskError `BITCASK_NEWER_FORMAT` for a sound record of an unknown kind
    */
@@ -132,7 +132,7 @@ export class FileExamination {
     return true;
   }
 
-  /** The same judgement as on opening: see `file-loader.ts`. */
+  /** Tells a torn tail from damage, by the same rule as `file-loader.ts`. */
   async #isTorn(offset: number, what: string): Promise<boolean> {
     const { range } = this.#subject;
     const whole = this.#batches.openBatch ?? offset;
@@ -186,8 +186,8 @@ export class FileExamination {
 }
 
 /**
- * The record that lay in `range`, when its sizes still fill the range exactly: then the damage hit its
- * value, its key or its checksum, and the key is probably right.
+ * The record that lay in `range`, when its sizes still fill the range exactly: then the damage hit
+ * its value, its key or its checksum, and the key is probably right.
  */
 function probableRecord(handle: FileHandle, range: ByteRange): LostRecord | undefined {
   const bytes = range.to - range.from;
@@ -203,10 +203,7 @@ function probableRecord(handle: FileHandle, range: ByteRange): LostRecord | unde
   return { key, sequence: header.sequence, isDeletion, source: "record" };
 }
 
-/**
- * Watches the rules of batches along a walk that may step over damage: a batch is whole, or every part
- * of it counts as damage.
- */
+/** Checks batches during a scan that may skip damage. A batch is whole, or all of it is damage. */
 class BatchCheck {
   readonly #onBroken: (range: ByteRange, what: string) => void;
   /** Where the batch begins that is still open. */
@@ -218,7 +215,6 @@ class BatchCheck {
     this.#onBroken = onBroken;
   }
 
-  /** Where the batch begins that has not ended yet. */
   get openBatch(): number | undefined {
     return this.#openSince;
   }
@@ -254,13 +250,13 @@ class BatchCheck {
     if (isLast) this.#state = "between batches";
   }
 
-  /** Bytes up to `range.to` were damaged. */
+  /** Notes that the scan has skipped the damaged `range`. */
   skip(range: ByteRange, before: BatchState): void {
     if (this.#openSince !== undefined) this.#breakOff(range.from, "a batch with a damaged part");
     this.#state = before;
   }
 
-  /** The walk is over. */
+  /** Notes that the scan has ended at `end`. */
   finish(end: number): void {
     if (this.#openSince !== undefined) this.#breakOff(end, "a batch without its end");
   }

@@ -1,6 +1,7 @@
 /**
- * What a data file must be read with: the salt of its checksums and, when it is encrypted, its cipher. A
- * damaged header has neither; its hint, its records, and the keys at hand may still prove them.
+ * What a data file must be read with: the salt of its checksums and, when it is encrypted, its
+ * cipher. A damaged header has neither; its hint, its records, and the keys at hand may still prove
+ * them.
  */
 
 import { crc32 } from "node:zlib";
@@ -24,7 +25,7 @@ import type { MemberFile } from "./store-survey.js";
 import { readHead } from "./unreadable-blocks.js";
 
 export interface FileSecrets {
-  /** `undefined`: the header is damaged and nothing proves another. */
+  /** `undefined` if the header is damaged and no salt can be proved; nothing can then be read. */
   readonly salt: number | undefined;
   /** `undefined`: the file is not encrypted, or nothing can be read. */
   readonly cipher: FileCipher | undefined;
@@ -62,7 +63,7 @@ export async function secretsOf(
   return cipher === undefined ? NOTHING : { salt, cipher };
 }
 
-/** What the file's hint says of it, as far as that needs no key. */
+/** The salt and key id in the header of the file's hint, which can be read without a key. */
 async function readHintHead(
   { fileSystem, directory }: DirectoryContext,
   fileId: number,
@@ -76,8 +77,8 @@ async function readHintHead(
 }
 
 /**
- * Finds the salt of a file whose header is damaged. A CRC is linear in its initial value, so the first
- * record gives the one salt under which it is sound; the second record must confirm it.
+ * Finds the salt of a file whose header is damaged. A CRC is linear in its initial value, so the
+ * first record gives the one salt under which it is sound; the second record must confirm it.
  * @returns `undefined` when nothing proves a salt
  */
 async function recoverSalt(handle: FileHandle, fileBytes: number): Promise<number | undefined> {
@@ -95,7 +96,7 @@ async function recoverSalt(handle: FileHandle, fileBytes: number): Promise<numbe
   return isConfirmed ? solved : undefined;
 }
 
-/** @returns `undefined` unless a plausible record of up to `available` bytes begins at `position` */
+/** Reads the record at `position`, if its header is plausible for `available` bytes. */
 async function readRecord(
   handle: FileHandle,
   position: number,
@@ -120,7 +121,7 @@ function isSound(record: Buffer, salt: number): boolean {
 function solveSalt(record: Buffer): number | undefined {
   const body = record.subarray(4);
   const plain = crc32(body, 0);
-  // One row per bit of the salt: what it adds to the CRC, and which bits of the salt make up the row.
+  // Each row has an effect on the CRC, and the bits of the salt that together cause it.
   const rows = Array.from({ length: 32 }, (_, bit) => ({
     effect: (crc32(body, 2 ** bit) ^ plain) >>> 0,
     bits: 2 ** bit,

@@ -1,4 +1,4 @@
-/** Holds a hint beside the records of its data file while these are walked in order. */
+/** Compares a hint with the records of its data file while these are scanned in order. */
 
 import { crc32 } from "node:zlib";
 import { openContents, type ReadableFile } from "../encryption/sealed-file.js";
@@ -109,10 +109,7 @@ export class HintComparison {
 /** What {@link HintCursor.open} says of a hint for a longer data file. */
 export const COVERS_MORE = "covers more than the data file holds";
 
-/**
- * Walks the entries of a hint file in bounded memory, to hold them beside the records they speak of.
- * Entries lie in the order of their records.
- */
+/** Walks the entries of a hint file in bounded memory. They are in the order of their records. */
 export class HintCursor {
   readonly header: HintHeader;
   /** The entry under the cursor; meaningless when {@link HintCursor.isAtEnd}. */
@@ -134,7 +131,7 @@ export class HintCursor {
   }
 
   /**
-   * Checks the file's checksums and stands on its first entry.
+   * Checks the file's checksums and moves to its first entry.
    * @returns a string saying why the hint is of no use; `undefined` when there is none
    */
   static async open(
@@ -172,7 +169,7 @@ export class HintCursor {
     return this.#buffer.subarray(this.entry.keyStart, this.entry.end);
   }
 
-  /** Moves on. Reads blocking, once per chunk. */
+  /** Moves to the next entry. It blocks for one read per chunk. */
   next(): void {
     for (;;) {
       const at = this.entry.end;
@@ -219,14 +216,14 @@ export class HintCursor {
     const body = Buffer.allocUnsafe(bytes);
     this.#read(body);
     const entries = unpackBlock(head, body);
-    // None at all would have the caller ask for ever.
+    // An empty block would make the caller loop for ever.
     if (entries === undefined || entries.length === 0) return false;
     this.#buffer = entries;
     this.entry.end = 0;
     return true;
   }
 
-  /** What the file does not have any more reads as zeros. */
+  /** If the file has shrunk, the missing bytes read as zeros. */
   #read(into: Buffer): void {
     const count = this.#handle.readSync(into, this.#position);
     into.fill(0, count);

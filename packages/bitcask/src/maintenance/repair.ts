@@ -1,11 +1,11 @@
 /**
  * Makes a consistent store of everything that is intact.
  *
- * Sound files stay as they are. Of a damaged one, the sound records and whole batches go to a new file;
- * deletions stay deletions. Which record of a key is the newest is decided by sequence numbers, as on
- * every opening. The order of steps lets a crash at any point leave the store as before or as after:
- * new files are synced, everything replaced gets a second name in `damaged-<n>`, the manifest is
- * replaced, and only then the first names go.
+ * Sound files stay as they are. Of a damaged one, the sound records and whole batches go to a new
+ * file; deletions stay deletions. Which record of a key is the newest is decided by sequence
+ * numbers, as on every opening. The order of steps lets a crash at any point leave the store as
+ * before or as after: new files are synced, everything replaced gets a hard link in `damaged-<n>`,
+ * the manifest is replaced, and only then the original names are removed.
  */
 
 import { syncNames } from "@titan/platform";
@@ -44,29 +44,31 @@ export interface RepairReport {
   readonly found: VerifyReport;
   /** Records copied out of damaged files. */
   readonly recordsSalvaged: number;
-  /** Where the files are that were replaced, as they were; `undefined` when there are none. */
+  /** The folder with the replaced files, unchanged; `undefined` when there are none. */
   readonly asideDirectory: string | undefined;
   readonly movedAside: readonly string[];
-  /** What cannot be known, in words. */
+  /** Losses that may have happened but cannot be determined. */
   readonly warnings: readonly string[];
 }
 
 /**
- * Repairs the store in the directory at `path`, which no process may have open. Deletes nothing: what it replaces
- * is moved to a folder `damaged-<n>` in the directory. A key whose newest record is lost has its next
- * older one again, if there is one; the report names such keys where they are known.
+ * Repairs the store in the directory at `path`, which no process may have open. Deletes nothing:
+ * what it replaces is moved to a folder `damaged-<n>` in the directory. A key whose newest record
+ * is lost has its next older one again, if there is one; the report names such keys where they are
+ * known.
  *
- * Without a manifest all data files count, those too that a merge had replaced and not yet removed: a
- * deleted key may then come back. The report warns of it.
+ * Without a manifest all data files count, those too that a merge had replaced and not yet removed:
+ * a deleted key may then come back. The report warns of it.
  * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_LOCKED`, `BITCASK_NEWER_FORMAT` (nothing is
- *   salvaged from a store that is not fully understood), `BITCASK_DISK_FULL`, `BITCASK_READ_FAILED`, …
+ *   salvaged from a store that is not fully understood), `BITCASK_DISK_FULL`,
+ *   `BITCASK_READ_FAILED`, …
  */
 export async function repair(path: string, options: RepairOptions = {}): Promise<RepairReport> {
   const { onProgress, ...ofStore } = options;
   const resolved = resolveOptions(ofStore);
   const directory = absolutePath(resolved.fileSystem, path);
   try {
-    // Before the lock: a directory without a store is to be left as it is.
+    // This comes before the lock, so that a directory without a store is left untouched.
     await surveyStore({ fileSystem: resolved.fileSystem, directory });
     const keys = await KeyRing.open(options.encryption, resolved.random);
     const lock = await lockStore(resolved, directory);
@@ -178,7 +180,7 @@ function replacedNames({ survey, files, damages }: StoreExamination): string[] {
     if (isRefused) names.add(name);
   }
   if (survey.manifest === undefined) names.add(MANIFEST_NAME);
-  // It speaks of files as they were.
+  // The image describes the files as they were before the repair.
   if (survey.names.includes(IMAGE_NAME)) names.add(IMAGE_NAME);
   return [...names];
 }
@@ -197,7 +199,7 @@ function nextManifest(
   const floor = Math.max(0, ...files.map(({ examination }) => examination.timeFloorMs));
   const replaced = replacedNames(examination).flatMap((name) => dataFileId(name) ?? []);
   return {
-    // Its time above all: expiries are counted by it.
+    // This keeps the store's time, by which expiries are counted.
     ...(manifest ?? survey.salvagedTime),
     storeId,
     generation: manifest?.generation ?? 0,
@@ -216,7 +218,7 @@ function sealedAsIs({ id, size }: { readonly id: number; readonly size: number }
 }
 
 interface SalvagedFile {
-  /** `undefined`: there was nothing to keep. */
+  /** The new file; `undefined` if there was nothing to keep. */
   readonly created: DataFile | undefined;
   readonly recordsKept: number;
   /** Takes back what was written. */
@@ -224,9 +226,10 @@ interface SalvagedFile {
 }
 
 /**
- * Copies what is intact in a damaged file to a new one, sequence numbers and deletions included. The
- * new file has its final name and is synced; the name is durable after a sync of the directory.
- * Batches lose their marks: only whole ones are copied, and the new file counts as a whole or not at all.
+ * Copies what is intact in a damaged file to a new one, sequence numbers and deletions included.
+ * The new file has its final name and is synced; the name is durable after a sync of the directory.
+ * Batches lose their marks: only whole ones are copied, and the new file counts as a whole or not
+ * at all.
  */
 async function salvageFile(
   { fileSystem, directory }: DirectoryContext,
@@ -291,8 +294,8 @@ function changed(file: string, offset: number): BitcaskError {
 }
 
 /**
- * Where repair keeps what it takes out of a store: a folder in the store's directory, filled with second
- * names before the first ones go, so that no byte is without a name at any moment.
+ * The folder where repair keeps what it takes out of a store. Files are linked there before their
+ * original names are removed, so that no crash loses one.
  */
 class Quarantine {
   readonly directory: string;
@@ -316,7 +319,7 @@ class Quarantine {
     }
   }
 
-  /** Gives the files of these names in the store a second name here, durably. Missing ones are skipped. */
+  /** Links the store's files with these names here, durably. Missing ones are skipped. */
   async keep(names: readonly string[]): Promise<void> {
     const { directory } = this;
     const fileSystem = this.#fileSystem;
@@ -330,12 +333,11 @@ class Quarantine {
     await syncNames(fileSystem, this.#source);
   }
 
-  /** Paths of everything kept. */
   get paths(): string[] {
     return this.#names.map((name) => this.#fileSystem.join(this.directory, name));
   }
 
-  /** Removes the first names, which the store no longer needs. */
+  /** Removes the original names, which the store no longer needs. */
   async removeOriginals(): Promise<void> {
     // The manifest has been replaced, so its name stands for the new one.
     for (const name of this.#names.filter((name) => name !== MANIFEST_NAME)) {
@@ -344,7 +346,7 @@ class Quarantine {
     await syncNames(this.#fileSystem, this.#source);
   }
 
-  /** The repair failed before it changed anything: the second names go again. */
+  /** Removes the folder after a repair that failed before it changed anything. */
   async abandon(): Promise<void> {
     for (const path of this.paths) await this.#fileSystem.unlink(path).catch(() => undefined);
     await this.#fileSystem.removeDirectory(this.directory).catch(() => undefined);

@@ -1,4 +1,4 @@
-/** Makes a store of a backup, in a new or empty directory: all of it, or nothing that could be opened. */
+/** Restores a backup into a new or empty directory: all of it, or nothing that could be opened. */
 
 import { isBytes } from "@titan/platform";
 import type { BitcaskError } from "../errors.js";
@@ -40,10 +40,11 @@ export interface RestoreReport {
 }
 
 /**
- * Restores what `Bitcask.backup` gave into `directory`, durable when the promise resolves. A stream that
- * is cut short, changed, or longer than the backup is refused, and what was written is removed.
- * @throws BitcaskError `BITCASK_BACKUP_DAMAGED`, `BITCASK_TARGET_NOT_EMPTY`, `BITCASK_NEWER_FORMAT`,
- *   `BITCASK_READ_FAILED` when the source fails, …
+ * Restores what `Bitcask.backup` gave into `directory`, durable when the promise resolves. A stream
+ * that is cut short, changed, or longer than the backup is refused, and what was written is
+ * removed.
+ * @throws BitcaskError `BITCASK_BACKUP_DAMAGED`, `BITCASK_TARGET_NOT_EMPTY`,
+ *   `BITCASK_NEWER_FORMAT`, `BITCASK_READ_FAILED` when the source fails, …
  */
 export async function restore(
   source: ByteSource,
@@ -52,7 +53,7 @@ export async function restore(
 ): Promise<RestoreReport> {
   const { fileSystem } = resolveOptions(options);
   const reader = new BackupReader(source);
-  // Before the source is waited for.
+  // Resolved before any wait, since the working directory may change.
   const path = absolutePath(fileSystem, directory);
   try {
     const header = await reader.header();
@@ -139,7 +140,7 @@ interface Frame {
   readonly payload: Buffer;
 }
 
-/** A stream of bytes in chunks of any size: an array, a generator, a Node `Readable`, a web stream. */
+/** Bytes in chunks of any size: an array, a generator, a Node `Readable` or a web stream. */
 export type ByteSource = Iterable<Uint8Array> | AsyncIterable<Uint8Array>;
 
 /** Cuts a stream of bytes into the checked frames of a backup. Holds one frame and one chunk. */
@@ -163,7 +164,7 @@ class BackupReader {
     return header;
   }
 
-  /** The next frame. @throws BitcaskError `BITCASK_BACKUP_DAMAGED`, also at the end of the stream */
+  /** The next frame. @throws BitcaskError `BITCASK_BACKUP_DAMAGED`, also if the stream ends */
   async frame(): Promise<Frame> {
     const start = this.offset;
     const head = await this.#take(FRAME_HEADER_BYTES);
@@ -194,7 +195,7 @@ class BackupReader {
     throw this.damaged("bytes follow its end");
   }
 
-  /** Lets the source go. */
+  /** Ends the iteration of the source. */
   async close(): Promise<void> {
     await this.#chunks.return?.();
   }

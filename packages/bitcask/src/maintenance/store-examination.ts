@@ -15,7 +15,7 @@ import { COVERS_MORE, HintCursor } from "./hint-comparison.js";
 import { type MemberFile, type StoreSurvey, surveyStore } from "./store-survey.js";
 import { openIfPresent } from "./unreadable-blocks.js";
 
-/** How far an examination is. All bytes; a file with damage may be read in part twice. */
+/** How far `verify` or `repair` has come, in bytes. Parts of a damaged file may be read twice. */
 export interface CareProgress {
   readonly file: string;
   readonly doneBytes: number;
@@ -44,7 +44,7 @@ export async function examineStore(
   onProgress?: (progress: CareProgress) => void,
 ): Promise<StoreExamination> {
   const survey = await surveyStore(context);
-  // Also the keys that a file with a damaged header may need.
+  // Loads all keys first, because a file with a damaged header may need any of them.
   for (const { header, path } of survey.members) {
     if (header !== undefined) await keys.cipherOf(header, path);
   }
@@ -93,7 +93,7 @@ async function reportNames(
   if (manifest !== undefined) await reportUnlisted(context, survey, damages);
 }
 
-/** What opening the store would refuse, but belongs to no member. */
+/** Reports files outside of the store that would make opening it fail. */
 async function reportUnlisted(
   context: DirectoryContext,
   { manifest, names, members }: StoreSurvey,
@@ -136,8 +136,7 @@ async function examineFile(
     const { salt, cipher } = secrets;
     const about = { fileId: member.id, storeId, salt, cipher };
     hint = await HintCursor.open(fileSystem, hintPath, about, member.size);
-    // The hint of a file that takes writes is of its last close. A writer that goes on beside us may
-    // have written a newer one, of a file that is longer by now.
+    // A writer in another process may have written a newer hint, of a file that is longer by now.
     if (hint === COVERS_MORE && member.listed?.isSealed === false) hint = undefined;
     const cursor = typeof hint === "object" ? hint : undefined;
     const before = damages.count;
@@ -164,7 +163,7 @@ async function examineFile(
   }
 }
 
-/** Where records may lie; a size that cannot be is damage. */
+/** The range where records may lie. A size that contradicts the manifest is reported as damage. */
 function rangeOf({ path, size, listed }: MemberFile, damages: DamageList): ByteRange {
   const from = DATA_HEADER_BYTES;
   if (listed === undefined) return { from, to: Math.max(from, size) };
@@ -181,7 +180,7 @@ function rangeOf({ path, size, listed }: MemberFile, damages: DamageList): ByteR
   return { from, to: durableBytes };
 }
 
-/** A damaged header is damage, also when all that it said can be found. */
+/** Reports a damaged header, even if salt and key could be recovered. */
 function reportHeader(
   { header, path, size }: MemberFile,
   { salt }: FileSecrets,

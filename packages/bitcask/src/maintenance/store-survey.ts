@@ -1,6 +1,6 @@
 /**
- * Tells what lies in a directory: the data files of one store by what their headers say, whatever their
- * names, and what else there is. Reads headers only; changes nothing.
+ * Finds the data files of a store by their headers, whatever their names, and lists what else the
+ * directory holds. It reads only headers and changes nothing.
  */
 import { readSmallFile } from "@titan/platform";
 import { isBitcaskError } from "../errors.js";
@@ -28,7 +28,7 @@ export interface MemberFile {
   readonly name: string;
   readonly path: string;
   readonly size: number;
-  /** `undefined`: damaged. */
+  /** `undefined` if the header is damaged. */
   readonly header: DataFileHeader | undefined;
   /** `undefined`: the manifest does not list it, or cannot be read. */
   readonly listed: ManifestFile | undefined;
@@ -42,7 +42,7 @@ export interface StoreSurvey {
   /** What could still be read of a damaged manifest. */
   readonly salvagedTime: ManifestTime | undefined;
   readonly names: readonly string[];
-  /** By ascending id. */
+  /** The store's data files, by ascending id. */
   readonly members: readonly MemberFile[];
   /** Listed by the manifest, and nowhere to be found. */
   readonly missing: readonly ManifestFile[];
@@ -124,7 +124,7 @@ function mostCommonStore(seen: readonly SeenFile[]): string | undefined {
   return [...counts].sort((a, b) => b[1] - a[1])[0]?.[0];
 }
 
-/** Finds for each file of the store the one that holds it. */
+/** Decides for each file id of the store which file on disk holds it. */
 function assign(
   seen: readonly SeenFile[],
   storeId: string,
@@ -156,7 +156,7 @@ function assign(
   };
 }
 
-/** Records in a file that came after the manifest and that no merge wrote: the manifest is too old. */
+/** Whether the file was begun and took writes after the manifest was written. */
 function isNewerThanManifest({ header, size, nameId }: SeenFile, manifest: Manifest): boolean {
   if (header === undefined || header.isMerged || size <= DATA_HEADER_BYTES) return false;
   return nameId !== undefined && header.fileId >= manifest.nextFileId;

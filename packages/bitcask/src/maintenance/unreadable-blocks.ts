@@ -1,6 +1,6 @@
 /**
- * A disk with a bad sector answers a read of it with an error, and with it everything else that was to be read.
- * Here such blocks read as zeros, which are no record: they count as damage, and the rest is saved.
+ * One bad sector fails the whole read that covers it. Here such blocks read as zeros instead, so
+ * they count as damage and the rest of the file is saved.
  */
 import { posixCode } from "@titan/platform";
 import type { FileHandle, FileSystem } from "../ports.js";
@@ -9,7 +9,7 @@ const BLOCK_BYTES = 4096;
 
 type Read = FileHandle["read"];
 
-/** Has `handle` read on where the disk cannot. */
+/** Makes `handle` read unreadable blocks as zeros. */
 export function withoutBadBlocks(handle: FileHandle): FileHandle {
   const read: Read = handle.read.bind(handle);
   handle.read = async (into, position) => {
@@ -26,7 +26,7 @@ export function withoutBadBlocks(handle: FileHandle): FileHandle {
 async function readBlocks(read: Read, into: Uint8Array, position: number): Promise<number> {
   let at = 0;
   while (at < into.length) {
-    // Up to the next boundary: a block is bad as a whole.
+    // Reads up to the next block boundary, since a block is unreadable as a whole.
     const bytes = BLOCK_BYTES - ((position + at) % BLOCK_BYTES);
     const block = into.subarray(at, at + bytes);
     try {

@@ -1,4 +1,4 @@
-/** Reads everything that a store consists of and says what is not as it should be. Changes nothing. */
+/** Reads all files of a store and reports damage. It changes nothing. */
 import { checkOptions, readSmallFile } from "@titan/platform";
 import { type EncryptionOptions, KeyRing } from "../encryption/key-ring.js";
 import { readFailure } from "../files/io-failures.js";
@@ -18,7 +18,7 @@ export interface VerifyOptions {
   readonly onProgress?: ((progress: CareProgress) => void) | undefined;
 }
 
-/** Programs pass the options that they open the store with. Those without a meaning here are ignored. */
+/** Programs pass the options that they open the store with; most are ignored here. */
 const KNOWN_OPTIONS = { onProgress: true, ...STORE_OPTIONS, values: true, keys: true };
 
 export interface VerifiedFile {
@@ -39,11 +39,11 @@ export interface VerifyReport {
   readonly records: number;
   /** Sound hint files. */
   readonly hints: number;
-  /** At most 10,000. */
+  /** The first 10,000 damages. */
   readonly damages: readonly Damage[];
-  /** Damages beyond those. */
+  /** How many damages there are beyond those. */
   readonly moreDamages: number;
-  /** An end that a crash left unfinished. Never acknowledged as durable; the next open cuts it off. */
+  /** An unfinished write that was never acknowledged as durable. The next opening cuts it off. */
   readonly tornTail: TornTail | undefined;
 }
 
@@ -51,7 +51,7 @@ export interface VerifyReport {
  * Reads the whole store: every checksum, batches, hints against data, the manifest against the
  * directory. Takes no lock and changes no byte. Memory is bounded, whatever the size of the store.
  *
- * Beside a live writer the report speaks of the files that made up the store at the beginning; what
+ * Beside a live writer the report covers the files that made up the store at the beginning; what
  * the writer appends meanwhile is not looked at.
  * @throws BitcaskError `BITCASK_NOT_FOUND`, `BITCASK_NEWER_FORMAT`, `BITCASK_READ_FAILED`,
  *   `BITCASK_ENCRYPTION_KEY_MISSING`, …

@@ -22,7 +22,7 @@ import { isOutOfSpace } from "../system/io-errors.js";
 import type { MergeSpace } from "./merge-step.js";
 
 const CHUNK_BYTES = 1024 * 1024;
-/** Bytes between two syncs: a large one at the end would hold up the syncs of those who write. */
+/** Bytes between two syncs. One large sync at the end would hold up the syncs of writers. */
 const SYNC_BYTES = 4 * CHUNK_BYTES;
 
 export interface MergeOutputIdentity {
@@ -30,7 +30,7 @@ export interface MergeOutputIdentity {
   readonly salt: number;
   readonly storeId: string;
   readonly createdAtMs: number;
-  /** The file's own. `undefined`: it is not encrypted. */
+  /** `undefined` unless the file is encrypted. */
   readonly cipher: FileCipher | undefined;
 }
 
@@ -48,10 +48,10 @@ export class MergeOutput {
   #synced = DATA_HEADER_BYTES;
   #minSequence = Number.POSITIVE_INFINITY;
   #tombstoneBytes = 0;
-  /** What has been added, for the hint and for moving the keydir over. */
+  /** Lists the added records, for the hint file and for updating the keydir. */
   readonly hint = new HintBuilder();
 
-  /** @param spare what may be given up when the disk is full */
+  /** @param spare lends space when the disk is full */
   constructor(
     fileSystem: FileSystem,
     directory: string,
@@ -98,7 +98,8 @@ export class MergeOutput {
   }
 
   /**
-   * Completes both files and gives them their names. Names are durable after a sync of the directory.
+   * Completes both files and gives them their names. Names are durable after a sync of the
+   * directory.
    * @returns `undefined` when nothing was added
    */
   async finish(): Promise<DataFile | undefined> {

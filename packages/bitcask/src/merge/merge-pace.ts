@@ -1,8 +1,7 @@
 /**
- * How fast a merge may go. It works in slices and lets the event loop turn after each. While the store
- * has little to reclaim, slices are small and bytes are rationed, more so while others use the store;
- * as garbage piles up, the ration ends and slices grow, so that what is merged keeps up with what is
- * written: the disk is not to be filled for the sake of latency.
+ * Paces a merge. It works in slices and lets the event loop turn after each. While there is little
+ * to reclaim, slices are small and the rate is limited, more so while the store is written to. As
+ * garbage piles up, the limit ends and slices grow: a full disk is worse than latency.
  */
 import { turnOfEventLoop } from "@titan/platform";
 import type { ScanPauses } from "../format/record-scanner.js";
@@ -11,19 +10,16 @@ import type { Clock } from "../ports.js";
 /** 16 KiB are about a hundred small records, a tenth of a millisecond. */
 const LEAST_SLICE_BYTES = 16 * 1024;
 const MOST_SLICE_BYTES = 1024 * 1024;
-/** Bytes that may be read at once after a rest. */
+/** Bytes that may be read at once after a pause: the size of the token bucket. */
 const BURST_BYTES = 1024 * 1024;
-/** Part of the ration that is left while others use the store. */
+/** The share of the rate that is left while the store is written to. */
 const BUSY_SHARE = 0.25;
 
 export interface MergeLoad {
-  /**
-   * Bytes to reclaim as a share of what may lie about: below 1 there is time, from 2 on there is none.
-   */
+  /** Garbage relative to its allowance. From 1 on the rate is not limited. */
   pressure(): number;
   /** Grows with every write that the store answers. */
   foregroundWrites(): number;
-  /** Writes that wait at this moment. */
   waitingWrites(): number;
 }
 
@@ -45,7 +41,7 @@ export class MergePace implements ScanPauses {
     this.#refilledAtMs = clock.monotonicMs();
   }
 
-  /** Bytes to work off before the next {@link MergePace.pause}. */
+  /** Bytes to process before the next {@link MergePace.pause}. */
   get sliceBytes(): number {
     const pressure = this.#isHurrying ? 2 : this.#load.pressure();
     // A slice is what a put may wait for, so slices grow slowly until the pressure nears 1.
@@ -54,7 +50,7 @@ export class MergePace implements ScanPauses {
     return Math.floor(Math.min(bytes, MOST_SLICE_BYTES));
   }
 
-  /** Lets others go first after `bytes` have been worked off. */
+  /** Lets the event loop turn after `bytes` were processed, and sleeps if the rate requires it. */
   async pause(bytes: number): Promise<void> {
     await turnOfEventLoop();
     const isBusy = this.#isBusy();
@@ -67,23 +63,23 @@ export class MergePace implements ScanPauses {
     if (this.#tokens < 0) await this.#sleep(Math.ceil((-this.#tokens / rate) * 1000));
   }
 
-  /** Rations bytes from now on: the merge runs in the background. */
+  /** Limits the rate from now on, for a merge in the background. */
   limitRate(): void {
     this.#isRateLimited = true;
   }
 
-  /** Ends a rest under way. Somebody waits: the merge only lets the event loop turn. */
+  /** Ends a sleep and lifts the limit, because a caller waits for the merge. */
   liftRateLimit(): void {
     this.#isRateLimited = false;
     this.#wake?.();
   }
 
-  /** Ends a rest under way: writers wait for the merge. */
+  /** Ends a sleep, because writers wait for the merge. */
   wakeUp(): void {
     this.#wake?.();
   }
 
-  /** Ends a rest under way and allows no other: the store is being closed. */
+  /** Ends a sleep and allows no other, because the store is closing. */
   hurry(): void {
     this.#isHurrying = true;
     this.#wake?.();

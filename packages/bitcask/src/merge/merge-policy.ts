@@ -1,7 +1,7 @@
 /**
- * Which sealed files are worth merging. A file is due when enough of it is dead, as a share or in bytes;
- * files that are less so go with it, because the step is paid for already. Many small files are due for
- * being many: each costs a descriptor and a step of every opening.
+ * Chooses the sealed files to merge. A file is due when enough of it is dead, as a share or in
+ * bytes, and files with half as much are merged along. Many small files are due too: each costs a
+ * descriptor and slows opening.
  */
 import type { DataFile } from "../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
@@ -13,21 +13,21 @@ type MergeThresholds = Pick<
   "mergeDeadFraction" | "mergeDeadBytes" | "mergeSmallFileBytes" | "dataFileMaxBytes"
 >;
 
-/** A file that goes along needs this part of what makes one due. */
+/** A file is merged along with a due one if it has this share of the threshold. */
 const ALONG = 0.5;
-/** Copied in a moment, whatever it gives. */
+/** So few live bytes are copied in a moment, however little that reclaims. */
 const CHEAP_BYTES = 8 * 1024 * 1024;
 /** So many small files are merged into one; fewer would be rewritten too often. */
 const SMALL_FILES = 8;
 
-/** So much garbage is not worth a step, however small the store is. */
+/** Less garbage in the active file is not worth a merge, however small the store is. */
 const MIN_GARBAGE_LIMIT = 8 * 1024 * 1024;
-/** Garbage of the active file that is worth one, as a multiple of all live data, which a merge may copy. */
+/** The active file may hold this multiple of all live data as garbage. */
 const GARBAGE_PER_LIVE = 4;
 
 /**
- * Dead bytes at which the file that takes writes gives way although it is not full: a small store that is
- * overwritten again and again is to stay small.
+ * Dead bytes at which the active file is sealed although it is not full, so that a small store that
+ * is overwritten again and again stays small.
  */
 export function activeGarbageLimit(liveBytes: number, dataFileMaxBytes: number): number {
   return Math.min(dataFileMaxBytes, Math.max(MIN_GARBAGE_LIMIT, GARBAGE_PER_LIVE * liveBytes));
@@ -55,19 +55,19 @@ export function isWorthMerging(file: DataFile): boolean {
   return dead > 0 && !file.isUnmergeable && file.liveBytes <= Math.max(CHEAP_BYTES, 8 * dead);
 }
 
-/** Bytes that a step writes, and some for the blocks that they begin and end in. */
+/** The space that a step needs: its live bytes, and some blocks for each file. */
 export function roomFor(inputs: readonly DataFile[] = []): number {
   return inputs.reduce((sum, { liveBytes }) => sum + liveBytes + 16_384, 0);
 }
 
-/** Those that leave least to copy come first: when there is no room for one, there is none for the next. */
+/** One step per file, the fewest live bytes first: if one finds no room, no later one would. */
 export function oneByOne(files: readonly DataFile[]): DataFile[][] {
   return [...files]
     .sort((a, b) => a.liveBytes - b.liveBytes || a.minSequence - b.minSequence)
     .map((file) => [file]);
 }
 
-/** Oldest first; together no more live bytes than a data file takes, one file at least. */
+/** Groups files, oldest first, into steps whose live bytes fit one data file. */
 export function groupIntoSteps(candidates: readonly DataFile[], fileBytes: number): DataFile[][] {
   const oldestFirst = [...candidates].sort((a, b) => a.minSequence - b.minSequence);
   const steps: DataFile[][] = [];
@@ -84,8 +84,8 @@ export function groupIntoSteps(candidates: readonly DataFile[], fileBytes: numbe
 }
 
 /**
- * What to try after a step that failed; `undefined` when it cannot be helped now.
- * @param putOff files that were sent to the end of this merge, which happens once to each; is added to
+ * The steps to try after one has failed; `undefined` if the merge has to give up.
+ * @param putOff the files already moved to the end of this merge, which happens once to each
  */
 export function stepsAfter(
   inputs: readonly DataFile[],
@@ -100,10 +100,10 @@ export function stepsAfter(
     return others.length === 0 ? [...steps] : [others, ...steps];
   }
   if (!isOutOfSpace(error)) return undefined;
-  // No room for what all of them leave. One by one they make room for each other.
+  // There is no room for the whole step. Merged one by one, files make room for each other.
   const isSingle = inputs.length === 1 && steps.every(({ length }) => length === 1);
   if (!isSingle) return oneByOne([...inputs, ...steps.flat()]);
-  // What counts as dead may be tombstones, which have to be copied: the files that they cover make room.
+  // Its dead bytes may be tombstones, which must be copied until the files they cover are merged.
   const file = inputs[0] as DataFile;
   if (steps.length === 0 || file.deadBytes <= file.liveBytes || putOff.has(file)) return undefined;
   putOff.add(file);

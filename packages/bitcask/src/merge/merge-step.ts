@@ -1,6 +1,7 @@
 /**
- * One step of a merge: reads some sealed files, writes what is still needed of them to one new file,
- * and swaps them in the manifest. Interrupted at any point, the store is as before or as after.
+ * One step of a merge: reads some sealed files, writes what is still needed of them to one new
+ * file, and swaps them in the manifest. Interrupted at any point, the store is as before or as
+ * after.
  *
  * What is needed:
  * - a value that the keydir points to here, unless it has expired;
@@ -60,7 +61,6 @@ export class MergeStep implements ScanPauses {
   readonly #oldestElsewhere: number;
   readonly #found = createLocation();
   readonly #expired: { readonly key: Uint8Array; readonly sequence: number }[] = [];
-  /** Bytes of the inputs read so far. */
   doneBytes = 0;
   readonly totalBytes: number;
 
@@ -103,7 +103,7 @@ export class MergeStep implements ScanPauses {
       this.#throttle.enter("finishing");
       await this.#swap(created);
     } catch (error) {
-      // Poisoned: the manifest on disk may name the file, so it stays.
+      // The manifest on disk of a poisoned store may name the file, so it stays.
       if (this.#parts.health.isPoisoned) await this.#output.closeHandle();
       else await this.#space.giveBack(() => this.#output.abandon());
       throw error;
@@ -124,12 +124,10 @@ export class MergeStep implements ScanPauses {
     throw corruption(`${message}; it was not merged, nothing was changed`, input.path, offset);
   }
 
-  /** Of the scan of an input. */
   get sliceBytes(): number {
     return this.#pace.sliceBytes;
   }
 
-  /** Of the scan of an input. */
   async pause(bytes: number): Promise<void> {
     this.#throttle.merged(bytes);
     await this.#output.flushIfLarge();
@@ -153,13 +151,13 @@ export class MergeStep implements ScanPauses {
     const key = keyOf(header, buffer, at);
     const { keydir, time } = this.#parts;
     if (!keydir.get(key, this.#found)) {
-      // Deleted; or expired and forgotten, whatever its record says: expiries are put right in the index.
+      // The key is deleted, or expired and forgotten. Only the keydir has corrected expiries.
       if (header.flags & TOMBSTONE || expiresAt !== 0) this.#keepTombstone(key, sequence);
       return;
     }
     const isLive = this.#found.fileId === input.id && this.#found.position === position;
     if (header.flags & TOMBSTONE || !isLive) return;
-    // By certain time only: what a clock that is ahead calls expired may come back.
+    // Only certain time counts: a key that a wrong clock calls expired may come back.
     const expiry = this.#found.expiresAt;
     if (expiry !== 0 && expiry <= time.certainNow()) {
       time.judge(expiry);
@@ -209,13 +207,13 @@ export class MergeStep implements ScanPauses {
     }
   }
 
-  /** Snapshots follow; versions that they alone see stay where they are, in files that they pin. */
+  /** Old versions that only snapshots see stay where they are, in files that the snapshots pin. */
   #moveKey(key: KeySlice, created: DataFile, entry: HintEntry): void {
     const { keydir, files } = this.#parts;
     const found = this.#found;
     if (!keydir.get(key, found) || found.sequence !== entry.sequence) return;
     const { position } = entry;
-    // Another one than before, when only one of the two files is encrypted.
+    // The size changes if only one of the two files is encrypted.
     const size = hintedRecordSize(entry);
     if (!keydir.relocate(key, found, { fileId: created.id, position, size })) return;
     files.get(found.fileId).liveBytes -= found.size;
@@ -236,9 +234,8 @@ export class MergeStep implements ScanPauses {
 }
 
 /**
- * Lends merges the space that is kept for a full disk. Between being given up and being used, and between
- * being freed and being kept again, it is free for all: so writes wait for these moments. What they
- * took would be missing for every later merge.
+ * Lends merges the spare space. Writes are paused while that space is free on the disk, because
+ * what they took would be missing for every later merge.
  */
 export class MergeSpace {
   readonly #parts: MergeParts;
@@ -249,7 +246,7 @@ export class MergeSpace {
     this.#throttle = throttle;
   }
 
-  /** Runs `write`, and again with what is kept when it finds no room. */
+  /** Runs `write`, and again with the spare space if the disk is full. */
   async spend(write: () => Promise<void>): Promise<void> {
     try {
       await write();
@@ -259,7 +256,7 @@ export class MergeSpace {
     }
   }
 
-  /** Runs `remove`; what it frees makes up first for what was given up. */
+  /** Runs `remove`. What it frees refills the spare space first. */
   giveBack(remove: () => Promise<void>): Promise<void> {
     return this.#parts.manifest.spare.isShort ? this.#withWritesPaused(remove) : remove();
   }

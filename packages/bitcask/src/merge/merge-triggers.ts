@@ -5,15 +5,16 @@ import type { Clock } from "../ports.js";
 import { reclaimableBytes } from "./merge-policy.js";
 
 const PAUSE_MS = 1000;
-/** So often a pause is waited for in vain before the look is taken anyway. */
+/** How often a pause in writing is awaited before the check happens anyway. */
 const MOST_WAITS = 30;
 /** After a full disk, garbage is looked for at this interval, this many times. */
 const LOOK_MS = 250;
 const LOOKS = 240;
 
 /**
- * Asks for a look at what is due after writes have made bytes dead: deletions are too small to fill a file,
- * so no rotation may ever ask. It waits for a pause, since more of the same files is likely to die.
+ * Checks whether a merge is due after deletes and overwrites. Deletions are too small to fill a
+ * file, so no rotation may follow. It waits for a pause in writing, since more records of the same
+ * files are likely to die.
  */
 export class GarbageWatch {
   readonly #clock: Clock;
@@ -27,7 +28,7 @@ export class GarbageWatch {
     this.#look = look;
   }
 
-  /** A record was deleted or overwritten. */
+  /** Notes that a record was deleted or overwritten. */
   note(): void {
     this.#hasGrown = true;
     if (this.#cancel === undefined && !this.#isStopped) this.#wait(MOST_WAITS);
@@ -49,13 +50,13 @@ export class GarbageWatch {
 }
 
 /**
- * Looks for garbage for a while after a write has found no room: whoever deletes then has made room, without a
- * call for it, although nothing is written that would ask for a merge.
+ * Looks for garbage for a while after a write has found the disk full, so that deleting keys makes
+ * room without a call of `merge()`.
  */
 export class FullDiskWatch {
   readonly #clock: Clock;
   readonly #files: FileSet;
-  /** Merges what pays. Never rejects: there is no room yet, or the store has stopped and says so. */
+  /** Merges the files that are worth it. Never rejects. */
   readonly #merge: () => Promise<void>;
   #looksLeft = 0;
   /** What the last merge could not reclaim. */
@@ -69,7 +70,7 @@ export class FullDiskWatch {
     this.#merge = merge;
   }
 
-  /** Something found no room. */
+  /** Starts looking, because a write has found the disk full. */
   begin(): void {
     this.#looksLeft = LOOKS;
     if (this.#cancel === undefined) this.#lookLater();

@@ -2,7 +2,8 @@
  * Chooses what to merge and runs it in the background, one step at a time. Files are taken oldest
  * first, so that tombstones meet what they cover; a step takes as many as fit one new file.
  *
- * Hint files of files that were sealed by rotation are written here too: one background job at a time.
+ * Hint files of files that were sealed by rotation are written here too: one background job at a
+ * time.
  */
 
 import { posixCode } from "@titan/platform";
@@ -29,12 +30,12 @@ import { type MergeParts, MergeSpace, MergeStep } from "./merge-step.js";
 import { FullDiskWatch, GarbageWatch } from "./merge-triggers.js";
 import { BOUND_PRESSURE, WriteThrottle } from "./write-throttle.js";
 
-/** Less is read faster than a hint is worth. */
+/** Fewer bytes are scanned so fast that a hint is not worth writing. */
 const MIN_HINTED_BYTES = 4 * 1024 * 1024;
 
-/** After a merge failed for want of something, how long until it is tried again. */
+/** How long to wait before retrying a merge that lacked space or descriptors. */
 const RETRY_MS = 10_000;
-/** Closing merges what is due when there is no more of it: in some hundredths of a second. */
+/** Closing merges due files up to this size, which takes some hundredths of a second. */
 const MERGED_ON_CLOSING_BYTES = 64 * 1024 * 1024;
 const PASSING: ReadonlySet<string> = new Set(["BITCASK_DISK_FULL", "BITCASK_TOO_MANY_FILES"]);
 
@@ -43,7 +44,6 @@ export interface MergeOptions {
   readonly all?: boolean | undefined;
 }
 
-/** What a merge achieved. */
 export interface MergeResult {
   readonly filesMerged: number;
   readonly filesCreated: number;
@@ -59,9 +59,9 @@ interface AskedMerge {
 export class Merger {
   readonly #parts: MergeParts;
   readonly #options: ResolvedOptions;
-  /** Background jobs run one after the other; never rejects. */
+  /** The latest background job; jobs run one after the other. Never rejects. */
   #jobs: Promise<unknown> = Promise.resolve();
-  /** The latest merge that somebody waits for; while there is one, nothing is rationed. */
+  /** The latest merge that a caller waits for. While there is one, the rate is not limited. */
   #asked: AskedMerge | undefined;
   #isStopping = false;
   #isAutoQueued = false;
@@ -73,11 +73,11 @@ export class Merger {
   );
   readonly #space: MergeSpace;
   readonly sweep: ExpirySweep;
-  /** Garbage of the active file at which it is worth a look whether that gives way. */
+  /** The cached result of `activeGarbageLimit`, which is too slow to compute for every write. */
   #garbageLimit = 0;
   #cancelRetry: (() => void) | undefined;
   readonly #fullDisk: FullDiskWatch;
-  /** To be told of writes that make bytes dead. */
+  /** The store notifies it of deletes and overwrites. */
   readonly garbage: GarbageWatch;
   readonly #total = { completedSteps: 0, failedSteps: 0, filesRemoved: 0, bytesReclaimed: 0 };
 
@@ -103,18 +103,18 @@ export class Merger {
     this.sweep = new ExpirySweep(parts, () => this.#collect());
   }
 
-  /** The store has been opened: of what was read, neither garbage nor expiries have been looked at. */
+  /** Checks a store that has just been opened for garbage and expired keys. */
   begin(): void {
     this.sweep.expect(0);
     this.#collect();
   }
 
   /**
-   * Merges every file with dead bytes, the active one included. Joins a merge that is under way, unless
-   * it rewrites less than is wanted: then it runs after it. So at most two are waited for.
+   * Merges every file with dead bytes, the active one included. Joins a merge that is under way,
+   * unless it rewrites less than is wanted: then it runs after it. So at most two are waited for.
    */
   mergeAll(isForced: boolean): Promise<MergeResult> {
-    // At once: what is in the queue before it has to end first.
+    // The limit is lifted at once, because the jobs queued earlier have to end first.
     this.#pace.liftRateLimit();
     if (this.#asked !== undefined && (this.#asked.isForced || !isForced)) return this.#asked.result;
     const result = this.#enqueue(() => this.#runAll(isForced)).finally(() => {
@@ -127,15 +127,15 @@ export class Merger {
     return result;
   }
 
-  /** Merges in the background what is due, and the file that takes writes if it has become garbage. */
+  /** Merges due files in the background, and seals the active file if it has much garbage. */
   #collect(): void {
     if (this.#parts.health.isPoisoned) return;
-    // It was reckoned from live data that may have gone since.
+    // The limit was computed from live data that may have gone since.
     this.#garbageLimit = 0;
     this.#mergeIfDue();
     if (!this.#options.autoMerge || !this.#hasMuchGarbage()) return;
     const { queue, log } = this.#parts;
-    // Sealed, it is due.
+    // Once it is sealed, the file is due.
     void this.#enqueue(() =>
       queue.exclusively(async () => {
         if (!this.#isStopping && this.#hasMuchGarbage()) await log.rotate();
@@ -153,7 +153,7 @@ export class Merger {
     }).catch((error: unknown) => this.#tryLater(error));
   }
 
-  /** On a full disk: merges what pays, due or not. */
+  /** Merges on a full disk every file that is worth it, due or not. */
   async #mergeGarbage(): Promise<void> {
     const { files, log, health } = this.#parts;
     if (health.isPoisoned || this.#isStopping) return;
@@ -162,7 +162,7 @@ export class Merger {
     await this.#runSteps(sealed.filter(isWorthMerging), true);
   }
 
-  /** A full disk takes no writes that would ask for the next merge; but space may come from elsewhere. */
+  /** A full disk takes no writes that would trigger a merge, but other programs may free space. */
   #tryLater(error: unknown): void {
     const isWorthwhile = isBitcaskError(error) && PASSING.has(error.code);
     if (!isWorthwhile || this.#isStopping) return;
@@ -173,8 +173,8 @@ export class Merger {
   }
 
   /**
-   * Writes a hint of the active file before the store is closed, once a good part of it has none: so
-   * the next open need not read it. Costs about half of what it saves. Never rejects.
+   * Writes a hint of the active file before the store is closed, once a good part of it has none:
+   * so the next open need not read it. Costs about half of what it saves. Never rejects.
    */
   async hintActive(): Promise<void> {
     const { log, health } = this.#parts;
@@ -184,7 +184,7 @@ export class Merger {
     await writeHintOf(this.#parts, log.file).catch(() => undefined);
   }
 
-  /** Lets the step under way finish and begins no other, but for a little that is due. */
+  /** Lets the step under way finish, merges due files if they are small, and then stops. */
   async stop(): Promise<void> {
     this.sweep.stop();
     this.garbage.stop();
@@ -224,7 +224,7 @@ export class Merger {
     void this.#enqueue(async () => {
       if (this.#isStopping || this.#parts.health.isPoisoned || !this.#parts.files.has(file.id))
         return;
-      // About to be merged, it is read once and not twice.
+      // A file that is about to be merged needs no hint.
       if (this.#options.autoMerge && this.#dueFiles().includes(file)) return;
       this.#throttle.enter("finishing");
       try {
@@ -265,8 +265,8 @@ export class Merger {
   }
 
   /**
-   * Garbage as a share of what may lie about: as much as there is live data, and two files. That is reached at
-   * {@link BOUND_PRESSURE}, so that there is room left when merges begin to hurry.
+   * Garbage relative to its bound, which is the live data plus two files. The bound is reached at
+   * {@link BOUND_PRESSURE}, so there is room left when merges speed up at 1.
    */
   #pressure(): number {
     const { liveBytes, sealedDeadBytes } = this.#parts.files.totals();
@@ -274,7 +274,7 @@ export class Merger {
     return (BOUND_PRESSURE * sealedDeadBytes) / (liveBytes + 2 * fileBytes);
   }
 
-  /** Whether the file that takes writes holds so much garbage that it had better be merged. */
+  /** Whether the active file holds so much garbage that it should be sealed and merged. */
   #hasMuchGarbage(): boolean {
     const { log, files } = this.#parts;
     if (log.file.deadBytes < this.#garbageLimit) return false;
@@ -286,8 +286,8 @@ export class Merger {
   }
 
   /**
-   * Merges the candidates, step by step. A file in which damage is found is left as it is, and its step
-   * repeated without it: the others must not pay for it.
+   * Merges the candidates, step by step. A file in which damage is found is left as it is, and its
+   * step is repeated without it.
    * @throws BitcaskError `BITCASK_CORRUPT` in the end, when there was such a file
    */
   async #runSteps(candidates: readonly DataFile[], isDiskFull = false): Promise<MergeResult> {
@@ -367,7 +367,7 @@ export class Merger {
 
   #failure(error: unknown): unknown {
     const { health, directory } = this.#parts;
-    // An error of our own is told already; one without a code is a broken assertion.
+    // The store's own errors need no translation; one without a code is a broken assertion.
     if (health.isPoisoned || isBitcaskError(error) || posixCode(error) === undefined) return error;
     const failure = writeFailure(error, "merge", directory);
     return isShortage(error) ? failure : health.poison(failure);

@@ -1,26 +1,23 @@
 /**
- * Slows writers down once merging does not keep up with them, so that garbage stays within its bound. For
- * each byte written, some have to be merged before the next group of writes; the closer the bound, the
- * more. A merge that cannot run holds nobody up.
+ * Slows writers down once merging does not keep up with them, so that garbage stays within its
+ * bound. For each byte written, some have to be merged before the next group of writes; the closer
+ * the bound, the more. A merge that cannot run holds nobody up.
  */
 import { turnOfEventLoop } from "@titan/platform";
 
-/** Pressure from which on writers wait; the merge has been going as fast as it can from 1 on. */
+/** The pressure above which writers wait. From 1 on, the merge runs at full speed. */
 const FIRST_PRESSURE = 1.1;
 /** Pressure at which the bound is reached. */
 export const BOUND_PRESSURE = 4 / 3;
-/** Bytes merged for one written, at the bound. */
+/** Bytes that must be merged for each one written, at the bound. */
 const MOST_OWED = 16;
 
-/**
- * What merging is about: nothing, reading what it merges, something else that ends by itself, or waiting for
- * writes, which must go on then.
- */
+/** What the merge is doing. "finishing" ends by itself; "waiting" needs writes to go on. */
 export type MergePhase = "idle" | "reading" | "finishing" | "waiting";
 
 export class WriteThrottle {
   readonly #pressure: () => number;
-  /** Told when writers wait: a merge that rests is to go on. */
+  /** Called when writers wait, to wake a sleeping merge. */
   readonly #onWait: () => void;
   #phase: MergePhase = "idle";
   /** Bytes to be merged before more is written. */
@@ -32,7 +29,7 @@ export class WriteThrottle {
     this.#onWait = onWait;
   }
 
-  /** A phase begins. Who waits may write again, and is told anew whether to wait. */
+  /** Begins a phase, and releases a waiting writer. */
   enter(phase: MergePhase): void {
     this.#phase = phase;
     this.merged(this.#owed);
@@ -45,18 +42,17 @@ export class WriteThrottle {
     await wait().finally(() => this.enter(phase));
   }
 
-  /** The merge has read so much more. */
+  /** Notes that the merge has read `bytes` more. */
   merged(bytes: number): void {
     this.#owed = Math.max(0, this.#owed - bytes);
     if (this.#owed === 0) this.#release?.();
   }
 
-  /** Whether writers are being slowed down. */
   get isOn(): boolean {
     return this.#phase !== "idle" && this.#pressure() > FIRST_PRESSURE;
   }
 
-  /** So much was written. @returns a promise when the next write has to wait for it */
+  /** Notes a write of `bytes`. @returns a promise when the next write has to wait for it */
   wrote(bytes: number): Promise<void> | undefined {
     if (this.#phase === "idle" || bytes === 0) return undefined;
     const excess = (this.#pressure() - FIRST_PRESSURE) / (BOUND_PRESSURE - FIRST_PRESSURE);

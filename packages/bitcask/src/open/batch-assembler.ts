@@ -1,11 +1,11 @@
 /**
- * Holds back the records of a batch until its end has been seen. Records that belong to no batch pass
- * straight through, and so may overtake those of a batch.
+ * Holds back the records of a batch until its end has been seen. Records that belong to no batch
+ * pass straight through, and so may overtake those of a batch.
  */
 import { BATCH_END, BATCH_PART } from "../format/record-format.js";
 import type { LoadedRecord } from "./index-loader.js";
 
-/** Delivered in one step: some tenths of a millisecond. */
+/** Records delivered in one step, which takes some tenths of a millisecond. */
 const RECORDS_PER_STEP = 256;
 
 export class BatchAssembler {
@@ -23,10 +23,7 @@ export class BatchAssembler {
     this.#deliver = deliver;
   }
 
-  /**
-   * Takes the next record of the file. Does nothing after a fault.
-   * @returns whether the record was taken
-   */
+  /** Takes the next record of the file. @returns false from the first fault on */
   add(record: LoadedRecord, key: Uint8Array, position: number): boolean {
     if (this.fault !== undefined) return false;
     const isMember = (record.flags & (BATCH_PART | BATCH_END)) !== 0;
@@ -55,7 +52,7 @@ export class BatchAssembler {
     return true;
   }
 
-  /** Delivers what was held back of batches that are complete by now, in steps: they may be large. */
+  /** Delivers the records of complete batches, in steps, since batches may be large. */
   *delivering(): Generator<void> {
     while (this.#completeCount > 0) {
       this.#held.shift(this.#deliver);

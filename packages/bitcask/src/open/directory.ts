@@ -1,6 +1,6 @@
 /**
- * What lies in a store's directory: creating it, finding the manifest or making the first one, telling
- * the store's own files from strangers, removing leftovers.
+ * What lies in a store's directory: creating it, finding the manifest or making the first one,
+ * telling the store's own files from strangers, removing leftovers.
  */
 import {
   createSyncedFile,
@@ -29,13 +29,13 @@ export interface DirectoryContext {
   readonly directory: string;
 }
 
-/** Marks the directory of a checkpoint or restore until it is complete, so that half a copy never opens. */
+/** Marks a checkpoint or restore until it is complete, so that half a copy never opens. */
 export const INCOMPLETE_NAME = "copy.incomplete";
 const DATA_NAME = /^(\d{10})\.data$/;
 const HINT_NAME = /^(\d{10})\.hint$/;
 /** More levels than a path can have in practice. */
 const MAX_ANCESTORS = 128;
-/** Written aside, never renamed: worth nothing. */
+/** Temporary files that were never renamed, and so hold nothing of value. */
 const ASIDE_NAME = /^(manifest|keydir\.image|\d{10}\.(data|hint))\.tmp$/;
 
 /** The id in the name of a data file; `undefined` for any other name. */
@@ -44,15 +44,12 @@ export function dataFileId(name: string): number | undefined {
   return match === null ? undefined : Number(match[1]);
 }
 
-/** `path` as it is meant now: the working directory may change while it is used. */
+/** Resolves `path` now, because the working directory may change while it is used. */
 export function absolutePath(fileSystem: FileSystem, path: string): string {
   return fileSystem.resolve?.(path) ?? path;
 }
 
-/**
- * Makes sure that the directory is there.
- * @throws BitcaskError `BITCASK_NOT_FOUND`
- */
+/** Makes sure that the directory is there. @throws BitcaskError `BITCASK_NOT_FOUND` */
 export async function createDirectory(
   fileSystem: FileSystem,
   directory: string,
@@ -68,8 +65,8 @@ export async function createDirectory(
 }
 
 /**
- * Makes the names of a new store's directory, and of all above it, durable. Which of them are new is
- * not known: an opening that failed half-way may have made them.
+ * Makes the names of a new store's directory, and of all above it, durable. Which of them are new
+ * is not known: an opening that failed half-way may have made them.
  */
 export async function syncAncestors({ fileSystem, directory }: DirectoryContext): Promise<void> {
   let here = directory;
@@ -78,7 +75,7 @@ export async function syncAncestors({ fileSystem, directory }: DirectoryContext)
     const above = fileSystem.join(here, "..");
     const stat = await fileSystem.stat(above);
     if (stat === undefined || stat.inode === inode) return;
-    // One that cannot be synced is another's: a read-only image, or a directory that we may not read.
+    // A directory that cannot be synced is not ours: it is read-only, or we may not read it.
     await syncNames(fileSystem, above);
     here = above;
     inode = stat.inode;
@@ -131,12 +128,12 @@ export interface StrayFiles {
   /** The store's files that no longer count. */
   readonly removed: readonly string[];
   readonly foreign: readonly string[];
-  /** Highest id among names of data files: no new file may take a taken name. */
+  /** The highest id in the name of any data file. New files get higher ones. */
   readonly highestId: number;
 }
 
 /**
- * Tells the store's files from leftovers and strangers. Changes nothing.
+ * Finds leftovers and foreign files. It changes nothing.
  * @throws BitcaskError `BITCASK_CORRUPT` for a data file with records that the manifest should know
  */
 export async function findLeftovers(
@@ -158,8 +155,9 @@ export async function findLeftovers(
 }
 
 /**
- * Removes leftovers. The manifest must be durable, and must call the replaced files obsolete. One that a
- * reader keeps open cannot be removed everywhere (Windows, network shares): the next opening tries again.
+ * Removes leftovers. The manifest must be durable, and must call the replaced files obsolete. One
+ * that a reader keeps open cannot be removed everywhere (Windows, network shares): the next opening
+ * tries again.
  */
 export async function removeLeftovers(
   { fileSystem, directory }: DirectoryContext,
@@ -196,8 +194,9 @@ async function judge(
 }
 
 /**
- * An unlisted data file is a leftover when a merge replaced it, or when a rotation or a merge wrote it
- * without getting to the manifest. A rotation's has no records, a merge's is marked in its header.
+ * An unlisted data file is a leftover when a merge replaced it, or when a rotation or a merge wrote
+ * it without getting to the manifest. A rotation's has no records, a merge's is marked in its
+ * header.
  */
 async function isLeftoverData(
   { fileSystem, directory }: DirectoryContext,

@@ -2,10 +2,10 @@
  * Reads what one data file holds into the index: by its hint where there is a sound one, by its
  * records otherwise. Decides what damage means.
  *
- * Damage is a *torn tail* only in the active file, behind everything known to have been synced, with
- * no later record proving that those bytes had been synced too. Everything else is corruption and
- * refused, with file, offset and what is lost (Alagappan et al., FAST 2018: cutting at the first bad
- * checksum can cut acknowledged data).
+ * Damage is a *torn tail* only in the active file, behind everything known to have been synced,
+ * with no later record proving that those bytes had been synced too. Everything else is corruption
+ * and refused, with file, offset and what is lost (Alagappan et al., FAST 2018: cutting at the
+ * first bad checksum can cut acknowledged data).
  */
 
 import { BitcaskError, corruption } from "../errors.js";
@@ -48,9 +48,9 @@ export interface FileScan {
   readonly recordCount: number;
 }
 
-/** Loaded in one step: some tenths of a millisecond. */
+/** Entries loaded in one step, which takes some tenths of a millisecond. */
 const ENTRIES_PER_STEP = 512;
-/** Bytes of records between two looks at the clock. */
+/** Bytes scanned between two checks whether the event loop needs a turn. */
 const SCANNED_PER_STEP = 16 * 1024;
 
 /** Loads every entry of a hint, in steps. @returns a string saying why the hint is of no use */
@@ -103,10 +103,7 @@ function* checkEntries(
   return count === entryCount ? undefined : "number of entries";
 }
 
-/**
- * Loads the records from `from` to `to`.
- * @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`
- */
+/** Loads a range of records. @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT` */
 export async function loadRecords(
   loader: Pick<IndexLoader, "loadCopy">,
   file: DataFile,
@@ -164,7 +161,7 @@ export async function loadRecords(
   return { end: whole, fault, provenDurable: Math.min(provenDurable, whole), recordCount };
 }
 
-/** Scans up to the zeros that a file which takes writes may end with. They are no fault. */
+/** Scans the records. The preallocated zeros at the end of an active file are no fault. */
 async function scanToReserve(
   file: DataFile,
   source: ScanSource,
@@ -185,7 +182,7 @@ async function scanToReserve(
   return stop;
 }
 
-/** Sound records that this release does not understand. */
+/** The error for a sound record of a kind that this release does not know, if it is one. */
 export function unsupported(
   file: Pick<DataFile, "path">,
   header: Readonly<RecordHeader>,

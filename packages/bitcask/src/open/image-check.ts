@@ -5,30 +5,30 @@ import { crc32Joiner } from "../format/crc32.js";
 import { bytesOf } from "../keydir/table-image.js";
 import type { Clock } from "../ports.js";
 
-/** Of one read: small pieces are read together. */
+/** Small pieces are read together in runs of this size. */
 const RUN_BYTES = 512 * 1024;
 /** The event loop turns after so many runs; a turn after each one slows opening down. */
 const RUNS_PER_TURN = 8;
 /** Making a joiner costs as much as summing so many pieces. */
 const LEAST_JOINED_PIECES = 32;
-/** As long as durable writes may hold up the event loop. From the page cache a run takes 1 ms at the most. */
+/** A slower read did not come from the page cache, where a run takes 1 ms at most. */
 const SLOW_READ_MS = 5;
 
 /** Pieces of an image, back to back. */
 export interface ImagedPieces {
   readonly handle: ReadableFile;
-  /** Where the first one begins. */
+  /** Where the first piece begins in the file. */
   readonly position: number;
   readonly sizes: Float64Array;
-  /** CRC-32 of each. */
+  /** The CRC-32 of each piece. */
   readonly sums: Float64Array;
 }
 
 /**
- * Reads pieces through once, into the same memory, and checks them. Blocking while they come from the page
- * cache: that takes 30 µs a run, and a way through the thread pool 150. As soon as one takes long, the
- * others are left to the pool, unless the image is encrypted.
- * @param onProgress told the bytes checked so far
+ * Reads all pieces into one buffer and checks them. Reads block while they come from the page
+ * cache, which takes 30 µs per run against 150 µs through the thread pool. After one slow read the
+ * rest go through the pool, unless the image is encrypted.
+ * @param onProgress called with the bytes checked so far
  * @returns a string saying what is wrong
  */
 export async function checkPieces(
@@ -61,7 +61,7 @@ export async function checkPieces(
   return undefined;
 }
 
-/** Many pieces of one size are summed by one call, which takes a third less time than one for each. */
+/** Checks many pieces of one size with one call, which is a third faster than one each. */
 function runChecker(): (bytes: Uint8Array, sizes: Float64Array, sums: Float64Array) => boolean {
   let joiner: { readonly size: number; readonly join: (sums: Float64Array) => number } | undefined;
   return (bytes, sizes, sums) => {
@@ -78,7 +78,7 @@ function runChecker(): (bytes: Uint8Array, sizes: Float64Array, sums: Float64Arr
   };
 }
 
-/** Compared natively: this code runs once, before it is compiled, and loops are slow then. */
+/** Compares natively, because this code runs once, before the compiler has optimised loops. */
 function areEqual(sizes: Float64Array): boolean {
   return Buffer.compare(bytesOf(sizes, sizes.length - 1), bytesOf(sizes.subarray(1))) === 0;
 }

@@ -11,7 +11,7 @@ import { createLocation } from "../keydir/location.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
 import type { LoadedRecord } from "./index-loader.js";
 
-/** Each replayed record reads pieces of the image. At this rate, opening takes twice as long. */
+/** One tail record is allowed per this many keys; replaying so many doubles the time to open. */
 const KEYS_PER_RECORD = 2048;
 const MIN_RECORDS = 64;
 const BYTES_PER_RECORD = 16 * 1024;

@@ -1,8 +1,8 @@
 /**
- * The image of the index between openings. The one that the store was opened from stays while few
- * records follow it, so that closing need not write it again. After that it is removed, because it
- * takes a good deal of the disk. From the first write on, the tables read the rest of it in the
- * background, so that removing it really frees its space.
+ * Keeps, removes and writes the image of the index. The image that the store was opened from stays
+ * while few records follow it, so that closing need not write it again. After that it is removed to
+ * save disk space. From the first write on, the tables read the rest of it in the background, so
+ * that it can be closed and its space is really freed.
  */
 
 import { crc32 } from "node:zlib";
@@ -92,7 +92,7 @@ export class IndexImageFile {
     return true;
   }
 
-  /** Removes what lies there. Failing, it lies there until the store is closed, and counts for nothing. */
+  /** Removes the image. If that fails, the next opening finds it outdated and ignores it. */
   remove(): Promise<unknown> {
     this.#kept = undefined;
     this.#removal = this.#removal
@@ -103,12 +103,12 @@ export class IndexImageFile {
   }
 
   /**
-   * Has an image of the store as it ends; nobody may use the keydir from now on. A failure costs the next
-   * open some time and nothing else.
+   * Writes the image of a closing store; the keydir must not be used afterwards. A failure only
+   * makes the next opening slower.
    */
   async write(parts: StoreParts): Promise<void> {
     const subject = subjectOf(parts);
-    // Without its image the store has lost nothing any more.
+    // A failure to read the old image must not poison a store that is closing.
     this.#source?.reportTo(undefined);
     await this.#removal;
     await this.#reading;
@@ -135,7 +135,7 @@ export class IndexImageFile {
     this.#reading ??= Promise.resolve().then(() => this.#readRest());
   }
 
-  /** A failure stops the store; whoever calls it next hears why. */
+  /** A failure poisons the store, so the next call reports it. */
   async #readRest(): Promise<void> {
     if (this.#source === undefined) return;
     try {
@@ -152,7 +152,7 @@ async function inTurns(steps: Iterator<void>, isEnough = () => false): Promise<v
   while (!isEnough() && steps.next().done !== true) await turnOfEventLoop();
 }
 
-/** The state of the closing store that an image goes with. The image is encrypted as the store is. */
+/** The state of the store that an image goes with, and the cipher to encrypt it with. */
 function subjectOf({ manifest: { current }, files, keys }: StoreParts) {
   return { manifest: current, files: files.list(), cipher: keys.cipherOfStore(current.storeId) };
 }
@@ -220,7 +220,7 @@ function sumsOf({ bytes, pieceBytes }: SavedBlock): number[] {
   return sums;
 }
 
-/** Large blocks alone, small ones together. */
+/** Groups small blocks into runs; a large block is a run by itself. */
 function runsOf(blocks: readonly SavedBlock[]): SavedBlock[][] {
   const runs: SavedBlock[][] = [];
   let room = 0;

@@ -2,13 +2,14 @@
  * The index of keys as a file: its tables as they lay in memory when the store was closed, so that
  * opening need not build them from hints. docs/formats/index-image.md describes it byte by byte.
  *
- * Opening reads it through once and checks every piece; memory is only taken, and filled by a second read,
- * for the pieces that somebody needs. That is what makes opening fast: the tables of a million keys take
- * 60 MB, and having the system provide so much memory takes longer than to read and sum it up in one buffer.
+ * Opening reads it through once and checks every piece; memory is only taken, and filled by a
+ * second read, for the pieces that are needed. That is what makes opening fast: the tables of a
+ * million keys take 60 MB, and having the system provide so much memory takes longer than to read
+ * and checksum them in one buffer.
  *
- * It is only ever a shortcut. It counts if it has the manifest's generation, or if the manifest names
- * its checksum; in the second case, later records are replayed (`image-tail.ts`). So neither its
- * bytes nor its absence need to survive a power cut, and it is not synced.
+ * It is only ever a shortcut. It counts if it has the manifest's generation, or if the manifest
+ * names its checksum; in the second case, later records are replayed (`image-tail.ts`). So neither
+ * its bytes nor its absence need to survive a power cut, and it is not synced.
  */
 
 import { crc32 } from "node:zlib";
@@ -34,10 +35,10 @@ import type { FileSystem } from "../ports.js";
 import { readFault } from "../system/io-errors.js";
 import { checkPieces } from "./image-check.js";
 
-/** Far more than the tables of two thousand million keys need. */
+/** A bound far above what the tables of two billion keys need. */
 const MAX_CONTENTS_BYTES = 1024 * 1024 * 1024;
 
-/** An image whose header and contents are sound and of this moment. To be closed by who opened it. */
+/** An image whose header and contents are sound and fit the manifest. The opener closes it. */
 export class IndexImage implements PieceSource {
   readonly header: ImageHeader;
   readonly #path: string;
@@ -60,10 +61,7 @@ export class IndexImage implements PieceSource {
     return this.#contents.files;
   }
 
-  /**
-   * Whether the files of the store are those that the image was made beside, and ended cleanly: their
-   * sizes are those of the image and of the manifest. Behind any other end a tail has to be mended.
-   */
+  /** Whether the data files have the sizes that both the image and the manifest give. */
   fits(files: readonly DataFile[]): boolean {
     const known = new Map(this.files.map((file) => [file.id, file]));
     return (
@@ -77,9 +75,8 @@ export class IndexImage implements PieceSource {
   }
 
   /**
-   * Fills a fresh keydir, which goes on reading from here: the image must stay open while it is used, or
-   * until its tables have read the rest. After anything but `undefined` it is to be thrown away.
-   * @returns a string saying why the image is of no use; it may also take more memory than hints would
+   * Fills a fresh keydir, which goes on reading from the image, so the image must stay open.
+   * @returns a string saying why the image is of no use; the keydir must then be thrown away
    */
   async load(keydir: Keydir, options: ResolvedOptions): Promise<string | undefined> {
     const handle = this.#handle;
@@ -102,9 +99,8 @@ export class IndexImage implements PieceSource {
   }
 
   /**
-   * From now on the tables are in use, and cannot do without a piece: if one that was sound cannot be
-   * read any more, the store stops. Opened again, it does without the image.
-   * @param health `undefined`: the store is closing, and has no further use for them
+   * Makes a failed read of a piece poison the store, since the tables cannot do without it.
+   * @param health `undefined` once the store is closing
    */
   reportTo(health: Health | undefined): void {
     this.#health = health;
@@ -136,9 +132,9 @@ export class IndexImage implements PieceSource {
 
 /**
  * Opens the image that goes with this manifest.
- * @param cipher of the store: the image must be encrypted as that is
- * @returns the image, to be closed; a string saying why it is of no use; `undefined` when there is none,
- *   or one of an earlier moment only
+ * @param cipher the store's, with which the image must be encrypted
+ * @returns the image, to be closed; a string saying why it is of no use; `undefined` when there is
+ *   none, or one of an earlier moment only
  */
 export async function openIndexImage(
   fileSystem: FileSystem,
@@ -162,7 +158,7 @@ export async function openIndexImage(
   return image;
 }
 
-/** @returns `undefined` for an image of an earlier moment, as a crash leaves it: that is no damage */
+/** @returns `undefined` for an outdated image, which a crash may leave and is no damage */
 async function readContents(
   path: string,
   handle: ReadableFile,

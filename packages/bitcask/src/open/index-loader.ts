@@ -1,6 +1,6 @@
 /**
- * Fills the keydir from records and hint entries in any order of files: the newest sequence number of
- * each key wins. Keeps account of live bytes, the highest number and the time floor on the way.
+ * Fills the keydir from records and hint entries in any order of files: the newest sequence number
+ * of each key wins. Keeps account of live bytes, the highest number and the time floor on the way.
  */
 import type { DataFile } from "../files/data-file.js";
 import { CONTROL, TOMBSTONE } from "../format/record-format.js";
@@ -14,13 +14,13 @@ import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
 export interface LoadedRecord {
   readonly flags: number;
   readonly sequence: number;
-  /** Of a control record, the time floor. */
+  /** The expiry, or the time floor of a control record. */
   readonly expiresAt: number;
   readonly recordSize: number;
   readonly position: number;
 }
 
-/** Copies of keys that the keydir has not worked off yet. */
+/** Size of the buffer for copies of keys that the keydir has not inserted yet. */
 const KEY_COPIES_BYTES = 64 * 1024;
 
 export class IndexLoader {
@@ -72,7 +72,7 @@ export class IndexLoader {
       this.#loader.addTombstone(key, location);
       return;
     }
-    // First, because adding may find at once that the record is dead.
+    // The bytes are counted first, because adding may find at once that the record is dead.
     file.liveBytes += record.recordSize;
     this.#loader.add(key, location);
   }
@@ -92,7 +92,7 @@ export class IndexLoader {
     this.load(file, record, slice);
   }
 
-  /** Works off what was taken; buffers of keys may be reused. */
+  /** Inserts what was taken; buffers of keys may then be reused. */
   flush(): void {
     this.#loader.flush();
     this.#copiedBytes = 0;

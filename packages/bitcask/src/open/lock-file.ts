@@ -12,10 +12,7 @@ export interface StoreLock {
   release(): Promise<void>;
 }
 
-/**
- * @param directory an absolute path that exists
- * @throws BitcaskError `BITCASK_LOCKED` naming the holder
- */
+/** Locks an existing directory by its absolute path. @throws BitcaskError `BITCASK_LOCKED` */
 export async function lockStore(ports: BitcaskPorts, directory: string): Promise<StoreLock> {
   let held: HeldDirectory<FileSystem> | undefined;
   try {

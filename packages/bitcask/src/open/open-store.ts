@@ -56,7 +56,7 @@ export async function openStore(path: string, options: ResolvedOptions): Promise
   }
 }
 
-/** Without spare space, as in a store of an earlier release, a full disk has no room for the lock. */
+/** A store of an earlier release has no spare space, so a full disk has no room for its lock. */
 function adviseIfFull(error: unknown): never {
   if (!isBitcaskError(error) || !isOutOfSpace(error)) throw error;
   const { code, file, cause } = error;

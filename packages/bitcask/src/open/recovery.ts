@@ -1,12 +1,11 @@
 /**
- * From a directory to a running state: which files there are, what they hold, what is to be mended.
- * Nothing is written before everything has been read and found sound.
- *
+ * Rebuilds the keydir from a store's files, and mends the end of the active file. Nothing is
+ * written before everything has been read and found sound.
  * 1. The manifest names the files; one that is missing or too short is corruption.
  * 2. The image of the index fills the keydir, or else hints do. Later records follow.
- * 3. A torn end of the active file is cut. What may have been in the page cache only is written once
- *    more and synced: after a failed fsync the cache can hold bytes that the disk never got.
- * 4. Leftovers of an interrupted rotation or merge are removed.
+ * 3. A torn end of the active file is cut. What may have been in the page cache only is written
+ *    once more and synced: after a failed fsync the cache can hold bytes that the disk never got.
+ * 4. The caller removes the leftovers of an interrupted rotation or merge.
  */
 
 import type { KeyRing } from "../encryption/key-ring.js";
@@ -39,7 +38,7 @@ export interface RecoveredState {
   /** The file that takes writes; `undefined` in a store that has none yet. */
   readonly active: DataFile | undefined;
   readonly report: OpenReport;
-  /** What the keydir was filled from, and reads on from: it is closed with the files. */
+  /** The image that the keydir was filled from and still reads. It is closed with the files. */
   readonly image: OpenedImage | undefined;
 }
 
@@ -49,7 +48,7 @@ export type RecoveryTarget = Pick<StoreParts, "directory" | "options" | "files" 
 /** A filled index, and what was learnt on the way. */
 interface Loaded {
   readonly keydir: Keydir;
-  /** Of the active file; `undefined` when an image covers all of it. */
+  /** The scan of the active file; `undefined` when an image covers all of it. */
   readonly scan: FileScan | undefined;
   readonly highestSequence: number;
   readonly timeFloorMs: number;
@@ -79,7 +78,7 @@ export class Recovery {
     this.#slices = new WorkSlices(options.clock);
   }
 
-  /** @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT`, `BITCASK_ENCRYPTION_KEY_MISSING`, … */
+  /** @throws BitcaskError as `Bitcask.open` does */
   async run(): Promise<RecoveredState> {
     const files: DataFile[] = [];
     for (const listed of this.#manifest.files) {
@@ -112,7 +111,7 @@ export class Recovery {
     };
   }
 
-  /** Opens the file for the scan; of a sealed one the descriptor is closed again after it. */
+  /** Opens a data file, and checks its size and header against the manifest. */
   async #openFile(listed: ManifestFile): Promise<DataFile> {
     const path = this.#fileSystem.join(this.#directory, dataFileName(listed.id));
     const stat = await this.#fileSystem.stat(path);
@@ -274,7 +273,7 @@ export class Recovery {
     const handle = this.#files.handleOf(file);
     const before = file.size;
     if (this.#options.readOnly) {
-      // What lies behind may be a write under way.
+      // The bytes behind may be another process's write under way, so they are only ignored.
       file.size = scan.end;
       return {};
     }
@@ -306,9 +305,10 @@ function unusable(path: string, what: string): BitcaskError {
 }
 
 /**
- * Really stores the bytes in `[from, to)`, which the page cache may hold as clean after a failed fsync
- * although the disk never got them. Each is written over itself; one byte more makes the size change,
- * too. At no instant is less on the disk than before; the byte too many is cut by the caller.
+ * Rewrites the bytes in `[from, to)`, which the page cache may hold as clean after a failed fsync
+ * although the disk never got them. Each is written over itself; one byte more makes the size
+ * change, too. At no instant is less on the disk than before; the byte too many is cut by the
+ * caller.
  */
 async function rewriteRange(handle: FileHandle, from: number, to: number): Promise<void> {
   const buffer = Buffer.allocUnsafe(Math.min(REWRITE_CHUNK_BYTES, to - from));

@@ -4,17 +4,17 @@ import { isMainThread } from "node:worker_threads";
 import { ByteView } from "../format/byte-view.js";
 import { MAX_CACHED_VALUE_BYTES } from "./cache-entries.js";
 
-/** Emptying one, entry by entry, takes a millisecond when values are small. */
+/** Evicting a segment of this size takes a millisecond when values are small. */
 const MAX_SEGMENT_BYTES = 1024 * 1024;
 /** Each store that has been read holds one segment, so shared ones are smaller. */
 const MAX_SHARED_SEGMENT_BYTES = 256 * 1024;
 const MIN_SEGMENT_BYTES = 64;
-/** Fewer would make the small queue too coarse. */
+/** Fewer segments would make the small queue too coarse. */
 const MIN_SEGMENTS = 16;
-/** With as many, segments that are free or half full are a hundredth of the whole. */
+/** With this many segments, free and half-full ones waste about a hundredth of the budget. */
 const WANTED_SEGMENTS = 128;
 const MAX_DEFAULT_BYTES = 1024 ** 3;
-/** The ESM and CommonJS builds meet here. The number changes with the interface of the budget. */
+/** The ESM and CommonJS builds share the budget under this key. Raise it with the interface. */
 const SHARED = Symbol.for("@titan/bitcask.cacheBudget.1");
 
 /** A cache that holds segments. */
@@ -111,8 +111,9 @@ export function sharedCacheBudget(): CacheBudget {
 }
 
 /**
- * A sixteenth of the memory. Threads cannot evict each other's values, so a worker has a smaller
- * budget of its own, and none grows once the process as a whole takes half of the memory.
+ * The default budget is a sixteenth of the memory. Threads cannot evict each other's values, so a
+ * worker has a smaller budget of its own, and none grows once the process as a whole takes half of
+ * the memory.
  */
 export function createDefaultBudget(machine: {
   readonly memoryBytes: number;
@@ -130,7 +131,7 @@ export function createDefaultBudget(machine: {
   });
 }
 
-/** A power of two. */
+/** The size of segments, a power of two. */
 function segmentBytesFor(maxBytes: number): number {
   // Small caches have fewer segments, so that each holds a value of the largest size and its key.
   const forLargest = Math.min(maxBytes / MIN_SEGMENTS, 2 * MAX_CACHED_VALUE_BYTES);
@@ -139,13 +140,13 @@ function segmentBytesFor(maxBytes: number): number {
 }
 
 /**
- * Remembers roughly the last so many keys that were pushed out unread, by their hashes. A key is
- * forgotten when another one falls on its slot; one in billions is taken for another.
+ * Remembers the hashes of recent keys that were evicted unread. A key is forgotten when another one
+ * falls on its slot, and a collision mistakes one key in billions for another.
  */
 export class GhostTable {
   readonly #count: number;
   readonly #shift: number;
-  /** Made for the first key: until then, as after opening a store, no page of it is touched. */
+  /** Allocated for the first key, so that opening a store touches no page of it. */
   #slots: Int32Array | undefined;
 
   /** @param count slots, rounded up to a power of two */
@@ -164,7 +165,7 @@ export class GhostTable {
   takeOut(hash: number): boolean {
     const slots = this.#slots;
     const slot = hash >>> this.#shift;
-    // An empty slot has 0, which is no key's here.
+    // An empty slot holds 0, so a key with that hash is never remembered.
     if (slots === undefined || hash === 0 || slots[slot] !== hash) return false;
     slots[slot] = 0;
     return true;

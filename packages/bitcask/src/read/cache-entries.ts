@@ -7,14 +7,14 @@
  * 2 words  extras, if any: time of expiry, low half first; the top bit marks a `Buffer`
  * words    the value, padded
  * ```
- * With its key an entry tells by itself whether it is the one that is sought: a hit needs no look at the
- * keydir's record.
+ * With its key an entry tells by itself whether it is the one that is sought: a hit needs no look
+ * at the keydir's record.
  */
 import type { ByteView } from "../format/byte-view.js";
 import type { KeyProbe } from "../keydir/key-probe.js";
 import type { ReadSlab } from "./read-slab.js";
 
-/** Where an entry is: its word, counted through all segments, plus 1; 0 for none. */
+/** An entry's first word, counted through all segments, plus 1; 0 for none. */
 export type Address = number;
 
 /** What an entry keeps of a version. */
@@ -35,9 +35,9 @@ const SIZE_MASK = (1 << KEY_SHIFT) - 1;
 const TWO_32 = 2 ** 32;
 const MAX_READS = 3;
 const NO_WORDS = new Int32Array(0);
-/** Longer ones have no room in the first word. */
+/** The length of a longer key does not fit an entry's first word. */
 export const MAX_CACHED_KEY_BYTES = KEY_MASK;
-/** Beyond it a copy takes as long from here as from the page cache. */
+/** A larger value is copied from the page cache as fast as from here. */
 export const MAX_CACHED_VALUE_BYTES = 64 * 1024;
 
 export interface Segment {
@@ -54,7 +54,7 @@ export class CacheEntries {
   readonly #segmentBits: number;
   readonly #segments: (Segment | undefined)[] = [];
   readonly #freeIndexes: number[] = [];
-  /** Those of the segments: a hit goes through one object less. */
+  /** The `words` of each segment, so that a hit follows one pointer less. */
   readonly #words: Int32Array[] = [];
 
   /** @param segmentBytes a power of two */
@@ -111,7 +111,6 @@ export class CacheEntries {
     return isBuffer ? Buffer.from(copy.buffer, copy.byteOffset, copy.length) : copy;
   }
 
-  /** When the key expires, in ms since the Unix epoch; 0 for never. */
   expiresAt(address: Address): number {
     const words = this.#wordsOf(address);
     const at = this.#wordOf(address);
@@ -126,7 +125,7 @@ export class CacheEntries {
     const words = this.#wordsOf(address);
     const at = this.#wordOf(address);
     const mask = words.length - 1;
-    // It lies in two or three lines of 16 words.
+    // The entry spans two or three cache lines of 16 words.
     const first = (words[at] as number) ^ (words[(at + 16) & mask] as number);
     return first ^ (words[(at + 28) & mask] as number);
   }
@@ -195,12 +194,12 @@ function hasExtras({ expiresAt, isBuffer }: CachedVersion): boolean {
   return expiresAt !== 0 || isBuffer === true;
 }
 
-/** Words of an entry that begins with this one. */
+/** The size in words of an entry whose first word is `state`. */
 export function wordsOfEntry(state: number): number {
   return valueOffset(state) + (((state & SIZE_MASK) + 3) >>> 2);
 }
 
-/** How often an entry that begins with this word was read, up to {@link MAX_READS}. */
+/** How often an entry whose first word is `state` was read, up to {@link MAX_READS}. */
 export function readsOf(state: number): number {
   return state >>> READS_SHIFT;
 }

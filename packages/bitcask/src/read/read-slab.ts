@@ -11,9 +11,10 @@ export const MAX_SLAB_RECORD_BYTES = 16 * 1024;
 const MAX_LOOP_BYTES = 320;
 
 /**
- * Memory for records and values that are handed out: making a piece of a slab costs a fraction of making
- * an array. A value that is kept keeps its slab of 16 KiB, one beyond 2 KiB its slab of 64 KiB. The
- * values of a slab have different owners, so none of them may transfer it to another thread.
+ * Memory for records and values that are handed out: making a piece of a slab costs a fraction of
+ * making an array. A value that is kept keeps its slab of 16 KiB, one beyond 2 KiB its slab of 64
+ * KiB. The values of a slab have different owners, so none of them may transfer it to another
+ * thread.
  */
 export class ReadSlab {
   #small = new Slab(SLAB_BYTES);
@@ -25,17 +26,17 @@ export class ReadSlab {
     return this.#current.source;
   }
 
-  /** Offset of `bytes` bytes, at most {@link MAX_SLAB_RECORD_BYTES}, which nobody else will get. */
+  /** Reserves `bytes` bytes, at most {@link MAX_SLAB_RECORD_BYTES}. @returns their offset */
   claim(bytes: number): number {
     const slab = this.#slabFor(bytes);
     if (slab !== this.#current) this.#current = slab;
     const at = slab.next;
-    // Whole words, for `copyOf`.
+    // Claims are whole words, because `copyOf` copies words.
     slab.next = at + ((bytes + 3) & ~3);
     return at;
   }
 
-  /** A copy of `size` bytes from word `from` of `words` on; those of the last word must all be there. */
+  /** Copies `size` bytes from word `from` of `words` on. The last word is read as a whole. */
   copyOf(words: Int32Array, from: number, size: number): Uint8Array {
     if (size > MAX_SLAB_RECORD_BYTES) return new Uint8Array(bytesOf(words, from, size));
     const at = this.claim(size);

@@ -1,4 +1,4 @@
-/** Point reads: value cache, else keydir and one read of the disk, checked. */
+/** Point reads: from the value cache, or else by the keydir and one checked read of the disk. */
 
 import type { Key } from "../atomic/requests.js";
 import type { Entry } from "../bitcask.js";
@@ -29,7 +29,7 @@ import { MAX_SLAB_RECORD_BYTES, type ReadSlab } from "./read-slab.js";
 import type { FrozenView } from "./scan.js";
 import type { ValueCache } from "./value-cache.js";
 
-/** Records up to this size are read blocking even by asynchronous calls: it is faster than a promise. */
+/** Even asynchronous calls block for records up to this size, because that is faster. */
 const BLOCKING_READ_BYTES = 64 * 1024;
 
 export class RecordReader {
@@ -43,7 +43,7 @@ export class RecordReader {
   readonly #header = createRecordHeader();
   readonly #slab: ReadSlab;
   readonly #parts: StoreParts;
-  /** `undefined`: reads see the store as it is. */
+  /** The view that reads see; without one, they see the current state. */
   readonly #view: FrozenView | undefined;
 
   constructor(parts: StoreParts, cache: ValueCache | undefined, slab: ReadSlab, view?: FrozenView) {
@@ -58,7 +58,7 @@ export class RecordReader {
     this.#verifyChecksums = parts.options.verifyChecksums;
   }
 
-  /** A reader of the store as it was. */
+  /** A reader of the store as `view` sees it. */
   at(view: FrozenView): RecordReader {
     return new RecordReader(this.#parts, this.#cache, this.#slab, view);
   }
@@ -87,7 +87,7 @@ export class RecordReader {
     return this.#readRecord(key, location, this.#fileOf(location));
   }
 
-  /** All are looked up, and reads of them begun, before the call returns. */
+  /** Looks up all keys, and begins all reads, before it returns. */
   getMany(
     keys: readonly Key[],
     onDamage?: ReadOptions["onDamage"],
@@ -102,7 +102,7 @@ export class RecordReader {
         const read = found.then((value) => {
           values[index] = value;
         });
-        // Should a later key throw here, nobody waits for this one.
+        // If a later key throws, this promise is never awaited.
         read.catch(() => undefined);
         large.push(read);
         values.push(undefined);
@@ -113,7 +113,7 @@ export class RecordReader {
     return large.length === 0 ? Promise.resolve(values) : Promise.all(large).then(() => values);
   }
 
-  /** As {@link RecordReader.getMany}; a value that cannot be read is told of, and counts as absent. */
+  /** As {@link RecordReader.getMany}, but an unreadable value is reported and counts as absent. */
   #getReadable(
     keys: readonly Key[],
     onDamage: (error: BitcaskError) => void,
@@ -151,16 +151,15 @@ export class RecordReader {
   }
 
   /**
-   * The value at `location`, for a scan, blocking: a cached one serves, and what is read is kept only
-   * where nothing has to go for it. The file must be in use or pinned.
-   * @param location as the keydir has told it in this turn
+   * Reads the value at `location` for a scan, blocking. The file must be in use or pinned.
+   * @param location as the keydir gave it in this turn of the event loop
    */
   readSync(key: Uint8Array, location: Readonly<Location>, file: DataFile): Uint8Array {
     if (this.#cache !== undefined && location.isNewest) this.#keydir.probe.load(key);
     return this.#valueSync(key, location, file, true);
   }
 
-  /** As {@link RecordReader.readSync}, without blocking for large records: those come as a promise. */
+  /** As {@link RecordReader.readSync}, but the value of a large record comes as a promise. */
   readSoon(
     key: Uint8Array,
     location: Readonly<Location>,
@@ -170,14 +169,14 @@ export class RecordReader {
     return this.#readRecord(key, location, file);
   }
 
-  /** Fetches cached values from memory that a scan is about to read. */
+  /** Prefetches the cached values that a scan is about to read. */
   readonly prefetchValues = (records: Int32Array, range: IdRange): void => {
     if (this.#cache === undefined || this.#cache.isEmpty) return;
     const hashes = this.#keydir.prefetcher.hashesOfRecords(records, range);
     this.#cache.touch(hashes, range.to - range.from);
   };
 
-  /** Fetches from memory what the next keys need: their cached values, or else their records. */
+  /** Prefetches the cached values of the next keys, or else their keydir records. */
   #prefetch(keys: readonly Key[], from: number): void {
     const { prefetcher } = this.#keydir;
     const count = Math.min(PREFETCH_KEYS, keys.length - from);
@@ -185,7 +184,7 @@ export class RecordReader {
     prefetcher.fetchHashed(hashes, this.#cache?.touch(hashes, count) ?? count);
   }
 
-  /** The value of the key in the probe. A newest version is cached; for a scan only in free room. */
+  /** The value of the key in the probe. A scan adds it to the cache only if there is room. */
   #valueSync(
     key: Key,
     location: Readonly<Location>,
@@ -206,7 +205,8 @@ export class RecordReader {
   }
 
   /**
-   * The cached entry of the key in the probe, which needs no look at the keydir: it is the newest version.
+   * The cached entry of the key in the probe, which needs no look at the keydir: it is the newest
+   * version.
    * @returns 0 when there is none, it has expired, or reads see an earlier state
    */
   #findCached(): Address {
@@ -247,7 +247,7 @@ export class RecordReader {
     }
   }
 
-  /** Where the key in the probe lies, if it is there and has not expired; valid until the next call. */
+  /** The location of the key in the probe unless it is absent; valid until the next call. */
   #find(): Location | undefined {
     const location = this.#location;
     const view = this.#view;
@@ -262,7 +262,7 @@ export class RecordReader {
     return this.#view === undefined ? this.#files.get(fileId) : this.#view.file(fileId);
   }
 
-  /** The value's part of the record. @throws BitcaskError `BITCASK_CORRUPT` */
+  /** Checks a record and returns its value. @throws BitcaskError `BITCASK_CORRUPT` */
   #valueOf(read: ReadBytes, key: Key, location: Readonly<Location>, file: DataFile): Uint8Array {
     const fault = this.#faultOf(read, location, file) ?? this.#decoded(read, key, location, file);
     if (typeof fault !== "string") return fault;
@@ -277,7 +277,7 @@ export class RecordReader {
     });
   }
 
-  /** The value; a string saying why there is none. Bytes and header have been found sound. */
+  /** Decrypts and decompresses a checked record. @returns its value, or why there is none */
   #decoded(
     { source: read, at }: ReadBytes,
     key: Key,

@@ -21,8 +21,8 @@ export const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
 type BoundName = (typeof BOUND_NAMES)[number];
 
 /**
- * The scans of a store or of a snapshot; `Bitcask` documents them. Bad options and `BITCASK_UNORDERED`
- * are thrown at the call, not at the first step.
+ * The scans of a store or of a snapshot; `Bitcask` documents them. Bad options and
+ * `BITCASK_UNORDERED` are thrown at the call, not at the first step.
  */
 export class Scans {
   readonly #store: Store;
@@ -70,7 +70,7 @@ export class Scans {
   }
 }
 
-/** Not a generator: that would cost each row two promises more. */
+/** An iterator by hand, because an async generator would cost each row two more promises. */
 function walkAsync<T>(
   walk: Walk,
   toResult: (walk: Walk) => T | Promise<T>,
@@ -141,7 +141,7 @@ class Walk {
   readonly #hasValues: boolean;
   #remaining: number;
   #cursor: KeyCursor | undefined;
-  /** The caller's, or the walk's own from its first step on. */
+  /** The caller's view, or the walk's own from its first step on. */
   #view: FrozenView | undefined;
   readonly #ownsView: boolean;
   readonly #onDamage: ScanOptions["onDamage"];
@@ -198,14 +198,14 @@ class Walk {
   }
 
   /**
-   * Releases everything when no other row can follow: who asked for one takes one step, and never comes
-   * back. The row's value has been read by then, or its read keeps the file.
+   * Ends the walk once its limit is reached, because a caller that asked for one row may never call
+   * again. A read under way pins its file by itself.
    */
   endIfLast(): void {
     if (this.#remaining === 0) this.end();
   }
 
-  /** Whether the scan goes on without the row at hand, of which its caller has been told. */
+  /** Reports an unreadable row to `onDamage`. @returns whether the scan goes on without it */
   leavesOut(error: unknown): boolean {
     if (this.#onDamage === undefined || !isLostValue(error)) return false;
     try {
@@ -256,9 +256,9 @@ export function toRange(options: ScanOptions): CursorOptions | undefined {
     const bytes = toBytes(given, name);
     const isReachable = bytes.length <= MAX_KEY_BYTES;
     if (!isReachable && name === "prefix") return undefined;
-    // The keys on either side of a bound that no key reaches are those beside its beginning.
+    // A bound longer than any key is cut, which selects the same keys if it becomes `gt` or `lte`.
     const side = isReachable ? name : name.startsWith("g") ? "gt" : "lte";
-    // A copy: the bound must stay as it is while the walk waits for its first step.
+    // It is copied, because the caller may change it before the first step.
     const bound = Uint8Array.from(bytes.subarray(0, MAX_KEY_BYTES));
     const other = range[side];
     const direction = side.startsWith("g") ? 1 : -1;
@@ -275,7 +275,7 @@ function toLimit({ limit }: ScanOptions): number {
   return limit;
 }
 
-/** The store as it was at one moment: a snapshot of the keydir and the files that it points into. */
+/** The store at one moment: a snapshot of the keydir, and the files that it points into. */
 export class FrozenView {
   readonly snapshot: KeydirSnapshot;
   readonly #files: FileView;
@@ -287,7 +287,7 @@ export class FrozenView {
   constructor(parts: Store) {
     this.snapshot = parts.keydir.snapshot();
     this.#files = parts.files.openView();
-    // Also when the view is given up, or forgotten by its owner and found by the collector.
+    // The files are released too if the snapshot is given up or garbage collected.
     this.snapshot.releaseWith(this.#files);
     this.#time = parts.time;
     this.#now = parts.time.now();
@@ -302,7 +302,7 @@ export class FrozenView {
     return expiresAt !== 0 && expiresAt <= this.#now && this.#time.hasExpired(expiresAt);
   }
 
-  /** For a view of which only keys are read: merges may give the space of its values back. */
+  /** Lets merges remove the files, for a view of which only keys are read. */
   releaseFiles(): void {
     this.#files.release();
   }

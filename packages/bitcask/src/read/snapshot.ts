@@ -8,21 +8,22 @@ import type { RecordReader } from "./record-reader.js";
 import { FrozenView, Scans } from "./scan.js";
 
 /**
- * Says that the snapshot serves one scan only: when too many are open, it may be ended once it has
- * rested longest. For iterators of adapters, which their users may leave half-way without a word.
+ * Marks a snapshot as serving one scan, so that it may be ended when too many are open. Adapters
+ * use it for iterators, which their users may abandon half-way.
  */
 export let markAsScan: (snapshot: Snapshot) => Snapshot;
 
 /**
- * The store as it was when {@link Bitcask.snapshot} was called: whatever is written or merged since,
- * every read and scan through it sees that moment, expiry included.
+ * The store as it was when {@link Bitcask.snapshot} was called: whatever is written or merged
+ * since, every read and scan through it sees that moment, expiry included.
  *
- * It keeps about 50 bytes of each key that is overwritten or deleted meanwhile, and on disk the files
- * that merges replace: release it. One that is forgotten may be given up once two such versions are kept for
- * each key, a million at least; reads then fail with `BITCASK_SNAPSHOT_GONE`, as they do after its release.
+ * It keeps about 50 bytes of each key that is overwritten or deleted meanwhile, and on disk the
+ * files that merges replace: release it. One that is forgotten may be given up once two such
+ * versions are kept for each key, a million at least; reads then fail with `BITCASK_SNAPSHOT_GONE`,
+ * as they do after its release.
  */
 export class Snapshot {
-  /** For {@link markAsScan}, which is no part of the interface. */
+  /** Gives {@link markAsScan} access to the view without a public member. */
   static {
     markAsScan = (snapshot) => {
       snapshot.#view.snapshot.markAsScan();
@@ -35,7 +36,6 @@ export class Snapshot {
   readonly #reader: RecordReader;
   readonly #scans: Scans;
 
-  /** Made by {@link Bitcask.snapshot}. */
   constructor(store: Store) {
     this.#store = store;
     this.#view = new FrozenView(store);
@@ -106,7 +106,7 @@ export class Snapshot {
     return this.#scans.keysSync(options);
   }
 
-  /** Lets go of what is kept for it; scans through it that are under way end with an error. Idempotent. */
+  /** Releases the snapshot; its scans under way end with an error. Idempotent. */
   release(): void {
     this.#view.release();
   }

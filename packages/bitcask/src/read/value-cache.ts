@@ -1,20 +1,21 @@
 /**
  * Values that were read lately, off the JavaScript heap, bounded in bytes, by S3-FIFO (Yang et al.,
- * SOSP 2023): what is new goes into a small queue and reaches the main one only when it is read again
- * before it leaves, or comes back soon after; so one long scan, or many keys read once, push out
- * nothing that is in use.
+ * SOSP 2023): what is new goes into a small queue and reaches the main one only when it is read
+ * again before it leaves, or comes back soon after; so one long scan, or many keys read once, push
+ * out nothing that is in use.
  *
  * ```
  * index      hash of the key → address of its entry             (10 to 20 bytes per entry)
  * entries    key, expiry, value; back to back in segments       (`cache-entries.ts`)
  * queue      segments, oldest first; the youngest is being filled
  * ```
- * It is asked before the keydir is: what it has, it has found by two reads of memory instead of five.
- * So an entry has to be true by itself, and whoever changes a key has to tell the cache in the same turn.
+ * The cache is asked before the keydir, and finds a value by two reads of memory instead of five.
+ * So every change of a key has to update the cache in the same turn.
  *
  * Invariants:
- * - An entry in the index is the newest version of its key, as the keydir has it. The one exception is a
- *   key that expired and that the keydir has forgotten: its entry says itself that it has expired.
+ * - An entry in the index is the newest version of its key, as the keydir has it. The one exception
+ *   is a key that expired and that the keydir has forgotten: its entry says itself that it has
+ *   expired.
  * - The index has one entry of a key at most, and leads to no segment that was emptied.
  * - All caches of a budget together hold no more than it allows.
  */
@@ -39,13 +40,16 @@ import type { ReadSlab } from "./read-slab.js";
 
 const SMALL_SHARE = 0.1;
 /**
- * Segments that are emptied for one entry while what was read in them stays. When nearly all of the cache
- * is in use, hardly any frees room; the next one then goes with all that it holds.
+ * Evictions for one entry that keep the entries which were read. If nearly all were, that frees no
+ * room, so the next eviction drops its whole segment.
  */
 const MAX_GENTLE_EVICTIONS = 4;
 /** A hit saves about as much time as the cache adds to so many writes. */
 const WRITES_PER_HIT = 4;
-/** Unpaid writes at which a default cache is emptied: a share of its entries, and a minimum. */
+/**
+ * A default cache is emptied when writes that no read has paid for exceed this share of its
+ * entries, and the minimum below.
+ */
 const UNPAID_SHARE = 1 / 8;
 const MIN_UNPAID_WRITES = 4096;
 
@@ -57,20 +61,20 @@ export class ValueCache implements BudgetMember {
   #builtIndex: HashIndex | undefined;
   readonly #small: Segment[] = [];
   readonly #main: Segment[] = [];
-  /** For the keys of entries that are to go. */
+  /** Holds the key of an entry that is being evicted. */
   readonly #leaving: KeyProbe;
   readonly #ahead = new Int32Array(PREFETCH_KEYS);
   #unpaidWrites = 0;
   #readsAtLastWrite = 0;
   hits = 0;
-  /** Counted by the reader: the cache cannot tell a key that is not cached from one that is not there. */
+  /** The reader counts misses, since the cache cannot tell an uncached key from an absent one. */
   misses = 0;
   /** Whether an entry has had an expiry. If not, keys that the keydir lacks have no entry. */
   hasExpiries = false;
 
   /**
-   * @param budget for entries; their index and the ghosts come on top, 10 to 20 bytes per entry and up to 1.6 %
-   * @param probe of the keydir: all probes that are passed have to hash as it does
+   * @param budget bounds the entries; their index and the ghosts come on top
+   * @param probe the keydir's, whose seed all probes that are passed must share
    */
   constructor(budget: CacheBudget, { seed }: KeyProbe) {
     this.#budget = budget;
@@ -79,7 +83,6 @@ export class ValueCache implements BudgetMember {
     this.#leaving = new KeyProbe(seed);
   }
 
-  /** Bytes taken now. */
   get bytes(): number {
     return this.#segmentCount * this.#segmentBytes;
   }
@@ -92,7 +95,7 @@ export class ValueCache implements BudgetMember {
     return this.#evictionQueue[0]?.tick ?? Number.POSITIVE_INFINITY;
   }
 
-  /** Empties a default cache that costs writes more time than its hits save, as in a bulk update. */
+  /** Empties a default cache that slows writes more than its hits save, as in a bulk update. */
   noteWrites(count: number): void {
     if (!this.#budget.isShared) return;
     // Misses count too, or a cache could never warm up beside writers.
@@ -113,25 +116,24 @@ export class ValueCache implements BudgetMember {
     this.#unpaidWrites = 0;
   }
 
-  /** @returns the entry of the probe's key, valid until the next call that adds; 0 when there is none */
+  /** @returns the entry of the probe's key, valid until the next `add`; 0 if there is none */
   find(probe: KeyProbe): Address {
     return this.#builtIndex === undefined ? 0 : this.#builtIndex.find(probe);
   }
 
-  /** When the key of an entry expires, in ms since the Unix epoch; 0 for never. */
   expiresAt(address: Address): number {
     return this.#entries.expiresAt(address);
   }
 
-  /** A copy of the value of an entry. */
   read(address: Address, slab: ReadSlab): Uint8Array {
     this.hits += 1;
     return this.#entries.read(address, slab);
   }
 
   /**
-   * Fetches the entries of keys from memory, side by side, as `Prefetcher` does their records.
-   * @param hashes of up to {@link PREFETCH_KEYS} keys; those that are surely not cached are moved to the front
+   * Prefetches the entries of keys, as `Prefetcher` does their records.
+   * @param hashes of up to {@link PREFETCH_KEYS} keys; those that are surely not cached are moved
+   *   to the front
    * @returns how many those are
    */
   touch(hashes: Int32Array, count: number): number {
@@ -143,7 +145,7 @@ export class ValueCache implements BudgetMember {
     for (let at = 0; at < count; at++) {
       const address = ahead[at] as number;
       if (address === 0) hashes[missing++] = hashes[at] as number;
-      // What is not used would not be read.
+      // The result is stored, or the compiler would drop the reads.
       else ahead[at] = entries.touch(address);
     }
     return missing;
@@ -166,7 +168,7 @@ export class ValueCache implements BudgetMember {
     else this.#index.insert(probe.hash, address);
   }
 
-  /** As {@link ValueCache.add}, unless something would have to go for it. */
+  /** As {@link ValueCache.add}, unless that would evict something. */
   addToFreeRoom(probe: KeyProbe, version: CachedVersion): void {
     // By default, a single pass over a store must not fill the memory.
     if (this.#budget.isShared) return;
@@ -178,15 +180,15 @@ export class ValueCache implements BudgetMember {
   }
 
   /**
-   * To be called when a key that has an entry gets a new version. One of the same size takes the place of
-   * the old: what is read often stays a hit when it is written. Any other is left to a read.
+   * Updates the entry of a key that got a new version, so that a hot key stays cached. If the size
+   * differs, the entry is dropped instead.
    * @param address the result of the latest `find`, if that was for this key
    */
   replace(probe: KeyProbe, version: CachedVersion, address = this.find(probe)): void {
     if (address !== 0 && !this.#entries.replace(address, version)) this.#index.removeFound();
   }
 
-  /** To be called when a key is deleted, or gets a version that is not at hand. */
+  /** Drops the entry of a key that was deleted, or whose new value is not at hand. */
   drop(probe: KeyProbe): void {
     if (this.find(probe) !== 0) this.#index.removeFound();
   }
@@ -254,7 +256,7 @@ export class ValueCache implements BudgetMember {
     if (asker !== this && (this.#segmentCount === 0 || this.#index.isSparse)) this.clear();
   }
 
-  /** Lets an entry go, or moves it to the youngest of the main queue when it was read. */
+  /** Drops an entry, or moves it to the main queue if it was read. */
   #release(segment: Segment, at: number, isSmall: boolean, keepsHot: boolean): void {
     const entries = this.#entries;
     const index = this.#index;
@@ -272,7 +274,7 @@ export class ValueCache implements BudgetMember {
     const young = this.#main.at(-1);
     const hasRoom = young !== undefined && this.#fits(young, wordsOfEntry(state));
     const target = hasRoom ? young : this.#nextSegment(this.#main);
-    // Those of the small queue begin anew; each turn in the main one takes a read away.
+    // The count of reads restarts on entering the main queue, and drops by one per round there.
     index.replaceFound(entries.move(segment, at, target, isSmall ? 0 : reads - 1));
   }
 }

@@ -1,6 +1,6 @@
 /**
- * Takes keys that have run out off the index, without anybody asking for them: their memory is free at once,
- * and their records count as dead, so that merges collect them. Nothing is done while no key expires.
+ * Removes expired keys from the keydir in the background. Their memory is freed, and their records
+ * count as dead, so that merges collect them. It does nothing while no key has an expiry.
  */
 import { turnOfEventLoop } from "@titan/platform";
 import type { FileSet } from "../files/file-set.js";
@@ -9,13 +9,13 @@ import type { Clock } from "../ports.js";
 import type { StoreParts } from "../store.js";
 import type { StoreTime } from "./store-time.js";
 
-/** Between two sweeps: it looks at every expiry there is, and keys that expire together go together. */
+/** The least pause between two sweeps, since each one visits every expiry. */
 const LEAST_REST_MS = 1000;
-/** A sweep that takes long is followed by a rest of so many times that. */
+/** The pause after a sweep is at least this multiple of its duration. */
 const REST_SHARE = 200;
 /**
- * Time is looked at so often: the machine may have slept, and a wall clock that was set is noted on disk before
- * a crash, by which the next opening would take the jump for time that passed.
+ * The time is read this often, to notice sleep and to record a wall clock that was set. After a
+ * crash, the next opening would take an unrecorded jump for time that passed.
  */
 const LOOK_MS = 5000;
 
@@ -24,7 +24,7 @@ export class ExpirySweep {
   readonly #files: FileSet;
   readonly #time: StoreTime;
   readonly #clock: Clock;
-  /** Told after keys have gone. */
+  /** Called after a sweep that removed keys. */
   readonly #onSwept: () => void;
   /** No key expires before that, as far as is known. */
   #earliest = Number.POSITIVE_INFINITY;
@@ -41,7 +41,7 @@ export class ExpirySweep {
     this.#onSwept = onSwept;
   }
 
-  /** A record was written that expires then. */
+  /** Notes the expiry of a record that was written. */
   expect(expiresAt: number): void {
     if (expiresAt >= this.#earliest) return;
     this.#earliest = expiresAt;
@@ -58,7 +58,7 @@ export class ExpirySweep {
     return this.#running;
   }
 
-  /** The index is not touched any more. */
+  /** Stops sweeping; the keydir is not touched afterwards. */
   stop(): void {
     this.#isStopped = true;
     this.#cancelTimer?.();
@@ -67,12 +67,12 @@ export class ExpirySweep {
   async #sweep(): Promise<void> {
     const startedAt = this.#clock.monotonicMs();
     let count = 0;
-    // What is written from here on tells its expiry itself.
+    // Writes from here on report their expiries through `expect`.
     this.#earliest = Number.POSITIVE_INFINITY;
     const steps = this.#keydir.expiries.forget(this.#time.certainNow(), (from) => {
       count += 1;
       this.#files.get(from.fileId).liveBytes -= from.size;
-      // Whoever asks for the key is told that it is gone, and it must stay so.
+      // Reads now find the key absent, and it must stay so after a crash.
       this.#time.judge(from.expiresAt);
     });
     let step = this.#isStopped ? undefined : steps.next();
@@ -97,7 +97,7 @@ export class ExpirySweep {
     this.#cancelTimer = this.#clock.schedule(Math.ceil(isLook ? LOOK_MS : untilSweep), () => {
       this.#cancelTimer = undefined;
       if (isLook) return this.#schedule();
-      // A failure to read the index has stopped the store, which says so to everybody.
+      // A failure to read the index has poisoned the store, so every call reports it.
       this.run().catch(() => undefined);
     });
   }

@@ -1,31 +1,33 @@
 /**
- * The store's own time, by which keys expire. It began as the wall clock's, and never depends on it while
- * the store is open: then it passes as the monotonic clock does, and as long as the machine slept.
+ * The store's own time, by which keys expire. It starts as the wall clock's. While the store is
+ * open it advances by the monotonic clock, plus the time that the machine slept.
  *
  * ```
  * store time = certain time + what is claimed of the time that the store was closed
  * ```
- * While it was closed only others kept time. If the machine has not been started anew since, its uptime
- * tells exactly how long that was. Otherwise the wall clock does, and may be wrong: that is a *claim*. Reads
- * believe it at once, merges only once it has stood for {@link SETTLED_MS}; and a jump of the wall clock
- * against the direction of the claim takes it back, or completes it. So a clock that is years ahead when
- * the store is opened hides keys until it is put right, and removes none for good.
+ * The store cannot measure how long it was closed. If the machine has not rebooted, its uptime
+ * tells exactly how long that was. Otherwise the wall clock does, and may be wrong: that is a
+ * *claim*. Reads believe it at once, merges only once it has stood for {@link SETTLED_MS}; and a
+ * jump of the wall clock against the direction of the claim takes it back, or completes it. So a
+ * clock that is years ahead when the store is opened hides keys until it is put right, and removes
+ * none for good.
  *
- * A key that was seen as expired must stay so across a crash. So the latest expiry that has certainly
- * passed and was judged is written to the log (a control record, the *floor*) ahead of the next write, or
- * on its own after {@link FLOOR_DELAY_MS}; whatever is durable after a crash, the expiries seen before it
- * are too. Times that users give and get are the wall clock's: they are converted by how far it is off now.
+ * A key that was seen as expired must stay so across a crash. So the latest expiry that has
+ * certainly passed and was judged is written to the log (a control record, the *floor*) ahead of
+ * the next write, or on its own after {@link FLOOR_DELAY_MS}; whatever is durable after a crash,
+ * the expiries seen before it are too. Times that users give and get are by the wall clock, and are
+ * converted by its current offset.
  */
 import type { Clock, Uptime } from "../ports.js";
 import type { TimeRecord } from "./time-record.js";
 
-/** How long a judged expiry may wait for a write to travel with. */
+/** How long a new floor waits for a write to go with, before it is written alone. */
 export const FLOOR_DELAY_MS = 1000;
 /** Smaller differences between two clocks come from reading one after the other. */
 const JUMP_MS = 1000;
-/** How long a claim stands before anything is removed for good that only it calls expired. */
+/** How long a claim must stand before keys that only it calls expired are removed for good. */
 export const SETTLED_MS = 10 * 60_000;
-/** No store is older: a wall clock that shows less has not been set since its machine was started. */
+/** A wall clock that shows an earlier time has not been set since its machine booted. */
 const EARLIEST_WALL_MS = Date.UTC(2020, 0);
 
 /** What is known of the past when a store is opened. */
@@ -34,32 +36,32 @@ export interface KnownTime {
   readonly floor: number;
   /** `undefined` for a fresh store, or one that a release without such records has written. */
   readonly record?: TimeRecord | undefined;
-  /** There is nothing that could expire too early. */
+  /** Whether the store has no keys, so that none could expire too early. */
   readonly isEmpty?: boolean;
 }
 
 export class StoreTime {
   readonly #clock: Clock;
-  /** Certain time less the monotonic clock's. */
+  /** The certain time minus the monotonic clock. */
   #certainOffset: number;
-  /** Negative: the wall clock has gone back while the store was closed. */
+  /** The claimed time; negative if the wall clock went back while the store was closed. */
   #claimMs: number;
-  /** Of the monotonic clock: when the claim is settled. */
+  /** When the claim becomes certain, by the monotonic clock. */
   #settledAtMs: number;
-  /** The wall clock's time, and the machine's uptime, less the monotonic clock's, as last looked at. */
+  /** The wall clock and the uptime, each minus the monotonic clock, at the last comparison. */
   #wallOffset: number;
   #uptimeOffset: number;
   #nextComparisonMs = 0;
-  /** Expiries on disk are the wall clock's, which has no time yet: its next jump tells the time. */
+  /** Whether the wall clock was unset on opening a store without a record of time. */
   #isWallUnset: boolean;
   /** Latest expiry judged as passed. Invariant: recordedFloor <= judgedFloor <= certain time. */
   #judgedFloor: number;
   #recordedFloor: number;
   /** Called when a floor wants to be recorded and was not wanted before. */
   onFloorWanted: (() => void) | undefined;
-  /** Called when a claim was taken back: expiries counted from it since the opening are off by so much. */
+  /** Called when a claim was corrected, by which expiries written since the opening are off. */
   onClaimCorrected: ((byMs: number) => void) | undefined;
-  /** Called when the wall clock was set: by the last record, the next opening would take that for time. */
+  /** Called when the wall clock was set. Unless that is recorded, an opening takes it for time. */
   onWallSet: (() => void) | undefined;
 
   constructor(clock: Clock, known: KnownTime) {
@@ -73,7 +75,7 @@ export class StoreTime {
         ? { certain: isEmpty ? wall : 0, claim: isEmpty ? 0 : wall, heldMs: 0 }
         : timeSince(record, wall, uptime);
     this.#isWallUnset = record === undefined && !isEmpty && wall < EARLIEST_WALL_MS;
-    // What has been judged has passed.
+    // The time cannot be earlier than an expiry that was seen to pass.
     const least = Math.max(certain, floor);
     this.#claimMs = claim - (least - certain);
     this.#certainOffset = least - monotonic;
@@ -89,7 +91,7 @@ export class StoreTime {
     return this.certainNow() + Math.max(0, this.#claimMs);
   }
 
-  /** What the store's time is at the least, whatever the wall clock was when it was opened. */
+  /** A lower bound of the store's time that holds even if the wall clock was wrong on opening. */
   certainNow(): number {
     const monotonic = this.#clock.monotonicMs();
     if (monotonic >= this.#nextComparisonMs) this.#compareClocks(monotonic);
@@ -111,7 +113,7 @@ export class StoreTime {
     return expiresAt === 0 ? undefined : this.toWall(expiresAt);
   }
 
-  /** Whether a key with this expiry counts as absent; remembers a certain yes for ever. 0 is never. */
+  /** Whether a key with this expiry (0: never) is absent. A certain yes raises the floor. */
   hasExpired(expiresAt: number): boolean {
     if (expiresAt === 0) return false;
     const certain = this.certainNow();
@@ -120,7 +122,7 @@ export class StoreTime {
     return true;
   }
 
-  /** Notes that somebody was told of an expiry that has certainly passed. */
+  /** Raises the floor to an expiry that has certainly passed and was acted on. */
   judge(expiresAt: number): void {
     if (expiresAt <= this.#judgedFloor) return;
     const wasWanted = this.wantsFloor;
@@ -137,7 +139,7 @@ export class StoreTime {
     return this.#judgedFloor > this.#recordedFloor;
   }
 
-  /** The floor has been handed to the log. */
+  /** Notes that the floor has been handed to the log. */
   markRecorded(floor: number): void {
     if (floor > this.#recordedFloor) this.#recordedFloor = floor;
   }
@@ -147,7 +149,7 @@ export class StoreTime {
     this.#recordedFloor = 0;
   }
 
-  /** What the next opening has to know. */
+  /** The time as the manifest records it for the next opening. */
   record(): TimeRecord {
     const storeMs = this.certainNow();
     const monotonic = this.#clock.monotonicMs();
@@ -156,7 +158,7 @@ export class StoreTime {
       storeMs,
       claimMs: this.#claimMs,
       heldMs: Math.max(0, Math.floor(SETTLED_MS - (this.#settledAtMs - monotonic))),
-      // Not read anew: expiries would be off by a millisecond more after each opening.
+      // The wall clock is not read again, or expiries would drift by a millisecond per opening.
       wallMs: this.toWall(storeMs + Math.max(0, this.#claimMs)),
       start: uptime?.start ?? "",
       uptimeMs: Math.floor(uptime?.ms ?? 0),
@@ -170,13 +172,13 @@ export class StoreTime {
     return Math.round(ahead);
   }
 
-  /** Compares the clocks: has the machine slept, was the wall clock set, has a claim stood long enough? */
+  /** Settles a claim that has stood long enough, and notices sleep and jumps of the wall clock. */
   #compareClocks(monotonic: number): void {
     if (this.#claimMs !== 0 && monotonic >= this.#settledAtMs) {
       this.#certainOffset += Math.max(0, this.#claimMs);
       this.#claimMs = 0;
     }
-    // A claim is to be taken back at once: somebody may be told that a key is gone which is not.
+    // While a claim stands, every call compares the clocks, since a wrong claim hides live keys.
     this.#nextComparisonMs = this.#claimMs === 0 ? monotonic + JUMP_MS : 0;
     const jump = Math.round(this.#clock.wallMs() - monotonic - this.#wallOffset);
     if (Math.abs(jump) < JUMP_MS) return;
@@ -188,7 +190,7 @@ export class StoreTime {
     this.onWallSet?.();
   }
 
-  /** The monotonic clock of some systems stands still meanwhile; their uptime does not. */
+  /** How long the machine slept: some systems stop the monotonic clock then, but not the uptime. */
   #sleptSince(monotonic: number): number {
     const uptime = this.#clock.uptime?.();
     if (uptime === undefined) return 0;
@@ -210,7 +212,7 @@ export class StoreTime {
   }
 }
 
-/** The time at an opening: what is certain, what is claimed beyond it, and for how long that has stood. */
+/** The time at an opening: what is certain, what more is claimed, and since how long. */
 function timeSince(
   { storeMs, claimMs, heldMs, wallMs, start, uptimeMs }: TimeRecord,
   wall: number,
@@ -222,14 +224,14 @@ function timeSince(
     const claim = corrected(claimMs, wallPassed - passed);
     return { certain: storeMs + passed, claim, heldMs: claim === claimMs ? heldMs + passed : 0 };
   }
-  // A claim stands on while the store is closed: programs that run briefly would never settle one.
+  // A claim ages while the store is closed too, or programs that run briefly would never settle it.
   const stoodMs = claimMs > 0 && wallPassed >= 0 ? heldMs + wallPassed : 0;
   return stoodMs < SETTLED_MS
     ? { certain: storeMs, claim: claimMs + wallPassed, heldMs: stoodMs }
     : { certain: storeMs + claimMs, claim: wallPassed, heldMs: 0 };
 }
 
-/** The wall clock is finer, and what it says of expiries is to stay as it was. */
+/** Prefers the wall clock if both agree: it is finer, and expiries shown by it must not drift. */
 function passedBy(uptimeMs: number, wallMs: number): number {
   return Math.abs(uptimeMs - wallMs) < JUMP_MS ? wallMs : Math.floor(uptimeMs);
 }

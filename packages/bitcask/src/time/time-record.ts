@@ -1,20 +1,20 @@
-/** What the manifest says of time, so that the next opening can go on from there. */
+/** The manifest's record of time, from which the next opening goes on. */
 
-/** One moment, by every clock there is; see `StoreTime`. */
+/** One moment by the store's clock, the wall clock and the uptime; see `StoreTime`. */
 export interface TimeRecord {
   /** Certain store time. */
   readonly storeMs: number;
-  /** Claimed beyond that; negative after the wall clock went back. */
+  /** The time claimed beyond `storeMs`; negative after the wall clock went back. */
   readonly claimMs: number;
   /** For how long the claim has stood. */
   readonly heldMs: number;
   readonly wallMs: number;
-  /** Which start of the machine `uptimeMs` counts from; empty: nobody knows. */
+  /** Names the boot that `uptimeMs` counts from; empty if that is unknown. */
   readonly start: string;
   readonly uptimeMs: number;
 }
 
-/** For a copy that knows of no clock but its maker's wall clock. */
+/** The record for a restored backup, which knows only its maker's store time and wall clock. */
 export function recordOf(storeMs: number, wallMs: number): TimeRecord {
   return { storeMs, claimMs: 0, heldMs: 0, wallMs, start: "", uptimeMs: 0 };
 }
@@ -31,9 +31,9 @@ export interface ExpiryCorrection {
   readonly byMs: number;
 }
 
-/** More are not kept: each comes from a clock that was put right soon after an opening. */
+/** Most corrections that are kept. Each comes from a clock that was set soon after an opening. */
 const MAX_CORRECTIONS = 100;
-/** A clock that was this far ahead has frozen the time of a store, in a release that let it. */
+/** In earlier releases, a clock that was this far ahead froze the time of a store. */
 const FROZEN_MS = 24 * 3_600_000;
 
 export function withCorrection(
@@ -41,13 +41,13 @@ export function withCorrection(
   correction: ExpiryCorrection,
 ): ExpiryCorrection[] {
   const all = [...corrections, correction];
-  // The first may be the one that healed the whole store.
+  // The first correction is kept, because it may cover the whole store.
   return all.length > MAX_CORRECTIONS
     ? [...all.slice(0, 1), ...all.slice(1 - MAX_CORRECTIONS)]
     : all;
 }
 
-/** When a record expires that says `expiresAt`. */
+/** The real expiry of a record whose stored expiry is `expiresAt`. */
 export function correctedExpiry(
   corrections: readonly ExpiryCorrection[],
   sequence: number,
@@ -57,7 +57,7 @@ export function correctedExpiry(
   if (expiresAt === 0) return 0;
   for (const { fromSequence, beforeSequence, afterMs, upToMs, byMs } of corrections) {
     const isMeant = sequence >= fromSequence && sequence < beforeSequence;
-    // In the past it may lie, but 0 is never.
+    // The result may lie in the past, but must not be 0, which means never.
     if (isMeant && corrected > afterMs && corrected <= upToMs)
       corrected = Math.max(1, corrected + byMs);
   }
@@ -65,10 +65,10 @@ export function correctedExpiry(
 }
 
 /**
- * For a store whose time stood still since a clock was far ahead, as the floor shows that was judged then.
- * Its time goes on from there. But keys that have time left by a clock that is right were never meant to
- * be gone: those that expire nearer to now than to the floor.
- * @returns `undefined` when time did not stand still
+ * The correction for a store of an earlier release whose floor is ahead of the wall clock, because
+ * a clock was once wrong. Time goes on from the floor. Keys whose expiry is nearer to now than to
+ * the floor keep the time that they have left.
+ * @returns `undefined` if the floor is not ahead
  */
 export function correctionOfFrozen(
   floorMs: number,
@@ -78,7 +78,7 @@ export function correctionOfFrozen(
   const byMs = floorMs - wallMs;
   if (byMs <= 0) return undefined;
   if (byMs < FROZEN_MS) {
-    // Nothing beyond the floor was judged: that expires when the wall clock says so.
+    // Keys beyond the floor were never seen as expired, so they expire by the wall clock.
     const upToMs = Number.MAX_SAFE_INTEGER - byMs;
     return { fromSequence: 0, beforeSequence, afterMs: floorMs, upToMs, byMs };
   }

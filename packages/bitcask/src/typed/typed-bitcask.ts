@@ -278,7 +278,6 @@ function toStoredEntry<V, K extends Key>(
   return { ...entry, ttlMs: Math.max(1, time.fromWall(expiresAtMs) - time.now()) };
 }
 
-/** Scans whose rows are converted. A conversion that throws ends the scan and releases its view. */
 /** Converts the rows of a scan. A conversion that throws ends the scan and releases its view. */
 async function* mapScan<T, U>(
   rows: AsyncIterable<T>,

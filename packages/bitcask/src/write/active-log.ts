@@ -1,6 +1,6 @@
 /**
- * The end of the log: where records are appended, synced, and where a full file gives way to a new one.
- * One caller at a time (the write queue).
+ * Appends to the active file, syncs it, and rotates it when it is full. One caller at a time (the
+ * write queue).
  *
  * A rotation syncs the old file, creates the new one, and takes effect when the manifest names it:
  * records only ever go to a file that a durable manifest names.
@@ -20,10 +20,9 @@ import { isOutOfSpace, isShortage } from "../system/io-errors.js";
 import type { StoreTime } from "../time/store-time.js";
 import type { RecordBuffer } from "./record-buffer.js";
 
-/** Bytes that the active file grows by between two looks at the disk, at least. */
+/** The least growth of the active file between two checks of the free space. */
 const MIN_REFRESH_BYTES = 256 * 1024;
 
-/** The parts of a store that its log needs. */
 export interface LogParts {
   readonly directory: string;
   readonly options: ResolvedOptions;
@@ -39,23 +38,23 @@ export type NextSync = "none" | "blocking" | "pooled";
 export class ActiveLog {
   readonly #parts: LogParts;
   #activeFile: DataFile | undefined;
-  /** Of the next record. Sequence numbers of refused writes are used again. */
+  /** The sequence number of the next record. Those of refused writes are used again. */
   #nextSequence: number;
   #nextFileId: number;
   readonly #reserve: FileReserve;
-  /** Of the first record that was sealed last. */
+  /** The sequence number that the latest `seal` began with. */
   #sealedSequence = 0;
-  /** Size at which it is time to look how much room the disk has. */
+  /** The size of the active file at which the free space is checked next. */
   #nextRefreshAt = MIN_REFRESH_BYTES;
   readonly disk: DiskRoom;
   syncCount = 0;
-  /** Told of written records, for as long as it returns true. */
+  /** Called after each append, until it returns false. */
   onAppend: ((recordCount: number, bytes: number) => boolean) | undefined;
-  /** Whether the active file had better give way although it has room. */
+  /** Whether the active file should be rotated although it has room. */
   hasMuchGarbage: () => boolean = () => false;
-  /** Told when something found no room on the disk. */
+  /** Called when a write has found the disk full. */
   onFull: (() => void) | undefined;
-  /** Told after a rotation, with the file that was sealed. */
+  /** Called after a rotation, with the file that was sealed. */
   onSealed: ((file: DataFile) => void) | undefined;
 
   constructor(
@@ -97,7 +96,7 @@ export class ActiveLog {
     return this.disk.fileBytes - this.file.size;
   }
 
-  /** Whether the active file must give way before so many bytes. A fresh one takes anything, once. */
+  /** Whether `bytes` more need a rotation first. An empty file takes a write of any size. */
   isTooFullFor(bytes: number): boolean {
     const { size } = this.file;
     const isCrowded = size >= this.disk.crowdedAt;
@@ -112,10 +111,7 @@ export class ActiveLog {
     return this.file.durableSize < this.file.size;
   }
 
-  /**
-   * Numbers and checksums the records in `[from, to)` for the next append.
-   * @returns how many there are
-   */
+  /** Numbers and checksums the records in `[from, to)`. @returns how many there are */
   seal(records: RecordBuffer, from: number, to: number): number {
     this.#sealedSequence = this.#nextSequence;
     return records.seal(from, to, this.#nextSequence, this.file);
@@ -154,7 +150,7 @@ export class ActiveLog {
 
   /**
    * Makes everything appended so far durable, blocking.
-   * @param from where the records begin that nobody has been told of yet: those that were sealed last
+   * @param from where the unacknowledged records begin, those of the latest `seal`
    * @throws BitcaskError
    */
   syncSync(from?: number): void {
@@ -192,7 +188,7 @@ export class ActiveLog {
     this.onFull?.();
   }
 
-  /** Cuts off what was reserved ahead, and syncs: the file then is what its size says. */
+  /** Cuts off the preallocated zeros, and syncs. */
   async trim(): Promise<void> {
     const { file } = this;
     if (file.reservedSize > file.size) await this.#cut();
@@ -234,13 +230,13 @@ export class ActiveLog {
         files: withFiles(current.files, before ? [before, created] : [created], before),
       }));
     } catch (error) {
-      // Poisoned: the manifest on disk may name the new file, so it stays.
+      // The manifest on disk of a poisoned store may name the new file, so it stays.
       if (this.#parts.health.isPoisoned) await created.handle?.close();
       else await this.#discard(created);
       throw error;
     }
-    // Not before: what counts as sealed may be merged away, and a rotation that fails leaves the
-    // old file in use.
+    // Only now is the old file sealed: a sealed file may be merged away, and a failed rotation
+    // leaves the old file in use.
     if (before !== undefined) before.isSealed = true;
     time.markRecorded(manifest.current.timeFloorMs);
     files.add(created);
@@ -294,7 +290,7 @@ export class ActiveLog {
     return file;
   }
 
-  /** Drops a file that no manifest names. What is left of it, the next open removes. */
+  /** Removes a file that no manifest names. If that fails, the next opening removes it. */
   async #discard(file: DataFile): Promise<void> {
     await file.handle?.close().catch(() => undefined);
     await this.#parts.options.fileSystem.unlink(file.path).catch(() => undefined);
@@ -307,8 +303,8 @@ export class ActiveLog {
   }
 
   /**
-   * A network share may find only now that it has no room. What was synced before stays, and of the rest
-   * nobody has been told: it is taken back, and cut off by {@link ActiveLog.undoAppend}.
+   * A network share may report a full disk only at the sync. If all earlier records were synced,
+   * the unacknowledged ones are refused, and {@link ActiveLog.undoAppend} cuts them off.
    */
   #syncFailure(error: unknown, from?: number): BitcaskError {
     const { file } = this;
@@ -321,7 +317,7 @@ export class ActiveLog {
   }
 }
 
-/** Larger groups take as long to sync without. */
+/** Larger groups sync no faster with preallocation. */
 const MAX_GROUP_BYTES = 96 * 1024;
 /** A reserve is as large as the file, within these bounds: a small store stays small. */
 const LEAST_BYTES = 16 * 1024;
@@ -332,10 +328,9 @@ const BYTES_AFTER_SHORTAGE = 1024 * 1024;
 let zeros: Uint8Array | undefined;
 
 /**
- * Zeros ahead of the log's end. An fdatasync of bytes that lie in blocks the file has already need not
- * write the file's size and block list, which makes a small durable write a third cheaper. The zeros
- * are written by the groups themselves, some ahead each time; what is left of them is cut off when the
- * file is sealed or the store closed.
+ * Preallocates zeros behind the end of the log. An fdatasync within allocated blocks need not write
+ * the file's size and block list, which makes a small durable write a third cheaper. The zeros that
+ * are left are cut off when the file is sealed or the store is closed.
  */
 class FileReserve {
   readonly #dataFileMaxBytes: number;
@@ -354,7 +349,7 @@ class FileReserve {
   }
 
   /**
-   * Writes zeros from `end` on. Want of space is no failure: the group itself is written.
+   * Writes zeros from `end` on. A full disk is no failure, since the group itself was written.
    * @throws the operating system's error, for any other reason
    */
   extend(file: DataFile, handle: FileHandle, end: number): void {
@@ -364,7 +359,7 @@ class FileReserve {
     );
     if (bytes <= 0) return;
     zeros ??= new Uint8Array(MOST_BYTES);
-    // Before it is tried: a failure may have written some.
+    // The size is set first, because a write that fails may have written some zeros.
     file.reservedSize = end + bytes;
     try {
       handle.writeSync(zeros.subarray(0, bytes), end);

@@ -14,7 +14,7 @@ import type { WriteApplier } from "./write-applier.js";
 import type { WriteCohort, WriteSegment } from "./write-backlog.js";
 import { WritePace } from "./write-pace.js";
 
-/** Larger writes are left to the thread pool, even when only their sync is. */
+/** Larger writes go through the thread pool. Smaller ones block, even if their sync does not. */
 const MAX_BLOCKING_WRITE_BYTES = 1024 * 1024;
 
 interface Group {
@@ -36,13 +36,13 @@ export class GroupCommitter {
   recordCount = 0;
   groupCount = 0;
   writtenBytes = 0;
-  /** Told about every cohort that has been answered. */
+  /** Called for every cohort that is answered or refused. */
   onAnswered: ((cohort: WriteCohort) => void) | undefined;
-  /** Told when a group was refused while the store goes on; what was called after it must go too. */
+  /** Called when a group was refused while the store goes on; later writes must be refused too. */
   onRefused: ((error: unknown) => void) | undefined;
-  /** Gives what waits to be written, if it may be now. */
+  /** Returns the segment to write next, if writing may go on now. */
   nextSegment: (() => WriteSegment | undefined) | undefined;
-  /** Told when records were written that a timed sync is to cover. */
+  /** Called when records were written that a timed sync has to cover. */
   onTimedWrite: (() => void) | undefined;
 
   constructor(log: ActiveLog, applier: WriteApplier, health: Health, clock: Clock) {
@@ -53,8 +53,8 @@ export class GroupCommitter {
   }
 
   /**
-   * Commits the next cohorts of `segment`, and perhaps more; all that it takes are answered, with success
-   * or an error.
+   * Commits the next cohorts of `segment`, and perhaps more; all that it takes are answered, with
+   * success or an error.
    * @returns a promise only when something had to be waited for
    */
   commit(segment: WriteSegment): Promise<void> | undefined {
@@ -83,7 +83,7 @@ export class GroupCommitter {
     try {
       await this.#log.rotate();
     } catch (error) {
-      // For want of space, say: then a file that still has room goes on.
+      // If the rotation failed for lack of space, a file that still has room takes the group.
       if (!this.#health.isPoisoned && !this.#log.isTooFullFor(bytes)) {
         return this.#commitPooled(this.#take(segment));
       }
@@ -94,9 +94,9 @@ export class GroupCommitter {
   }
 
   /**
-   * Commits a group by way of the thread pool, and more after it as long as that pays: each is written, and
-   * its sync begun, before the one ahead of it is applied and answered. So the disk is busy with one
-   * half of the callers while the processor is with the other.
+   * Commits a group by way of the thread pool, and more after it as long as that pays: each is
+   * written, and its sync begun, before the one ahead of it is applied and answered. So the disk is
+   * busy with one half of the callers while the processor is with the other.
    *
    * Invariant: whenever something is waited for, one group at most is neither answered nor refused.
    */
@@ -119,12 +119,12 @@ export class GroupCommitter {
     }
   }
 
-  /** Writes a group and makes it as durable as it asks to be. Up to its first wait it is done at once. */
+  /** Writes a group, and syncs it if asked to. It runs synchronously up to its first wait. */
   async #store(group: Group): Promise<void> {
     const bytes = group.to - group.from;
     const isPooled = bytes > MAX_BLOCKING_WRITE_BYTES;
     const isSynced = group.mustSync && (bytes > 0 || this.#log.hasUnsynced);
-    // Else a caller who never pauses would keep timers and I/O waiting for ever.
+    // Without this turn, a caller that never pauses would starve timers and I/O.
     if (!isPooled && !isSynced) await turnOfEventLoop();
     // A merge may have stopped the store in that turn, or during a rotation.
     if (this.#health.isPoisoned) throw this.#health.refusal("not-applied");
@@ -156,7 +156,7 @@ export class GroupCommitter {
     this.recordCount += count;
   }
 
-  /** The run of cohorts that fits the active file; one at least, which may be larger than any file. */
+  /** Takes the cohorts that fit the active file, and at least one, however large it is. */
   #take(segment: WriteSegment): Group {
     const { cohorts, taken } = segment;
     const limit = (cohorts[taken] as WriteCohort).start + this.#log.room;
@@ -167,20 +167,20 @@ export class GroupCommitter {
     return groupOf(segment, isAll ? cohorts : cohorts.slice(taken, end));
   }
 
-  /** Half of a group's calls, when the other half had better be written while these are synced. */
+  /** Takes the first half of a group, if the second should be written while that is synced. */
   #halfOf(group: Group): Group {
     const { segment, cohorts, calls } = group;
     if (!group.mustSync || !this.#pace.mayOverlap(calls)) return group;
     let end = 0;
     let half = 0;
     while (half * 2 < calls) half += (cohorts[end++] as WriteCohort).calls;
-    // Too few would be left to be worth a sync of their own, or nobody.
+    // The second half would be too small to be worth a sync of its own.
     if (!this.#pace.mayOverlap(2 * (calls - half))) return group;
     segment.taken -= cohorts.length - end;
     return groupOf(segment, cohorts.slice(0, end));
   }
 
-  /** What is to be written and synced while `ahead` is answered; nothing when that does not pay. */
+  /** The group to write and sync while `ahead` is answered, if that pays. */
   #takeBeside(ahead: Group): Group | undefined {
     if (!ahead.mustSync || !this.#pace.mayOverlap(2 * ahead.calls)) return undefined;
     const segment = this.nextSegment?.();
@@ -190,7 +190,7 @@ export class GroupCommitter {
     const isOpen = segment.taken === 0;
     const next = this.#take(segment);
     if (!isOpen || this.#pace.mayOverlap(2 * next.calls)) return next;
-    // A few: they wait for those that are about to be answered, who will join them.
+    // The group is small, so it waits for the next writes of the callers about to be answered.
     segment.taken -= next.cohorts.length;
     return undefined;
   }
@@ -206,7 +206,7 @@ export class GroupCommitter {
     try {
       this.#apply(group);
     } catch (error) {
-      // It is on disk and not, or not all, in the index.
+      // The group is on disk, but not wholly in the keydir.
       this.#health.poisonUnexpected(error);
       this.#reject(group, this.#health.refusal("unknown"));
       return;
@@ -214,7 +214,7 @@ export class GroupCommitter {
     this.#answer(group);
   }
 
-  /** All of the group before any answer: a caller that is woken sees its neighbours' writes. */
+  /** Applies the whole group before any answer, so that a woken caller sees all of its writes. */
   #apply({ segment, cohorts, from, to, position = 0 }: Group): void {
     const { file } = this.#log;
     for (const cohort of cohorts) {
@@ -246,7 +246,7 @@ export class GroupCommitter {
       this.#reject(group, this.#errorForCallers(error, isBegun ? "unknown" : "not-applied"));
       return;
     }
-    // Out of space: nothing of the group counts, the tail is put back as it was.
+    // The disk is full: the whole group is undone, and the file is cut back.
     try {
       await this.#log.undoAppend();
     } catch (second) {
@@ -266,10 +266,7 @@ export class GroupCommitter {
     if (rest.length > 0) this.#reject(groupOf(group.segment, rest), told);
   }
 
-  /**
-   * Finds room for what a group begins with, if there may be some.
-   * @returns what was stored
-   */
+  /** Retries in a new file, or the leading deletions with spare space. @returns what was stored */
   async #retryWithRoom(group: Group, error: unknown): Promise<Group | undefined> {
     if (isFileTooLarge(error) && this.#log.hasRecords) {
       await this.#log.rotate();
@@ -282,7 +279,7 @@ export class GroupCommitter {
     return urgent;
   }
 
-  /** The cohorts that a group begins with which only delete: they make room, so they get what is kept for that. */
+  /** The leading cohorts that only delete. They make room, so they may use the spare space. */
   #deletionsAhead({ segment, cohorts }: Group): Group | undefined {
     const header = createRecordHeader();
     const isUrgent = ({ start, end }: WriteCohort): boolean => {
@@ -306,15 +303,12 @@ export class GroupCommitter {
     }
   }
 
-  /** @throws BitcaskError when somebody else stopped the store while records were on their way to disk */
+  /** @throws BitcaskError if the store was poisoned while records were on their way to disk */
   #assertStillSound(): void {
     if (this.#health.isPoisoned) throw this.#health.refusal("unknown");
   }
 
-  /**
-   * What callers hear of a failure: once the store has stopped, whoever stopped it, that and no passing
-   * shortage; what becomes of the records is then as `outcome` says.
-   */
+  /** In a poisoned store, callers get that error with `outcome` instead of a passing shortage. */
   #errorForCallers(error: unknown, outcome: WriteOutcome): unknown {
     const isPassing = isBitcaskError(error) && error.outcome === "not-applied";
     return this.#health.isPoisoned && isPassing ? this.#health.refusal(outcome) : error;

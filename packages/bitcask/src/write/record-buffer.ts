@@ -37,7 +37,7 @@ export interface RecordEncoding {
 
 export class RecordBuffer {
   #memory: ByteView;
-  /** Encrypted records as they are to be written, at the places that they have in `memory`. */
+  /** The encrypted records, at the same offsets that they have in `#memory`. */
   #ciphertext: ByteView | undefined;
   readonly #packer: ValuePacker | undefined;
   readonly #isEncrypted: boolean;
@@ -46,7 +46,7 @@ export class RecordBuffer {
   /** Bytes encoded so far. */
   length = 0;
 
-  /** @param doublesUpTo size up to which the memory doubles; beyond, it grows by a quarter, or what is needed */
+  /** @param doublesUpTo beyond this size, the memory grows by a quarter instead of doubling */
   constructor(firstBytes: number, doublesUpTo: number, encoding: RecordEncoding) {
     this.#packer = encoding.packer;
     this.#isEncrypted = encoding.isEncrypted;
@@ -55,7 +55,7 @@ export class RecordBuffer {
     this.#doublesUpTo = doublesUpTo;
   }
 
-  /** The memory; another one after the next {@link RecordBuffer.append}. */
+  /** The memory, which the next {@link RecordBuffer.append} may replace. */
   get bytes(): Buffer {
     return this.#memory.bytes;
   }
@@ -121,14 +121,14 @@ export class RecordBuffer {
     return sequence - firstSequence;
   }
 
-  /** What is to be written for the records in `[from, to)`, which are sealed. */
+  /** The bytes to write for the sealed records in `[from, to)`. */
   sealed(from: number, to: number): Buffer {
     const source = this.#isEncrypted ? this.#ciphertext : this.#memory;
     if (source === undefined) throw new Error("assertion: the records have not been sealed");
     return source.bytes.subarray(from, to);
   }
 
-  /** Some of the bytes, not copied. It is faster than `subarray` of a `Buffer`. */
+  /** A view of some of the bytes. It is made faster than a `subarray` of a `Buffer`. */
   viewOf(from: number, size: number): Uint8Array {
     return new Uint8Array(this.#memory.buffer, this.#memory.byteOffset + from, size);
   }
@@ -145,7 +145,7 @@ export class RecordBuffer {
     if (this.#ciphertext && this.#ciphertext.bytes.length > keepBytes) this.#ciphertext = undefined;
   }
 
-  /** Seals a copy: the index is filled from the records in the clear. */
+  /** Encrypts a copy, because the keydir is filled from the plain records. */
   #encrypt({ cipher, salt }: SealedFor, at: number, end: number): void {
     if (cipher === undefined) throw new Error("assertion: encrypted records in a plain file");
     const { bytes } = this.#memory;
@@ -207,7 +207,7 @@ export function mostBytes(input: Uint8Array | string | undefined): number {
   return typeof input === "string" ? input.length * 3 : input.length;
 }
 
-/** Size on disk of records of their own, before they are compressed or encrypted. */
+/** The size on disk of these records without compression or encryption. */
 export function plainBytes(records: readonly QueuedRecord[]): number {
   let bytes = 0;
   for (const { key, value, expiresAt } of records) {

@@ -1,8 +1,7 @@
 /**
- * Writes that are kept outside while the queue is full, in the order of the calls.
- *
- * Bounds: bytes (`maxBytes`; further writes are refused, but one waits alone whatever its size), and
- * calls, which the write queue counts. Syncs hold no bytes, and those next to each other share a place.
+ * The writes that wait for admission while the backlog is full, in the order of the calls.
+ * `maxBytes` bounds them, though a single write of any size may wait; the write queue bounds their
+ * number. Adjacent syncs share one entry.
  */
 import { toBytes } from "../bytes.js";
 import { notApplied } from "../errors.js";
@@ -11,7 +10,7 @@ import type { SyncMode } from "../options.js";
 import { mostBytes } from "./record-buffer.js";
 import type { CohortKind, QueuedRecord } from "./write-backlog.js";
 
-/** What a call may take up: bytes at most, strings not being encoded yet; of puts, keys and their bytes. */
+/** Upper bounds of a call's bytes, of the fresh keys that it may add, and of their bytes. */
 export interface WriteSize {
   readonly bytes: number;
   readonly keys: number;
@@ -24,7 +23,7 @@ export interface WaitingCall {
   readonly sync: SyncMode;
   readonly records: readonly QueuedRecord[];
   readonly size: WriteSize;
-  /** Of a call that reads before it writes: runs on admission and queues its own records. */
+  /** The work of a call that reads before it writes. On admission it queues its own records. */
   readonly step?: () => unknown;
   readonly answer: Promise<unknown>;
   readonly resolve: (answer: unknown) => void;
@@ -85,7 +84,7 @@ export class WaitingCalls {
     return answer;
   }
 
-  /** Gives calls to `admit`, in order, while `fits` says so of their bytes. */
+  /** Hands calls to `admit`, in order, for as long as their bytes fit. */
   admitWhile(fits: (bytes: number) => boolean, admit: (call: WaitingCall) => void): void {
     let admitted = 0;
     for (const call of this.#calls) {
@@ -97,7 +96,7 @@ export class WaitingCalls {
     if (admitted > 0) this.#calls.splice(0, admitted);
   }
 
-  /** Gives out all calls, and forgets them. */
+  /** Removes and returns all calls. */
   drain(): WaitingCall[] {
     const calls = this.#calls;
     this.#calls = [];
@@ -123,7 +122,7 @@ export function mostRecordBytes(keyBytes: number, value: Uint8Array | string | u
   return RECORD_HEADER_BYTES + EXPIRY_BYTES + keyBytes + mostBytes(value);
 }
 
-/** Strings are encoded, and refused, at the call, also when the write has to wait. */
+/** Encodes strings at the call, so that a bad one is refused at once although the write waits. */
 function toEncoded({ key, value, expiresAt }: QueuedRecord): QueuedRecord {
   return {
     key: toBytes(key, "key"),

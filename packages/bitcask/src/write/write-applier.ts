@@ -1,4 +1,4 @@
-/** Makes written records visible: moves the keydir and the account of live bytes to them. */
+/** Makes written records visible: points the keydir to them, and counts live bytes. */
 
 import type { DataFile } from "../files/data-file.js";
 import type { FileSet } from "../files/file-set.js";
@@ -19,7 +19,7 @@ import type { StoreTime } from "../time/store-time.js";
 import { correctedExpiry, type ExpiryCorrection, withCorrection } from "../time/time-record.js";
 import type { RecordBuffer } from "./record-buffer.js";
 
-/** Fewer have little to overlap. */
+/** Prefetching fewer keys than this does not pay. */
 const LEAST_AHEAD = 8;
 
 export class WriteApplier {
@@ -35,12 +35,12 @@ export class WriteApplier {
 
   /** Whether the latest records needed the cache. Fresh keys do not, so it is not prefetched. */
   #hasAskedCache = false;
-  /** Since the store was opened; for records that were on their way to disk then. */
+  /** Corrections made since the opening, for records that were still queued at the time. */
   #corrections: readonly ExpiryCorrection[] = [];
 
-  /** Told of each record that is to expire. */
+  /** Called for each record that has an expiry. */
   onExpiring: ((expiresAt: number) => void) | undefined;
-  /** Told of each record that is deleted or overwritten. */
+  /** Called for each record that is deleted or overwritten. */
   onDisplaced: (() => void) | undefined;
 
   constructor(keydir: Keydir, files: FileSet, time: StoreTime, cache?: ValueCache) {
@@ -50,7 +50,7 @@ export class WriteApplier {
     this.#cache = cache;
   }
 
-  /** Puts the expiries right that are in the keydir, and those that are still to come there. */
+  /** Corrects the expiries in the keydir, and those of records that are still queued. */
   correctExpiries(correction: ExpiryCorrection): void {
     for (const _ of this.#keydir.expiries.correct(correction, (probe) => this.#cache?.drop(probe)));
     this.#corrections = withCorrection(this.#corrections, correction);
@@ -111,9 +111,8 @@ export class WriteApplier {
   }
 
   /**
-   * Has the index fetched from memory where the keys of the next records are, side by side: setting them
-   * one by one would wait for each.
-   * @returns where the records end that were looked at
+   * Prefetches the keydir's slots for the next records, so that their cache misses overlap.
+   * @returns where those records end
    */
   #prefetch(records: RecordBuffer, from: number, to: number): number {
     const header = this.#header;
@@ -137,7 +136,7 @@ export class WriteApplier {
     return at;
   }
 
-  /** Keeps the cache true to the key that was just set. A value that is read often stays there. */
+  /** Updates the cached value of the key that was just set, so that a hot key stays cached. */
   #refresh(cache: ValueCache, records: RecordBuffer, at: number): void {
     const { probe } = this.#keydir;
     this.#hasAskedCache = true;

@@ -1,7 +1,4 @@
-/**
- * Encoded writes that wait for the log, in the order of the calls: segments of cohorts, with an account
- * of what they hold.
- */
+/** The encoded writes that wait for the log, in the order of the calls, as segments of cohorts. */
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { BATCH_END, BATCH_PART, CONTROL, encodeTimeFloor } from "../format/record-format.js";
 import type { ResolvedOptions, SyncMode } from "../options.js";
@@ -22,15 +19,15 @@ export class WriteBacklog {
   readonly #log: ActiveLog;
   readonly #dataFileMaxBytes: number;
   readonly #encoding: RecordEncoding;
-  /** In order; the last takes new writes, until a group has taken some of it. */
+  /** The segments in order. The last one takes new writes until a group has taken some of it. */
   #segments: WriteSegment[] = [];
   readonly #spares: WriteSegment[] = [];
-  /** Size of the active file, as it will be behind all that waits. */
+  /** The size that the active file will have once the whole backlog is written. */
   #plannedFileSize = 0;
-  /** Calls, and bytes of their records, those of the group under way included. */
+  /** The unanswered calls and the bytes of their records, including the group under way. */
   calls = 0;
   bytes = 0;
-  /** Told of each cohort that leaves, while its records can still be read. */
+  /** Called for each cohort that leaves, while its records can still be read. */
   onLeaving: ((cohort: WriteCohort, isApplied: boolean) => void) | undefined;
 
   constructor(log: ActiveLog, options: ResolvedOptions) {
@@ -71,7 +68,7 @@ export class WriteBacklog {
     size: WriteSize,
   ): Promise<unknown> {
     const segment = this.#openSegment();
-    // Syncs next to each other are one, so that any number of them takes up one place.
+    // Adjacent syncs share one cohort, so that any number of them takes one place.
     if (kind === "sync" && segment.lastCohort?.kind === "sync") return segment.lastCohort.promise;
     const start = segment.records.length;
     segment.write(records);
@@ -96,7 +93,7 @@ export class WriteBacklog {
     return cohort.promise;
   }
 
-  /** Those with whom a call is answered whose records lie in the segment from `start` on. */
+  /** The cohort for a call whose records lie in the segment from `start` on. */
   #cohortOf(segment: WriteSegment, start: number, kind: CohortKind, sync: SyncMode): WriteCohort {
     const bytes = segment.records.length - start;
     const isFileFull = this.#plan(bytes);
@@ -120,7 +117,7 @@ export class WriteBacklog {
     return cohort.promise;
   }
 
-  /** Takes a cohort of syncs that {@link WriteBacklog.drain} gave out. */
+  /** Queues a cohort of syncs again that {@link WriteBacklog.drain} returned. */
   addAgain(sync: WriteCohort): void {
     const segment = this.#openSegment();
     sync.start = segment.records.length;
@@ -129,7 +126,7 @@ export class WriteBacklog {
     this.calls += sync.calls;
   }
 
-  /** Forgets the first cohort, which is being answered; and its segment, if it was the last there. */
+  /** Removes the first cohort, which is being answered, and its segment if that is then empty. */
   answered(cohort: WriteCohort): void {
     this.#discount(cohort);
     this.onLeaving?.(cohort, !cohort.isRefused);
@@ -141,7 +138,7 @@ export class WriteBacklog {
     if (this.#spares.length < MAX_SPARES) this.#spares.push(segment);
   }
 
-  /** Gives out all cohorts that no group has taken, and forgets them. */
+  /** Removes and returns all cohorts that no group has taken. */
   drain(): WriteCohort[] {
     const left = this.#segments.flatMap(({ cohorts, taken }) => cohorts.slice(taken));
     this.#segments = [];
@@ -158,9 +155,9 @@ export class WriteBacklog {
   }
 
   /**
-   * Plans the records' place in the active file, so that a cohort never lies in two files: should the
-   * second part be refused, the first would be there all the same.
-   * @returns whether the file before is full
+   * Plans the records' place in the active file. A cohort must not span two files, or its first
+   * part would be stored even if the second were refused.
+   * @returns whether the records begin a new file
    */
   #plan(bytes: number): boolean {
     if (this.calls === 0) this.#plannedFileSize = this.#log.file.size;
@@ -188,8 +185,8 @@ export interface QueuedRecord {
 }
 
 /**
- * Encoded records waiting to be written, in one contiguous buffer, with the calls that wait for them.
- * A group commit writes a run of cohorts of one segment in one go.
+ * Encoded records waiting to be written, in one contiguous buffer, with the calls that wait for
+ * them. A group commit writes a run of cohorts of one segment in one go.
  */
 export class WriteSegment {
   readonly records: RecordBuffer;
@@ -237,7 +234,7 @@ export class WriteSegment {
     }
   }
 
-  /** Makes the segment as new; keeps a buffer of moderate size. */
+  /** Empties the segment for reuse. It keeps a buffer of moderate size. */
   reset(): void {
     this.records.clear(2 * SEGMENT_BYTES);
     this.cohorts = [];
@@ -249,10 +246,9 @@ export class WriteSegment {
 export type CohortKind = "write" | "delete" | "sync" | "control";
 
 /**
- * Writes that stand next to each other in the queue and are answered together. Puts and batches that
- * ask for the same durability share one cohort, and with it one promise: what is woken at the same
- * moment with the same news needs no promise, no resolver and no book-keeping object of its own.
- * A delete has an answer of its own, so it is a cohort by itself.
+ * Adjacent writes that are answered together. Puts and batches with the same durability share a
+ * cohort and its one promise, which spares each of them a promise and an object of its own. A
+ * delete has its own answer, so it is a cohort by itself.
  */
 export class WriteCohort {
   readonly kind: CohortKind;
@@ -265,7 +261,7 @@ export class WriteCohort {
   /** Records that may bring a fresh key, and the bytes of their keys. */
   keys = 0;
   keyBytes = 0;
-  /** Of a delete that has been applied: whether the key was there. */
+  /** Whether the key of an applied delete was there. */
   existed = false;
   isRefused = false;
   readonly promise: Promise<unknown>;

@@ -1,22 +1,22 @@
 /**
- * Whether the next group may block the event loop. A blocking write and fdatasync save the 40–60 µs of
- * the thread pool, which is a third of a durable write; but they hold up everything else. And whether
- * many calls are committed in two halves, one synced while the other is answered.
+ * Decides whether the next group may block the event loop, and whether many calls are committed in
+ * two halves, one synced while the other is answered. Blocking saves the 40–60 µs of the thread
+ * pool, a third of a durable write, but holds up everything else.
  */
 import type { Clock } from "../ports.js";
 
 /** Larger groups lose little by waiting for the thread pool. */
 const MAX_BLOCKING_WRITES = 512;
 const MAX_BLOCKING_BYTES = 128 * 1024;
-/** Blocked time, or groups, in a row before the event loop gets a turn. */
+/** Most blocked time, and most blocking groups, in a row before the event loop gets a turn. */
 const MAX_BLOCKED_MS = 5;
 const MAX_BLOCKED_GROUPS = 256;
-/** A disk slower than this does not block the loop; it is tried again after some groups. */
+/** After a slower group, the next GROUPS_AFTER_SLOW groups go through the thread pool. */
 const SLOW_GROUP_MS = 3;
 const GROUPS_AFTER_SLOW = 64;
-/** Of a call, what its caller does between two of them included: no more than it takes. */
+/** A lower bound of the processor time per call, including the caller's own work. */
 const CALL_MS = 0.001;
-/** Of fewer, the processor is done before the thread pool has begun. */
+/** Fewer calls are answered before the thread pool has even begun a sync. */
 const LEAST_OVERLAPPED_CALLS = 512;
 
 export class WritePace {
@@ -24,7 +24,7 @@ export class WritePace {
   #blockedMs = 0;
   #blockedGroups = 0;
   #groupsToWait = 0;
-  /** What the last sync of the thread pool took, or the processor's work beside it if that took longer. */
+  /** How long the last sync in the thread pool took, or the work beside it if that took longer. */
   #syncMs = Number.POSITIVE_INFINITY;
 
   constructor(clock: Clock) {
@@ -56,20 +56,20 @@ export class WritePace {
     if (ms > SLOW_GROUP_MS) this.#groupsToWait = GROUPS_AFTER_SLOW;
   }
 
-  /** A sync of the thread pool ended that had begun at `startedAt`. */
+  /** Notes the end of a sync in the thread pool that began at `startedAt`. */
   synced(startedAt: number): void {
     this.#syncMs = this.#clock.monotonicMs() - startedAt;
   }
 
   /**
-   * Whether so many calls had better be two groups, one synced while the other is answered. That takes two
-   * syncs instead of one, so it pays when a sync takes less time than the processor needs for the calls.
+   * Whether this many calls should be two groups, one synced while the other is answered. That
+   * takes two syncs, so it pays only if a sync is shorter than the processor time for the calls.
    */
   mayOverlap(calls: number): boolean {
     return calls > LEAST_OVERLAPPED_CALLS && this.#syncMs < calls * CALL_MS;
   }
 
-  /** The event loop had a turn. */
+  /** Notes that the event loop had a turn. */
   yielded(): void {
     this.#blockedMs = 0;
     this.#blockedGroups = 0;

@@ -1,13 +1,12 @@
 /**
- * Group commit. Writes take their place at the call; those that are waiting when the log is free go to
- * disk in one contiguous write and share one fdatasync; of very many, each half does. A group becomes
- * visible, and its promises settle, once it is as durable as its most demanding member asked. What is
- * applied is always a prefix of what was called: when a group is refused, everything called after it is
- * refused as well.
+ * Group commit. Writes take their place at the call; those that are waiting when the log is free go
+ * to disk in one contiguous write and share one fdatasync. Very many are split into two halves. A
+ * group becomes visible, and its promises settle, once it is as durable as its most demanding
+ * member asked. What is applied is always a prefix of what was called: when a group is refused,
+ * everything called after it is refused as well.
  *
- * Bounds: bytes waiting (`maxQueuedBytes`; further writes wait outside, in order), bytes outside
- * (`maxWaitingBytes`) and writes waiting, inside and outside (`maxQueuedWrites`); beyond, they are refused.
- * Syncs are not, and need not be: those that no write comes between are one.
+ * Beyond `maxQueuedBytes`, writes wait for admission, in order. Beyond `maxWaitingBytes` or
+ * `maxQueuedWrites` they are refused. Syncs are never refused, since adjacent ones share one entry.
  */
 
 import { type BitcaskError, notApplied, rejection, storeClosed } from "../errors.js";
@@ -47,7 +46,7 @@ export class WriteQueue {
   readonly #health: Health;
   readonly #options: ResolvedOptions;
   readonly backlog: WriteBacklog;
-  /** Calls kept outside by `maxQueuedBytes`, in order. */
+  /** The calls that wait for admission because of `maxQueuedBytes`. */
   readonly #waiting: WaitingCalls;
   #isPumping = false;
   #isStopped = false;
@@ -55,7 +54,7 @@ export class WriteQueue {
   /** When the timed sync is due, by the monotonic clock. */
   #syncDueMs = 0;
   #cancelFloorTimer: (() => void) | undefined;
-  /** Returns nothing: waiting for a promise that it returned would take three more. */
+  /** Returns nothing, because adopting the promise of `#pump` would cost three more promises. */
   readonly #begin = (): void => {
     void this.#pump();
   };
@@ -63,10 +62,9 @@ export class WriteQueue {
   /** Room in the keydir that is reserved for the keys of unanswered puts. */
   #reservedKeys = 0;
   #reservedKeyBytes = 0;
-  /** Those who wait for the log to be free. */
+  /** Wakes the callers of `exclusively` that wait for the log. */
   #idleWaiters: (() => void)[] = [];
 
-  /** Slows writers down. */
   throttle: WriteThrottle | undefined;
 
   constructor({ log, keydir, time, health, options }: StoreParts, applier: WriteApplier) {
@@ -109,7 +107,7 @@ export class WriteQueue {
     if (!this.#takesAtOnce(mostRecordBytes(keyBytes, value), keyBytes)) {
       return this.#submit("write", [{ key, value, expiresAt }], sync) as Promise<void>;
     }
-    // As `submit` does it, but for many puts at once what it makes for each would take as long as the rest.
+    // This is `#submit` without its objects per call, which would double the cost of a put.
     let answer: Promise<unknown>;
     try {
       answer = this.backlog.addPut(key, value, expiresAt, sync, keyBytes);
@@ -124,7 +122,7 @@ export class WriteQueue {
   /** @returns whether the key was there, at the delete's place in the order */
   delete(key: Uint8Array | string, sync: SyncMode): Promise<boolean> {
     if (this.queuedWrites === 0 && !this.#keydir.has(key)) {
-      // Nothing to remove. The absence may be the work of an unsynced delete, though.
+      // The key is absent, but perhaps only through a delete that is not synced yet.
       const isDurable = sync !== "always" || !this.#log.hasUnsynced;
       return isDurable ? Promise.resolve(false) : this.sync().then(() => false);
     }
@@ -169,17 +167,17 @@ export class WriteQueue {
     return this.#submit("sync", NO_RECORDS, "always") as Promise<void>;
   }
 
-  /** Writes the time floor if one is wanted, and syncs everything. For closing and merging. */
+  /** Writes the time floor if one is wanted, and syncs everything. */
   async settle(): Promise<void> {
     if (this.#time.wantsFloor) this.#enqueueFloor();
     await this.#submit("sync", NO_RECORDS, "always");
   }
 
-  /** Settles, then takes nothing more: no timer and no call can add a record. For closing. */
+  /** Settles, then refuses all further records, for closing. */
   async settleForGood(): Promise<void> {
     try {
       await this.settle();
-      // A delete that was under way may have judged an expiry; nobody else is left who could.
+      // A delete that was under way may have raised the time floor; nothing else can any more.
       if (this.#time.wantsFloor) await this.settle();
     } finally {
       this.stop();
@@ -217,7 +215,7 @@ export class WriteQueue {
           ? this.#waiting.add(kind, records, size, sync)
           : this.#enqueue(kind, records, size, sync);
     } catch (error) {
-      // A string that UTF-8 cannot express, a codec that throws, too much outside: nothing was queued.
+      // Nothing was queued: a string is not valid, a codec threw, or too many bytes are waiting.
       return rejection(error);
     }
     this.#reserveKeys(size.keys, size.keyBytes);
@@ -286,7 +284,7 @@ export class WriteQueue {
     return this.backlog.add(kind, sync, records, size);
   }
 
-  /** A time floor travels ahead of the next write; see `store-time.ts`. */
+  /** Queues the time floor ahead of the next write; see `store-time.ts`. */
   #enqueueFloor(): void {
     const { floor } = this.#time;
     this.#time.markRecorded(floor);
@@ -303,12 +301,12 @@ export class WriteQueue {
   #startPump(): void {
     if (this.#isPumping || (this.backlog.next === undefined && this.#waiting.count === 0)) return;
     this.#isPumping = true;
-    // A microtask later, so that all writes of this turn share the group.
-    // Not by `queueMicrotask`, which fake timers of test runners hold back.
+    // The pump starts a microtask later, so that all writes of this turn share a group. It avoids
+    // `queueMicrotask`, which the fake timers of test runners hold back.
     void SETTLED.then(this.#begin);
   }
 
-  /** One function: a put of a caller on its own pays for each promise. */
+  /** The loop is one function, because a lone put pays for every further promise. */
   async #pump(): Promise<void> {
     try {
       for (let segment = this.#nextSegment(); segment; segment = this.#nextSegment()) {
@@ -351,7 +349,7 @@ export class WriteQueue {
     );
   }
 
-  /** A call that cannot be encoded, as its codec throws say, is refused as it would be without a wait. */
+  /** A call that cannot be encoded is refused as it would have been without waiting. */
   #admit({ kind, records, size, sync, step, resolve, reject }: WaitingCall): void {
     try {
       if (step !== undefined) resolve(step());
@@ -363,8 +361,8 @@ export class WriteQueue {
   }
 
   /**
-   * Refuses all that no group has taken. Writes may build on a refused group before them, and what is
-   * applied must be a prefix of what was called. Syncs stay, unless the store is poisoned.
+   * Refuses all that no group has taken. Writes may build on a refused group before them, and what
+   * is applied must be a prefix of what was called. Syncs stay, unless the store is poisoned.
    */
   #refuseQueued(error: unknown): void {
     const keepsSyncs = !this.#health.isPoisoned;
@@ -382,7 +380,7 @@ export class WriteQueue {
     }
   }
 
-  /** Syncs once within the interval; at once if the timer is late because the event loop got no turn. */
+  /** Syncs once within the interval, or at once if a busy event loop has delayed the timer. */
   #scheduleSync(): void {
     const { clock, syncIntervalMs } = this.#options;
     const now = clock.monotonicMs();
@@ -406,7 +404,7 @@ export class WriteQueue {
     this.#cancelFloorTimer = undefined;
   }
 
-  /** Nothing was written since an expiry was judged: the floor goes on its own after a while. */
+  /** Writes the time floor by itself if no write takes it along soon. */
   #scheduleFloor(): void {
     this.#cancelFloorTimer ??= this.#options.clock.schedule(FLOOR_DELAY_MS, () => {
       this.#cancelFloorTimer = undefined;
