@@ -57,7 +57,8 @@ export interface VerifyReport {
  *   `BITCASK_ENCRYPTION_KEY_MISSING`, …
  */
 export async function verify(path: string, options: VerifyOptions = {}): Promise<VerifyReport> {
-  checkOptions(options, KNOWN_OPTIONS, "verify()");
+  // A port may be named beside `ports` too, but only there does it take effect.
+  checkOptions(options, { ...KNOWN_OPTIONS, ...options.ports }, "verify()");
   const { ports, encryption } = options;
   const { fileSystem, random } = resolveOptions({ ports, encryption });
   const directory = absolutePath(fileSystem, path);

@@ -48,6 +48,11 @@ test("verify takes the options that the store was opened with", async () => {
   const options = { sync: "never", values: "json", ports: { fileSystem, clock } } as const;
   await (await Bitcask.open(DIRECTORY, options)).close();
   expect(await verify(DIRECTORY, options)).toMatchObject({ ok: true });
+  const repeated = { ...options, fileSystem };
+  expect(await verify(DIRECTORY, repeated)).toMatchObject({ ok: true });
+  await expect(verify(DIRECTORY, { fileSystem } as object)).rejects.toThrow(
+    'no option "fileSystem"',
+  );
 });
 
 test("compression refuses an option that it does not have, but a codec may have more members", async () => {
