@@ -60,7 +60,7 @@ export class Store {
     this.time = time;
     this.#cache = createCache(options, keydir);
     this.reader = new RecordReader(parts, this.#cache, new ReadSlab());
-    const applier = new WriteApplier(keydir, files, time, this.#cache);
+    const applier = new WriteApplier(parts, this.#cache);
     this.#applier = applier;
     this.queue = new WriteQueue(parts, applier);
     this.merger = new Merger({ ...parts, queue: this.queue });
@@ -170,7 +170,9 @@ export class Store {
     // Recording the time may have corrected expiries. No correction may follow the image.
     this.time.onClaimCorrected = undefined;
     await this.parts.manifest.settled();
-    if (this.options.indexImage && !keepsImage) await this.#writeImage();
+    const { indexImage, minImagedKeys } = this.options;
+    const wantsImage = indexImage && !keepsImage && this.keydir.size >= minImagedKeys;
+    if (wantsImage && !this.health.isPoisoned) await this.parts.image.write(this.parts);
   }
 
   /**
@@ -184,12 +186,6 @@ export class Store {
       files: withFiles(current.files, [log.file]),
     }));
     await unlessFull(recorded, () => Promise.resolve());
-  }
-
-  async #writeImage(): Promise<void> {
-    const { keydir, health } = this;
-    if (health.isPoisoned || keydir.size < this.options.minImagedKeys) return;
-    await this.parts.image.write(this.parts);
   }
 }
 

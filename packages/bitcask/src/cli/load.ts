@@ -50,7 +50,12 @@ export async function load(
     for await (const text of linesOf(source)) {
       line += 1;
       if (text.trim() === "") continue;
-      const entry = parsed(text, (error) => refusal(`line ${line}`, error));
+      let entry: LineEntry;
+      try {
+        entry = parseLine(text);
+      } catch (error) {
+        throw refusal(`line ${line}`, error);
+      }
       batch.push({ type: "put", ...entry });
       batchBytes += entry.key.length + entry.value.length;
       if (batch.length >= batchLines || batchBytes >= BATCH_BYTES) await write();
@@ -63,13 +68,5 @@ export async function load(
     if (error instanceof LineError) throw refusal(`line ${line + 1}`, error);
     const where = line === 0 ? "the input" : `lines ${firstLine}-${line}`;
     throw refusal(where, error);
-  }
-}
-
-function parsed(text: string, refusal: (error: unknown) => LoadError): LineEntry {
-  try {
-    return parseLine(text);
-  } catch (error) {
-    throw refusal(error);
   }
 }

@@ -18,7 +18,7 @@
  * The salt is drawn anew for every writing, so no key encrypts two contents.
  */
 import { createCipheriv, type KeyObject } from "node:crypto";
-import { crc32 } from "node:zlib";
+import { fileHeaderFault, sealHeader } from "../format/file-header.js";
 import { NONCE_BYTES, readUint64, TAG_BYTES, writeUint64 } from "../format/record-format.js";
 import type { FileHandle } from "../ports.js";
 import { ALGORITHM, decrypt, type FileCipher, GCM } from "./file-cipher.js";
@@ -175,24 +175,18 @@ function nonceOf(index: number): Buffer {
 
 function encodeHeader({ keyId, keySalt, contentBytes, fileId, salt }: SealedHeader): Buffer {
   const bytes = Buffer.alloc(SEALED_HEADER_BYTES);
-  MAGIC.copy(bytes, 0);
-  bytes.writeUInt16LE(VERSION, 8);
   bytes.writeUInt32LE(keyId, 12);
   keySalt.copy(bytes, 16);
   writeUint64(bytes, contentBytes, 32);
   bytes.writeUInt32LE(fileId, 40);
   bytes.writeUInt32LE(salt, 44);
-  bytes.writeUInt32LE(crc32(bytes.subarray(0, 60)), 60);
-  return bytes;
+  return sealHeader(bytes, MAGIC, VERSION);
 }
 
 /** @returns the header, or in words why it cannot be used */
 export function decodeSealedHeader(bytes: Buffer): SealedHeader | string {
-  if (bytes.length < SEALED_HEADER_BYTES) return "header is cut short";
-  if (!bytes.subarray(0, MAGIC.length).equals(MAGIC)) return "not a sealed file";
-  if (bytes.readUInt32LE(60) !== crc32(bytes.subarray(0, 60))) return "header checksum";
-  if (bytes.readUInt16LE(8) !== VERSION) return "another format version";
-  if (bytes.readUInt16LE(10) !== 0) return "unknown flags";
+  const fault = fileHeaderFault(bytes, MAGIC, "a sealed file", [VERSION]);
+  if (fault !== undefined) return fault;
   return {
     keyId: bytes.readUInt32LE(12),
     keySalt: Buffer.from(bytes.subarray(16, 32)),

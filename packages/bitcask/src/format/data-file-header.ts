@@ -17,6 +17,7 @@
  */
 import { crc32 } from "node:zlib";
 import { type BitcaskError, corruption } from "../errors.js";
+import { sealHeader } from "./file-header.js";
 import { DATA_FILE_VERSIONS, isReadable, newerFormat } from "./format-versions.js";
 import { readUint64, writeUint64 } from "./record-format.js";
 
@@ -44,8 +45,6 @@ export function encodeDataFileHeader(
   cipher: Pick<DataFileHeader, "keyId" | "keyCheck"> | undefined,
 ): Buffer {
   const bytes = Buffer.alloc(DATA_HEADER_BYTES);
-  MAGIC.copy(bytes, 0);
-  bytes.writeUInt16LE(DATA_FILE_VERSIONS.newest, 8);
   bytes.writeUInt16LE(header.isMerged ? MERGED_FLAG : 0, 10);
   bytes.writeUInt32LE(header.fileId, 12);
   bytes.write(header.storeId, 16, "hex");
@@ -55,8 +54,7 @@ export function encodeDataFileHeader(
     bytes.writeUInt32LE(cipher.keyId, 36);
     cipher.keyCheck.copy(bytes, 48);
   }
-  bytes.writeUInt32LE(crc32(bytes.subarray(0, 60)), 60);
-  return bytes;
+  return sealHeader(bytes, MAGIC, DATA_FILE_VERSIONS.newest);
 }
 
 /** Whether the bytes begin as a data file does. */

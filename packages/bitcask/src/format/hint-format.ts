@@ -19,7 +19,8 @@
  * 60  u32  CRC-32 of bytes 0 to 59
  * ```
  */
-import { crc32 } from "node:zlib";
+
+import { fileHeaderFault, sealHeader } from "./file-header.js";
 import {
   ENCRYPTED,
   EXPIRY_BYTES,
@@ -85,28 +86,21 @@ export function hintedRecordSize(entry: HintEntry): number {
 
 export function encodeHintHeader(header: Omit<HintHeader, "isPacked">): Buffer {
   const bytes = Buffer.alloc(HINT_HEADER_BYTES);
-  MAGIC.copy(bytes, 0);
-  bytes.writeUInt16LE(PACKED_VERSION, 8);
   bytes.writeUInt32LE(header.fileId, 12);
   bytes.write(header.storeId, 16, "hex");
   bytes.writeUInt32LE(header.salt, 32);
   writeUint64(bytes, header.coveredBytes, 40);
   writeUint64(bytes, header.entryCount, 48);
   bytes.writeUInt32LE(header.entriesCrc, 56);
-  bytes.writeUInt32LE(crc32(bytes.subarray(0, 60)), 60);
-  return bytes;
+  return sealHeader(bytes, MAGIC, PACKED_VERSION);
 }
 
 /** @returns the header, or in words why it cannot be used */
 export function decodeHintHeader(bytes: Buffer): HintHeader | string {
-  if (bytes.length < HINT_HEADER_BYTES) return "header is cut short";
-  if (!bytes.subarray(0, 8).equals(MAGIC)) return "not a hint file";
-  if (bytes.readUInt32LE(60) !== crc32(bytes.subarray(0, 60))) return "header checksum";
-  const version = bytes.readUInt16LE(8);
-  if (version !== PLAIN_VERSION && version !== PACKED_VERSION) return "another format version";
-  if (bytes.readUInt16LE(10) !== 0) return "unknown flags";
+  const fault = fileHeaderFault(bytes, MAGIC, "a hint file", [PLAIN_VERSION, PACKED_VERSION]);
+  if (fault !== undefined) return fault;
   return {
-    isPacked: version === PACKED_VERSION,
+    isPacked: bytes.readUInt16LE(8) === PACKED_VERSION,
     fileId: bytes.readUInt32LE(12),
     storeId: bytes.toString("hex", 16, 32),
     salt: bytes.readUInt32LE(32),

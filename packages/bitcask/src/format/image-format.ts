@@ -2,9 +2,9 @@
  * The image of the index as bytes: header, and contents up to the numbers of the tables. Format
  * version 3; described byte by byte in docs/formats/index-image.md.
  */
-import { crc32 } from "node:zlib";
 import type { DataFile } from "../files/data-file.js";
 import { bytesOf } from "../keydir/table-image.js";
+import { fileHeaderFault, sealHeader } from "./file-header.js";
 import { readUint64, writeUint64 } from "./record-format.js";
 
 export const IMAGE_NAME = "keydir.image";
@@ -80,25 +80,19 @@ function countAt(contents: Float64Array, at: number): number {
 
 export function encodeImageHeader(header: ImageHeader): Buffer {
   const bytes = Buffer.alloc(IMAGE_HEADER_BYTES);
-  MAGIC.copy(bytes, 0);
-  bytes.writeUInt16LE(IMAGE_VERSION, 8);
   bytes.set(bytesOf(Int32Array.of(WORD_ORDER)), 12);
   bytes.write(header.storeId, 16, "hex");
   writeUint64(bytes, header.generation, 32);
   writeUint64(bytes, header.contentsAt, 40);
   writeUint64(bytes, header.contentsBytes, 48);
   bytes.writeUInt32LE(header.contentsCrc, 56);
-  bytes.writeUInt32LE(crc32(bytes.subarray(0, 60)), 60);
-  return bytes;
+  return sealHeader(bytes, MAGIC, IMAGE_VERSION);
 }
 
 /** @returns the header, or in words why it cannot be used */
 export function decodeImageHeader(bytes: Buffer): ImageHeader | string {
-  if (bytes.length < IMAGE_HEADER_BYTES) return "header is cut short";
-  if (!bytes.subarray(0, 8).equals(MAGIC)) return "not an image of an index";
-  if (bytes.readUInt32LE(60) !== crc32(bytes.subarray(0, 60))) return "header checksum";
-  if (bytes.readUInt16LE(8) !== IMAGE_VERSION) return "another format version";
-  if (bytes.readUInt16LE(10) !== 0) return "unknown flags";
+  const fault = fileHeaderFault(bytes, MAGIC, "an image of an index", [IMAGE_VERSION]);
+  if (fault !== undefined) return fault;
   if (!bytes.subarray(12, 16).equals(bytesOf(Int32Array.of(WORD_ORDER)))) {
     return "made on a machine with another order of bytes";
   }

@@ -48,11 +48,6 @@ export class KeydirTables {
     this.order?.restore(image);
   }
 
-  /** Puts fresh keys into their leaves now, which may read those from the image. */
-  settle(): void {
-    this.order?.settle();
-  }
-
   /** Reads what is still in the image that the tables were restored from, so that it may go. */
   *readRest(): Generator<void> {
     yield* this.records.readRest();

@@ -2,7 +2,7 @@ import { type AbstractChainedBatch, AbstractLevel } from "abstract-level";
 import { Bitcask } from "../bitcask.js";
 import { isBitcaskError } from "../errors.js";
 import type { MergeResult } from "../merge/merge.js";
-import type { BatchOperation } from "../options.js";
+import type { BatchOperation, BitcaskOptions } from "../options.js";
 import type { BitcaskStats } from "../stats.js";
 import { deleteRange } from "./delete-range.js";
 import {
@@ -24,10 +24,9 @@ import {
   type BitcaskLevelOptions,
   type BitcaskLevelPutOptions,
   type LevelRange,
-  type OpenRequest,
-  toOpenRequest,
   toPutOptions,
   toScanOptions,
+  toStoreOptions,
   toSyncMode,
 } from "./level-options.js";
 import { inFormat, type LevelFormat, type LevelKey, toStoredKey } from "./stored-key.js";
@@ -82,7 +81,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
 > {
   readonly #location: string;
   #store: Bitcask | undefined;
-  #request: OpenRequest | undefined;
+  #options: BitcaskOptions = {};
 
   /**
    * Opens by itself, right after the constructor; operations until then wait.
@@ -155,8 +154,9 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
   }
 
   protected async _open(options: Readonly<Record<string, unknown>>): Promise<void> {
-    this.#request = toOpenRequest(options);
-    this.#store = await openLevelStore(this.#location, this.#request);
+    this.#options = toStoreOptions(options);
+    const mustBeNew = options["errorIfExists"] === true;
+    this.#store = await openLevelStore(this.#location, this.#options, mustBeNew);
   }
 
   protected async _close(): Promise<void> {
@@ -231,7 +231,7 @@ export class BitcaskLevel<KDefault = string, VDefault = string> extends Abstract
     return this.#use((store) =>
       deleteRange(store, sourceOf(store, options).keys({ ...toScanOptions(options), limit }), {
         sync: toSyncMode(options.sync),
-        maxBatchBytes: this.#request?.store.maxBatchBytes,
+        maxBatchBytes: this.#options.maxBatchBytes,
       }),
     );
   }
@@ -284,11 +284,14 @@ function toBatchOperation(operation: LevelOperation): BatchOperation {
 }
 
 /** @throws BitcaskLevelError; TypeError, RangeError for options that the store does not take */
-async function openLevelStore(location: string, request: OpenRequest): Promise<Bitcask> {
+async function openLevelStore(
+  location: string,
+  options: BitcaskOptions,
+  mustBeNew: boolean,
+): Promise<Bitcask> {
   try {
-    if (request.errorIfExists) await assertMissing(location, request);
-    const { createIfMissing } = request;
-    return await Bitcask.open(location, { ...request.store, createIfMissing });
+    if (mustBeNew) await assertMissing(location, options);
+    return await Bitcask.open(location, options);
   } catch (error) {
     if (isBitcaskError(error) && error.code === "BITCASK_NOT_FOUND") {
       const message = `the database does not exist: ${location}`;
@@ -298,10 +301,10 @@ async function openLevelStore(location: string, request: OpenRequest): Promise<B
   }
 }
 
-async function assertMissing(location: string, { store }: OpenRequest): Promise<void> {
+async function assertMissing(location: string, options: BitcaskOptions): Promise<void> {
   let existing: Bitcask;
   try {
-    existing = await Bitcask.open(location, { ...store, createIfMissing: false });
+    existing = await Bitcask.open(location, { ...options, createIfMissing: false });
   } catch (error) {
     if (isBitcaskError(error) && error.code === "BITCASK_NOT_FOUND") return;
     throw error;

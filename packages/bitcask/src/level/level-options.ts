@@ -72,13 +72,6 @@ export const assertNoOtherExpiry: (options: object) => void = misnamedOptionChec
   "put()",
 );
 
-/** What abstract-level hands to `_open`, taken apart. */
-export interface OpenRequest {
-  readonly createIfMissing: boolean;
-  readonly errorIfExists: boolean;
-  readonly store: BitcaskOptions;
-}
-
 /** abstract-level has its own `createIfMissing`, and cannot do without the order. */
 const { createIfMissing: _, ordered: __, ...PASSED_ON } = STORE_OPTIONS;
 
@@ -89,15 +82,10 @@ const assertNoneMisnamed = misnamedOptionCheck(PASSED_ON, "a database");
  * a hook. The store checks its own.
  * @throws TypeError for one of the store's under another name
  */
-export function toOpenRequest(options: Readonly<Record<string, unknown>>): OpenRequest {
+export function toStoreOptions(options: Readonly<Record<string, unknown>>): BitcaskOptions {
   assertNoneMisnamed(options);
-  const { createIfMissing, errorIfExists } = options;
   const known = Object.entries(options).filter(([name]) => name in PASSED_ON);
-  return {
-    createIfMissing: createIfMissing !== false,
-    errorIfExists: errorIfExists === true,
-    store: Object.fromEntries(known),
-  };
+  return { ...Object.fromEntries(known), createIfMissing: options["createIfMissing"] !== false };
 }
 
 /** Range options as abstract-level hands them over. `gte` outranks `gt`, `lte` outranks `lt`. */

@@ -49,9 +49,6 @@ export interface BackupFile {
   readonly keptTombstoneBytes: number;
 }
 
-/** What version 2 adds to the end: the manifest's record of time and its corrections. */
-export type BackupTimes = ManifestTime;
-
 /** Five u64 (40 bytes) in the order of these fields, then the times as JSON. */
 export interface BackupEnd {
   readonly fileCount: number;
@@ -59,8 +56,8 @@ export interface BackupEnd {
   readonly nextSequence: number;
   readonly nextFileId: number;
   readonly timeFloorMs: number;
-  /** `undefined` if the header's times are enough. */
-  readonly times: BackupTimes | undefined;
+  /** What version 2 adds; `undefined` if the header's times are enough. */
+  readonly times: ManifestTime | undefined;
 }
 
 /** @param hasTimes whether the end will have them */
@@ -140,10 +137,10 @@ export function encodeBackupEnd(end: BackupEnd): Buffer {
 /** @returns `undefined` for a payload that cannot be one */
 export function decodeBackupEnd(bytes: Buffer): BackupEnd | undefined {
   if (bytes.length < END_BYTES) return undefined;
-  let times: BackupTimes | undefined;
+  let times: ManifestTime | undefined;
   try {
     if (bytes.length > END_BYTES)
-      times = JSON.parse(bytes.toString("utf8", END_BYTES)) as BackupTimes;
+      times = JSON.parse(bytes.toString("utf8", END_BYTES)) as ManifestTime;
   } catch {
     return undefined;
   }

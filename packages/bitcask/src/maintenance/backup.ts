@@ -3,14 +3,13 @@
 import { corruption } from "../errors.js";
 import { type FrozenFile, freezeFiles } from "../files/frozen-files.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-header.js";
-import type { Manifest } from "../format/manifest.js";
+import type { Manifest, ManifestTime } from "../format/manifest.js";
 import { createRecordHeader } from "../format/record-format.js";
 import { FileWindow } from "../format/record-scanner.js";
 import type { Store } from "../store.js";
 import type { StoreTime } from "../time/store-time.js";
 import {
   type BackupHeader,
-  type BackupTimes,
   DATA_FRAME,
   END_FRAME,
   encodeBackupEnd,
@@ -68,7 +67,7 @@ function headerOf({ storeId, time }: Manifest, now: StoreTime): BackupHeader {
 }
 
 /** The header cannot say that part of the time is only claimed, nor which expiries are wrong. */
-function timesBeyondHeader({ time, expiryCorrections = [] }: Manifest): BackupTimes | undefined {
+function timesBeyondHeader({ time, expiryCorrections = [] }: Manifest): ManifestTime | undefined {
   const isAll = (time?.claimMs ?? 0) === 0 && expiryCorrections.length === 0;
   return isAll ? undefined : { ...(time && { time }), expiryCorrections };
 }

@@ -49,9 +49,13 @@ export async function readHead(
 ): Promise<Buffer | undefined> {
   const handle = await openIfPresent(fileSystem, path);
   if (handle === undefined) return undefined;
-  const bytes = Buffer.alloc(size);
-  await handle.read(bytes, 0).finally(() => handle.close());
-  return bytes;
+  try {
+    const bytes = Buffer.alloc(size);
+    await handle.read(bytes, 0);
+    return bytes;
+  } finally {
+    await handle.close();
+  }
 }
 
 /** Opens a file for reading; `undefined` when it is not there, or was removed this moment. */

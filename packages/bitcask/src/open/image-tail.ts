@@ -97,7 +97,7 @@ export class ImageTail {
       if (isPut) file.liveBytes += record.recordSize;
       if (was === "location") fileOf(displaced.fileId).liveBytes -= displaced.size;
       // Placing thousands of keys at once would read as many leaves in a single step.
-      keydir.tables.settle();
+      keydir.tables.order?.settle();
       yield;
     }
   }

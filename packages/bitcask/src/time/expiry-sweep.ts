@@ -3,11 +3,8 @@
  * count as dead, so that merges collect them. It does nothing while no key has an expiry.
  */
 import { turnOfEventLoop } from "@titan/platform";
-import type { FileSet } from "../files/file-set.js";
-import type { Keydir } from "../keydir/keydir.js";
 import type { Clock } from "../ports.js";
 import type { StoreParts } from "../store.js";
-import type { StoreTime } from "./store-time.js";
 
 /** The least pause between two sweeps, since each one visits every expiry. */
 const LEAST_REST_MS = 1000;
@@ -20,9 +17,7 @@ const REST_SHARE = 200;
 const LOOK_MS = 5000;
 
 export class ExpirySweep {
-  readonly #keydir: Keydir;
-  readonly #files: FileSet;
-  readonly #time: StoreTime;
+  readonly #parts: StoreParts;
   readonly #clock: Clock;
   /** Called after a sweep that removed keys. */
   readonly #onSwept: () => void;
@@ -34,9 +29,7 @@ export class ExpirySweep {
   #isStopped = false;
 
   constructor(parts: StoreParts, onSwept: () => void) {
-    this.#keydir = parts.keydir;
-    this.#files = parts.files;
-    this.#time = parts.time;
+    this.#parts = parts;
     this.#clock = parts.options.clock;
     this.#onSwept = onSwept;
   }
@@ -69,11 +62,12 @@ export class ExpirySweep {
     let count = 0;
     // Writes from here on report their expiries through `expect`.
     this.#earliest = Number.POSITIVE_INFINITY;
-    const steps = this.#keydir.expiries.forget(this.#time.certainNow(), (from) => {
+    const { keydir, files, time } = this.#parts;
+    const steps = keydir.expiries.forget(time.certainNow(), (from) => {
       count += 1;
-      this.#files.get(from.fileId).liveBytes -= from.size;
+      files.get(from.fileId).liveBytes -= from.size;
       // Reads now find the key absent, and it must stay so after a crash.
-      this.#time.judge(from.expiresAt);
+      time.judge(from.expiresAt);
     });
     let step = this.#isStopped ? undefined : steps.next();
     while (step !== undefined && step.done !== true) {
@@ -90,7 +84,7 @@ export class ExpirySweep {
     this.#cancelTimer?.();
     this.#cancelTimer = undefined;
     if (this.#isStopped || this.#earliest === Number.POSITIVE_INFINITY) return;
-    const untilExpiry = this.#earliest - this.#time.certainNow();
+    const untilExpiry = this.#earliest - this.#parts.time.certainNow();
     const untilRested = this.#restsUntilMs - this.#clock.monotonicMs();
     const untilSweep = Math.max(1, untilExpiry, untilRested);
     const isLook = untilSweep > LOOK_MS;

@@ -7,7 +7,7 @@ import { turnOfEventLoop } from "@titan/platform";
 import { isBitcaskError, type WriteOutcome } from "../errors.js";
 import { CONTROL, createRecordHeader, TOMBSTONE } from "../format/record-format.js";
 import type { Health } from "../health.js";
-import type { Clock } from "../ports.js";
+import type { StoreParts } from "../store.js";
 import { isFileTooLarge, isOutOfSpace } from "../system/io-errors.js";
 import type { ActiveLog, NextSync } from "./active-log.js";
 import type { WriteApplier } from "./write-applier.js";
@@ -45,11 +45,11 @@ export class GroupCommitter {
   /** Called when records were written that a timed sync has to cover. */
   onTimedWrite: (() => void) | undefined;
 
-  constructor(log: ActiveLog, applier: WriteApplier, health: Health, clock: Clock) {
+  constructor({ log, health, options }: StoreParts, applier: WriteApplier) {
     this.#log = log;
     this.#applier = applier;
     this.#health = health;
-    this.#pace = new WritePace(clock);
+    this.#pace = new WritePace(options.clock);
   }
 
   /**

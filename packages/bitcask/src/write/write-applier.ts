@@ -15,6 +15,7 @@ import type { Keydir } from "../keydir/keydir.js";
 import { createLocation } from "../keydir/location.js";
 import { PREFETCH_KEYS } from "../keydir/record-batch.js";
 import type { ValueCache } from "../read/value-cache.js";
+import type { StoreParts } from "../store.js";
 import type { StoreTime } from "../time/store-time.js";
 import { correctedExpiry, type ExpiryCorrection, withCorrection } from "../time/time-record.js";
 import type { RecordBuffer } from "./record-buffer.js";
@@ -43,7 +44,7 @@ export class WriteApplier {
   /** Called for each record that is deleted or overwritten. */
   onDisplaced: (() => void) | undefined;
 
-  constructor(keydir: Keydir, files: FileSet, time: StoreTime, cache?: ValueCache) {
+  constructor({ keydir, files, time }: StoreParts, cache?: ValueCache) {
     this.#keydir = keydir;
     this.#files = files;
     this.#time = time;

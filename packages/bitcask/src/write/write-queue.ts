@@ -67,7 +67,8 @@ export class WriteQueue {
 
   throttle: WriteThrottle | undefined;
 
-  constructor({ log, keydir, time, health, options }: StoreParts, applier: WriteApplier) {
+  constructor(parts: StoreParts, applier: WriteApplier) {
+    const { log, keydir, time, health, options } = parts;
     this.#log = log;
     this.#keydir = keydir;
     this.#time = time;
@@ -75,7 +76,7 @@ export class WriteQueue {
     this.#options = options;
     this.backlog = new WriteBacklog(log, options);
     this.#waiting = new WaitingCalls(options.maxWaitingBytes);
-    this.#committer = new GroupCommitter(log, applier, health, options.clock);
+    this.#committer = new GroupCommitter(parts, applier);
     this.#committer.nextSegment = () => (this.throttle?.isOn ? undefined : this.#nextSegment());
     this.#committer.onAnswered = (cohort) => this.#answered(cohort);
     this.#committer.onRefused = (error) => this.#refuseQueued(error);
