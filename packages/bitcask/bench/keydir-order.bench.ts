@@ -35,7 +35,7 @@ function lazyLeaves(): Order {
     scan(key, rows) {
       order.settle();
       const ids: number[] = [];
-      let index = order.findLeaf(key);
+      let index = order.separators.find(key);
       let leaf = order.sortedLeaf(index);
       let at = order.position(leaf, key, false);
       while (ids.length < rows) {
@@ -48,7 +48,7 @@ function lazyLeaves(): Order {
       }
       return ids;
     },
-    bytes: () => own.bytes + order.boundBytes,
+    bytes: () => own.bytes + order.separators.bytes,
   };
 }
 

@@ -62,7 +62,7 @@ export class KeyRing {
    */
   static async open(options: EncryptionOptions | undefined, random: Random): Promise<KeyRing> {
     const ring = new KeyRing(options, random);
-    if (options !== undefined) await ring.#master(options.keyId, undefined);
+    if (options !== undefined) await ring.load(options.keyId);
     return ring;
   }
 
@@ -90,7 +90,7 @@ export class KeyRing {
   async cipherOf(header: DataFileHeader, file: string): Promise<FileCipher | undefined> {
     const { keyId, keyCheck } = header;
     if (keyId === 0) return undefined;
-    const cipher = new FileCipher(await this.#master(keyId, file), header, this.#random);
+    const cipher = new FileCipher(await this.load(keyId, file), header, this.#random);
     if (timingSafeEqual(cipher.keyCheck, keyCheck)) return cipher;
     throw wrong(keyId, `${file} was encrypted with another key of that id`, file);
   }
@@ -99,18 +99,7 @@ export class KeyRing {
    * Asks for the key of `keyId`, which `file` needs.
    * @throws BitcaskError `BITCASK_ENCRYPTION_KEY_MISSING`, `BITCASK_ENCRYPTION_KEY_WRONG`
    */
-  async prepare(keyId: number, file: string): Promise<void> {
-    await this.#master(keyId, file);
-  }
-
-  /** Ciphers that a file whose header is lost may have, one for each key seen so far. */
-  candidates(identity: Omit<CipherIdentity, "keyId">): FileCipher[] {
-    return [...this.#known].map(
-      ([keyId, master]) => new FileCipher(master, { ...identity, keyId }, this.#random),
-    );
-  }
-
-  async #master(keyId: number, file: string | undefined): Promise<KeyObject> {
+  async load(keyId: number, file?: string): Promise<KeyObject> {
     const known = this.#known.get(keyId);
     if (known !== undefined) return known;
     const given = this.#options?.key;
@@ -130,6 +119,13 @@ export class KeyRing {
     const master = createSecretKey(bytes);
     this.#known.set(keyId, master);
     return master;
+  }
+
+  /** Ciphers that a file whose header is lost may have, one for each key seen so far. */
+  candidates(identity: Omit<CipherIdentity, "keyId">): FileCipher[] {
+    return [...this.#known].map(
+      ([keyId, master]) => new FileCipher(master, { ...identity, keyId }, this.#random),
+    );
   }
 }
 

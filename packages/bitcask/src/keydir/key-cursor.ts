@@ -188,7 +188,7 @@ export class KeyCursor {
       this.#enterLeaf(this.#step > 0 ? 0 : order.leafCount - 1);
       return;
     }
-    this.#enterLeaf(order.findLeaf(begin.key));
+    this.#enterLeaf(order.separators.find(begin.key));
     const forward = this.#step > 0;
     const leaf = this.#leaf as Leaf;
     // `next` begins with a step, so the index is set one before the first key to return.

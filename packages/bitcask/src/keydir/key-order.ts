@@ -32,7 +32,7 @@ const LEAF_BYTES = 4 * LEAF_RECORDS;
 export class KeyOrder {
   /** Changes whenever leaves appear, vanish or are replaced. */
   version = 0;
-  readonly #separators = new Separators();
+  readonly separators = new Separators();
   readonly #leaves: Leaf[];
   readonly #sorter: LeafSort;
   readonly #division: LeafDivision;
@@ -56,11 +56,6 @@ export class KeyOrder {
     return this.#leaves.length;
   }
 
-  /** Bytes taken besides what the budget counts. */
-  get boundBytes(): number {
-    return this.#separators.bytes;
-  }
-
   /** Adds a record. @throws BitcaskError `BITCASK_INDEX_FULL` while the budget is enforced */
   insert(id: number): void {
     this.#fresh[this.#freshCount++] = id;
@@ -72,7 +67,7 @@ export class KeyOrder {
     const records = this.#records;
     const fresh = this.#fresh;
     const places = this.#places;
-    const separators = this.#separators;
+    const separators = this.separators;
     const to = this.#freshCount;
     this.#freshCount = 0;
     for (let from = 0; from < to; ) {
@@ -86,17 +81,13 @@ export class KeyOrder {
     // This comes first: settling may sweep the leaf, and free a dead record before it is counted.
     this.settle();
     this.#records.setState(id, DEAD);
-    const index = this.#separators.find(key);
+    const index = this.separators.find(key);
     const leaf = this.#leaves[index] as Leaf;
     leaf.dead++;
     const due = leaf.dead >= MIN_SWEEP && leaf.dead * 3 > leaf.count;
     if (!due && leaf.dead < leaf.count) return;
     this.#sweep(leaf);
     if (leaf.count < LEAF_RECORDS / 8) this.#join(index);
-  }
-
-  findLeaf(key: KeyWords): number {
-    return this.#separators.find(key);
   }
 
   sortedLeaf(index: number): Leaf {
@@ -126,7 +117,7 @@ export class KeyOrder {
     this.#budget.give(4 * (this.#leaves[0] as Leaf).ids.length);
     this.#leaves.length = 0;
     for (const leaf of leaves) this.#leaves.push(leaf);
-    this.#separators.replaceAll(bounds);
+    this.separators.replaceAll(bounds);
     this.version++;
   }
 
@@ -135,7 +126,7 @@ export class KeyOrder {
     image.number(this.#leaves.length);
     for (const [index, leaf] of this.#leaves.entries()) {
       image.number(leaf.count, leaf.sorted, leaf.dead);
-      if (index > 0) saveKey(image, this.#separators.boundOf(index));
+      if (index > 0) saveKey(image, this.separators.boundOf(index));
       image.block(bytesOf(leaf.ids, leaf.count), LEAF_BYTES);
     }
   }
@@ -249,7 +240,7 @@ export class KeyOrder {
       return;
     }
     const bounds = this.#innerBounds(leaf);
-    const skip = this.#separators.sharedWords(index);
+    const skip = this.separators.sharedWords(index);
     const parts = this.#division.divide(leaf, bounds, skip, this.#budget);
     for (const [at, part] of parts.entries()) {
       this.#addLeaf(index + 1 + at, part, bounds[at] as KeyWords);
@@ -258,7 +249,7 @@ export class KeyOrder {
 
   #addLeaf(index: number, leaf: Leaf, bound: KeyWords): void {
     this.#leaves.splice(index, 0, leaf);
-    this.#separators.insert(index, bound);
+    this.separators.insert(index, bound);
     this.version++;
   }
 
@@ -318,7 +309,7 @@ export class KeyOrder {
     left.version++;
     this.#budget.give(4 * right.ids.length);
     this.#leaves.splice(leftIndex + 1, 1);
-    this.#separators.remove(leftIndex + 1);
+    this.separators.remove(leftIndex + 1);
     this.version++;
   }
 }

@@ -296,20 +296,11 @@ export class Keydir {
     return true;
   }
 
-  /**
-   * Frees up to `limit` old versions that no snapshot sees any more; writes do it too, a few at a
-   * time.
-   * @returns whether more are due
-   */
-  trim(limit: number): boolean {
-    return this.#history.trim(limit);
-  }
-
   /** `bytes` includes pages that were allocated and never touched. */
   stats(): Readonly<Record<"keys" | "bytes" | "openSnapshots" | "keptVersions", number>> {
     return {
       keys: this.size,
-      bytes: this.#budget.bytes + (this.#order?.boundBytes ?? 0),
+      bytes: this.#budget.bytes + (this.#order?.separators.bytes ?? 0),
       openSnapshots: this.#snapshots.size,
       keptVersions: this.#history.versionCount,
     };

@@ -72,11 +72,6 @@ export class SnapshotRegistry {
     return entry !== undefined;
   }
 
-  /** Closes all against their owners' will: the store is about to be closed. */
-  giveUpAll(): void {
-    while (this.giveUpOldest());
-  }
-
   #giveUpIdlest(): boolean {
     let idlest: Entry | undefined;
     for (const entry of this.#entries) {

@@ -122,7 +122,7 @@ export class VersionHistory {
 
   /** Gives up all snapshots and what was kept for them, in steps. */
   *giveUpAll(): Generator<void> {
-    this.#snapshots.giveUpAll();
+    while (this.#snapshots.giveUpOldest());
     while (this.trim(STEP_VERSIONS)) yield;
   }
 

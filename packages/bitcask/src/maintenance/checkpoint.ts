@@ -72,12 +72,7 @@ async function linkHint(store: Store, fileId: number, target: CopyTarget): Promi
 async function copyTail(store: Store, frozen: FrozenFile, target: CopyTarget): Promise<void> {
   const { file } = frozen;
   const bytes = Buffer.allocUnsafe(frozen.bytes);
-  const source = store.files.beginRead(file);
-  try {
-    const count = await source.read(bytes, 0);
-    if (count < bytes.length) throw new Error(`${file.path} ends before its records do`);
-  } finally {
-    store.files.endRead(file);
-  }
+  const count = await store.files.readerOf(file).read(bytes, 0);
+  if (count < bytes.length) throw new Error(`${file.path} ends before its records do`);
   await createSyncedFile(target.fileSystem, target.claim(dataFileName(file.id)), bytes);
 }

@@ -207,7 +207,7 @@ function probableRecord(handle: FileHandle, range: ByteRange): LostRecord | unde
 class BatchCheck {
   readonly #onBroken: (range: ByteRange, what: string) => void;
   /** Where the batch begins that is still open. */
-  #openSince: number | undefined;
+  openBatch: number | undefined;
   #lastSequence = 0;
   #state: BatchState = "between batches";
 
@@ -215,14 +215,10 @@ class BatchCheck {
     this.#onBroken = onBroken;
   }
 
-  get openBatch(): number | undefined {
-    return this.#openSince;
-  }
-
   add({ flags, sequence, recordSize }: Readonly<RecordHeader>, position: number): void {
     const isMember = (flags & (BATCH_PART | BATCH_END)) !== 0;
     const end = position + recordSize;
-    if (this.#openSince !== undefined && !(isMember && sequence === this.#lastSequence + 1)) {
+    if (this.openBatch !== undefined && !(isMember && sequence === this.#lastSequence + 1)) {
       this.#breakOff(position, "a batch is interrupted by another record");
     }
     this.#lastSequence = sequence;
@@ -232,12 +228,12 @@ class BatchCheck {
     }
     const isLast = (flags & BATCH_END) !== 0;
     if (this.#state === "between batches") {
-      if (isLast && this.#openSince === undefined) {
+      if (isLast && this.openBatch === undefined) {
         this.#onBroken({ from: position, to: end }, "a batch ends that never began");
       } else if (isLast) {
-        this.#openSince = undefined;
+        this.openBatch = undefined;
       } else {
-        this.#openSince ??= position;
+        this.openBatch ??= position;
       }
       return;
     }
@@ -252,18 +248,18 @@ class BatchCheck {
 
   /** Notes that the scan has skipped the damaged `range`. */
   skip(range: ByteRange, before: BatchState): void {
-    if (this.#openSince !== undefined) this.#breakOff(range.from, "a batch with a damaged part");
+    if (this.openBatch !== undefined) this.#breakOff(range.from, "a batch with a damaged part");
     this.#state = before;
   }
 
   /** Notes that the scan has ended at `end`. */
   finish(end: number): void {
-    if (this.#openSince !== undefined) this.#breakOff(end, "a batch without its end");
+    if (this.openBatch !== undefined) this.#breakOff(end, "a batch without its end");
   }
 
   #breakOff(end: number, what: string): void {
-    if (this.#openSince === undefined) return;
-    this.#onBroken({ from: this.#openSince, to: end }, what);
-    this.#openSince = undefined;
+    if (this.openBatch === undefined) return;
+    this.#onBroken({ from: this.openBatch, to: end }, what);
+    this.openBatch = undefined;
   }
 }

@@ -49,7 +49,7 @@ export async function secretsOf(
     return { salt: header.salt, cipher: await keys.cipherOf(header, path) };
   }
   const hint = await readHintHead(context, id);
-  if (hint?.keyId !== undefined) await keys.prepare(hint.keyId, path);
+  if (hint?.keyId !== undefined) await keys.load(hint.keyId, path);
   const salt = hint?.salt ?? (await recoverSalt(handle, size));
   if (salt === undefined) return NOTHING;
   const first = await findNextRecord({ handle, salt, path }, DATA_HEADER_BYTES, size);

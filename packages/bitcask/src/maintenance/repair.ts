@@ -15,7 +15,7 @@ import { type DataFile, hintFileName } from "../files/data-file.js";
 import { readFailure } from "../files/io-failures.js";
 import { ManifestStore, withFiles } from "../files/manifest-store.js";
 import { IMAGE_NAME } from "../format/image-format.js";
-import { MANIFEST_NAME, type Manifest, type ManifestFile } from "../format/manifest.js";
+import { MANIFEST_NAME, type Manifest } from "../format/manifest.js";
 import { CONTROL, keyOf, storedValueOf, TOMBSTONE } from "../format/record-format.js";
 import {
   type ByteRange,
@@ -194,7 +194,9 @@ function nextManifest(
   const { manifest, storeId } = survey;
   const kept = files.filter(({ mustBeSalvaged }) => !mustBeSalvaged);
   const created = salvaged.flatMap(({ created }) => (created === undefined ? [] : [created]));
-  const listed = kept.map(({ member }) => member.listed ?? sealedAsIs(member));
+  const listed = kept.map(({ member: { id, size, listed } }) => {
+    return listed ?? { id, durableBytes: size, isSealed: true, keptTombstoneBytes: 0 };
+  });
   const highest = Math.max(0, ...files.map(({ examination }) => examination.highestSequence));
   const floor = Math.max(0, ...files.map(({ examination }) => examination.timeFloorMs));
   const replaced = replacedNames(examination).flatMap((name) => dataFileId(name) ?? []);
@@ -211,10 +213,6 @@ function nextManifest(
       ...new Set([...(manifest?.obsoleteFileIds ?? []), ...replaced.filter((id) => id > 0)]),
     ],
   };
-}
-
-function sealedAsIs({ id, size }: { readonly id: number; readonly size: number }): ManifestFile {
-  return { id, durableBytes: size, isSealed: true, keptTombstoneBytes: 0 };
 }
 
 interface SalvagedFile {

@@ -64,7 +64,7 @@ export function* loadHint(
   const entry = createHintEntry();
   const key = new KeySlice();
   let count = 0;
-  yield* loader.expecting(hint.entryCount);
+  yield* loader.keys.expecting(hint.entryCount);
   for (const entries of hint.chunks) {
     key.bytes = entries;
     for (let at = 0; at < entries.length; at = entry.end) {

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
 import { expect, test } from "vitest";
 import { ManualClock } from "../testing/index.js";
-import { checkPieces } from "./image-check.js";
+import { checkPieces } from "./index-image.js";
 
 test.each([3, 200])("a flipped bit is found in each of %i pieces of one size", async (count) => {
   const image = Buffer.from(Array.from({ length: count * 40 }, (_, at) => (at * at) % 251));

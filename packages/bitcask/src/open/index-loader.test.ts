@@ -43,7 +43,7 @@ test("the newest record of a key wins, in whatever order the files come", () => 
       const { file, key, ...rest } = record;
       loader.loadCopy(file, { ...rest, expiresAt: 0, recordSize: 10, position: 64 }, key);
     }
-    for (const _ of loader.finishing());
+    for (const _ of loader.keys.finishing());
     const found = createLocation();
     for (const name of ["k0", "k1", "k2"]) {
       const isThere = keydir.get(Buffer.from(name), found);

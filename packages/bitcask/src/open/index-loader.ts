@@ -24,7 +24,7 @@ export interface LoadedRecord {
 const KEY_COPIES_BYTES = 64 * 1024;
 
 export class IndexLoader {
-  readonly #loader: KeydirLoader;
+  readonly keys: KeydirLoader;
   readonly #location = createLocation();
   readonly #slice = new KeySlice();
   #copies = new Uint8Array(KEY_COPIES_BYTES);
@@ -40,14 +40,9 @@ export class IndexLoader {
     corrections: readonly ExpiryCorrection[] = [],
   ) {
     this.#corrections = corrections;
-    this.#loader = keydir.load((dead) => {
+    this.keys = keydir.load((dead) => {
       fileOf(dead.fileId).liveBytes -= dead.size;
     });
-  }
-
-  /** Makes room for so many keys at once, in steps. */
-  expecting(keys: number): Generator<void> {
-    return this.#loader.expecting(keys);
   }
 
   /** Takes a record whose key's bytes stay as they are until {@link IndexLoader.flush}. */
@@ -69,12 +64,12 @@ export class IndexLoader {
         ? record.expiresAt
         : correctedExpiry(this.#corrections, sequence, record.expiresAt);
     if (flags & TOMBSTONE) {
-      this.#loader.addTombstone(key, location);
+      this.keys.addTombstone(key, location);
       return;
     }
     // The bytes are counted first, because adding may find at once that the record is dead.
     file.liveBytes += record.recordSize;
-    this.#loader.add(key, location);
+    this.keys.add(key, location);
   }
 
   /** Takes a record whose key's bytes may change after the call. */
@@ -94,12 +89,7 @@ export class IndexLoader {
 
   /** Inserts what was taken; buffers of keys may then be reused. */
   flush(): void {
-    this.#loader.flush();
+    this.keys.flush();
     this.#copiedBytes = 0;
-  }
-
-  /** Hands the keydir over for use, in steps. */
-  finishing(): Generator<void> {
-    return this.#loader.finishing();
   }
 }

@@ -242,7 +242,7 @@ export class Recovery {
       loadedBytes += file.size;
       this.#options.onOpenProgress({ loadedBytes, totalBytes });
     }
-    await this.#slices.run(loader.finishing());
+    await this.#slices.run(loader.keys.finishing());
     const { highestSequence, timeFloorMs } = loader;
     return { keydir, scan, highestSequence, timeFloorMs };
   }

@@ -44,7 +44,7 @@ export class WritePace {
     );
   }
 
-  /** The start of a blocking group, for {@link WritePace.ended}. */
+  /** The start of a group or a sync, for {@link WritePace.ended} or {@link WritePace.synced}. */
   started(): number {
     return this.#clock.monotonicMs();
   }
