@@ -25,8 +25,13 @@ const MAX_DEV_NODES = 9;
 const DEFAULT_DATA_DIR = ".titan/cluster";
 /** What differs from node to node, and is chosen here. */
 const CHOSEN_HERE: readonly SettingName[] = [
-  ...(["nodeId", "peers", "join", "bootstrap", "raftAddr"] as const),
-  ...(["advertiseGrpcAddr", "advertiseRaftAddr"] as const),
+  "nodeId",
+  "peers",
+  "join",
+  "bootstrap",
+  "raftAddr",
+  "advertiseGrpcAddr",
+  "advertiseRaftAddr",
 ];
 
 /** @throws ConfigError; settings for all nodes are not checked yet */

@@ -10,7 +10,7 @@ import type { Caller } from "./calls.js";
 /** How much may be under way. {@link FairShare} adds a reserve to the limits of the node. */
 interface AdmissionLimits {
   readonly concurrentRequests: number;
-  /** Of `concurrentRequests`, how many may be scans. */
+  /** How many of the requests may be scans. */
   readonly concurrentScans: number;
   /** Watches mostly wait, so they are counted apart from requests. @default 4096 */
   readonly concurrentWatches?: number;

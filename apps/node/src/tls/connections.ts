@@ -137,7 +137,7 @@ interface NewConnection {
 /** Limits the number and lifetime of connections that are silent, in a handshake or refused. */
 export class NewConnections {
   readonly #clock: Pick<Clock, "schedule">;
-  /** By TCP socket, the oldest first. */
+  /** The connections by TCP socket, the oldest first. */
   readonly #entries = new Map<Socket, NewConnection>();
 
   constructor(clock: Pick<Clock, "schedule">) {
