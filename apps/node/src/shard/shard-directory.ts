@@ -5,8 +5,8 @@
  */
 
 import { crc32 } from "node:zlib";
-import type { FileSystem } from "@titan/bitcask";
-import { readSmallFile, replaceFile, syncNames } from "@titan/platform";
+import { BitcaskError, type FileSystem } from "@titan/bitcask";
+import { readSmallFile, reasonOf, syncNames, unlinkIfPresent } from "@titan/platform";
 
 const CURRENT = "current";
 const HISTORY = "history";
@@ -105,7 +105,18 @@ export class ShardDirectory {
   async #replace(name: string, bytes: Uint8Array): Promise<void> {
     const head = Buffer.alloc(CRC_BYTES);
     head.writeUInt32LE(crc32(bytes));
-    await replaceFile(this.#fileSystem, this.path, name, Buffer.concat([head, bytes]));
+    // This is `replaceFile` written out, so that a failed sync can be told from a full disk.
+    const aside = this.#join(`${name}.new`);
+    await unlinkIfPresent(this.#fileSystem, aside);
+    const file = await this.#fileSystem.open(aside, "create-exclusive");
+    try {
+      await file.write(Buffer.concat([head, bytes]), 0);
+      await synced(file.sync(), aside);
+    } finally {
+      await file.close();
+    }
+    await this.#fileSystem.rename(aside, this.#join(name));
+    await synced(syncNames(this.#fileSystem, this.path), this.path);
   }
 }
 
@@ -121,6 +132,17 @@ export async function removeShardDirectory(fileSystem: FileSystem, path: string)
     await syncNames(fileSystem, path);
   }
   await removeTree(fileSystem, path);
+}
+
+/**
+ * Reports a failed sync as the store does its own, which ends the node. After one, the system may
+ * have dropped the unwritten pages, and a retry would succeed without them.
+ */
+export async function synced(sync: Promise<unknown>, file: string): Promise<void> {
+  await sync.catch((cause: unknown) => {
+    const message = `${file} could not be synced: ${reasonOf(cause)}`;
+    throw new BitcaskError({ code: "BITCASK_SYNC_FAILED", message, file, cause });
+  });
 }
 
 export async function removeTree(fileSystem: FileSystem, path: string): Promise<void> {

@@ -251,6 +251,7 @@ export class ShardMachine implements OnDiskStateMachine {
     const old = this.#opened;
     const oldPath = this.#directory.store;
     let db: Bitcask | undefined;
+    let mayBeCurrent = false;
     try {
       const history = await readSnapshot(this.#deps.ports.fileSystem, path, snapshot.chunks);
       db = await this.#openStore(path);
@@ -258,10 +259,12 @@ export class ShardMachine implements OnDiskStateMachine {
       const head = { ...readShardHead(db), index: snapshot.index };
       await db.batch([{ type: "put", key: HEAD_KEY, value: encodeHead(head) }], { sync: "always" });
       this.history.load(history);
+      mayBeCurrent = true;
       await this.#directory.take(number);
     } catch (error) {
       await db?.close().catch(() => undefined);
-      await this.#directory.remove(path);
+      // The next opening removes whichever store `current` does not name.
+      if (!mayBeCurrent) await this.#directory.remove(path).catch(() => undefined);
       throw error;
     }
     this.#checksums.forget();

@@ -18,7 +18,7 @@ import {
   type Snapshot,
 } from "@titan/bitcask";
 import { syncNames } from "@titan/platform";
-import type { ShardDirectory } from "./shard-directory.js";
+import { type ShardDirectory, synced } from "./shard-directory.js";
 
 const MAGIC = Buffer.from("TSHD\u0001", "latin1");
 const END = 0;
@@ -88,7 +88,7 @@ export async function readSnapshot(
     if (head.length !== 0) throw new DamagedSnapshot("an end with content");
     if (history === undefined) throw new DamagedSnapshot("without a history");
     await source.expectEnd();
-    await syncNames(fileSystem, directory);
+    await synced(syncNames(fileSystem, directory), directory);
     return history;
   } finally {
     await source.close();
@@ -125,7 +125,8 @@ async function readFile(
   directory: string,
 ): Promise<void> {
   if (!NAME.test(head.name)) throw new DamagedSnapshot("a name that no store gives its files");
-  const handle = await fileSystem.open(fileSystem.join(directory, head.name), "create-exclusive");
+  const path = fileSystem.join(directory, head.name);
+  const handle = await fileSystem.open(path, "create-exclusive");
   try {
     let { crc } = head;
     for (let at = 0; at < head.length; ) {
@@ -135,7 +136,7 @@ async function readFile(
       at += piece.length;
     }
     await expectCrc(source, crc);
-    await handle.sync();
+    await synced(handle.sync(), path);
   } finally {
     await handle.close();
   }

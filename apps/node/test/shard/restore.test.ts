@@ -1,6 +1,8 @@
 import { isChange, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
+import { silentLogger } from "../../src/logger.js";
 import { removeShardDirectory } from "../../src/shard/shard-directory.js";
+import { StoreFailure } from "../../src/store-failure.js";
 import { MachineBench } from "../support/shard-machine.js";
 
 async function filled(count: number, prefix: string): Promise<MachineBench> {
@@ -100,6 +102,27 @@ test("wherever the power is cut amid a restore, the state is the old one or the 
     }
   }
   expect([...seen].sort()).toEqual(["new", "old"]);
+});
+
+test("whichever sync fails amid a restore, the node ends, and has the old state or the new one", async () => {
+  const source = await filled(12, "s");
+  const { index, bytes } = await source.snapshot();
+  for (let skip = 0; ; skip += 1) {
+    const target = await filled(4, "t");
+    await target.machine.sync();
+    const old = target.records();
+    const fault = { type: "error", code: "EIO" } as const;
+    target.fileSystem.faults.add({ kind: ["sync", "sync-directory"], skip, fault });
+    const failure = new StoreFailure(silentLogger);
+    const isDone = await target.restore(index, bytes).then(
+      () => true,
+      (error: unknown) => failure.failBy(error),
+    );
+    if (isDone === true) return expect(skip).toBeGreaterThan(3);
+    expect(failure.hasFailed, `sync ${skip}`).toBe(true);
+    const again = await MachineBench.open(new MemoryFileSystem({}, target.fileSystem.snapshot()));
+    expect(again.records()).toEqual(again.machine.appliedIndex === index ? source.records() : old);
+  }
 });
 
 test("a directory that is removed opens as an empty one, also when that was cut short", async () => {
