@@ -22,7 +22,7 @@ export const EXIT_CODES: readonly { readonly code: number; readonly meaning: str
   { code: EXIT_DATA_NEWER, meaning: "the data was written by a newer version, or by one too old" },
   { code: EXIT_DISK, meaning: "the disk refuses: permission, space, or an error" },
   { code: EXIT_ADDRESS, meaning: "the address cannot be listened on" },
-  { code: EXIT_STORE_FAILED, meaning: "a write to the disk failed while serving" },
+  { code: EXIT_STORE_FAILED, meaning: "the disk failed while serving" },
   { code: EXIT_CLUSTER_REFUSED, meaning: "the cluster does not take this node" },
   { code: EXIT_SIGNAL_BASE + 1, meaning: "forced by a second signal, a SIGHUP" },
   { code: EXIT_SIGNAL_BASE + 2, meaning: "forced by a second SIGINT" },

@@ -1,4 +1,4 @@
-/** A failed write or sync ends the node: nothing more is acknowledged. */
+/** A failed write or sync ends the node, and so does a disk error in the meta group. */
 import { isBitcaskError } from "@titan/bitcask";
 import { KvError } from "./kv/kv-error.js";
 import type { Logger } from "./logger.js";
@@ -7,12 +7,9 @@ import type { Admission } from "./services/admission.js";
 import type { HealthState } from "./services/health-service.js";
 
 const POISONED: ReadonlySet<string> = new Set(["BITCASK_WRITE_FAILED", "BITCASK_SYNC_FAILED"]);
-const MESSAGE =
-  "a write to the disk failed. Nothing more is acknowledged; check the disk, then restart: " +
-  "every acknowledged write is kept";
 
 export class StoreFailure {
-  /** Resolves when the disk has failed a write. Never rejects. */
+  /** Resolves when the disk has failed. Never rejects. */
   readonly happened: Promise<NodeError>;
   readonly #logger: Logger;
   #resolve: (error: NodeError) => void = () => undefined;
@@ -37,14 +34,18 @@ export class StoreFailure {
     this.#admissions = admissions;
   }
 
-  fail(cause: unknown): void {
+  /** @param what says what has failed, to the operator and to clients */
+  fail(cause: unknown, what = "a write to the disk failed"): void {
     if (this.#hasFailed) return;
     this.#hasFailed = true;
-    this.#logger.error({ error: cause }, MESSAGE);
+    const message =
+      `${what}. Nothing more is acknowledged; check the disk, then restart: ` +
+      "every acknowledged write is kept";
+    this.#logger.error({ error: cause }, message);
     this.#health?.set("not-serving");
-    const refusal = new KvError({ code: "STORE_FAILED", message: MESSAGE });
+    const refusal = new KvError({ code: "STORE_FAILED", message });
     for (const admission of this.#admissions) admission.stop(refusal);
-    this.#resolve(new NodeError("NODE_STORE_FAILED", MESSAGE, { cause }));
+    this.#resolve(new NodeError("NODE_STORE_FAILED", message, { cause }));
   }
 
   /** Fails the node if a group has stopped because a write or sync of its store failed. */

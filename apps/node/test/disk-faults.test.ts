@@ -3,9 +3,11 @@ import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
 import { KvExtensionServiceDefinition } from "@titan/proto";
 import { createClient } from "nice-grpc";
 import { HealthDefinition } from "nice-grpc-server-health";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { MetaMachine } from "../src/cluster/meta/meta-group.js";
 import { type ProcessIo, runCommand } from "../src/command.js";
 import { startNode } from "../src/index.js";
+import { partsOf } from "../src/running-node.js";
 import { nodePorts } from "../src/store-ports.js";
 import { failureOf, refusalOf } from "./support/rich-error.js";
 import { bytes, connect, type TestClient } from "./support/test-node.js";
@@ -90,6 +92,21 @@ test("after a failed sync nothing is acknowledged any more, and the node says th
     const health = createClient(HealthDefinition, channel);
     expect(await health.check({ service: "titan.v1.KvService" })).toEqual({ status: 2 });
     expect(await node.storeFailed).toMatchObject({ code: "NODE_STORE_FAILED" });
+  });
+});
+
+test("a failed read that stops the meta group ends the node, and is not called a failed write", async () => {
+  await withDisk(new MemoryFileSystem(), async ({ kv, node }) => {
+    const apply = vi.spyOn(MetaMachine.prototype, "apply").mockImplementation(() => {
+      throw Object.assign(new Error("EIO: i/o error, read"), { code: "EIO" });
+    });
+    onTestFinished(() => apply.mockRestore());
+    const change = { type: "pause-balancer", isPaused: true } as const;
+    await expect(partsOf(node).cluster.meta.change(change, { timeoutMs: 5_000 })).rejects.toThrow();
+    const { code, message } = await node.storeFailed;
+    expect(code).toBe("NODE_STORE_FAILED");
+    expect(message).toMatch(/^a disk error stopped the group that keeps the cluster map/);
+    await expect(kv.get({ key })).rejects.toMatchObject({ details: message });
   });
 });
 

@@ -76,6 +76,7 @@ const MIB = 1024 * 1024;
 const LEAST_FRAME_BYTES = 32 * MIB;
 /** What a frame may hold beside the largest entry. */
 const FRAME_ROOM_BYTES = MIB;
+const META_STOPPED = "a disk error stopped the group that keeps the cluster map";
 const MESSAGE_DELAYS = {
   /** How much later a follower that nobody reads from or watches may apply a write. */
   commitNoticeDelayMs: 50,
@@ -229,7 +230,7 @@ async function startHost(
       failure.failBy(error);
       if (failure.hasFailed || !isDiskError(error)) return;
       // Everything holds on to the meta group, so only a new process can open it again.
-      if (group === META_GROUP) failure.fail(error);
+      if (group === META_GROUP) failure.fail(error, META_STOPPED);
       else replicas.reopen(shardOfGroup(group));
     },
   };

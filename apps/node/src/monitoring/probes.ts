@@ -19,7 +19,7 @@ export interface WatchedParts {
 
 /** Fails only where a restart helps, so neither while the node starts nor without a majority. */
 export function liveness({ failure }: WatchedParts): Page {
-  return pageOf([["disk", failure?.hasFailed !== true, "a write failed; check the disk, restart"]]);
+  return pageOf([["disk", failure?.hasFailed !== true, "an I/O error; check the disk, restart"]]);
 }
 
 /** One shard without a leader must not take its nodes away from the clients of all others. */
