@@ -1,8 +1,15 @@
 import { defineConfig } from "tsup";
 
+const SHIM = "./scripts/bundle-shim.mjs";
+
 export default defineConfig({
   entry: ["src/index.ts"],
   format: ["esm", "cjs"],
   sourcemap: true,
   clean: true,
+  // protobufjs is bundled: docs/decisions/0002-proto-codec.md.
+  inject: [SHIM],
+  esbuildOptions(options) {
+    options.alias = { long: SHIM };
+  },
 });

@@ -16,6 +16,9 @@ const SCALARS = {
   TYPE_ENUM: { method: "int32", wire: 0, initial: "0", isDefault: (v) => `${v} === 0` },
 };
 
+/** The reader's methods that take the place of lenient ones of protobufjs. */
+const STRICT_READS = { string: "stringVerify", uint64: "safeUint64", sint64: "safeSint64" };
+
 /**
  * The properties of a message's TypeScript type, in order of field number: a field, or a oneof with all
  * its fields where its first one stands.
@@ -116,7 +119,7 @@ function completed(field, value) {
 function assignment(member, field) {
   const value =
     field.message === undefined
-      ? `$r.${field.scalar.method}()${field.isEnum ? ` as never` : ""}`
+      ? `$r.${STRICT_READS[field.scalar.method] ?? field.scalar.method}()${field.isEnum ? ` as never` : ""}`
       : `read${field.message}($r, $r.nestedEnd())`;
   if (field.repeated) return `append(${member.name}, ${value});`;
   if (member.kind === "oneof")
@@ -126,7 +129,7 @@ function assignment(member, field) {
 
 function writeCall(field, value) {
   if (field.message === undefined) return `$w.${field.scalar.method}(${field.tag}, ${value});`;
-  return `const $start = $w.open(${field.tag}); write${field.message}($w, ${value}); $w.close($start);`;
+  return `$w.open(${field.tag}); write${field.message}($w, ${value}); $w.close();`;
 }
 
 function checkedField(message, descriptor, packageName) {

@@ -41,7 +41,12 @@ export function messageType<T extends P, P>(
       return writer;
     },
     decode(bytes) {
-      return read(new WireReader(bytes), bytes.length);
+      const reader = new WireReader(bytes);
+      try {
+        return read(reader, bytes.length);
+      } catch (error) {
+        throw reader.explain(error);
+      }
     },
     create: (base) => complete(base ?? ({} as P)),
     fromPartial: complete,

@@ -1,9 +1,18 @@
 import { describe, expect, test } from "vitest";
-import { BatchRequest, GetResponse, IncrementRequest, PutRequest } from "./gen/titan/v1/codec.js";
+import {
+  BatchRequest,
+  GetResponse,
+  IncrementRequest,
+  IncrementResponse,
+  PutRequest,
+  PutResponse,
+} from "./gen/titan/v1/codec.js";
 import { MAX_ELEMENTS } from "./proto-error.js";
-import { EMPTY_BYTES, WireReader } from "./wire-reader.js";
+import { EMPTY_BYTES } from "./wire-reader.js";
 
 const bytes = (...values: number[]) => Uint8Array.from(values);
+const uint64 = (varint: Uint8Array) => PutResponse.decode(bytes(0x08, ...varint)).revision;
+const sint64 = (varint: Uint8Array) => IncrementResponse.decode(bytes(0x08, ...varint)).value;
 const malformed = expect.objectContaining({ name: "ProtoError", code: "PROTO_MALFORMED" });
 const outOfRange = expect.objectContaining({ name: "ProtoError", code: "PROTO_OUT_OF_RANGE" });
 
@@ -11,9 +20,9 @@ describe("numbers", () => {
   const max = [0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x0f];
 
   test("2^53 - 1 is read, 2^53 is refused rather than rounded", () => {
-    expect(new WireReader(bytes(...max)).uint64()).toBe(2 ** 53 - 1);
+    expect(uint64(bytes(...max))).toBe(2 ** 53 - 1);
     const above = bytes(0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x10);
-    expect(() => new WireReader(above).uint64()).toThrow(outOfRange);
+    expect(() => uint64(above)).toThrow(outOfRange);
   });
 
   test("±(2^53 - 1) are read as zigzag numbers, and nothing beyond", () => {
@@ -23,16 +32,16 @@ describe("numbers", () => {
       ).toBe(delta);
     }
     const beyond = bytes(0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0x1f);
-    expect(() => new WireReader(beyond).sint64()).toThrow(outOfRange);
+    expect(() => sint64(beyond)).toThrow(outOfRange);
   });
 
   test("padded varints count, up to ten bytes and 2^64 - 1", () => {
     const padded = [0x81, ...Array.from({ length: 8 }, () => 0x80), 0x00];
-    expect(new WireReader(bytes(...padded)).uint64()).toBe(1);
+    expect(uint64(bytes(...padded))).toBe(1);
     const eleven = [0x81, ...Array.from({ length: 9 }, () => 0x80), 0x00];
-    expect(() => new WireReader(bytes(...eleven)).uint64()).toThrow(malformed);
+    expect(() => uint64(bytes(...eleven))).toThrow(malformed);
     const over = [...Array.from({ length: 9 }, () => 0xff), 0x02];
-    expect(() => new WireReader(bytes(...over)).uint64()).toThrow(malformed);
+    expect(() => uint64(bytes(...over))).toThrow(malformed);
   });
 
   const zero = IncrementRequest.create();
@@ -68,6 +77,8 @@ describe("damage", () => {
     ["a length above 2^32 - 1", [0x0a, 0xff, 0xff, 0xff, 0xff, 0x1f]],
     ["text that is not UTF-8", [0x1a, 1, 0xff]],
     ["groups nested without end", Array.from({ length: 5000 }, () => 0x7b)],
+    ["an unknown number of eleven bytes", [0x78, ...Array<number>(10).fill(0x80), 0]],
+    ["a number above 2^64 - 1 in a group", [0x7b, 0x08, ...Array<number>(9).fill(0xff), 2, 0x7c]],
     ["the end of another group", [0x7b, 0x74]],
   ])("%s is refused", (_, damaged) => {
     expect(() => PutRequest.decode(bytes(...damaged))).toThrow(malformed);

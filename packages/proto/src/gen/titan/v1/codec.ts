@@ -22,19 +22,19 @@ function readAccessGrant($r: WireReader, $end: number): access.AccessGrant {
   let keyspace: access.AccessGrant["keyspace"] = "";
   let prefix: access.AccessGrant["prefix"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        permission = $r.string();
+        permission = $r.stringVerify();
         break;
       case 18:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 26:
         prefix = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -60,7 +60,7 @@ function writeAccessRole($w: WireWriter, $m: access.DeepPartial<access.AccessRol
   if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
   if ($m.grants != null) {
     checkCount($m.grants);
-    for (const $element of $m.grants) { const $start = $w.open(18); writeAccessGrant($w, $element); $w.close($start); }
+    for (const $element of $m.grants) { $w.open(18); writeAccessGrant($w, $element); $w.close(); }
   }
 }
 
@@ -68,16 +68,16 @@ function readAccessRole($r: WireReader, $end: number): access.AccessRole {
   let name: access.AccessRole["name"] = "";
   let grants: access.AccessRole["grants"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       case 18:
         append(grants, readAccessGrant($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -109,19 +109,19 @@ function readAccessToken($r: WireReader, $end: number): access.AccessToken {
   let createdAtMs: access.AccessToken["createdAtMs"] = 0;
   let expiresAtMs: access.AccessToken["expiresAtMs"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        id = $r.string();
+        id = $r.stringVerify();
         break;
       case 16:
-        createdAtMs = $r.uint64();
+        createdAtMs = $r.safeUint64();
         break;
       case 24:
-        expiresAtMs = $r.uint64();
+        expiresAtMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -155,7 +155,7 @@ function writeAccessUser($w: WireWriter, $m: access.DeepPartial<access.AccessUse
   }
   if ($m.tokens != null) {
     checkCount($m.tokens);
-    for (const $element of $m.tokens) { const $start = $w.open(34); writeAccessToken($w, $element); $w.close($start); }
+    for (const $element of $m.tokens) { $w.open(34); writeAccessToken($w, $element); $w.close(); }
   }
 }
 
@@ -165,22 +165,22 @@ function readAccessUser($r: WireReader, $end: number): access.AccessUser {
   let certificateNames: access.AccessUser["certificateNames"] = [];
   let tokens: access.AccessUser["tokens"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       case 18:
-        append(roles, $r.string());
+        append(roles, $r.stringVerify());
         break;
       case 26:
-        append(certificateNames, $r.string());
+        append(certificateNames, $r.stringVerify());
         break;
       case 34:
         append(tokens, readAccessToken($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -208,10 +208,10 @@ function writeWhoAmIRequest(_$w: WireWriter, _$m: access.DeepPartial<access.WhoA
 
 function readWhoAmIRequest($r: WireReader, $end: number): access.WhoAmIRequest {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -234,7 +234,7 @@ function writeWhoAmIResponse($w: WireWriter, $m: access.DeepPartial<access.WhoAm
   if ($m.user != null) { $w.string(10, $m.user); }
   if ($m.roles != null) {
     checkCount($m.roles);
-    for (const $element of $m.roles) { const $start = $w.open(18); writeAccessRole($w, $element); $w.close($start); }
+    for (const $element of $m.roles) { $w.open(18); writeAccessRole($w, $element); $w.close(); }
   }
   if ($m.isAdmin != null && !($m.isAdmin === false)) $w.bool(24, $m.isAdmin);
   if ($m.mode != null && !($m.mode === "")) $w.string(34, $m.mode);
@@ -246,10 +246,10 @@ function readWhoAmIResponse($r: WireReader, $end: number): access.WhoAmIResponse
   let isAdmin: access.WhoAmIResponse["isAdmin"] = false;
   let mode: access.WhoAmIResponse["mode"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        user = $r.string();
+        user = $r.stringVerify();
         break;
       case 18:
         append(roles, readAccessRole($r, $r.nestedEnd()));
@@ -258,10 +258,10 @@ function readWhoAmIResponse($r: WireReader, $end: number): access.WhoAmIResponse
         isAdmin = $r.bool();
         break;
       case 34:
-        mode = $r.string();
+        mode = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -289,10 +289,10 @@ function writeGetAccessRequest(_$w: WireWriter, _$m: access.DeepPartial<access.G
 
 function readGetAccessRequest($r: WireReader, $end: number): access.GetAccessRequest {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -315,11 +315,11 @@ function writeGetAccessResponse($w: WireWriter, $m: access.DeepPartial<access.Ge
   if ($m.mode != null && !($m.mode === "")) $w.string(10, $m.mode);
   if ($m.users != null) {
     checkCount($m.users);
-    for (const $element of $m.users) { const $start = $w.open(18); writeAccessUser($w, $element); $w.close($start); }
+    for (const $element of $m.users) { $w.open(18); writeAccessUser($w, $element); $w.close(); }
   }
   if ($m.roles != null) {
     checkCount($m.roles);
-    for (const $element of $m.roles) { const $start = $w.open(26); writeAccessRole($w, $element); $w.close($start); }
+    for (const $element of $m.roles) { $w.open(26); writeAccessRole($w, $element); $w.close(); }
   }
 }
 
@@ -328,10 +328,10 @@ function readGetAccessResponse($r: WireReader, $end: number): access.GetAccessRe
   let users: access.GetAccessResponse["users"] = [];
   let roles: access.GetAccessResponse["roles"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        mode = $r.string();
+        mode = $r.stringVerify();
         break;
       case 18:
         append(users, readAccessUser($r, $r.nestedEnd()));
@@ -340,7 +340,7 @@ function readGetAccessResponse($r: WireReader, $end: number): access.GetAccessRe
         append(roles, readAccessRole($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -373,19 +373,19 @@ function readSetAccessModeRequest($r: WireReader, $end: number): access.SetAcces
   let adminToken: access.SetAccessModeRequest["adminToken"] = "";
   let force: access.SetAccessModeRequest["force"] = false;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        mode = $r.string();
+        mode = $r.stringVerify();
         break;
       case 18:
-        adminToken = $r.string();
+        adminToken = $r.stringVerify();
         break;
       case 24:
         force = $r.bool();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -412,10 +412,10 @@ function writeSetAccessModeResponse(_$w: WireWriter, _$m: access.DeepPartial<acc
 
 function readSetAccessModeResponse($r: WireReader, $end: number): access.SetAccessModeResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -463,28 +463,28 @@ function readChangeUserRequest($r: WireReader, $end: number): access.ChangeUserR
   let addCertificateNames: access.ChangeUserRequest["addCertificateNames"] = [];
   let removeCertificateNames: access.ChangeUserRequest["removeCertificateNames"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       case 16:
         create = $r.bool();
         break;
       case 26:
-        append(addRoles, $r.string());
+        append(addRoles, $r.stringVerify());
         break;
       case 34:
-        append(removeRoles, $r.string());
+        append(removeRoles, $r.stringVerify());
         break;
       case 42:
-        append(addCertificateNames, $r.string());
+        append(addCertificateNames, $r.stringVerify());
         break;
       case 50:
-        append(removeCertificateNames, $r.string());
+        append(removeCertificateNames, $r.stringVerify());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -514,10 +514,10 @@ function writeChangeUserResponse(_$w: WireWriter, _$m: access.DeepPartial<access
 
 function readChangeUserResponse($r: WireReader, $end: number): access.ChangeUserResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -543,13 +543,13 @@ function writeDeleteUserRequest($w: WireWriter, $m: access.DeepPartial<access.De
 function readDeleteUserRequest($r: WireReader, $end: number): access.DeleteUserRequest {
   let name: access.DeleteUserRequest["name"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -574,10 +574,10 @@ function writeDeleteUserResponse(_$w: WireWriter, _$m: access.DeepPartial<access
 
 function readDeleteUserResponse($r: WireReader, $end: number): access.DeleteUserResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -600,11 +600,11 @@ function writeChangeRoleRequest($w: WireWriter, $m: access.DeepPartial<access.Ch
   if ($m.name != null && !($m.name === "")) $w.string(10, $m.name);
   if ($m.grant != null) {
     checkCount($m.grant);
-    for (const $element of $m.grant) { const $start = $w.open(18); writeAccessGrant($w, $element); $w.close($start); }
+    for (const $element of $m.grant) { $w.open(18); writeAccessGrant($w, $element); $w.close(); }
   }
   if ($m.revoke != null) {
     checkCount($m.revoke);
-    for (const $element of $m.revoke) { const $start = $w.open(26); writeAccessGrant($w, $element); $w.close($start); }
+    for (const $element of $m.revoke) { $w.open(26); writeAccessGrant($w, $element); $w.close(); }
   }
 }
 
@@ -613,10 +613,10 @@ function readChangeRoleRequest($r: WireReader, $end: number): access.ChangeRoleR
   let grant: access.ChangeRoleRequest["grant"] = [];
   let revoke: access.ChangeRoleRequest["revoke"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       case 18:
         append(grant, readAccessGrant($r, $r.nestedEnd()));
@@ -625,7 +625,7 @@ function readChangeRoleRequest($r: WireReader, $end: number): access.ChangeRoleR
         append(revoke, readAccessGrant($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -652,10 +652,10 @@ function writeChangeRoleResponse(_$w: WireWriter, _$m: access.DeepPartial<access
 
 function readChangeRoleResponse($r: WireReader, $end: number): access.ChangeRoleResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -681,13 +681,13 @@ function writeDeleteRoleRequest($w: WireWriter, $m: access.DeepPartial<access.De
 function readDeleteRoleRequest($r: WireReader, $end: number): access.DeleteRoleRequest {
   let name: access.DeleteRoleRequest["name"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -712,10 +712,10 @@ function writeDeleteRoleResponse(_$w: WireWriter, _$m: access.DeepPartial<access
 
 function readDeleteRoleResponse($r: WireReader, $end: number): access.DeleteRoleResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -745,19 +745,19 @@ function readAddTokenRequest($r: WireReader, $end: number): access.AddTokenReque
   let tokenHash: access.AddTokenRequest["tokenHash"] = EMPTY_BYTES;
   let ttlMs: access.AddTokenRequest["ttlMs"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        user = $r.string();
+        user = $r.stringVerify();
         break;
       case 18:
         tokenHash = $r.bytes();
         break;
       case 24:
-        ttlMs = $r.uint64();
+        ttlMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -788,16 +788,16 @@ function readAddTokenResponse($r: WireReader, $end: number): access.AddTokenResp
   let id: access.AddTokenResponse["id"] = "";
   let expiresAtMs: access.AddTokenResponse["expiresAtMs"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        id = $r.string();
+        id = $r.stringVerify();
         break;
       case 16:
-        expiresAtMs = $r.uint64();
+        expiresAtMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -825,13 +825,13 @@ function writeRevokeTokenRequest($w: WireWriter, $m: access.DeepPartial<access.R
 function readRevokeTokenRequest($r: WireReader, $end: number): access.RevokeTokenRequest {
   let id: access.RevokeTokenRequest["id"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        id = $r.string();
+        id = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -856,10 +856,10 @@ function writeRevokeTokenResponse(_$w: WireWriter, _$m: access.DeepPartial<acces
 
 function readRevokeTokenResponse($r: WireReader, $end: number): access.RevokeTokenResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -883,10 +883,10 @@ function writeExportAccessRequest(_$w: WireWriter, _$m: access.DeepPartial<acces
 
 function readExportAccessRequest($r: WireReader, $end: number): access.ExportAccessRequest {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -912,13 +912,13 @@ function writeExportAccessResponse($w: WireWriter, $m: access.DeepPartial<access
 function readExportAccessResponse($r: WireReader, $end: number): access.ExportAccessResponse {
   let rules: access.ExportAccessResponse["rules"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         rules = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -945,13 +945,13 @@ function writeImportAccessRequest($w: WireWriter, $m: access.DeepPartial<access.
 function readImportAccessRequest($r: WireReader, $end: number): access.ImportAccessRequest {
   let rules: access.ImportAccessRequest["rules"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         rules = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -981,13 +981,13 @@ function writeImportAccessResponse($w: WireWriter, $m: access.DeepPartial<access
 function readImportAccessResponse($r: WireReader, $end: number): access.ImportAccessResponse {
   let kept: access.ImportAccessResponse["kept"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        append(kept, $r.string());
+        append(kept, $r.stringVerify());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1016,16 +1016,16 @@ function readShardRevision($r: WireReader, $end: number): kv.ShardRevision {
   let shard: kv.ShardRevision["shard"] = 0;
   let revision: kv.ShardRevision["revision"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         shard = $r.uint32();
         break;
       case 16:
-        revision = $r.uint64();
+        revision = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1051,7 +1051,7 @@ function writeReadOptions($w: WireWriter, $m: kv.DeepPartial<kv.ReadOptions>): v
   if ($m.maxStalenessMs != null && !($m.maxStalenessMs === 0)) $w.uint64(16, $m.maxStalenessMs);
   if ($m.atLeast != null) {
     checkCount($m.atLeast);
-    for (const $element of $m.atLeast) { const $start = $w.open(26); writeShardRevision($w, $element); $w.close($start); }
+    for (const $element of $m.atLeast) { $w.open(26); writeShardRevision($w, $element); $w.close(); }
   }
 }
 
@@ -1060,19 +1060,19 @@ function readReadOptions($r: WireReader, $end: number): kv.ReadOptions {
   let maxStalenessMs: kv.ReadOptions["maxStalenessMs"] = 0;
   let atLeast: kv.ReadOptions["atLeast"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         consistency = $r.int32() as never;
         break;
       case 16:
-        maxStalenessMs = $r.uint64();
+        maxStalenessMs = $r.safeUint64();
         break;
       case 26:
         append(atLeast, readShardRevision($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1105,19 +1105,19 @@ function readWriteId($r: WireReader, $end: number): kv.WriteId {
   let sequence: kv.WriteId["sequence"] = 0;
   let acknowledgedBelow: kv.WriteId["acknowledgedBelow"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         sessionId = $r.bytes();
         break;
       case 16:
-        sequence = $r.uint64();
+        sequence = $r.safeUint64();
         break;
       case 24:
-        acknowledgedBelow = $r.uint64();
+        acknowledgedBelow = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1152,7 +1152,7 @@ function readKeyValue($r: WireReader, $end: number): kv.KeyValue {
   let revision: kv.KeyValue["revision"] = 0;
   let ttlMs: kv.KeyValue["ttlMs"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
@@ -1161,13 +1161,13 @@ function readKeyValue($r: WireReader, $end: number): kv.KeyValue {
         value = $r.bytes();
         break;
       case 24:
-        revision = $r.uint64();
+        revision = $r.safeUint64();
         break;
       case 32:
-        ttlMs = $r.uint64();
+        ttlMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1201,7 +1201,7 @@ function readKeyRange($r: WireReader, $end: number): kv.KeyRange {
   let start: kv.KeyRange["start"] = EMPTY_BYTES;
   let end: kv.KeyRange["end"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         prefix = $r.bytes();
@@ -1213,7 +1213,7 @@ function readKeyRange($r: WireReader, $end: number): kv.KeyRange {
         end = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1240,7 +1240,7 @@ function writePutRequest($w: WireWriter, $m: kv.DeepPartial<kv.PutRequest>): voi
   if ($m.value != null && !($m.value.length === 0)) $w.bytes(18, $m.value);
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(26, $m.keyspace);
   if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(32, $m.ttlMs);
-  if ($m.writeId != null) { const $start = $w.open(42); writeWriteId($w, $m.writeId); $w.close($start); }
+  if ($m.writeId != null) { $w.open(42); writeWriteId($w, $m.writeId); $w.close(); }
 }
 
 function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
@@ -1250,7 +1250,7 @@ function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
   let ttlMs: kv.PutRequest["ttlMs"] = 0;
   let writeId: kv.PutRequest["writeId"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
@@ -1259,16 +1259,16 @@ function readPutRequest($r: WireReader, $end: number): kv.PutRequest {
         value = $r.bytes();
         break;
       case 26:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 32:
-        ttlMs = $r.uint64();
+        ttlMs = $r.safeUint64();
         break;
       case 42:
         writeId = readWriteId($r, $r.nestedEnd());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1301,16 +1301,16 @@ function readPutResponse($r: WireReader, $end: number): kv.PutResponse {
   let revision: kv.PutResponse["revision"] = 0;
   let shard: kv.PutResponse["shard"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
-        revision = $r.uint64();
+        revision = $r.safeUint64();
         break;
       case 16:
         shard = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1334,7 +1334,7 @@ export const PutResponse = /* @__PURE__ */ messageType<kv.PutResponse, kv.DeepPa
 function writeGetRequest($w: WireWriter, $m: kv.DeepPartial<kv.GetRequest>): void {
   if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
-  if ($m.read != null) { const $start = $w.open(26); writeReadOptions($w, $m.read); $w.close($start); }
+  if ($m.read != null) { $w.open(26); writeReadOptions($w, $m.read); $w.close(); }
 }
 
 function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
@@ -1342,19 +1342,19 @@ function readGetRequest($r: WireReader, $end: number): kv.GetRequest {
   let keyspace: kv.GetRequest["keyspace"] = "";
   let read: kv.GetRequest["read"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
         break;
       case 18:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 26:
         read = readReadOptions($r, $r.nestedEnd());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1393,7 +1393,7 @@ function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
   let shard: kv.GetResponse["shard"] = 0;
   let shardRevision: kv.GetResponse["shardRevision"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         found = $r.bool();
@@ -1402,19 +1402,19 @@ function readGetResponse($r: WireReader, $end: number): kv.GetResponse {
         value = $r.bytes();
         break;
       case 24:
-        revision = $r.uint64();
+        revision = $r.safeUint64();
         break;
       case 32:
-        ttlMs = $r.uint64();
+        ttlMs = $r.safeUint64();
         break;
       case 40:
         shard = $r.uint32();
         break;
       case 48:
-        shardRevision = $r.uint64();
+        shardRevision = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1442,7 +1442,7 @@ export const GetResponse = /* @__PURE__ */ messageType<kv.GetResponse, kv.DeepPa
 function writeDeleteRequest($w: WireWriter, $m: kv.DeepPartial<kv.DeleteRequest>): void {
   if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
-  if ($m.writeId != null) { const $start = $w.open(26); writeWriteId($w, $m.writeId); $w.close($start); }
+  if ($m.writeId != null) { $w.open(26); writeWriteId($w, $m.writeId); $w.close(); }
 }
 
 function readDeleteRequest($r: WireReader, $end: number): kv.DeleteRequest {
@@ -1450,19 +1450,19 @@ function readDeleteRequest($r: WireReader, $end: number): kv.DeleteRequest {
   let keyspace: kv.DeleteRequest["keyspace"] = "";
   let writeId: kv.DeleteRequest["writeId"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
         break;
       case 18:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 26:
         writeId = readWriteId($r, $r.nestedEnd());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1495,19 +1495,19 @@ function readDeleteResponse($r: WireReader, $end: number): kv.DeleteResponse {
   let revision: kv.DeleteResponse["revision"] = 0;
   let shard: kv.DeleteResponse["shard"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         existed = $r.bool();
         break;
       case 16:
-        revision = $r.uint64();
+        revision = $r.safeUint64();
         break;
       case 24:
         shard = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1540,7 +1540,7 @@ function readPutOperation($r: WireReader, $end: number): kv.PutOperation {
   let value: kv.PutOperation["value"] = EMPTY_BYTES;
   let ttlMs: kv.PutOperation["ttlMs"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
@@ -1549,10 +1549,10 @@ function readPutOperation($r: WireReader, $end: number): kv.PutOperation {
         value = $r.bytes();
         break;
       case 24:
-        ttlMs = $r.uint64();
+        ttlMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1581,13 +1581,13 @@ function writeDeleteOperation($w: WireWriter, $m: kv.DeepPartial<kv.DeleteOperat
 function readDeleteOperation($r: WireReader, $end: number): kv.DeleteOperation {
   let key: kv.DeleteOperation["key"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1614,13 +1614,13 @@ function writeGetOperation($w: WireWriter, $m: kv.DeepPartial<kv.GetOperation>):
 function readGetOperation($r: WireReader, $end: number): kv.GetOperation {
   let key: kv.GetOperation["key"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1643,10 +1643,10 @@ export const GetOperation = /* @__PURE__ */ messageType<kv.GetOperation, kv.Deep
 function writeWriteOperation($w: WireWriter, $m: kv.DeepPartial<kv.WriteOperation>): void {
   switch ($m.operation?.$case) {
     case "put":
-      if ($m.operation.value != null) { const $start = $w.open(10); writePutOperation($w, $m.operation.value); $w.close($start); }
+      if ($m.operation.value != null) { $w.open(10); writePutOperation($w, $m.operation.value); $w.close(); }
       break;
     case "delete":
-      if ($m.operation.value != null) { const $start = $w.open(18); writeDeleteOperation($w, $m.operation.value); $w.close($start); }
+      if ($m.operation.value != null) { $w.open(18); writeDeleteOperation($w, $m.operation.value); $w.close(); }
       break;
   }
 }
@@ -1654,7 +1654,7 @@ function writeWriteOperation($w: WireWriter, $m: kv.DeepPartial<kv.WriteOperatio
 function readWriteOperation($r: WireReader, $end: number): kv.WriteOperation {
   let operation: kv.WriteOperation["operation"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         operation = { $case: "put", value: readPutOperation($r, $r.nestedEnd()) };
@@ -1663,7 +1663,7 @@ function readWriteOperation($r: WireReader, $end: number): kv.WriteOperation {
         operation = { $case: "delete", value: readDeleteOperation($r, $r.nestedEnd()) };
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1695,10 +1695,10 @@ export const WriteOperation = /* @__PURE__ */ messageType<kv.WriteOperation, kv.
 function writeBatchRequest($w: WireWriter, $m: kv.DeepPartial<kv.BatchRequest>): void {
   if ($m.operations != null) {
     checkCount($m.operations);
-    for (const $element of $m.operations) { const $start = $w.open(10); writeWriteOperation($w, $element); $w.close($start); }
+    for (const $element of $m.operations) { $w.open(10); writeWriteOperation($w, $element); $w.close(); }
   }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
-  if ($m.writeId != null) { const $start = $w.open(26); writeWriteId($w, $m.writeId); $w.close($start); }
+  if ($m.writeId != null) { $w.open(26); writeWriteId($w, $m.writeId); $w.close(); }
   if ($m.allowNonAtomic != null && !($m.allowNonAtomic === false)) $w.bool(32, $m.allowNonAtomic);
 }
 
@@ -1708,13 +1708,13 @@ function readBatchRequest($r: WireReader, $end: number): kv.BatchRequest {
   let writeId: kv.BatchRequest["writeId"] = undefined;
   let allowNonAtomic: kv.BatchRequest["allowNonAtomic"] = false;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(operations, readWriteOperation($r, $r.nestedEnd()));
         break;
       case 18:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 26:
         writeId = readWriteId($r, $r.nestedEnd());
@@ -1723,7 +1723,7 @@ function readBatchRequest($r: WireReader, $end: number): kv.BatchRequest {
         allowNonAtomic = $r.bool();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1749,20 +1749,20 @@ export const BatchRequest = /* @__PURE__ */ messageType<kv.BatchRequest, kv.Deep
 function writeBatchResponse($w: WireWriter, $m: kv.DeepPartial<kv.BatchResponse>): void {
   if ($m.revisions != null) {
     checkCount($m.revisions);
-    for (const $element of $m.revisions) { const $start = $w.open(10); writeShardRevision($w, $element); $w.close($start); }
+    for (const $element of $m.revisions) { $w.open(10); writeShardRevision($w, $element); $w.close(); }
   }
 }
 
 function readBatchResponse($r: WireReader, $end: number): kv.BatchResponse {
   let revisions: kv.BatchResponse["revisions"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(revisions, readShardRevision($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1805,7 +1805,7 @@ function writeCompareAndSetRequest($w: WireWriter, $m: kv.DeepPartial<kv.Compare
   }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(58, $m.keyspace);
   if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(64, $m.ttlMs);
-  if ($m.writeId != null) { const $start = $w.open(74); writeWriteId($w, $m.writeId); $w.close($start); }
+  if ($m.writeId != null) { $w.open(74); writeWriteId($w, $m.writeId); $w.close(); }
   if ($m.keepTtl != null) { $w.bool(80, $m.keepTtl); }
 }
 
@@ -1818,7 +1818,7 @@ function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSe
   let writeId: kv.CompareAndSetRequest["writeId"] = undefined;
   let keepTtl: kv.CompareAndSetRequest["keepTtl"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
@@ -1827,7 +1827,7 @@ function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSe
         expected = { $case: "value", value: $r.bytes() };
         break;
       case 24:
-        expected = { $case: "revision", value: $r.uint64() };
+        expected = { $case: "revision", value: $r.safeUint64() };
         break;
       case 32:
         expected = { $case: "absent", value: $r.bool() };
@@ -1839,10 +1839,10 @@ function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSe
         update = { $case: "remove", value: $r.bool() };
         break;
       case 58:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 64:
-        ttlMs = $r.uint64();
+        ttlMs = $r.safeUint64();
         break;
       case 74:
         writeId = readWriteId($r, $r.nestedEnd());
@@ -1851,7 +1851,7 @@ function readCompareAndSetRequest($r: WireReader, $end: number): kv.CompareAndSe
         keepTtl = $r.bool();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1900,7 +1900,7 @@ export const CompareAndSetRequest = /* @__PURE__ */ messageType<kv.CompareAndSet
 function writeCompareAndSetResponse($w: WireWriter, $m: kv.DeepPartial<kv.CompareAndSetResponse>): void {
   if ($m.applied != null && !($m.applied === false)) $w.bool(8, $m.applied);
   if ($m.revision != null && !($m.revision === 0)) $w.uint64(16, $m.revision);
-  if ($m.current != null) { const $start = $w.open(26); writeKeyValue($w, $m.current); $w.close($start); }
+  if ($m.current != null) { $w.open(26); writeKeyValue($w, $m.current); $w.close(); }
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(32, $m.shard);
 }
 
@@ -1910,13 +1910,13 @@ function readCompareAndSetResponse($r: WireReader, $end: number): kv.CompareAndS
   let current: kv.CompareAndSetResponse["current"] = undefined;
   let shard: kv.CompareAndSetResponse["shard"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         applied = $r.bool();
         break;
       case 16:
-        revision = $r.uint64();
+        revision = $r.safeUint64();
         break;
       case 26:
         current = readKeyValue($r, $r.nestedEnd());
@@ -1925,7 +1925,7 @@ function readCompareAndSetResponse($r: WireReader, $end: number): kv.CompareAndS
         shard = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -1953,7 +1953,7 @@ function writeIncrementRequest($w: WireWriter, $m: kv.DeepPartial<kv.IncrementRe
   if ($m.delta != null && !($m.delta === 0)) $w.sint64(16, $m.delta);
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(26, $m.keyspace);
   if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(32, $m.ttlMs);
-  if ($m.writeId != null) { const $start = $w.open(42); writeWriteId($w, $m.writeId); $w.close($start); }
+  if ($m.writeId != null) { $w.open(42); writeWriteId($w, $m.writeId); $w.close(); }
   if ($m.keepTtl != null) { $w.bool(48, $m.keepTtl); }
 }
 
@@ -1965,19 +1965,19 @@ function readIncrementRequest($r: WireReader, $end: number): kv.IncrementRequest
   let writeId: kv.IncrementRequest["writeId"] = undefined;
   let keepTtl: kv.IncrementRequest["keepTtl"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
         break;
       case 16:
-        delta = $r.sint64();
+        delta = $r.safeSint64();
         break;
       case 26:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 32:
-        ttlMs = $r.uint64();
+        ttlMs = $r.safeUint64();
         break;
       case 42:
         writeId = readWriteId($r, $r.nestedEnd());
@@ -1986,7 +1986,7 @@ function readIncrementRequest($r: WireReader, $end: number): kv.IncrementRequest
         keepTtl = $r.bool();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2022,19 +2022,19 @@ function readIncrementResponse($r: WireReader, $end: number): kv.IncrementRespon
   let revision: kv.IncrementResponse["revision"] = 0;
   let shard: kv.IncrementResponse["shard"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
-        value = $r.sint64();
+        value = $r.safeSint64();
         break;
       case 16:
-        revision = $r.uint64();
+        revision = $r.safeUint64();
         break;
       case 24:
         shard = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2077,7 +2077,7 @@ function readCompare($r: WireReader, $end: number): kv.Compare {
   let operator: kv.Compare["operator"] = 0;
   let target: kv.Compare["target"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
@@ -2089,13 +2089,13 @@ function readCompare($r: WireReader, $end: number): kv.Compare {
         target = { $case: "value", value: $r.bytes() };
         break;
       case 32:
-        target = { $case: "revision", value: $r.uint64() };
+        target = { $case: "revision", value: $r.safeUint64() };
         break;
       case 40:
         target = { $case: "exists", value: $r.bool() };
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2131,13 +2131,13 @@ export const Compare = /* @__PURE__ */ messageType<kv.Compare, kv.DeepPartial<kv
 function writeTxnOperation($w: WireWriter, $m: kv.DeepPartial<kv.TxnOperation>): void {
   switch ($m.operation?.$case) {
     case "put":
-      if ($m.operation.value != null) { const $start = $w.open(10); writePutOperation($w, $m.operation.value); $w.close($start); }
+      if ($m.operation.value != null) { $w.open(10); writePutOperation($w, $m.operation.value); $w.close(); }
       break;
     case "delete":
-      if ($m.operation.value != null) { const $start = $w.open(18); writeDeleteOperation($w, $m.operation.value); $w.close($start); }
+      if ($m.operation.value != null) { $w.open(18); writeDeleteOperation($w, $m.operation.value); $w.close(); }
       break;
     case "get":
-      if ($m.operation.value != null) { const $start = $w.open(26); writeGetOperation($w, $m.operation.value); $w.close($start); }
+      if ($m.operation.value != null) { $w.open(26); writeGetOperation($w, $m.operation.value); $w.close(); }
       break;
   }
 }
@@ -2145,7 +2145,7 @@ function writeTxnOperation($w: WireWriter, $m: kv.DeepPartial<kv.TxnOperation>):
 function readTxnOperation($r: WireReader, $end: number): kv.TxnOperation {
   let operation: kv.TxnOperation["operation"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         operation = { $case: "put", value: readPutOperation($r, $r.nestedEnd()) };
@@ -2157,7 +2157,7 @@ function readTxnOperation($r: WireReader, $end: number): kv.TxnOperation {
         operation = { $case: "get", value: readGetOperation($r, $r.nestedEnd()) };
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2191,13 +2191,13 @@ export const TxnOperation = /* @__PURE__ */ messageType<kv.TxnOperation, kv.Deep
 function writeTxnResult($w: WireWriter, $m: kv.DeepPartial<kv.TxnResult>): void {
   switch ($m.result?.$case) {
     case "put":
-      if ($m.result.value != null) { const $start = $w.open(10); writePutResponse($w, $m.result.value); $w.close($start); }
+      if ($m.result.value != null) { $w.open(10); writePutResponse($w, $m.result.value); $w.close(); }
       break;
     case "delete":
-      if ($m.result.value != null) { const $start = $w.open(18); writeDeleteResponse($w, $m.result.value); $w.close($start); }
+      if ($m.result.value != null) { $w.open(18); writeDeleteResponse($w, $m.result.value); $w.close(); }
       break;
     case "get":
-      if ($m.result.value != null) { const $start = $w.open(26); writeGetResponse($w, $m.result.value); $w.close($start); }
+      if ($m.result.value != null) { $w.open(26); writeGetResponse($w, $m.result.value); $w.close(); }
       break;
   }
 }
@@ -2205,7 +2205,7 @@ function writeTxnResult($w: WireWriter, $m: kv.DeepPartial<kv.TxnResult>): void 
 function readTxnResult($r: WireReader, $end: number): kv.TxnResult {
   let result: kv.TxnResult["result"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         result = { $case: "put", value: readPutResponse($r, $r.nestedEnd()) };
@@ -2217,7 +2217,7 @@ function readTxnResult($r: WireReader, $end: number): kv.TxnResult {
         result = { $case: "get", value: readGetResponse($r, $r.nestedEnd()) };
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2251,18 +2251,18 @@ export const TxnResult = /* @__PURE__ */ messageType<kv.TxnResult, kv.DeepPartia
 function writeTxnRequest($w: WireWriter, $m: kv.DeepPartial<kv.TxnRequest>): void {
   if ($m.compares != null) {
     checkCount($m.compares);
-    for (const $element of $m.compares) { const $start = $w.open(10); writeCompare($w, $element); $w.close($start); }
+    for (const $element of $m.compares) { $w.open(10); writeCompare($w, $element); $w.close(); }
   }
   if ($m.then != null) {
     checkCount($m.then);
-    for (const $element of $m.then) { const $start = $w.open(18); writeTxnOperation($w, $element); $w.close($start); }
+    for (const $element of $m.then) { $w.open(18); writeTxnOperation($w, $element); $w.close(); }
   }
   if ($m.otherwise != null) {
     checkCount($m.otherwise);
-    for (const $element of $m.otherwise) { const $start = $w.open(26); writeTxnOperation($w, $element); $w.close($start); }
+    for (const $element of $m.otherwise) { $w.open(26); writeTxnOperation($w, $element); $w.close(); }
   }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(34, $m.keyspace);
-  if ($m.writeId != null) { const $start = $w.open(42); writeWriteId($w, $m.writeId); $w.close($start); }
+  if ($m.writeId != null) { $w.open(42); writeWriteId($w, $m.writeId); $w.close(); }
 }
 
 function readTxnRequest($r: WireReader, $end: number): kv.TxnRequest {
@@ -2272,7 +2272,7 @@ function readTxnRequest($r: WireReader, $end: number): kv.TxnRequest {
   let keyspace: kv.TxnRequest["keyspace"] = "";
   let writeId: kv.TxnRequest["writeId"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(compares, readCompare($r, $r.nestedEnd()));
@@ -2284,13 +2284,13 @@ function readTxnRequest($r: WireReader, $end: number): kv.TxnRequest {
         append(otherwise, readTxnOperation($r, $r.nestedEnd()));
         break;
       case 34:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 42:
         writeId = readWriteId($r, $r.nestedEnd());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2318,7 +2318,7 @@ function writeTxnResponse($w: WireWriter, $m: kv.DeepPartial<kv.TxnResponse>): v
   if ($m.succeeded != null && !($m.succeeded === false)) $w.bool(8, $m.succeeded);
   if ($m.results != null) {
     checkCount($m.results);
-    for (const $element of $m.results) { const $start = $w.open(18); writeTxnResult($w, $element); $w.close($start); }
+    for (const $element of $m.results) { $w.open(18); writeTxnResult($w, $element); $w.close(); }
   }
   if ($m.revision != null && !($m.revision === 0)) $w.uint64(24, $m.revision);
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(32, $m.shard);
@@ -2330,7 +2330,7 @@ function readTxnResponse($r: WireReader, $end: number): kv.TxnResponse {
   let revision: kv.TxnResponse["revision"] = 0;
   let shard: kv.TxnResponse["shard"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         succeeded = $r.bool();
@@ -2339,13 +2339,13 @@ function readTxnResponse($r: WireReader, $end: number): kv.TxnResponse {
         append(results, readTxnResult($r, $r.nestedEnd()));
         break;
       case 24:
-        revision = $r.uint64();
+        revision = $r.safeUint64();
         break;
       case 32:
         shard = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2369,14 +2369,14 @@ export const TxnResponse = /* @__PURE__ */ messageType<kv.TxnResponse, kv.DeepPa
 );
 
 function writeScanRequest($w: WireWriter, $m: kv.DeepPartial<kv.ScanRequest>): void {
-  if ($m.range != null) { const $start = $w.open(10); writeKeyRange($w, $m.range); $w.close($start); }
+  if ($m.range != null) { $w.open(10); writeKeyRange($w, $m.range); $w.close(); }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.reverse != null && !($m.reverse === false)) $w.bool(24, $m.reverse);
   if ($m.limit != null && !($m.limit === 0)) $w.uint64(32, $m.limit);
   if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(40, $m.keysOnly);
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(50, $m.cursor);
   if ($m.pageSize != null && !($m.pageSize === 0)) $w.uint32(56, $m.pageSize);
-  if ($m.read != null) { const $start = $w.open(66); writeReadOptions($w, $m.read); $w.close($start); }
+  if ($m.read != null) { $w.open(66); writeReadOptions($w, $m.read); $w.close(); }
 }
 
 function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
@@ -2389,19 +2389,19 @@ function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
   let pageSize: kv.ScanRequest["pageSize"] = 0;
   let read: kv.ScanRequest["read"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         range = readKeyRange($r, $r.nestedEnd());
         break;
       case 18:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 24:
         reverse = $r.bool();
         break;
       case 32:
-        limit = $r.uint64();
+        limit = $r.safeUint64();
         break;
       case 40:
         keysOnly = $r.bool();
@@ -2416,7 +2416,7 @@ function readScanRequest($r: WireReader, $end: number): kv.ScanRequest {
         read = readReadOptions($r, $r.nestedEnd());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2446,7 +2446,7 @@ export const ScanRequest = /* @__PURE__ */ messageType<kv.ScanRequest, kv.DeepPa
 function writeScanResponse($w: WireWriter, $m: kv.DeepPartial<kv.ScanResponse>): void {
   if ($m.entries != null) {
     checkCount($m.entries);
-    for (const $element of $m.entries) { const $start = $w.open(10); writeKeyValue($w, $element); $w.close($start); }
+    for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
   }
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(18, $m.cursor);
 }
@@ -2455,7 +2455,7 @@ function readScanResponse($r: WireReader, $end: number): kv.ScanResponse {
   let entries: kv.ScanResponse["entries"] = [];
   let cursor: kv.ScanResponse["cursor"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(entries, readKeyValue($r, $r.nestedEnd()));
@@ -2464,7 +2464,7 @@ function readScanResponse($r: WireReader, $end: number): kv.ScanResponse {
         cursor = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2486,11 +2486,11 @@ export const ScanResponse = /* @__PURE__ */ messageType<kv.ScanResponse, kv.Deep
 );
 
 function writeWatchRequest($w: WireWriter, $m: kv.DeepPartial<kv.WatchRequest>): void {
-  if ($m.range != null) { const $start = $w.open(10); writeKeyRange($w, $m.range); $w.close($start); }
+  if ($m.range != null) { $w.open(10); writeKeyRange($w, $m.range); $w.close(); }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.from != null) {
     checkCount($m.from);
-    for (const $element of $m.from) { const $start = $w.open(26); writeShardRevision($w, $element); $w.close($start); }
+    for (const $element of $m.from) { $w.open(26); writeShardRevision($w, $element); $w.close(); }
   }
   if ($m.progressIntervalMs != null && !($m.progressIntervalMs === 0)) $w.uint64(32, $m.progressIntervalMs);
   if ($m.keysOnly != null && !($m.keysOnly === false)) $w.bool(40, $m.keysOnly);
@@ -2505,19 +2505,19 @@ function readWatchRequest($r: WireReader, $end: number): kv.WatchRequest {
   let keysOnly: kv.WatchRequest["keysOnly"] = false;
   let keyspaceNumber: kv.WatchRequest["keyspaceNumber"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         range = readKeyRange($r, $r.nestedEnd());
         break;
       case 18:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 26:
         append(from, readShardRevision($r, $r.nestedEnd()));
         break;
       case 32:
-        progressIntervalMs = $r.uint64();
+        progressIntervalMs = $r.safeUint64();
         break;
       case 40:
         keysOnly = $r.bool();
@@ -2526,7 +2526,7 @@ function readWatchRequest($r: WireReader, $end: number): kv.WatchRequest {
         keyspaceNumber = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2553,7 +2553,7 @@ export const WatchRequest = /* @__PURE__ */ messageType<kv.WatchRequest, kv.Deep
 
 function writeChange($w: WireWriter, $m: kv.DeepPartial<kv.Change>): void {
   if ($m.kind != null && !($m.kind === 0)) $w.int32(8, $m.kind);
-  if ($m.entry != null) { const $start = $w.open(18); writeKeyValue($w, $m.entry); $w.close($start); }
+  if ($m.entry != null) { $w.open(18); writeKeyValue($w, $m.entry); $w.close(); }
   if ($m.shard != null && !($m.shard === 0)) $w.uint32(24, $m.shard);
 }
 
@@ -2562,7 +2562,7 @@ function readChange($r: WireReader, $end: number): kv.Change {
   let entry: kv.Change["entry"] = undefined;
   let shard: kv.Change["shard"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         kind = $r.int32() as never;
@@ -2574,7 +2574,7 @@ function readChange($r: WireReader, $end: number): kv.Change {
         shard = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2599,20 +2599,20 @@ export const Change = /* @__PURE__ */ messageType<kv.Change, kv.DeepPartial<kv.C
 function writeCompacted($w: WireWriter, $m: kv.DeepPartial<kv.Compacted>): void {
   if ($m.oldest != null) {
     checkCount($m.oldest);
-    for (const $element of $m.oldest) { const $start = $w.open(10); writeShardRevision($w, $element); $w.close($start); }
+    for (const $element of $m.oldest) { $w.open(10); writeShardRevision($w, $element); $w.close(); }
   }
 }
 
 function readCompacted($r: WireReader, $end: number): kv.Compacted {
   let oldest: kv.Compacted["oldest"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(oldest, readShardRevision($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2635,13 +2635,13 @@ export const Compacted = /* @__PURE__ */ messageType<kv.Compacted, kv.DeepPartia
 function writeWatchResponse($w: WireWriter, $m: kv.DeepPartial<kv.WatchResponse>): void {
   if ($m.changes != null) {
     checkCount($m.changes);
-    for (const $element of $m.changes) { const $start = $w.open(10); writeChange($w, $element); $w.close($start); }
+    for (const $element of $m.changes) { $w.open(10); writeChange($w, $element); $w.close(); }
   }
   if ($m.progress != null) {
     checkCount($m.progress);
-    for (const $element of $m.progress) { const $start = $w.open(18); writeShardRevision($w, $element); $w.close($start); }
+    for (const $element of $m.progress) { $w.open(18); writeShardRevision($w, $element); $w.close(); }
   }
-  if ($m.compacted != null) { const $start = $w.open(26); writeCompacted($w, $m.compacted); $w.close($start); }
+  if ($m.compacted != null) { $w.open(26); writeCompacted($w, $m.compacted); $w.close(); }
   if ($m.keyspaceNumber != null) { $w.uint32(32, $m.keyspaceNumber); }
   if ($m.clusterId != null) { $w.string(42, $m.clusterId); }
 }
@@ -2653,7 +2653,7 @@ function readWatchResponse($r: WireReader, $end: number): kv.WatchResponse {
   let keyspaceNumber: kv.WatchResponse["keyspaceNumber"] = undefined;
   let clusterId: kv.WatchResponse["clusterId"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(changes, readChange($r, $r.nestedEnd()));
@@ -2668,10 +2668,10 @@ function readWatchResponse($r: WireReader, $end: number): kv.WatchResponse {
         keyspaceNumber = $r.uint32();
         break;
       case 42:
-        clusterId = $r.string();
+        clusterId = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2702,13 +2702,13 @@ function writeOpenSessionRequest($w: WireWriter, $m: kv.DeepPartial<kv.OpenSessi
 function readOpenSessionRequest($r: WireReader, $end: number): kv.OpenSessionRequest {
   let idleTimeoutMs: kv.OpenSessionRequest["idleTimeoutMs"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
-        idleTimeoutMs = $r.uint64();
+        idleTimeoutMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2737,16 +2737,16 @@ function readOpenSessionResponse($r: WireReader, $end: number): kv.OpenSessionRe
   let sessionId: kv.OpenSessionResponse["sessionId"] = EMPTY_BYTES;
   let idleTimeoutMs: kv.OpenSessionResponse["idleTimeoutMs"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         sessionId = $r.bytes();
         break;
       case 16:
-        idleTimeoutMs = $r.uint64();
+        idleTimeoutMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2774,13 +2774,13 @@ function writeCloseSessionRequest($w: WireWriter, $m: kv.DeepPartial<kv.CloseSes
 function readCloseSessionRequest($r: WireReader, $end: number): kv.CloseSessionRequest {
   let sessionId: kv.CloseSessionRequest["sessionId"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         sessionId = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2805,10 +2805,10 @@ function writeCloseSessionResponse(_$w: WireWriter, _$m: kv.DeepPartial<kv.Close
 
 function readCloseSessionResponse($r: WireReader, $end: number): kv.CloseSessionResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2831,7 +2831,7 @@ function writeExpireRequest($w: WireWriter, $m: kv.DeepPartial<kv.ExpireRequest>
   if ($m.key != null && !($m.key.length === 0)) $w.bytes(10, $m.key);
   if ($m.ttlMs != null && !($m.ttlMs === 0)) $w.uint64(16, $m.ttlMs);
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(26, $m.keyspace);
-  if ($m.writeId != null) { const $start = $w.open(34); writeWriteId($w, $m.writeId); $w.close($start); }
+  if ($m.writeId != null) { $w.open(34); writeWriteId($w, $m.writeId); $w.close(); }
 }
 
 function readExpireRequest($r: WireReader, $end: number): kv.ExpireRequest {
@@ -2840,22 +2840,22 @@ function readExpireRequest($r: WireReader, $end: number): kv.ExpireRequest {
   let keyspace: kv.ExpireRequest["keyspace"] = "";
   let writeId: kv.ExpireRequest["writeId"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         key = $r.bytes();
         break;
       case 16:
-        ttlMs = $r.uint64();
+        ttlMs = $r.safeUint64();
         break;
       case 26:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 34:
         writeId = readWriteId($r, $r.nestedEnd());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2889,19 +2889,19 @@ function readExpireResponse($r: WireReader, $end: number): kv.ExpireResponse {
   let revision: kv.ExpireResponse["revision"] = 0;
   let shard: kv.ExpireResponse["shard"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         existed = $r.bool();
         break;
       case 16:
-        revision = $r.uint64();
+        revision = $r.safeUint64();
         break;
       case 24:
         shard = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2924,12 +2924,12 @@ export const ExpireResponse = /* @__PURE__ */ messageType<kv.ExpireResponse, kv.
 );
 
 function writeTakeRequest($w: WireWriter, $m: kv.DeepPartial<kv.TakeRequest>): void {
-  if ($m.range != null) { const $start = $w.open(10); writeKeyRange($w, $m.range); $w.close($start); }
+  if ($m.range != null) { $w.open(10); writeKeyRange($w, $m.range); $w.close(); }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.reverse != null && !($m.reverse === false)) $w.bool(24, $m.reverse);
   if ($m.limit != null && !($m.limit === 0)) $w.uint32(32, $m.limit);
   if ($m.holdMs != null && !($m.holdMs === 0)) $w.uint64(40, $m.holdMs);
-  if ($m.writeId != null) { const $start = $w.open(50); writeWriteId($w, $m.writeId); $w.close($start); }
+  if ($m.writeId != null) { $w.open(50); writeWriteId($w, $m.writeId); $w.close(); }
 }
 
 function readTakeRequest($r: WireReader, $end: number): kv.TakeRequest {
@@ -2940,13 +2940,13 @@ function readTakeRequest($r: WireReader, $end: number): kv.TakeRequest {
   let holdMs: kv.TakeRequest["holdMs"] = 0;
   let writeId: kv.TakeRequest["writeId"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         range = readKeyRange($r, $r.nestedEnd());
         break;
       case 18:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 24:
         reverse = $r.bool();
@@ -2955,13 +2955,13 @@ function readTakeRequest($r: WireReader, $end: number): kv.TakeRequest {
         limit = $r.uint32();
         break;
       case 40:
-        holdMs = $r.uint64();
+        holdMs = $r.safeUint64();
         break;
       case 50:
         writeId = readWriteId($r, $r.nestedEnd());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -2989,20 +2989,20 @@ export const TakeRequest = /* @__PURE__ */ messageType<kv.TakeRequest, kv.DeepPa
 function writeTakeResponse($w: WireWriter, $m: kv.DeepPartial<kv.TakeResponse>): void {
   if ($m.entries != null) {
     checkCount($m.entries);
-    for (const $element of $m.entries) { const $start = $w.open(10); writeKeyValue($w, $element); $w.close($start); }
+    for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
   }
 }
 
 function readTakeResponse($r: WireReader, $end: number): kv.TakeResponse {
   let entries: kv.TakeResponse["entries"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(entries, readKeyValue($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3023,7 +3023,7 @@ export const TakeResponse = /* @__PURE__ */ messageType<kv.TakeResponse, kv.Deep
 );
 
 function writeDeleteRangeRequest($w: WireWriter, $m: kv.DeepPartial<kv.DeleteRangeRequest>): void {
-  if ($m.range != null) { const $start = $w.open(10); writeKeyRange($w, $m.range); $w.close($start); }
+  if ($m.range != null) { $w.open(10); writeKeyRange($w, $m.range); $w.close(); }
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(18, $m.keyspace);
   if ($m.cursor != null && !($m.cursor.length === 0)) $w.bytes(26, $m.cursor);
 }
@@ -3033,19 +3033,19 @@ function readDeleteRangeRequest($r: WireReader, $end: number): kv.DeleteRangeReq
   let keyspace: kv.DeleteRangeRequest["keyspace"] = "";
   let cursor: kv.DeleteRangeRequest["cursor"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         range = readKeyRange($r, $r.nestedEnd());
         break;
       case 18:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 26:
         cursor = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3076,16 +3076,16 @@ function readDeleteRangeResponse($r: WireReader, $end: number): kv.DeleteRangeRe
   let deleted: kv.DeleteRangeResponse["deleted"] = 0;
   let cursor: kv.DeleteRangeResponse["cursor"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
-        deleted = $r.uint64();
+        deleted = $r.safeUint64();
         break;
       case 18:
         cursor = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3121,7 +3121,7 @@ function readShardPin($r: WireReader, $end: number): backup.ShardPin {
   let pinnedAtMs: backup.ShardPin["pinnedAtMs"] = 0;
   let keys: backup.ShardPin["keys"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         shard = $r.uint32();
@@ -3130,16 +3130,16 @@ function readShardPin($r: WireReader, $end: number): backup.ShardPin {
         node = $r.uint32();
         break;
       case 24:
-        revision = $r.uint64();
+        revision = $r.safeUint64();
         break;
       case 32:
-        pinnedAtMs = $r.uint64();
+        pinnedAtMs = $r.safeUint64();
         break;
       case 40:
-        keys = $r.uint64();
+        keys = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3174,19 +3174,19 @@ function readPinnedKeyspace($r: WireReader, $end: number): backup.PinnedKeyspace
   let id: backup.PinnedKeyspace["id"] = 0;
   let defaultTtlMs: backup.PinnedKeyspace["defaultTtlMs"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       case 16:
         id = $r.uint32();
         break;
       case 24:
-        defaultTtlMs = $r.uint64();
+        defaultTtlMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3215,13 +3215,13 @@ function writeShardToPin($w: WireWriter, $m: backup.DeepPartial<backup.ShardToPi
 function readShardToPin($r: WireReader, $end: number): backup.ShardToPin {
   let shard: backup.ShardToPin["shard"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         shard = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3245,7 +3245,7 @@ function writePinShardsRequest($w: WireWriter, $m: backup.DeepPartial<backup.Pin
   if ($m.backupId != null && !($m.backupId === "")) $w.string(10, $m.backupId);
   if ($m.shards != null) {
     checkCount($m.shards);
-    for (const $element of $m.shards) { const $start = $w.open(18); writeShardToPin($w, $element); $w.close($start); }
+    for (const $element of $m.shards) { $w.open(18); writeShardToPin($w, $element); $w.close(); }
   }
   if ($m.stale != null && !($m.stale === false)) $w.bool(24, $m.stale);
   if ($m.avoidNode != null && !($m.avoidNode === 0)) $w.uint32(32, $m.avoidNode);
@@ -3257,10 +3257,10 @@ function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsReq
   let stale: backup.PinShardsRequest["stale"] = false;
   let avoidNode: backup.PinShardsRequest["avoidNode"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        backupId = $r.string();
+        backupId = $r.stringVerify();
         break;
       case 18:
         append(shards, readShardToPin($r, $r.nestedEnd()));
@@ -3272,7 +3272,7 @@ function readPinShardsRequest($r: WireReader, $end: number): backup.PinShardsReq
         avoidNode = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3298,11 +3298,11 @@ export const PinShardsRequest = /* @__PURE__ */ messageType<backup.PinShardsRequ
 function writePinShardsResponse($w: WireWriter, $m: backup.DeepPartial<backup.PinShardsResponse>): void {
   if ($m.pins != null) {
     checkCount($m.pins);
-    for (const $element of $m.pins) { const $start = $w.open(10); writeShardPin($w, $element); $w.close($start); }
+    for (const $element of $m.pins) { $w.open(10); writeShardPin($w, $element); $w.close(); }
   }
   if ($m.keyspaces != null) {
     checkCount($m.keyspaces);
-    for (const $element of $m.keyspaces) { const $start = $w.open(18); writePinnedKeyspace($w, $element); $w.close($start); }
+    for (const $element of $m.keyspaces) { $w.open(18); writePinnedKeyspace($w, $element); $w.close(); }
   }
 }
 
@@ -3310,7 +3310,7 @@ function readPinShardsResponse($r: WireReader, $end: number): backup.PinShardsRe
   let pins: backup.PinShardsResponse["pins"] = [];
   let keyspaces: backup.PinShardsResponse["keyspaces"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(pins, readShardPin($r, $r.nestedEnd()));
@@ -3319,7 +3319,7 @@ function readPinShardsResponse($r: WireReader, $end: number): backup.PinShardsRe
         append(keyspaces, readPinnedKeyspace($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3349,16 +3349,16 @@ function readRenewPinsRequest($r: WireReader, $end: number): backup.RenewPinsReq
   let backupId: backup.RenewPinsRequest["backupId"] = "";
   let fromShard: backup.RenewPinsRequest["fromShard"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        backupId = $r.string();
+        backupId = $r.stringVerify();
         break;
       case 16:
         fromShard = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3382,20 +3382,20 @@ export const RenewPinsRequest = /* @__PURE__ */ messageType<backup.RenewPinsRequ
 function writeRenewPinsResponse($w: WireWriter, $m: backup.DeepPartial<backup.RenewPinsResponse>): void {
   if ($m.pins != null) {
     checkCount($m.pins);
-    for (const $element of $m.pins) { const $start = $w.open(10); writeShardPin($w, $element); $w.close($start); }
+    for (const $element of $m.pins) { $w.open(10); writeShardPin($w, $element); $w.close(); }
   }
 }
 
 function readRenewPinsResponse($r: WireReader, $end: number): backup.RenewPinsResponse {
   let pins: backup.RenewPinsResponse["pins"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(pins, readShardPin($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3417,7 +3417,7 @@ export const RenewPinsResponse = /* @__PURE__ */ messageType<backup.RenewPinsRes
 
 function writeReadPinRequest($w: WireWriter, $m: backup.DeepPartial<backup.ReadPinRequest>): void {
   if ($m.backupId != null && !($m.backupId === "")) $w.string(10, $m.backupId);
-  if ($m.pin != null) { const $start = $w.open(18); writeShardPin($w, $m.pin); $w.close($start); }
+  if ($m.pin != null) { $w.open(18); writeShardPin($w, $m.pin); $w.close(); }
   if ($m.keyspaceId != null && !($m.keyspaceId === 0)) $w.uint32(24, $m.keyspaceId);
   if ($m.prefix != null && !($m.prefix.length === 0)) $w.bytes(34, $m.prefix);
   if ($m.after != null && !($m.after.length === 0)) $w.bytes(42, $m.after);
@@ -3432,10 +3432,10 @@ function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest
   let after: backup.ReadPinRequest["after"] = EMPTY_BYTES;
   let sinceRevision: backup.ReadPinRequest["sinceRevision"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        backupId = $r.string();
+        backupId = $r.stringVerify();
         break;
       case 18:
         pin = readShardPin($r, $r.nestedEnd());
@@ -3450,10 +3450,10 @@ function readReadPinRequest($r: WireReader, $end: number): backup.ReadPinRequest
         after = $r.bytes();
         break;
       case 48:
-        sinceRevision = $r.uint64();
+        sinceRevision = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3481,7 +3481,7 @@ export const ReadPinRequest = /* @__PURE__ */ messageType<backup.ReadPinRequest,
 function writeReadPinResponse($w: WireWriter, $m: backup.DeepPartial<backup.ReadPinResponse>): void {
   if ($m.entries != null) {
     checkCount($m.entries);
-    for (const $element of $m.entries) { const $start = $w.open(10); writeKeyValue($w, $element); $w.close($start); }
+    for (const $element of $m.entries) { $w.open(10); writeKeyValue($w, $element); $w.close(); }
   }
   if ($m.more != null && !($m.more === false)) $w.bool(16, $m.more);
   if ($m.lost != null && !($m.lost === "")) $w.string(26, $m.lost);
@@ -3492,7 +3492,7 @@ function readReadPinResponse($r: WireReader, $end: number): backup.ReadPinRespon
   let more: backup.ReadPinResponse["more"] = false;
   let lost: backup.ReadPinResponse["lost"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(entries, readKeyValue($r, $r.nestedEnd()));
@@ -3501,10 +3501,10 @@ function readReadPinResponse($r: WireReader, $end: number): backup.ReadPinRespon
         more = $r.bool();
         break;
       case 26:
-        lost = $r.string();
+        lost = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3530,7 +3530,7 @@ function writeRestoreEntriesRequest($w: WireWriter, $m: backup.DeepPartial<backu
   if ($m.keyspace != null && !($m.keyspace === "")) $w.string(10, $m.keyspace);
   if ($m.entries != null) {
     checkCount($m.entries);
-    for (const $element of $m.entries) { const $start = $w.open(18); writeKeyValue($w, $element); $w.close($start); }
+    for (const $element of $m.entries) { $w.open(18); writeKeyValue($w, $element); $w.close(); }
   }
 }
 
@@ -3538,16 +3538,16 @@ function readRestoreEntriesRequest($r: WireReader, $end: number): backup.Restore
   let keyspace: backup.RestoreEntriesRequest["keyspace"] = "";
   let entries: backup.RestoreEntriesRequest["entries"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 18:
         append(entries, readKeyValue($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3573,10 +3573,10 @@ function writeRestoreEntriesResponse(_$w: WireWriter, _$m: backup.DeepPartial<ba
 
 function readRestoreEntriesResponse($r: WireReader, $end: number): backup.RestoreEntriesResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3600,10 +3600,10 @@ function writeGetStatusRequest(_$w: WireWriter, _$m: cluster.DeepPartial<cluster
 
 function readGetStatusRequest($r: WireReader, $end: number): cluster.GetStatusRequest {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3637,25 +3637,25 @@ function readLimits($r: WireReader, $end: number): cluster.Limits {
   let batchOperations: cluster.Limits["batchOperations"] = 0;
   let concurrentRequests: cluster.Limits["concurrentRequests"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
-        keyBytes = $r.uint64();
+        keyBytes = $r.safeUint64();
         break;
       case 16:
-        valueBytes = $r.uint64();
+        valueBytes = $r.safeUint64();
         break;
       case 24:
-        batchBytes = $r.uint64();
+        batchBytes = $r.safeUint64();
         break;
       case 32:
-        batchOperations = $r.uint64();
+        batchOperations = $r.safeUint64();
         break;
       case 40:
-        concurrentRequests = $r.uint64();
+        concurrentRequests = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3698,31 +3698,31 @@ function readStoreStatus($r: WireReader, $end: number): cluster.StoreStatus {
   let keyMemoryBytes: cluster.StoreStatus["keyMemoryBytes"] = 0;
   let maxKeyMemoryBytes: cluster.StoreStatus["maxKeyMemoryBytes"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
-        keys = $r.uint64();
+        keys = $r.safeUint64();
         break;
       case 16:
-        liveBytes = $r.uint64();
+        liveBytes = $r.safeUint64();
         break;
       case 24:
-        deadBytes = $r.uint64();
+        deadBytes = $r.safeUint64();
         break;
       case 32:
-        dataFiles = $r.uint64();
+        dataFiles = $r.safeUint64();
         break;
       case 40:
-        diskFreeBytes = $r.uint64();
+        diskFreeBytes = $r.safeUint64();
         break;
       case 48:
-        keyMemoryBytes = $r.uint64();
+        keyMemoryBytes = $r.safeUint64();
         break;
       case 56:
-        maxKeyMemoryBytes = $r.uint64();
+        maxKeyMemoryBytes = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3753,9 +3753,9 @@ function writeGetStatusResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.
   if ($m.version != null && !($m.version === "")) $w.string(18, $m.version);
   if ($m.uptimeMs != null && !($m.uptimeMs === 0)) $w.uint64(24, $m.uptimeMs);
   if ($m.requestsInFlight != null && !($m.requestsInFlight === 0)) $w.uint64(32, $m.requestsInFlight);
-  if ($m.limits != null) { const $start = $w.open(42); writeLimits($w, $m.limits); $w.close($start); }
-  if ($m.store != null) { const $start = $w.open(50); writeStoreStatus($w, $m.store); $w.close($start); }
-  if ($m.cluster != null) { const $start = $w.open(58); writeClusterStatus($w, $m.cluster); $w.close($start); }
+  if ($m.limits != null) { $w.open(42); writeLimits($w, $m.limits); $w.close(); }
+  if ($m.store != null) { $w.open(50); writeStoreStatus($w, $m.store); $w.close(); }
+  if ($m.cluster != null) { $w.open(58); writeClusterStatus($w, $m.cluster); $w.close(); }
   if ($m.accessMode != null) { $w.string(66, $m.accessMode); }
   if ($m.exposed != null) { $w.bool(72, $m.exposed); }
   if ($m.verifiesPeers != null) { $w.bool(80, $m.verifiesPeers); }
@@ -3773,19 +3773,19 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
   let exposed: cluster.GetStatusResponse["exposed"] = undefined;
   let verifiesPeers: cluster.GetStatusResponse["verifiesPeers"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        nodeId = $r.string();
+        nodeId = $r.stringVerify();
         break;
       case 18:
-        version = $r.string();
+        version = $r.stringVerify();
         break;
       case 24:
-        uptimeMs = $r.uint64();
+        uptimeMs = $r.safeUint64();
         break;
       case 32:
-        requestsInFlight = $r.uint64();
+        requestsInFlight = $r.safeUint64();
         break;
       case 42:
         limits = readLimits($r, $r.nestedEnd());
@@ -3797,7 +3797,7 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
         cluster = readClusterStatus($r, $r.nestedEnd());
         break;
       case 66:
-        accessMode = $r.string();
+        accessMode = $r.stringVerify();
         break;
       case 72:
         exposed = $r.bool();
@@ -3806,7 +3806,7 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
         verifiesPeers = $r.bool();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3842,11 +3842,11 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
   if ($m.metaLeader != null && !($m.metaLeader === 0)) $w.uint32(32, $m.metaLeader);
   if ($m.nodes != null) {
     checkCount($m.nodes);
-    for (const $element of $m.nodes) { const $start = $w.open(42); writeNodeStatus($w, $element); $w.close($start); }
+    for (const $element of $m.nodes) { $w.open(42); writeNodeStatus($w, $element); $w.close(); }
   }
   if ($m.shards != null) {
     checkCount($m.shards);
-    for (const $element of $m.shards) { const $start = $w.open(50); writeShardStatus($w, $element); $w.close($start); }
+    for (const $element of $m.shards) { $w.open(50); writeShardStatus($w, $element); $w.close(); }
   }
   if ($m.balancerPaused != null && !($m.balancerPaused === false)) $w.bool(56, $m.balancerPaused);
   if ($m.clockCorrectionMs != null && !($m.clockCorrectionMs === 0)) $w.sint64(64, $m.clockCorrectionMs);
@@ -3854,7 +3854,7 @@ function writeClusterStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.Clus
   if ($m.balancer != null && !($m.balancer === "")) $w.string(82, $m.balancer);
   if ($m.divergent != null) {
     checkCount($m.divergent);
-    for (const $element of $m.divergent) { const $start = $w.open(90); writeDivergentReplica($w, $element); $w.close($start); }
+    for (const $element of $m.divergent) { $w.open(90); writeDivergentReplica($w, $element); $w.close(); }
   }
 }
 
@@ -3871,13 +3871,13 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
   let balancer: cluster.ClusterStatus["balancer"] = "";
   let divergent: cluster.ClusterStatus["divergent"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        clusterId = $r.string();
+        clusterId = $r.stringVerify();
         break;
       case 16:
-        epoch = $r.uint64();
+        epoch = $r.safeUint64();
         break;
       case 24:
         nodeNumber = $r.uint32();
@@ -3895,19 +3895,19 @@ function readClusterStatus($r: WireReader, $end: number): cluster.ClusterStatus 
         balancerPaused = $r.bool();
         break;
       case 64:
-        clockCorrectionMs = $r.sint64();
+        clockCorrectionMs = $r.safeSint64();
         break;
       case 72:
         replicationFactor = $r.uint32();
         break;
       case 82:
-        balancer = $r.string();
+        balancer = $r.stringVerify();
         break;
       case 90:
         append(divergent, readDivergentReplica($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3946,7 +3946,7 @@ function readDivergentReplica($r: WireReader, $end: number): cluster.DivergentRe
   let shard: cluster.DivergentReplica["shard"] = 0;
   let nodeNumber: cluster.DivergentReplica["nodeNumber"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         shard = $r.uint32();
@@ -3955,7 +3955,7 @@ function readDivergentReplica($r: WireReader, $end: number): cluster.DivergentRe
         nodeNumber = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -3977,7 +3977,7 @@ export const DivergentReplica = /* @__PURE__ */ messageType<cluster.DivergentRep
 );
 
 function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeStatus>): void {
-  if ($m.node != null) { const $start = $w.open(10); writeClusterNode($w, $m.node); $w.close($start); }
+  if ($m.node != null) { $w.open(10); writeClusterNode($w, $m.node); $w.close(); }
   if ($m.reachable != null && !($m.reachable === false)) $w.bool(16, $m.reachable);
   if ($m.clockOffsetMs != null && !($m.clockOffsetMs === 0)) $w.sint64(24, $m.clockOffsetMs);
   if ($m.leads != null && !($m.leads === 0)) $w.uint32(32, $m.leads);
@@ -3985,7 +3985,7 @@ function writeNodeStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.NodeSta
   if ($m.version != null && !($m.version === "")) $w.string(50, $m.version);
   if ($m.troubles != null) {
     checkCount($m.troubles);
-    for (const $element of $m.troubles) { const $start = $w.open(58); writeTrouble($w, $element); $w.close($start); }
+    for (const $element of $m.troubles) { $w.open(58); writeTrouble($w, $element); $w.close(); }
   }
 }
 
@@ -3998,7 +3998,7 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
   let version: cluster.NodeStatus["version"] = "";
   let troubles: cluster.NodeStatus["troubles"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         node = readClusterNode($r, $r.nestedEnd());
@@ -4007,7 +4007,7 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
         reachable = $r.bool();
         break;
       case 24:
-        clockOffsetMs = $r.sint64();
+        clockOffsetMs = $r.safeSint64();
         break;
       case 32:
         leads = $r.uint32();
@@ -4016,13 +4016,13 @@ function readNodeStatus($r: WireReader, $end: number): cluster.NodeStatus {
         replicas = $r.uint32();
         break;
       case 50:
-        version = $r.string();
+        version = $r.stringVerify();
         break;
       case 58:
         append(troubles, readTrouble($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4055,13 +4055,13 @@ function writeTrouble($w: WireWriter, $m: cluster.DeepPartial<cluster.Trouble>):
 function readTrouble($r: WireReader, $end: number): cluster.Trouble {
   let meaning: cluster.Trouble["meaning"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        meaning = $r.string();
+        meaning = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4090,7 +4090,7 @@ function writeShardStatus($w: WireWriter, $m: cluster.DeepPartial<cluster.ShardS
   if ($m.liveBytes != null && !($m.liveBytes === 0)) $w.uint64(48, $m.liveBytes);
   if ($m.replicas != null) {
     checkCount($m.replicas);
-    for (const $element of $m.replicas) { const $start = $w.open(58); writeReplicaStatus($w, $element); $w.close($start); }
+    for (const $element of $m.replicas) { $w.open(58); writeReplicaStatus($w, $element); $w.close(); }
   }
   if ($m.movingTo != null && !($m.movingTo === 0)) $w.uint32(64, $m.movingTo);
   if ($m.movingFrom != null && !($m.movingFrom === 0)) $w.uint32(72, $m.movingFrom);
@@ -4107,7 +4107,7 @@ function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
   let movingTo: cluster.ShardStatus["movingTo"] = 0;
   let movingFrom: cluster.ShardStatus["movingFrom"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         shard = $r.uint32();
@@ -4116,16 +4116,16 @@ function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
         leader = $r.uint32();
         break;
       case 24:
-        term = $r.uint64();
+        term = $r.safeUint64();
         break;
       case 32:
-        commitIndex = $r.uint64();
+        commitIndex = $r.safeUint64();
         break;
       case 40:
-        keys = $r.uint64();
+        keys = $r.safeUint64();
         break;
       case 48:
-        liveBytes = $r.uint64();
+        liveBytes = $r.safeUint64();
         break;
       case 58:
         append(replicas, readReplicaStatus($r, $r.nestedEnd()));
@@ -4137,7 +4137,7 @@ function readShardStatus($r: WireReader, $end: number): cluster.ShardStatus {
         movingFrom = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4178,7 +4178,7 @@ function readReplicaStatus($r: WireReader, $end: number): cluster.ReplicaStatus 
   let lag: cluster.ReplicaStatus["lag"] = 0;
   let reachable: cluster.ReplicaStatus["reachable"] = false;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         nodeNumber = $r.uint32();
@@ -4187,13 +4187,13 @@ function readReplicaStatus($r: WireReader, $end: number): cluster.ReplicaStatus 
         voter = $r.bool();
         break;
       case 24:
-        lag = $r.uint64();
+        lag = $r.safeUint64();
         break;
       case 32:
         reachable = $r.bool();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4235,22 +4235,22 @@ function readClusterNode($r: WireReader, $end: number): cluster.ClusterNode {
   let weightPercent: cluster.ClusterNode["weightPercent"] = 0;
   let state: cluster.ClusterNode["state"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         number = $r.uint32();
         break;
       case 18:
-        nodeId = $r.string();
+        nodeId = $r.stringVerify();
         break;
       case 26:
-        grpcAddr = $r.string();
+        grpcAddr = $r.stringVerify();
         break;
       case 34:
-        raftAddr = $r.string();
+        raftAddr = $r.stringVerify();
         break;
       case 42:
-        zone = $r.string();
+        zone = $r.stringVerify();
         break;
       case 48:
         weightPercent = $r.uint32();
@@ -4259,7 +4259,7 @@ function readClusterNode($r: WireReader, $end: number): cluster.ClusterNode {
         state = $r.int32() as never;
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4290,7 +4290,7 @@ function writeClusterShard($w: WireWriter, $m: cluster.DeepPartial<cluster.Clust
   if ($m.start != null && !($m.start === "")) $w.string(18, $m.start);
   if ($m.replicas != null) {
     checkCount($m.replicas);
-    for (const $element of $m.replicas) { const $start = $w.open(26); writeClusterReplica($w, $element); $w.close($start); }
+    for (const $element of $m.replicas) { $w.open(26); writeClusterReplica($w, $element); $w.close(); }
   }
   if ($m.leader != null && !($m.leader === 0)) $w.uint32(32, $m.leader);
 }
@@ -4301,13 +4301,13 @@ function readClusterShard($r: WireReader, $end: number): cluster.ClusterShard {
   let replicas: cluster.ClusterShard["replicas"] = [];
   let leader: cluster.ClusterShard["leader"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         shard = $r.uint32();
         break;
       case 18:
-        start = $r.string();
+        start = $r.stringVerify();
         break;
       case 26:
         append(replicas, readClusterReplica($r, $r.nestedEnd()));
@@ -4316,7 +4316,7 @@ function readClusterShard($r: WireReader, $end: number): cluster.ClusterShard {
         leader = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4346,13 +4346,13 @@ function writeClusterReplica($w: WireWriter, $m: cluster.DeepPartial<cluster.Clu
 function readClusterReplica($r: WireReader, $end: number): cluster.ClusterReplica {
   let nodeNumber: cluster.ClusterReplica["nodeNumber"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         nodeNumber = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4381,16 +4381,16 @@ function readGetClusterMapRequest($r: WireReader, $end: number): cluster.GetClus
   let knownEpoch: cluster.GetClusterMapRequest["knownEpoch"] = 0;
   let waitMs: cluster.GetClusterMapRequest["waitMs"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
-        knownEpoch = $r.uint64();
+        knownEpoch = $r.safeUint64();
         break;
       case 16:
-        waitMs = $r.uint64();
+        waitMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4416,15 +4416,15 @@ function writeGetClusterMapResponse($w: WireWriter, $m: cluster.DeepPartial<clus
   if ($m.epoch != null && !($m.epoch === 0)) $w.uint64(16, $m.epoch);
   if ($m.nodes != null) {
     checkCount($m.nodes);
-    for (const $element of $m.nodes) { const $start = $w.open(26); writeClusterNode($w, $element); $w.close($start); }
+    for (const $element of $m.nodes) { $w.open(26); writeClusterNode($w, $element); $w.close(); }
   }
   if ($m.shards != null) {
     checkCount($m.shards);
-    for (const $element of $m.shards) { const $start = $w.open(34); writeClusterShard($w, $element); $w.close($start); }
+    for (const $element of $m.shards) { $w.open(34); writeClusterShard($w, $element); $w.close(); }
   }
   if ($m.keyspaces != null) {
     checkCount($m.keyspaces);
-    for (const $element of $m.keyspaces) { const $start = $w.open(42); writeKeyspace($w, $element); $w.close($start); }
+    for (const $element of $m.keyspaces) { $w.open(42); writeKeyspace($w, $element); $w.close(); }
   }
 }
 
@@ -4435,13 +4435,13 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
   let shards: cluster.GetClusterMapResponse["shards"] = [];
   let keyspaces: cluster.GetClusterMapResponse["keyspaces"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        clusterId = $r.string();
+        clusterId = $r.stringVerify();
         break;
       case 16:
-        epoch = $r.uint64();
+        epoch = $r.safeUint64();
         break;
       case 26:
         append(nodes, readClusterNode($r, $r.nestedEnd()));
@@ -4453,7 +4453,7 @@ function readGetClusterMapResponse($r: WireReader, $end: number): cluster.GetClu
         append(keyspaces, readKeyspace($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4486,16 +4486,16 @@ function readLeaveRequest($r: WireReader, $end: number): cluster.LeaveRequest {
   let nodeId: cluster.LeaveRequest["nodeId"] = "";
   let cancel: cluster.LeaveRequest["cancel"] = false;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        nodeId = $r.string();
+        nodeId = $r.stringVerify();
         break;
       case 16:
         cancel = $r.bool();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4523,13 +4523,13 @@ function writeLeaveResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.Leav
 function readLeaveResponse($r: WireReader, $end: number): cluster.LeaveResponse {
   let replicas: cluster.LeaveResponse["replicas"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         replicas = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4556,13 +4556,13 @@ function writeSetBalancerRequest($w: WireWriter, $m: cluster.DeepPartial<cluster
 function readSetBalancerRequest($r: WireReader, $end: number): cluster.SetBalancerRequest {
   let paused: cluster.SetBalancerRequest["paused"] = false;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         paused = $r.bool();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4587,10 +4587,10 @@ function writeSetBalancerResponse(_$w: WireWriter, _$m: cluster.DeepPartial<clus
 
 function readSetBalancerResponse($r: WireReader, $end: number): cluster.SetBalancerResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4618,16 +4618,16 @@ function readTransferLeaderRequest($r: WireReader, $end: number): cluster.Transf
   let shard: cluster.TransferLeaderRequest["shard"] = 0;
   let nodeId: cluster.TransferLeaderRequest["nodeId"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         shard = $r.uint32();
         break;
       case 18:
-        nodeId = $r.string();
+        nodeId = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4653,10 +4653,10 @@ function writeTransferLeaderResponse(_$w: WireWriter, _$m: cluster.DeepPartial<c
 
 function readTransferLeaderResponse($r: WireReader, $end: number): cluster.TransferLeaderResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4686,19 +4686,19 @@ function readHelloRequest($r: WireReader, $end: number): cluster.HelloRequest {
   let joinToken: cluster.HelloRequest["joinToken"] = "";
   let peersDigest: cluster.HelloRequest["peersDigest"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        nodeId = $r.string();
+        nodeId = $r.stringVerify();
         break;
       case 18:
-        joinToken = $r.string();
+        joinToken = $r.stringVerify();
         break;
       case 26:
-        peersDigest = $r.string();
+        peersDigest = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4726,7 +4726,7 @@ function writeHelloResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.Hell
   if ($m.peersDigest != null && !($m.peersDigest === "")) $w.string(26, $m.peersDigest);
   if ($m.clusterId != null && !($m.clusterId === "")) $w.string(34, $m.clusterId);
   if ($m.map != null && !($m.map.length === 0)) $w.bytes(42, $m.map);
-  if ($m.self != null) { const $start = $w.open(50); writeClusterNode($w, $m.self); $w.close($start); }
+  if ($m.self != null) { $w.open(50); writeClusterNode($w, $m.self); $w.close(); }
 }
 
 function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse {
@@ -4737,19 +4737,19 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
   let map: cluster.HelloResponse["map"] = EMPTY_BYTES;
   let self: cluster.HelloResponse["self"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        nodeId = $r.string();
+        nodeId = $r.stringVerify();
         break;
       case 18:
-        joinToken = $r.string();
+        joinToken = $r.stringVerify();
         break;
       case 26:
-        peersDigest = $r.string();
+        peersDigest = $r.stringVerify();
         break;
       case 34:
-        clusterId = $r.string();
+        clusterId = $r.stringVerify();
         break;
       case 42:
         map = $r.bytes();
@@ -4758,7 +4758,7 @@ function readHelloResponse($r: WireReader, $end: number): cluster.HelloResponse 
         self = readClusterNode($r, $r.nestedEnd());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4785,7 +4785,7 @@ export const HelloResponse = /* @__PURE__ */ messageType<cluster.HelloResponse, 
 
 function writeJoinRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.JoinRequest>): void {
   if ($m.joinToken != null && !($m.joinToken === "")) $w.string(10, $m.joinToken);
-  if ($m.node != null) { const $start = $w.open(18); writeClusterNode($w, $m.node); $w.close($start); }
+  if ($m.node != null) { $w.open(18); writeClusterNode($w, $m.node); $w.close(); }
   if ($m.clusterId != null && !($m.clusterId === "")) $w.string(26, $m.clusterId);
   if ($m.featureLevel != null && !($m.featureLevel === 0)) $w.uint32(32, $m.featureLevel);
   if ($m.adminToken != null) { $w.string(42, $m.adminToken); }
@@ -4798,25 +4798,25 @@ function readJoinRequest($r: WireReader, $end: number): cluster.JoinRequest {
   let featureLevel: cluster.JoinRequest["featureLevel"] = 0;
   let adminToken: cluster.JoinRequest["adminToken"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        joinToken = $r.string();
+        joinToken = $r.stringVerify();
         break;
       case 18:
         node = readClusterNode($r, $r.nestedEnd());
         break;
       case 26:
-        clusterId = $r.string();
+        clusterId = $r.stringVerify();
         break;
       case 32:
         featureLevel = $r.uint32();
         break;
       case 42:
-        adminToken = $r.string();
+        adminToken = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4851,10 +4851,10 @@ function readJoinResponse($r: WireReader, $end: number): cluster.JoinResponse {
   let number: cluster.JoinResponse["number"] = 0;
   let map: cluster.JoinResponse["map"] = EMPTY_BYTES;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        clusterId = $r.string();
+        clusterId = $r.stringVerify();
         break;
       case 16:
         number = $r.uint32();
@@ -4863,7 +4863,7 @@ function readJoinResponse($r: WireReader, $end: number): cluster.JoinResponse {
         map = $r.bytes();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4894,16 +4894,16 @@ function readKeyspace($r: WireReader, $end: number): cluster.Keyspace {
   let name: cluster.Keyspace["name"] = "";
   let defaultTtlMs: cluster.Keyspace["defaultTtlMs"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       case 16:
-        defaultTtlMs = $r.uint64();
+        defaultTtlMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4929,10 +4929,10 @@ function writeListKeyspacesRequest(_$w: WireWriter, _$m: cluster.DeepPartial<clu
 
 function readListKeyspacesRequest($r: WireReader, $end: number): cluster.ListKeyspacesRequest {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4954,20 +4954,20 @@ export const ListKeyspacesRequest = /* @__PURE__ */ messageType<cluster.ListKeys
 function writeListKeyspacesResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.ListKeyspacesResponse>): void {
   if ($m.keyspaces != null) {
     checkCount($m.keyspaces);
-    for (const $element of $m.keyspaces) { const $start = $w.open(10); writeKeyspace($w, $element); $w.close($start); }
+    for (const $element of $m.keyspaces) { $w.open(10); writeKeyspace($w, $element); $w.close(); }
   }
 }
 
 function readListKeyspacesResponse($r: WireReader, $end: number): cluster.ListKeyspacesResponse {
   let keyspaces: cluster.ListKeyspacesResponse["keyspaces"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(keyspaces, readKeyspace($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -4988,19 +4988,19 @@ export const ListKeyspacesResponse = /* @__PURE__ */ messageType<cluster.ListKey
 );
 
 function writeCreateKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluster.CreateKeyspaceRequest>): void {
-  if ($m.keyspace != null) { const $start = $w.open(10); writeKeyspace($w, $m.keyspace); $w.close($start); }
+  if ($m.keyspace != null) { $w.open(10); writeKeyspace($w, $m.keyspace); $w.close(); }
 }
 
 function readCreateKeyspaceRequest($r: WireReader, $end: number): cluster.CreateKeyspaceRequest {
   let keyspace: cluster.CreateKeyspaceRequest["keyspace"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         keyspace = readKeyspace($r, $r.nestedEnd());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5025,10 +5025,10 @@ function writeCreateKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<c
 
 function readCreateKeyspaceResponse($r: WireReader, $end: number): cluster.CreateKeyspaceResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5054,13 +5054,13 @@ function writeDropKeyspaceRequest($w: WireWriter, $m: cluster.DeepPartial<cluste
 function readDropKeyspaceRequest($r: WireReader, $end: number): cluster.DropKeyspaceRequest {
   let name: cluster.DropKeyspaceRequest["name"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5085,10 +5085,10 @@ function writeDropKeyspaceResponse(_$w: WireWriter, _$m: cluster.DeepPartial<clu
 
 function readDropKeyspaceResponse($r: WireReader, $end: number): cluster.DropKeyspaceResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5114,13 +5114,13 @@ function writeGetLogLevelsRequest($w: WireWriter, $m: monitoring.DeepPartial<mon
 function readGetLogLevelsRequest($r: WireReader, $end: number): monitoring.GetLogLevelsRequest {
   let nodeId: monitoring.GetLogLevelsRequest["nodeId"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        nodeId = $r.string();
+        nodeId = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5143,20 +5143,20 @@ export const GetLogLevelsRequest = /* @__PURE__ */ messageType<monitoring.GetLog
 function writeGetLogLevelsResponse($w: WireWriter, $m: monitoring.DeepPartial<monitoring.GetLogLevelsResponse>): void {
   if ($m.nodes != null) {
     checkCount($m.nodes);
-    for (const $element of $m.nodes) { const $start = $w.open(10); writeNodeLogLevels($w, $element); $w.close($start); }
+    for (const $element of $m.nodes) { $w.open(10); writeNodeLogLevels($w, $element); $w.close(); }
   }
 }
 
 function readGetLogLevelsResponse($r: WireReader, $end: number): monitoring.GetLogLevelsResponse {
   let nodes: monitoring.GetLogLevelsResponse["nodes"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(nodes, readNodeLogLevels($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5187,19 +5187,19 @@ function readSetLogLevelRequest($r: WireReader, $end: number): monitoring.SetLog
   let component: monitoring.SetLogLevelRequest["component"] = "";
   let level: monitoring.SetLogLevelRequest["level"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        nodeId = $r.string();
+        nodeId = $r.stringVerify();
         break;
       case 18:
-        component = $r.string();
+        component = $r.stringVerify();
         break;
       case 26:
-        level = $r.string();
+        level = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5224,20 +5224,20 @@ export const SetLogLevelRequest = /* @__PURE__ */ messageType<monitoring.SetLogL
 function writeSetLogLevelResponse($w: WireWriter, $m: monitoring.DeepPartial<monitoring.SetLogLevelResponse>): void {
   if ($m.nodes != null) {
     checkCount($m.nodes);
-    for (const $element of $m.nodes) { const $start = $w.open(10); writeNodeLogLevels($w, $element); $w.close($start); }
+    for (const $element of $m.nodes) { $w.open(10); writeNodeLogLevels($w, $element); $w.close(); }
   }
 }
 
 function readSetLogLevelResponse($r: WireReader, $end: number): monitoring.SetLogLevelResponse {
   let nodes: monitoring.SetLogLevelResponse["nodes"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(nodes, readNodeLogLevels($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5261,7 +5261,7 @@ function writeNodeLogLevels($w: WireWriter, $m: monitoring.DeepPartial<monitorin
   if ($m.nodeId != null && !($m.nodeId === "")) $w.string(10, $m.nodeId);
   if ($m.levels != null) {
     checkCount($m.levels);
-    for (const $element of $m.levels) { const $start = $w.open(18); writeComponentLogLevel($w, $element); $w.close($start); }
+    for (const $element of $m.levels) { $w.open(18); writeComponentLogLevel($w, $element); $w.close(); }
   }
   if ($m.failure != null && !($m.failure === "")) $w.string(26, $m.failure);
 }
@@ -5271,19 +5271,19 @@ function readNodeLogLevels($r: WireReader, $end: number): monitoring.NodeLogLeve
   let levels: monitoring.NodeLogLevels["levels"] = [];
   let failure: monitoring.NodeLogLevels["failure"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        nodeId = $r.string();
+        nodeId = $r.stringVerify();
         break;
       case 18:
         append(levels, readComponentLogLevel($r, $r.nestedEnd()));
         break;
       case 26:
-        failure = $r.string();
+        failure = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5314,16 +5314,16 @@ function readComponentLogLevel($r: WireReader, $end: number): monitoring.Compone
   let component: monitoring.ComponentLogLevel["component"] = "";
   let level: monitoring.ComponentLogLevel["level"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        component = $r.string();
+        component = $r.stringVerify();
         break;
       case 18:
-        level = $r.string();
+        level = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5347,20 +5347,20 @@ export const ComponentLogLevel = /* @__PURE__ */ messageType<monitoring.Componen
 function writePipelineRequest($w: WireWriter, $m: pipeline.DeepPartial<pipeline.PipelineRequest>): void {
   if ($m.calls != null) {
     checkCount($m.calls);
-    for (const $element of $m.calls) { const $start = $w.open(10); writePipelineCall($w, $element); $w.close($start); }
+    for (const $element of $m.calls) { $w.open(10); writePipelineCall($w, $element); $w.close(); }
   }
 }
 
 function readPipelineRequest($r: WireReader, $end: number): pipeline.PipelineRequest {
   let calls: pipeline.PipelineRequest["calls"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(calls, readPipelineCall($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5385,25 +5385,25 @@ function writePipelineCall($w: WireWriter, $m: pipeline.DeepPartial<pipeline.Pip
   if ($m.timeoutMs != null && !($m.timeoutMs === 0)) $w.uint64(16, $m.timeoutMs);
   switch ($m.call?.$case) {
     case "put":
-      if ($m.call.value != null) { const $start = $w.open(26); writePutRequest($w, $m.call.value); $w.close($start); }
+      if ($m.call.value != null) { $w.open(26); writePutRequest($w, $m.call.value); $w.close(); }
       break;
     case "get":
-      if ($m.call.value != null) { const $start = $w.open(34); writeGetRequest($w, $m.call.value); $w.close($start); }
+      if ($m.call.value != null) { $w.open(34); writeGetRequest($w, $m.call.value); $w.close(); }
       break;
     case "delete":
-      if ($m.call.value != null) { const $start = $w.open(42); writeDeleteRequest($w, $m.call.value); $w.close($start); }
+      if ($m.call.value != null) { $w.open(42); writeDeleteRequest($w, $m.call.value); $w.close(); }
       break;
     case "batch":
-      if ($m.call.value != null) { const $start = $w.open(50); writeBatchRequest($w, $m.call.value); $w.close($start); }
+      if ($m.call.value != null) { $w.open(50); writeBatchRequest($w, $m.call.value); $w.close(); }
       break;
     case "compareAndSet":
-      if ($m.call.value != null) { const $start = $w.open(58); writeCompareAndSetRequest($w, $m.call.value); $w.close($start); }
+      if ($m.call.value != null) { $w.open(58); writeCompareAndSetRequest($w, $m.call.value); $w.close(); }
       break;
     case "increment":
-      if ($m.call.value != null) { const $start = $w.open(66); writeIncrementRequest($w, $m.call.value); $w.close($start); }
+      if ($m.call.value != null) { $w.open(66); writeIncrementRequest($w, $m.call.value); $w.close(); }
       break;
     case "txn":
-      if ($m.call.value != null) { const $start = $w.open(74); writeTxnRequest($w, $m.call.value); $w.close($start); }
+      if ($m.call.value != null) { $w.open(74); writeTxnRequest($w, $m.call.value); $w.close(); }
       break;
   }
   if ($m.traceparent != null) { $w.string(82, $m.traceparent); }
@@ -5415,13 +5415,13 @@ function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
   let call: pipeline.PipelineCall["call"] = undefined;
   let traceparent: pipeline.PipelineCall["traceparent"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
-        id = $r.uint64();
+        id = $r.safeUint64();
         break;
       case 16:
-        timeoutMs = $r.uint64();
+        timeoutMs = $r.safeUint64();
         break;
       case 26:
         call = { $case: "put", value: readPutRequest($r, $r.nestedEnd()) };
@@ -5445,10 +5445,10 @@ function readPipelineCall($r: WireReader, $end: number): pipeline.PipelineCall {
         call = { $case: "txn", value: readTxnRequest($r, $r.nestedEnd()) };
         break;
       case 82:
-        traceparent = $r.string();
+        traceparent = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5493,12 +5493,12 @@ export const PipelineCall = /* @__PURE__ */ messageType<pipeline.PipelineCall, p
 function writePipelineResponse($w: WireWriter, $m: pipeline.DeepPartial<pipeline.PipelineResponse>): void {
   if ($m.answers != null) {
     checkCount($m.answers);
-    for (const $element of $m.answers) { const $start = $w.open(10); writePipelineAnswer($w, $element); $w.close($start); }
+    for (const $element of $m.answers) { $w.open(10); writePipelineAnswer($w, $element); $w.close(); }
   }
   if ($m.stopping != null && !($m.stopping === false)) $w.bool(16, $m.stopping);
   if ($m.leaders != null) {
     checkCount($m.leaders);
-    for (const $element of $m.leaders) { const $start = $w.open(26); writeShardLeader($w, $element); $w.close($start); }
+    for (const $element of $m.leaders) { $w.open(26); writeShardLeader($w, $element); $w.close(); }
   }
 }
 
@@ -5507,7 +5507,7 @@ function readPipelineResponse($r: WireReader, $end: number): pipeline.PipelineRe
   let stopping: pipeline.PipelineResponse["stopping"] = false;
   let leaders: pipeline.PipelineResponse["leaders"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(answers, readPipelineAnswer($r, $r.nestedEnd()));
@@ -5519,7 +5519,7 @@ function readPipelineResponse($r: WireReader, $end: number): pipeline.PipelineRe
         append(leaders, readShardLeader($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5550,7 +5550,7 @@ function readShardLeader($r: WireReader, $end: number): pipeline.ShardLeader {
   let shard: pipeline.ShardLeader["shard"] = 0;
   let nodeNumber: pipeline.ShardLeader["nodeNumber"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         shard = $r.uint32();
@@ -5559,7 +5559,7 @@ function readShardLeader($r: WireReader, $end: number): pipeline.ShardLeader {
         nodeNumber = $r.uint32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5584,28 +5584,28 @@ function writePipelineAnswer($w: WireWriter, $m: pipeline.DeepPartial<pipeline.P
   if ($m.id != null && !($m.id === 0)) $w.uint64(8, $m.id);
   switch ($m.answer?.$case) {
     case "put":
-      if ($m.answer.value != null) { const $start = $w.open(18); writePutResponse($w, $m.answer.value); $w.close($start); }
+      if ($m.answer.value != null) { $w.open(18); writePutResponse($w, $m.answer.value); $w.close(); }
       break;
     case "get":
-      if ($m.answer.value != null) { const $start = $w.open(26); writeGetResponse($w, $m.answer.value); $w.close($start); }
+      if ($m.answer.value != null) { $w.open(26); writeGetResponse($w, $m.answer.value); $w.close(); }
       break;
     case "delete":
-      if ($m.answer.value != null) { const $start = $w.open(34); writeDeleteResponse($w, $m.answer.value); $w.close($start); }
+      if ($m.answer.value != null) { $w.open(34); writeDeleteResponse($w, $m.answer.value); $w.close(); }
       break;
     case "batch":
-      if ($m.answer.value != null) { const $start = $w.open(42); writeBatchResponse($w, $m.answer.value); $w.close($start); }
+      if ($m.answer.value != null) { $w.open(42); writeBatchResponse($w, $m.answer.value); $w.close(); }
       break;
     case "compareAndSet":
-      if ($m.answer.value != null) { const $start = $w.open(50); writeCompareAndSetResponse($w, $m.answer.value); $w.close($start); }
+      if ($m.answer.value != null) { $w.open(50); writeCompareAndSetResponse($w, $m.answer.value); $w.close(); }
       break;
     case "increment":
-      if ($m.answer.value != null) { const $start = $w.open(58); writeIncrementResponse($w, $m.answer.value); $w.close($start); }
+      if ($m.answer.value != null) { $w.open(58); writeIncrementResponse($w, $m.answer.value); $w.close(); }
       break;
     case "txn":
-      if ($m.answer.value != null) { const $start = $w.open(66); writeTxnResponse($w, $m.answer.value); $w.close($start); }
+      if ($m.answer.value != null) { $w.open(66); writeTxnResponse($w, $m.answer.value); $w.close(); }
       break;
     case "failure":
-      if ($m.answer.value != null) { const $start = $w.open(74); writePipelineFailure($w, $m.answer.value); $w.close($start); }
+      if ($m.answer.value != null) { $w.open(74); writePipelineFailure($w, $m.answer.value); $w.close(); }
       break;
     case "tooLarge":
       if ($m.answer.value != null) { $w.bool(80, $m.answer.value); }
@@ -5617,10 +5617,10 @@ function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnsw
   let id: pipeline.PipelineAnswer["id"] = 0;
   let answer: pipeline.PipelineAnswer["answer"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
-        id = $r.uint64();
+        id = $r.safeUint64();
         break;
       case 18:
         answer = { $case: "put", value: readPutResponse($r, $r.nestedEnd()) };
@@ -5650,7 +5650,7 @@ function readPipelineAnswer($r: WireReader, $end: number): pipeline.PipelineAnsw
         answer = { $case: "tooLarge", value: $r.bool() };
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5700,7 +5700,7 @@ function writePipelineFailure($w: WireWriter, $m: pipeline.DeepPartial<pipeline.
   if ($m.reason != null && !($m.reason === "")) $w.string(26, $m.reason);
   if ($m.metadata != null) {
     checkCount($m.metadata);
-    for (const $element of $m.metadata) { const $start = $w.open(34); writeFailureDetail($w, $element); $w.close($start); }
+    for (const $element of $m.metadata) { $w.open(34); writeFailureDetail($w, $element); $w.close(); }
   }
   if ($m.retryAfterMs != null && !($m.retryAfterMs === 0)) $w.uint64(40, $m.retryAfterMs);
 }
@@ -5712,25 +5712,25 @@ function readPipelineFailure($r: WireReader, $end: number): pipeline.PipelineFai
   let metadata: pipeline.PipelineFailure["metadata"] = [];
   let retryAfterMs: pipeline.PipelineFailure["retryAfterMs"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         status = $r.uint32();
         break;
       case 18:
-        message = $r.string();
+        message = $r.stringVerify();
         break;
       case 26:
-        reason = $r.string();
+        reason = $r.stringVerify();
         break;
       case 34:
         append(metadata, readFailureDetail($r, $r.nestedEnd()));
         break;
       case 40:
-        retryAfterMs = $r.uint64();
+        retryAfterMs = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5763,16 +5763,16 @@ function readFailureDetail($r: WireReader, $end: number): pipeline.FailureDetail
   let name: pipeline.FailureDetail["name"] = "";
   let value: pipeline.FailureDetail["value"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       case 18:
-        value = $r.string();
+        value = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5806,22 +5806,22 @@ function readSetQuotaRequest($r: WireReader, $end: number): quota.SetQuotaReques
   let maxKeys: quota.SetQuotaRequest["maxKeys"] = undefined;
   let maxRate: quota.SetQuotaRequest["maxRate"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 16:
-        maxBytes = $r.uint64();
+        maxBytes = $r.safeUint64();
         break;
       case 24:
-        maxKeys = $r.uint64();
+        maxKeys = $r.safeUint64();
         break;
       case 32:
-        maxRate = $r.uint64();
+        maxRate = $r.safeUint64();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5849,10 +5849,10 @@ function writeSetQuotaResponse(_$w: WireWriter, _$m: quota.DeepPartial<quota.Set
 
 function readSetQuotaResponse($r: WireReader, $end: number): quota.SetQuotaResponse {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5876,10 +5876,10 @@ function writeListQuotasRequest(_$w: WireWriter, _$m: quota.DeepPartial<quota.Li
 
 function readListQuotasRequest($r: WireReader, $end: number): quota.ListQuotasRequest {
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5901,20 +5901,20 @@ export const ListQuotasRequest = /* @__PURE__ */ messageType<quota.ListQuotasReq
 function writeListQuotasResponse($w: WireWriter, $m: quota.DeepPartial<quota.ListQuotasResponse>): void {
   if ($m.quotas != null) {
     checkCount($m.quotas);
-    for (const $element of $m.quotas) { const $start = $w.open(10); writeKeyspaceQuota($w, $element); $w.close($start); }
+    for (const $element of $m.quotas) { $w.open(10); writeKeyspaceQuota($w, $element); $w.close(); }
   }
 }
 
 function readListQuotasResponse($r: WireReader, $end: number): quota.ListQuotasResponse {
   let quotas: quota.ListQuotasResponse["quotas"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(quotas, readKeyspaceQuota($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -5955,34 +5955,34 @@ function readKeyspaceQuota($r: WireReader, $end: number): quota.KeyspaceQuota {
   let usedRate: quota.KeyspaceQuota["usedRate"] = 0;
   let isCounted: quota.KeyspaceQuota["isCounted"] = false;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        keyspace = $r.string();
+        keyspace = $r.stringVerify();
         break;
       case 16:
-        maxBytes = $r.uint64();
+        maxBytes = $r.safeUint64();
         break;
       case 24:
-        maxKeys = $r.uint64();
+        maxKeys = $r.safeUint64();
         break;
       case 32:
-        maxRate = $r.uint64();
+        maxRate = $r.safeUint64();
         break;
       case 40:
-        usedBytes = $r.uint64();
+        usedBytes = $r.safeUint64();
         break;
       case 48:
-        usedKeys = $r.uint64();
+        usedKeys = $r.safeUint64();
         break;
       case 56:
-        usedRate = $r.uint64();
+        usedRate = $r.safeUint64();
         break;
       case 64:
         isCounted = $r.bool();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);

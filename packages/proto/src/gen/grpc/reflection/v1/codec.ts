@@ -15,7 +15,7 @@ function writeServerReflectionRequest($w: WireWriter, $m: reflection.DeepPartial
       if ($m.messageRequest.value != null) { $w.string(34, $m.messageRequest.value); }
       break;
     case "fileContainingExtension":
-      if ($m.messageRequest.value != null) { const $start = $w.open(42); writeExtensionRequest($w, $m.messageRequest.value); $w.close($start); }
+      if ($m.messageRequest.value != null) { $w.open(42); writeExtensionRequest($w, $m.messageRequest.value); $w.close(); }
       break;
     case "allExtensionNumbersOfType":
       if ($m.messageRequest.value != null) { $w.string(50, $m.messageRequest.value); }
@@ -30,28 +30,28 @@ function readServerReflectionRequest($r: WireReader, $end: number): reflection.S
   let host: reflection.ServerReflectionRequest["host"] = "";
   let messageRequest: reflection.ServerReflectionRequest["messageRequest"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        host = $r.string();
+        host = $r.stringVerify();
         break;
       case 26:
-        messageRequest = { $case: "fileByFilename", value: $r.string() };
+        messageRequest = { $case: "fileByFilename", value: $r.stringVerify() };
         break;
       case 34:
-        messageRequest = { $case: "fileContainingSymbol", value: $r.string() };
+        messageRequest = { $case: "fileContainingSymbol", value: $r.stringVerify() };
         break;
       case 42:
         messageRequest = { $case: "fileContainingExtension", value: readExtensionRequest($r, $r.nestedEnd()) };
         break;
       case 50:
-        messageRequest = { $case: "allExtensionNumbersOfType", value: $r.string() };
+        messageRequest = { $case: "allExtensionNumbersOfType", value: $r.stringVerify() };
         break;
       case 58:
-        messageRequest = { $case: "listServices", value: $r.string() };
+        messageRequest = { $case: "listServices", value: $r.stringVerify() };
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -96,16 +96,16 @@ function readExtensionRequest($r: WireReader, $end: number): reflection.Extensio
   let containingType: reflection.ExtensionRequest["containingType"] = "";
   let extensionNumber: reflection.ExtensionRequest["extensionNumber"] = 0;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        containingType = $r.string();
+        containingType = $r.stringVerify();
         break;
       case 16:
         extensionNumber = $r.int32();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -128,19 +128,19 @@ export const ExtensionRequest = /* @__PURE__ */ messageType<reflection.Extension
 
 function writeServerReflectionResponse($w: WireWriter, $m: reflection.DeepPartial<reflection.ServerReflectionResponse>): void {
   if ($m.validHost != null && !($m.validHost === "")) $w.string(10, $m.validHost);
-  if ($m.originalRequest != null) { const $start = $w.open(18); writeServerReflectionRequest($w, $m.originalRequest); $w.close($start); }
+  if ($m.originalRequest != null) { $w.open(18); writeServerReflectionRequest($w, $m.originalRequest); $w.close(); }
   switch ($m.messageResponse?.$case) {
     case "fileDescriptorResponse":
-      if ($m.messageResponse.value != null) { const $start = $w.open(34); writeFileDescriptorResponse($w, $m.messageResponse.value); $w.close($start); }
+      if ($m.messageResponse.value != null) { $w.open(34); writeFileDescriptorResponse($w, $m.messageResponse.value); $w.close(); }
       break;
     case "allExtensionNumbersResponse":
-      if ($m.messageResponse.value != null) { const $start = $w.open(42); writeExtensionNumberResponse($w, $m.messageResponse.value); $w.close($start); }
+      if ($m.messageResponse.value != null) { $w.open(42); writeExtensionNumberResponse($w, $m.messageResponse.value); $w.close(); }
       break;
     case "listServicesResponse":
-      if ($m.messageResponse.value != null) { const $start = $w.open(50); writeListServiceResponse($w, $m.messageResponse.value); $w.close($start); }
+      if ($m.messageResponse.value != null) { $w.open(50); writeListServiceResponse($w, $m.messageResponse.value); $w.close(); }
       break;
     case "errorResponse":
-      if ($m.messageResponse.value != null) { const $start = $w.open(58); writeErrorResponse($w, $m.messageResponse.value); $w.close($start); }
+      if ($m.messageResponse.value != null) { $w.open(58); writeErrorResponse($w, $m.messageResponse.value); $w.close(); }
       break;
   }
 }
@@ -150,10 +150,10 @@ function readServerReflectionResponse($r: WireReader, $end: number): reflection.
   let originalRequest: reflection.ServerReflectionResponse["originalRequest"] = undefined;
   let messageResponse: reflection.ServerReflectionResponse["messageResponse"] = undefined;
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        validHost = $r.string();
+        validHost = $r.stringVerify();
         break;
       case 18:
         originalRequest = readServerReflectionRequest($r, $r.nestedEnd());
@@ -171,7 +171,7 @@ function readServerReflectionResponse($r: WireReader, $end: number): reflection.
         messageResponse = { $case: "errorResponse", value: readErrorResponse($r, $r.nestedEnd()) };
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -216,13 +216,13 @@ function writeFileDescriptorResponse($w: WireWriter, $m: reflection.DeepPartial<
 function readFileDescriptorResponse($r: WireReader, $end: number): reflection.FileDescriptorResponse {
   let fileDescriptorProto: reflection.FileDescriptorResponse["fileDescriptorProto"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(fileDescriptorProto, $r.bytes());
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -249,13 +249,13 @@ function writeExtensionNumberResponse($w: WireWriter, $m: reflection.DeepPartial
 function readExtensionNumberResponse($r: WireReader, $end: number): reflection.ExtensionNumberResponse {
   let baseTypeName: reflection.ExtensionNumberResponse["baseTypeName"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        baseTypeName = $r.string();
+        baseTypeName = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -278,20 +278,20 @@ export const ExtensionNumberResponse = /* @__PURE__ */ messageType<reflection.Ex
 function writeListServiceResponse($w: WireWriter, $m: reflection.DeepPartial<reflection.ListServiceResponse>): void {
   if ($m.service != null) {
     checkCount($m.service);
-    for (const $element of $m.service) { const $start = $w.open(10); writeServiceResponse($w, $element); $w.close($start); }
+    for (const $element of $m.service) { $w.open(10); writeServiceResponse($w, $element); $w.close(); }
   }
 }
 
 function readListServiceResponse($r: WireReader, $end: number): reflection.ListServiceResponse {
   let service: reflection.ListServiceResponse["service"] = [];
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(service, readServiceResponse($r, $r.nestedEnd()));
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -318,13 +318,13 @@ function writeServiceResponse($w: WireWriter, $m: reflection.DeepPartial<reflect
 function readServiceResponse($r: WireReader, $end: number): reflection.ServiceResponse {
   let name: reflection.ServiceResponse["name"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 10:
-        name = $r.string();
+        name = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
@@ -353,16 +353,16 @@ function readErrorResponse($r: WireReader, $end: number): reflection.ErrorRespon
   let errorCode: reflection.ErrorResponse["errorCode"] = 0;
   let errorMessage: reflection.ErrorResponse["errorMessage"] = "";
   while ($r.pos < $end) {
-    const $tag = $r.uint32Strict();
+    const $tag = $r.tag();
     switch ($tag) {
       case 8:
         errorCode = $r.int32();
         break;
       case 18:
-        errorMessage = $r.string();
+        errorMessage = $r.stringVerify();
         break;
       default:
-        $r.skip($tag);
+        $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
