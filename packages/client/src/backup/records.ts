@@ -1,6 +1,7 @@
 /** Reads and writes the records in a backup's frames, and counts what they hold. */
 
 import { type KeyValue, ReadPinResponse, type ShardPin } from "@titan/proto";
+import { throwIfAborted } from "../call/call-scope.js";
 import type { ClusterSettings } from "./cluster-calls.js";
 import { corrupt, isBackupError } from "./errors.js";
 import { FORMAT_VERSION, Frames, HEADER_BYTES, type ReadBytes } from "./frames.js";
@@ -132,7 +133,7 @@ export class BackupWriter {
       try {
         frames = await Frames.open(await read(HEADER_BYTES), encryptionKey, name);
         for await (const record of readRecords(frames, read, name)) {
-          signal?.throwIfAborted();
+          throwIfAborted(signal);
           tally.add(record);
           const { keys, bytes } = tally.totals();
           await onProgress?.({ phase: "verify", keys, bytes, fraction: undefined });

@@ -2,6 +2,7 @@
 import { type FileHandle, mkdir, open, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { isUnableToSync } from "@titan/platform";
+import { throwIfAborted } from "../call/call-scope.js";
 import { BackupError, io } from "./errors.js";
 import type { ReadBytes } from "./frames.js";
 import type { BackupManifest } from "./manifest.js";
@@ -39,9 +40,9 @@ export function streamSink(stream: BackupStream, signal: AbortSignal | undefined
     });
   return {
     write: async (bytes) => {
-      signal?.throwIfAborted();
+      throwIfAborted(signal);
       await io("write the backup", () => write(bytes));
-      signal?.throwIfAborted();
+      throwIfAborted(signal);
     },
     finish: async () => {},
     close: async () => {

@@ -7,6 +7,7 @@
 
 import { checkOptions } from "@titan/platform";
 import type { KeyValue, ShardPin } from "@titan/proto";
+import { throwIfAborted } from "../call/call-scope.js";
 import type { ClusterSettings } from "./cluster-calls.js";
 import { corrupt, mismatch } from "./errors.js";
 import { Frames, HEADER_BYTES } from "./frames.js";
@@ -115,7 +116,7 @@ async function verifySource(source: Source, options: VerifyOptions): Promise<Ver
   const frames = await Frames.open(await read(HEADER_BYTES), options.encryptionKey, name);
   const tally = new Tally();
   for await (const record of readRecords(frames, read, name)) {
-    options.signal?.throwIfAborted();
+    throwIfAborted(options.signal);
     tally.add(record);
     const { keys, bytes } = tally.totals();
     const fraction = size === undefined ? undefined : frames.offset / size;
@@ -170,7 +171,7 @@ async function* pagesOf(
   let section = 0;
   let pin: ShardPin | undefined;
   for await (const record of records) {
-    signal?.throwIfAborted();
+    throwIfAborted(signal);
     if (record.type === "shard") {
       section += 1;
       pin = tally.shards[record.shard]?.section === section ? record.pin : undefined;

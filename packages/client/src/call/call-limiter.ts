@@ -1,4 +1,5 @@
 /** Bounds how many calls are on the wire and how many wait for that, first come first served. */
+import { throwIfAborted } from "./call-scope.js";
 
 /** Invariant: nobody waits while a slot is free. */
 export class CallLimiter {
@@ -27,7 +28,7 @@ export class CallLimiter {
   /** Waits for a slot, or rejects with the signal's reason. The line must have room. */
   wait(signal: AbortSignal): Promise<void> {
     return new Promise((resolve, reject) => {
-      signal.throwIfAborted();
+      throwIfAborted(signal);
       const leave = (): void => {
         this.#line.delete(grant);
         reject(signal.reason as Error);

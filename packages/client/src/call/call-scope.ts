@@ -207,6 +207,11 @@ export function wholeMs(leftMs: number): number {
   return Math.max(1, Math.ceil(leftMs));
 }
 
+/** Stands in for the signal's own method, which the DOM of some test environments lacks. */
+export function throwIfAborted(signal: AbortSignal | undefined): void {
+  if (signal?.aborted === true) throw signal.reason as Error;
+}
+
 export function signalOf(end: CallEnd): AbortSignal {
   return end instanceof CallScope ? end.signal : end;
 }

@@ -2,6 +2,8 @@
  * Keeps a client with the first cluster that it meets. Each new connection is asked for its cluster
  * id before it takes calls, except the first one of a client with a single endpoint.
  */
+
+import { onAbort } from "@titan/platform";
 import type { GetClusterMapResponse } from "@titan/proto";
 import { nothing } from "../call/call-scope.js";
 import { STATUS } from "../call/failure-mapping.js";
@@ -89,9 +91,9 @@ export class ClusterIdentity {
     if (others.length === 0) return;
     const stop = new AbortController();
     const cancel = this.#ports.clock.schedule(COMPARE_TIMEOUT_MS, () => stop.abort());
-    const found = await Promise.all(
-      others.map((other) => this.#clusterAt(other, AbortSignal.any([signal, stop.signal]))),
-    );
+    const forget = onAbort(signal, () => stop.abort());
+    const found = await Promise.all(others.map((other) => this.#clusterAt(other, stop.signal)));
+    forget();
     cancel();
     for (const [at, other] of others.entries()) {
       const otherId = found[at];

@@ -1,6 +1,7 @@
 /** Keeps the connection to one endpoint, and backs off after it has failed. */
 import { reasonOf } from "@titan/platform";
 import { type BackoffBounds, equalJitterMs } from "../call/backoff.js";
+import { throwIfAborted } from "../call/call-scope.js";
 import type { ClientPorts, Connection, Endpoint, LogEntry, Logger, OnLeader } from "../ports.js";
 import { WrongCluster } from "./cluster-identity.js";
 
@@ -153,9 +154,9 @@ export class EndpointLink {
   /** Checks a new connection, and closes it if that fails or has been aborted. */
   async #accept(connection: Connection, signal: AbortSignal): Promise<void> {
     try {
-      signal.throwIfAborted();
+      throwIfAborted(signal);
       await this.#options.check(this.endpoint.address, connection, signal);
-      signal.throwIfAborted();
+      throwIfAborted(signal);
     } catch (error) {
       connection.close();
       throw error;
@@ -171,7 +172,7 @@ export class EndpointLink {
     });
     this.#closing.signal.addEventListener("abort", onClosing, { once: true });
     try {
-      this.#closing.signal.throwIfAborted();
+      throwIfAborted(this.#closing.signal);
       const connection = await this.#ports.transport.connect(this.endpoint, stop.signal, onLeader);
       await this.#accept(connection, stop.signal);
       this.#connection?.close();

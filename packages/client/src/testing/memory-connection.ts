@@ -1,4 +1,6 @@
 /** A connection from a client to a test server, within the process. */
+
+import { onAbort } from "@titan/platform";
 import {
   METHODS,
   type MessageType,
@@ -7,6 +9,7 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "@titan/proto";
+import { throwIfAborted } from "../call/call-scope.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Connection } from "../ports.js";
 import { isWrite, type TestMethod } from "./fault-plan.js";
@@ -74,13 +77,16 @@ export class MemoryConnection implements Connection {
   async *watch(request: WatchRequest, signal: AbortSignal): AsyncGenerator<WatchResponse, void> {
     this.#begin("watch", signal);
     const received = this.#received(METHODS.watch.requestType, request);
-    const ends = AbortSignal.any([signal, this.#stopped]);
+    const ends = new AbortController();
+    const forgets = [signal, this.#stopped].map((one) => onAbort(one, () => ends.abort()));
     try {
-      for await (const frame of watchFrames(this.#state, received, ends)) {
+      for await (const frame of watchFrames(this.#state, received, ends.signal)) {
         yield copyOf(METHODS.watch.responseType, frame);
       }
     } catch (error) {
       throw toFailure(error, "watch");
+    } finally {
+      for (const forget of forgets) forget();
     }
     this.#requireUp(signal);
   }
@@ -92,7 +98,7 @@ export class MemoryConnection implements Connection {
   }
 
   #requireUp(signal: AbortSignal): void {
-    signal.throwIfAborted();
+    throwIfAborted(signal);
     if (!this.isUp()) throw disconnected(true);
   }
 

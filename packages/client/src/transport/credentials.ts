@@ -12,6 +12,7 @@ import {
   TLS_PROTOCOL,
 } from "@titan/platform/tls";
 import { ChannelCredentials, type ChannelOptions } from "nice-grpc";
+import { throwIfAborted } from "../call/call-scope.js";
 import { STATUS } from "../call/failure-mapping.js";
 import { RpcFailure } from "../ports.js";
 import type { ResolvedCredentials, TlsOptions } from "./credential-options.js";
@@ -66,7 +67,7 @@ export class Credentials {
 
   /** Gets token and certificates anew. Concurrent callers share one attempt. */
   async renew(signal: AbortSignal): Promise<void> {
-    signal.throwIfAborted();
+    throwIfAborted(signal);
     this.#renewal ??= this.#reload();
     const renewal = this.#renewal;
     let cancel: (() => void) | undefined;

@@ -25,7 +25,7 @@ import {
   createClient,
 } from "nice-grpc";
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
-import { type CallEnd, signalOf, wholeMs } from "../call/call-scope.js";
+import { type CallEnd, signalOf, throwIfAborted, wholeMs } from "../call/call-scope.js";
 import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Clock, Connection, Endpoint, Transport } from "../ports.js";
@@ -135,7 +135,7 @@ function untilUp(channel: Channel, signal: AbortSignal): Promise<void> {
       }
       channel.watchConnectivityState(state, Number.POSITIVE_INFINITY, check);
     };
-    signal.throwIfAborted();
+    throwIfAborted(signal);
     signal.addEventListener("abort", stop, { once: true });
     check();
   });

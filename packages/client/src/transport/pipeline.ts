@@ -14,7 +14,7 @@ import type {
   PipelineRequest,
   PipelineResponse,
 } from "@titan/proto";
-import { type CallEnd, CallScope, nothing, wholeMs } from "../call/call-scope.js";
+import { type CallEnd, CallScope, nothing, throwIfAborted, wholeMs } from "../call/call-scope.js";
 import { connectionLost, STATUS } from "../call/failure-mapping.js";
 import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
@@ -112,7 +112,7 @@ export class Pipeline {
   /** @throws RpcFailure, {@link UseUnaryCall}, or the reason of `end` */
   call(call: PipelinedCall, end: CallEnd, timeLeftMs: number): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      if (!(end instanceof CallScope)) end.throwIfAborted();
+      if (!(end instanceof CallScope)) throwIfAborted(end);
       else if (end.end !== undefined) throw end.end;
       const id = this.#nextId;
       this.#nextId += 1;
