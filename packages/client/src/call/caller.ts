@@ -28,8 +28,6 @@ export const REPEATABLE_WRITE: CallNature = { writes: true, retryUnknown: true }
 /** A write that the cluster deduplicates, so that even two tries at once are safe. */
 const RECOGNISED_WRITE: CallNature = { writes: true, retryUnknown: true, mayOverlap: true };
 
-const NATURES = { read: READ, write: WRITE, repeatable: REPEATABLE_WRITE } as const;
-
 /** The cluster forgets a session that was not used on a shard for this long. */
 const SESSION_IDLE_MS = 300_000;
 /** How often a write takes a new session because the cluster has forgotten the last one. */
@@ -47,6 +45,7 @@ export interface Holding {
 }
 
 type Method = keyof UnaryCalls;
+type Call = (typeof CALLS)[Method];
 type Result<M extends Method> = Answered<UnaryCalls[M][1]>;
 
 /** A call while it is being sent. */
@@ -106,7 +105,7 @@ export class Caller {
     method: M,
     request: UnaryCalls[M][0],
     options: HedgedOptions | undefined,
-    nature: CallNature = NATURES[CALLS[method].kind],
+    nature?: CallNature,
     target?: string,
   ): Promise<Result<M>> {
     const { interceptors, timeoutMs } = this.options;
@@ -114,7 +113,7 @@ export class Caller {
     const about: InterceptedCall = {
       method,
       keyspace: keyspaceOf(request),
-      key: keyOf(method, request),
+      key: keyOf(CALLS[method], request),
       timeoutMs: options?.timeoutMs ?? timeoutMs,
     };
     return intercept(interceptors, about, () =>
@@ -125,16 +124,17 @@ export class Caller {
   async #make<M extends Method>(
     method: M,
     request: UnaryCalls[M][0],
-    nature: CallNature,
+    nature: CallNature | undefined,
     options: HedgedOptions | undefined,
     target?: string,
   ): Promise<Result<M>> {
     const hedgeAfterMs = options?.hedgeAfterMs;
     if (hedgeAfterMs !== undefined) checkInteger(hedgeAfterMs, "hedgeAfterMs", 1);
     const scope = this.openScope(options);
-    const isOnce = this.#sessions !== undefined && CALLS[method].hasWriteId;
-    const destination = { target, key: isForAnyNode(request) ? undefined : keyOf(method, request) };
-    const safely = isOnce ? RECOGNISED_WRITE : nature;
+    const call = CALLS[method];
+    const isOnce = this.#sessions !== undefined && call.hasWriteId;
+    const destination = { target, key: isForAnyNode(request) ? undefined : keyOf(call, request) };
+    const safely = isOnce ? RECOGNISED_WRITE : (nature ?? natureOf(call));
     const attempts = new Attempts(this.context, scope, safely, destination);
     let hasSlot = false;
     try {
@@ -328,9 +328,13 @@ export class Caller {
   }
 }
 
+function natureOf({ kind }: Call): CallNature {
+  if (kind === "read") return READ;
+  return kind === "write" ? WRITE : REPEATABLE_WRITE;
+}
+
 /** The key that a call is about, or the first of several. For a range it is the hash tag. */
-function keyOf<M extends Method>(method: M, request: UnaryCalls[M][0]): Uint8Array | undefined {
-  const call = CALLS[method];
+function keyOf(call: Call, request: object): Uint8Array | undefined {
   if (call.keyOf !== undefined) return call.keyOf(request as never);
   const range = call.rangeOf?.(request as never);
   return range && hashTagOfRange(range);
