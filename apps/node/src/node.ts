@@ -132,7 +132,7 @@ async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<R
   const node = new RunningNode({ ...local, logger, cluster, left, closeLog });
   // The node may lead by now, so from here on a stop has to be a graceful one.
   opened.add(() => node.close());
-  await whenReady(cluster, signal);
+  await whenReady(cluster, local.failure, signal);
   front.health.set("serving");
   const { address, raftAddress: raft, nodeId } = node;
   const { clusterId } = cluster.map.current;
@@ -217,15 +217,16 @@ const LONGEST_MS = 5_000;
 
 /**
  * Resolves when this node's replicas are open and know their leaders, or after a while.
- * @throws NodeError `NODE_STOPPED`; on a node alone, what keeps a replica from opening
+ * @throws NodeError `NODE_STOPPED`, `NODE_STORE_FAILED`; on a node alone, what keeps a replica from opening
  */
-async function whenReady(cluster: Cluster, signal: AbortSignal): Promise<void> {
+async function whenReady(cluster: Cluster, disk: StoreFailure, signal: AbortSignal): Promise<void> {
   const { clock } = cluster;
   const endMs = clock.monotonicMs() + LONGEST_MS;
   while (!isReady(cluster) && clock.monotonicMs() < endMs) {
     // A node alone has the only replicas, so it cannot serve without one of them.
     const isAlone = presentNodes(cluster.map.current).length === 1;
     if (isAlone) for (const failure of cluster.replicas.unopened().values()) throw failure;
+    if (disk.hasFailed) throw await disk.happened;
     if (signal.aborted) throw new NodeError("NODE_STOPPED", "the node was told to stop");
     await sleep(clock, LOOK_MS);
   }

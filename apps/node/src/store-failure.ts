@@ -48,7 +48,7 @@ export class StoreFailure {
     this.#resolve(new NodeError("NODE_STORE_FAILED", message, { cause }));
   }
 
-  /** Fails the node if a group has stopped because a write or sync of its store failed. */
+  /** Fails the node if `error` goes back to a failed write or sync of a store. */
   failBy(error: unknown): void {
     for (let cause = error; cause instanceof Error; cause = cause.cause) {
       if (isBitcaskError(cause) && POISONED.has(cause.code)) {

@@ -1,6 +1,7 @@
 import type { ProcessTable } from "@titan/bitcask";
 import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
 import { KvExtensionServiceDefinition } from "@titan/proto";
+import { freeAddresses } from "@titan/testkit";
 import { createClient } from "nice-grpc";
 import { HealthDefinition } from "nice-grpc-server-health";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -242,3 +243,29 @@ test("where the names of files cannot be made durable a node serves, and says so
     await node.close();
   }
 });
+
+test.each(["sync", "sync-directory"] as const)(
+  "a failed %s while a replica opens ends the start, and is not tried again",
+  async (kind) => {
+    const fileSystem = new MemoryFileSystem();
+    fileSystem.faults.add({ kind, path: /shards\/0/, fault: { type: "error", code: "EIO" } });
+    const addresses = await freeAddresses(4);
+    const places = [0, 1].map((at) => ({
+      nodeId: `n${at + 1}`,
+      grpcAddr: addresses[2 * at]!,
+      raftAddr: addresses[2 * at + 1]!,
+    }));
+    const peers = places.map((place) => Object.values(place).join("@")).join();
+    const over = new AbortController();
+    const [failing, other] = [fileSystem, new MemoryFileSystem()].map((disk, at) => {
+      const options = { ...places[at], peers, dataDir: "/data", shards: 1, signal: over.signal };
+      return startNode({ ...options, ports: { fileSystem: disk } });
+    });
+    onTestFinished(async () => {
+      over.abort();
+      await (await other!.catch(() => undefined))?.close();
+    });
+    await expect(failing).rejects.toMatchObject({ code: "NODE_STORE_FAILED" });
+    expect(fileSystem.paths()).not.toContain("/data/shards/0/current");
+  },
+);

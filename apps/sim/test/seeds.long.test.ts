@@ -7,11 +7,13 @@ const FOUND = {
   1: "a write just after a machine woke expired early",
   203: "a replica that a failed read had stopped stayed down",
   249: "a replica whose store had lost its end never opened again",
+  522: "a damaged lock kept a replica closed for good",
   594: "a node left while the map needed its vote, and could not stop",
   795: "a peer never learnt a node's new address",
   952: "the map was written after the directory was unlocked",
   1689: "a lease took its own late renewal for somebody else's write",
   4193: "a node never learnt that it had left, as it asked its peers at their old addresses",
+  4932: "a failed sync while a store opened was taken for lost data, and tried again",
 };
 
 test.each([

@@ -137,6 +137,7 @@ function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: La
     ...shared,
     random,
     logger: loggerOf(logger, "store"),
+    storeFailure: setup.failure,
     open: (shard, founders) =>
       openShardReplica(started(late.host), {
         ...replicaInit(setup, map, shard),
@@ -186,6 +187,7 @@ function replicaInit(
     commands: (through: number) => latestCommands(log.storage(group), through),
     group: { ...MESSAGE_DELAYS, maxEntryBytes: maxEntryBytes(settings) },
     onStalled: (error: unknown) => logger.error({ error, shard }, "a full disk holds up a replica"),
+    onCloseFailed: (error: unknown) => logger.warn({ error, shard }, "a replica closed uncleanly"),
   };
 }
 

@@ -5,11 +5,14 @@
 
 import type { Random } from "@titan/bitcask";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
+import type { StoreFailure } from "../store-failure.js";
 import type { WorkerDeps } from "./cluster.js";
 import { type ClusterMap, holdersOf } from "./map/cluster-map.js";
 
 interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock" | "logger"> {
   readonly random: Random;
+  /** After a failed write or sync the node ends, and nothing is tried again. */
+  readonly storeFailure: Pick<StoreFailure, "failBy" | "hasFailed">;
   /** @param founders the group's founders, if this node is one of them */
   readonly open: (
     shard: number,
@@ -146,7 +149,7 @@ export class ReplicaReconciler {
 
   #wake(shard: number): void {
     const slot = this.#slots.get(shard);
-    if (this.#isStopped || slot?.turn !== undefined) return;
+    if (this.#isStopped || this.#deps.storeFailure.hasFailed || slot?.turn !== undefined) return;
     if (slot === undefined && !this.#isWanted(shard) && !this.#leftOver.has(shard)) return;
     const known = slot ?? new Slot();
     this.#slots.set(shard, known);
@@ -198,9 +201,11 @@ export class ReplicaReconciler {
     return true;
   }
 
-  #onFailure(shard: number, slot: Slot, error: unknown): number {
+  #onFailure(shard: number, slot: Slot, error: unknown): number | undefined {
     slot.failures += 1;
     slot.failure = error;
+    this.#deps.storeFailure.failBy(error);
+    if (this.#deps.storeFailure.hasFailed) return undefined;
     const longestMs = Math.min(RETRY.mostMs, RETRY.leastMs * 2 ** Math.min(slot.failures, 10));
     const { logger, random } = this.#deps;
     logger.error(

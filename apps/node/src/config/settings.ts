@@ -281,7 +281,7 @@ const LIMIT_SETTINGS = {
   requestTimeout: setting(
     duration(1, 3_600_000).default(10_000),
     "TIME",
-    "Longest time for a request whose client names no deadline: then it is refused.",
+    "Longest time for a request, also where the client's deadline is later.",
   ),
 };
 

@@ -129,7 +129,7 @@ export async function removeShardDirectory(fileSystem: FileSystem, path: string)
   const current = fileSystem.join(path, CURRENT);
   if ((await fileSystem.stat(current)) !== undefined) {
     await fileSystem.unlink(current);
-    await syncNames(fileSystem, path);
+    await synced(syncNames(fileSystem, path), path);
   }
   await removeTree(fileSystem, path);
 }

@@ -385,8 +385,18 @@ export class ShardMachine implements OnDiskStateMachine {
     await opened?.db.close().catch(() => undefined);
   }
 
-  #openStore(path: string): Promise<Bitcask> {
-    return Bitcask.open(path, storeOptions(this.#deps.options, this.#deps.ports));
+  async #openStore(path: string): Promise<Bitcask> {
+    const { options, ports } = this.#deps;
+    const open = () => Bitcask.open(path, storeOptions(options, ports));
+    try {
+      return await open();
+    } catch (error) {
+      // The error names a file if the lock's record is damaged. The store cannot tell whose it was,
+      // but the node can: it holds the lock of the whole data directory.
+      if (!isBitcaskError(error) || error.code !== "BITCASK_LOCKED" || !error.file) throw error;
+      await ports.fileSystem.unlink(error.file);
+      return open();
+    }
   }
 
   /** Goes on from what `db` holds. @returns the index of its last command */

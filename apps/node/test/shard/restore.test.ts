@@ -136,3 +136,11 @@ test("a directory that is removed opens as an empty one, also when that was cut 
   expect(again.machine.appliedIndex).toBe(0);
   expect(again.records()).toEqual([]);
 });
+
+test("a damaged lock in a shard's store does not keep the replica from opening", async () => {
+  const bench = await filled(3, "k");
+  await bench.machine.sync();
+  const disk = new MemoryFileSystem({}, bench.fileSystem.snapshot());
+  disk.flipBit("/data/shards/0/store-1/lock", 20, 0);
+  expect((await MachineBench.open(disk)).records()).toEqual(bench.records());
+});

@@ -227,7 +227,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "position-counts-only-whole-revisions",
     part: "watches",
-    file: "packages/client/src/history-places.ts",
+    file: "packages/client/src/watch/history-places.ts",
     before: "counted === keys ? changes : 0",
     after: "0",
     needs: ["watches"],
@@ -252,7 +252,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "broken-stream-resumes-where-it-began",
     part: "watches",
-    file: "packages/client/src/watcher.ts",
+    file: "packages/client/src/watch/watcher.ts",
     before: "const { revisions: from, keyspace: keyspaceNumber } = this.#places;",
     after:
       "const { revisions: from, keyspace: keyspaceNumber } = (this.first ??= this.#places.copy());",
@@ -295,7 +295,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "holder-trusts-its-lock-after-a-sleep",
     part: "leases",
-    file: "packages/client/src/hold-timer.ts",
+    file: "packages/client/src/locks/hold-timer.ts",
     before: "wallMs: clock.wallMs?.() }",
     after: "wallMs: undefined }",
     needs: ["locks"],
@@ -305,7 +305,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "lease-drops-an-expired-key-silently",
     part: "leases",
-    file: "packages/client/src/lease.ts",
+    file: "packages/client/src/locks/lease.ts",
     before: "asked !== undefined && hasPassedByWall(",
     after: "false && hasPassedByWall(",
     needs: ["leases"],
@@ -314,7 +314,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "renewed-lease-key-has-no-time-to-live",
     part: "leases",
-    file: "packages/client/src/lease.ts",
+    file: "packages/client/src/locks/lease.ts",
     before: "{ revision }, value, ttlMs: this.ttlMs }",
     after: "{ revision }, value }",
     needs: ["leases", "all stop", "slow disk"],
@@ -322,7 +322,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "closed-client-keeps-its-leases",
     part: "client",
-    file: "packages/client/src/caller.ts",
+    file: "packages/client/src/call/caller.ts",
     before: "holding.giveBack(LAST_CALL)",
     after: "holding",
     needs: ["leases"],
@@ -331,9 +331,9 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "broken-pipeline-counts-as-never-sent",
     part: "client",
-    file: "packages/client/src/pipeline.ts",
-    before: "waiting.isSent ? failure : neverSent(",
-    after: "neverSent(",
+    file: "packages/client/src/transport/pipeline.ts",
+    before: "waiting.isSent ? failure : connectionLost(",
+    after: "connectionLost(",
     needs: ["ledger", "queue", "all stop", "reset connections", "kill"],
     suits: ({ nodes }) => nodes <= 2,
   },
@@ -348,7 +348,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "aborted-write-counts-as-not-applied",
     part: "client",
-    file: "packages/client/src/attempts.ts",
+    file: "packages/client/src/call/attempts.ts",
     before: 'phase === "sent" && this.#nature.writes',
     after: 'phase === "sent" && this.#nature.writes && scope.end?.kind !== "aborted"',
     needs: ["ledger", "overload"],

@@ -2,6 +2,7 @@
  * What lies in a store's directory: creating it, finding the manifest or making the first one,
  * telling the store's own files from strangers, removing leftovers.
  */
+
 import {
   createSyncedFile,
   DirectoryLock,
@@ -10,6 +11,7 @@ import {
   unlinkIfPresent,
 } from "@titan/platform";
 import { BitcaskError, corruption } from "../errors.js";
+import { writeFailure } from "../files/io-failures.js";
 import type { ManifestStore } from "../files/manifest-store.js";
 import { SPARE_NAME } from "../files/spare-space.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader, isDataFile } from "../format/data-file-header.js";
@@ -105,7 +107,6 @@ export async function prepareDirectory(
     throw corruption(message, path);
   }
   if (!options.createIfMissing) throw noStore(directory, " and createIfMissing is off");
-  await syncAncestors({ fileSystem, directory });
   const manifest: Manifest = {
     storeId: newStoreId(options.random),
     generation: 0,
@@ -116,10 +117,15 @@ export async function prepareDirectory(
     obsoleteFileIds: [],
   };
   const aside = `${path}.tmp`;
-  await unlinkIfPresent(fileSystem, aside);
-  await createSyncedFile(fileSystem, aside, encodeManifest(manifest));
-  await fileSystem.rename(aside, path);
-  await syncNames(fileSystem, directory);
+  try {
+    await syncAncestors({ fileSystem, directory });
+    await unlinkIfPresent(fileSystem, aside);
+    await createSyncedFile(fileSystem, aside, encodeManifest(manifest));
+    await fileSystem.rename(aside, path);
+    await syncNames(fileSystem, directory);
+  } catch (error) {
+    throw writeFailure(error, "create a store in", directory);
+  }
   return { manifest, names };
 }
 

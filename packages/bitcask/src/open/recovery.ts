@@ -13,6 +13,7 @@ import { type BitcaskError, corruption, isBitcaskError } from "../errors.js";
 import { DataFile, dataFileName, hintFileName } from "../files/data-file.js";
 import type { FileSet } from "../files/file-set.js";
 import { readHintFile } from "../files/hint-file.js";
+import { readFailure, writeFailure } from "../files/io-failures.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-header.js";
 import { IMAGE_NAME } from "../format/image-format.js";
 import type { Manifest, ManifestFile } from "../format/manifest.js";
@@ -281,10 +282,14 @@ export class Recovery {
     const bytes =
       scan.fault === undefined ? 0 : (await endOfContent(source, scan.end, before)) - scan.end;
     const durable = Math.max(file.durableSize, scan.provenDurable);
-    if (durable < scan.end) await rewriteRange(handle, durable, scan.end);
-    if (scan.end < before || durable < scan.end) {
-      await handle.truncate(scan.end);
-      await handle.sync();
+    try {
+      if (durable < scan.end) await rewriteRange(file.path, handle, durable, scan.end);
+      if (scan.end < before || durable < scan.end) {
+        await handle.truncate(scan.end);
+        await handle.sync();
+      }
+    } catch (error) {
+      throw writeFailure(error, "mend the end of", file.path);
     }
     file.size = scan.end;
     file.durableSize = scan.end;
@@ -310,11 +315,18 @@ function unusable(path: string, what: string): BitcaskError {
  * change, too. At no instant is less on the disk than before; the byte too many is cut by the
  * caller.
  */
-async function rewriteRange(handle: FileHandle, from: number, to: number): Promise<void> {
+async function rewriteRange(
+  path: string,
+  handle: FileHandle,
+  from: number,
+  to: number,
+): Promise<void> {
   const buffer = Buffer.allocUnsafe(Math.min(REWRITE_CHUNK_BYTES, to - from));
   for (let position = from; position < to; position += buffer.length) {
     const chunk = buffer.subarray(0, Math.min(buffer.length, to - position));
-    const count = await handle.read(chunk, position);
+    const count = await handle.read(chunk, position).catch((error: unknown) => {
+      throw readFailure(error, "read", path);
+    });
     await handle.write(chunk.subarray(0, count), position);
   }
   await handle.write(Uint8Array.of(0), to);

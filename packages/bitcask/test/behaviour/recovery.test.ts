@@ -179,3 +179,24 @@ test("writes go on while a merge runs, and scans keep what it replaces", async (
   expectNow(again);
   await again.close();
 });
+
+test.each(["new", "crashed"])(
+  "a write or sync that fails while a %s store opens is not called a failed read",
+  async (state) => {
+    for (let skip = 0; ; skip += 1) {
+      const bench = new Bench();
+      if (state === "crashed") {
+        await filled(bench, { sync: "never" });
+        bench.kill();
+      }
+      const kind = ["write", "truncate", "rename", "sync", "sync-directory"] as const;
+      bench.fileSystem.faults.add({ kind, skip, fault: { type: "error", code: "EIO" } });
+      const error = await bench.open().then(
+        () => undefined,
+        (failure) => failure,
+      );
+      if (error === undefined) return expect(skip).toBeGreaterThan(5);
+      expect(error.code, error.message).toMatch(/^BITCASK_(WRITE|SYNC)_FAILED$/);
+    }
+  },
+);
