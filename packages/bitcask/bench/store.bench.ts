@@ -12,7 +12,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { performance } from "node:perf_hooks";
 import { Bitcask, type BitcaskOptions, deflateCodec } from "../src/index.js";
-import { SeededRandom } from "../src/testing/seeded-random.js";
+import { SeededRandom } from "../src/testing/index.js";
 
 const VALUE = Buffer.alloc(100, 7);
 const LOAD_BATCH = 1000;

@@ -5,9 +5,13 @@ export {
   type JsonInput,
   type JsonValue,
   jsonValues,
+  NodeFileSystem,
+  NodeProcessTable,
   REMOVE,
   type Remove,
   type StandardSchema,
+  SystemClock,
+  SystemRandom,
   stringValues,
   type ValueCodec,
   type ValueOf,
@@ -90,9 +94,5 @@ export type {
   TornTail,
   WriteStats,
 } from "./stats.js";
-export { NodeFileSystem } from "./system/node-file-system.js";
-export { NodeProcessTable } from "./system/node-process-table.js";
-export { SystemClock } from "./system/system-clock.js";
-export { SystemRandom } from "./system/system-random.js";
 export type { KeysOption, ViewOptions } from "./typed/coding.js";
 export type { TypedBitcask, TypedSnapshot } from "./typed/typed-bitcask.js";

@@ -2,7 +2,14 @@
  * Settings of a store. Defaults live in one constant; `resolveOptions` checks everything once, so
  * that no inner code meets an optional or a nonsense value.
  */
-import { checkOptions, unknownOption } from "@titan/platform";
+import {
+  checkOptions,
+  NodeFileSystem,
+  NodeProcessTable,
+  SystemClock,
+  SystemRandom,
+  unknownOption,
+} from "@titan/platform";
 import type { Codec } from "./compression/codec.js";
 import {
   type CompressionOptions,
@@ -15,10 +22,6 @@ import type { BitcaskError } from "./errors.js";
 import type { BitcaskObserver } from "./events.js";
 import type { Clock, FileSystem, ProcessTable, Random } from "./ports.js";
 import type { OpenProgress } from "./stats.js";
-import { NodeFileSystem } from "./system/node-file-system.js";
-import { NodeProcessTable } from "./system/node-process-table.js";
-import { SystemClock } from "./system/system-clock.js";
-import { SystemRandom } from "./system/system-random.js";
 import type { RecordEncoding } from "./write/record-buffer.js";
 
 /**

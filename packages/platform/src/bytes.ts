@@ -1,5 +1,7 @@
 /** The fields of which binary formats are made. Fixed-width numbers are little-endian. */
 
+import { TextDecoder } from "node:util";
+
 /** The input is truncated, or is not what a {@link ByteWriter} writes. */
 export class MalformedBytes extends Error {
   override readonly name: string = "MalformedBytes";

@@ -1,6 +1,8 @@
 /** What the SDK and the server share of TLS. It has its own entry, so that stores do not load it. */
+
 import { createPrivateKey, type KeyObject, X509Certificate } from "node:crypto";
 import { isIP } from "node:net";
+import { TextDecoder } from "node:util";
 
 /** Only ciphers with forward secrecy and authenticated encryption, the cheapest first. */
 export const TLS_PROTOCOL = {

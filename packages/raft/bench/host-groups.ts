@@ -14,7 +14,7 @@ import { MemoryGroupLogs } from "../src/host/memory-group-logs.js";
 import { nodeHostPorts } from "../src/host/ports.js";
 import { RaftHost } from "../src/host/raft-host.js";
 import { MemoryNetwork } from "../src/transport/memory-network.js";
-import { NodeFileSystem } from "../src/wal/node-file-system.js";
+import { NodeFileSystem } from "../src/wal/node-ports.js";
 
 const [groupCount = "1000", seconds = "5"] = process.argv.slice(2);
 const VOTERS = [1, 2, 3];

@@ -15,8 +15,7 @@ import type { RaftGroup } from "../src/host/raft-group.js";
 import { RaftHost } from "../src/host/raft-host.js";
 import type { Command } from "../src/host/state-machine.js";
 import { MemoryNetwork } from "../src/transport/memory-network.js";
-import { NodeFileSystem } from "../src/wal/node-file-system.js";
-import { nodePorts } from "../src/wal/node-ports.js";
+import { NodeFileSystem, nodePorts } from "../src/wal/node-ports.js";
 import { RaftWal } from "../src/wal/raft-wal.js";
 
 const [kind = "memory", concurrency = "1024", seconds = "5", size = "16"] = process.argv.slice(2);

@@ -1,8 +1,8 @@
 /** Writes a file under a temporary name, syncs it, and only then gives it its name. */
 import { type FileHandle, link, open, rename, rm } from "node:fs/promises";
 import { dirname } from "node:path";
+import { NodeFileSystem } from "@titan/platform";
 import { isUnableToLink } from "../system/file-system-limits.js";
-import { NodeFileSystem } from "../system/node-file-system.js";
 
 /** Only the owner can read the file. @throws Error when the file exists; it stays as it was */
 export async function writeNewFile(path: string, chunks: AsyncIterable<Uint8Array>): Promise<void> {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { describe, expect, test, vi } from "vitest";
 import { isBitcaskError } from "../errors.js";
-import { SeededRandom } from "../testing/seeded-random.js";
+import { SeededRandom } from "../testing/index.js";
 import { Keydir } from "./keydir.js";
 import { createLocation, type Location } from "./location.js";
 import type { KeydirSnapshot } from "./snapshot-registry.js";

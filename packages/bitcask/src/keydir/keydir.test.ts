@@ -3,7 +3,7 @@ import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { describe, expect, test } from "vitest";
 import { isBitcaskError } from "../errors.js";
-import { SeededRandom } from "../testing/seeded-random.js";
+import { SeededRandom } from "../testing/index.js";
 import { Keydir } from "./keydir.js";
 import { createLocation, type Location } from "./location.js";
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SeededRandom } from "../testing/seeded-random.js";
+import { SeededRandom } from "../testing/index.js";
 import { KeyProbe } from "./key-probe.js";
 import { createLeaf, LEAF_RECORDS, LeafDivision, PARTS } from "./leaf.js";
 import { MemoryBudget } from "./memory-budget.js";

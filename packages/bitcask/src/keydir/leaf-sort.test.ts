@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { SeededRandom } from "../testing/seeded-random.js";
+import { SeededRandom } from "../testing/index.js";
 import { Keydir } from "./keydir.js";
 import { createLocation } from "./location.js";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { describe, expect, test } from "vitest";
-import { SeededRandom } from "../testing/seeded-random.js";
+import { SeededRandom } from "../testing/index.js";
 import { Keydir } from "./keydir.js";
 import { createLocation, type Location } from "./location.js";
 import { TableReader, TableWriter } from "./table-image.js";

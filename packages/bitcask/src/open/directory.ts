@@ -6,6 +6,7 @@
 import {
   createSyncedFile,
   DirectoryLock,
+  isHeldOpen,
   readSmallFile,
   syncNames,
   unlinkIfPresent,
@@ -23,7 +24,6 @@ import {
   type Manifest,
 } from "../format/manifest.js";
 import type { FileSystem, Random } from "../ports.js";
-import { isHeldOpen } from "../system/file-system-limits.js";
 import type { StoreLock } from "./lock-file.js";
 
 export interface DirectoryContext {

@@ -2,8 +2,6 @@
 import { posixCode } from "@titan/platform";
 import type { FileSystem } from "../ports.js";
 
-export { isHeldOpen } from "@titan/platform";
-
 const COPY_CHUNK_BYTES = 1024 * 1024;
 
 const CANNOT_LINK = new Set([

@@ -2,9 +2,9 @@
 import * as fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { NodeFileSystem } from "@titan/platform";
 import { afterEach, beforeEach, describe, expect, test, vi } from "vitest";
 import { Bitcask } from "../../src/index.js";
-import { NodeFileSystem } from "../../src/system/node-file-system.js";
 import { ManualClock } from "../../src/testing/index.js";
 
 /** `writeError` and `syncError` are the POSIX codes with which those calls fail while they are set. */

@@ -1,7 +1,7 @@
 /** A node's disk: how long it takes, what fails on it, and what a power cut leaves. */
 
+import type { MemoryFile } from "../testing/memory-disk.js";
 import { MemoryDisk } from "../testing/memory-disk.js";
-import type { MemoryFile } from "../testing/memory-file.js";
 import {
   type DiskFate,
   type DiskOperation,

@@ -4,7 +4,7 @@
  */
 
 import { crc32 } from "node:zlib";
-import { EventQueue, type QueuedEvent } from "../testing/event-queue.js";
+import { EventQueue, type QueuedEvent } from "@titan/platform/testing";
 
 // Kept at load time, because tests replace the global to catch code that uses it.
 const { setImmediate } = globalThis;

@@ -3,7 +3,7 @@
  * died never run, and those due during a stall wait until it ends.
  */
 
-import type { QueuedEvent } from "../testing/event-queue.js";
+import type { QueuedEvent } from "@titan/platform/testing";
 import type { Clock } from "../wal/ports.js";
 import { type SimLoop, US_PER_MS } from "./sim-loop.js";
 

@@ -7,8 +7,7 @@ import { nodeFreeBytes, nodeHostPorts } from "../../src/host/ports.js";
 import type { RaftGroup } from "../../src/host/raft-group.js";
 import { RaftHost } from "../../src/host/raft-host.js";
 import { MemoryNetwork } from "../../src/transport/memory-network.js";
-import { NodeFileSystem } from "../../src/wal/node-file-system.js";
-import { nodePorts } from "../../src/wal/node-ports.js";
+import { NodeFileSystem, nodePorts } from "../../src/wal/node-ports.js";
 import { RaftWal } from "../../src/wal/raft-wal.js";
 import { bytes, JournalMachine } from "./support/journal-machine.js";
 

@@ -1,1 +1,0 @@
-export { NodeProcessTable } from "@titan/platform";

@@ -1,1 +1,0 @@
-export { SystemClock } from "@titan/platform";

@@ -1,1 +1,0 @@
-export { SystemRandom } from "@titan/platform";

@@ -1,1 +1,0 @@
-export { EventQueue, type QueuedEvent } from "@titan/platform/testing";

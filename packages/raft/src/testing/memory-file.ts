@@ -1,1 +1,0 @@
-export type { MemoryFile } from "./memory-disk.js";

@@ -1,1 +1,0 @@
-export { NodeFileSystem } from "./node-ports.js";
