@@ -33,7 +33,7 @@ const stale = [...differing.map(([path]) => path), ...leftOver].filter(
 );
 if (checkOnly && stale.length > 0) {
   for (const path of stale) console.error(`${path}: not what proto/ says`);
-  console.error("Run `pnpm --filter @titan/proto generate` without CI set, and commit the result.");
+  console.error("Run `npm run generate` without CI set, and commit the result.");
   process.exit(1);
 }
 

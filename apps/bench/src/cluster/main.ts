@@ -43,7 +43,7 @@ const PARTS = new Map<string, Part>([
   ["raft-core", raftCore],
 ]);
 
-const USAGE = `pnpm --filter @titan/bench bench:cluster [options]
+const USAGE = `npm run bench:cluster -- [options]
   --parts a,b      of ${[...PARTS.keys()].join(", ")} [all]
   --rounds n       interleaved rounds, whose medians are reported [3]
   --seconds s      time of one measurement [1]
@@ -64,8 +64,13 @@ function parseCommandLine() {
       directory: { type: "string", default: tmpdir() },
       "no-etcd": { type: "boolean", default: false },
       dry: { type: "boolean", default: false },
+      help: { type: "boolean", default: false },
     },
   });
+  if (values.help) {
+    console.log(USAGE);
+    process.exit(0);
+  }
   for (const name of ["rounds", "seconds", "trials"] as const) {
     if (!(Number(values[name]) > 0)) throw new TypeError(`--${name} must be a positive number`);
   }
@@ -128,7 +133,7 @@ for (const { name, part } of flags.parts) {
   }
   const { stage, text } = await run(part, ROOT, (sample) => sample());
   const options = `--parts ${name} --rounds ${flags.rounds} --seconds ${flags.seconds}`;
-  const markdown = `${text}\n\n\`bench:cluster ${options}\`; ${where}.`;
+  const markdown = `${text}\n\n\`npm run bench:cluster -- ${options}\`; ${where}.`;
   console.log(`${markdown}\n`);
   if (!flags.dry) writeSection(name, markdown, stage.headlines);
 }

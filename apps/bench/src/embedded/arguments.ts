@@ -5,7 +5,7 @@ import { toCheckout } from "../checkout.js";
 import { PEERS, STORES, type StoreName } from "./engines/engine.js";
 import { ROWS, type Row } from "./rows.js";
 
-export const USAGE = `pnpm --filter @titan/bench bench:embedded [options]
+export const USAGE = `npm run bench:embedded -- [options]
   --quick          small stores, one round: shows that everything runs
   --stores a,b     of titan, ${PEERS.join(", ")}
   --before dir     also measures a built checkout of another commit, and compares

@@ -1,8 +1,6 @@
 /**
  * @titan/bitcask beside lmdb, classic-level, better-sqlite3 and rocksdb, one process per store and
  * phase, interleaved, with their targets. `--help` says how to run less of it.
- *
- *   pnpm --filter @titan/bench bench:embedded
  */
 import { rmSync } from "node:fs";
 import { mkdtemp, rm, statfs } from "node:fs/promises";

@@ -28,7 +28,7 @@ export function toMarkdown(report: Report): string {
   const { options, peers, outcome } = report;
   const versions = [...peers.versions].map(([name, version]) => `, ${name} ${version}`).join("");
   const method =
-    `\`${`bench:embedded ${options.given}`.trim()}\`; ${outcome.loadAverages.length} rounds of ` +
+    `\`npm run bench:embedded${options.given && ` -- ${options.given}`}\`; ${outcome.loadAverages.length} rounds of ` +
     `${options.seconds} s, one process per store and row; ${report.circumstances}${versions}.`;
   const tables = DATASETS.map((dataset) => datasetTable(report, dataset));
   const parts = ["## The embedded store", ABOUT, ...tables, notes(report), method];
