@@ -14,6 +14,8 @@ const FOUND = {
   1689: "a lease took its own late renewal for somebody else's write",
   4193: "a node never learnt that it had left, as it asked its peers at their old addresses",
   4932: "a failed sync while a store opened was taken for lost data, and tried again",
+  8297: "an audit waited ten minutes for an answer that was lost",
+  10064: "a simulated socket that was reset while it connected reported no error",
 };
 
 test.each([

@@ -8,7 +8,7 @@
  */
 
 import { z } from "zod";
-import type { CallLimits } from "../call-limits.js";
+import { type CallLimits, Deadline } from "../call-limits.js";
 import type { WorkerDeps } from "../cluster/cluster.js";
 import { nodeOf } from "../cluster/map/cluster-map.js";
 import type { NodeReport } from "../cluster/node-report.js";
@@ -23,6 +23,8 @@ import { BackgroundLoop, sharedController } from "../waiting.js";
 
 /** Reading a large shard takes its time. */
 const LIMITS: CallLimits = { timeoutMs: 10 * 60_000 };
+/** A peer is asked again after this, since its answer may have been lost without a sign. */
+const ASK_MS = 10_000;
 const CHANGE: CallLimits = { timeoutMs: 5_000 };
 
 const NOT_A_QUESTION = "not a question about a shard's state";
@@ -142,15 +144,21 @@ export class Auditor {
     await this.audit(next);
   }
 
+  /** An empty answer leaves that replica to a later audit. */
   async #ask(node: number, shard: number, index: number, limits: CallLimits): Promise<Answer> {
-    try {
-      const body = encodeJson({ shard, index });
-      const answer = await this.#deps.calls.call(node, "checksum", body, limits);
-      return decodeJson(answerSchema, answer);
-    } catch {
-      // That replica is compared in a later audit.
-      return {};
+    const { calls, clock } = this.#deps;
+    const deadline = new Deadline(clock, limits);
+    const body = encodeJson({ shard, index });
+    while (deadline.leftMs > 0) {
+      try {
+        const answer = await calls.call(node, "checksum", body, deadline.limits(ASK_MS));
+        return decodeJson(answerSchema, answer);
+      } catch (error) {
+        const isAtWork = error instanceof KvError && error.code === "TIMED_OUT";
+        if (!isAtWork || !calls.isReachable(node)) break;
+      }
     }
+    return {};
   }
 
   async #onDivergence(

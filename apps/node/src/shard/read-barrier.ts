@@ -113,12 +113,17 @@ export class ReadBarrier {
 
   async #reach(index: number, { timeoutMs, signal }: CallLimits): Promise<void> {
     const machine = this.#machine;
-    await waitFor(this.#clock, timeoutMs, signal, (wake) =>
-      machine.onChange(() => {
-        if (machine.appliedIndex >= index) wake();
-      }),
-    );
+    // An audit waits for minutes, and would hold up the replacement of this very replica.
+    const isOver = (): boolean => machine.appliedIndex >= index || machine.refusal !== undefined;
+    if (!isOver()) {
+      await waitFor(this.#clock, timeoutMs, signal, (wake) =>
+        machine.onChange(() => {
+          if (isOver()) wake();
+        }),
+      );
+    }
     if (machine.appliedIndex >= index) return;
+    if (machine.refusal !== undefined) throw machine.refusal;
     throw tooStale(`this replica stands at ${machine.appliedIndex}, ${index} was asked for`);
   }
 }

@@ -103,6 +103,11 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#loss;
   }
 
+  /** Why this replica will apply no more commands, if it will not. */
+  get refusal(): KvError | undefined {
+    return this.#loss ?? (this.#isClosed ? notOpen() : undefined);
+  }
+
   /** Figures of the store, buffered keys included; undefined when it is not open, or has failed. */
   stats(): BitcaskStats | undefined {
     if (this.#opened === undefined) return undefined;

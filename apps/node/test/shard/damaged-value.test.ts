@@ -1,5 +1,7 @@
 /** One bad byte in a value costs that value, and not the replica. */
+import type { RaftGroup } from "@titan/raft";
 import { expect, test } from "vitest";
+import { ReadBarrier } from "../../src/shard/read-barrier.js";
 import { MachineBench } from "../support/shard-machine.js";
 
 const VALUE = "the value of a";
@@ -65,3 +67,20 @@ test("a replica whose damaged value was overwritten gives snapshots that others 
   expect(target.records()).toEqual(source.records());
   expect(source.fileSystem.paths().filter((path) => path.includes("checkpoint"))).toEqual([]);
 });
+
+test.each(["CORRUPT", "NOT_SERVING"])(
+  "whoever waits for an index is told %s as soon as the replica cannot get there",
+  async (code) => {
+    const bench = await filled(0);
+    const group = { expectCommits: () => undefined } as unknown as RaftGroup;
+    const barrier = new ReadBarrier(group, bench.machine, bench.clock);
+    const later = { type: "stale", maxStalenessMs: 0, atLeast: 100 } as const;
+    // The clock stands still, so only the replica can end this wait.
+    const waiting = barrier.pass(later, { timeoutMs: 600_000 }).catch((error) => error);
+    damage(bench);
+    const body = { type: "increment", ...a, delta: 1, ttlMs: 0 } as const;
+    if (code === "CORRUPT") await bench.runAll([{ body, atMs: 0, writeId: undefined }]);
+    else await bench.machine.close();
+    expect(await waiting).toMatchObject({ code });
+  },
+);

@@ -29,10 +29,15 @@ class Socket extends EventEmitter {
       this.#unread.push(chunk);
       this.#flow();
     };
-    endpoint.onOpen = () => this.emit("connect");
+    let isConnecting = endpoint.peer === undefined;
+    endpoint.onOpen = () => {
+      isConnecting = false;
+      this.emit("connect");
+    };
     endpoint.onMessage = take;
     endpoint.onClose = () => {
-      if (endpoint.peer === undefined) this.emit("error", systemError("ECONNREFUSED"));
+      const code = endpoint.peer === undefined ? "ECONNREFUSED" : "ECONNRESET";
+      if (isConnecting) this.emit("error", systemError(code));
       take();
     };
   }
