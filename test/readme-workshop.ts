@@ -3,7 +3,6 @@
  * beside them, the commands are on the PATH, and a node serves on a port of its own.
  */
 import { type ChildProcess, execFileSync, spawn } from "node:child_process";
-import { once } from "node:events";
 import {
   existsSync,
   mkdirSync,
@@ -13,9 +12,9 @@ import {
   rmSync,
   symlinkSync,
 } from "node:fs";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { freeAddresses } from "../packages/testkit/src/process/free-addresses.js";
 
 export const ROOT = dirname(import.meta.dirname);
 
@@ -23,19 +22,6 @@ export const ROOT = dirname(import.meta.dirname);
 const DOCUMENTED_ENDPOINT = /\b(127\.0\.0\.1|localhost):7420\b/g;
 /** Where programs of READMEs listen themselves; each is replaced by a free one. */
 const DOCUMENTED_PEERS = ["127.0.0.1:7101", "127.0.0.1:7102", "127.0.0.1:7103"];
-
-/** Different ones, on which nobody listens now. */
-async function freeAddresses(count: number): Promise<string[]> {
-  const servers = Array.from({ length: count }, () => createServer());
-  const addresses: string[] = [];
-  for (const server of servers) {
-    server.listen(0, "127.0.0.1");
-    await once(server, "listening");
-    addresses.push(`127.0.0.1:${(server.address() as AddressInfo).port}`);
-  }
-  for (const server of servers) server.close();
-  return addresses;
-}
 
 export class Workshop {
   readonly directory = mkdtempSync(join(tmpdir(), "titan-readme-"));

@@ -7,8 +7,7 @@ import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
 import { TitanClient } from "@titan/client";
-import { waitUntil, withTemporaryDirectory } from "@titan/testkit";
-import { freeAddresses } from "../../src/cluster/join/reserved-port.js";
+import { freeAddresses, waitUntil, withTemporaryDirectory } from "@titan/testkit";
 import { type Ending, Host } from "./host.js";
 
 const { values: flags } = parseArgs({
@@ -220,7 +219,7 @@ function expectOrder({ id, hasLeft, output }: Host, { status, last }: Ending): v
 }
 
 async function freePorts(count: number): Promise<readonly number[]> {
-  const addresses = await freeAddresses("127.0.0.1", count);
+  const addresses = await freeAddresses(count);
   return addresses.map((address) => Number(address.split(":")[1]));
 }
 
