@@ -27,9 +27,15 @@ export function importFrom<Path extends keyof Modules>(checkout: string, path: P
   return import(pathToFileURL(join(checkout, path)).href) as Promise<Modules[Path]>;
 }
 
+/** Resolves a path from where the command was typed, which npm has left. */
+export function fromCaller(path: string): string {
+  return resolve(process.env["INIT_CWD"] ?? ".", path);
+}
+
 /** @throws TypeError unless Titan is built in `folder` */
 export function toCheckout(folder: string): string {
-  if (existsSync(join(folder, "packages", "bitcask", "dist", "index.js"))) return resolve(folder);
+  const checkout = fromCaller(folder);
+  if (existsSync(join(checkout, "packages", "bitcask", "dist", "index.js"))) return checkout;
   throw new TypeError(`${folder} is no checkout in which Titan is built`);
 }
 

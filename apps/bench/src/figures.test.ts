@@ -1,8 +1,9 @@
 import { expect, test } from "vitest";
 import { pairedRatio, withGoal } from "./figures.js";
 
-test("few ratios give their whole range", () => {
-  expect(pairedRatio([1.2, 0.9, 1, Number.NaN])).toBe("1.00 (0.90 to 1.20)");
+test("six ratios give their whole range, and fewer give no interval", () => {
+  expect(pairedRatio([1.2, 0.9, 1, 1, 1, 1])).toBe("1.00 (0.90 to 1.20)");
+  expect(pairedRatio([1.2, 0.9, 1, Number.NaN])).toBe("1.00 (only 3 pairs)");
   expect(pairedRatio([])).toBe("–");
 });
 

@@ -16,11 +16,12 @@ export function median(values: readonly number[]): number {
 
 /**
  * The median of ratios that were measured in pairs, with a confidence interval of about 95 % that
- * assumes no distribution (the sign test's). Up to seven ratios give their whole range.
+ * assumes no distribution (the sign test's). Fewer than six ratios give no such interval.
  */
 export function pairedRatio(ratios: readonly number[]): string {
   const sorted = ascending(ratios.filter(Number.isFinite));
   if (sorted.length === 0) return "–";
+  if (sorted.length < 6) return `${fixed(median(sorted), 2)} (only ${sorted.length} pairs)`;
   const outside = Math.max(0, Math.floor((sorted.length - 1) / 2 - 0.98 * sorted.length ** 0.5));
   const range = `${fixed(sorted[outside], 2)} to ${fixed(sorted.at(-1 - outside), 2)}`;
   return `${fixed(median(sorted), 2)} (${range})`;

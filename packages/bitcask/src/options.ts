@@ -248,7 +248,7 @@ export const STORE_OPTIONS: Readonly<Record<keyof BitcaskOptions, unknown>> = {
 
 /** For each port, what else people call it, and a method by which it is recognised. */
 const PORT_SIGNS = [
-  { port: "fileSystem", alias: /^(fs|fil|disk)/i, method: "open" },
+  { port: "fileSystem", alias: /^(fs|fil|disk)/i, method: "syncDirectory" },
   { port: "clock", alias: /^(cl|time)/i, method: "monotonicMs" },
   { port: "random", alias: /^(ran|rng|dice)/i, method: "nextInt" },
   { port: "processes", alias: /^proc/i, method: "isAlive" },

@@ -15,7 +15,7 @@ import { RecordReader } from "./read/record-reader.js";
 import { Scans } from "./read/scan.js";
 import { ValueCache } from "./read/value-cache.js";
 import type { BitcaskStats, OpenReport } from "./stats.js";
-import { isOutOfSpace } from "./system/io-errors.js";
+import { unlessFull } from "./system/io-errors.js";
 import type { StoreTime } from "./time/store-time.js";
 import { withCorrection } from "./time/time-record.js";
 import type { ActiveLog, LogParts } from "./write/active-log.js";
@@ -196,14 +196,4 @@ function createCache(options: ResolvedOptions, { probe }: Keydir): ValueCache | 
     bytes === undefined ? sharedCacheBudget() : budgetOf(bytes, cacheGroup),
     probe,
   );
-}
-
-/** Waits for `work`, or does `instead` when the disk is full. */
-export async function unlessFull(work: Promise<void>, instead: () => Promise<void>): Promise<void> {
-  try {
-    await work;
-  } catch (error) {
-    if (!isOutOfSpace(error)) throw error;
-    await instead();
-  }
 }

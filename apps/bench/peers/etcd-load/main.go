@@ -14,11 +14,15 @@ import (
 	"sort"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"go.etcd.io/etcd/clientv3"
 	"go.etcd.io/etcd/pkg/transport"
 )
+
+// The same keys as in src/cluster/load.ts.
+const keyCount = 3000
 
 func main() {
 	endpoints := flag.String("endpoints", "127.0.0.1:2379", "comma-separated addresses")
@@ -47,13 +51,21 @@ func main() {
 			log.Fatal(err)
 		}
 		defer client.Close()
-		if _, err := client.Put(context.Background(), "key", "value"); err != nil {
+		if _, err := client.Get(context.Background(), "key"); err != nil {
 			log.Fatal(err)
 		}
 		clients[at] = client
 	}
 
 	value := strings.Repeat("v", *bytes)
+	keys := make([]string, keyCount)
+	for at := range keys {
+		keys[at] = fmt.Sprintf("key-%012d", at*7919%keyCount)
+	}
+	if *operation == "get" {
+		fill(clients[0], keys, value)
+	}
+	var sequence int64
 	begin := time.Now()
 	end := begin.Add(time.Duration(*seconds * float64(time.Second)))
 	latencies := make([][]time.Duration, *callers)
@@ -63,13 +75,13 @@ func main() {
 		go func(caller int) {
 			defer group.Done()
 			client := clients[caller%len(clients)]
-			key := fmt.Sprintf("key%013d", caller)
 			for now := time.Now(); now.Before(end); {
+				key := keys[atomic.AddInt64(&sequence, 1)%keyCount]
 				var err error
 				if *operation == "put" {
 					_, err = client.Put(context.Background(), key, value)
 				} else {
-					_, err = client.Get(context.Background(), "key")
+					_, err = client.Get(context.Background(), key)
 				}
 				if err != nil {
 					log.Fatal(err)
@@ -82,6 +94,21 @@ func main() {
 	}
 	group.Wait()
 	report(latencies, time.Since(begin))
+}
+
+// Writes all keys, unless an earlier run has done so.
+func fill(client *clientv3.Client, keys []string, value string) {
+	found, err := client.Get(context.Background(), "key-", clientv3.WithPrefix(), clientv3.WithCountOnly())
+	for from := 0; err == nil && found.Count < keyCount && from < keyCount; from += 100 {
+		var puts []clientv3.Op
+		for _, key := range keys[from : from+100] {
+			puts = append(puts, clientv3.OpPut(key, value))
+		}
+		_, err = client.Txn(context.Background()).Then(puts...).Commit()
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
 }
 
 func report(latencies [][]time.Duration, elapsed time.Duration) {

@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { parseArgs } from "node:util";
-import { ROOT, toCheckout } from "../checkout.js";
+import { fromCaller, ROOT, toCheckout } from "../checkout.js";
 import { table } from "../figures.js";
 import { circumstances, commitOf, writeSection } from "../report.js";
 import { compare, takingTurns } from "./comparison.js";
@@ -94,7 +94,7 @@ for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.e
 const etcd = flags["no-etcd"] || flags.before ? undefined : etcdVersion();
 
 async function run(part: Part, checkout: string, inTurn: Settings["inTurn"]) {
-  const directory = await mkdtemp(join(flags.directory, "titan-bench-"));
+  const directory = await mkdtemp(join(fromCaller(flags.directory), "titan-bench-"));
   const stage = new Stage({
     checkout,
     directory,

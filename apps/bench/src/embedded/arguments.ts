@@ -1,7 +1,7 @@
 /** The command line of the benchmark, checked once. */
 import { tmpdir } from "node:os";
 import { parseArgs } from "node:util";
-import { toCheckout } from "../checkout.js";
+import { fromCaller, toCheckout } from "../checkout.js";
 import { PEERS, STORES, type StoreName } from "./engines/engine.js";
 import { ROWS, type Row } from "./rows.js";
 
@@ -88,7 +88,7 @@ export function parseArguments(args: readonly string[]): Arguments {
     keys,
     seconds,
     seed: integer("seed", values.seed, 1),
-    directory: values.directory,
+    directory: fromCaller(values.directory),
     mayWrite: !values.dry && (isFull || values.write),
     given: args.join(" "),
   };

@@ -21,7 +21,8 @@ const ABOUT = `Keys of 16 B in no order, values that do not compress, files in t
 they have a unit. A ratio is Titan's figure by the peer's: *best* is the fastest peer, *rest* the fastest but for lmdb.
 Peers have caches of ${PEER_CACHE_BYTES / 2 ** 20} MiB and, where they sync once per call, a group commit on the caller's side. lmdb reads by
 \`getBinaryFast\`, which reuses one buffer; Titan returns a copy. Titan's value cache is what the row says, and in scans as
-large as the peers'. YCSB has 64 callers and does not sync. Disk space is measured once.`;
+large as the peers'. With default caches each key is read once beforehand; a cache of 10 % warms up for 1.5 measurements.
+YCSB has 64 callers and does not sync. Disk space is measured once.`;
 
 /** The whole section. */
 export function toMarkdown(report: Report): string {
@@ -29,7 +30,7 @@ export function toMarkdown(report: Report): string {
   const versions = [...peers.versions].map(([name, version]) => `, ${name} ${version}`).join("");
   const method =
     `\`npm run bench:embedded${options.given && ` -- ${options.given}`}\`; ${outcome.loadAverages.length} rounds of ` +
-    `${options.seconds} s, one process per store and row; ${report.circumstances}${versions}.`;
+    `${options.seconds} s, one process per store and phase; ${report.circumstances}${versions}.`;
   const tables = DATASETS.map((dataset) => datasetTable(report, dataset));
   const parts = ["## The embedded store", ABOUT, ...tables, notes(report), method];
   return parts.filter((part) => part !== "").join("\n\n");

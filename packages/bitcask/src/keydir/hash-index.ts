@@ -120,8 +120,7 @@ export class HashIndex {
 
   /**
    * Looks many hashes up without comparing keys, in one tight loop as {@link HashIndex.touch} does.
-   * @param ids receives for each hash a record with that hash, or 0 that bears the hash, or 0: a
-   *   guess at the key's record
+   * @param ids receives for each hash a record with that hash, or 0: a guess at the key's record
    */
   guess(hashes: Int32Array, count: number, ids: Int32Array): void {
     this.touch(hashes, count);

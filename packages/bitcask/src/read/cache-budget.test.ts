@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { expect, test } from "vitest";
 import { KeyProbe } from "../keydir/key-probe.js";
-import { createDefaultBudget } from "./cache-budget.js";
+import { createDefaultBudget, GhostTable } from "./cache-budget.js";
 import { ReadSlab } from "./read-slab.js";
 import { ValueCache } from "./value-cache.js";
 
@@ -59,4 +59,20 @@ test.each([
   read(cache, 1, 600);
   expect(cache.bytes).toBeLessThanOrEqual(bytes);
   expect(read(cache, 1, 50, 550)).toBe(50);
+});
+
+test("a key is remembered from when it is added until it is taken out", () => {
+  const ghosts = new GhostTable(1000);
+  expect(ghosts.takeOut(0x1234_5678)).toBe(false);
+  ghosts.add(0x1234_5678);
+  expect(ghosts.takeOut(0x1234_5679)).toBe(false);
+  expect(ghosts.takeOut(0x1234_5678)).toBe(true);
+  expect(ghosts.takeOut(0x1234_5678)).toBe(false);
+});
+
+test("no hash is taken for one of a table to which nothing was added", () => {
+  const ghosts = new GhostTable(1000);
+  expect(ghosts.takeOut(0)).toBe(false);
+  ghosts.add(0x1234_5678);
+  expect(ghosts.takeOut(0)).toBe(false);
 });

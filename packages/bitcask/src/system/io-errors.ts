@@ -89,3 +89,13 @@ export function isDamage(error: unknown): error is BitcaskError {
   if (!isBitcaskError(error)) return false;
   return error.code === "BITCASK_CORRUPT" || error.code === "BITCASK_READ_FAILED";
 }
+
+/** Waits for `work`, or does `instead` when the disk is full. */
+export async function unlessFull(work: Promise<void>, instead: () => Promise<void>): Promise<void> {
+  try {
+    await work;
+  } catch (error) {
+    if (!isOutOfSpace(error)) throw error;
+    await instead();
+  }
+}

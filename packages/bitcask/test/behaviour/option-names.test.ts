@@ -85,3 +85,10 @@ test("ports may be an object that a program shares with its other parts", async 
   const ports = { fileSystem, clock, fs: fileSystem, logger: console, requests: [], process };
   await (await Bitcask.open(DIRECTORY, { ports })).close();
 });
+
+test("Node's own fs among the ports is not taken for a misnamed file system", async () => {
+  const ports = { clock: new Bench().clock, fs: await import("node:fs/promises") };
+  await expect(Bitcask.open(DIRECTORY, { createIfMissing: false, ports })).rejects.toMatchObject({
+    code: "BITCASK_NOT_FOUND",
+  });
+});

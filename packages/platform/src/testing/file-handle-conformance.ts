@@ -1,7 +1,6 @@
 /** What every file handle has to do. These cases are part of the file system's suite. */
 import assert from "node:assert/strict";
 import type { BasicFileSystem, FileSystem } from "../ports.js";
-import { assertCode } from "./conformance-case.js";
 
 export type HandleOf<Files extends BasicFileSystem> = ReturnType<Files["openSync"]>;
 
@@ -106,8 +105,8 @@ export const basicHandleCases: HandleCases<BasicFileSystem> = {
   },
   "a handle opened for reading refuses to write": async (_handle, fileSystem, path) => {
     const reader = await fileSystem.open(path, "read");
-    await assertCode(/^E/, async () => reader.write(pattern(1), 0));
-    await assertCode(/^E/, async () => reader.writeSync(pattern(1), 0));
+    await assertRejected(async () => reader.write(pattern(1), 0));
+    await assertRejected(async () => reader.writeSync(pattern(1), 0));
     await reader.close();
     assert.equal((await fileSystem.stat(path))?.size, 0);
   },

@@ -153,6 +153,13 @@ const logCases: Cases<BasicFileSystem> = {
   "join resolves .. to the parent": async (fs, root) => {
     assert.equal(fs.join(root, "a", ".."), fs.join(root));
   },
+  "a handle opened for reading fails a write with a POSIX code": async (fs, root) => {
+    await (await fs.open(fs.join(root, "file"), "create-exclusive")).close();
+    const reader = await fs.open(fs.join(root, "file"), "read");
+    await assertCode(/^E/, async () => reader.write(new Uint8Array(1), 0));
+    await assertCode(/^E/, async () => reader.writeSync(new Uint8Array(1), 0));
+    await reader.close();
+  },
   "a closed handle fails with EBADF": async (fs, root) => {
     const handle = await fs.open(fs.join(root, "file"), "create-exclusive");
     await handle.close();

@@ -13,17 +13,17 @@ export const idle: Part = async (stage) => {
   const { pids } = await Titan.start(stage, ["--shards", String(SHARDS)]);
   await sleep(SETTLE_MS);
   const sample = async () => {
-    const before = cpuMicros(pids);
+    const before = pids.map((pid) => cpuMicros([pid]));
     await sleep(MEASURED_MS);
-    return { cpuMicros: (cpuMicros(pids) - before) / pids.length };
+    return { cpuMicros: Math.max(...pids.map((pid, at) => cpuMicros([pid]) - (before[at] ?? 0))) };
   };
-  await stage.interleave([["a node", sample]]);
-  const percent = stage.median("a node", "cpuMicros") / MEASURED_MS / 10;
+  await stage.interleave([["busiest node", sample]]);
+  const percent = stage.median("busiest node", "cpuMicros") / MEASURED_MS / 10;
   const megabytes = Math.max(...pids.map(residentBytes)) / 1e6;
   const row = [withGoal(percent, 2, "≤", 2), withGoal(megabytes, 0, "≤", 200)];
   return `## An idle cluster
 
 Three nodes with ${SHARDS} shards and no calls, in rounds of ${MEASURED_MS / 1_000} s.
 
-${table(["processor time per node, % of a core", "most resident memory, MB"], [row])}`;
+${table(["busiest node, % of a core", "most resident memory, MB"], [row])}`;
 };

@@ -20,7 +20,13 @@ export const move: Part = async (stage) => {
     const slowdown = stage.median(label, "p99Ms") / stage.median("calm", "p99Ms");
     const figures = ["p99Ms", "longestGapMs"].map((field) => fixed(stage.median(label, field), 1));
     const byCalm = label === "calm" ? "" : withGoal(slowdown, 2, "≤", 2);
-    return [label, fixed(stage.median(label, "ms") / 1_000, 1), failures, ...figures, byCalm];
+    return [
+      label,
+      fixed(stage.median(label, "ms") / 1_000, 1),
+      withGoal(failures, 0, "≤", 0),
+      ...figures,
+      byCalm,
+    ];
   });
   const head = ["", "seconds", "failed calls", "p99, ms", "longest silence, ms", "p99 by calm"];
   return `## Moving a shard

@@ -8,7 +8,9 @@ import { Titan } from "../servers/titan.js";
 import type { Part } from "../stage.js";
 
 const CALLERS = 256;
-const RATES = [1_000, 2_500, 5_000];
+const RATES = [1_000, 2_000, 5_000, 10_000];
+/** Asked from Node, etcd cannot keep up with more on two cores. */
+const MOST_ETCD_RATE = 2_000;
 const QUEUED = 50_000;
 
 export const openLoop: Part = async (stage) => {
@@ -19,9 +21,8 @@ export const openLoop: Part = async (stage) => {
   const loads = [];
   for (const put of puts.values()) await measure(put, CALLERS, 5_000);
   for (const rate of RATES) {
-    // From Node, etcd saturates near the highest rate.
     for (const [store, put] of puts) {
-      if (store === "Titan" || rate !== RATES.at(-1)) loads.push({ store, put, rate });
+      if (store === "Titan" || rate <= MOST_ETCD_RATE) loads.push({ store, put, rate });
     }
   }
   const ms = 3 * stage.settings.ms;
@@ -46,7 +47,8 @@ export const openLoop: Part = async (stage) => {
   ];
   return `## Latency at a given rate
 
-Puts on a schedule, timed from when each was due. Titan is asked by its SDK, etcd by nice-grpc at its leader.
+Puts on a schedule, timed from when each was due. Titan is asked by its SDK, etcd by nice-grpc at its leader,
+and only at the rates that it can keep up with that way.
 
 ${table(head, rows)}
 

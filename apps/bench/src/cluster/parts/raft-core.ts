@@ -31,6 +31,10 @@ export const raftCore: Part = async (stage) => {
     ["proposals of 16 B, log in memory, 4,096 callers", stage.describe("memory 4096")],
     ["the same per second of processor time", withGoal(perCpuSecond, 0, "≥", 150_000)],
     ["ReadIndex, 4,096 callers", stage.describe("reads 4096")],
+    [
+      "the same by the proposals",
+      withGoal(stage.median("reads 4096") / stage.median("memory 4096"), 1, "≥", 5),
+    ],
     ["proposals of 128 B, logs on disk, 64 callers", stage.describe("disk 64")],
     ["the same, 1,024 callers", stage.describe("disk 1024")],
     ["1,000 idle groups, awake: % of a core", atMost("groups 1000", "awakePercent", 2)],

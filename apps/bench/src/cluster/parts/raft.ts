@@ -43,10 +43,14 @@ export const raft: Part = async (stage) => {
     work === "put" ? "propose" : "ReadIndex",
     callers,
     stage.describe(name),
-    work === "put" ? fixed(stage.median(name, "perSync"), 1) : "",
+    work === "put"
+      ? withGoal(stage.median(name, "perSync"), 1, "≥", callers > 1 ? 5 : undefined)
+      : "",
     stage.describe(`${name}, etcd`),
     fixed(stage.median(name) / stage.median(`${name}, etcd`), 1),
-    name in GOALS ? withGoal(stage.median(name), 0, "≥", GOALS[name]) : "",
+    work === "put"
+      ? withGoal(stage.median(name), 0, "≥", GOALS[name])
+      : `by proposals: ${withGoal(stage.median(name) / stage.median(`put ${callers}`), 1, "≥", 5)}`,
   ]);
   const [syncMs, tripMs] = [stage.median("sync", "p50Ms"), stage.median("round trip", "p50Ms")];
   const byFloor = withGoal(stage.median("put 1", "p50Ms") / (syncMs + tripMs), 2, "≤", 2);

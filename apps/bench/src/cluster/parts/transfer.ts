@@ -29,7 +29,12 @@ export const transfer: Part = async (stage) => {
     const sum = (field: string): number => stage.all(store, field).reduce((all, one) => all + one);
     const worstMs = Math.max(...stage.all(store, "longestGapMs"));
     const goal = store === "Titan" ? 100 : undefined;
-    return [store, sum("calls"), sum("failures"), withGoal(worstMs, 0, "≤", goal)];
+    return [
+      store,
+      sum("calls"),
+      withGoal(sum("failures"), 0, "≤", goal && 0),
+      withGoal(worstMs, 0, "≤", goal),
+    ];
   });
   return `## Handing leadership over
 

@@ -41,16 +41,13 @@ export class Etcd {
   readonly #peers: readonly string[];
   readonly #channels: readonly Channel[];
   readonly #children = new Map<string, { pid: number; close(): Promise<unknown> }>();
+  #built: Promise<unknown> | undefined;
   #user: readonly string[] = [];
 
   /** Undefined if the stage measures no peers. */
   static async start(stage: Stage, tls?: TestNodeFiles): Promise<Etcd | undefined> {
     if (!stage.settings.hasEtcd) return undefined;
     const directory = await mkdtemp(join(stage.settings.directory, "etcd-"));
-    await run("go", ["build", "-o", join(directory, "etcd-load"), "."], {
-      cwd: join(PEERS_DIRECTORY, "etcd-load"),
-      env: { ...process.env, GO111MODULE: "off", GOPATH: "/usr/share/gocode" },
-    });
     const etcd = stage.use(new Etcd(directory, await freeAddresses(NAMES.length * 2), tls));
     for (const { name } of etcd.members) etcd.startMember(name);
     await etcd.untilServing();
@@ -85,6 +82,11 @@ export class Etcd {
 
   /** Runs a closed loop by the Go client, with four connections. */
   async measure(operation: string, callers: number, ms: number, bytes = VALUE.length) {
+    this.#built ??= run("go", ["build", "-o", join(this.#directory, "etcd-load"), "."], {
+      cwd: join(PEERS_DIRECTORY, "etcd-load"),
+      env: { ...process.env, GO111MODULE: "off", GOPATH: "/usr/share/gocode" },
+    });
+    await this.#built;
     const flags = {
       endpoints: this.addresses.join(),
       operation,

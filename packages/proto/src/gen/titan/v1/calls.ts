@@ -478,7 +478,7 @@ export const CALLS = {
   },
   getLogLevels: {
     service: "monitoring",
-    kind: "write",
+    kind: "read",
     isUnary: true,
     isOnKeys: false,
     hasWriteId: false,

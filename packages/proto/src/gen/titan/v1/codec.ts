@@ -6371,7 +6371,7 @@ export const MonitoringServiceDefinition = {
       requestStream: false,
       responseType: /* @__PURE__ */ onTheWire(GetLogLevelsResponse),
       responseStream: false,
-      options: {},
+      options: { idempotencyLevel: "NO_SIDE_EFFECTS" },
     },
     setLogLevel: {
       name: "SetLogLevel",
