@@ -90,7 +90,10 @@ export class NodeReports {
     this.#cancelAsking?.();
   }
 
-  /** Whether a peer that keeps a shard has no memory for keys. Calls make peers be asked. */
+  /**
+   * Whether a peer that keeps a shard has no memory for keys. While this is being called, peers are
+   * asked once a second.
+   */
   hasFullPeer(shard: number): boolean {
     if (this.#cancelAsking === undefined) this.#askSoon();
     if (this.#fullPeers.size === 0) return false;

@@ -4,7 +4,7 @@
  */
 
 import { deepStrictEqual } from "node:assert";
-import { Bitcask, type FileSystem } from "@titan/bitcask";
+import type { FileSystem } from "@titan/bitcask";
 import { DirectoryInUse, DirectoryLock, syncNames, unlinkIfPresent } from "@titan/platform";
 import type { GroupLogs } from "@titan/raft";
 import { type LogStorage, toLogIndex } from "@titan/raft/core";
@@ -14,10 +14,10 @@ import { NodeError } from "../node-error.js";
 import { isLoss } from "../shard/replica-errors.js";
 import { removeTree, ShardDirectory } from "../shard/shard-directory.js";
 import {
+  openShardStore,
   reencryptStore,
   resolveShardOptions,
   type ShardOptions,
-  storeOptions,
 } from "../shard/shard-options.js";
 import type { DataKeys } from "./data-keys.js";
 import { checkKeysInUse, writeKeysInUse } from "./key-file.js";
@@ -135,9 +135,9 @@ async function rewriteShard(job: Job, path: string): Promise<boolean> {
   if ((await fileSystem.stat(history)) !== undefined) await rewriteFile(job, history);
   try {
     if (!(await shard.open())) return true;
-    const options = storeOptions(resolveShardOptions(job.shard), job.ports);
-    await using db = await Bitcask.open(shard.store, options);
-    return await reencryptStore(db, options.encryption);
+    const options = resolveShardOptions(job.shard);
+    await using db = await openShardStore(shard.store, options, job.ports);
+    return await reencryptStore(db, options.store.encryption);
   } catch (error) {
     if (isLoss(error)) return false;
     throw error;

@@ -1,4 +1,6 @@
+import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
+import type { CallLimits } from "../call-limits.js";
 import type { WorkerDeps } from "../cluster/cluster.js";
 import type { MapCommand } from "../cluster/map/map-command.js";
 import { KvError } from "../kv/kv-error.js";
@@ -13,6 +15,8 @@ const DAMAGED = 2;
 async function changesFor(
   replicas: readonly number[],
   reachable: readonly number[],
+  /** Each of these is thrown by one call before any is answered. */
+  failures: KvError[] = [],
 ): Promise<readonly MapCommand[]> {
   const changes: MapCommand[] = [];
   const replica = {
@@ -27,6 +31,7 @@ async function changesFor(
   const auditor = new Auditor(
     {
       self: LEADER,
+      clock: new ManualClock(),
       map: {
         current: {
           isBalancerPaused: false,
@@ -38,7 +43,10 @@ async function changesFor(
       replicas: { replica: () => replica, replicas: () => [replica] },
       calls: {
         isReachable: (node: number) => reachable.includes(node),
-        call: async (node: number) => {
+        call: async (node: number, _method: string, _body: unknown, limits: CallLimits) => {
+          expect(limits.timeoutMs).toBe(10_000);
+          const failure = node === DAMAGED ? failures.shift() : undefined;
+          if (failure !== undefined) throw failure;
           if (reachable.includes(node)) return Buffer.from(JSON.stringify(answerOf(node)));
           throw new KvError({ code: "PEER_UNREACHABLE", message: "it does not answer" });
         },
@@ -68,4 +76,11 @@ test("a damaged replica goes first where no other node can take its place", asyn
 
 test("a damaged replica stays while too few of the others answer", async () => {
   expect(await changesFor([1, 2, 3], [1, 2])).toEqual([]);
+});
+
+test("a peer whose answer is lost, or that lags, is asked again within seconds", async () => {
+  const failures = (["TIMED_OUT", "TOO_STALE"] as const).map(
+    (code) => new KvError({ code, message: "" }),
+  );
+  expect(await changesFor([1, 2, 3], [1, 2, 3], failures)).toEqual([move(undefined)]);
 });

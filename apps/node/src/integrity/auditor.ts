@@ -25,6 +25,8 @@ import { BackgroundLoop, sharedController } from "../waiting.js";
 const LIMITS: CallLimits = { timeoutMs: 10 * 60_000 };
 /** A peer is asked again after this, since its answer may have been lost without a sign. */
 const ASK_MS = 10_000;
+/** The peer is still reading its state, or catching up with the log. */
+const AT_WORK: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
 const CHANGE: CallLimits = { timeoutMs: 5_000 };
 
 const NOT_A_QUESTION = "not a question about a shard's state";
@@ -154,7 +156,7 @@ export class Auditor {
         const answer = await calls.call(node, "checksum", body, deadline.limits(ASK_MS));
         return decodeJson(answerSchema, answer);
       } catch (error) {
-        const isAtWork = error instanceof KvError && error.code === "TIMED_OUT";
+        const isAtWork = error instanceof KvError && AT_WORK.has(error.code);
         if (!isAtWork || !calls.isReachable(node)) break;
       }
     }

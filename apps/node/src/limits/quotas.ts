@@ -4,17 +4,12 @@
  * ask each other every second for what they cannot see themselves.
  */
 
-import type { QuotaServiceImplementation, SetQuotaRequest } from "@titan/proto";
 import { z } from "zod";
-import type { ClusterParts, WorkerDeps } from "../cluster/cluster.js";
-import { ADMIN_CHANGE } from "../cluster/cluster-admin.js";
+import type { WorkerDeps } from "../cluster/cluster.js";
 import type { Quota } from "../cluster/map/cluster-map.js";
-import { setQuotaSchema } from "../cluster/map/map-schema.js";
-import { requireOperationsLevel } from "../cluster/raise-feature-level.js";
 import { decodeJson, encodeJson } from "../json.js";
 import { DEFAULT_KEYSPACE, toStoreKey } from "../kv/keyspace.js";
-import { invalidField, KvError } from "../kv/kv-error.js";
-import type { Calls } from "../services/calls.js";
+import { KvError } from "../kv/kv-error.js";
 import { decodeCommand } from "../shard/commands/command-codec.js";
 import { isKeyWrite, keyWriteOf } from "../shard/commands/key-writes.js";
 import { KeyspaceRate } from "./rates.js";
@@ -255,34 +250,4 @@ function quotaExceeded({ name, quota }: Limited, unit: keyof Usage, used: number
       "delete keys, or raise its quota (titan quota set)",
     metadata: { keyspace: name, limit, unit },
   });
-}
-
-export function createQuotaService(
-  cluster: () => ClusterParts,
-  calls: Calls,
-): QuotaServiceImplementation {
-  return {
-    setQuota: calls.write(async (request: SetQuotaRequest) => {
-      await changeQuota(cluster(), request);
-      return {};
-    }),
-    listQuotas: calls.read(async () => {
-      const { quotas } = cluster();
-      await quotas.refresh();
-      return { quotas: quotas.list() };
-    }),
-  };
-}
-
-async function changeQuota(cluster: ClusterParts, request: SetQuotaRequest): Promise<void> {
-  const keyspace = request.keyspace || DEFAULT_KEYSPACE;
-  const command = setQuotaSchema.safeParse({ ...request, keyspace, type: "set-quota" });
-  if (!command.success) {
-    throw invalidField(
-      "request",
-      "a keyspace has at most 64 characters, and a limit is below 2^53",
-    );
-  }
-  await requireOperationsLevel(cluster, "quotas need");
-  await cluster.meta.change(command.data, ADMIN_CHANGE);
 }

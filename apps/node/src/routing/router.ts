@@ -19,7 +19,7 @@ import type {
   WriteOperation,
 } from "../kv/requests.js";
 import type { AnswerTo, CommandBody } from "../shard/commands/command-codec.js";
-import { keyWriteOf, type ShardWrite } from "../shard/commands/key-writes.js";
+import { keyWriteOf, levelOf, type ShardWrite } from "../shard/commands/key-writes.js";
 import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
 import { endOf, type SharedEnd } from "../waiting.js";
 import type { RoutingDeps } from "./attempts.js";
@@ -58,9 +58,9 @@ const SESSION_ID_BYTES = 16;
 
 export class Router {
   readonly ranges: RangeWrites;
+  readonly limits: KvLimits;
   readonly #features: FeatureGate;
   readonly #random: Random;
-  readonly #limits: KvLimits;
   readonly #table: ShardTable;
   readonly #routes: ShardRoutes;
   readonly #requests: ShardRequests;
@@ -72,7 +72,7 @@ export class Router {
     limits: KvLimits,
   ) {
     this.#random = random;
-    this.#limits = limits;
+    this.limits = limits;
     this.#table = new ShardTable(view);
     this.#routes = new ShardRoutes(view);
     const deps = { view, clock, random, routes: this.#routes, access: new ShardAccess(view) };
@@ -111,7 +111,7 @@ export class Router {
     level: ReadLevel,
     limits: CallLimits,
   ): Promise<Located<ReadEntry>> {
-    checkKey(key, this.#limits);
+    checkKey(key, this.limits);
     const shard = this.#table.shardOf(key);
     if (level.consistency === "stale") {
       const freshness = this.#freshness(level, shard);
@@ -131,16 +131,16 @@ export class Router {
     request: Omit<PutOperation, "type">,
     call: WriteCall,
   ): Promise<Located<AnswerTo<"put">>> {
-    checkPut(request, this.#limits);
+    checkPut(request, this.limits);
     const { key, value } = request;
-    const ttlMs = this.#ttl(request.ttlMs, call);
+    const ttlMs = this.ttlOf(request.ttlMs, call);
     const keyspace = call.keyspace.number;
     return this.#write(key, { type: "put", keyspace, key, value, ttlMs }, call);
   }
 
   /** @throws KvError `KEY_EMPTY`, `KEY_TOO_LARGE`, and those of routing */
   async delete(key: Uint8Array, call: WriteCall): Promise<Located<AnswerTo<"delete">>> {
-    checkKey(key, this.#limits);
+    checkKey(key, this.limits);
     return this.#write(key, { type: "delete", keyspace: call.keyspace.number, key }, call);
   }
 
@@ -153,9 +153,8 @@ export class Router {
     call: WriteCall,
     what: string = body.type,
   ): Promise<Located<AnswerTo<Write["type"]>>> {
-    const definition = keyWriteOf(body);
-    definition.check(body, this.#limits);
-    const level = definition.featureLevel(body);
+    keyWriteOf(body).check(body, this.limits);
+    const level = levelOf(body);
     // Waiting without need would let later writes of the same pipeline overtake this one.
     if (this.#features.has(level)) return this.#write(body.key, body, call);
     const limits = await this.#features.require(level, what, call.limits);
@@ -164,10 +163,12 @@ export class Router {
 
   compareAndSet(request: Omit<CompareAndSet, "keyspace">, call: WriteCall) {
     const keyspace = call.keyspace.number;
-    const ttlMs = request.newValue === undefined ? request.ttlMs : this.#ttl(request.ttlMs, call);
+    const ttlMs = request.newValue === undefined ? request.ttlMs : this.ttlOf(request.ttlMs, call);
     const body = { type: "compare-and-set", ...request, keyspace, ttlMs } as const;
-    const level = keyWriteOf(body).featureLevel(body);
+    const level = levelOf(body);
     if (this.#features.has(level)) return this.write(body, call);
+    // Seeking may raise the level for good, which an invalid request must not do.
+    keyWriteOf(body).check(body, this.limits);
     // In a cluster with older nodes, `ttlMs` applies to an existing key as well.
     return this.#features
       .seek(level, call.limits)
@@ -180,7 +181,7 @@ export class Router {
   increment(request: Omit<Increment, "keyspace">, call: WriteCall) {
     const { key, delta } = request;
     const keyspace = call.keyspace.number;
-    const ttlMs = request.keepTtl === true ? this.#ttl(request.ttlMs, call) : request.ttlMs;
+    const ttlMs = request.keepTtl === true ? this.ttlOf(request.ttlMs, call) : request.ttlMs;
     const keepTtl = request.keepTtl === true && ttlMs > 0;
     const what = "an increment with an initial time to live";
     return this.write({ type: "increment", keyspace, key, delta, ttlMs, keepTtl }, call, what);
@@ -199,7 +200,7 @@ export class Router {
   async txn(request: Omit<Txn, "keyspace">, call: WriteCall): Promise<Located<AnswerTo<"txn">>> {
     const keyspace = call.keyspace.number;
     const body = { type: "txn", ...request, keyspace } as const;
-    checkTxn(body, this.#limits);
+    checkTxn(body, this.limits);
     const keys = [...body.compares, ...body.then, ...body.otherwise].map(({ key }) => key);
     const shards = new Set(keys.map((key) => this.#table.shardOf(key)));
     if (shards.size > 1) throw crossShard("the transaction", shards);
@@ -208,7 +209,7 @@ export class Router {
       this.#withTtls(body.then, call),
       this.#withTtls(body.otherwise, call),
     ];
-    const { responseBytes } = this.#limits;
+    const { responseBytes } = this.limits;
     const txn = { ...body, then, otherwise, responseBytes };
     return this.#requests.write(shard, txn, call.writeId, call.limits);
   }
@@ -223,7 +224,7 @@ export class Router {
     allowNonAtomic: boolean,
     call: WriteCall,
   ): Promise<readonly ShardPosition[]> {
-    checkBatch(operations, this.#limits);
+    checkBatch(operations, this.limits);
     const parts = partsOf(operations, (key) => this.#table.shardOf(key));
     if (parts.size > 1 && !allowNonAtomic) throw crossShard("the batch", parts.keys());
     const keyspace = call.keyspace.number;
@@ -252,7 +253,7 @@ export class Router {
     level: ReadLevel,
     limits: CallLimits,
   ): AsyncGenerator<MergedPage, void, undefined> {
-    const { scanPageKeys, scanPageBytes } = this.#limits;
+    const { scanPageKeys, scanPageBytes } = this.limits;
     const pageKeys = request.pageSize > 0 ? Math.min(request.pageSize, scanPageKeys) : scanPageKeys;
     const asked = this.#table.shardsOf(request);
     const shards = asked.length;
@@ -315,13 +316,14 @@ export class Router {
     return this.#requests.write(shard, body, writeId, limits);
   }
 
-  #ttl(ttlMs: number, { keyspace }: WriteCall): number {
+  /** A write that names no time to live gets its keyspace's default. */
+  ttlOf(ttlMs: number, { keyspace }: WriteCall): number {
     return ttlMs > 0 ? ttlMs : keyspace.defaultTtlMs;
   }
 
   #withTtls<Step extends TxnOperation>(steps: readonly Step[], call: WriteCall): Step[] {
     return steps.map((step) =>
-      step.type === "put" ? { ...step, ttlMs: this.#ttl(step.ttlMs, call) } : step,
+      step.type === "put" ? { ...step, ttlMs: this.ttlOf(step.ttlMs, call) } : step,
     );
   }
 

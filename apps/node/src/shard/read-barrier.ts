@@ -113,7 +113,7 @@ export class ReadBarrier {
 
   async #reach(index: number, { timeoutMs, signal }: CallLimits): Promise<void> {
     const machine = this.#machine;
-    // An audit waits for minutes, and would hold up the replacement of this very replica.
+    // An audit would otherwise wait for minutes, and hold up the replacement of this very replica.
     const isOver = (): boolean => machine.appliedIndex >= index || machine.refusal !== undefined;
     if (!isOver()) {
       await waitFor(this.#clock, timeoutMs, signal, (wake) =>

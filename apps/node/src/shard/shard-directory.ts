@@ -6,7 +6,7 @@
 
 import { crc32 } from "node:zlib";
 import { BitcaskError, type FileSystem } from "@titan/bitcask";
-import { readSmallFile, reasonOf, syncNames, unlinkIfPresent } from "@titan/platform";
+import { posixCode, readSmallFile, reasonOf, syncNames, unlinkIfPresent } from "@titan/platform";
 
 const CURRENT = "current";
 const HISTORY = "history";
@@ -45,9 +45,10 @@ export class ShardDirectory {
     const number = bytes === undefined ? 0 : parseCurrent(bytes, this.path);
     this.#number = number;
     const keep = new Set([CURRENT, HISTORY, `store-${number}`]);
-    for (const name of names) {
-      if (!keep.has(name)) await removeTree(this.#fileSystem, this.#join(name));
-    }
+    const leftovers = names.filter((name) => !keep.has(name));
+    // Until the name `current` is durable, a power cut could bring back one that names a leftover.
+    if (leftovers.length > 0) await synced(syncNames(this.#fileSystem, this.path), this.path);
+    for (const name of leftovers) await removeTree(this.#fileSystem, this.#join(name));
     return number > 0;
   }
 
@@ -140,6 +141,8 @@ export async function removeShardDirectory(fileSystem: FileSystem, path: string)
  */
 export async function synced(sync: Promise<unknown>, file: string): Promise<void> {
   await sync.catch((cause: unknown) => {
+    // Without a free descriptor the directory was not even opened, so no sync has failed.
+    if (["EMFILE", "ENFILE"].includes(posixCode(cause) ?? "")) throw cause;
     const message = `${file} could not be synced: ${reasonOf(cause)}`;
     throw new BitcaskError({ code: "BITCASK_SYNC_FAILED", message, file, cause });
   });

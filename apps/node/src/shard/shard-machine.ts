@@ -5,7 +5,7 @@
  * Invariant: whenever other code runs, reads show exactly the commands up to `appliedIndex`.
  */
 import {
-  Bitcask,
+  type Bitcask,
   type BitcaskPorts,
   type BitcaskStats,
   isBitcaskError,
@@ -20,7 +20,12 @@ import { loadEarlier, toHistoryFile } from "./history/earlier-history.js";
 import { isLoss, lostStore } from "./replica-errors.js";
 import { type ShardChecksum, ShardChecksums } from "./shard-checksums.js";
 import { ShardDirectory } from "./shard-directory.js";
-import { type ResolvedShardOptions, reencryptStore, storeOptions } from "./shard-options.js";
+import {
+  openShardStore,
+  type ResolvedShardOptions,
+  reencryptStore,
+  storeOptions,
+} from "./shard-options.js";
 import type { ShardHistory } from "./shard-replica.js";
 import { readSnapshot, takeSnapshot } from "./shard-snapshot.js";
 import { BufferedStore, type StoreReader } from "./state/buffered-store.js";
@@ -390,18 +395,8 @@ export class ShardMachine implements OnDiskStateMachine {
     await opened?.db.close().catch(() => undefined);
   }
 
-  async #openStore(path: string): Promise<Bitcask> {
-    const { options, ports } = this.#deps;
-    const open = () => Bitcask.open(path, storeOptions(options, ports));
-    try {
-      return await open();
-    } catch (error) {
-      // The error names a file if the lock's record is damaged. The store cannot tell whose it was,
-      // but the node can: it holds the lock of the whole data directory.
-      if (!isBitcaskError(error) || error.code !== "BITCASK_LOCKED" || !error.file) throw error;
-      await ports.fileSystem.unlink(error.file);
-      return open();
-    }
+  #openStore(path: string): Promise<Bitcask> {
+    return openShardStore(path, this.#deps.options, this.#deps.ports);
   }
 
   /** Goes on from what `db` holds. @returns the index of its last command */

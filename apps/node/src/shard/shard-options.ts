@@ -1,6 +1,12 @@
-/** Settings of a shard's replica. */
+/** The settings of a shard's replica, and how its store is opened with them. */
 
-import type { Bitcask, BitcaskOptions, BitcaskPorts, EncryptionOptions } from "@titan/bitcask";
+import {
+  Bitcask,
+  type BitcaskOptions,
+  type BitcaskPorts,
+  type EncryptionOptions,
+  isBitcaskError,
+} from "@titan/bitcask";
 import { KEYSPACE_PREFIX_BYTES } from "../kv/keyspace.js";
 import { MAX_KEY_BYTES, MAX_TAKE_BYTES } from "../kv/limits.js";
 import { type HistoryLimits, RecentValues } from "./history/change-history.js";
@@ -56,6 +62,24 @@ export function storeOptions(options: ResolvedShardOptions, ports: BitcaskPorts)
     ...ALWAYS_IMAGED,
     ports,
   };
+}
+
+/** The caller must hold the lock of the node's data directory. @throws BitcaskError */
+export async function openShardStore(
+  path: string,
+  options: ResolvedShardOptions,
+  ports: BitcaskPorts,
+): Promise<Bitcask> {
+  const open = () => Bitcask.open(path, storeOptions(options, ports));
+  try {
+    return await open();
+  } catch (error) {
+    // The error names a file if the lock's record is damaged. The store cannot tell whose it was,
+    // but below the node's own lock it can only have been this node's.
+    if (!isBitcaskError(error) || error.code !== "BITCASK_LOCKED" || !error.file) throw error;
+    await ports.fileSystem.unlink(error.file);
+    return open();
+  }
 }
 
 /**

@@ -144,3 +144,15 @@ test("a damaged lock in a shard's store does not keep the replica from opening",
   disk.flipBit("/data/shards/0/store-1/lock", 20, 0);
   expect((await MachineBench.open(disk)).records()).toEqual(bench.records());
 });
+
+test("a lack of descriptors amid a restore is no failed sync, and does not end the node", async () => {
+  const { index, bytes } = await (await filled(12, "s")).snapshot();
+  const target = await filled(4, "t");
+  const fault = { type: "error", code: "EMFILE" } as const;
+  target.fileSystem.faults.add({ kind: "sync-directory", path: /shards\/0$/, fault });
+  const error = await target.restore(index, bytes).catch((failure) => failure);
+  expect(error).toMatchObject({ code: "EMFILE" });
+  const failure = new StoreFailure(silentLogger);
+  failure.failBy(error);
+  expect(failure.hasFailed).toBe(false);
+});

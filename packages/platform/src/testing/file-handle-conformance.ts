@@ -86,15 +86,6 @@ export const basicHandleCases: HandleCases<BasicFileSystem> = {
     await handle.read(found, 0);
     assert.deepEqual([...found], [1, 1, 1, 1, 2, 2, 2, 2]);
   },
-  "concurrent writes to separate places all arrive": async (handle) => {
-    const places = Array.from({ length: 20 }, (_, index) => index);
-    await Promise.all(
-      places.map(async (place) => handle.write(new Uint8Array(50).fill(place + 1), place * 50)),
-    );
-    const found = new Uint8Array(1000);
-    await handle.read(found, 0);
-    assert.ok(found.every((byte, index) => byte === Math.floor(index / 50) + 1));
-  },
   "two handles of one file see each other's writes": async (handle, fileSystem, path) => {
     const second = await fileSystem.open(path, "read");
     await handle.write(pattern(4), 0);
@@ -141,6 +132,15 @@ export const storeHandleCases: HandleCases<FileSystem> = {
     assert.deepEqual([...into], [255, 255, 255, ...pattern(10).subarray(2, 5), 255, 255]);
     assert.equal(handle.readSync(into.fill(255), 8, 1, 7), 2);
     assert.deepEqual([...into], [255, ...pattern(10).subarray(8), 255, 255, 255, 255, 255]);
+  },
+  "concurrent writes to separate places all arrive": async (handle) => {
+    const places = Array.from({ length: 20 }, (_, index) => index);
+    await Promise.all(
+      places.map(async (place) => handle.write(new Uint8Array(50).fill(place + 1), place * 50)),
+    );
+    const found = new Uint8Array(1000);
+    await handle.read(found, 0);
+    assert.ok(found.every((byte, index) => byte === Math.floor(index / 50) + 1));
   },
   "truncate cuts, and extends with zeros": async (handle) => {
     await handle.write(pattern(1200), 0);

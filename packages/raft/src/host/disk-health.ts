@@ -10,7 +10,7 @@ import type { HostEngine } from "./host-engine.js";
 const STALL_MEMORY_MS = 30_000;
 const SPACE_CHECK_MS = 1000;
 /**
- * With less free space than this, or than this share of `minFreeBytes`, even commands that free
+ * With less free space than the smaller of this and this share of `minFreeBytes`, even commands that free
  * space are refused: a state machine on disk has to write them too, and reads would wait for it.
  */
 const LEAST_FREE_BYTES = 4 * 1024 * 1024;

@@ -40,7 +40,7 @@ export class SimTransport implements Transport {
   }
 
   openStream(to: NodeId, header: Uint8Array): Promise<OutgoingStream> {
-    const copy = header.slice();
+    const copy = new Uint8Array(header);
     return new Promise((resolve, reject) => {
       this.process.after(this.#network.latencyUs(), () => {
         const receiver = this.#network.ends.get(to);

@@ -15,10 +15,11 @@ import { registerMachines } from "./register-machine.js";
 import type { SimOptions } from "./run-seed.js";
 import type { SimSettings } from "./settings.js";
 import { SimClient } from "./sim-client.js";
-import { SimLoop, Trace } from "./sim-loop.js";
+import { SimLoop } from "./sim-loop.js";
 import { SimNetwork } from "./sim-network.js";
 import { SimNode } from "./sim-node.js";
 import type { SimulatedMachine } from "./simulated-machine.js";
+import { Trace } from "./trace.js";
 import { withOperation } from "./watched-machine.js";
 
 const POLL_MS = 50;

@@ -129,7 +129,7 @@ export class MemoryTransport implements Transport {
     assertHeaderFits(header);
     if (this.#isClosed) throw closedError();
     if (!this.#peers.has(to)) throw noPeerError(to);
-    const copy = header.slice();
+    const copy = new Uint8Array(header);
     await new Promise<void>((resolve) => this.#network.later(resolve));
     const receiver = this.#network.running(to);
     if (!this.#reaches(to) || receiver === undefined) {

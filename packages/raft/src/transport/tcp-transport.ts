@@ -108,7 +108,7 @@ export class TcpTransport implements Transport {
     const peer = this.#peers.get(to);
     if (peer === undefined) throw noPeerError(to);
     try {
-      return await peer.openStream(header.slice());
+      return await peer.openStream(new Uint8Array(header));
     } catch (error) {
       throw this.#isClosed ? closedError() : error;
     }

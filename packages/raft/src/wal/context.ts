@@ -1,5 +1,5 @@
-import type { GroupLogs } from "./group-logs.js";
 import type { WalHealth } from "./health.js";
+import type { LogsByGroup } from "./logs-by-group.js";
 import type { ResolvedWalOptions } from "./options.js";
 import type { WalPorts } from "./ports.js";
 import type { SegmentFiles } from "./segment-files.js";
@@ -9,6 +9,6 @@ export interface WalContext extends WalPorts {
   readonly directory: string;
   readonly options: ResolvedWalOptions;
   readonly files: SegmentFiles;
-  readonly logs: GroupLogs;
+  readonly logs: LogsByGroup;
   readonly health: WalHealth;
 }

@@ -21,7 +21,7 @@ import { CachedTail } from "./entries/entry-cache.js";
 import { storedEntryBytes } from "./entries/entry-codec.js";
 import { EntryIndex } from "./entries/entry-index.js";
 import { readEntries } from "./entries/entry-reader.js";
-import type { GroupLogs } from "./group-logs.js";
+import type { LogsByGroup } from "./logs-by-group.js";
 import { RECORD_HEADER_BYTES, recordBytes, type WalRecord } from "./record.js";
 
 /** The records of which only the newest counts. */
@@ -35,7 +35,7 @@ interface RecordPlace {
 
 export class GroupLog implements LogStorage {
   readonly group: number;
-  readonly #shared: GroupLogs;
+  readonly #shared: LogsByGroup;
   readonly index = new EntryIndex();
   readonly #tail = new CachedTail();
   readonly #places = new Map<StateKind, { readonly segment: number; readonly bytes: number }>();
@@ -44,7 +44,7 @@ export class GroupLog implements LogStorage {
   #snapshot: Snapshot | undefined;
   #compacted: LogPosition = { index: INDEX_ZERO, term: TERM_ZERO };
 
-  constructor(group: number, shared: GroupLogs) {
+  constructor(group: number, shared: LogsByGroup) {
     this.group = group;
     this.#shared = shared;
   }

@@ -10,7 +10,6 @@ import type { WalContext } from "./context.js";
 import { RaftWalError, toReadError, toShortage } from "./errors.js";
 import { FRAME_OVERHEAD_BYTES, frameBytes } from "./frame.js";
 import { type CollectReport, GarbageCollector, type PinnedSegment } from "./garbage-collector.js";
-import { GroupLogs } from "./group-logs.js";
 import {
   type AcceptedState,
   acceptedStateOf,
@@ -19,6 +18,7 @@ import {
   toRecords,
 } from "./group-update.js";
 import { WalHealth } from "./health.js";
+import { LogsByGroup } from "./logs-by-group.js";
 import { type LockedDirectory, openDirectory } from "./open-directory.js";
 import { type RaftWalOptions, resolveWalOptions } from "./options.js";
 import type { WalPorts } from "./ports.js";
@@ -91,7 +91,7 @@ export class RaftWal {
     const lock = await openDirectory(ports, directory);
     const { fileSystem } = lock;
     const files = new SegmentFiles(fileSystem, directory);
-    const logs = new GroupLogs(files, resolved.cacheBytes);
+    const logs = new LogsByGroup(files, resolved.cacheBytes);
     const health = new WalHealth(resolved.observer);
     const context = { ...ports, fileSystem, directory, options: resolved, files, logs, health };
     try {

@@ -127,8 +127,8 @@ export const REPLICATION: readonly Mutant[] = [
     pitfall: 15,
     rig: "core",
     file: "core/leader.ts",
-    before: "  progress.isFlowPaused = false;\n  // A lagging",
-    after: "  // A lagging",
+    before: "  progress.recentActive = true;\n  progress.isFlowPaused = false;",
+    after: "  progress.recentActive = true;",
     bug: "When all messages of a full window are lost, nothing is ever sent again.",
   },
   {

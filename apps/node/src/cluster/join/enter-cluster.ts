@@ -4,6 +4,7 @@ import { TcpTransport } from "@titan/raft/transport";
 import { splitAddress } from "../../config/addresses.js";
 import type { Settings } from "../../config/settings.js";
 import { NodeError } from "../../node-error.js";
+import { randomHex } from "../../random-hex.js";
 import type { NodeTls } from "../../tls/node-tls.js";
 import { type ClusterMap, presentNodes } from "../map/cluster-map.js";
 import type { Self } from "../map/genesis.js";
@@ -14,12 +15,7 @@ import {
   type MembershipDeps,
   unlessStopped,
 } from "./membership.js";
-import {
-  type Membership,
-  type NodeDirectory,
-  type NodeIdentity,
-  randomHex,
-} from "./node-identity.js";
+import { type Membership, type NodeDirectory, type NodeIdentity } from "./node-identity.js";
 import type { ReservedPort } from "./reserved-port.js";
 
 const TOKEN_DIGITS = 32;

@@ -11,6 +11,7 @@ import type { HelloResponse } from "@titan/proto";
 import type { StaticPeer } from "../../config/value-types.js";
 import type { Logger } from "../../logger.js";
 import { NodeError } from "../../node-error.js";
+import { randomHex } from "../../random-hex.js";
 import { sleep } from "../../waiting.js";
 import type { ClusterMap } from "../map/cluster-map.js";
 import { FEATURE_LEVEL } from "../map/feature-level.js";
@@ -23,7 +24,6 @@ import {
   joinRequest,
   raftUnreachable,
 } from "./cluster-dialer.js";
-import { randomHex } from "./node-identity.js";
 
 export interface MembershipDeps {
   readonly self: Self;

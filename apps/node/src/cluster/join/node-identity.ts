@@ -9,7 +9,7 @@
  * `cluster-map.json` is the newest known map, which says where to look for the others.
  */
 
-import type { FileSystem, Random } from "@titan/bitcask";
+import type { FileSystem } from "@titan/bitcask";
 import { readSmallFile, replaceFile } from "@titan/platform";
 import { z } from "zod";
 import { decodeJson, withChecksum, withoutChecksum } from "../../json.js";
@@ -255,15 +255,4 @@ export class NodeDirectory {
       cause === undefined ? undefined : { cause },
     );
   }
-}
-
-/** @param digits a multiple of 8 */
-export function randomHex(random: Random, digits: number): string {
-  let text = "";
-  while (text.length < digits)
-    text += random
-      .nextInt(2 ** 32)
-      .toString(16)
-      .padStart(8, "0");
-  return text.slice(0, digits);
 }

@@ -5,6 +5,7 @@
  */
 
 import { NodeError } from "../../node-error.js";
+import type { ShardWrite } from "../../shard/commands/key-writes.js";
 import type { ClusterMap } from "./cluster-map.js";
 
 export const FEATURE_LEVELS = {
@@ -19,6 +20,17 @@ export const FEATURE_LEVELS = {
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
+
+/** The level that brought each write. A new write needs a level that no release has had. */
+export const WRITE_LEVELS = {
+  put: FEATURE_LEVELS.first,
+  delete: FEATURE_LEVELS.first,
+  batch: FEATURE_LEVELS.first,
+  "compare-and-set": FEATURE_LEVELS.first,
+  increment: FEATURE_LEVELS.first,
+  txn: FEATURE_LEVELS.first,
+  "set-ttl": FEATURE_LEVELS.expireAndTake,
+} satisfies Record<ShardWrite["type"], FeatureLevel>;
 
 /** The highest level that this release knows. */
 export const FEATURE_LEVEL = Math.max(...Object.values(FEATURE_LEVELS));

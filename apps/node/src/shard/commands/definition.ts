@@ -36,8 +36,8 @@ export interface CommandDefinition<Body, Result> {
 
 /** A write to keys that it names, all in one keyspace. */
 export interface KeyWrite<Body, Result> extends CommandDefinition<Body, Result> {
-  /** The level that the cluster must have reached, so that every replica can read this body. */
-  featureLevel(body: Body): FeatureLevel;
+  /** The feature level that this body needs, if it has a field that is newer than the write. */
+  levelOfFields?(body: Body): FeatureLevel;
   /** Runs before routing and again on each replica. @throws KvError */
   check(body: Body, limits: KvLimits): void;
   /** The keys under which it may store a value. */

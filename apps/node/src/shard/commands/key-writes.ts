@@ -1,7 +1,11 @@
 /** The writes to named keys. A new one is defined here and listed in `KEY_WRITES`. */
 
 import { type ByteWriter, MalformedBytes } from "@titan/platform";
-import { FEATURE_LEVELS, type FeatureLevel } from "../../cluster/map/feature-level.js";
+import {
+  FEATURE_LEVELS,
+  type FeatureLevel,
+  WRITE_LEVELS,
+} from "../../cluster/map/feature-level.js";
 import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf, toStoreKey } from "../../kv/keyspace.js";
 import {
   checkBatch,
@@ -80,7 +84,6 @@ const NO_GROWTH: Usage = { keys: 0, bytes: 0 };
 export const PUT: KeyWrite<OnKey<"put"> & PutOperation, Written<"put">> = {
   kind: 1,
   freesSpace: false,
-  featureLevel: () => FEATURE_LEVELS.first,
   startsTimer: hasTtl,
   check: checkPut,
   keysPut: ({ key }) => [key],
@@ -103,7 +106,6 @@ export const PUT: KeyWrite<OnKey<"put"> & PutOperation, Written<"put">> = {
 export const DELETE: KeyWrite<OnKey<"delete">, Existed<"delete">> = {
   kind: 2,
   freesSpace: true,
-  featureLevel: () => FEATURE_LEVELS.first,
   startsTimer: () => false,
   check: ({ key }, limits) => checkKey(key, limits),
   keysPut: () => [],
@@ -129,7 +131,6 @@ const BATCH: KeyWrite<
 > = {
   kind: 3,
   freesSpace: false,
-  featureLevel: () => FEATURE_LEVELS.first,
   startsTimer: ({ operations }) => operations.some((step) => step.type === "put" && hasTtl(step)),
   check: ({ operations }, limits) => checkBatch(operations, limits),
   keysPut: ({ operations }) => keysPutBy(operations),
@@ -163,7 +164,7 @@ const COMPARE_AND_SET: KeyWrite<
 > = {
   kind: 4,
   freesSpace: false,
-  featureLevel: levelOfKeepTtl,
+  levelOfFields: levelOfKeepTtl,
   startsTimer: hasTtl,
   check({ key, newValue, ttlMs }, limits) {
     checkKey(key, limits);
@@ -219,7 +220,7 @@ const INCREMENT: KeyWrite<
 > = {
   kind: 5,
   freesSpace: false,
-  featureLevel: levelOfKeepTtl,
+  levelOfFields: levelOfKeepTtl,
   startsTimer: hasTtl,
   check: checkKeyAndTtl,
   keysPut: ({ key }) => [key],
@@ -261,7 +262,6 @@ const INCREMENT: KeyWrite<
 const SET_TTL: KeyWrite<OnKey<"set-ttl"> & { readonly ttlMs: number }, Existed<"set-ttl">> = {
   kind: 7,
   freesSpace: false,
-  featureLevel: () => FEATURE_LEVELS.expireAndTake,
   startsTimer: hasTtl,
   check: checkKeyAndTtl,
   keysPut: ({ key }) => [key],
@@ -308,6 +308,12 @@ export function isKeyWrite(body: { readonly type: string }): body is ShardWrite 
 
 export function keyWriteOf({ type }: ShardWrite): KeyWrite<ShardWrite, WriteResult> {
   return KEY_WRITES[type];
+}
+
+/** The level that the cluster must have reached, so that every replica can read this write. */
+export function levelOf(write: ShardWrite): FeatureLevel {
+  const ofFields = keyWriteOf(write).levelOfFields?.(write) ?? FEATURE_LEVELS.first;
+  return Math.max(WRITE_LEVELS[write.type], ofFields) as FeatureLevel;
 }
 
 /** @throws KvError to refuse the write, before anything has changed */

@@ -1,6 +1,5 @@
 /** The command of a conditional transaction. */
 
-import { FEATURE_LEVELS } from "../../cluster/map/feature-level.js";
 import { toStoreKey } from "../../kv/keyspace.js";
 import { KvError } from "../../kv/kv-error.js";
 import { checkTxn } from "../../kv/limits.js";
@@ -50,7 +49,6 @@ export const TXN: KeyWrite<
 > = {
   kind: 6,
   freesSpace: false,
-  featureLevel: () => FEATURE_LEVELS.first,
   startsTimer: () => true,
   check: checkTxn,
   keysPut: ({ then, otherwise }) => keysPutBy([...then, ...otherwise]),

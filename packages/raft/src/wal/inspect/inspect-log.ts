@@ -2,7 +2,7 @@
 
 import type { DamageReport } from "../damage.js";
 import { RaftWalError, toReadError } from "../errors.js";
-import { GroupLogs } from "../group-logs.js";
+import { LogsByGroup } from "../logs-by-group.js";
 import type { FileSystem } from "../ports.js";
 import type { WalRecord } from "../record.js";
 import { readIdentity } from "../recovery/log-identity.js";
@@ -42,7 +42,7 @@ export interface DumpedRecord {
  * @throws RaftWalError `RAFT_WAL_READ_FAILED`, `RAFT_WAL_NEWER_FORMAT`
  */
 export async function verifyWal(fileSystem: FileSystem, directory: string): Promise<VerifyReport> {
-  const logs = new GroupLogs(new SegmentFiles(fileSystem, directory), 0);
+  const logs = new LogsByGroup(new SegmentFiles(fileSystem, directory), 0);
   let records = 0;
   const onFrame: OnFrame = (segment, frame) => {
     records += frame.records.length;

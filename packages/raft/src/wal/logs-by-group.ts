@@ -6,7 +6,7 @@ import type { ReadFrame } from "./recovery/segment-reader.js";
 import type { SegmentFiles } from "./segment-files.js";
 
 /** The logs of all groups as they are known in memory, and what they share. */
-export class GroupLogs {
+export class LogsByGroup {
   readonly byGroup = new Map<number, GroupLog>();
   readonly live = new LiveBytes();
   readonly files: SegmentFiles;

@@ -1,0 +1,12 @@
+import type { Random } from "@titan/bitcask";
+
+/** Draws an id or a token of `digits` hexadecimal digits. */
+export function randomHex(random: Random, digits: number): string {
+  let text = "";
+  while (text.length < digits)
+    text += random
+      .nextInt(2 ** 32)
+      .toString(16)
+      .padStart(8, "0");
+  return text.slice(0, digits);
+}
