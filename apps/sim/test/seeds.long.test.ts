@@ -16,6 +16,7 @@ const FOUND = {
   4932: "a failed sync while a store opened was taken for lost data, and tried again",
   8297: "an audit waited ten minutes for an answer that was lost",
   10064: "a simulated socket that was reset while it connected reported no error",
+  11922: "an address of an earlier start was committed last, and stayed in the map",
 };
 
 test.each([

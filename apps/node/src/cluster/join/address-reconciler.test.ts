@@ -1,25 +1,52 @@
 import { ManualClock } from "@titan/bitcask/testing";
-import { expect, test, vi } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { KvError } from "../../kv/kv-error.js";
 import { AddressReconciler } from "./address-reconciler.js";
 
-test("a node whose new address is refused says so once, and asks until it is taken", async () => {
+/** A node at "new:1" whose map has it at "old:1", until a change goes through. */
+function moved() {
   const clock = new ManualClock();
-  const refusal = new KvError({ code: "CLUSTER_STATE", message: "a peer has this address" });
-  const change = vi.fn().mockRejectedValueOnce(refusal).mockRejectedValueOnce(refusal);
+  const node = { number: 1, grpcAddr: "old:1" };
+  const listeners: (() => void)[] = [];
+  const commit = (grpcAddr: string): void => {
+    node.grpcAddr = grpcAddr;
+    for (const listener of listeners) listener();
+  };
+  const change = vi.fn(async ({ grpcAddr }) => commit(grpcAddr));
   const logger = { error: vi.fn() };
   const reconciler = new AddressReconciler({
     self: { grpcAddr: "new:1" },
     number: 1,
-    map: { current: { nodes: [] } },
+    map: {
+      current: { nodes: [node] },
+      onChange: (listener: () => void) => listeners.push(listener),
+    },
     meta: { leader: 2, change },
     clock,
     logger,
   } as never);
-  for (let turn = 0; turn < 5; turn++) {
-    clock.advance(10_000);
-    await new Promise((resolve) => setImmediate(resolve));
-  }
+  onTestFinished(() => reconciler.stop());
+  const passTime = async (): Promise<void> => {
+    for (let turn = 0; turn < 5; turn++) {
+      clock.advance(10_000);
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+  };
+  return { node, commit, change, logger, passTime };
+}
+
+test("a node whose new address is refused says so once, and asks until it is taken", async () => {
+  const { change, logger, passTime } = moved();
+  const refusal = new KvError({ code: "CLUSTER_STATE", message: "a peer has this address" });
+  change.mockRejectedValueOnce(refusal).mockRejectedValueOnce(refusal);
+  await passTime();
   expect([change.mock.calls.length, logger.error.mock.calls.length]).toEqual([3, 1]);
-  await reconciler.stop();
+});
+
+test("an address that an earlier process announced, and that is committed late, is replaced", async () => {
+  const { node, commit, change, passTime } = moved();
+  await passTime();
+  commit("earlier:1");
+  await passTime();
+  expect([node.grpcAddr, change.mock.calls.length]).toEqual(["new:1", 2]);
 });

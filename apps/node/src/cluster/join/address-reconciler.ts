@@ -24,7 +24,7 @@ const CALL = { timeoutMs: 3_000 };
 
 export class AddressReconciler {
   readonly #deps: AddressReconcilerDeps;
-  readonly #loop: BackgroundLoop<boolean>;
+  readonly #loop: BackgroundLoop<void>;
   #isRefused = false;
   readonly #stopping = sharedController();
 
@@ -32,10 +32,18 @@ export class AddressReconciler {
     this.#deps = deps;
     const retryMs = (): number => (this.#isRefused ? AFTER_REFUSAL_MS : RETRY_MS);
     const announce = () => this.#announce();
-    this.#loop = new BackgroundLoop(deps.clock, announce, (isDone) =>
-      isDone ? undefined : retryMs(),
-    );
-    if (!this.#isKnown()) this.#loop.runIn(0);
+    let isAnnouncing = !this.#isKnown();
+    this.#loop = new BackgroundLoop(deps.clock, announce, () => {
+      isAnnouncing = !this.#isKnown();
+      return isAnnouncing ? retryMs() : undefined;
+    });
+    if (isAnnouncing) this.#loop.runIn(0);
+    // What an earlier process of this node announced may be committed after this one's addresses.
+    deps.map.onChange(() => {
+      if (isAnnouncing || this.#isKnown()) return;
+      isAnnouncing = true;
+      this.#loop.runIn(RETRY_MS);
+    });
   }
 
   /** Does not wait for other nodes, which may be stopping too and waiting for this one. */
@@ -44,23 +52,18 @@ export class AddressReconciler {
     return this.#loop.stop();
   }
 
-  /** @returns whether there is nothing more to do */
-  async #announce(): Promise<boolean> {
-    if (this.#isKnown()) return true;
+  async #announce(): Promise<void> {
+    if (this.#isKnown()) return;
     const { self, number, meta } = this.#deps;
     // Without a leader, a change through the meta group would be in vain.
-    if (meta.leader === undefined && (await this.#announceByGrpc())) return true;
+    if (meta.leader === undefined && (await this.#announceByGrpc())) return;
     try {
       await meta.change({ type: "update-node", node: number, ...factsOf(self) }, CALL);
-      return true;
     } catch (error) {
       if (!(error instanceof KvError)) throw error;
-      if (error.code === "CLUSTER_STATE") {
-        this.#noteRefusal(error);
-        return false;
-      }
+      if (error.code === "CLUSTER_STATE") this.#noteRefusal(error);
+      else await this.#announceByGrpc();
     }
-    return this.#announceByGrpc();
   }
 
   /**
