@@ -1,4 +1,4 @@
-/** Directories as a whole: durable, measured. */
+/** Syncs, caches and measures whole directories. */
 import { open, readdir, stat } from "node:fs/promises";
 import { join } from "node:path";
 
@@ -18,6 +18,16 @@ export async function syncDirectory(directory: string): Promise<void> {
     const file = await open(path, "r").catch(() => undefined);
     await file?.sync();
     await file?.close();
+  }
+}
+
+/** Reads every file. A virtual machine may drop unused pages from its cache within a minute. */
+export async function cacheDirectory(directory: string): Promise<void> {
+  const buffer = Buffer.allocUnsafe(4 * 1024 * 1024);
+  for (const path of await filesOf(directory)) {
+    const file = await open(path, "r");
+    while ((await file.read(buffer)).bytesRead > 0);
+    await file.close();
   }
 }
 

@@ -45,6 +45,8 @@ export interface Job {
   readonly seed: number;
   /** Time that a measurement lasts, in seconds. */
   readonly seconds: number;
+  /** Whether it shares the machine with another worker, in turns that the parent hands out. */
+  readonly takesTurns: boolean;
 }
 
 /** Figures by name, e.g. `opsPerSecond`. */

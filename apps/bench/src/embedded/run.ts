@@ -3,13 +3,13 @@
  * store by store, so that a noisy moment hits all of them alike.
  */
 
-import { fork } from "node:child_process";
+import { type ChildProcess, fork } from "node:child_process";
 import { mkdir, rm } from "node:fs/promises";
 import { loadavg } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../checkout.js";
 import type { Arguments } from "./arguments.js";
-import type { StoreName } from "./engines/engine.js";
+import { isPeer, type StoreName } from "./engines/engine.js";
 import type { Job, JobMessage, Phase } from "./job.js";
 import { DATASETS, type Dataset, isMeasured, phaseOf, type Row } from "./rows.js";
 
@@ -81,27 +81,34 @@ export class BenchmarkRun {
       // Loading ten times as much takes long.
       const isOnce = (phase.kind === "load" && isKept) || ONCE.includes(phase.kind);
       if (isOnce && round > 0) continue;
-      for (const store of rotated(this.#stores, round)) {
+      const steps = rotated(this.#stores, round).flatMap((store) => {
         const own = rows.filter((row) => isMeasured(row, store));
         const measured = own.filter((row) => keyOf(phaseOf(row, store)) === keyOf(phase));
         const needsData = own.some((row) => !FRESH.includes(row.phase.kind));
-        if (measured.length > 0 || (phase.kind === "load" && needsData)) {
-          await this.#runPhase({ store, dataset, phase, rows: measured });
-        }
-      }
+        const isNeeded = measured.length > 0 || (phase.kind === "load" && needsData);
+        const hasData =
+          FRESH.includes(phase.kind) || phase.kind === "load" || !this.#unloaded.has(store);
+        return isNeeded && hasData ? [{ store, dataset, phase, rows: measured }] : [];
+      });
+      const pair = steps.filter(({ store }) => !isPeer(store));
+      const turns = pair.length === 2 ? new Turns(2) : undefined;
+      if (turns) await Promise.all(pair.map((step) => this.#runPhase(step, turns)));
+      for (const step of steps) if (!turns || !pair.includes(step)) await this.#runPhase(step);
     }
     if (!isKept || round === this.#options.rounds - 1) await this.#dropData(dataset);
   }
 
-  async #runPhase(step: {
-    readonly store: StoreName;
-    readonly dataset: Dataset;
-    readonly phase: Phase;
-    readonly rows: readonly Row[];
-  }): Promise<void> {
+  async #runPhase(
+    step: {
+      readonly store: StoreName;
+      readonly dataset: Dataset;
+      readonly phase: Phase;
+      readonly rows: readonly Row[];
+    },
+    turns?: Turns,
+  ): Promise<void> {
     const { store, dataset, phase, rows } = step;
     const isFresh = FRESH.includes(phase.kind);
-    if (!isFresh && phase.kind !== "load" && this.#unloaded.has(store)) return;
     const directory = join(this.#directory, isFresh ? "fresh" : dataset.name, store);
     if (isFresh || phase.kind === "load") {
       await rm(directory, { recursive: true, force: true });
@@ -112,8 +119,18 @@ export class BenchmarkRun {
     const { valueBytes } = dataset;
     const count = Math.round(keys * dataset.keysFactor);
     const checkout = store === "titan-before" && before !== undefined ? before : ROOT;
-    const job: Job = { store, checkout, phase, directory, keys: count, valueBytes, seed, seconds };
-    const message = await runInProcess(job);
+    const job: Job = {
+      store,
+      checkout,
+      phase,
+      directory,
+      keys: count,
+      valueBytes,
+      seed,
+      seconds,
+      takesTurns: turns !== undefined,
+    };
+    const message = await runInProcess(job, turns);
     if (isFresh) await rm(directory, { recursive: true, force: true });
     const what = `${count} keys, ${valueBytes} B: ${keyOf(phase)}`;
     if ("error" in message) {
@@ -167,7 +184,7 @@ const TIMEOUT_MS = 30 * 60_000;
 const HEAP_MEBIBYTES = 8192;
 
 /** Never rejects: a worker that crashes or takes too long gives an error message. */
-function runInProcess(job: Job): Promise<JobMessage> {
+function runInProcess(job: Job, turns: Turns | undefined): Promise<JobMessage> {
   return new Promise((resolve) => {
     const child = fork(WORKER, [JSON.stringify(job)], {
       execArgv: ["--expose-gc", `--max-old-space-size=${HEAP_MEBIBYTES}`],
@@ -175,12 +192,42 @@ function runInProcess(job: Job): Promise<JobMessage> {
       timeout: TIMEOUT_MS,
     });
     let message: JobMessage | undefined;
-    child.once("message", (received: JobMessage) => {
-      message = received;
+    child.on("message", (received: JobMessage | "turn") => {
+      if (received === "turn") turns?.queue(child);
+      else message = received;
     });
+    child.once("close", () => turns?.leave(child));
     child.once("error", (error) => resolve({ error: error.message }));
     child.once("close", (code, signal) =>
       resolve(message ?? { error: `the process ended with ${signal ?? code ?? "nothing"}` }),
     );
   });
+}
+
+/**
+ * Lets workers run in turns of milliseconds. A machine's speed drifts by a third within seconds,
+ * which would otherwise hide a difference of a twentieth between two commits.
+ */
+class Turns {
+  #workers: number;
+  #waiting: ChildProcess[] = [];
+
+  constructor(workers: number) {
+    this.#workers = workers;
+  }
+
+  queue(worker: ChildProcess): void {
+    this.#waiting.push(worker);
+    this.#next();
+  }
+
+  leave(worker: ChildProcess): void {
+    this.#workers -= 1;
+    this.#waiting = this.#waiting.filter((other) => other !== worker);
+    this.#next();
+  }
+
+  #next(): void {
+    if (this.#waiting.length === this.#workers) this.#waiting.shift()?.send("go");
+  }
 }

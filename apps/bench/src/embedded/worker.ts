@@ -2,7 +2,9 @@
  * One store, one phase, one process: runs the job given as JSON on the command line, and sends the
  * result to the parent, or prints it when there is none.
  */
+import { once } from "node:events";
 import { join } from "node:path";
+import { cacheDirectory } from "./disk.js";
 import type { Engine, EngineSettings, StoreName } from "./engines/engine.js";
 import type { Job, JobMessage, Metrics, Phase } from "./job.js";
 import { Dice, KeySpace } from "./key-space.js";
@@ -26,8 +28,16 @@ const CHEAPEST = {
 async function runJob(job: Job): Promise<Metrics> {
   const openEngine = await importEngine(job.store, job.checkout);
   const { directory } = job;
+  const giveWay = async (): Promise<void> => {
+    if (!job.takesTurns) return;
+    process.send?.("turn");
+    await once(process, "message");
+  };
+  await giveWay();
+  await cacheDirectory(directory);
   return phaseRun(job.phase)({
     job,
+    giveWay,
     keySpace: new KeySpace(job.seed),
     dice: new Dice(job.seed + 1),
     open: async ({ folder = "", ...settings } = {}) =>

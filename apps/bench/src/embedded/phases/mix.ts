@@ -22,7 +22,7 @@ interface Turn {
 
 /** @param readShare share of reads among the operations, in [0, 1] */
 export function mix(readShare: number): PhaseRun {
-  return async ({ job, keySpace, dice, open }) => {
+  return async ({ job, keySpace, dice, open, giveWay }) => {
     const engine = await open({ valueCacheBytes: valueCacheBytes(job, "tenth") });
     const zipf = new Zipf(job.keys, job.seed);
     const values = createValues(job.seed, job.valueBytes);
@@ -40,6 +40,7 @@ export function mix(readShare: number): PhaseRun {
       let elapsedMs = 0;
       let count = 0;
       while (elapsedMs < seconds * 1000) {
+        await giveWay();
         const turns = Array.from({ length: CHUNK_TURNS }, makeTurn);
         const startedAt = performance.now();
         for (const turn of turns) await takeTurn(engine, turn, job.valueBytes);

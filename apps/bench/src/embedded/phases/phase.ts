@@ -8,6 +8,8 @@ export interface PhaseContext {
   readonly job: Job;
   readonly keySpace: KeySpace;
   readonly dice: Dice;
+  /** Lets the other worker run, if there is one. It is called between timed pieces of work. */
+  readonly giveWay: () => Promise<unknown>;
   /**
    * Opens the job's store, or another in a subfolder. Settings that are left out are the cheapest.
    */
@@ -23,6 +25,20 @@ export const WARM_UP_SHARE = 0.4;
 
 /** A cache that holds only part of the data needs a longer warm-up, to learn what is popular. */
 export const PART_CACHE_WARM_UP_SHARE = 1.5;
+
+/** Runs a measurement that has no pieces of its own, in slices if the job takes turns. */
+export async function inSlices(
+  { job, giveWay }: PhaseContext,
+  rateOver: (seconds: number) => Promise<number>,
+): Promise<number> {
+  const slices = job.takesTurns ? 10 : 1;
+  let sum = 0;
+  for (let slice = 0; slice < slices; slice += 1) {
+    await giveWay();
+    sum += await rateOver(job.seconds / slices);
+  }
+  return sum / slices;
+}
 
 /** Bytes of keys and values. */
 export function dataBytes({ keys, valueBytes }: Job): number {

@@ -8,6 +8,7 @@ import type { Phase } from "../job.js";
 import { Zipf } from "../zipf.js";
 import {
   assertCount,
+  inSlices,
   PART_CACHE_WARM_UP_SHARE,
   type PhaseContext,
   type PhaseRun,
@@ -82,7 +83,7 @@ async function readAll({ job, keySpace }: PhaseContext, engine: Engine): Promise
 
 /** @returns keys per second of the time spent in `work` */
 async function timed(
-  { keySpace }: PhaseContext,
+  { keySpace, giveWay }: PhaseContext,
   pick: () => number,
   seconds: number,
   work: (keys: readonly string[]) => Promise<void>,
@@ -90,6 +91,7 @@ async function timed(
   let elapsedMs = 0;
   let count = 0;
   while (elapsedMs < seconds * 1000) {
+    await giveWay();
     const keys = Array.from({ length: CHUNK_KEYS }, () => keySpace.key(pick()));
     const startedAt = performance.now();
     await work(keys);
@@ -168,7 +170,7 @@ export const runScan: PhaseRun = async (context) => {
     return (rows / (now - startedAt)) * 1000;
   };
   await run(job.seconds * WARM_UP_SHARE);
-  const rowsPerSecond = await run(job.seconds);
+  const rowsPerSecond = await inSlices(context, run);
   await engine.close();
   return { firstMs, rowsPerSecond };
 };
@@ -182,7 +184,8 @@ const RECORD_HEADER_BYTES = 24;
  * What reading alone takes: one `fs.readSync` of a record's size at a random place in the data files, into
  * memory that is there already. No store that asks the system for each value can be faster in Node.
  */
-export const runReadFloor: PhaseRun = async ({ job, dice }) => {
+export const runReadFloor: PhaseRun = async (context) => {
+  const { job, dice } = context;
   const size = RECORD_HEADER_BYTES + 16 + job.valueBytes;
   const files = readdirSync(job.directory)
     .filter((name) => name.endsWith(".data"))
@@ -209,7 +212,7 @@ export const runReadFloor: PhaseRun = async ({ job, dice }) => {
     return (count / elapsedMs) * 1000;
   };
   run(job.seconds * WARM_UP_SHARE);
-  const opsPerSecond = run(job.seconds);
+  const opsPerSecond = await inSlices(context, async (seconds) => run(seconds));
   for (const { descriptor } of files) closeSync(descriptor);
   return { opsPerSecond };
 };

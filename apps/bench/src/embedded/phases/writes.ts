@@ -4,7 +4,7 @@ import { allocatedBytes } from "../disk.js";
 import { type Engine, isPeer } from "../engines/engine.js";
 import { createValues } from "../key-space.js";
 import { coprimeTo } from "../zipf.js";
-import { dataBytes, type PhaseContext, type PhaseRun } from "./phase.js";
+import { dataBytes, inSlices, type PhaseContext, type PhaseRun } from "./phase.js";
 
 /** Bytes that one batch of a load has at most. */
 const BATCH_BYTES = 4 * 1024 * 1024;
@@ -26,7 +26,7 @@ export const runLoad: PhaseRun = async (context) => {
  * @returns the time that the store took, in ms
  */
 export async function loadKeys(
-  { job, keySpace }: PhaseContext,
+  { job, keySpace, giveWay }: PhaseContext,
   engine: Engine,
   order: (index: number) => number,
 ): Promise<number> {
@@ -44,6 +44,7 @@ export async function loadKeys(
         value: values[number % values.length] ?? Buffer.alloc(0),
       };
     });
+    await giveWay();
     const startedAt = performance.now();
     await engine.load(puts);
     elapsedMs += performance.now() - startedAt;
@@ -76,7 +77,7 @@ export function durablePut(callers: number): PhaseRun {
       return (puts / (performance.now() - startedAt)) * 1000;
     };
     await run(job.seconds / 4);
-    const opsPerSecond = await run(job.seconds);
+    const opsPerSecond = await inSlices(context, run);
     await engine.close();
     return { opsPerSecond };
   };
@@ -95,7 +96,7 @@ function keySource({ keySpace }: PhaseContext): () => string {
 const LIMIT_FACTOR = 4;
 
 /** Removes keys in no order, in batches, and makes that durable once at the end. */
-export const runRemove: PhaseRun = async ({ job, keySpace, open }) => {
+export const runRemove: PhaseRun = async ({ job, keySpace, open, giveWay }) => {
   const engine = await open();
   const stride = coprimeTo(job.keys);
   let elapsedMs = 0;
@@ -106,6 +107,7 @@ export const runRemove: PhaseRun = async ({ job, keySpace, open }) => {
     const keys = Array.from({ length: count }, (_, index) =>
       keySpace.key(((first + index) * stride) % job.keys),
     );
+    await giveWay();
     const startedAt = performance.now();
     await engine.removeAll(keys);
     elapsedMs += performance.now() - startedAt;
