@@ -127,11 +127,9 @@ export class ShardDirectory {
  */
 export async function removeShardDirectory(fileSystem: FileSystem, path: string): Promise<void> {
   if ((await fileSystem.stat(path)) === undefined) return;
-  const current = fileSystem.join(path, CURRENT);
-  if ((await fileSystem.stat(current)) !== undefined) {
-    await fileSystem.unlink(current);
-    await synced(syncNames(fileSystem, path), path);
-  }
+  await unlinkIfPresent(fileSystem, fileSystem.join(path, CURRENT));
+  // Also if it was gone: an earlier attempt may have removed it, and then failed to sync.
+  await synced(syncNames(fileSystem, path), path);
   await removeTree(fileSystem, path);
 }
 

@@ -50,3 +50,16 @@ test("an address that an earlier process announced, and that is committed late, 
   await passTime();
   expect([node.grpcAddr, change.mock.calls.length]).toEqual(["new:1", 2]);
 });
+
+test("a node whose address another process keeps taking says so, and answers ever later", async () => {
+  const { commit, change, logger, passTime } = moved();
+  const announcements = [];
+  for (let loss = 0; loss < 8; loss++) {
+    await passTime();
+    announcements.push(change.mock.calls.length);
+    commit("twin:1");
+  }
+  // From the seventh loss on, the pause is longer than the 50 seconds that pass.
+  expect(announcements).toEqual([1, 2, 3, 4, 5, 6, 7, 7]);
+  expect(logger.error.mock.calls).toEqual([[{ other: "twin:1" }, expect.stringMatching(/copy/)]]);
+});

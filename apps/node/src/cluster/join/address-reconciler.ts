@@ -20,12 +20,16 @@ interface AddressReconcilerDeps extends Omit<PeerFinderDeps, "addresses" | "seed
 const RETRY_MS = 1_000;
 /** A refusal may be temporary: a peer may have yet to give up this address. */
 const AFTER_REFUSAL_MS = 10_000;
+/** A late commit explains one or two losses of the addresses. More mean a second process. */
+const SUSPICIOUS_LOSSES = 3;
+const MAX_AFTER_LOSS_MS = 60_000;
 const CALL = { timeoutMs: 3_000 };
 
 export class AddressReconciler {
   readonly #deps: AddressReconcilerDeps;
   readonly #loop: BackgroundLoop<void>;
   #isRefused = false;
+  #losses = 0;
   readonly #stopping = sharedController();
 
   constructor(deps: AddressReconcilerDeps) {
@@ -42,7 +46,8 @@ export class AddressReconciler {
     deps.map.onChange(() => {
       if (isAnnouncing || this.#isKnown()) return;
       isAnnouncing = true;
-      this.#loop.runIn(RETRY_MS);
+      this.#loop.runIn(Math.min(RETRY_MS * 2 ** this.#losses, MAX_AFTER_LOSS_MS));
+      this.#noteLoss();
     });
   }
 
@@ -94,6 +99,16 @@ export class AddressReconciler {
     if (this.#isRefused) return;
     this.#isRefused = true;
     this.#deps.logger.error({ reason }, "the cluster does not take this node's new addresses");
+  }
+
+  #noteLoss(): void {
+    this.#losses += 1;
+    if (this.#losses !== SUSPICIOUS_LOSSES) return;
+    const { logger, map, number } = this.#deps;
+    logger.error(
+      { other: nodeOf(map.current, number)?.grpcAddr },
+      "another process claims to be this node; if it runs on a copy of this data, stop one of them",
+    );
   }
 
   #isKnown(): boolean {
