@@ -94,6 +94,8 @@ export class BenchmarkRun {
       const turns = pair.length === 2 ? new Turns(2) : undefined;
       if (turns) await Promise.all(pair.map((step) => this.#runPhase(step, turns)));
       for (const step of steps) if (!turns || !pair.includes(step)) await this.#runPhase(step);
+      // Not earlier: removing one store's files would slow the other's last turn.
+      await rm(join(this.#directory, "fresh"), { recursive: true, force: true });
     }
     if (!isKept || round === this.#options.rounds - 1) await this.#dropData(dataset);
   }
@@ -131,7 +133,6 @@ export class BenchmarkRun {
       takesTurns: turns !== undefined,
     };
     const message = await runInProcess(job, turns);
-    if (isFresh) await rm(directory, { recursive: true, force: true });
     const what = `${count} keys, ${valueBytes} B: ${keyOf(phase)}`;
     if ("error" in message) {
       console.error(`${store} failed, ${what}: ${message.error}`);

@@ -41,7 +41,7 @@ export function headlinesOf(rows: readonly Row[], outcome: Outcome): ReadonlyMap
   const headlines = new Map<string, string>();
   for (const row of rows.filter(({ dataset }) => dataset === DATASETS[0])) {
     const [verdict] = verdictsOf(row, outcome);
-    if (verdict !== undefined) headlines.set(`embedded ${row.label}`, describe(verdict, row.unit));
+    if (verdict !== undefined) headlines.set(row.label, describe(verdict, row.unit));
   }
   return headlines;
 }
