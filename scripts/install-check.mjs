@@ -4,12 +4,12 @@
  * and as CommonJS. Needs a build, and the registry for third-party dependencies. The git URL is
  * this checkout's last commit.
  *
- *   node scripts/install-check.mjs [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git]
+ *   node scripts/install-check.mjs [npm-tarballs] [pnpm-tarballs] [yarn-pnp] [npm-git] [pnpm-git] [jest]
  */
 import { strictEqual } from "node:assert";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -23,6 +23,7 @@ const LIBRARIES = ["bitcask", "raft", "ring", "proto", "client"];
 /** The compiler that most users have. It is slow, so it checks one of the installations. */
 const USERS_TSC = join(ROOT, "node_modules", "typescript", "bin", "tsc");
 const YARN = ["--yes", "--prefer-offline", "--package", "@yarnpkg/cli-dist@4.10.3", "yarn"];
+const JEST = ["jest@30.2.0", "jest-environment-jsdom@30.2.0"];
 const GIT_URL = `git+${pathToFileURL(ROOT).href}`;
 const env = {
   ...process.env,
@@ -184,6 +185,20 @@ const WAYS = {
     const onlyBuiltDependencies = urls.map((url) => `@titan/${basename(url)}@${url}`);
     pnpmAdd(folder, { onlyBuiltDependencies }, ...urls);
     return use(folder, { libraries: ["bitcask"] });
+  },
+  async jest(folder, tarballs) {
+    npmInstall(folder, ...tarballs, ...JEST);
+    copyFileSync(join(ROOT, "scripts/in-jest.cjs"), join(folder, "titan.test.js"));
+    const { server, address } = await startNode(folder, [
+      join(folder, "node_modules/.bin/titan-node"),
+    ]);
+    try {
+      const jest = ["--offline", "jest", "--globals", JSON.stringify({ address })];
+      for (const environment of ["node", "jsdom"])
+        run(folder, "npx", ...jest, "--env", environment);
+    } finally {
+      await stopNode(server);
+    }
   },
 };
 

@@ -46,11 +46,9 @@ describe("watch", () => {
     for (const words of [["-n", "2"], []]) {
       const client = changing();
       client.position = position;
-      client.failures.push(
-        ...Array.from({ length: words.length === 0 ? 1 : 0 }, () => ({
-          ...({ code: "CLIENT_COMPACTED", outcome: "not-applied", message: "gone" } as const),
-        })),
-      );
+      if (words.length === 0) {
+        client.failures.push({ code: "CLIENT_COMPACTED", outcome: "not-applied", message: "gone" });
+      }
       const { stdout } = await titan(["watch", "--json", ...words], { client });
       const last = stdout.trimEnd().split("\n").at(-1) ?? "";
       expect(JSON.parse(last)).toEqual({ type: "progress", position });

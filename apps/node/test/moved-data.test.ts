@@ -1,4 +1,4 @@
-import { mkdir, readdir, rename } from "node:fs/promises";
+import { mkdir, readdir, rename, stat } from "node:fs/promises";
 import { join, relative } from "node:path";
 import { expect, test } from "vitest";
 import { startNode } from "../src/index.js";
@@ -31,4 +31,19 @@ test("a node keeps to its data directory when that is moved, and touches nothing
     const again = await startNode({ ...options, dataDir: moved });
     expect(await withKv(again.address, (kv) => kv.get(entry))).toMatchObject({ found: true });
     await again.close();
+  }));
+
+test("only its owner can read a node's log, stores and other files", () =>
+  withDirectory(async (folder) => {
+    const dataDir = join(folder, "data");
+    const addresses = { grpcAddr: "127.0.0.1:0", raftAddr: "127.0.0.1:0" };
+    const node = await startNode({ ...addresses, shards: 1, dataDir });
+    await withKv(node.address, (kv) => kv.put({ key: bytes("a"), value: bytes("1") }));
+    await node.close();
+    const names = [".", ...(await readdir(dataDir, { recursive: true }))];
+    expect(names).toContain("node.json");
+    for (const name of names) {
+      const file = await stat(join(dataDir, name));
+      expect((file.mode & 0o777).toString(8), name).toBe(file.isDirectory() ? "700" : "600");
+    }
   }));

@@ -82,7 +82,9 @@ test("a connection that is given up answers what it was asked, however long that
   const options = { maxMessageBytes: 65_536, keepaliveMs: 10, pipelining: false };
   const { port, endpoint: address } = node;
   const connection = await createGrpcTransport(options, systemClock).connect(
-    ...([{ host: "127.0.0.1", port, address }, new AbortController().signal, () => {}] as const),
+    { host: "127.0.0.1", port, address },
+    new AbortController().signal,
+    () => {},
   );
   const request = { key: Buffer.from("k"), keyspace: "", read: undefined };
   const call = connection.call("get", request, new AbortController().signal, 60_000);
@@ -99,7 +101,9 @@ test("a connection takes only as many watches as it survives the end of", async 
   const options = { maxMessageBytes: 65_536, keepaliveMs: 10_000, pipelining: false };
   const { port, endpoint: address } = node;
   const connection = await createGrpcTransport(options, systemClock).connect(
-    ...([{ host: "127.0.0.1", port, address }, new AbortController().signal, () => {}] as const),
+    { host: "127.0.0.1", port, address },
+    new AbortController().signal,
+    () => {},
   );
   const request = WatchRequest.fromPartial({});
   const open = async (): Promise<void> => {

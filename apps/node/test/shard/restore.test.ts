@@ -1,7 +1,7 @@
 import { isChange, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
 import { silentLogger } from "../../src/logger.js";
-import { removeShardDirectory } from "../../src/shard/shard-directory.js";
+import { removeShardDirectory, ShardDirectory } from "../../src/shard/shard-directory.js";
 import { StoreFailure } from "../../src/store-failure.js";
 import { MachineBench } from "../support/shard-machine.js";
 
@@ -135,6 +135,30 @@ test("a directory that is removed opens as an empty one, also when that was cut 
   const again = await MachineBench.open(half);
   expect(again.machine.appliedIndex).toBe(0);
   expect(again.records()).toEqual([]);
+});
+
+test("a removal that is tried again deletes no store until the loss of `current` is durable", async () => {
+  const { machine, fileSystem } = await filled(4, "s");
+  await machine.close();
+  const fault = { type: "error", code: "EMFILE" } as const;
+  for (let attempt = 0; attempt < 2; attempt++) {
+    fileSystem.faults.add({ kind: "sync-directory", path: /shards\/0$/, fault });
+    await expect(removeShardDirectory(fileSystem, "/data/shards/0")).rejects.toThrow("EMFILE");
+    expect(await names(fileSystem)).toContain("store-1");
+  }
+});
+
+test("an opening deletes no leftover store until the name `current` is durable", async () => {
+  const { machine, fileSystem } = await filled(4, "s");
+  await machine.close();
+  await fileSystem.makeDirectory("/data/shards/0/store-7");
+  const fault = { type: "error", code: "EMFILE" } as const;
+  fileSystem.faults.add({ kind: "sync-directory", path: /shards\/0$/, fault });
+  const directory = new ShardDirectory(fileSystem, "/data/shards/0");
+  await expect(directory.open()).rejects.toThrow("EMFILE");
+  expect(await names(fileSystem)).toContain("store-7");
+  await directory.open();
+  expect(await names(fileSystem)).not.toContain("store-7");
 });
 
 test("a damaged lock in a shard's store does not keep the replica from opening", async () => {

@@ -1,5 +1,5 @@
 /** A log is its directory, not its path. On a real disk. */
-import { mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises";
+import { cp, mkdtemp, readdir, readFile, rename, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
@@ -31,6 +31,18 @@ test("one whose directory is renamed goes on there, and leaves another at the ol
   const again = await RaftWal.open(join(folder, "moved"), nodePorts(), OPTIONS);
   expect(again.groupIds()).toEqual([1]);
   await again.close();
+});
+
+test("a copy of an open one opens, and the original goes on", async () => {
+  const log = await RaftWal.open(directory, nodePorts(), OPTIONS);
+  await log.append(vote(1));
+  await cp(directory, join(folder, "copy"), { recursive: true });
+  const copy = await RaftWal.open(join(folder, "copy"), nodePorts(), OPTIONS);
+  expect(copy.groupIds()).toEqual([1]);
+  await copy.close();
+  await expect(RaftWal.open(directory, nodePorts(), OPTIONS)).rejects.toThrow(/this process/);
+  await log.append(vote(2));
+  await log.close();
 });
 
 test("one whose directory is deleted says so, and leaves a new one at its path alone", async () => {
