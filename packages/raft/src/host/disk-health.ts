@@ -10,8 +10,9 @@ import type { HostEngine } from "./host-engine.js";
 const STALL_MEMORY_MS = 30_000;
 const SPACE_CHECK_MS = 1000;
 /**
- * With less free space than the smaller of this and this share of `minFreeBytes`, even commands that free
- * space are refused: a state machine on disk has to write them too, and reads would wait for it.
+ * Below this much free space (or `LEAST_FREE_SHARE` of `minFreeBytes`, if that is less), even
+ * commands that free space are refused: a state machine on disk has to write them too, and reads
+ * would wait for it.
  */
 const LEAST_FREE_BYTES = 4 * 1024 * 1024;
 const LEAST_FREE_SHARE = 1 / 64;
