@@ -17,6 +17,7 @@ const FOUND = {
   8297: "an audit waited ten minutes for an answer that was lost",
   10064: "a simulated socket that was reset while it connected reported no error",
   11922: "an address of an earlier start was committed last, and stayed in the map",
+  17483: "a founder restarted with --join waited for a leader that needed its vote",
 };
 
 test.each([
