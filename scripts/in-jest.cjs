@@ -7,7 +7,7 @@ jest.setTimeout(120_000);
 afterEach(() => jest.useRealTimers());
 
 describe.each(["real", "fake"])("with %s timers", (timers) => {
-  test("a store keeps text and bytes, and knows the system's errors", async () => {
+  test("a store is created, and keeps text and bytes over a reopening", async () => {
     if (timers === "fake") jest.useFakeTimers();
     const directory = `${mkdtempSync("store-")}/not-yet-there`;
     const db = await Bitcask.open(directory);
