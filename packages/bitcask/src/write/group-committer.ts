@@ -54,7 +54,7 @@ export class GroupCommitter {
 
   /**
    * Commits the next cohorts of `segment`, and perhaps more; all that it takes are answered, with
-   * success or an error.
+   * success or an error. It takes none while the event loop is owed a turn.
    * @returns a promise only when something had to be waited for
    */
   commit(segment: WriteSegment): Promise<void> | undefined {
@@ -63,6 +63,7 @@ export class GroupCommitter {
     if (this.#log.isTooFullFor(next.bytes) || this.#log.hasMuchGarbage()) {
       return this.#commitAfterRotation(segment, next.bytes);
     }
+    if (this.#pace.isTurnDue) return turnOfEventLoop().then(() => this.#pace.yielded());
     const group = this.#take(segment);
     if (!this.#pace.mayBlock(group.calls, group.to - group.from)) {
       return this.#commitPooled(this.#halfOf(group));

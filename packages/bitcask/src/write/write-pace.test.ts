@@ -17,11 +17,11 @@ test("the event loop gets a turn after some milliseconds, and after some groups"
     clock.advance(2);
     pace.ended(started);
   }
-  expect(pace.mayBlock(1, 1)).toBe(false);
+  expect(pace.isTurnDue).toBe(true);
   pace.yielded();
-  expect(pace.mayBlock(1, 1)).toBe(true);
+  expect(pace.isTurnDue).toBe(false);
   for (let group = 0; group < 1000; group++) pace.ended(pace.started());
-  expect(pace.mayBlock(1, 1)).toBe(false);
+  expect(pace.isTurnDue).toBe(true);
 });
 
 test("a slow disk is left to the thread pool for a while", () => {

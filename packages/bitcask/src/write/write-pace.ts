@@ -36,12 +36,12 @@ export class WritePace {
       this.#groupsToWait -= 1;
       return false;
     }
-    return (
-      writes <= MAX_BLOCKING_WRITES &&
-      bytes <= MAX_BLOCKING_BYTES &&
-      this.#blockedMs < MAX_BLOCKED_MS &&
-      this.#blockedGroups < MAX_BLOCKED_GROUPS
-    );
+    return writes <= MAX_BLOCKING_WRITES && bytes <= MAX_BLOCKING_BYTES;
+  }
+
+  /** Whether the event loop must turn before the next group. */
+  get isTurnDue(): boolean {
+    return this.#blockedMs >= MAX_BLOCKED_MS || this.#blockedGroups >= MAX_BLOCKED_GROUPS;
   }
 
   /** The start of a group or a sync, for {@link WritePace.ended} or {@link WritePace.synced}. */
