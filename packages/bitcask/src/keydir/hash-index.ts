@@ -49,6 +49,8 @@ export class HashIndex {
   readonly #budget: MemoryBudget;
   /** The slabs that are still in the image, wholly or in part. */
   #unread: ImageBlocks | undefined;
+  /** 1 for each segment that was fetched. A store that is only read asks this for every key. */
+  #fetched = new Uint8Array(0);
   #directory: Int32Array;
   #depth = 1;
   #total = 0;
@@ -256,6 +258,7 @@ export class HashIndex {
       this.#directory.fill(segment, prefix * width, (prefix + 1) * width);
     }
     this.#unread = new ImageBlocks();
+    this.#fetched = new Uint8Array(segments);
     for (const index of this.#slabs.keys()) {
       this.#unread.set(index, image.block(this.#segmentsIn(index) * SEGMENT_BYTES, SEGMENT_BYTES));
     }
@@ -278,13 +281,15 @@ export class HashIndex {
 
   /** The slab that holds a segment. The segment is read from the image if necessary. */
   #slabOf(segment: number): Int32Array {
-    if (this.#unread !== undefined) this.#fetch(this.#unread, segment);
+    const unread = this.#unread;
+    if (unread !== undefined && this.#fetched[segment] !== 1) this.#fetch(unread, segment);
     return this.#slabs[segment >>> 4] as Int32Array;
   }
 
   #fetch(unread: ImageBlocks, segment: number): void {
     const index = segment >>> 4;
     unread.need(index, segment & (SLAB_SEGMENTS - 1), this.#slabAt(index));
+    this.#fetched[segment] = 1;
   }
 
   /** A slab, made when it is first asked for. */

@@ -29,6 +29,8 @@ export class RecordChunks {
   readonly #budget: MemoryBudget;
   /** The chunks that are still in the image, wholly or in part. */
   #unread: ImageBlocks | undefined;
+  /** 1 for each piece that was fetched. A store that is only read asks this for every record. */
+  #fetched = new Uint8Array(0);
 
   constructor(budget: MemoryBudget) {
     this.#budget = budget;
@@ -36,7 +38,8 @@ export class RecordChunks {
 
   /** The chunk that holds a record. The record is read from the image if necessary. */
   of(id: number): Int32Array {
-    if (this.#unread !== undefined) this.#fetch(this.#unread, id);
+    const unread = this.#unread;
+    if (unread !== undefined && this.#fetched[id >>> PIECE_BITS] !== 1) this.#fetch(unread, id);
     return this.#chunks[id >>> CHUNK_BITS] as Int32Array;
   }
 
@@ -77,6 +80,7 @@ export class RecordChunks {
     while (this.capacity < needed) this.#addCapacity();
     this.#chunks.length = Math.ceil(this.capacity / CHUNK_RECORDS);
     this.#unread = new ImageBlocks();
+    this.#fetched = new Uint8Array(this.capacity >>> PIECE_BITS);
     for (const index of this.#chunks.keys()) {
       this.#unread.set(index, image.block(usedIn(index, next) * RECORD_BYTES, PIECE_BYTES));
     }
@@ -106,6 +110,7 @@ export class RecordChunks {
   #fetch(unread: ImageBlocks, id: number): void {
     const index = id >>> CHUNK_BITS;
     unread.need(index, (id & CHUNK_MASK) >>> PIECE_BITS, this.#chunkAt(index));
+    this.#fetched[id >>> PIECE_BITS] = 1;
   }
 }
 

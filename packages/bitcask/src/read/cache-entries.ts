@@ -34,6 +34,8 @@ const READS_SHIFT = 30;
 const SIZE_MASK = (1 << KEY_SHIFT) - 1;
 const TWO_32 = 2 ** 32;
 const MAX_READS = 3;
+/** Up to here a loop over words is faster than a call of `set`, with the view that it needs. */
+const MAX_LOOP_BYTES = 320;
 const NO_WORDS = new Int32Array(0);
 /** The length of a longer key does not fit an entry's first word. */
 export const MAX_CACHED_KEY_BYTES = KEY_MASK;
@@ -106,7 +108,11 @@ export class CacheEntries {
     const state = words[at] as number;
     if (state >>> READS_SHIFT !== MAX_READS) words[at] = state + (1 << READS_SHIFT);
     const from = at + valueOffset(state);
-    const copy = slab.copyOf(words, from, state & SIZE_MASK);
+    const size = state & SIZE_MASK;
+    const copy =
+      size <= MAX_LOOP_BYTES
+        ? slab.copyOfWords(words, from, size)
+        : slab.copyOf(new Uint8Array(this.#segmentOf(address).source.buffer, 4 * from, size));
     const isBuffer = state & HAS_EXTRAS && (words[from - 1] as number) & IS_BUFFER;
     return isBuffer ? Buffer.from(copy.buffer, copy.byteOffset, copy.length) : copy;
   }
@@ -146,7 +152,7 @@ export class CacheEntries {
 
   /** Puts a version in the place of another. @returns false when it does not fit exactly */
   replace(address: Address, version: CachedVersion): boolean {
-    const segment = this.#segments[(address - 1) >>> this.#segmentBits] as Segment;
+    const segment = this.#segmentOf(address);
     const at = this.#wordOf(address);
     const state = segment.words[at] as number;
     const isSameSize = (state & SIZE_MASK) === version.value.length;
@@ -159,7 +165,7 @@ export class CacheEntries {
   move(from: Segment, at: number, to: Segment, reads: number): Address {
     const { filled } = to;
     const count = wordsOfEntry(from.words[at] as number);
-    to.words.set(from.words.subarray(at, at + count), filled);
+    to.words.set(new Int32Array(from.source.buffer, 4 * at, count), filled);
     to.words[filled] = ((from.words[at] as number) & ~(-1 << READS_SHIFT)) | (reads << READS_SHIFT);
     to.filled += count;
     return this.addressOf(to, filled);
@@ -173,6 +179,10 @@ export class CacheEntries {
       words[to - 1] = Math.floor(expiresAt / TWO_32) | (version.isBuffer === true ? IS_BUFFER : 0);
     }
     source.bytes.set(value, 4 * to);
+  }
+
+  #segmentOf(address: Address): Segment {
+    return this.#segments[(address - 1) >>> this.#segmentBits] as Segment;
   }
 
   #wordsOf(address: Address): Int32Array {

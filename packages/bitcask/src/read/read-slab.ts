@@ -7,8 +7,6 @@ const MAX_SMALL_BYTES = 2048;
 const LARGE_SLAB_BYTES = 64 * 1024;
 /** Larger records get memory of their own. */
 export const MAX_SLAB_RECORD_BYTES = 16 * 1024;
-/** Up to here a loop over words is faster than a call of `set`, with the view that it needs. */
-const MAX_LOOP_BYTES = 320;
 
 /**
  * Memory for records and values that are handed out: making a piece of a slab costs a fraction of
@@ -31,27 +29,28 @@ export class ReadSlab {
     const slab = this.#slabFor(bytes);
     if (slab !== this.#current) this.#current = slab;
     const at = slab.next;
-    // Claims are whole words, because `copyOf` copies words.
+    // Claims are whole words, because `copyOfWords` copies words.
     slab.next = at + ((bytes + 3) & ~3);
     return at;
   }
 
-  /** Copies `size` bytes from word `from` of `words` on. The last word is read as a whole. */
-  copyOf(words: Int32Array, from: number, size: number): Uint8Array {
-    if (size > MAX_SLAB_RECORD_BYTES) return new Uint8Array(bytesOf(words, from, size));
+  copyOf(bytes: Uint8Array): Uint8Array {
+    const size = bytes.length;
+    if (size > MAX_SLAB_RECORD_BYTES) return new Uint8Array(bytes);
     const at = this.claim(size);
-    const slab = this.#current;
-    if (size <= MAX_LOOP_BYTES) {
-      const target = slab.words;
-      const count = (size + 3) >>> 2;
-      const to = at >>> 2;
-      for (let index = 0; index < count; index++) {
-        target[to + index] = words[from + index] as number;
-      }
-    } else {
-      slab.source.bytes.set(bytesOf(words, from, size), at);
-    }
-    return new Uint8Array(slab.source.buffer, at, size);
+    const copy = new Uint8Array(this.#current.source.buffer, at, size);
+    copy.set(bytes);
+    return copy;
+  }
+
+  /** Copies a few bytes from word `from` of `words` on. The last word is read as a whole. */
+  copyOfWords(words: Int32Array, from: number, size: number): Uint8Array {
+    const at = this.claim(size);
+    const { source, words: target } = this.#current;
+    const count = (size + 3) >>> 2;
+    const to = at >>> 2;
+    for (let index = 0; index < count; index++) target[to + index] = words[from + index] as number;
+    return new Uint8Array(source.buffer, at, size);
   }
 
   #slabFor(bytes: number): Slab {
@@ -78,8 +77,4 @@ class Slab {
     markAsUntransferable(buffer);
     this.words = new Int32Array(buffer, 0, bytes >>> 2);
   }
-}
-
-function bytesOf(words: Int32Array, from: number, size: number): Uint8Array {
-  return new Uint8Array(words.buffer, words.byteOffset + 4 * from, size);
 }

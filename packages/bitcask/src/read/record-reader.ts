@@ -24,7 +24,7 @@ import type { ReadOptions } from "../options.js";
 import type { StoreParts } from "../store.js";
 import { toBitcaskError } from "../system/io-errors.js";
 import type { StoreTime } from "../time/store-time.js";
-import type { Address } from "./cache-entries.js";
+import type { Address, CachedVersion } from "./cache-entries.js";
 import { MAX_SLAB_RECORD_BYTES, type ReadSlab } from "./read-slab.js";
 import type { FrozenView } from "./scan.js";
 import type { ValueCache } from "./value-cache.js";
@@ -45,6 +45,7 @@ export class RecordReader {
   readonly #parts: StoreParts;
   /** The view that reads see; without one, they see the current state. */
   readonly #view: FrozenView | undefined;
+  #hitsAtPrefetch = 0;
 
   constructor(parts: StoreParts, cache: ValueCache | undefined, slab: ReadSlab, view?: FrozenView) {
     this.#parts = parts;
@@ -155,8 +156,18 @@ export class RecordReader {
    * @param location as the keydir gave it in this turn of the event loop
    */
   readSync(key: Uint8Array, location: Readonly<Location>, file: DataFile): Uint8Array {
-    if (this.#cache !== undefined && location.isNewest) this.#keydir.probe.load(key);
-    return this.#valueSync(key, location, file, true);
+    const cache = this.#cache;
+    if (cache?.servesScans !== true || !location.isNewest) {
+      return this.#readRecordSync(key, location, file);
+    }
+    const { probe } = this.#keydir;
+    probe.load(key);
+    const address = cache.find(probe);
+    if (address !== 0) return cache.read(address, this.#slab);
+    cache.misses += 1;
+    const value = this.#readRecordSync(key, location, file);
+    cache.addToFreeRoom(probe, versionOf(value, location));
+    return value;
   }
 
   /** As {@link RecordReader.readSync}, but the value of a large record comes as a promise. */
@@ -169,11 +180,12 @@ export class RecordReader {
     return this.#readRecord(key, location, file);
   }
 
-  /** Prefetches the cached values that a scan is about to read. */
+  /** Prefetches the cached values that a scan is about to read, unless it finds none there. */
   readonly prefetchValues = (records: Int32Array, range: IdRange): void => {
-    if (this.#cache === undefined || this.#cache.isEmpty) return;
-    const hashes = this.#keydir.prefetcher.hashesOfRecords(records, range);
-    this.#cache.touch(hashes, range.to - range.from);
+    const cache = this.#cache;
+    if (cache === undefined || cache.hits === this.#hitsAtPrefetch) return;
+    this.#hitsAtPrefetch = cache.hits;
+    cache.touch(this.#keydir.prefetcher.hashesOfRecords(records, range), range.to - range.from);
   };
 
   /** Prefetches the cached values of the next keys, or else their keydir records. */
@@ -184,23 +196,17 @@ export class RecordReader {
     prefetcher.fetchHashed(hashes, this.#cache?.touch(hashes, count) ?? count);
   }
 
-  /** The value of the key in the probe. A scan adds it to the cache only if there is room. */
-  #valueSync(
-    key: Key,
-    location: Readonly<Location>,
-    file = this.#fileOf(location),
-    isScan = false,
-  ): Uint8Array {
+  /** The value of the key in the probe. */
+  #valueSync(key: Key, location: Readonly<Location>): Uint8Array {
     const cache = this.#cache;
+    const file = this.#fileOf(location);
     if (cache === undefined || !location.isNewest) return this.#readRecordSync(key, location, file);
     const { probe } = this.#keydir;
     const address = cache.find(probe);
     if (address !== 0) return cache.read(address, this.#slab);
     cache.misses += 1;
     const value = this.#readRecordSync(key, location, file);
-    const version = { value, expiresAt: location.expiresAt, isBuffer: Buffer.isBuffer(value) };
-    if (isScan) cache.addToFreeRoom(probe, version);
-    else cache.add(probe, version);
+    cache.add(probe, versionOf(value, location));
     return value;
   }
 
@@ -326,6 +332,10 @@ interface ReadBytes {
   readonly source: ByteView;
   readonly at: number;
   readonly count: number;
+}
+
+function versionOf(value: Uint8Array, { expiresAt }: Readonly<Location>): CachedVersion {
+  return { value, expiresAt, isBuffer: Buffer.isBuffer(value) };
 }
 
 function isKeyAt(bytes: Buffer, start: number, size: number, key: Key): boolean {

@@ -91,6 +91,11 @@ export class ValueCache implements BudgetMember {
     return this.#builtIndex === undefined || this.#builtIndex.size === 0;
   }
 
+  /** Whether a scan can find a value here, or leave one. If not, it need not hash its keys. */
+  get servesScans(): boolean {
+    return this.#builtIndex !== undefined || !this.#budget.isShared;
+  }
+
   get nextEvictionTick(): number {
     return this.#evictionQueue[0]?.tick ?? Number.POSITIVE_INFINITY;
   }
