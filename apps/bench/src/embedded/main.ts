@@ -32,14 +32,21 @@ async function benchmark(options: Arguments): Promise<number> {
   process.once("SIGINT", interrupted).once("SIGTERM", interrupted);
   try {
     const outcome = await new BenchmarkRun(options, stores, directory).run();
-    const markdown = toMarkdown({ options, peers, outcome, circumstances: where });
-    console.log(markdown);
-    if (options.mayWrite) writeSection("embedded", markdown, headlinesOf(options.rows, outcome));
+    const report = { options, peers, outcome, circumstances: where };
+    console.log(toMarkdown(report));
+    const page = toMarkdown({ ...report, options: withoutBefore(options) });
+    if (options.mayWrite) writeSection("embedded", page, headlinesOf(options.rows, outcome));
     else console.log("docs/benchmarks.md is left as it is: the run is reduced, or --dry was given");
     return outcome.failures.length === 0 ? 0 : 1;
   } finally {
     await rm(directory, { recursive: true, force: true });
   }
+}
+
+/** The page shows this commit beside its peers and goals, also after a run beside another commit. */
+function withoutBefore(options: Arguments): Arguments {
+  const stores = options.stores.filter((store) => store !== "titan-before");
+  return { ...options, stores, before: undefined };
 }
 
 function checkedArguments(): Arguments | undefined {

@@ -112,6 +112,8 @@ function defaultGet(keys: "uniform" | "zipf", isAwaited: boolean): Row {
   };
 }
 
+/** No peer reads its keys when it opens, so one stands for all. Loading the others takes minutes. */
+const OPEN_HUGE = { ...OPEN, dataset: HUGE, peer: "lmdb" } as const;
 const CLOSE = { dataset: HUGE, phase: { kind: "close" }, unit: "ms", isOwn: true } as const;
 
 const MANY_ROWS: readonly Row[] = [
@@ -301,12 +303,11 @@ export const ROWS: readonly Row[] = [
   })),
   ...scans(LARGE, "-4k", 0.8),
   ...mixes(LARGE, "-4k"),
-  { ...OPEN, id: "open-many", label: "open to first get", dataset: HUGE, targets: [atMost(700)] },
+  { ...OPEN_HUGE, id: "open-many", label: "open to first get", targets: [atMost(700)] },
   {
-    ...OPEN,
+    ...OPEN_HUGE,
     id: "rss",
     label: "memory per key after open",
-    dataset: HUGE,
     metric: "residentBytesPerKey",
     unit: "bytes",
     targets: [atMost(64)],
