@@ -34,6 +34,7 @@ export class ReadSlab {
     return at;
   }
 
+  /** A copy in a slab, or in memory of its own if it is too large for one. */
   copyOf(bytes: Uint8Array): Uint8Array {
     const size = bytes.length;
     if (size > MAX_SLAB_RECORD_BYTES) return new Uint8Array(bytes);
@@ -43,7 +44,10 @@ export class ReadSlab {
     return copy;
   }
 
-  /** Copies a few bytes from word `from` of `words` on. The last word is read as a whole. */
+  /**
+   * Copies from word `from` of `words` on. The last word is read as a whole.
+   * @param size in bytes, at most {@link MAX_SLAB_RECORD_BYTES}
+   */
   copyOfWords(words: Int32Array, from: number, size: number): Uint8Array {
     const at = this.claim(size);
     const { source, words: target } = this.#current;

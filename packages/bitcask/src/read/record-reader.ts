@@ -45,6 +45,7 @@ export class RecordReader {
   readonly #parts: StoreParts;
   /** The view that reads see; without one, they see the current state. */
   readonly #view: FrozenView | undefined;
+  /** The cache's count of hits when values were last prefetched. */
   #hitsAtPrefetch = 0;
 
   constructor(parts: StoreParts, cache: ValueCache | undefined, slab: ReadSlab, view?: FrozenView) {
@@ -152,15 +153,19 @@ export class RecordReader {
   }
 
   /**
-   * Reads the value at `location` for a scan, blocking. The file must be in use or pinned.
+   * Reads the value at `location`, blocking, and caches it only where there is free room.
+   * The file must be in use or pinned.
    * @param location as the keydir gave it in this turn of the event loop
    */
   readSync(key: Uint8Array, location: Readonly<Location>, file: DataFile): Uint8Array {
     const cache = this.#cache;
-    if (cache?.servesScans !== true || !location.isNewest) {
+    if (cache === undefined || !location.isNewest) return this.#readRecordSync(key, location, file);
+    const { probe } = this.#keydir;
+    // Without an entry to find or room to leave one, hashing the key would be in vain.
+    if (cache.waitsForGets) {
+      cache.misses += 1;
       return this.#readRecordSync(key, location, file);
     }
-    const { probe } = this.#keydir;
     probe.load(key);
     const address = cache.find(probe);
     if (address !== 0) return cache.read(address, this.#slab);
@@ -180,7 +185,7 @@ export class RecordReader {
     return this.#readRecord(key, location, file);
   }
 
-  /** Prefetches the cached values that a scan is about to read, unless it finds none there. */
+  /** Prefetches the cached values that a scan is about to read, if the cache has had hits lately. */
   readonly prefetchValues = (records: Int32Array, range: IdRange): void => {
     const cache = this.#cache;
     if (cache === undefined || cache.hits === this.#hitsAtPrefetch) return;

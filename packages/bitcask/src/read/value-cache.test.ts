@@ -135,6 +135,15 @@ test("a new value has few others looked at, even when nearly all of the cache is
   expect(most).toBeLessThanOrEqual(5 * entriesPerSegment);
 });
 
+test.each([320, 321, 2049, 16_384, 16_385])("a value of %i bytes comes back as a copy", (size) => {
+  const cache = cacheOf(4 * 1024 * 1024);
+  const value = Uint8Array.from({ length: size }, (_, at) => 1 + (at % 251));
+  add(cache, 1, VALUE);
+  add(cache, 2, value);
+  get(cache, 2)?.fill(0);
+  expect(get(cache, 2)).toEqual(value);
+});
+
 test("too large a value or key, and any with hardly a bound, is not kept", () => {
   const cache = cacheOf(16 * 1024);
   expect(read(cache, 1, new Uint8Array(1017))).toBe(false);

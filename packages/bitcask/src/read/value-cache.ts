@@ -91,9 +91,9 @@ export class ValueCache implements BudgetMember {
     return this.#builtIndex === undefined || this.#builtIndex.size === 0;
   }
 
-  /** Whether a scan can find a value here, or leave one. If not, it need not hash its keys. */
-  get servesScans(): boolean {
-    return this.#builtIndex !== undefined || !this.#budget.isShared;
+  /** Whether it is empty, and stays so until {@link ValueCache.add} is called. */
+  get waitsForGets(): boolean {
+    return this.#builtIndex === undefined && this.#budget.isShared;
   }
 
   get nextEvictionTick(): number {

@@ -64,10 +64,12 @@ test("by default gets are cached, writes and scans take no memory, and 0 turns i
   const db = await bench.open();
   await db.put("a", "1");
   expect([...db.entriesSync()]).toHaveLength(1);
-  expect(db.stats().cache.bytes).toBe(0);
+  expect(db.stats().cache).toEqual({ bytes: 0, hits: 0, misses: 1 });
   for (let round = 0; round < 2; round++) db.getSync("a")?.fill(0);
   expect(text(db.getSync("a"))).toBe("1");
   expect(db.stats().cache.hits).toBe(2);
+  expect([...db.entriesSync()].map(({ value }) => text(value))).toEqual(["1"]);
+  expect(db.stats().cache).toMatchObject({ hits: 3, misses: 2 });
   await db.close();
   await using off = await bench.open({ valueCacheBytes: 0 });
   off.getSync("a");
