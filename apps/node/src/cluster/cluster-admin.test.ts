@@ -14,21 +14,33 @@ const founder = (number: number) => ({
 const SHAPE = { shards: 2, replicationFactor: 3, virtualNodes: 4 };
 const MAP = genesisMap("c".repeat(32), SHAPE, [1, 2, 3].map(founder));
 
-function joinWithoutLeader(node: ReturnType<typeof founder>) {
-  const meta = { leader: undefined, change: () => Promise.reject(new Error("no leader")) };
+function join({
+  node = founder(3),
+  map = MAP,
+  clusterId = "",
+  leader = undefined as unknown,
+} = {}) {
+  const meta = { leader, change: () => Promise.reject(new Error("left to the leader")) };
+  const cluster = { map: { current: map }, meta, addresses: { hear: () => undefined } };
   const dialer = { hello: async () => ({ nodeId: node.id }), reaches: async () => true };
-  return admitNode({ map: { current: MAP }, meta } as never, dialer as never, node, "", 0);
+  return admitNode(cluster as never, dialer as never, node, clusterId, 0);
 }
 
-test("a founder that was restarted with --join gets the map although there is no leader", async () => {
-  const { number, map } = await joinWithoutLeader(founder(3));
+test("a founder that was restarted with --join gets the map without a leader", async () => {
+  const { number, map } = await join();
   expect([number, decodeMap(map)]).toEqual([3, MAP]);
 });
 
+const LEFT = MAP.nodes.map((node) => ({ ...node, state: "left" as const }));
+
 test.each([
-  ["a new node", founder(4)],
-  ["a founder whose disk was wiped", { ...founder(3), joinToken: "f".repeat(32) }],
-  ["a founder under another name", { ...founder(3), id: "other" }],
-])("%s has to wait for a leader", async (_who, node) => {
-  await expect(joinWithoutLeader(node)).rejects.toThrow("no leader");
+  ["a new node", { node: founder(4) }],
+  ["a founder whose disk was wiped", { node: { ...founder(3), joinToken: "f".repeat(32) } }],
+  ["a founder under another name", { node: { ...founder(3), id: "other" } }],
+  ["a founder of too old a release", { map: { ...MAP, featureLevel: 1 } }],
+  ["a founder that has left", { map: { ...MAP, nodes: LEFT } }],
+  ["a founder that has the map", { clusterId: MAP.clusterId }],
+  ["a founder of a cluster that has a leader", { leader: 1 }],
+])("the leader decides about %s", async (_who, situation) => {
+  await expect(join(situation)).rejects.toThrow("left to the leader");
 });

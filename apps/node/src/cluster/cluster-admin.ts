@@ -99,7 +99,8 @@ export async function admitNode(
   const known = map.current.nodes.find((one) => one.joinToken === joinToken);
   // The new address is used at once, because electing a leader may depend on this node.
   if (known !== undefined && clusterId === own) addresses.hear(known.number, facts);
-  // A founder that has yet to fetch the map gets it without a leader, which may need its vote.
+  // A member that has yet to fetch the map gets it without a leader, which may need its vote.
+  // Its facts stay as they are: once it runs, `AddressReconciler` reports new addresses.
   const isFit = known?.id === id && featureLevel >= featureLevelOf(map.current);
   if (isFit && known.state !== "left" && clusterId === "" && meta.leader === undefined) {
     return { clusterId: own, number: known.number, map: encodeMap(map.current) };
