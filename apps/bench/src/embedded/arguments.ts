@@ -17,7 +17,7 @@ export const USAGE = `npm run bench:embedded -- [options]
   --seconds s      time of one measurement [1]
   --seed n         of keys, values and choices [1, or TITAN_SEED]
   --directory d    on the disk to measure [the system's temporary directory]
-  --write          writes docs/benchmarks.md although the run is reduced; a full run always does
+  --write          writes docs/benchmarks.md also after a reduced run, or one with --before
   --dry            never writes it`;
 
 export interface Arguments {

@@ -43,7 +43,7 @@ async function benchmark(options: Arguments): Promise<number> {
   }
 }
 
-/** The page shows this commit beside its peers and goals, also after a run beside another commit. */
+/** The page shows this commit beside peers and goals, even after a run with `--before`. */
 function withoutBefore(options: Arguments): Arguments {
   const stores = options.stores.filter((store) => store !== "titan-before");
   return { ...options, stores, before: undefined };

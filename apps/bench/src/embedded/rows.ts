@@ -112,7 +112,7 @@ function defaultGet(keys: "uniform" | "zipf", isAwaited: boolean): Row {
   };
 }
 
-/** No peer reads its keys when it opens, so one stands for all. Loading the others takes minutes. */
+/** No peer reads its keys when it opens, so one stands for all. Each takes minutes to load. */
 const OPEN_HUGE = { ...OPEN, dataset: HUGE, peer: "lmdb" } as const;
 const CLOSE = { dataset: HUGE, phase: { kind: "close" }, unit: "ms", isOwn: true } as const;
 

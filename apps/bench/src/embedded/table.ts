@@ -61,14 +61,15 @@ function datasetTable({ options, outcome }: Report, dataset: Row["dataset"]): st
   return `### ${keys} keys, values of ${dataset.valueBytes} B\n\n${table(head, lines)}`;
 }
 
-function notes({ peers, outcome }: Report): string {
+function notes({ options, peers, outcome }: Report): string {
+  const failures = outcome.failures.filter(({ store }) => options.stores.includes(store));
   const load = Math.max(...outcome.loadAverages);
   const lines = [
     ...(load > OWN_LOAD
       ? [`The load average rose to ${fixed(load, 1)}: the machine had other work.`]
       : []),
     ...peers.missing.map(({ name, reason }) => `${name} is missing: ${reason}`),
-    ...outcome.failures.map(({ store, what, error }) => `${store} failed (${what}): ${error}`),
+    ...failures.map(({ store, what, error }) => `${store} failed (${what}): ${error}`),
   ];
   return lines.map((line) => `- ${line}`).join("\n");
 }
