@@ -14,12 +14,8 @@ const founder = (number: number) => ({
 const SHAPE = { shards: 2, replicationFactor: 3, virtualNodes: 4 };
 const MAP = genesisMap("c".repeat(32), SHAPE, [1, 2, 3].map(founder));
 
-function join({
-  node = founder(3),
-  map = MAP,
-  clusterId = "",
-  leader = undefined as unknown,
-} = {}) {
+function join({ node = founder(3), map = MAP, clusterId = "", hasLeader = false } = {}) {
+  const leader = hasLeader ? 1 : undefined;
   const meta = { leader, change: () => Promise.reject(new Error("left to the leader")) };
   const cluster = { map: { current: map }, meta, addresses: { hear: () => undefined } };
   const dialer = { hello: async () => ({ nodeId: node.id }), reaches: async () => true };
@@ -40,7 +36,7 @@ test.each([
   ["a founder of too old a release", { map: { ...MAP, featureLevel: 1 } }],
   ["a founder that has left", { map: { ...MAP, nodes: LEFT } }],
   ["a founder that has the map", { clusterId: MAP.clusterId }],
-  ["a founder of a cluster that has a leader", { leader: 1 }],
+  ["a founder of a cluster that has a leader", { hasLeader: true }],
 ])("the leader decides about %s", async (_who, situation) => {
   await expect(join(situation)).rejects.toThrow("left to the leader");
 });
