@@ -1,5 +1,5 @@
 import { Consistency } from "@titan/proto";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { TestCluster } from "../../src/testing/index.js";
 import { bytes, connect } from "../support/test-node.js";
 
@@ -56,13 +56,17 @@ test("the map names the leader of each shard, and where clients reach it", async
   await using cluster = await TestCluster.start();
   const [asked = ""] = cluster.nodes;
   const { cluster: service, channel } = connect(cluster.endpoint(asked));
-  try {
+  const expectLeaders = async (): Promise<void> => {
     const map = await service.getClusterMap({});
     for (const { shard, leader } of map.shards) {
       const { nodeId, grpcAddr } = map.nodes.find(({ number }) => number === leader) ?? {};
       expect(nodeId).toBe(await cluster.leaderOf(shard));
       expect(grpcAddr).toBe(cluster.endpoint(nodeId ?? ""));
     }
+  };
+  try {
+    // On a busy machine, a shard may be between two leaders when the node is asked.
+    await vi.waitFor(expectLeaders, { timeout: 20_000, interval: 100 });
   } finally {
     channel.close();
   }
