@@ -66,7 +66,17 @@ function startApart({ host, prepare = ":", by = "" }: Surroundings) {
 async function kill(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return;
   const ended = once(child, "exit");
-  child.kill("SIGKILL");
+  // A killed `unshare` ends before the holder in it does. When the holder is killed, it ends after.
+  const holder = await readFile(`/proc/${child.pid}/task/${child.pid}/children`, "utf8").then(
+    Number.parseInt,
+    () => Number.NaN,
+  );
+  try {
+    process.kill(holder, "SIGKILL");
+  } catch {
+    // It runs no other process, or that has ended.
+    child.kill("SIGKILL");
+  }
   await ended;
 }
 
