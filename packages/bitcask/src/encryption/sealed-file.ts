@@ -18,6 +18,7 @@
  * The salt is drawn anew for every writing, so no key encrypts two contents.
  */
 import { createCipheriv, type KeyObject } from "node:crypto";
+import { turnOfEventLoop } from "@titan/platform";
 import { fileHeaderFault, sealHeader } from "../format/file-header.js";
 import { NONCE_BYTES, readUint64, TAG_BYTES, writeUint64 } from "../format/record-format.js";
 import type { FileHandle } from "../ports.js";
@@ -120,7 +121,9 @@ class SealedFile implements ReadableFile {
     return Promise.resolve(this.#contentBytes);
   }
 
+  /** Lets the event loop turn first, as reading a plain file does. */
   async read(into: Uint8Array, position: number): Promise<number> {
+    await turnOfEventLoop();
     return this.readSync(into, position);
   }
 

@@ -15,7 +15,9 @@ const TABLES = buildTables();
 
 /** The unsigned checksum of `[from, to)`. @param seed the checksum so far, 0 at the start */
 export function crc32Of(source: ByteView, from: number, to: number, seed: number): number {
-  if (to - from >= NATIVE_FROM_BYTES) return crc32(source.bytes.subarray(from, to), seed);
+  if (to - from >= NATIVE_FROM_BYTES) {
+    return crc32(new Uint8Array(source.buffer, source.byteOffset + from, to - from), seed);
+  }
   const { bytes, view } = source;
   let sum = ~seed;
   let at = from;

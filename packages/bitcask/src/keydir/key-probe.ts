@@ -12,6 +12,8 @@ export class KeySlice {
   bytes: Uint8Array = EMPTY;
   start = 0;
   length = 0;
+  /** Spares hashing the key again. Whoever sets it resets it for the next key. */
+  hash?: number | undefined = undefined;
 }
 
 /** A key as callers pass it: bytes, a string that stands for its UTF-8, or a slice of a buffer. */
@@ -45,7 +47,8 @@ export class KeyProbe implements KeyWords {
       if (this.#packAscii(key)) this.#finish();
       else this.#loadUtf8(key);
     } else if (key instanceof KeySlice) {
-      this.loadSlice(key.bytes, key.start, key.length);
+      if (key.hash === undefined) this.loadSlice(key.bytes, key.start, key.length);
+      else this.loadHashed(key, key.hash);
     } else {
       this.loadSlice(key, 0, key.length);
     }

@@ -5,14 +5,14 @@
  * Opening reads it through once and checks every piece; memory is only taken, and filled by a
  * second read, for the pieces that are needed. That is what makes opening fast: the tables of a
  * million keys take 60 MB, and having the system provide so much memory takes longer than to read
- * and checksum them in one buffer.
+ * and checksum them in two buffers.
  *
  * It is only ever a shortcut. It counts if it has the manifest's generation, or if the manifest
  * names its checksum; in the second case, later records are replayed (`image-tail.ts`). So neither
  * its bytes nor its absence need to survive a power cut, and it is not synced.
  */
 import { crc32 } from "node:zlib";
-import { isRangeError, turnOfEventLoop } from "@titan/platform";
+import { isRangeError } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import { openContents, type ReadableFile } from "../encryption/sealed-file.js";
 import { corruption, isBitcaskError } from "../errors.js";
@@ -31,19 +31,15 @@ import type { Health } from "../health.js";
 import type { Keydir } from "../keydir/keydir.js";
 import { bytesOf, type PieceSource, TableReader } from "../keydir/table-image.js";
 import type { ResolvedOptions } from "../options.js";
-import type { Clock, FileSystem } from "../ports.js";
+import type { FileSystem } from "../ports.js";
 import { readFault } from "../system/io-errors.js";
 
 /** A bound far above what the tables of two billion keys need. */
 const MAX_CONTENTS_BYTES = 1024 * 1024 * 1024;
 /** Small pieces are read together in runs of this size. */
 const RUN_BYTES = 512 * 1024;
-/** The event loop turns after so many runs; a turn after each one slows opening down. */
-const RUNS_PER_TURN = 8;
 /** Making a joiner costs as much as summing so many pieces. */
 const LEAST_JOINED_PIECES = 32;
-/** A slower read did not come from the page cache, where a run takes 1 ms at most. */
-const SLOW_READ_MS = 5;
 
 /** An image whose header and contents are sound and fit the manifest. The opener closes it. */
 export class IndexImage implements PieceSource {
@@ -102,7 +98,7 @@ export class IndexImage implements PieceSource {
     const pieces = { handle, position: IMAGE_HEADER_BYTES, sizes, sums };
     const onProgress = (loadedBytes: number) =>
       options.onOpenProgress({ loadedBytes, totalBytes: blockBytes });
-    return checkPieces(pieces, options.clock, onProgress).catch(readFault);
+    return checkPieces(pieces, onProgress).catch(readFault);
   }
 
   /**
@@ -198,40 +194,42 @@ interface ImagedPieces {
 }
 
 /**
- * Reads all pieces into one buffer and checks them. Reads block while they come from the page
- * cache, which takes 30 µs per run against 150 µs through the thread pool. After one slow read the
- * rest go through the pool, unless the image is encrypted.
+ * Reads all pieces and checks them. The thread pool reads one run while this thread sums the one
+ * before, in two buffers that take turns.
  * @param onProgress called with the bytes checked so far
  * @returns a string saying what is wrong
  */
 export async function checkPieces(
   { handle, position, sizes, sums }: ImagedPieces,
-  clock: Clock,
   onProgress: (checkedBytes: number) => void,
 ): Promise<string | undefined> {
-  let buffer = new Uint8Array(RUN_BYTES);
+  const buffers: Uint8Array[] = [];
+  const read = async (piece: number, offset: number) => {
+    if (piece === sizes.length) return undefined;
+    const { end, bytes: size } = runFrom(sizes, piece);
+    const idle = buffers.length === 2 ? buffers.shift() : undefined;
+    const buffer = idle && idle.length >= size ? idle : new Uint8Array(Math.max(size, RUN_BYTES));
+    buffers.push(buffer);
+    const bytes = buffer.subarray(0, size);
+    const count = await handle.read(bytes, position + offset);
+    return { piece, end, bytes, isWhole: count === size, endOffset: offset + size };
+  };
   const isSound = runChecker();
-  let isCached = true;
-  let checked = 0;
-  let piece = 0;
-  for (let runs = 0; piece < sizes.length; runs++) {
-    const run = runFrom(sizes, piece);
-    if (run.bytes > buffer.length) buffer = new Uint8Array(run.bytes);
-    const bytes = buffer.subarray(0, run.bytes);
-    const startedAt = clock.monotonicMs();
-    const count = isCached
-      ? handle.readSync(bytes, position + checked)
-      : await handle.read(bytes, position + checked);
-    isCached &&= clock.monotonicMs() - startedAt < SLOW_READ_MS;
-    if (count < bytes.length) return "it is cut short";
-    if (!isSound(bytes, sizes.subarray(piece, run.end), sums.subarray(piece, run.end)))
-      return "a block's checksum";
-    piece = run.end;
-    checked += bytes.length;
-    onProgress(checked);
-    if (!isCached || runs % RUNS_PER_TURN === 0) await turnOfEventLoop();
+  let reading = read(0, 0);
+  try {
+    for (let run = await reading; run !== undefined; run = await reading) {
+      const { piece, end, bytes } = run;
+      if (!run.isWhole) return "it is cut short";
+      reading = read(end, run.endOffset);
+      if (!isSound(bytes, sizes.subarray(piece, end), sums.subarray(piece, end)))
+        return "a block's checksum";
+      onProgress(run.endOffset);
+    }
+    return undefined;
+  } finally {
+    // The caller closes the file next.
+    await reading.catch(() => undefined);
   }
-  return undefined;
 }
 
 /** Checks many pieces of one size with one call, which is a third faster than one each. */

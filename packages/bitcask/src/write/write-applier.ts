@@ -31,7 +31,7 @@ export class WriteApplier {
   readonly #header = createRecordHeader();
   readonly #location = createLocation();
   readonly #displaced = createLocation();
-  readonly #key = new KeySlice();
+  /** The keys of the next records. */
   readonly #ahead = Array.from({ length: PREFETCH_KEYS }, () => new KeySlice());
 
   /** Whether the latest records needed the cache. Fresh keys do not, so it is not prefetched. */
@@ -70,22 +70,18 @@ export class WriteApplier {
   ): boolean {
     const header = this.#header;
     const location = this.#location;
-    const key = this.#key;
-    key.bytes = records.bytes;
     const cache = this.#cache?.isEmpty === false ? this.#cache : undefined;
     let lookups = 0;
     let existed = false;
     let fetchedUpTo = from;
-    for (let at = from; at < to; at += header.recordSize) {
+    for (let at = from, index = 0; at < to; at += header.recordSize, index++) {
       if (at === fetchedUpTo) fetchedUpTo = this.#prefetch(records, at, to);
       records.readHeader(at, header);
-      const keyStart = at + header.keyStart;
+      const key = this.#ahead[index % PREFETCH_KEYS] as KeySlice;
       if (header.flags & CONTROL) {
-        this.#time.markRecorded(readUint64(records.bytes, keyStart + 1));
+        this.#time.markRecorded(readUint64(records.bytes, key.start + 1));
         continue;
       }
-      key.start = keyStart;
-      key.length = header.keySize;
       if (header.flags & TOMBSTONE) {
         lookups += 1;
         existed = this.#remove(key, header.sequence);
@@ -112,7 +108,8 @@ export class WriteApplier {
   }
 
   /**
-   * Prefetches the keydir's slots for the next records, so that their cache misses overlap.
+   * Lists the keys of the next records, and prefetches their slots in the keydir, so that their
+   * cache misses overlap.
    * @returns where those records end
    */
   #prefetch(records: RecordBuffer, from: number, to: number): number {
@@ -126,11 +123,13 @@ export class WriteApplier {
       key.bytes = records.bytes;
       key.start = at + header.keyStart;
       key.length = header.keySize;
+      key.hash = undefined;
       count += 1;
       at += header.recordSize;
     }
     if (count >= LEAST_AHEAD) {
       const hashes = this.#keydir.prefetcher.fetch(ahead, 0, count);
+      for (let index = 0; index < count; index++) (ahead[index] as KeySlice).hash = hashes[index];
       if (this.#hasAskedCache) this.#cache?.touch(hashes, count);
       this.#hasAskedCache = false;
     }
