@@ -140,7 +140,7 @@ export class RaftGroup {
   readIndex(options: CallOptions = {}): Promise<LogIndex> {
     const { refusal } = this.#hosted;
     if (refusal !== undefined) return Promise.reject(refusal);
-    const index = this.#hosted.reads.enqueue(this.#deadline(options));
+    const index = this.#hosted.reads.enqueue(timeoutOf(options));
     this.#wake();
     return index;
   }
@@ -237,10 +237,14 @@ export class RaftGroup {
     return new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message });
   }
 
-  #deadline({ timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): number {
-    if (!(timeoutMs > 0)) throw new RangeError(`timeoutMs must be above 0: ${timeoutMs}`);
-    return this.#engine.ports.clock.monotonicMs() + timeoutMs;
+  #deadline(options: CallOptions): number {
+    return this.#engine.ports.clock.monotonicMs() + timeoutOf(options);
   }
+}
+
+function timeoutOf({ timeoutMs = DEFAULT_TIMEOUT_MS }: CallOptions): number {
+  if (!(timeoutMs > 0)) throw new RangeError(`timeoutMs must be above 0: ${timeoutMs}`);
+  return timeoutMs;
 }
 
 function checked(session: SessionRequest): SessionRequest {

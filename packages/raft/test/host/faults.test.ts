@@ -192,6 +192,20 @@ describe("partitions", () => {
     });
   });
 
+  test("reads of one turn are counted one by one, and each keeps its own timeout", async () => {
+    world = new HostWorld();
+    await threeJournals();
+    const leader = await world.leader();
+    world.network.isolate(leader.status().id, VOTERS);
+    const reads = [200, 200, 5000].map((timeoutMs) => leader.readIndex({ timeoutMs }));
+    const all = Promise.allSettled(reads);
+    expect(leader.status().reads).toBe(3);
+    await expect(world.settled(reads[1]!)).rejects.toMatchObject({ code: "RAFT_HOST_TIMEOUT" });
+    expect(leader.status().reads).toBe(1);
+    await world.settled(all);
+    expect(leader.status().reads).toBe(0);
+  });
+
   test("reads whose messages are lost are asked again", async () => {
     world = new HostWorld();
     await threeJournals();

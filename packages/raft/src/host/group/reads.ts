@@ -12,10 +12,15 @@
 import { isRaftError } from "../../core/errors.js";
 import type { LogIndex } from "../../core/ids.js";
 import { RaftHostError } from "../errors.js";
+import { ignore } from "../log-writer.js";
 import type { HostedGroup } from "./hosted-group.js";
 
+/** Reads of one turn with one timeout. They share a promise, and the deadline of the last. */
 interface Waiter {
-  readonly deadlineMs: number;
+  readonly timeoutMs: number;
+  deadlineMs: number;
+  count: number;
+  readonly answer: Promise<LogIndex>;
   readonly resolve: (index: LogIndex) => void;
   readonly reject: (error: Error) => void;
 }
@@ -53,15 +58,20 @@ export class Reads {
     return this.#gathering.length > 0;
   }
 
-  enqueue(deadlineMs: number): Promise<LogIndex> {
+  enqueue(timeoutMs: number): Promise<LogIndex> {
     if (this.#count >= this.#group.host.options.maxPendingReads) {
       const message = `${this.#count} reads are under way`;
       return Promise.reject(new RaftHostError({ code: "RAFT_HOST_OVERLOADED", message }));
     }
     this.#count += 1;
-    return new Promise((resolve, reject) => {
-      this.#gathering.push({ deadlineMs, resolve, reject });
-    });
+    let waiter = this.#gathering.at(-1);
+    if (waiter?.timeoutMs !== timeoutMs) {
+      waiter = createWaiter(timeoutMs);
+      this.#gathering.push(waiter);
+    }
+    waiter.count += 1;
+    waiter.deadlineMs = this.#group.host.ports.clock.monotonicMs() + timeoutMs;
+    return waiter.answer;
   }
 
   /** Starts a round for the reads that have come since the last turn. */
@@ -90,8 +100,9 @@ export class Reads {
     this.#confirmed = this.#confirmed.filter(({ index }) => index > applied);
     const { id, host } = this.#group;
     for (const { index, askedMs, waiters } of ready) {
-      this.#count -= waiters.length;
-      host.observer.onReads?.(id, waiters.length, host.ports.clock.monotonicMs() - askedMs);
+      const count = countOf(waiters);
+      this.#count -= count;
+      host.observer.onReads?.(id, count, host.ports.clock.monotonicMs() - askedMs);
       for (const { resolve } of waiters) resolve(index);
     }
   }
@@ -136,7 +147,7 @@ export class Reads {
     } catch (error) {
       if (!isRaftError(error) || error.code === "RAFT_INVARIANT") throw error;
       this.#rounds.delete(context);
-      this.#count -= waiters.length;
+      this.#count -= countOf(waiters);
       for (const { reject } of waiters) reject(error);
     }
   }
@@ -148,10 +159,24 @@ export class Reads {
         left.push(waiter);
         continue;
       }
-      this.#count -= 1;
+      this.#count -= waiter.count;
       const message = "no leader has confirmed the read in the time given";
       waiter.reject(new RaftHostError({ code: "RAFT_HOST_TIMEOUT", message }));
     }
     return left;
   }
+}
+
+function createWaiter(timeoutMs: number): Waiter {
+  let resolve: Waiter["resolve"] = ignore;
+  let reject: Waiter["reject"] = ignore;
+  const answer = new Promise<LogIndex>((onAnswer, onFailure) => {
+    resolve = onAnswer;
+    reject = onFailure;
+  });
+  return { timeoutMs, deadlineMs: 0, count: 0, answer, resolve, reject };
+}
+
+function countOf(waiters: readonly Waiter[]): number {
+  return waiters.reduce((sum, { count }) => sum + count, 0);
 }
