@@ -9,6 +9,8 @@ import { xxh64 } from "./xxh64.js";
 
 /** The module's memory grows to its largest input and never shrinks. This much fits as it is. */
 const MAX_WASM_BYTES = 65_536;
+/** A shorter hash tag is hashed in JavaScript in less time than making a view of it takes. */
+const MIN_VIEW_BYTES = 32;
 
 export class KeyHasher {
   readonly #halves = new DataView(new ArrayBuffer(8));
@@ -29,11 +31,13 @@ export class KeyHasher {
 
   /** XXH64 of `bytes[from..to)` with seed 0. */
   hash(bytes: Uint8Array, from: number, to: number, into: U64): U64 {
-    if (this.#wasm === undefined || to - from > MAX_WASM_BYTES) {
+    const isWhole = to - from === bytes.length;
+    const suitsWasm = to - from <= MAX_WASM_BYTES && (isWhole || to - from >= MIN_VIEW_BYTES);
+    if (this.#wasm === undefined || !suitsWasm) {
       void this.load();
       return xxh64(bytes, from, to, 0, into);
     }
-    const part = to - from === bytes.length ? bytes : bytes.subarray(from, to);
+    const part = isWhole ? bytes : bytes.subarray(from, to);
     this.#halves.setBigUint64(0, this.#wasm(part));
     return into.setHalves(this.#halves.getInt32(0), this.#halves.getInt32(4));
   }
