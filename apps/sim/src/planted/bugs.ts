@@ -202,8 +202,8 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     name: "buffered-removal-is-not-seen",
     part: "state machine",
     file: "apps/node/src/shard/state/buffered-store.ts",
-    before: "value === undefined ? this.#db.getSync(key) : (value ?? undefined)",
-    after: "value ?? this.#db.getSync(key)",
+    before: "change === undefined ? this.#db.getSync(key) : change.value",
+    after: "change?.value ?? this.#db.getSync(key)",
     needs: ["registers"],
   },
   {

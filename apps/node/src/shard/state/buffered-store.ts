@@ -7,6 +7,7 @@
  * the buffer while it is being written.
  *
  * Bound: `bufferBytes` and one batch of commands, because no batch starts while `mustWrite` is set.
+ * Keys may be views of log entries, which keeps at most the entries of `bufferMs` alive.
  */
 import type { BatchOperation, Bitcask, Clock, ScanOptions, Snapshot } from "@titan/bitcask";
 import { MAX_KEYSPACE_NUMBER, nameOf, toStoreKey } from "../../kv/keyspace.js";
@@ -30,6 +31,10 @@ export interface KeyRange {
 
 export type StoreReader = Pick<BufferedStore, "getSync" | "has" | "keysSync" | "entriesSync">;
 
+type Change =
+  | { readonly type: "put"; readonly key: Uint8Array; readonly value: Uint8Array }
+  | { readonly type: "delete"; readonly key: Uint8Array; readonly value?: undefined };
+
 interface BufferedStoreDeps {
   readonly clock: Pick<Clock, "schedule">;
   readonly options: Pick<ResolvedShardOptions, "bufferBytes" | "bufferMs">;
@@ -43,8 +48,8 @@ export class BufferedStore {
   readonly usage: ShardUsage = new ShardUsage(this);
   readonly #db: Bitcask;
   readonly #deps: BufferedStoreDeps;
-  /** Values by the name of their key; `null` for a removal. */
-  readonly #buffer = new Map<string, Uint8Array | null>();
+  /** The last change of each key, by the key's name. */
+  readonly #buffer = new Map<string, Change>();
   #bytes = 0;
   /** The head that goes with the buffer; undefined when the store is up to date. */
   #head: ShardHead | undefined;
@@ -71,13 +76,13 @@ export class BufferedStore {
 
   /** The caller must not change the value. */
   getSync(key: Uint8Array): Uint8Array | undefined {
-    const value = this.#buffered(key);
-    return value === undefined ? this.#db.getSync(key) : (value ?? undefined);
+    const change = this.#buffered(key);
+    return change === undefined ? this.#db.getSync(key) : change.value;
   }
 
   has(key: Uint8Array): boolean {
-    const value = this.#buffered(key);
-    return value === undefined ? this.#db.has(key) : value !== null;
+    const change = this.#buffered(key);
+    return change === undefined ? this.#db.has(key) : change.type === "put";
   }
 
   /** The keys of a range in order, as of the first step. */
@@ -102,21 +107,22 @@ export class BufferedStore {
   growth(): { readonly keys: number; readonly bytes: number } {
     let keys = this.#head === undefined || this.#db.has(HEAD_KEY) ? 0 : 1;
     let bytes = 0;
-    for (const [name, value] of this.#buffer) {
-      const isStored = this.#db.has(keyOf(name));
-      if (value === null && isStored) keys -= 1;
-      if (value === null || isStored) continue;
+    for (const { key, value } of this.#buffer.values()) {
+      const isStored = this.#db.has(key);
+      if (value === undefined && isStored) keys -= 1;
+      if (value === undefined || isStored) continue;
       keys += 1;
-      bytes += name.length + value.length + RECORD_OVERHEAD_BYTES;
+      bytes += key.length + value.length + RECORD_OVERHEAD_BYTES;
     }
     return { keys, bytes };
   }
 
-  /** Buffers a value, which must not change any more, or a removal. */
+  /** Buffers a value or a removal. Neither key nor value may change any more. */
   set(key: Uint8Array, value: Uint8Array | null): void {
     if (this.#writing !== undefined) throw new Error("assertion: the buffer is being written");
     this.usage.noteWrite(key, value);
-    this.#buffer.set(nameOf(key), value);
+    const change: Change = value === null ? { type: "delete", key } : { type: "put", key, value };
+    this.#buffer.set(nameOf(key), change);
     this.#bytes += key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES;
   }
 
@@ -160,11 +166,7 @@ export class BufferedStore {
   async #write(): Promise<void> {
     this.#assertSound();
     if (this.#head === undefined) return;
-    const operations: BatchOperation[] = [];
-    for (const [name, value] of this.#buffer) {
-      const key = keyOf(name);
-      operations.push(value === null ? { type: "delete", key } : { type: "put", key, value });
-    }
+    const operations = [...this.#buffer.values()];
     operations.push({ type: "put", key: HEAD_KEY, value: encodeHead(this.#head) });
     while (!(await this.#tryBatch(operations))) this.#assertSound();
     this.#buffer.clear();
@@ -208,7 +210,7 @@ export class BufferedStore {
     if (this.#failure !== undefined) throw this.#failure.error;
   }
 
-  #buffered(key: Uint8Array): Uint8Array | null | undefined {
+  #buffered(key: Uint8Array): Change | undefined {
     this.#assertSound();
     return this.#buffer.size === 0 ? undefined : this.#buffer.get(nameOf(key));
   }
@@ -225,15 +227,13 @@ export class BufferedStore {
       yield* scan(this.#db, range);
       return;
     }
-    const values = names.map((name) => this.#buffer.get(name));
+    const changes = names.flatMap((name) => this.#buffer.get(name) ?? []);
     const [start, end] = range.reverse === true ? ["lt", "gt"] : ["gt", "lt"];
     const view = this.#db.snapshot();
     try {
       let rest = range;
-      for (const [at, name] of names.entries()) {
-        const key = keyOf(name);
+      for (const { key, value } of changes) {
         yield* scan(view, { ...rest, [end]: key });
-        const value = values[at];
         if (value) yield toRow(key, value);
         rest = { ...range, [start]: key };
       }
@@ -242,10 +242,6 @@ export class BufferedStore {
       view.release();
     }
   }
-}
-
-function keyOf(name: string): Buffer {
-  return Buffer.from(name, "latin1");
 }
 
 /** The names that are in a range, in its order. Names compare like their keys. */
