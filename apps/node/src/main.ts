@@ -6,10 +6,12 @@ import { EXIT_CRASH } from "./exit-code.js";
 import { holdProcess } from "./waiting.js";
 
 // V8 leaves a small heap so little room that a busy node runs a full collection every few seconds,
-// and each one drops code that has not run lately. These trade some memory for that time.
+// and each one drops code that has not run lately. The first two trade some memory for that time.
+// The third keeps V8 from taking the objects of calls for long-lived after a burst of them.
 for (const [flag, isGiven] of [
   ["--heap-growing-percent=200", /heap.growing.percent/],
   ["--no-flush-bytecode", /flush.bytecode/],
+  ["--no-allocation-site-pretenuring", /pretenuring/],
 ] as const) {
   if (!isGiven.test(process.execArgv.join(" "))) setFlagsFromString(flag);
 }
