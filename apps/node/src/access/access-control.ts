@@ -3,13 +3,12 @@
 import { readFile } from "node:fs/promises";
 import { reasonOf } from "@titan/platform";
 import type { AccessServiceImplementation } from "@titan/proto";
-import type { CallContext } from "nice-grpc";
 import type { ClusterParts } from "../cluster/cluster.js";
 import type { ClusterDialer } from "../cluster/join/cluster-dialer.js";
 import type { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { Settings } from "../config/settings.js";
 import { NodeError } from "../node-error.js";
-import type { Caller, Calls } from "../services/calls.js";
+import type { Caller, Calls, RequestContext } from "../services/calls.js";
 import { AccessAdmin } from "./access-admin.js";
 import { createAccessService } from "./access-service.js";
 import { Authorizer, type AuthorizerDeps } from "./authorizer.js";
@@ -52,7 +51,7 @@ export class AccessControl {
     return new AccessControl(deps, authorizer, joinToken ?? rootToken);
   }
 
-  readonly callerOf = (context: CallContext): Caller =>
+  readonly callerOf = (context: RequestContext): Caller =>
     new CheckedCaller(this.#authorizer, context);
 
   service(calls: Calls): AccessServiceImplementation {

@@ -4,11 +4,10 @@
  */
 
 import type { JoinRequest } from "@titan/proto";
-import type { CallContext, Metadata } from "nice-grpc";
 import { ROOT_USER } from "../cluster/map/access-state.js";
 import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
-import type { Caller, MethodName } from "../services/calls.js";
+import type { Caller, MethodName, RequestContext } from "../services/calls.js";
 import type { AuditEntry } from "./audit-log.js";
 import type { Authorizer } from "./authorizer.js";
 import { hashToken, type Identity, type Policy } from "./policy.js";
@@ -41,7 +40,7 @@ const MAY_NOT_JOIN: Denial = {
 
 export class CheckedCaller implements Caller {
   readonly address: string;
-  readonly metadata: Metadata;
+  readonly metadata: Caller["metadata"];
   readonly #authorizer: Authorizer;
   #tokenHash: string | undefined;
   /** The version of the rules in which `#identity` was looked up. */
@@ -49,7 +48,7 @@ export class CheckedCaller implements Caller {
   #identity: Identity | undefined;
   #wasAllowed = false;
 
-  constructor(authorizer: Authorizer, context: CallContext) {
+  constructor(authorizer: Authorizer, context: RequestContext) {
     this.address = context.peer;
     this.metadata = context.metadata;
     this.#authorizer = authorizer;

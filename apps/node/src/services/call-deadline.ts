@@ -7,7 +7,7 @@ import {
   type ServerInterceptor,
   status,
 } from "@grpc/grpc-js";
-import type { CallContext } from "nice-grpc";
+import type { RequestContext } from "./calls.js";
 
 const HEADER = "titan-internal-time-left-ms";
 /** This much of a client's time is kept back, so that the answer reaches it before it gives up. */
@@ -52,7 +52,7 @@ export function tellTimeLeft(wallMs: () => number): ServerInterceptor {
 }
 
 /** Milliseconds that a call may take: what its client gives it, and no more than `mostMs`. */
-export function timeLeft({ metadata }: Pick<CallContext, "metadata">, mostMs: number): number {
+export function timeLeft({ metadata }: Pick<RequestContext, "metadata">, mostMs: number): number {
   const text = metadata.get(HEADER);
   if (text === undefined) return mostMs;
   return spare(Number(text), mostMs);

@@ -3,7 +3,7 @@
  * plain functions, since nice-grpc middleware would wrap each call in another async generator.
  */
 import type { Methods } from "@titan/proto";
-import type { CallContext, Metadata } from "nice-grpc";
+import type { CallContext } from "nice-grpc";
 import type { CallLimits } from "../call-limits.js";
 import { invalidField } from "../kv/kv-error.js";
 import { beginCall, type CallMonitor, withTrace } from "../monitoring/call-monitor.js";
@@ -16,11 +16,18 @@ import { type FailureStatus, type RpcErrors, raiseFailure } from "./rpc-error.js
 /** A method of the contract, such as `"compareAndSet"`. */
 export type MethodName = keyof Methods;
 
+type HeaderName = "authorization" | "traceparent" | "titan-internal-time-left-ms";
+
+/** As much of nice-grpc's context as a call on keys needs. */
+export interface RequestContext extends Pick<CallContext, "peer" | "trailer"> {
+  readonly metadata: { get(name: HeaderName): string | undefined };
+}
+
 /** The client of one gRPC call. All calls in a pipeline share one. */
 export interface Caller {
   /** `HOST:PORT` of the client's end of the connection. */
   readonly address: string;
-  readonly metadata: Metadata;
+  readonly metadata: RequestContext["metadata"];
   /** Known once {@link Caller.authorize} has run. Undefined without valid credentials. */
   readonly user: string | undefined;
   /**
@@ -38,7 +45,7 @@ export interface Caller {
 }
 
 /** A caller who may do everything. */
-function unrestrictedCaller({ peer, metadata }: CallContext): Caller {
+function unrestrictedCaller({ peer, metadata }: RequestContext): Caller {
   return {
     address: peer,
     metadata,
@@ -55,9 +62,9 @@ export type ResponseOf<Name extends MethodName> = ReturnType<
   Methods[Name]["responseType"]["decode"]
 >;
 
-export type Unary<Request, Response> = (
+export type Unary<Request, Response, Context = CallContext> = (
   request: Request,
-  context: CallContext,
+  context: Context,
 ) => Promise<Response>;
 
 type Streaming<Request, Response> = (
@@ -125,9 +132,9 @@ export function checkForm(request: unknown): void {
   }
 }
 
-/** `addServices` has put the name there. */
-function methodOf(context: CallContext): MethodName {
-  return (context as CallContext & { readonly method: MethodName }).method;
+/** `addServices` or `answerDirectly` has put the name there. */
+function methodOf(context: RequestContext): MethodName {
+  return (context as RequestContext & { readonly method: MethodName }).method;
 }
 
 /** How a call with one answer is served. Without `weigh` it does not count as work under way. */
@@ -141,7 +148,7 @@ interface Work<Request, Response, Given> {
 export class Calls {
   readonly #admission: Admission;
   readonly #errors: RpcErrors;
-  readonly #callerOf: (context: CallContext) => Caller;
+  readonly #callerOf: (context: RequestContext) => Caller;
   readonly #monitor: CallMonitor | undefined;
 
   constructor(
@@ -174,7 +181,7 @@ export class Calls {
   unary<Request, Response>(
     call: KvCall<Request, Response>,
     mostMs: number,
-  ): Unary<Request, Response> {
+  ): Unary<Request, Response, RequestContext> {
     return this.#unary(call, (context) => ({ timeoutMs: timeLeft(context, mostMs) }));
   }
 
@@ -252,10 +259,10 @@ export class Calls {
     };
   }
 
-  #unary<Request, Response, Given>(
+  #unary<Request, Response, Given, Context extends RequestContext>(
     work: Work<Request, Response, Given>,
-    givenBy: (context: CallContext) => Given,
-  ): Unary<Request, Response> {
+    givenBy: (context: Context) => Given,
+  ): Unary<Request, Response, Context> {
     return async (request, context) => {
       const method = methodOf(context);
       const caller = this.#callerOf(context);

@@ -15,6 +15,7 @@ import type { NodeTls } from "../tls/node-tls.js";
 import { SecureGrpcPort } from "../tls/secure-grpc-port.js";
 import { tellTimeLeft } from "./call-deadline.js";
 import { type MethodName, type Unary, withMalformedRequests } from "./calls.js";
+import { answerDirectly } from "./direct-unary.js";
 import type { HealthState } from "./health-service.js";
 import { reflectionService } from "./reflection-service.js";
 import { boundHalfReceived, explainOversizedRequests } from "./request-bounds.js";
@@ -54,6 +55,7 @@ export async function listenGrpc(
       await explainOversizedRequests(messageBytes),
       await boundHalfReceived(Math.max(messageBytes, settings.maxRequestBytes / 2)),
       tellTimeLeft(Date.now),
+      answerDirectly(handlers),
       ...(secure === undefined ? [] : [secure.interceptor]),
     ],
     "grpc.max_receive_message_length": messageBytes,

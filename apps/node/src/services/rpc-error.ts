@@ -2,7 +2,7 @@
 
 import { Metadata as GrpcMetadata, type status as GrpcStatus } from "@grpc/grpc-js";
 import { ERROR_DOMAIN, type ErrorReason, type PolicyReason } from "@titan/proto";
-import { type CallContext, Metadata, Status } from "nice-grpc";
+import { type CallContext, Metadata, type ServerError, Status } from "nice-grpc";
 import {
   type ErrorDetails,
   ErrorInfo,
@@ -89,7 +89,10 @@ export class RpcErrors {
 }
 
 /** Throws what nice-grpc is to answer with, after putting its details into the trailer. */
-export async function raiseFailure(failure: FailureStatus, context: CallContext): Promise<never> {
+export async function raiseFailure(
+  failure: FailureStatus,
+  context: Pick<CallContext, "trailer">,
+): Promise<never> {
   const rich = toRichError(failure);
   await putDetails(rich, context);
   throw rich;
@@ -156,12 +159,18 @@ const DETAILS_KEY = "grpc-status-details-bin";
 /** An error with its details as grpc-js sends it, for a call that no code of ours answers. */
 export async function richStatus(init: FailureStatus) {
   const trailer = Metadata();
-  await putDetails(toRichError(init), { trailer });
+  const error = toRichError(init);
+  await putDetails(error, { trailer });
+  return toGrpcStatus(error, trailer);
+}
+
+/** What {@link raiseFailure} has thrown and put into `trailer`, as grpc-js sends it. */
+export function toGrpcStatus(error: ServerError, trailer: Metadata) {
   const details = trailer.get(DETAILS_KEY);
   if (details === undefined) throw new Error("assertion: an error with details has a trailer");
   const metadata = new GrpcMetadata();
   metadata.set(DETAILS_KEY, Buffer.from(details));
   // The two libraries have an enumeration each, with the same numbers.
-  const code = init.status as unknown as GrpcStatus;
-  return { code, details: init.message, metadata };
+  const code = error.code as unknown as GrpcStatus;
+  return { code, details: error.details, metadata };
 }
