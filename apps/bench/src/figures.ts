@@ -14,17 +14,30 @@ export function median(values: readonly number[]): number {
   return quantile(ascending(values), 0.5);
 }
 
-/**
- * The median of ratios that were measured in pairs, with a confidence interval of about 95 % that
- * assumes no distribution (the sign test's). Fewer than six ratios give no such interval.
- */
+/** The median of ratios that were measured in pairs, with its confidence interval. */
 export function pairedRatio(ratios: readonly number[]): string {
   const sorted = ascending(ratios.filter(Number.isFinite));
   if (sorted.length === 0) return "–";
-  if (sorted.length < 6) return `${fixed(median(sorted), 2)} (only ${sorted.length} pairs)`;
+  // The upper middle one alone would favour one side.
+  const middle = Math.sqrt(median(sorted) * quantile(sorted.toReversed(), 0.5));
+  const range = intervalOf(sorted)?.map((end) => fixed(end, 2));
+  return `${fixed(middle, 2)} (${range?.join(" to ") ?? `only ${sorted.length} pairs`})`;
+}
+
+/** Whether the ratios do not show yet on which side of `bound` their median lies. */
+export function isInDoubt(ratios: readonly number[], bound: number): boolean {
+  const range = intervalOf(ascending(ratios.filter(Number.isFinite)));
+  return range === undefined || (range[0] < bound && bound <= range[1]);
+}
+
+/**
+ * The median's confidence interval of about 95 % by the sign test, which assumes no distribution.
+ * Fewer than six values give none.
+ */
+function intervalOf(sorted: readonly number[]): [low: number, high: number] | undefined {
+  if (sorted.length < 6) return undefined;
   const outside = Math.max(0, Math.floor((sorted.length - 1) / 2 - 0.98 * sorted.length ** 0.5));
-  const range = `${fixed(sorted[outside], 2)} to ${fixed(sorted.at(-1 - outside), 2)}`;
-  return `${fixed(median(sorted), 2)} (${range})`;
+  return [sorted[outside] as number, sorted.at(-1 - outside) as number];
 }
 
 /** A dash stands for a figure that was not measured. */

@@ -6,7 +6,7 @@ import { parseArgs } from "node:util";
 import { fromCaller, ROOT, toCheckout } from "../checkout.js";
 import { table } from "../figures.js";
 import { circumstances, commitOf, writeSection } from "../report.js";
-import { compare, takingTurns } from "./comparison.js";
+import { Comparison } from "./comparison.js";
 import { capacity } from "./parts/capacity.js";
 import { client } from "./parts/client.js";
 import { cores } from "./parts/cores.js";
@@ -23,7 +23,7 @@ import { transfer } from "./parts/transfer.js";
 import { unary } from "./parts/unary.js";
 import { watches } from "./parts/watches.js";
 import { etcdVersion } from "./servers/etcd.js";
-import { type Part, type Settings, Stage } from "./stage.js";
+import { type Part, type Sampler, Stage } from "./stage.js";
 
 const PARTS = new Map<string, Part>([
   ["client", client],
@@ -49,6 +49,7 @@ const USAGE = `npm run bench:cluster -- [options]
   --seconds s      time of one measurement [1]
   --trials n       kills and hand-overs [20]
   --before dir     compares with a built checkout of another commit, and prints only that
+  --most-rounds n  with --before, goes on with the rows that may be 5 % slower, up to n rounds
   --directory d    on the disk to measure [the system's temporary directory]
   --no-etcd        leaves the peers out
   --dry            does not write docs/benchmarks.md`;
@@ -60,6 +61,7 @@ function parseCommandLine() {
       rounds: { type: "string", default: "3" },
       seconds: { type: "string", default: "1" },
       trials: { type: "string", default: "20" },
+      "most-rounds": { type: "string", default: "1" },
       before: { type: "string" },
       directory: { type: "string", default: tmpdir() },
       "no-etcd": { type: "boolean", default: false },
@@ -71,7 +73,7 @@ function parseCommandLine() {
     console.log(USAGE);
     process.exit(0);
   }
-  for (const name of ["rounds", "seconds", "trials"] as const) {
+  for (const name of ["rounds", "most-rounds", "seconds", "trials"] as const) {
     if (!(Number(values[name]) > 0)) throw new TypeError(`--${name} must be a positive number`);
   }
   const parts = values.parts.split(",").map((name) => {
@@ -93,12 +95,12 @@ try {
 for (const signal of ["SIGINT", "SIGTERM"]) process.once(signal, () => process.exit(1));
 const etcd = flags["no-etcd"] || flags.before ? undefined : etcdVersion();
 
-async function run(part: Part, checkout: string, inTurn: Settings["inTurn"]) {
+async function run(part: Part, checkout: string, sampler: Sampler) {
   const directory = await mkdtemp(join(fromCaller(flags.directory), "titan-bench-"));
   const stage = new Stage({
     checkout,
     directory,
-    inTurn,
+    sampler,
     rounds: Number(flags.rounds),
     ms: Number(flags.seconds) * 1_000,
     trials: Number(flags.trials),
@@ -116,22 +118,20 @@ for (const { name, part } of flags.parts) {
   console.error(`measuring ${name} …`);
   const where = `${circumstances()}${etcd === undefined ? "" : `, etcd ${etcd}`}`;
   if (flags.before) {
-    const inTurn = takingTurns();
-    const [now, before] = await Promise.all([
-      run(part, ROOT, inTurn),
-      run(part, flags.before, inTurn),
+    const comparison = new Comparison(Number(flags["most-rounds"]));
+    await Promise.all([
+      run(part, ROOT, comparison.samplerOf("now")),
+      run(part, flags.before, comparison.samplerOf("before")),
     ]);
-    const head = [
-      "work",
-      "figure",
-      commitOf(flags.before),
-      commitOf(ROOT),
-      "speed (95 % interval)",
-    ];
-    console.log(`${table(head, compare(name, now.stage, before.stage))}\n`);
+    const commits = [flags.before, ROOT].map(commitOf);
+    const head = ["work", "figure", ...commits, "pairs", "speed (95 % interval)"];
+    console.log(`${table(head, comparison.rows(name))}\n`);
     continue;
   }
-  const { stage, text } = await run(part, ROOT, (sample) => sample());
+  const { stage, text } = await run(part, ROOT, {
+    take: (_, sample) => sample(),
+    wantsMore: () => false,
+  });
   const options = `--parts ${name} --rounds ${flags.rounds} --seconds ${flags.seconds}`;
   const markdown = `${text}\n\n\`npm run bench:cluster -- ${options}\`; ${where}.`;
   console.log(`${markdown}\n`);

@@ -13,8 +13,14 @@ export interface Settings {
   readonly trials: number;
   /** Whether etcd is installed and wanted. Without it, no peer is measured. */
   readonly hasEtcd: boolean;
-  /** Decides when a sample is taken, so that two stages can take turns. */
-  readonly inTurn: <Result>(run: () => Promise<Result>) => Promise<Result>;
+  readonly sampler: Sampler;
+}
+
+/** Decides when and how often a sample is taken, so that two stages can be compared. */
+export interface Sampler {
+  take(label: string, run: () => Promise<Figures>): Promise<Figures>;
+  /** Whether a cell is to be sampled beyond its rounds. */
+  wantsMore(label: string): boolean;
 }
 
 export type Figures = Readonly<Record<string, number>>;
@@ -45,14 +51,18 @@ export class Stage {
 
   /** Takes one sample, and keeps it under `label`. */
   async sample(label: string, run: () => Promise<Figures>): Promise<void> {
-    const figures = await this.settings.inTurn(run);
+    const figures = await this.settings.sampler.take(label, run);
     this.samples.set(label, [...(this.samples.get(label) ?? []), figures]);
   }
 
   /** Samples all cells round by round, so that a noisy moment hits them alike. */
   async interleave(cells: readonly Cell[], rounds = this.settings.rounds): Promise<void> {
-    for (let round = 1; round <= rounds; round += 1) {
-      for (const [label, run] of round % 2 === 1 ? cells : cells.toReversed()) {
+    for (let round = 1; ; round += 1) {
+      const due = cells.filter(
+        ([label]) => round <= rounds || this.settings.sampler.wantsMore(label),
+      );
+      if (due.length === 0) return;
+      for (const [label, run] of round % 2 === 1 ? due : due.toReversed()) {
         await this.sample(label, run);
       }
     }

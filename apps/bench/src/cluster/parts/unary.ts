@@ -85,7 +85,7 @@ export const unary: Part = async (stage) => {
   return `## Unary gRPC calls
 
 Without the SDK. "Leaders" sends each call to the leader of its key's shard; "one leader" uses only the keys that one
-node leads. The echo is a nice-grpc server that stores nothing, which no server on this stack can beat.
+node leads. The echo is a nice-grpc server that stores nothing.
 
 ${table(["work", "callers", ...ways.keys(), ...ratios], rows)}`;
 };
