@@ -8,7 +8,7 @@ import {
   type ServerInterceptor,
   status,
 } from "@grpc/grpc-js";
-import { reasonOf } from "@titan/platform";
+import { isError } from "@titan/platform";
 import { SERVICES } from "@titan/proto";
 import { Metadata, ServerError } from "nice-grpc";
 import type { MethodName, RequestContext, Unary } from "./calls.js";
@@ -63,23 +63,30 @@ async function answer(
   try {
     call.sendMessage(await response, () => call.sendStatus({ code: status.OK, details: "OK" }));
   } catch (error) {
-    const isStatus = error instanceof ServerError;
-    const unknown = { code: status.UNKNOWN, details: reasonOf(error) };
-    call.sendStatus(isStatus ? toGrpcStatus(error, context.trailer) : unknown);
+    if (error instanceof ServerError) return call.sendStatus(toGrpcStatus(error, context.trailer));
+    // `Calls` turns every failure of a call into a status, so this is a defect of its own.
+    process.emitWarning(isError(error) ? error : String(error));
+    call.sendStatus({ code: status.UNKNOWN, details: "the server has failed" });
   }
 }
 
 class DirectContext implements RequestContext {
   readonly method: MethodName;
   readonly peer: string;
-  readonly metadata: RequestContext["metadata"];
+  readonly metadata: RequestContext["metadata"] = this;
+  readonly #headers: GrpcMetadata;
   #trailer: Metadata | undefined;
 
-  constructor(method: MethodName, peer: string, metadata: GrpcMetadata) {
+  constructor(method: MethodName, peer: string, headers: GrpcMetadata) {
     this.method = method;
     this.peer = peer;
-    // Repeated headers are joined, as nice-grpc joins them.
-    this.metadata = { get: (name) => metadata.get(name).join(", ") || undefined };
+    this.#headers = headers;
+  }
+
+  /** Repeated headers are joined, as nice-grpc joins them. An empty one still counts. */
+  get(name: string): string | undefined {
+    const values = this.#headers.get(name);
+    return values.length === 0 ? undefined : values.join(", ");
   }
 
   /** Only a failure needs one. */

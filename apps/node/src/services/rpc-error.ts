@@ -88,7 +88,7 @@ export class RpcErrors {
   }
 }
 
-/** Throws what nice-grpc is to answer with, after putting its details into the trailer. */
+/** Throws the status that a call is to end with, after putting its details into the trailer. */
 export async function raiseFailure(
   failure: FailureStatus,
   context: Pick<CallContext, "trailer">,
@@ -167,9 +167,8 @@ export async function richStatus(init: FailureStatus) {
 /** What {@link raiseFailure} has thrown and put into `trailer`, as grpc-js sends it. */
 export function toGrpcStatus(error: ServerError, trailer: Metadata) {
   const details = trailer.get(DETAILS_KEY);
-  if (details === undefined) throw new Error("assertion: an error with details has a trailer");
   const metadata = new GrpcMetadata();
-  metadata.set(DETAILS_KEY, Buffer.from(details));
+  if (details !== undefined) metadata.set(DETAILS_KEY, Buffer.from(details));
   // The two libraries have an enumeration each, with the same numbers.
   const code = error.code as unknown as GrpcStatus;
   return { code, details: error.details, metadata };
