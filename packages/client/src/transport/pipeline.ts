@@ -272,12 +272,12 @@ export class Pipeline {
   }
 
   /**
-   * A stream's status holds for its calls only if one frame was sent and nothing was heard.
-   * Otherwise earlier frames may have been served.
+   * A stream's status holds for its calls only if nothing was heard, and one frame at most was
+   * sent. Otherwise earlier frames may have been served.
    */
   #failureOfSent(error: unknown): Error {
     if (!(error instanceof RpcFailure)) return isError(error) ? error : new Error(String(error));
-    if (error.neverSent || (this.#sentFrames === 1 && !this.#hasHeard)) return error;
+    if (!this.#hasHeard && (error.neverSent || this.#sentFrames === 1)) return error;
     return connectionLost(error.message, false, error);
   }
 
