@@ -7,7 +7,6 @@
  * the buffer while it is being written.
  *
  * Bound: `bufferBytes` and one batch of commands, because no batch starts while `mustWrite` is set.
- * Keys may be views of log entries, which keeps at most the entries of `bufferMs` alive.
  */
 import type { BatchOperation, Bitcask, Clock, ScanOptions, Snapshot } from "@titan/bitcask";
 import { MAX_KEYSPACE_NUMBER, nameOf, toStoreKey } from "../../kv/keyspace.js";
@@ -118,8 +117,10 @@ export class BufferedStore {
   }
 
   /** Buffers a value or a removal. Neither key nor value may change any more. */
-  set(key: Uint8Array, value: Uint8Array | null): void {
+  set(given: Uint8Array, value: Uint8Array | null): void {
     if (this.#writing !== undefined) throw new Error("assertion: the buffer is being written");
+    // A view would keep a whole network frame, or a large read of the log, alive.
+    const key = given.buffer.byteLength > Buffer.poolSize ? Buffer.from(given) : given;
     this.usage.noteWrite(key, value);
     const change: Change = value === null ? { type: "delete", key } : { type: "put", key, value };
     this.#buffer.set(nameOf(key), change);
