@@ -34,19 +34,19 @@ export class Separators {
     }
     const head = headOf(wordAt(key, this.#skip), wordAt(key, this.#skip + 1));
     const heads = this.#heads;
-    let low = 1;
-    let high = count;
+    // The last leaf with a lower head, by arithmetic: half of all branches would be mispredicted.
+    let below = 0;
+    for (let span = count; span > 1; span -= span >>> 1) {
+      const half = span >>> 1;
+      below += half * Number((heads[below + half] as number) < head);
+    }
+    let low = below + 1;
+    let high = low < count && heads[low] === head ? count : low;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      const other = heads[middle] as number;
-      if (
-        other < head ||
-        (other === head && compareKeyWords(this.boundOf(middle), key, this.#skip) <= 0)
-      ) {
-        low = middle + 1;
-      } else {
-        high = middle;
-      }
+      const isTied = heads[middle] === head;
+      if (isTied && compareKeyWords(this.boundOf(middle), key, this.#skip) <= 0) low = middle + 1;
+      else high = middle;
     }
     return low - 1;
   }

@@ -195,7 +195,7 @@ interface ImagedPieces {
 
 /**
  * Reads all pieces and checks them. The thread pool reads one run while this thread sums the one
- * before, in two buffers that take turns.
+ * before, in two buffers that take turns. An encrypted image is read by this thread.
  * @param onProgress called with the bytes checked so far
  * @returns a string saying what is wrong
  */

@@ -185,7 +185,7 @@ export class RecordReader {
     return this.#readRecord(key, location, file);
   }
 
-  /** Prefetches the cached values that a scan is about to read, if the cache has had hits lately. */
+  /** Prefetches the cached values that a scan is about to read, if there were hits lately. */
   readonly prefetchValues = (records: Int32Array, range: IdRange): void => {
     const cache = this.#cache;
     if (cache === undefined || cache.hits === this.#hitsAtPrefetch) return;
