@@ -1,6 +1,6 @@
 /**
  * Hashes keys with xxhash-wasm. Its module loads asynchronously, from the first key on. Until then,
- * and where there is no WebAssembly, `xxh64.ts` computes the same hashes.
+ * for short tags, and where there is no WebAssembly, `xxh64.ts` computes the same hashes.
  */
 
 import xxhash from "xxhash-wasm";
