@@ -14,14 +14,17 @@ export function median(values: readonly number[]): number {
   return quantile(ascending(values), 0.5);
 }
 
+/** Of an even number of values, the geometric mean of the middle two, which favours no side. */
+export function evenMedian(values: readonly number[]): number {
+  return Math.sqrt(median(values) * quantile(ascending(values).toReversed(), 0.5));
+}
+
 /** The median of ratios that were measured in pairs, with its confidence interval. */
 export function pairedRatio(ratios: readonly number[]): string {
   const sorted = ascending(ratios.filter(Number.isFinite));
   if (sorted.length === 0) return "–";
-  // The upper middle one alone would favour one side.
-  const middle = Math.sqrt(median(sorted) * quantile(sorted.toReversed(), 0.5));
   const range = intervalOf(sorted)?.map((end) => fixed(end, 2));
-  return `${fixed(middle, 2)} (${range?.join(" to ") ?? `only ${sorted.length} pairs`})`;
+  return `${fixed(evenMedian(sorted), 2)} (${range?.join(" to ") ?? `only ${sorted.length} pairs`})`;
 }
 
 /** Whether the ratios do not show yet on which side of `bound` their median lies. */

@@ -14,7 +14,7 @@ test("only rows in doubt get more rounds, and a shorter time counts as faster", 
   };
   await Promise.all([run("before", 20, [100]), run("now", 10, [50, 200])]);
   expect(comparison.rows("part")).toEqual([
-    ["part: clear", "ms", "20.0", "10.0", 6, "2.00 (2.00 to 2.00)"],
-    ["part: noisy", "opsPerSecond", "100", "200", 10, "1.00 (0.50 to 2.00)"],
+    ["part: clear", "ms", "20.0", "10.0", 8, "2.00 (2.00 to 2.00)"],
+    ["part: noisy", "opsPerSecond", "100", "100", 10, "1.00 (0.50 to 2.00)"],
   ]);
 });

@@ -1,5 +1,5 @@
 /** Runs a part on two checkouts at once, which take turns at every sample. */
-import { fixed, isInDoubt, median, pairedRatio, type Row } from "../figures.js";
+import { evenMedian, fixed, isInDoubt, pairedRatio, type Row } from "../figures.js";
 import type { Figures, Sampler } from "./stage.js";
 
 /** The figures that are compared, most telling first. Only a rate is better when higher. */
@@ -31,7 +31,9 @@ export class Comparison {
       take: async (label, run) => (await this.#take(side, label, run))[side],
       wantsMore: (label) => {
         const speeds = speedsOf(this.#pairs.get(label) ?? []);
-        return speeds.length < this.#mostRounds && isInDoubt(speeds, LEAST_SPEED);
+        if (speeds.length >= this.#mostRounds) return false;
+        // Each look is a chance to stop on a fluke, so there is one per doubling.
+        return !Number.isInteger(Math.log2(speeds.length)) || isInDoubt(speeds, LEAST_SPEED);
       },
     };
   }
@@ -40,7 +42,7 @@ export class Comparison {
   rows(part: string): Row[] {
     return [...this.#pairs].map(([label, pairs]) => {
       const field = fieldOf(pairs);
-      const medians = SIDES.map((side) => median(pairs.map((one) => one[side][field] ?? 0)));
+      const medians = SIDES.map((side) => evenMedian(pairs.map((one) => one[side][field] ?? 0)));
       const cells = medians.map((figure) => fixed(figure, figure < 100 ? 1 : 0));
       return [`${part}: ${label}`, field, ...cells, pairs.length, pairedRatio(speedsOf(pairs))];
     });

@@ -16,6 +16,8 @@ export const runLoad: PhaseRun = async (context) => {
   const startedAt = performance.now();
   await engine.sync();
   const syncMs = performance.now() - startedAt;
+  // What closing writes would slow the other worker's last sync.
+  await context.giveWay();
   await engine.close();
   return { opsPerSecond: (context.job.keys / (elapsedMs + syncMs)) * 1000, syncMs };
 };
@@ -116,6 +118,7 @@ export const runRemove: PhaseRun = async ({ job, keySpace, open, giveWay }) => {
   const startedAt = performance.now();
   await engine.sync();
   elapsedMs += performance.now() - startedAt;
+  await giveWay();
   await engine.close();
   return { opsPerSecond: (removed / elapsedMs) * 1000 };
 };
