@@ -25,6 +25,13 @@ const CHEAPEST = {
   hasIndexImage: true,
 };
 
+/**
+ * Stands for a program's own heap. V8 starts no incremental collection in a heap under 8 MiB, which
+ * would favour a store whose code happens to keep the worker just below that.
+ */
+const BALLAST = Array.from({ length: 500_000 }, () => 0);
+Object.assign(globalThis, { BALLAST });
+
 async function runJob(job: Job): Promise<Metrics> {
   const openEngine = await importEngine(job.store, job.checkout);
   const { directory } = job;
