@@ -25,16 +25,19 @@ test.each([
   await expect(client.increment("k")).rejects.toMatchObject({ outcome });
 });
 
-test("a write on a stream that is refused after it has answered has an unknown outcome", async () => {
-  const server = createServer().on("stream", (stream) => {
-    stream.on("error", () => undefined);
-    stream.respond({ ":status": 200, "content-type": "application/grpc" });
-    const emptyFrame = Buffer.alloc(5);
-    stream.write(emptyFrame, () => stream.close(constants.NGHTTP2_REFUSED_STREAM));
-  });
-  await once(server.listen(0, "127.0.0.1"), "listening");
-  onTestFinished(() => void server.close());
-  const endpoints = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
-  await using client = new TitanClient({ endpoints, discovery: false, retry: { maxAttempts: 2 } });
-  await expect(client.increment("k")).rejects.toMatchObject({ outcome: "unknown" });
-});
+test.each([true, false])(
+  "a refusal after headers is unknown (pipelining: %s)",
+  async (pipelining) => {
+    const server = createServer().on("stream", (stream) => {
+      stream.on("error", () => undefined);
+      stream.respond({ ":status": 200, "content-type": "application/grpc" });
+      stream.write(Buffer.alloc(1), () => stream.close(constants.NGHTTP2_REFUSED_STREAM));
+    });
+    await once(server.listen(0, "127.0.0.1"), "listening");
+    onTestFinished(() => void server.close());
+    const endpoints = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
+    const retry = { maxAttempts: 2 };
+    await using client = new TitanClient({ endpoints, discovery: false, pipelining, retry });
+    await expect(client.increment("k")).rejects.toMatchObject({ outcome: "unknown" });
+  },
+);

@@ -28,10 +28,14 @@ const NEVER_BEGUN: ReadonlyMap<Status, RegExp> = new Map([
   [Status.UNIMPLEMENTED, /^The server does not implement the method/],
 ]);
 
-/** Leaves an abort as it is, and leaves out details that cannot be decoded. */
+/**
+ * Leaves an abort as it is, and leaves out details that cannot be decoded.
+ * @param isBegun whether the server has sent its headers, whatever the failure says
+ */
 export async function toRpcFailure(
   error: unknown,
   trailer: Metadata | undefined,
+  isBegun = false,
 ): Promise<unknown> {
   if (!(error instanceof GrpcError)) return error;
   const details = trailer === undefined ? [] : await detailsOf(error, trailer);
@@ -47,7 +51,8 @@ export async function toRpcFailure(
     }
   }
   const { code: status, details: message } = error;
-  const neverSent = info === undefined && NEVER_BEGUN.get(status)?.test(message) === true;
+  const neverSent =
+    !isBegun && info === undefined && NEVER_BEGUN.get(status)?.test(message) === true;
   return new RpcFailure({ status, message, info, retryAfterMs, neverSent }, { cause: error });
 }
 

@@ -228,13 +228,12 @@ class GrpcConnection implements Connection {
     signal: AbortSignal,
     timeLeftMs: number,
   ): Promise<UnaryCalls[M][1]> {
-    const { options, fail } = this.#prepare(request, signal);
-    options.metadata.set("grpc-timeout", toGrpcTimeout(timeLeftMs));
     let isAnswering = false;
-    options.onHeader = (): void => {
+    const { options, fail } = this.#prepare(request, signal, () => {
       if (!isAnswering) this.#answering += 1;
       isAnswering = true;
-    };
+    });
+    options.metadata.set("grpc-timeout", toGrpcTimeout(timeLeftMs));
     const send = this.#rpc[method] as (request: object, options: CallOptions) => Promise<never>;
     this.#begun();
     try {
@@ -284,7 +283,7 @@ class GrpcConnection implements Connection {
   }
 
   /** Makes the options of a gRPC call, and the function that turns its error into the port's. */
-  #prepare(request: object, signal: AbortSignal) {
+  #prepare(request: object, signal: AbortSignal, onAnswering?: () => void) {
     const metadata = Metadata();
     const traceparent = traceparentOf(request);
     if (traceparent !== undefined) metadata.set("traceparent", traceparent);
@@ -294,9 +293,14 @@ class GrpcConnection implements Connection {
     const onTrailer = (received: Metadata): void => {
       trailer = received;
     };
-    const options: CallOptions & { metadata: Metadata } = { signal, metadata, onTrailer };
+    let isBegun = false;
+    const onHeader = (): void => {
+      isBegun = true;
+      onAnswering?.();
+    };
+    const options: CallOptions & { metadata: Metadata } = { signal, metadata, onHeader, onTrailer };
     const fail = async (error: unknown): Promise<never> =>
-      this.#credentials.fail(await toRpcFailure(error, trailer), authorization, signal);
+      this.#credentials.fail(await toRpcFailure(error, trailer, isBegun), authorization, signal);
     return { options, fail };
   }
 

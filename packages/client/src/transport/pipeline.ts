@@ -272,8 +272,8 @@ export class Pipeline {
   }
 
   /**
-   * A stream's status holds for its calls only if nothing was heard, and one frame at most was
-   * sent. Otherwise earlier frames may have been served.
+   * A stream's status holds for its calls only if nothing was heard, and it was never begun or only
+   * one frame was sent. Otherwise earlier frames may have been served.
    */
   #failureOfSent(error: unknown): Error {
     if (!(error instanceof RpcFailure)) return isError(error) ? error : new Error(String(error));
