@@ -2,7 +2,7 @@ import { expect, test } from "vitest";
 import { Comparison } from "./comparison.js";
 import { Stage } from "./stage.js";
 
-test("only rows in doubt get more rounds, and a shorter time counts as faster", async () => {
+test("a clear row ends at a power of two, one in doubt goes on, and a shorter time counts as faster", async () => {
   const comparison = new Comparison(10);
   const run = (side: "now" | "before", ms: number, rates: number[]) => {
     let turn = 0;

@@ -32,7 +32,7 @@ export class Comparison {
       wantsMore: (label) => {
         const speeds = speedsOf(this.#pairs.get(label) ?? []);
         if (speeds.length >= this.#mostRounds) return false;
-        // Each look is a chance to stop on a fluke, so there is one per doubling.
+        // Each look is a chance to stop on a fluke, so it looks only at powers of two.
         return !Number.isInteger(Math.log2(speeds.length)) || isInDoubt(speeds, LEAST_SPEED);
       },
     };
