@@ -4,7 +4,7 @@ import type { RaftErrorCode } from "./errors.js";
 import type { LogIndex, NodeId } from "./ids.js";
 import type { ReadRequest } from "./message.js";
 import type { NodeState } from "./node-state.js";
-import { type JointVoters, jointAcked } from "./quorum.js";
+import { type JointVoters, jointAcked, jointVote } from "./quorum.js";
 import { broadcastHeartbeat } from "./replication.js";
 
 /** Accepts a read from this node or from a follower. */
@@ -39,13 +39,23 @@ export function releaseConfirmedReads(node: NodeState): void {
 
 function confirmRead(node: NodeState, request: ReadRequest): void {
   const { from, context } = request;
-  if (node.isOnlyVoter || holdsLease(node)) {
+  if (node.isOnlyVoter || holdsLease(node) || isQuorumWithAsker(node, from)) {
     answerRead(node, request, node.log.committed);
     return;
   }
   node.reads.add({ from, context, index: node.log.committed });
   node.reads.acknowledge(node.id, node.reads.position);
   broadcastHeartbeat(node);
+}
+
+/**
+ * Whether this leader and the asker are a quorum, as in a group of three. Then the answer serves as
+ * the heartbeat: an asker that has seen a later term ignores it.
+ */
+function isQuorumWithAsker(node: NodeState, asker: NodeId): boolean {
+  if (asker === node.id) return false;
+  const { voters } = node.membership.config;
+  return jointVote(voters, (voter) => voter === node.id || voter === asker) === "won";
 }
 
 /**

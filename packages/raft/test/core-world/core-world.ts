@@ -204,7 +204,7 @@ class CoreWorld {
       preVote: this.#next(2) > 0,
       checkQuorum: this.#next(4) > 0,
       configChangeValidation: isStrict ? "strict" : "lenient",
-      maxPromotionLag: this.#pick([2, 20]),
+      maxPromotionLag: this.#pick([1, 4]),
       stepDownOnRemoval: true,
     };
   }

@@ -241,6 +241,59 @@ describe("reads", () => {
   });
 });
 
+describe("a follower's read", () => {
+  const typesSentFor = (node: TestNode, from: number) =>
+    node
+      .step({ type: "read-request", from, to: 1, context: 7 } as PeerMessage)
+      .map(({ type }) => type);
+
+  test.each([2, 3])("needs no heartbeat in a group of %i", (size) => {
+    expect(typesSentFor(leaderOf(size), 2)).toEqual(["read-response"]);
+  });
+
+  test.each([4, 5])("needs heartbeats in a group of %i", (size) => {
+    expect(new Set(typesSentFor(leaderOf(size), 2))).toEqual(new Set(["heartbeat-request"]));
+  });
+
+  test("needs heartbeats when it is a learner's", () => {
+    const node = new TestNode({ id: 1, voters: [1, 2, 3], learners: [4], options: PAPER });
+    node.becomeLeader();
+    node.step(appendResponse({ from: 2, to: 1, term: 1, index: 1 }));
+    expect(new Set(typesSentFor(node, 4))).toEqual(new Set(["heartbeat-request"]));
+  });
+
+  test("needs heartbeats unless it makes a majority of both halves of a joint configuration", () => {
+    const node = leaderOf(3);
+    node.core.proposeConfigChange({
+      transition: "explicit",
+      changes: [
+        { operation: "remove", node: 3 as never },
+        { operation: "add-voter", node: 4 as never },
+      ],
+    });
+    node.drain();
+    node.step(appendResponse({ from: 2, to: 1, term: 1, index: 2 }));
+    expect(node.core.status().config).toMatchObject({ votersOutgoing: [1, 2, 3] });
+    expect(typesSentFor(node, 2)).toEqual(["read-response"]);
+    expect(typesSentFor(node, 3)).not.toContain("read-response");
+    expect(typesSentFor(node, 4)).not.toContain("read-response");
+  });
+
+  test("is not served by a leader whose successor the follower has elected", () => {
+    const cluster = Cluster.of(3, PAPER);
+    cluster.campaign(1);
+    cluster.isolate(1);
+    cluster.campaign(3);
+    cluster.propose(3, "newer");
+    const stale = cluster
+      .node(1)
+      .step({ type: "read-request", from: 2, to: 1, context: 7 } as PeerMessage);
+    expect(stale).toMatchObject([{ type: "read-response", index: 1 }]);
+    for (const answer of stale) cluster.node(2).step(answer);
+    expect(cluster.node(2).readStates).toEqual([]);
+  });
+});
+
 describe("lease reads", () => {
   const LEASE: RaftCoreOptions = {
     ...PAPER,

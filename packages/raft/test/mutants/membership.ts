@@ -106,7 +106,7 @@ export const MEMBERSHIP: readonly Mutant[] = [
   {
     id: "snapshot-wipes-longer-log",
     pitfall: 11,
-    rig: "core",
+    rig: "follower",
     file: "core/handle-leader-messages.ts",
     before: "  if (node.log.has(meta)) {",
     after: "  if (meta.index === 0) {",

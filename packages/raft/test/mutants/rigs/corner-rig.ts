@@ -27,10 +27,15 @@ function watched(run: () => string | undefined): Promise<CoreViolation | undefin
   }
 }
 
-/** Leaders that do not know that they are none are read at; members change to and fro through joint configurations. */
+/**
+ * Reads go to leaders that have been replaced, in every third seed through any node. Members change
+ * to and fro through joint configurations.
+ */
 function readALot(seed: number): undefined {
+  const isThroughAny = seed % 3 === 0;
   const group = new RandomGroup(seed, {
     voters: [1, 4, 5],
+    learners: isThroughAny ? [2, 3] : [],
     preVote: false,
     checkQuorum: false,
     maxPromotionLag: 1000,
@@ -39,7 +44,7 @@ function readALot(seed: number): undefined {
   for (let step = 0; step < READ_STEPS; step += 1) {
     const what = group.next(100);
     if (what < 70) group.deliver();
-    else if (what < 80) group.read();
+    else if (what < 80) group.read(isThroughAny ? group.pick() : group.leader());
     else if (what < 88) group.propose();
     else if (what < 90) group.campaign();
     else if (what < 91) group.split();

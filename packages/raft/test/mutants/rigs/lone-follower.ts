@@ -199,7 +199,12 @@ export class LoneFollower {
     const message = this.#messages[at];
     // Some come again.
     if (this.#next(6) > 0) this.#messages.splice(at, 1);
-    if (message !== undefined) this.#core.step(message);
+    if (message === undefined) return;
+    const { lastIndex } = this.#core;
+    const meta = message.type === "snapshot-request" ? message.snapshot.meta : undefined;
+    const isInLog = meta !== undefined && this.#logTerms.get(meta.index) === meta.term;
+    this.#core.step(message);
+    demand(!isInLog || this.#core.lastIndex === lastIndex, "a snapshot cuts off a matching log");
   }
 
   #collect(): void {

@@ -16,8 +16,8 @@ const MAX_IN_FLIGHT = 120;
 const CALM_ROUNDS = 400;
 
 interface Read {
-  readonly node: number;
-  readonly term: number;
+  /** The term in which its node led when the read began; undefined at a follower. */
+  readonly term: number | undefined;
   readonly floor: number;
 }
 
@@ -131,12 +131,12 @@ export class RandomGroup {
       this.#answered(node, context, index);
   }
 
-  read(): void {
-    const node = this.leader();
+  read(node = this.leader()): void {
     if (node === undefined) return;
     this.#count += 1;
     const floor = Math.max(...this.nodes.map(({ core }) => core.commitIndex));
-    this.#reads.set(this.#count, { node: node.id, term: node.core.term, floor });
+    const term = node.core.role === "leader" ? node.core.term : undefined;
+    this.#reads.set(this.#count, { term, floor });
     const context = this.#count;
     this.act(node, () => node.core.readIndex(context));
   }
@@ -148,7 +148,7 @@ export class RandomGroup {
     demand(index >= (read?.floor ?? 0), `read ${context} is stale`);
     const { term } = node.core;
     demand(
-      term === read?.term,
+      term === (read?.term ?? term),
       `read ${context} of term ${read?.term} is answered in term ${term}`,
     );
   }
