@@ -60,6 +60,16 @@ test("with much to reclaim there is no ration, and slices grow", async () => {
   expect(paceOf({ pressure: 9 }).pace.sliceBytes).toBe(MIB);
 });
 
+test("slices are shorter while writes go on", async () => {
+  const slices = [];
+  for (const pressure of [0, 1]) {
+    const { pace } = paceOf({ pressure, waiting: 1 });
+    await pace.pause(0);
+    slices.push(pace.sliceBytes);
+  }
+  expect(slices).toEqual([4 * KIB, 32 * KIB]);
+});
+
 test("closing ends a rest at once", async () => {
   const { pace } = paceOf();
   await pace.pause(BURST);

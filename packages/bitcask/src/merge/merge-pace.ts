@@ -12,7 +12,7 @@ const LEAST_SLICE_BYTES = 16 * 1024;
 const MOST_SLICE_BYTES = 1024 * 1024;
 /** Bytes that may be read at once after a pause: the size of the token bucket. */
 const BURST_BYTES = 1024 * 1024;
-/** The share of the rate that is left while the store is written to. */
+/** The share of the rate and of a slice that is left while the store is written to. */
 const BUSY_SHARE = 0.25;
 
 export interface MergeLoad {
@@ -30,6 +30,7 @@ export class MergePace implements ScanPauses {
   #tokens = BURST_BYTES;
   #refilledAtMs: number;
   #lastWrites = 0;
+  #wasBusy = false;
   #wake: (() => void) | undefined;
   #isHurrying = false;
   #isRateLimited = true;
@@ -44,18 +45,18 @@ export class MergePace implements ScanPauses {
   /** Bytes to process before the next {@link MergePace.pause}. */
   get sliceBytes(): number {
     const pressure = this.#isHurrying ? 2 : this.#load.pressure();
-    // A slice is what a put may wait for, so slices grow slowly until the pressure nears 1.
-    const urgency = pressure >= 1 ? pressure : Math.max(0, 0.75 * pressure, 2 * pressure - 1);
-    const bytes = LEAST_SLICE_BYTES * 8 ** urgency;
+    // A slice is what a put may wait for.
+    const share = this.#wasBusy && !this.#isHurrying ? BUSY_SHARE : 1;
+    const bytes = share * LEAST_SLICE_BYTES * 8 ** Math.max(0, pressure);
     return Math.floor(Math.min(bytes, MOST_SLICE_BYTES));
   }
 
   /** Lets the event loop turn after `bytes` were processed, and sleeps if the rate requires it. */
   async pause(bytes: number): Promise<void> {
     await turnOfEventLoop();
-    const isBusy = this.#isBusy();
+    this.#wasBusy = this.#isBusy();
     if (this.#isHurrying || !this.#isRateLimited || this.#load.pressure() >= 1) return;
-    const rate = this.#bytesPerSecond * (isBusy ? BUSY_SHARE : 1);
+    const rate = this.#bytesPerSecond * (this.#wasBusy ? BUSY_SHARE : 1);
     const now = this.#clock.monotonicMs();
     const earned = ((now - this.#refilledAtMs) / 1000) * rate;
     this.#refilledAtMs = now;

@@ -48,8 +48,12 @@ export class WriteThrottle {
     if (this.#owed === 0) this.#release?.();
   }
 
+  get isMerging(): boolean {
+    return this.#phase !== "idle";
+  }
+
   get isOn(): boolean {
-    return this.#phase !== "idle" && this.#pressure() > FIRST_PRESSURE;
+    return this.isMerging && this.#pressure() > FIRST_PRESSURE;
   }
 
   /** Notes a write of `bytes`. @returns a promise when the next write has to wait for it */

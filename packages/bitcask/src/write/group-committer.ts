@@ -42,6 +42,7 @@ export class GroupCommitter {
   onRefused: ((error: unknown) => void) | undefined;
   /** Returns the segment to write next, if writing may go on now. */
   nextSegment: (() => WriteSegment | undefined) | undefined;
+  isMerging: () => boolean = () => false;
   /** Called when records were written that a timed sync has to cover. */
   onTimedWrite: (() => void) | undefined;
 
@@ -63,7 +64,8 @@ export class GroupCommitter {
     if (this.#log.isTooFullFor(next.bytes) || this.#log.hasMuchGarbage()) {
       return this.#commitAfterRotation(segment, next.bytes);
     }
-    if (this.#pace.isTurnDue) return turnOfEventLoop().then(() => this.#pace.yielded());
+    if (this.#pace.isTurnDue(this.isMerging()))
+      return turnOfEventLoop().then(() => this.#pace.yielded());
     const group = this.#take(segment);
     if (!this.#pace.mayBlock(group.calls, group.to - group.from)) {
       return this.#commitPooled(this.#halfOf(group));

@@ -17,11 +17,20 @@ test("the event loop gets a turn after some milliseconds, and after some groups"
     clock.advance(2);
     pace.ended(started);
   }
-  expect(pace.isTurnDue).toBe(true);
+  expect(pace.isTurnDue(false)).toBe(true);
   pace.yielded();
-  expect(pace.isTurnDue).toBe(false);
+  expect(pace.isTurnDue(false)).toBe(false);
   for (let group = 0; group < 1000; group++) pace.ended(pace.started());
-  expect(pace.isTurnDue).toBe(true);
+  expect(pace.isTurnDue(false)).toBe(true);
+});
+
+test("the event loop turns sooner while a merge runs", () => {
+  const clock = new ManualClock();
+  const pace = new WritePace(clock);
+  const started = pace.started();
+  clock.advance(1);
+  pace.ended(started);
+  expect([pace.isTurnDue(false), pace.isTurnDue(true)]).toEqual([false, true]);
 });
 
 test("a slow disk is left to the thread pool for a while", () => {

@@ -11,6 +11,8 @@ const MAX_BLOCKING_BYTES = 128 * 1024;
 /** Most blocked time, and most blocking groups, in a row before the event loop gets a turn. */
 const MAX_BLOCKED_MS = 5;
 const MAX_BLOCKED_GROUPS = 256;
+/** A merge works one slice per turn. With more turns, its slices can be shorter. */
+const MAX_BLOCKED_WHILE_MERGING_MS = 1;
 /** After a slower group, the next GROUPS_AFTER_SLOW groups go through the thread pool. */
 const SLOW_GROUP_MS = 3;
 const GROUPS_AFTER_SLOW = 64;
@@ -40,8 +42,9 @@ export class WritePace {
   }
 
   /** Whether the event loop must turn before the next group. */
-  get isTurnDue(): boolean {
-    return this.#blockedMs >= MAX_BLOCKED_MS || this.#blockedGroups >= MAX_BLOCKED_GROUPS;
+  isTurnDue(isMerging: boolean): boolean {
+    const mostMs = isMerging ? MAX_BLOCKED_WHILE_MERGING_MS : MAX_BLOCKED_MS;
+    return this.#blockedMs >= mostMs || this.#blockedGroups >= MAX_BLOCKED_GROUPS;
   }
 
   /** The start of a group or a sync, for {@link WritePace.ended} or {@link WritePace.synced}. */

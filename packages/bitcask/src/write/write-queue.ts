@@ -78,6 +78,7 @@ export class WriteQueue {
     this.#waiting = new WaitingCalls(options.maxWaitingBytes);
     this.#committer = new GroupCommitter(parts, applier);
     this.#committer.nextSegment = () => (this.throttle?.isOn ? undefined : this.#nextSegment());
+    this.#committer.isMerging = () => this.throttle?.isMerging === true;
     this.#committer.onAnswered = (cohort) => this.#answered(cohort);
     this.#committer.onRefused = (error) => this.#refuseQueued(error);
     this.#committer.onTimedWrite = () => this.#scheduleSync();
