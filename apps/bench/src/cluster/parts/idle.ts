@@ -7,17 +7,19 @@ import type { Part } from "../stage.js";
 
 const SHARDS = 64;
 const SETTLE_MS = 20_000;
-const MEASURED_MS = 20_000;
+/** The interval of audits, each of which wakes a shard for some seconds. */
+const MEASURED_MS = 60_000;
 
 export const idle: Part = async (stage) => {
   const { pids } = await Titan.start(stage, ["--shards", String(SHARDS)]);
   await sleep(SETTLE_MS);
-  const sample = async () => {
+  for (let round = 0; round < stage.settings.rounds; round += 1) {
+    // Not in turns: what an idle node does depends on its age, so two commits share the same minute.
     const before = pids.map((pid) => cpuMicros([pid]));
     await sleep(MEASURED_MS);
-    return { cpuMicros: Math.max(...pids.map((pid, at) => cpuMicros([pid]) - (before[at] ?? 0))) };
-  };
-  await stage.interleave([["busiest node", sample]]);
+    const most = Math.max(...pids.map((pid, at) => cpuMicros([pid]) - (before[at] ?? 0)));
+    await stage.sample("busiest node", async () => ({ cpuMicros: most }));
+  }
   const percent = stage.median("busiest node", "cpuMicros") / MEASURED_MS / 10;
   const megabytes = Math.max(...pids.map(residentBytes)) / 1e6;
   const row = [withGoal(percent, 2, "≤", 2), withGoal(megabytes, 0, "≤", 200)];

@@ -87,6 +87,7 @@ function ratios(
     const duringNs = during.percentile(percentile);
     figures[`${name} ${rank}`] = duringNs / without.percentile(percentile);
     figures[`${name} ${rank} ms`] = duringNs / 1e6;
+    figures[`${name} ${rank} calm ms`] = without.percentile(percentile) / 1e6;
   }
   return figures;
 }
