@@ -1,6 +1,7 @@
 /**
  * Compares a message's term with the node's before it is handled (Raft paper §5.1). A later term
- * makes the node a follower, and a message of an earlier one is ignored.
+ * makes the node a follower, and a message of an earlier one is ignored. Reads at followers rest on
+ * that too: see `isQuorumWithAsker`.
  */
 
 import { isUnderLease, knownCommit } from "./election.js";

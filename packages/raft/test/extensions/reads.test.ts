@@ -262,7 +262,7 @@ describe("a follower's read", () => {
     expect(new Set(typesSentFor(node, 4))).toEqual(new Set(["heartbeat-request"]));
   });
 
-  test("needs heartbeats unless it makes a majority of both halves of a joint configuration", () => {
+  test("needs heartbeats unless the two are a majority of both joint halves", () => {
     const node = leaderOf(3);
     node.core.proposeConfigChange({
       transition: "explicit",

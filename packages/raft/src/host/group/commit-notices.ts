@@ -6,9 +6,9 @@
  * a message, so safety does not depend on anything here.
  *
  * A follower where somebody does wait for commits says so with a `notice-request` in every tick,
- * and is then notified at once.
+ * and is then notified at once. So is one that was given a read index which it has not been sent.
  *
- * Bound: one held message and one request per member.
+ * Bound: one held message, one request and two indexes per member.
  */
 
 import type { NodeId } from "../../core/ids.js";
@@ -22,6 +22,8 @@ export class CommitNotices {
   readonly #held = new Map<NodeId, PeerMessage | undefined>();
   /** The tick until which each follower wants notices at once. */
   readonly #requests = new Map<NodeId, number>();
+  /** The last commit index that each follower was sent, and the last read index. */
+  readonly #indexes = new Map<NodeId, { commit: number; read: number }>();
   #acknowledged: AppendResponse | undefined;
   #ticks = 0;
   #wantedUntil = 0;
@@ -35,7 +37,7 @@ export class CommitNotices {
   /** Sends a message or holds it. Messages to one peer keep their order. */
   send(message: PeerMessage): void {
     const held = this.#held.get(message.to);
-    if (held !== undefined && held.type !== message.type) this.#group.send(held);
+    if (held !== undefined && held.type !== message.type) this.#pass(held);
     if (this.#canWait(message)) {
       this.#held.set(message.to, message);
       // An acknowledgement leaves with the answer to the next heartbeat at the latest.
@@ -44,11 +46,11 @@ export class CommitNotices {
     }
     if (held !== undefined) this.#held.set(message.to, undefined);
     if (message.type === "append-response") this.#acknowledged = message;
-    this.#group.send(message);
+    this.#pass(message);
   }
 
   flush(): void {
-    for (const held of this.#held.values()) if (held !== undefined) this.#group.send(held);
+    for (const held of this.#held.values()) if (held !== undefined) this.#pass(held);
     this.#held.clear();
   }
 
@@ -56,6 +58,7 @@ export class CommitNotices {
   suspend(): void {
     this.#suspendedUntil = this.#ticks + this.#group.host.options.electionTicks;
     this.flush();
+    this.#indexes.clear();
   }
 
   /** Asks the leader for immediate notices during the next `ticks`. */
@@ -78,6 +81,21 @@ export class CommitNotices {
     }
   }
 
+  #pass(message: PeerMessage): void {
+    if (message.type === "append-request") this.#indexesOf(message.to).commit = message.commit;
+    if (message.type === "read-response") this.#indexesOf(message.to).read = message.index;
+    this.#group.send(message);
+  }
+
+  #indexesOf(member: NodeId): { commit: number; read: number } {
+    let indexes = this.#indexes.get(member);
+    if (indexes === undefined) {
+      indexes = { commit: 0, read: 0 };
+      this.#indexes.set(member, indexes);
+    }
+    return indexes;
+  }
+
   #request(): void {
     const { id, leader } = this.#group.core;
     if (leader === undefined || leader === id) return;
@@ -89,7 +107,9 @@ export class CommitNotices {
   #canWait(message: PeerMessage): boolean {
     if (this.#ticks < this.#suspendedUntil) return false;
     if (message.type === "append-request") {
-      return message.entries.length === 0 && !this.#requests.has(message.to);
+      if (message.entries.length > 0 || this.#requests.has(message.to)) return false;
+      const { commit, read } = this.#indexesOf(message.to);
+      return read <= commit;
     }
     if (message.type !== "append-response" || message.rejectedHint !== undefined) return false;
     const last = this.#acknowledged;
