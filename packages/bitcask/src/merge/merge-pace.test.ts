@@ -7,12 +7,15 @@ const MIB = 1024 * KIB;
 /** What may be read at once after a rest. */
 const BURST = MIB;
 
-function paceOf(load: { pressure?: number; writes?: () => number; waiting?: number } = {}) {
+function paceOf(
+  load: { pressure?: number; writes?: () => number; waiting?: number; owed?: number } = {},
+) {
   const clock = new ManualClock();
   const pace = new MergePace(clock, MIB, {
     pressure: () => load.pressure ?? 0,
     foregroundWrites: load.writes ?? (() => 0),
     waitingWrites: () => load.waiting ?? 0,
+    owedBytes: () => load.owed ?? 0,
   });
   return { clock, pace };
 }
@@ -60,15 +63,19 @@ test("with much to reclaim there is no ration, and slices grow", async () => {
   expect(paceOf({ pressure: 9 }).pace.sliceBytes).toBe(MIB);
 });
 
-test("slices are shorter while writes go on", async () => {
-  const slices = [];
-  for (const pressure of [0, 1]) {
-    const { pace } = paceOf({ pressure, waiting: 1 });
+test.each([
+  [0, 0, 4 * KIB],
+  [1, 0, 32 * KIB],
+  [1, 50 * KIB, 50 * KIB],
+  [1, MIB, 128 * KIB],
+])(
+  "beside writes, at pressure %d with %d bytes owed, a slice has %d",
+  async (pressure, owed, bytes) => {
+    const { pace } = paceOf({ pressure, owed, waiting: 1 });
     await pace.pause(0);
-    slices.push(pace.sliceBytes);
-  }
-  expect(slices).toEqual([4 * KIB, 32 * KIB]);
-});
+    expect(pace.sliceBytes).toBe(bytes);
+  },
+);
 
 test("closing ends a rest at once", async () => {
   const { pace } = paceOf();

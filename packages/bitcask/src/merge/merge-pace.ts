@@ -21,6 +21,8 @@ export interface MergeLoad {
   /** Grows with every write that the store answers. */
   foregroundWrites(): number;
   waitingWrites(): number;
+  /** Bytes to be merged before writers that are held back may go on. */
+  owedBytes(): number;
 }
 
 export class MergePace implements ScanPauses {
@@ -45,10 +47,10 @@ export class MergePace implements ScanPauses {
   /** Bytes to process before the next {@link MergePace.pause}. */
   get sliceBytes(): number {
     const pressure = this.#isHurrying ? 2 : this.#load.pressure();
-    // A slice is what a put may wait for.
-    const share = this.#wasBusy && !this.#isHurrying ? BUSY_SHARE : 1;
-    const bytes = share * LEAST_SLICE_BYTES * 8 ** Math.max(0, pressure);
-    return Math.floor(Math.min(bytes, MOST_SLICE_BYTES));
+    const whole = Math.min(LEAST_SLICE_BYTES * 8 ** Math.max(0, pressure), MOST_SLICE_BYTES);
+    if (!this.#wasBusy || this.#isHurrying) return Math.floor(whole);
+    // A slice is what a put may wait for. Writers that are held back wait for all they are owed.
+    return Math.floor(Math.min(whole, Math.max(BUSY_SHARE * whole, this.#load.owedBytes())));
   }
 
   /** Lets the event loop turn after `bytes` were processed, and sleeps if the rate requires it. */

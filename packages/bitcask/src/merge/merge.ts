@@ -89,6 +89,7 @@ export class Merger {
       pressure: () => this.#pressure(),
       foregroundWrites: () => queue.written.groupCount,
       waitingWrites: () => queue.queuedWrites,
+      owedBytes: () => this.#throttle.owedBytes,
     });
     parts.files.onUnpinned = (file) => void this.#enqueue(() => this.#unlink(file));
     parts.log.onSealed = (file) => this.#sealed(file);

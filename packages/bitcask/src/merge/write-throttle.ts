@@ -5,7 +5,7 @@
  */
 import { turnOfEventLoop } from "@titan/platform";
 
-/** The pressure above which writers wait. From 1 on, the merge runs at full speed. */
+/** The pressure above which writers wait. From 1 on, the merge's rate is not limited. */
 const FIRST_PRESSURE = 1.1;
 /** Pressure at which the bound is reached. */
 export const BOUND_PRESSURE = 4 / 3;
@@ -48,6 +48,11 @@ export class WriteThrottle {
     if (this.#owed === 0) this.#release?.();
   }
 
+  get owedBytes(): number {
+    return this.#owed;
+  }
+
+  /** Whether a merge, or the writing of a hint, is under way. */
   get isMerging(): boolean {
     return this.#phase !== "idle";
   }

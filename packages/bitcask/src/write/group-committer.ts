@@ -42,6 +42,7 @@ export class GroupCommitter {
   onRefused: ((error: unknown) => void) | undefined;
   /** Returns the segment to write next, if writing may go on now. */
   nextSegment: (() => WriteSegment | undefined) | undefined;
+  /** Whether a merge needs turns of the event loop. */
   isMerging: () => boolean = () => false;
   /** Called when records were written that a timed sync has to cover. */
   onTimedWrite: (() => void) | undefined;

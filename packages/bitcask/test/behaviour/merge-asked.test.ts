@@ -70,3 +70,26 @@ test("a merge of everything that is asked for during another rewrites every file
   expect(after.filter((id) => before.includes(id))).toEqual([]);
   await db.close();
 });
+
+test("a writer on a disk that takes a millisecond gives a merge a turn after each put", async () => {
+  const bench = new Bench();
+  const db = await bench.open({ autoMerge: false });
+  for (let key = 0; key < 400; key++) await db.put(`key-${key % 300}`, Buffer.alloc(4096));
+  let nowMs = bench.clock.monotonicMs();
+  bench.clock.monotonicMs = () => ++nowMs;
+  const turnsOfPuts = async (count: number) => {
+    let [turned, isOver] = [0, false];
+    const counting = turns(1000, () => ++turned > 0 && isOver);
+    for (let put = 0; put < count; put++) await db.put("key", "value");
+    isOver = true;
+    await counting;
+    return turned;
+  };
+  const calm = await turnsOfPuts(30);
+  const merge = db.merge();
+  await turns(1000, () => db.stats().merge.isRunning);
+  expect(await turnsOfPuts(30)).toBeGreaterThanOrEqual(30);
+  expect(calm).toBeLessThan(30);
+  await merge;
+  await db.close();
+});
