@@ -30,7 +30,9 @@ test.each([true, false])(
   async (pipelining) => {
     const server = createServer().on("stream", (stream) => {
       stream.on("error", () => undefined);
-      stream.respond({ ":status": 200, "content-type": "application/grpc" });
+      // Otherwise closing would end the stream properly before it resets it.
+      const options = { waitForTrailers: true };
+      stream.respond({ ":status": 200, "content-type": "application/grpc" }, options);
       stream.write(Buffer.alloc(1), () => stream.close(constants.NGHTTP2_REFUSED_STREAM));
     });
     await once(server.listen(0, "127.0.0.1"), "listening");
@@ -38,6 +40,9 @@ test.each([true, false])(
     const endpoints = [`127.0.0.1:${(server.address() as AddressInfo).port}`];
     const retry = { maxAttempts: 2 };
     await using client = new TitanClient({ endpoints, discovery: false, pipelining, retry });
-    await expect(client.increment("k")).rejects.toMatchObject({ outcome: "unknown" });
+    await expect(client.increment("k")).rejects.toMatchObject({
+      outcome: "unknown",
+      message: expect.stringContaining("refused"),
+    });
   },
 );
