@@ -83,7 +83,7 @@ export class ReplicaReconciler {
 
   /** A shard takes no writes while it is being handed to a replica that cannot serve them. */
   get canAllLead(): boolean {
-    const works = (one: OpenShardReplica) => one.hasState && one.group.status().state === "running";
+    const works = (one: OpenShardReplica) => one.hasState && one.group.state === "running";
     return !this.#isDiskSuspect && this.unopened().size === 0 && this.replicas().every(works);
   }
 
@@ -106,7 +106,7 @@ export class ReplicaReconciler {
     const cancel = this.#deps.clock.schedule(delayMs, () => {
       const slot = this.#slots.get(shard);
       if (slot?.turn !== undefined) return this.#reopenIn(RETRY.leastMs, shard);
-      if (slot?.replica?.group.status().state !== "failed") return;
+      if (slot?.replica?.group.state !== "failed") return;
       slot.turn = this.#closeReplica(slot).then(() => {
         slot.turn = undefined;
         this.#wake(shard);

@@ -74,7 +74,7 @@ export function tooShort(): KvError {
 }
 
 export function damageOf(group: RaftGroup): KvError | undefined {
-  if (group.status().state !== "failed") return undefined;
+  if (group.state !== "failed") return undefined;
   return new KvError({ code: FAILED[0], message: FAILED[1] });
 }
 

@@ -17,7 +17,7 @@ interface UpkeepDeps {
   readonly propose: (command: Uint8Array) => Promise<Uint8Array>;
 }
 
-/** The longest time between looks. Hundreds of busier timers would keep an idle node awake. */
+/** With nothing due, all shards look at the multiples of this, so that an idle node wakes once. */
 const LOOK_MS = 5_000;
 /** A follower looks this much later than a leader, and this often while something is overdue. */
 const SUCCESSION_MS = 200;
@@ -62,8 +62,10 @@ export class ShardUpkeeper {
     if (this.#isStopped) return;
     const patienceMs = this.#deps.isLeader() ? 0 : SUCCESSION_MS;
     const leftMs = Math.max(leastMs, this.#deps.earliestDueMs() - this.#deps.now());
-    const delayMs = Math.min(LOOK_MS, leftMs + patienceMs);
-    this.#coveredMs = this.#deps.clock.monotonicMs() + delayMs - patienceMs;
+    const nowMs = this.#deps.clock.monotonicMs();
+    const commonMs = Math.max(leastMs, LOOK_MS - (nowMs % LOOK_MS));
+    const delayMs = Math.min(commonMs, leftMs + patienceMs);
+    this.#coveredMs = nowMs + delayMs - patienceMs;
     this.#cancel = this.#deps.clock.schedule(delayMs, () => {
       void this.#look();
     });

@@ -63,6 +63,11 @@ export class RaftGroup {
     return this.#hosted.id;
   }
 
+  /** As in {@link RaftGroup.status}, which costs much more. */
+  get state(): GroupStatus["state"] {
+    return this.#hosted.state;
+  }
+
   /** A group that does not run on this host counts as a follower. */
   get role(): Role {
     return this.#isRunning ? this.#hosted.core.role : "follower";

@@ -14,7 +14,7 @@ export const idle: Part = async (stage) => {
   const { pids } = await Titan.start(stage, ["--shards", String(SHARDS)]);
   await sleep(SETTLE_MS);
   for (let round = 0; round < stage.settings.rounds; round += 1) {
-    // Not in turns: what an idle node does depends on its age, so two commits share the same minute.
+    // Not in turns: what an idle node does depends on its age, so two commits share the minute.
     const before = pids.map((pid) => cpuMicros([pid]));
     await sleep(MEASURED_MS);
     const most = Math.max(...pids.map((pid, at) => cpuMicros([pid]) - (before[at] ?? 0)));
