@@ -6,7 +6,7 @@ const settle = () => new Promise((resolve) => setImmediate(resolve));
 
 test("a replica that keeps stopping is reopened after 5 to 40 seconds, and after 5 again once calm", async () => {
   const clock = new ManualClock();
-  const stopped = { group: { status: () => ({ state: "failed" }) }, close: async () => {} };
+  const stopped = { group: { state: "failed" }, close: async () => {} };
   let openings = 0;
   const reconciler = new ReplicaReconciler({
     self: 1,
