@@ -6,7 +6,7 @@
 import * as fs from "node:fs";
 import { sep } from "node:path";
 import { posixCode } from "../any-realm.js";
-import type { BasicFileHandle, BasicFileSystem, DirectoryHold } from "../ports.js";
+import type { BasicFileHandle, BasicFileSystem, DirectoryHold, FileHandle } from "../ports.js";
 
 /**
  * Checking that the directory still exists costs a twentieth of a fast disk's sync. So syncs that
@@ -109,6 +109,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
     if (this.#toSystem(path) === path) return file;
     const sync = file.sync.bind(file);
     const syncSync = file.syncSync.bind(file);
+    const writeSync: FileHandle["writeSync"] = file.writeSync.bind(file);
     const writeDurably = file.writeDurably?.bind(file);
     if (writeDurably !== undefined) {
       file.writeDurably = async (chunk, position) => {
@@ -122,8 +123,15 @@ export class HeldDirectory<Files extends BasicFileSystem> {
       await sync();
       this.#assertThere(beganAtMs);
     };
+    // A write that goes through to the disk takes the time of its sync, which is no pause.
+    let writeBeganAtMs: number | undefined;
+    file.writeSync = (chunk, position, isSyncNext?: boolean) => {
+      writeBeganAtMs = isSyncNext === true ? performance.now() : undefined;
+      writeSync(chunk, position, isSyncNext);
+    };
     file.syncSync = () => {
-      const beganAtMs = performance.now();
+      const beganAtMs = writeBeganAtMs ?? performance.now();
+      writeBeganAtMs = undefined;
       syncSync();
       this.#assertThere(beganAtMs);
     };
