@@ -5,8 +5,13 @@ const SLAB_BYTES = 16 * 1024;
 /** A larger piece comes from a larger slab. */
 const MAX_SMALL_BYTES = 2048;
 const LARGE_SLAB_BYTES = 64 * 1024;
+/** V8 collects young buffers once they add up to 32 MiB. */
+const SLABS_PER_COLLECTION = (32 * 1024 * 1024) / LARGE_SLAB_BYTES;
 /** Larger records get memory of their own. */
 export const MAX_SLAB_RECORD_BYTES = 16 * 1024;
+
+/** Of all stores, since they share the allocator. */
+let largeSlabCount = 0;
 
 /**
  * Memory for records and values that are handed out: making a piece of a slab costs a fraction of
@@ -64,8 +69,22 @@ export class ReadSlab {
     }
     if (this.#large === undefined || this.#large.next + bytes > LARGE_SLAB_BYTES) {
       this.#large = new Slab(LARGE_SLAB_BYTES);
+      if (++largeSlabCount === SLABS_PER_COLLECTION) keepFreedMemory();
     }
     return this.#large;
+  }
+}
+
+/**
+ * A collection frees hundreds of slabs at once. glibc may return them to the kernel, and the next
+ * ones then fault in page by page, which halves the rate of reads. Once it has freed a large block,
+ * it keeps up to twice that size (mallopt(3), `M_MMAP_THRESHOLD`). This block is never touched.
+ */
+function keepFreedMemory(): void {
+  try {
+    Buffer.allocUnsafeSlow(31 * 1024 * 1024);
+  } catch {
+    // Where address space is that short, reads go on without.
   }
 }
 
