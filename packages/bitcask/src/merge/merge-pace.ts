@@ -49,7 +49,7 @@ export class MergePace implements ScanPauses {
     const pressure = this.#isHurrying ? 2 : this.#load.pressure();
     const whole = Math.min(LEAST_SLICE_BYTES * 8 ** Math.max(0, pressure), MOST_SLICE_BYTES);
     if (!this.#wasBusy || this.#isHurrying) return Math.floor(whole);
-    // A slice is what a put may wait for. Writers that are held back wait for all they are owed.
+    // A slice is what a put may wait for. Held writers wait for all owed bytes anyway.
     return Math.floor(Math.min(whole, Math.max(BUSY_SHARE * whole, this.#load.owedBytes())));
   }
 

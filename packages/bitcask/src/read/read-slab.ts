@@ -10,7 +10,10 @@ const SLABS_PER_COLLECTION = (32 * 1024 * 1024) / LARGE_SLAB_BYTES;
 /** Larger records get memory of their own. */
 export const MAX_SLAB_RECORD_BYTES = 16 * 1024;
 
-/** Of all stores, since they share the allocator. */
+/** Just below 32 MiB, the largest block to which glibc adapts its thresholds. */
+const PRIMING_BYTES = 31 * 1024 * 1024;
+
+/** Counts for all stores of this thread, since they share the allocator. */
 let largeSlabCount = 0;
 
 /**
@@ -78,11 +81,12 @@ export class ReadSlab {
 /**
  * A collection frees hundreds of slabs at once. glibc may return them to the kernel, and the next
  * ones then fault in page by page, which halves the rate of reads. Once it has freed a large block,
- * it keeps up to twice that size (mallopt(3), `M_MMAP_THRESHOLD`). This block is never touched.
+ * it keeps twice that size for the whole process (mallopt(3), `M_MMAP_THRESHOLD`). This block is
+ * never touched, and the next collection frees it.
  */
 function keepFreedMemory(): void {
   try {
-    Buffer.allocUnsafeSlow(31 * 1024 * 1024);
+    Buffer.allocUnsafeSlow(PRIMING_BYTES);
   } catch {
     // Where address space is that short, reads go on without.
   }

@@ -123,7 +123,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
       await sync();
       this.#assertThere(beganAtMs);
     };
-    // A write that goes through to the disk takes the time of its sync, which is no pause.
+    // A write with `isSyncNext` may do the sync's work, so a pause ends where that write begins.
     let writeBeganAtMs: number | undefined;
     file.writeSync = (chunk, position, isSyncNext?: boolean) => {
       writeBeganAtMs = isSyncNext === true ? performance.now() : undefined;

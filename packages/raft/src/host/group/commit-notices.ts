@@ -6,7 +6,7 @@
  * a message, so safety does not depend on anything here.
  *
  * A follower where somebody does wait for commits says so with a `notice-request` in every tick,
- * and is then notified at once. So is one that was given a read index which it has not been sent.
+ * and is then notified at once. So is one whose read index is beyond the last commit sent to it.
  *
  * Bound: one held message, one request and two indexes per member.
  */
@@ -22,7 +22,7 @@ export class CommitNotices {
   readonly #held = new Map<NodeId, PeerMessage | undefined>();
   /** The tick until which each follower wants notices at once. */
   readonly #requests = new Map<NodeId, number>();
-  /** The last commit index that each follower was sent, and the last read index. */
+  /** The last commit index that each follower was sent, and the highest read index. */
   readonly #indexes = new Map<NodeId, { commit: number; read: number }>();
   #acknowledged: AppendResponse | undefined;
   #ticks = 0;
@@ -83,7 +83,10 @@ export class CommitNotices {
 
   #pass(message: PeerMessage): void {
     if (message.type === "append-request") this.#indexesOf(message.to).commit = message.commit;
-    if (message.type === "read-response") this.#indexesOf(message.to).read = message.index;
+    if (message.type === "read-response") {
+      const indexes = this.#indexesOf(message.to);
+      indexes.read = Math.max(indexes.read, message.index);
+    }
     this.#group.send(message);
   }
 
