@@ -35,7 +35,9 @@ test(
   async () => {
     const seed = seedFrom(process.env, Math.floor(Math.random() * 2 ** 31));
     const counts = new Map<string, number>();
-    const commands = fc.commands([action.map((parts) => new Command(parts))], { maxCommands: 30 });
+    // Without `size`, lives end after ten actions, too few for each kind to come up at every seed.
+    const length = { maxCommands: 30, size: "max" } as const;
+    const commands = fc.commands([action.map((parts) => new Command(parts))], length);
     const forms = fc.constantFrom(...FORM_NAMES);
     const property = fc.asyncProperty(forms, commands, async (form, life) => {
       const subject = new Subject(form);
@@ -53,5 +55,5 @@ test(
     // Each kind of action has come up, or the generator has lost one.
     expect(counts.size).toBe(14);
   },
-  RUNS * 300,
+  300_000 + RUNS * 1_000,
 );
