@@ -1,23 +1,19 @@
 /** `npm test`: installs, builds, type-checks, lints and runs the quick tests. */
 import { availableParallelism } from "node:os";
-import { ensureInstalled, turbo } from "./toolchain.mjs";
+import { ensureInstalled, turboChecks } from "./toolchain.mjs";
 
 await ensureInstalled();
-process.exit(
-  await turbo(
-    "build",
-    "typecheck",
-    "lint",
-    "test",
-    "//#format-check",
-    "//#lint:root",
-    "//#typecheck:root",
-    "//#knip",
-    "//#test:docs",
-    // One task more than there are cores fills the gaps in which tests wait.
-    `--concurrency=${availableParallelism() + 1}`,
-    "--output-logs=new-only",
-    "--log-order=grouped",
-    ...process.argv.slice(2),
-  ),
+process.exitCode = await turboChecks(
+  "build",
+  "typecheck",
+  "lint",
+  "test",
+  "//#format-check",
+  "//#lint:root",
+  "//#typecheck:root",
+  "//#knip",
+  "//#test:docs",
+  // One task more than there are cores fills the gaps in which tests wait.
+  `--concurrency=${availableParallelism() + 1}`,
+  ...process.argv.slice(2),
 );

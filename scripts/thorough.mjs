@@ -3,7 +3,7 @@
  * them, random tests with many more cases, and clusters of real processes under faults.
  */
 import { availableParallelism } from "node:os";
-import { ensureInstalled, turbo } from "./toolchain.mjs";
+import { ensureInstalled, turboChecks } from "./toolchain.mjs";
 
 const STAGES = [
   [
@@ -21,7 +21,6 @@ const STAGES = [
 
 await ensureInstalled();
 for (const stage of STAGES) {
-  const output = ["--output-logs=new-only", "--log-order=grouped"];
-  const code = await turbo(...stage, ...output, ...process.argv.slice(2));
-  if (code !== 0) process.exit(code);
+  process.exitCode = await turboChecks(...stage, ...process.argv.slice(2));
+  if (process.exitCode !== 0) break;
 }

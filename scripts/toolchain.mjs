@@ -6,7 +6,9 @@ import { spawn } from "node:child_process";
 import { createHash } from "node:crypto";
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
+import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import { FailedOutput } from "./failed-output.mjs";
 
 export const ROOT = dirname(dirname(fileURLToPath(import.meta.url)));
 /** The native compiler's command, a file for Node. */
@@ -23,21 +25,25 @@ function pinnedPnpm() {
 /** The arguments with which npx runs the pinned pnpm. */
 export const PNPM = ["--yes", "--prefer-offline", pinnedPnpm()];
 
-/** Runs a command in the root with this terminal. Resolves with its exit code. */
-function run(command, args) {
+/**
+ * Runs a command in the root with this terminal. Resolves with its exit code.
+ * @param {(line: string) => void} [onLine] takes the standard output instead of the terminal
+ */
+function run(command, args, onLine) {
   return new Promise((resolve, reject) => {
     const child = spawn(command, args, {
       cwd: ROOT,
-      stdio: "inherit",
+      stdio: ["inherit", onLine === undefined ? "inherit" : "pipe", "inherit"],
       env: { ...process.env, ...QUIET },
       shell: process.platform === "win32",
     });
+    if (onLine !== undefined) createInterface({ input: child.stdout }).on("line", onLine);
     // A build that nobody waits for would go on.
     const end = () => child.kill();
     process.once("exit", end);
     child.once("exit", () => process.off("exit", end));
     child.once("error", reject);
-    child.once("exit", (code, signal) => resolve(signal === null ? code : 1));
+    child.once("close", (code, signal) => resolve(signal === null ? code : 1));
   });
 }
 
@@ -49,6 +55,18 @@ export function pnpm(...args) {
 /** Runs tasks of turbo.json; turbo skips those whose inputs are unchanged. */
 export function turbo(...args) {
   return pnpm("exec", "turbo", "run", ...args);
+}
+
+/** Runs tasks that check something. If one fails, the output ends with what it printed. */
+export async function turboChecks(...args) {
+  const failed = new FailedOutput();
+  const output = ["--output-logs=new-only", "--log-order=grouped"];
+  const code = await run("npx", [...PNPM, "exec", "turbo", "run", ...output, ...args], (line) => {
+    console.log(line);
+    failed.add(line);
+  });
+  for (const line of failed.lines()) console.log(line);
+  return code;
 }
 
 /** Changes when the lockfile or any manifest does. */
