@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { isInDoubt, pairedRatio, withGoal } from "./figures.js";
+import { needsMorePairs, pairedRatio, withGoal } from "./figures.js";
 
 test("six ratios give their whole range, and fewer give no interval", () => {
   expect(pairedRatio([1.2, 0.9, 1, 1, 1, 1])).toBe("1.00 (0.90 to 1.20)");
@@ -12,11 +12,13 @@ test("of 100 ratios, the 40th and the 61st bound the median, as the sign test ha
   expect(pairedRatio(ratios)).toBe("50.50 (40.00 to 61.00)");
 });
 
-test("a comparison is in doubt until its interval lies on one side of the bound", () => {
-  expect(isInDoubt([2, 2, 2], 0.95)).toBe(true);
-  expect(isInDoubt([0.9, 1, 1, 1, 1, 1], 0.95)).toBe(true);
-  expect(isInDoubt([0.96, 1, 1, 1, 1, 1], 0.95)).toBe(false);
-  expect(isInDoubt([0.94, 0.9, 0.9, 0.9, 0.9, 0.9], 0.95)).toBe(false);
+test("a comparison goes on until its interval lies on one side of 0.95, at a power of two", () => {
+  const times = (count: number, speed: number) => Array.from({ length: count }, () => speed);
+  expect(needsMorePairs(times(4, 2))).toBe(true);
+  expect(needsMorePairs(times(9, 2))).toBe(true);
+  expect(needsMorePairs([0.9, ...times(7, 1)])).toBe(true);
+  expect(needsMorePairs([0.96, ...times(7, 1)])).toBe(false);
+  expect(needsMorePairs([0.94, ...times(7, 0.9)])).toBe(false);
 });
 
 test("a goal is judged by the exact figure, not the rounded one", () => {

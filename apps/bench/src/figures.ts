@@ -27,10 +27,15 @@ export function pairedRatio(ratios: readonly number[]): string {
   return `${fixed(evenMedian(sorted), 2)} (${range?.join(" to ") ?? `only ${sorted.length} pairs`})`;
 }
 
-/** Whether the ratios do not show yet on which side of `bound` their median lies. */
-export function isInDoubt(ratios: readonly number[], bound: number): boolean {
-  const range = intervalOf(ascending(ratios.filter(Number.isFinite)));
-  return range === undefined || (range[0] < bound && bound <= range[1]);
+/** A speed below this, as a multiple of another commit's, counts as slower. */
+const LEAST_SPEED = 0.95;
+
+/** Whether these speeds, one for each pair of samples, leave it open if a row is slower. */
+export function needsMorePairs(speeds: readonly number[]): boolean {
+  // Each look is a chance to stop on a fluke, so it looks only at powers of two.
+  if (!Number.isInteger(Math.log2(speeds.length))) return true;
+  const range = intervalOf(ascending(speeds.filter(Number.isFinite)));
+  return range === undefined || (range[0] < LEAST_SPEED && LEAST_SPEED <= range[1]);
 }
 
 /**

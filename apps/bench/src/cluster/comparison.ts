@@ -1,11 +1,9 @@
 /** Runs a part on two checkouts at once, which take turns at every sample. */
-import { evenMedian, fixed, isInDoubt, pairedRatio, type Row } from "../figures.js";
+import { evenMedian, fixed, needsMorePairs, pairedRatio, type Row } from "../figures.js";
 import type { Figures, Sampler } from "./stage.js";
 
 /** The figures that are compared, most telling first. Only a rate is better when higher. */
 const COMPARED = ["opsPerSecond", "cpuMicros", "ms", "p99Ms", "longestGapMs"];
-/** A speed below this counts as slower. */
-const LEAST_SPEED = 0.95;
 
 const SIDES = ["before", "now"] as const;
 type Side = (typeof SIDES)[number];
@@ -31,9 +29,7 @@ export class Comparison {
       take: async (label, run) => (await this.#take(side, label, run))[side],
       wantsMore: (label) => {
         const speeds = speedsOf(this.#pairs.get(label) ?? []);
-        if (speeds.length >= this.#mostRounds) return false;
-        // Each look is a chance to stop on a fluke, so it looks only at powers of two.
-        return !Number.isInteger(Math.log2(speeds.length)) || isInDoubt(speeds, LEAST_SPEED);
+        return speeds.length < this.#mostRounds && needsMorePairs(speeds);
       },
     };
   }

@@ -41,6 +41,7 @@ test("no two rows share a name", () => {
 test("what cannot be meant is refused", () => {
   const wrong = [
     ["--rounds", "0"],
+    ["--most-rounds", "8"],
     ["--keys", "ten"],
     ["--keys", "9999"],
     ["--seconds", "-1"],

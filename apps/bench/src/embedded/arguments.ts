@@ -12,6 +12,7 @@ export const USAGE = `npm run bench:embedded -- [options]
   --rows a,b       of ${ROWS.map(({ id }) => id).join(", ")};
                    a name that ends in * stands for all that begin so
   --rounds n       interleaved rounds, whose medians are reported [5]
+  --most-rounds n  with --before, goes on with the rows that may be 5 % slower, up to n rounds
   --minutes m      begins no further round that would end later, three rounds being done [no bound]
   --keys n         keys of the 100-byte rows; those of 4 KiB have a tenth, "many" ten times [1000000]
   --seconds s      time of one measurement [1]
@@ -26,6 +27,8 @@ export interface Arguments {
   readonly before: string | undefined;
   readonly rows: readonly Row[];
   readonly rounds: number;
+  /** Rounds beyond `rounds` measure only the rows that may be slower than in `before`. */
+  readonly mostRounds: number;
   /** No round begins that would end later than this. */
   readonly minutes: number;
   readonly keys: number;
@@ -52,6 +55,7 @@ export function parseArguments(args: readonly string[]): Arguments {
       before: { type: "string" },
       rows: { type: "string" },
       rounds: { type: "string" },
+      "most-rounds": { type: "string" },
       minutes: { type: "string" },
       keys: { type: "string" },
       seconds: { type: "string" },
@@ -67,6 +71,10 @@ export function parseArguments(args: readonly string[]): Arguments {
     throw new TypeError(`--keys must be from ${KEYS.least} to ${KEYS.most}`);
   }
   const rounds = integer("rounds", values.rounds, size.rounds);
+  const mostRounds = Math.max(rounds, integer("most-rounds", values["most-rounds"], rounds));
+  if (mostRounds > rounds && values.before === undefined) {
+    throw new TypeError("--most-rounds needs --before");
+  }
   const seconds = values.seconds === undefined ? size.seconds : Number(values.seconds);
   if (!(seconds > 0)) throw new TypeError("--seconds must be a positive number");
   const minutes = values.minutes === undefined ? Number.POSITIVE_INFINITY : Number(values.minutes);
@@ -84,6 +92,7 @@ export function parseArguments(args: readonly string[]): Arguments {
     before: values.before === undefined ? undefined : toCheckout(values.before),
     rows: chosenRows(values.rows),
     rounds,
+    mostRounds,
     minutes,
     keys,
     seconds,

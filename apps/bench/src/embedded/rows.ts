@@ -195,18 +195,29 @@ function load(dataset: Dataset, suffix: string): Row {
   };
 }
 
-const LATENCY_ROWS: readonly Row[] = (["put", "get"] as const).flatMap((call) =>
-  (["p50", "p99", "p99.9", "max"] as const).map((rank) => ({
+const MERGING = { dataset: SMALL, phase: { kind: "merge-latency" }, isOwn: true } as const;
+const RANKS = ["p50", "p99", "p99.9", "max"];
+
+const LATENCY_ROWS: readonly Row[] = ["put", "get"].flatMap((call) =>
+  RANKS.map((rank) => ({
+    ...MERGING,
     id: `merge-${call}-${rank}`,
     label: `${call} during a merge, ${rank}, by that without`,
-    dataset: SMALL,
-    phase: { kind: "merge-latency" },
     metric: `${call} ${rank}`,
     unit: "times",
-    isOwn: true,
     targets: [atMost(2)],
   })),
 );
+
+/** A ratio also rises when puts without a merge get faster, so the times stand beside it. */
+const PUT_TIME_ROWS: readonly Row[] = RANKS.map((rank) => ({
+  ...MERGING,
+  id: `merge-put-${rank}-ms`,
+  label: `put during a merge, ${rank}`,
+  metric: `put ${rank} ms`,
+  unit: "ms",
+  targets: [],
+}));
 
 const ORDER_ROWS: readonly Row[] = (["fresh put", "overwrite", "get"] as const).map((call) => ({
   id: `order-${call.replace(" ", "-")}`,
@@ -281,6 +292,7 @@ export const ROWS: readonly Row[] = [
   },
   ...ORDER_ROWS,
   ...COST_ROWS,
+  ...PUT_TIME_ROWS,
   ...LATENCY_ROWS,
   {
     id: "recovery-stall",

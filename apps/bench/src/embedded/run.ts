@@ -8,6 +8,7 @@ import { mkdir, rm } from "node:fs/promises";
 import { loadavg } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "../checkout.js";
+import { needsMorePairs } from "../figures.js";
 import type { Arguments } from "./arguments.js";
 import { isPeer, type StoreName } from "./engines/engine.js";
 import type { Job, JobMessage, Phase } from "./job.js";
@@ -26,6 +27,16 @@ export interface Outcome {
   readonly failures: readonly Failure[];
   /** The machine's load average at the end of each round; the benchmark itself makes 1 to 2. */
   readonly loadAverages: readonly number[];
+}
+
+/** How many times as fast as `titan-before` Titan was, round by round: noise hits both alike. */
+export function speedsOf(row: Row, figures: Outcome["figures"]): number[] {
+  const byStore = figures.get(row);
+  const [now = [], before = []] = [byStore?.get("titan"), byStore?.get("titan-before")];
+  return now.map((figure, round) => {
+    const ratio = figure / (before[round] ?? Number.NaN);
+    return row.unit === "per second" ? ratio : 1 / ratio;
+  });
 }
 
 const LOAD: Phase = { kind: "load" };
@@ -54,18 +65,25 @@ export class BenchmarkRun {
   }
 
   async run(): Promise<Outcome> {
-    const { rounds } = this.#options;
+    const { rounds, mostRounds } = this.#options;
     const beganAt = performance.now();
-    for (let round = 0; round < rounds; round += 1) {
+    let { rows } = this.#options;
+    for (let round = 0; round < mostRounds; round += 1) {
+      if (round >= rounds) rows = rows.filter((row) => this.#isInDoubt(row));
+      if (rows.length === 0) break;
       const roundBeganAt = performance.now();
-      for (const dataset of DATASETS) await this.#runDataset(dataset, round);
+      for (const dataset of DATASETS) await this.#runDataset(dataset, rows, round);
       this.#loadAverages.push(loadavg()[0] ?? 0);
       const now = performance.now();
       const minutes = ((now - beganAt) / 60_000).toFixed(1);
-      console.error(`round ${round + 1} of ${rounds} done after ${minutes} minutes`);
+      console.error(`round ${round + 1} of ${mostRounds} done after ${minutes} minutes`);
       if (this.#isTimeUp(round + 1, now - beganAt, now - roundBeganAt)) break;
     }
     return { figures: this.#figures, failures: this.#failures, loadAverages: this.#loadAverages };
+  }
+
+  #isInDoubt(row: Row): boolean {
+    return !ONCE.includes(row.phase.kind) && needsMorePairs(speedsOf(row, this.#figures));
   }
 
   /** Whether another round like the last one would end too late. The first one is the longest. */
@@ -73,8 +91,8 @@ export class BenchmarkRun {
     return done >= LEAST_ROUNDS && elapsedMs + lastMs > this.#options.minutes * 60_000;
   }
 
-  async #runDataset(dataset: Dataset, round: number): Promise<void> {
-    const rows = this.#options.rows.filter((row) => row.dataset === dataset);
+  async #runDataset(dataset: Dataset, wanted: readonly Row[], round: number): Promise<void> {
+    const rows = wanted.filter((row) => row.dataset === dataset);
     if (rows.length === 0) return;
     const isKept = dataset.keysFactor > 1;
     for (const phase of phasesOf(rows)) {
@@ -97,7 +115,7 @@ export class BenchmarkRun {
       // Not earlier: removing one store's files would slow the other's last turn.
       await rm(join(this.#directory, "fresh"), { recursive: true, force: true });
     }
-    if (!isKept || round === this.#options.rounds - 1) await this.#dropData(dataset);
+    if (!isKept || round === this.#options.mostRounds - 1) await this.#dropData(dataset);
   }
 
   async #runPhase(

@@ -4,7 +4,7 @@ import type { Arguments } from "./arguments.js";
 import { PEER_CACHE_BYTES, type StoreName } from "./engines/engine.js";
 import type { Peers } from "./peers.js";
 import { DATASETS, type Row, type Unit } from "./rows.js";
-import type { Outcome } from "./run.js";
+import { type Outcome, speedsOf } from "./run.js";
 import { judge, type Verdict } from "./targets.js";
 
 /** Load average that the benchmark itself makes at most: the store's thread and those it hands work to. */
@@ -54,9 +54,12 @@ function datasetTable({ options, outcome }: Report, dataset: Row["dataset"]): st
     const medians = mediansOf(row, outcome);
     const cells = options.stores.map((store) => format(medians.get(store), row.unit));
     const verdicts = verdictsOf(row, outcome).map((verdict) => describe(verdict, row.unit));
-    return [row.label, ...cells, isCompared ? changeOf(row, outcome) : verdicts.join("; ")];
+    const speeds = speedsOf(row, outcome.figures);
+    const last = isCompared ? [speeds.length, pairedRatio(speeds)] : [verdicts.join("; ")];
+    return [row.label, ...cells, ...last];
   });
-  const head = ["work", ...options.stores, isCompared ? "by titan-before (95 % interval)" : "goal"];
+  const lastHeads = isCompared ? ["pairs", "speed (95 % interval)"] : ["goal"];
+  const head = ["work", ...options.stores, ...lastHeads];
   const keys = fixed(options.keys * dataset.keysFactor);
   return `### ${keys} keys, values of ${dataset.valueBytes} B\n\n${table(head, lines)}`;
 }
@@ -72,13 +75,6 @@ function notes({ options, peers, outcome }: Report): string {
     ...failures.map(({ store, what, error }) => `${store} failed (${what}): ${error}`),
   ];
   return lines.map((line) => `- ${line}`).join("\n");
-}
-
-/** Titan's figure by that of `titan-before`, round by round: what slows one round slows both. */
-function changeOf(row: Row, outcome: Outcome): string {
-  const byStore = outcome.figures.get(row);
-  const [now = [], before = []] = [byStore?.get("titan"), byStore?.get("titan-before")];
-  return pairedRatio(now.map((figure, round) => figure / (before[round] ?? Number.NaN)));
 }
 
 function mediansOf(row: Row, outcome: Outcome): ReadonlyMap<StoreName, number> {
