@@ -29,7 +29,7 @@ export interface Outcome {
   readonly loadAverages: readonly number[];
 }
 
-/** How many times as fast as `titan-before` Titan was, round by round: noise hits both alike. */
+/** How many times as fast as `titan-before` Titan was, round by round. */
 export function speedsOf(row: Row, figures: Outcome["figures"]): number[] {
   const byStore = figures.get(row);
   const [now = [], before = []] = [byStore?.get("titan"), byStore?.get("titan-before")];
@@ -44,6 +44,8 @@ const LOAD: Phase = { kind: "load" };
 const FRESH: readonly Phase["kind"][] = ["durable-put", "space", "order-cost"];
 /** What does not vary, or takes so long that it is measured in the first round only. */
 const ONCE: readonly Phase["kind"][] = ["space", "call-cost"];
+/** Phases that change the loaded store, and so what later phases find. */
+const WRITING: readonly Phase["kind"][] = ["mix", "remove", "merge-latency"];
 /** A bound in minutes still leaves this many rounds, so that there is a median. */
 const LEAST_ROUNDS = 3;
 
@@ -67,10 +69,11 @@ export class BenchmarkRun {
   async run(): Promise<Outcome> {
     const { rounds, mostRounds } = this.#options;
     const beganAt = performance.now();
-    let { rows } = this.#options;
+    let doubted = this.#options.rows;
     for (let round = 0; round < mostRounds; round += 1) {
-      if (round >= rounds) rows = rows.filter((row) => this.#isInDoubt(row));
-      if (rows.length === 0) break;
+      if (round >= rounds) doubted = doubted.filter((row) => this.#isInDoubt(row));
+      if (doubted.length === 0) break;
+      const rows = withEarlierWrites(doubted, this.#options.rows);
       const roundBeganAt = performance.now();
       for (const dataset of DATASETS) await this.#runDataset(dataset, rows, round);
       this.#loadAverages.push(loadavg()[0] ?? 0);
@@ -83,7 +86,8 @@ export class BenchmarkRun {
   }
 
   #isInDoubt(row: Row): boolean {
-    return !ONCE.includes(row.phase.kind) && needsMorePairs(speedsOf(row, this.#figures));
+    const speeds = speedsOf(row, this.#figures);
+    return !ONCE.includes(row.phase.kind) && speeds.some(Number.isFinite) && needsMorePairs(speeds);
   }
 
   /** Whether another round like the last one would end too late. The first one is the longest. */
@@ -175,6 +179,16 @@ export class BenchmarkRun {
     await rm(join(this.#directory, dataset.name), { recursive: true, force: true });
     this.#unloaded.clear();
   }
+}
+
+/** `wanted`, and those of `all` that write before one of them: each round has the same data. */
+export function withEarlierWrites(wanted: readonly Row[], all: readonly Row[]): readonly Row[] {
+  const readers = wanted.filter(({ phase }) => !FRESH.includes(phase.kind));
+  const isFollowed = (row: Row, at: number): boolean =>
+    readers.some((later) => later.dataset === row.dataset && all.indexOf(later) > at);
+  return all.filter(
+    (row, at) => wanted.includes(row) || (WRITING.includes(row.phase.kind) && isFollowed(row, at)),
+  );
 }
 
 /** In the order of the rows, each once, with a load before the first that needs data. */

@@ -28,8 +28,10 @@ YCSB has 64 callers and does not sync. Disk space is measured once.`;
 export function toMarkdown(report: Report): string {
   const { options, peers, outcome } = report;
   const versions = [...peers.versions].map(([name, version]) => `, ${name} ${version}`).join("");
+  const done = outcome.loadAverages.length;
+  const rounds = done > options.rounds ? `${options.rounds} to ${done}` : done;
   const method =
-    `\`npm run bench:embedded${options.given && ` -- ${options.given}`}\`; ${outcome.loadAverages.length} rounds of ` +
+    `\`npm run bench:embedded${options.given && ` -- ${options.given}`}\`; ${rounds} rounds of ` +
     `${options.seconds} s, one process per store and phase; ${report.circumstances}${versions}.`;
   const tables = DATASETS.map((dataset) => datasetTable(report, dataset));
   const parts = ["## The embedded store", ABOUT, ...tables, notes(report), method];
@@ -54,11 +56,11 @@ function datasetTable({ options, outcome }: Report, dataset: Row["dataset"]): st
     const medians = mediansOf(row, outcome);
     const cells = options.stores.map((store) => format(medians.get(store), row.unit));
     const verdicts = verdictsOf(row, outcome).map((verdict) => describe(verdict, row.unit));
-    const speeds = speedsOf(row, outcome.figures);
+    const speeds = speedsOf(row, outcome.figures).filter(Number.isFinite);
     const last = isCompared ? [speeds.length, pairedRatio(speeds)] : [verdicts.join("; ")];
     return [row.label, ...cells, ...last];
   });
-  const lastHeads = isCompared ? ["pairs", "speed (95 % interval)"] : ["goal"];
+  const lastHeads = isCompared ? ["pairs", "times as good (95 % interval)"] : ["goal"];
   const head = ["work", ...options.stores, ...lastHeads];
   const keys = fixed(options.keys * dataset.keysFactor);
   return `### ${keys} keys, values of ${dataset.valueBytes} B\n\n${table(head, lines)}`;
@@ -103,7 +105,7 @@ function format(figure: number | undefined, unit: Unit): string {
     case "per second":
       return formatRate(figure);
     case "ms":
-      return `${figure < 10 ? figure.toFixed(1) : figure.toFixed(0)} ms`;
+      return `${figure < 10 ? figure.toPrecision(2) : figure.toFixed(0)} ms`;
     case "bytes":
       return `${figure.toFixed(0)} B`;
     case "times":
