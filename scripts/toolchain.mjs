@@ -37,7 +37,7 @@ function run(command, args, onLine) {
       env: { ...process.env, ...QUIET },
       shell: process.platform === "win32",
     });
-    if (onLine !== undefined) createInterface({ input: child.stdout }).on("line", onLine);
+    if (onLine !== undefined) readToEnd(child, onLine);
     // A build that nobody waits for would go on.
     const end = () => child.kill();
     process.once("exit", end);
@@ -45,6 +45,16 @@ function run(command, args, onLine) {
     child.once("error", reject);
     child.once("close", (code, signal) => resolve(signal === null ? code : 1));
   });
+}
+
+/** Outlives one interruption, since turbo then prints what its unfinished tasks have said. */
+function readToEnd(child, onLine) {
+  createInterface({ input: child.stdout }).on("line", onLine);
+  for (const signal of ["SIGINT", "SIGTERM"]) {
+    const pass = () => child.kill(signal);
+    process.once(signal, pass);
+    child.once("close", () => process.off(signal, pass));
+  }
 }
 
 /** Runs the pinned pnpm. npx keeps it in npm's own cache, so later runs are offline. */
@@ -61,6 +71,7 @@ export function turbo(...args) {
 export async function turboChecks(...args) {
   const failed = new FailedOutput();
   const output = ["--output-logs=new-only", "--log-order=grouped"];
+  if (process.stdout.isTTY) output.push("--color");
   const code = await run("npx", [...PNPM, "exec", "turbo", "run", ...output, ...args], (line) => {
     console.log(line);
     failed.add(line);
