@@ -63,7 +63,7 @@ export class ShardUpkeeper {
     const patienceMs = this.#deps.isLeader() ? 0 : SUCCESSION_MS;
     const leftMs = Math.max(leastMs, this.#deps.earliestDueMs() - this.#deps.now());
     const nowMs = this.#deps.clock.monotonicMs();
-    // The first multiple beyond `leastMs`, as a timer may fire just before the one it aimed at.
+    // The next multiple of LOOK_MS after `leastMs`, since a timer may fire just before a multiple.
     const commonMs = LOOK_MS - ((nowMs + leastMs) % LOOK_MS) + leastMs;
     const delayMs = Math.min(commonMs, leftMs + patienceMs);
     this.#coveredMs = nowMs + delayMs - patienceMs;

@@ -81,8 +81,8 @@ export class ReadSlab {
 /**
  * A collection frees hundreds of slabs at once. glibc may return them to the kernel, and the next
  * ones then fault in page by page, which halves the rate of reads. Once it has freed a large block,
- * it keeps twice that size for the whole process (mallopt(3), `M_MMAP_THRESHOLD`). This block is
- * never touched, and the next collection frees it.
+ * it keeps up to twice that size for the whole process (mallopt(3), `M_MMAP_THRESHOLD`). This block
+ * is never touched, and the next collection frees it.
  */
 function keepFreedMemory(): void {
   try {

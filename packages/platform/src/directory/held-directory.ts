@@ -123,7 +123,7 @@ export class HeldDirectory<Files extends BasicFileSystem> {
       await sync();
       this.#assertThere(beganAtMs);
     };
-    // A write with `isSyncNext` may do the sync's work, so a pause ends where that write begins.
+    // A write with `isSyncNext` may do the sync's work, so the sync counts as begun with it.
     let writeBeganAtMs: number | undefined;
     file.writeSync = (chunk, position, isSyncNext?: boolean) => {
       writeBeganAtMs = isSyncNext === true ? performance.now() : undefined;

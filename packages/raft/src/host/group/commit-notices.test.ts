@@ -22,3 +22,8 @@ test("the notice that a follower's read waits for is not held, and the next is",
 test("a read that waits for no notice leaves them held", () => {
   expect(passed(notice(5), readAnswer(5), notice(6))).toEqual([notice(5), readAnswer(5)]);
 });
+
+test("a later read with a lower index does not hold the notice that an earlier one waits for", () => {
+  const messages = [readAnswer(5), readAnswer(3), notice(3), notice(5)];
+  expect(passed(...messages)).toEqual(messages);
+});
