@@ -8,6 +8,9 @@ import { pick } from "../load.js";
 
 export const FOUNDERS = { voters: [1, 2, 3] };
 
+/** The hosts share a disk. Its stalls are to show in the latencies, and not to move the lead. */
+const OPTIONS = { diskStallMs: 600_000 };
+
 export interface Place {
   readonly checkout: string;
   readonly directory: string;
@@ -56,7 +59,7 @@ export async function startTrio(
     const snapshots = { fileSystem, directory: join(directory, `snapshots-${nodeId}`) };
     const ports = raft.nodeHostPorts();
     const deps = { nodeId, log, transport: wrap(transport), ports, snapshots };
-    hosts.push(await raft.RaftHost.start(deps));
+    hosts.push(await raft.RaftHost.start(deps, OPTIONS));
   }
   return hosts;
 }
