@@ -263,6 +263,7 @@ export const ROWS: readonly Row[] = [
   ...MANY_ROWS,
   ...scans(SMALL, "", 0.6),
   ...mixes(SMALL, ""),
+  ...COST_ROWS,
   {
     id: "delete",
     label: "delete",
@@ -291,7 +292,6 @@ export const ROWS: readonly Row[] = [
     targets: [],
   },
   ...ORDER_ROWS,
-  ...COST_ROWS,
   ...PUT_TIME_ROWS,
   ...LATENCY_ROWS,
   {

@@ -2,7 +2,7 @@ import { createHook } from "node:async_hooks";
 import { PerformanceObserver } from "node:perf_hooks";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { createValues } from "../key-space.js";
-import { type PhaseRun } from "./phase.js";
+import { assertCount, type PhaseRun, readLength } from "./phase.js";
 
 /** Few enough that what they allocate fits the young generation: a collection spoils a count. */
 const CALLS = 4000;
@@ -12,6 +12,8 @@ const ATTEMPTS = 60;
 export const runCallCost: PhaseRun = async (context) => {
   const { job, keySpace } = context;
   const engine = await context.open();
+  // A get of a deleted key would allocate next to nothing.
+  assertCount(await readLength(engine, keySpace.key(0)), job.valueBytes, "bytes of a value");
   const values = createValues(job.seed, job.valueBytes);
   const value = values[0] ?? Buffer.alloc(0);
   const calls: Record<string, (keys: readonly string[]) => unknown> = {
