@@ -52,6 +52,8 @@ const WRITES_PER_HIT = 4;
  */
 const UNPAID_SHARE = 1 / 8;
 const MIN_UNPAID_WRITES = 4096;
+/** Fewer scanned rows do not start a cache, which would slow a short first scan by a third. */
+const MIN_SCANNED_ROWS = 256;
 
 export class ValueCache implements BudgetMember {
   readonly #budget: CacheBudget;
@@ -91,9 +93,10 @@ export class ValueCache implements BudgetMember {
     return this.#builtIndex === undefined || this.#builtIndex.size === 0;
   }
 
-  /** Whether it is empty, and stays so until {@link ValueCache.add} is called. */
+  /** Whether it is empty, and a scan should leave it so. */
   get waitsForGets(): boolean {
-    return this.#builtIndex === undefined && this.#budget.isShared;
+    if (this.#builtIndex !== undefined) return false;
+    return this.#budget.isShared || this.misses < MIN_SCANNED_ROWS;
   }
 
   get nextEvictionTick(): number {

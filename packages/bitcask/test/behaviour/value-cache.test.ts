@@ -76,6 +76,17 @@ test("by default gets are cached, writes and scans take no memory, and 0 turns i
   expect(off.stats().cache).toEqual({ bytes: 0, hits: 0, misses: 0 });
 });
 
+test("scans start a cache of a given size once they have read some hundred rows", async () => {
+  await using db = await new Bench().open({ valueCacheBytes: 1024 * 1024 });
+  await Promise.all(Array.from({ length: 100 }, (_, at) => db.put(`key ${at}`, `${at}`)));
+  const first = [...db.entriesSync()];
+  expect(db.stats().cache).toEqual({ bytes: 0, hits: 0, misses: 100 });
+  for (let round = 0; round < 3; round++) expect([...db.entriesSync()]).toEqual(first);
+  const { hits, misses } = db.stats().cache;
+  expect([...db.entriesSync()]).toEqual(first);
+  expect(db.stats().cache).toMatchObject({ hits: hits + 100, misses });
+});
+
 test("a cached value has the class that a read from the disk gives", async () => {
   await using db = await new Bench().open({ compression: { codec: deflateCodec() } });
   await db.put("compressed", "x".repeat(5000));
