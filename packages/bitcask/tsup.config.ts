@@ -1,12 +1,18 @@
 import { defineConfig } from "tsup";
+import { keepConstants, plainMembers } from "../../scripts/tsup-plugins.js";
 
 const entry = ["src/index.ts", "src/level/index.ts", "src/keyv/index.ts", "src/testing/index.ts"];
+
+/** What every get and put passes through. */
+const HOT =
+  /src.(keydir.[\w-]+|write.[\w-]+|read.(cache-entries|read-slab|record-reader|scan|value-cache))\.ts$/;
+const steps = { plugins: [keepConstants], esbuildPlugins: [plainMembers(HOT)] };
 
 // The package has a size budget (scripts/pack-check.mjs), so it ships readable code without maps.
 // The two builds run at once; each leaves the other's files alone when it cleans.
 export default defineConfig([
-  { entry: [...entry, "src/cli/main.ts"], format: "esm", clean: ["!**/*.cjs"] },
+  { ...steps, entry: [...entry, "src/cli/main.ts"], format: "esm", clean: ["!**/*.cjs"] },
   // Entry points share one copy of the store. With `treeshake`, Rollup converts the chunks to
   // CommonJS; tsup's other converter also rewrites class fields and `?.` into slower code.
-  { entry, format: "cjs", splitting: true, treeshake: "safest", clean: ["!**/*.js"] },
+  { ...steps, entry, format: "cjs", splitting: true, treeshake: "safest", clean: ["!**/*.js"] },
 ]);

@@ -1,4 +1,5 @@
 import { defineConfig } from "tsup";
+import { keepConstants } from "../../scripts/tsup-plugins.js";
 
 export default defineConfig({
   entry: [
@@ -12,4 +13,5 @@ export default defineConfig({
   format: ["esm", "cjs"],
   sourcemap: true,
   clean: true,
+  plugins: [keepConstants],
 });

@@ -1,4 +1,5 @@
 import { defineConfig } from "tsup";
+import { keepConstants } from "../../scripts/tsup-plugins.js";
 
 const SHIM = "./scripts/bundle-shim.mjs";
 
@@ -7,6 +8,7 @@ export default defineConfig({
   format: ["esm", "cjs"],
   sourcemap: true,
   clean: true,
+  plugins: [keepConstants],
   // protobufjs is bundled: docs/decisions/0002-proto-codec.md.
   inject: [SHIM],
   esbuildOptions(options) {
