@@ -7,7 +7,8 @@ const TOP_LEVEL_CONSTANT = /^var (?=[A-Z][A-Z\d_]* = |\w+ = class\b)/gm;
 
 /**
  * esbuild turns each top-level `const` into `var`, which V8 loads and checks at every use, whereas
- * it compiles a `const` into the code. This gives constants and classes their keyword back.
+ * it compiles a `const` into the code. This gives the keyword back to classes and to names in
+ * capitals, so no variable may have such a name. Source maps are two columns off on those lines.
  */
 export const keepConstants: NonNullable<Options["plugins"]>[number] = {
   name: "keep-constants",

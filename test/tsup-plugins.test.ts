@@ -24,7 +24,7 @@ async function bundle(source: string) {
   return { code: readFileSync(path, "utf8"), exported: createRequire(path)(path) };
 }
 
-test("constants stay constant and members become plain, while variables and text stay", async () => {
+test("constants stay constant and members become plain, while a variable and a # in text stay", async () => {
   const { code, exported } = await bundle(`
     const STEP = Number("2");
     let calls = 0;

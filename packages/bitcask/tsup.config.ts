@@ -3,10 +3,10 @@ import { keepConstants, plainMembers } from "../../scripts/tsup-plugins.js";
 
 const entry = ["src/index.ts", "src/level/index.ts", "src/keyv/index.ts", "src/testing/index.ts"];
 
-/** What every get and put passes through. */
-const HOT =
-  /src.(keydir.[\w-]+|write.[\w-]+|read.(cache-entries|read-slab|record-reader|scan|value-cache))\.ts$/;
-const steps = { plugins: [keepConstants], esbuildPlugins: [plainMembers(HOT)] };
+/** The inner classes of the index, of writing and of reading. */
+const INNER =
+  /\b(keydir|write)[\\/][\w-]+\.ts$|\bread[\\/](cache-entries|read-slab|record-reader|scan|value-cache)\.ts$/;
+const steps = { plugins: [keepConstants], esbuildPlugins: [plainMembers(INNER)] };
 
 // The package has a size budget (scripts/pack-check.mjs), so it ships readable code without maps.
 // The two builds run at once; each leaves the other's files alone when it cleans.

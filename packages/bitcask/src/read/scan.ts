@@ -207,9 +207,11 @@ class Walk {
 
   /** Reports an unreadable row to `onDamage`. @returns whether the scan goes on without it */
   leavesOut(error: unknown): boolean {
-    if (this.#onDamage === undefined || !isLostValue(error)) return false;
+    // Called as a method, it would get the walk, and so the store's insides, as its `this`.
+    const onDamage = this.#onDamage;
+    if (onDamage === undefined || !isLostValue(error)) return false;
     try {
-      this.#onDamage(error);
+      onDamage(error);
     } catch (thrown) {
       this.end();
       throw thrown;

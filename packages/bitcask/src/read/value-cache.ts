@@ -52,7 +52,7 @@ const WRITES_PER_HIT = 4;
  */
 const UNPAID_SHARE = 1 / 8;
 const MIN_UNPAID_WRITES = 4096;
-/** Fewer scanned rows do not start a cache, which would slow a short first scan by a third. */
+/** Scans start a cache only after this many misses, since starting it slows a short first scan. */
 const MIN_SCANNED_ROWS = 256;
 
 export class ValueCache implements BudgetMember {

@@ -65,6 +65,15 @@ describe("a damaged value", () => {
     expect(lost).toEqual([...damaged, ...damaged, ...damaged]);
   });
 
+  test("is reported by a scan without a `this`", () => {
+    const receivers: unknown[] = [];
+    function onDamage(this: unknown) {
+      receivers.push(this);
+    }
+    Array.from(db.entriesSync({ onDamage }));
+    expect(receivers).toEqual(damaged.map(() => undefined));
+  });
+
   test("ends a scan whose onDamage throws, and leaves nothing open", async () => {
     const onDamage = () => {
       throw new Error("enough");
