@@ -42,6 +42,7 @@ export class RecordReader {
   readonly #location = createLocation();
   readonly #header = createRecordHeader();
   readonly #slab: ReadSlab;
+  readonly #inSlab: ReadBytes;
   readonly #parts: StoreParts;
   /** The view that reads see; without one, they see the current state. */
   readonly #view: FrozenView | undefined;
@@ -52,6 +53,7 @@ export class RecordReader {
     this.#parts = parts;
     this.#view = view;
     this.#slab = slab;
+    this.#inSlab = { source: slab.source, at: 0, count: 0 };
     this.#keydir = parts.keydir;
     this.#files = parts.files;
     this.#time = parts.time;
@@ -229,17 +231,23 @@ export class RecordReader {
 
   #readRecordSync(key: Key, location: Readonly<Location>, file: DataFile): Uint8Array {
     const { size, position } = location;
-    const isSmall = size <= MAX_SLAB_RECORD_BYTES;
-    const at = isSmall ? this.#slab.claim(size) : 0;
-    const source = isSmall ? this.#slab.source : ByteView.allocate(size);
+    const read = this.#placeFor(size);
     const handle = this.#files.handleOf(file);
-    let count: number;
     try {
-      count = handle.readSync(source.bytes, position, at, at + size);
+      read.count = handle.readSync(read.source.bytes, position, read.at, read.at + size);
     } catch (error) {
       throw failedRead(error, key, location, file);
     }
-    return this.#valueOf({ source, at, count }, key, location, file);
+    return this.#valueOf(read, key, location, file);
+  }
+
+  /** Where to read a record of `size` bytes; valid until the next call. */
+  #placeFor(size: number): ReadBytes {
+    if (size > MAX_SLAB_RECORD_BYTES) return { source: ByteView.allocate(size), at: 0, count: 0 };
+    const read = this.#inSlab;
+    read.at = this.#slab.claim(size);
+    read.source = this.#slab.source;
+    return read;
   }
 
   async #readRecord(key: Key, location: Readonly<Location>, file: DataFile): Promise<Uint8Array> {
@@ -334,9 +342,9 @@ export class RecordReader {
 
 /** A record as it was read: `count` bytes of it, at `at`. */
 interface ReadBytes {
-  readonly source: ByteView;
-  readonly at: number;
-  readonly count: number;
+  source: ByteView;
+  at: number;
+  count: number;
 }
 
 function versionOf(value: Uint8Array, { expiresAt }: Readonly<Location>): CachedVersion {
