@@ -13,6 +13,10 @@ const MIB = 1024 * 1024;
 const LEAST_SEGMENT_BYTES = 16 * MIB;
 const BATCHES_PER_SEGMENT = 4;
 const BATCH_ROOM_BYTES = 64 * 1024;
+/** Enough for the writes under way. Entries that are kept longer reach V8's old generation. */
+const CACHED_ENTRIES = 8192;
+/** Checkpoints soon cut what is left of a busy log's oldest segment, so copying it would be in vain. */
+const REWRITE_LIVE_SHARE = 1 / 32;
 
 export interface OpenLogDeps {
   readonly ports: StorePorts;
@@ -33,6 +37,8 @@ export async function openLog(
   const segmentBytes = Math.max(LEAST_SEGMENT_BYTES, Math.ceil(wanted / MIB) * MIB);
   const wal = await RaftWal.open(path, ports, {
     segmentBytes,
+    cacheEntries: CACHED_ENTRIES,
+    rewriteLiveShare: REWRITE_LIVE_SHARE,
     ...(keys && { maxBatchBytes: (SEALED_GROWTH * segmentBytes) / BATCHES_PER_SEGMENT }),
     observer: {
       onCollectFailed: (error) => logger.warn({ error }, "old parts of the log were not removed"),

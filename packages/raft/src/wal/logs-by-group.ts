@@ -1,5 +1,5 @@
 import type { LostEntries } from "./damage.js";
-import { EntryCache } from "./entries/entry-cache.js";
+import { type CacheLimits, EntryCache } from "./entries/entry-cache.js";
 import { GroupLog } from "./group-log.js";
 import { LiveBytes } from "./live-bytes.js";
 import type { ReadFrame } from "./recovery/segment-reader.js";
@@ -14,9 +14,9 @@ export class LogsByGroup {
   /** The memory that all entry indexes take. Each log keeps its share up to date. */
   indexBytes = 0;
 
-  constructor(files: SegmentFiles, cacheBytes: number) {
+  constructor(files: SegmentFiles, limits?: CacheLimits) {
     this.files = files;
-    this.cache = new EntryCache(cacheBytes);
+    this.cache = new EntryCache(limits);
   }
 
   get entryCount(): number {

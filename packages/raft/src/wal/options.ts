@@ -53,6 +53,8 @@ export interface RaftWalOptions {
   readonly maxQueuedBytes?: number;
   /** Bytes of recent entries kept in memory, over all groups. @default 67_108_864 (64 MiB) */
   readonly cacheBytes?: number;
+  /** The most entries kept in memory, over all groups. @default as many as fit `cacheBytes` */
+  readonly cacheEntries?: number;
   /**
    * Bytes that the index may take: 20 per entry, and some room to grow. When it is full, entries
    * are refused until groups have been compacted, which a `RaftHost` does.
@@ -79,6 +81,7 @@ const DEFAULTS: Omit<ResolvedWalOptions, "maxBatchBytes"> = {
   segmentBytes: 64 * MIB,
   maxQueuedBytes: 64 * MIB,
   cacheBytes: 64 * MIB,
+  cacheEntries: Number.MAX_SAFE_INTEGER,
   maxIndexBytes: 512 * MIB,
   maxSnapshotDataBytes: 65_536,
   rewriteLiveShare: 0.25,
@@ -97,6 +100,7 @@ export function resolveWalOptions(options: RaftWalOptions): ResolvedWalOptions {
   assertWithin("maxBatchBytes", maxBatchBytes, 2 * FRAME_OVERHEAD_BYTES, room);
   assertWithin("maxQueuedBytes", merged.maxQueuedBytes, 1, Number.MAX_SAFE_INTEGER);
   assertWithin("cacheBytes", merged.cacheBytes, 0, Number.MAX_SAFE_INTEGER);
+  assertWithin("cacheEntries", merged.cacheEntries, 0, Number.MAX_SAFE_INTEGER);
   assertWithin("maxIndexBytes", merged.maxIndexBytes, 1, Number.MAX_SAFE_INTEGER);
   assertWithin("maxSnapshotDataBytes", merged.maxSnapshotDataBytes, 0, Number.MAX_SAFE_INTEGER);
   assertWithin("stallMs", merged.stallMs, 1, 2 ** 31 - 1);

@@ -91,7 +91,7 @@ export class RaftWal {
     const lock = await openDirectory(ports, directory);
     const { fileSystem } = lock;
     const files = new SegmentFiles(fileSystem, directory);
-    const logs = new LogsByGroup(files, resolved.cacheBytes);
+    const logs = new LogsByGroup(files, resolved);
     const health = new WalHealth(resolved.observer);
     const context = { ...ports, fileSystem, directory, options: resolved, files, logs, health };
     try {

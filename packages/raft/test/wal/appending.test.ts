@@ -141,8 +141,9 @@ describe("a batch", () => {
 
 describe("a view", () => {
   test("cuts at maxBytes but never to nothing, from cache and disk alike", async () => {
-    for (const cacheBytes of [0, 1_000_000, 800]) {
-      const wal = await openWal(createWorld(), { cacheBytes });
+    const limits = [{ cacheBytes: 0 }, {}, { cacheBytes: 800 }, { cacheEntries: 9 }];
+    for (const limit of limits) {
+      const wal = await openWal(createWorld(), limit);
       for (let from = 1; from <= 17; from += 4) {
         await wal.append([{ group: 1, entries: entryRange(from, from + 3, 1, 100) }]);
         await wal.append([{ group: 2, entries: entryRange(from, from + 3, 1, 10) }]);
@@ -165,6 +166,20 @@ describe("a view", () => {
       expect(view.term(toLogIndex(6))).toBeUndefined();
       await wal.close();
     }
+  });
+
+  test("caches the newest cacheEntries entries, whatever was cut or overwritten before", async () => {
+    const wal = await openWal(createWorld(), { cacheEntries: 8 });
+    await wal.append([{ group: 1, entries: entryRange(1, 8, 1, 100) }]);
+    const bytesOfEight = wal.stats().cachedBytes;
+    expect(bytesOfEight).toBeGreaterThan(800);
+    await wal.append([{ group: 1, entries: entryRange(5, 8, 2, 100) }]);
+    await wal.append([{ group: 1, compactTo: toLogIndex(2) }]);
+    for (let index = 1; index <= 30; index += 1) {
+      await wal.append([{ group: 2, entries: entryRange(index, index, 1, 100) }]);
+    }
+    expect(wal.stats().cachedBytes).toBe(bytesOfEight);
+    await wal.close();
   });
 
   test("carries a core through a crash", async () => {

@@ -1,11 +1,12 @@
 /**
- * Caches the newest entries of all groups, up to a size in bytes. The oldest write is evicted
+ * Caches the newest entries of all groups, up to a size and a count. The oldest write is evicted
  * first, because followers read the end of a log; those further behind read the disk.
  *
- * Invariants: `#bytes` is the sum over all tails; each tail is contiguous.
+ * Invariants: `#bytes` and `#count` are sums over all tails; each tail is contiguous.
  */
 
 import type { Entry } from "../../core/entry.js";
+import type { ResolvedWalOptions } from "../options.js";
 
 /** Memory that an entry takes beside its data: the object, its buffer, and the slots in lists. */
 const OVERHEAD_BYTES = 200;
@@ -33,14 +34,20 @@ interface Mark {
   readonly through: number;
 }
 
+export type CacheLimits = Pick<ResolvedWalOptions, "cacheBytes" | "cacheEntries">;
+
 export class EntryCache {
   readonly #maxBytes: number;
+  readonly #maxCount: number;
   #bytes = 0;
+  #count = 0;
   #marks: (Mark | undefined)[] = [];
   #nextMark = 0;
 
-  constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
+  /** Without limits it caches nothing. */
+  constructor(limits?: CacheLimits) {
+    this.#maxBytes = limits?.cacheBytes ?? 0;
+    this.#maxCount = limits?.cacheEntries ?? 0;
   }
 
   get bytes(): number {
@@ -57,16 +64,16 @@ export class EntryCache {
       tail.entries.push(entry);
       this.#bytes += cost(entry);
     }
+    this.#count += entries.length;
     this.#marks.push({ tail, through: last.index });
-    while (this.#bytes > this.#maxBytes || this.#marks.length - this.#nextMark > MAX_MARKS) {
-      this.#evict();
-    }
+    while (this.#isOverfull) this.#evict();
   }
 
   dropFrom(tail: CachedTail, index: number): void {
     for (let last = tail.entries.at(-1); last !== undefined && last.index >= index; ) {
       tail.entries.pop();
       this.#bytes -= cost(last);
+      this.#count -= 1;
       last = tail.entries.length > tail.head ? tail.entries.at(-1) : undefined;
     }
     this.#tidy(tail);
@@ -77,6 +84,7 @@ export class EntryCache {
       tail.entries[tail.head] = undefined;
       tail.head += 1;
       this.#bytes -= cost(first);
+      this.#count -= 1;
       first = tail.entries[tail.head];
     }
     this.#tidy(tail);
@@ -84,6 +92,11 @@ export class EntryCache {
 
   clear(tail: CachedTail): void {
     this.dropFrom(tail, 0);
+  }
+
+  get #isOverfull(): boolean {
+    const marks = this.#marks.length - this.#nextMark;
+    return this.#bytes > this.#maxBytes || this.#count > this.#maxCount || marks > MAX_MARKS;
   }
 
   #evict(): void {

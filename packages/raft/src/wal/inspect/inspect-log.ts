@@ -42,7 +42,7 @@ export interface DumpedRecord {
  * @throws RaftWalError `RAFT_WAL_READ_FAILED`, `RAFT_WAL_NEWER_FORMAT`
  */
 export async function verifyWal(fileSystem: FileSystem, directory: string): Promise<VerifyReport> {
-  const logs = new LogsByGroup(new SegmentFiles(fileSystem, directory), 0);
+  const logs = new LogsByGroup(new SegmentFiles(fileSystem, directory));
   let records = 0;
   const onFrame: OnFrame = (segment, frame) => {
     records += frame.records.length;
