@@ -49,6 +49,9 @@ export interface Job {
   readonly takesTurns: boolean;
 }
 
+/** The worker's descriptor on which it asks for a turn by one byte, and is given it by another. */
+export const TURNS_FD = 4;
+
 /** Figures by name, e.g. `opsPerSecond`. */
 export type Metrics = Readonly<Record<string, number>>;
 

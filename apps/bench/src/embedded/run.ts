@@ -3,15 +3,16 @@
  * store by store, so that a noisy moment hits all of them alike.
  */
 
-import { type ChildProcess, fork } from "node:child_process";
+import { fork } from "node:child_process";
 import { mkdir, rm } from "node:fs/promises";
 import { loadavg } from "node:os";
 import { join } from "node:path";
+import type { Duplex } from "node:stream";
 import { ROOT } from "../checkout.js";
 import { needsMorePairs } from "../figures.js";
 import type { Arguments } from "./arguments.js";
 import { isPeer, type StoreName } from "./engines/engine.js";
-import type { Job, JobMessage, Phase } from "./job.js";
+import { type Job, type JobMessage, type Phase, TURNS_FD } from "./job.js";
 import { DATASETS, type Dataset, isMeasured, phaseOf, type Row } from "./rows.js";
 
 export interface Failure {
@@ -221,15 +222,18 @@ function runInProcess(job: Job, turns: Turns | undefined): Promise<JobMessage> {
   return new Promise((resolve) => {
     const child = fork(WORKER, [JSON.stringify(job)], {
       execArgv: ["--expose-gc", `--max-old-space-size=${HEAP_MEBIBYTES}`],
-      stdio: ["ignore", "ignore", "inherit", "ipc"],
+      stdio: ["ignore", "ignore", "inherit", "ipc", "pipe"],
       timeout: TIMEOUT_MS,
     });
     let message: JobMessage | undefined;
-    child.on("message", (received: JobMessage | "turn") => {
-      if (received === "turn") turns?.queue(child);
-      else message = received;
+    child.on("message", (received: JobMessage) => {
+      message = received;
     });
-    child.once("close", () => turns?.leave(child));
+    const line = child.stdio[TURNS_FD] as Duplex;
+    line.on("data", () => turns?.queue(line));
+    // It breaks only with the worker, whose end is reported below.
+    line.on("error", () => undefined);
+    child.once("close", () => turns?.leave(line));
     child.once("error", (error) => resolve({ error: error.message }));
     child.once("close", (code, signal) =>
       resolve(message ?? { error: `the process ended with ${signal ?? code ?? "nothing"}` }),
@@ -243,24 +247,24 @@ function runInProcess(job: Job, turns: Turns | undefined): Promise<JobMessage> {
  */
 class Turns {
   #workers: number;
-  #waiting: ChildProcess[] = [];
+  #waiting: Duplex[] = [];
 
   constructor(workers: number) {
     this.#workers = workers;
   }
 
-  queue(worker: ChildProcess): void {
+  queue(worker: Duplex): void {
     this.#waiting.push(worker);
     this.#next();
   }
 
-  leave(worker: ChildProcess): void {
+  leave(worker: Duplex): void {
     this.#workers -= 1;
     this.#waiting = this.#waiting.filter((other) => other !== worker);
     this.#next();
   }
 
   #next(): void {
-    if (this.#waiting.length === this.#workers) this.#waiting.shift()?.send("go");
+    if (this.#waiting.length === this.#workers) this.#waiting.shift()?.write("!");
   }
 }

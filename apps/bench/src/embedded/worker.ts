@@ -2,11 +2,11 @@
  * One store, one phase, one process: runs the job given as JSON on the command line, and sends the
  * result to the parent, or prints it when there is none.
  */
-import { once } from "node:events";
+import { readSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { cacheDirectory } from "./disk.js";
 import type { Engine, EngineSettings, StoreName } from "./engines/engine.js";
-import type { Job, JobMessage, Metrics, Phase } from "./job.js";
+import { type Job, type JobMessage, type Metrics, type Phase, TURNS_FD } from "./job.js";
 import { Dice, KeySpace } from "./key-space.js";
 import { runCallCost } from "./phases/call-cost.js";
 import { runMergeLatency } from "./phases/merge-latency.js";
@@ -36,9 +36,7 @@ async function runJob(job: Job): Promise<Metrics> {
   const openEngine = await importEngine(job.store, job.checkout);
   const { directory } = job;
   const giveWay = async (): Promise<void> => {
-    if (!job.takesTurns) return;
-    process.send?.("turn");
-    await once(process, "message");
+    if (job.takesTurns) waitForTurn();
   };
   await giveWay();
   await cacheDirectory(directory);
@@ -50,6 +48,12 @@ async function runJob(job: Job): Promise<Metrics> {
     open: async ({ folder = "", ...settings } = {}) =>
       openEngine({ ...CHEAPEST, directory: join(directory, folder), ...settings }),
   });
+}
+
+/** It blocks, so that what the store does in the background, such as a merge, waits too. */
+function waitForTurn(): void {
+  writeSync(TURNS_FD, "?");
+  readSync(TURNS_FD, Buffer.alloc(1));
 }
 
 function report(message: JobMessage): void {

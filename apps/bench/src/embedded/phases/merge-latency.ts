@@ -11,6 +11,9 @@ const CALLERS = 16;
 /** All keys are written this often, so that the merge lasts long enough to be measured. */
 const PASSES = 2;
 
+/** Turns are long, so that few of a merge's syncs reach into the other worker's turn. */
+const TURN_MS = 100;
+
 const RANKS = new Map([
   ["p50", 50],
   ["p99", 99],
@@ -22,6 +25,8 @@ const RANKS = new Map([
 interface Latencies {
   readonly put: RecordableHistogram;
   readonly get: RecordableHistogram;
+  /** How long the callers ran. */
+  readonly ms: number;
 }
 
 /** Latencies of puts and gets while the store collects its garbage, as multiples of those without. */
@@ -32,12 +37,7 @@ export const runMergeLatency: PhaseRun = async (context) => {
   for (let pass = 0; pass < PASSES; pass += 1) {
     await loadKeys(context, engine, (index) => (index * stride + pass * 7919) % job.keys);
   }
-  const timeIsUp = (seconds: number) => {
-    const end = performance.now() + seconds * 1000;
-    return () => performance.now() > end;
-  };
-  await measure(context, engine, timeIsUp(job.seconds * WARM_UP_SHARE));
-  const begunAt = performance.now();
+  await measure(context, engine, (ms) => ms > job.seconds * WARM_UP_SHARE * 1000);
   let isMerging = true;
   const merge = engine.compact().finally(() => {
     isMerging = false;
@@ -45,36 +45,46 @@ export const runMergeLatency: PhaseRun = async (context) => {
   const merging = await measure(context, engine, () => !isMerging);
   await merge;
   // The calm lasts as long as the merge did, because a maximum grows with the time observed.
-  const seconds = (performance.now() - begunAt) / 1000;
-  const calm = await measure(context, engine, timeIsUp(seconds));
+  const calm = await measure(context, engine, (ms) => ms > merging.ms);
   await engine.close();
   return { ...ratios("put", merging.put, calm.put), ...ratios("get", merging.get, calm.get) };
 };
 
+/** @param isOver is told for how long the callers have run, without the other worker's turns */
 async function measure(
-  { job, keySpace, dice }: PhaseContext,
+  { job, keySpace, dice, giveWay }: PhaseContext,
   engine: Engine,
-  isOver: () => boolean,
+  isOver: (ms: number) => boolean,
 ): Promise<Latencies> {
   const values = createValues(job.seed, job.valueBytes);
   const put = createHistogram();
   const get = createHistogram();
-  const caller = async (): Promise<void> => {
-    while (!isOver()) {
+  const turnMs = job.takesTurns ? TURN_MS : Number.POSITIVE_INFINITY;
+  let ms = 0;
+  const caller = async (begunAt: number): Promise<void> => {
+    for (let now = begunAt; now - begunAt < turnMs && !isOver(ms + now - begunAt); ) {
       const key = keySpace.key(dice.below(job.keys));
       const value = values[dice.below(values.length)] ?? Buffer.alloc(0);
       const startedAt = performance.now();
       await engine.put(key, value);
       const putAt = performance.now();
       await readLength(engine, key);
-      const gotAt = performance.now();
+      const isFirst = now === begunAt;
+      now = performance.now();
+      // The first call of a turn finds the processor's caches as the other worker left them.
+      if (isFirst) continue;
       put.record(toNanoseconds(putAt - startedAt));
-      get.record(toNanoseconds(gotAt - putAt));
+      get.record(toNanoseconds(now - putAt));
     }
   };
-  await Promise.all(Array.from({ length: CALLERS }, caller));
+  while (!isOver(ms)) {
+    await giveWay();
+    const begunAt = performance.now();
+    await Promise.all(Array.from({ length: CALLERS }, () => caller(begunAt)));
+    ms += performance.now() - begunAt;
+  }
   await nextTurn();
-  return { put, get };
+  return { put, get, ms };
 }
 
 function ratios(
