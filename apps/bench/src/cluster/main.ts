@@ -12,6 +12,7 @@ import { client } from "./parts/client.js";
 import { cores } from "./parts/cores.js";
 import { cost } from "./parts/cost.js";
 import { failover } from "./parts/failover.js";
+import { floor } from "./parts/floor.js";
 import { idle } from "./parts/idle.js";
 import { move } from "./parts/move.js";
 import { openLoop } from "./parts/open-loop.js";
@@ -28,6 +29,7 @@ import { type Part, type Sampler, Stage } from "./stage.js";
 const PARTS = new Map<string, Part>([
   ["client", client],
   ["cost", cost],
+  ["floor", floor],
   ["cores", cores],
   ["open-loop", openLoop],
   ["unary", unary],

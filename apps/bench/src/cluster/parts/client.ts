@@ -10,6 +10,8 @@ const LOADS = (["put", "get", "mix"] as const).flatMap((work) =>
   [1, 64, 256, 1024].map((callers) => ({ work, callers, name: `${work} ${callers}` })),
 );
 const WARM_UP_MS = 3_000;
+/** V8 optimises code that runs once per round only after many rounds, which few callers make. */
+const FEW_CALLERS_WARM_UP_MS = 15_000;
 
 /** Ratios to etcd from Node, to etcd from Go, and to Redis. */
 const GOALS: Readonly<Record<string, { node?: number; go?: number; redis?: number }>> = {
@@ -26,8 +28,9 @@ const GOALS: Readonly<Record<string, { node?: number; go?: number; redis?: numbe
 export const client: Part = async (stage) => {
   const titan = await Titan.start(stage);
   await titan.loadKeys();
+  const sdk = await titan.connect();
   const stores = new Map<string, Store>([
-    ["Titan", await titan.connect()],
+    ["Titan", sdk],
     ["exactlyOnce", await titan.connect({ exactlyOnce: true })],
     ["not pipelined", await titan.connect({ pipelining: false })],
   ]);
@@ -39,6 +42,9 @@ export const client: Part = async (stage) => {
     stores.set("etcd, etcd3", connectEtcd3(stage, etcd.addresses));
     const redis = await startRedis(stage);
     if (redis !== undefined) stores.set("Redis", redis);
+  }
+  for (const work of ["put", "get"] as const) {
+    await measure(worksOf(sdk)[work], 8, FEW_CALLERS_WARM_UP_MS);
   }
   for (const { put, get } of [...stores.values()].map(worksOf)) {
     for (const call of [put, get]) await measure(call, 256, WARM_UP_MS);
@@ -74,6 +80,7 @@ export const client: Part = async (stage) => {
 \`@titan/client\` with its defaults, with \`exactlyOnce\`, and without pipelining. One call in 20 of a mix is a put.
 etcd is asked by nice-grpc at its leader, by the npm package etcd3, and by its own Go client.
 Redis is one server without a replica, with \`appendfsync always\`, asked by ioredis with autopipelining.
+Titan's nodes first serve 8 callers for ${(2 * FEW_CALLERS_WARM_UP_MS) / 1_000} s: until V8 has optimised them, one caller gets as little as half.
 
 ${table(["work", "callers", ...columns, "by etcd from Node", "by etcd from Go", "by Redis"], rows)}`;
 };

@@ -1,8 +1,8 @@
 /** System calls and processor time that a put costs three nodes, beside etcd with its Go client. */
 import { fixed, table, withGoal } from "../../figures.js";
-import { type Measurement, measure, worksOf } from "../load.js";
+import { measure, worksOf } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
-import { countSystemCalls, cpuMicros } from "../servers/process-cost.js";
+import { cpuPerCall, type Servers, systemCallsPerCall } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
 import type { Part } from "../stage.js";
 
@@ -14,35 +14,27 @@ const LOADS = [
 /** Until then, compiling takes much of a node's processor time. */
 const WARM_UP_PUTS = 150_000;
 
-interface Servers {
-  readonly pids: readonly number[];
-  readonly put: (callers: number) => Promise<Measurement>;
-}
-
 export const cost: Part = async (stage) => {
   const { ms } = stage.settings;
   const titan = await Titan.start(stage);
   const { put } = worksOf(await titan.connect());
   const etcd = await Etcd.start(stage);
-  const ours: Servers = { pids: titan.pids, put: (callers) => measure(put, callers, ms) };
-  const theirs: Servers | undefined = etcd && {
-    pids: etcd.pids,
-    put: (callers) => etcd.measure("put", callers, ms),
-  };
-  await theirs?.put(64);
+  await etcd?.measure("put", 64, ms);
   for (let puts = 0; puts < WARM_UP_PUTS; ) {
-    puts += (await ours.put(1)).calls + (await ours.put(64)).calls;
+    puts += (await measure(put, 1, ms)).calls + (await measure(put, 64, ms)).calls;
   }
   const rows = [];
   for (const { callers, maxSystemCalls, maxCpuRatio } of LOADS) {
+    const ours = { pids: titan.pids, run: () => measure(put, callers, ms) };
+    const theirs = etcd && { pids: etcd.pids, run: () => etcd.measure("put", callers, ms) };
     const labels = [`put ${callers}`, `put ${callers}, etcd`] as const;
     await stage.interleave([
-      [labels[0], () => cpuPerPut(ours, callers)],
-      ...(theirs ? [[labels[1], () => cpuPerPut(theirs, callers)] as const] : []),
+      [labels[0], () => cpuOnly(ours)],
+      ...(theirs ? [[labels[1], () => cpuOnly(theirs)] as const] : []),
     ]);
     const [ourMicros = 0, theirMicros = 0] = labels.map((one) => stage.median(one, "cpuMicros"));
-    const ourCalls = await systemCallsPerPut(ours, callers);
-    const theirCalls = theirs && (await systemCallsPerPut(theirs, callers));
+    const ourCalls = await systemCallsPerCall(ours);
+    const theirCalls = theirs && (await systemCallsPerCall(theirs));
     const byEtcd = withGoal(ourMicros / theirMicros, 2, "≤", maxCpuRatio);
     const total = withGoal(ourCalls.get("total") ?? Number.NaN, 1, "≤", maxSystemCalls);
     const frequent = [...ourCalls].slice(0, 6).map(([name, count]) => `${name} ${fixed(count, 2)}`);
@@ -60,16 +52,7 @@ its Go client. System calls are counted in a further round by strace, which slow
 ${table(["callers", "µs, Titan", "µs, etcd", "by etcd", ...calls], rows)}`;
 };
 
-async function cpuPerPut({ pids, put }: Servers, callers: number) {
-  const before = cpuMicros(pids);
-  const { calls } = await put(callers);
-  return { cpuMicros: (cpuMicros(pids) - before) / calls };
-}
-
-async function systemCallsPerPut({ pids, put }: Servers, callers: number) {
-  let puts = 0;
-  const counts = await countSystemCalls(pids, async () => {
-    puts = (await put(callers)).calls;
-  });
-  return new Map([...(counts ?? [])].map(([name, count]) => [name, count / puts]));
+/** Without the rate, which a comparison of commits would take for the figure of this part. */
+async function cpuOnly(servers: Servers) {
+  return { cpuMicros: (await cpuPerCall(servers)).cpuMicros };
 }

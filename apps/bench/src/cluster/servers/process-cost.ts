@@ -1,6 +1,13 @@
 /** What running processes cost, as Linux reports it. */
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
+import type { Measurement } from "../load.js";
+
+/** Processes, and a load to put on them. */
+export interface Servers {
+  readonly pids: readonly number[];
+  readonly run: () => Promise<Measurement>;
+}
 
 /** The numbers of proc(5)'s stat, indexed as there. The name, field 2, may hold blanks. */
 function statOf(path: string): number[] {
@@ -27,11 +34,26 @@ export function residentBytes(pid: number): number {
   return (statOf(String(pid))[24] ?? 0) * 4096;
 }
 
+export async function cpuPerCall({ pids, run }: Servers) {
+  const before = cpuMicros(pids);
+  const measured = await run();
+  return { ...measured, cpuMicros: (cpuMicros(pids) - before) / measured.calls };
+}
+
+/** As {@link countSystemCalls}, per call of the load; empty without strace. */
+export async function systemCallsPerCall({ pids, run }: Servers): Promise<Map<string, number>> {
+  let calls = 0;
+  const counts = await countSystemCalls(pids, async () => {
+    calls = (await run()).calls;
+  });
+  return new Map([...(counts ?? [])].map(([name, count]) => [name, count / calls]));
+}
+
 /**
  * Counts the system calls of the processes during `work`, by name and as "total", most frequent first.
  * @returns undefined, with the reason on stderr, where strace is missing or may not attach
  */
-export async function countSystemCalls(
+async function countSystemCalls(
   pids: readonly number[],
   work: () => Promise<void>,
 ): Promise<ReadonlyMap<string, number> | undefined> {
