@@ -75,6 +75,15 @@ export async function measure(
   return { calls, opsPerSecond, p50Ms: quantile(sorted, 0.5), p99Ms: quantile(sorted, 0.99) };
 }
 
+/** Mostly by few callers: V8 optimises code that runs once per round only after many rounds. */
+export async function warmUp(store: Store, durationMs: number): Promise<void> {
+  const { put, get } = worksOf(store);
+  for (const call of [put, get]) {
+    await measure(call, 256, durationMs / 8);
+    await measure(call, 8, (3 * durationMs) / 8);
+  }
+}
+
 /**
  * Open loop: calls begin on a schedule, and their latency counts from when they were due. A stall
  * thus shows in every call that was due meanwhile (G. Tene's "coordinated omission").

@@ -49,8 +49,11 @@ export interface Job {
   readonly takesTurns: boolean;
 }
 
-/** The worker's descriptor on which it asks for a turn by one byte, and is given it by another. */
+/** The worker's descriptor on which it asks for a turn, and is given it by one byte. */
 export const TURNS_FD = 4;
+
+/** A worker that wants to "meet" gets its turn only when all others want that too. */
+export type TurnRequest = "turn" | "meet";
 
 /** Figures by name, e.g. `opsPerSecond`. */
 export type Metrics = Readonly<Record<string, number>>;

@@ -12,7 +12,7 @@ import { ROOT } from "../checkout.js";
 import { needsMorePairs } from "../figures.js";
 import type { Arguments } from "./arguments.js";
 import { isPeer, type StoreName } from "./engines/engine.js";
-import { type Job, type JobMessage, type Phase, TURNS_FD } from "./job.js";
+import { type Job, type JobMessage, type Phase, TURNS_FD, type TurnRequest } from "./job.js";
 import { DATASETS, type Dataset, isMeasured, phaseOf, type Row } from "./rows.js";
 
 export interface Failure {
@@ -230,7 +230,7 @@ function runInProcess(job: Job, turns: Turns | undefined): Promise<JobMessage> {
       message = received;
     });
     const line = child.stdio[TURNS_FD] as Duplex;
-    line.on("data", () => turns?.queue(line));
+    line.setEncoding("latin1").on("data", (request: TurnRequest) => turns?.queue(line, request));
     // It breaks only with the worker, whose end is reported below.
     line.on("error", () => undefined);
     child.once("close", () => turns?.leave(line));
@@ -248,12 +248,14 @@ function runInProcess(job: Job, turns: Turns | undefined): Promise<JobMessage> {
 class Turns {
   #workers: number;
   #waiting: Duplex[] = [];
+  readonly #meeting = new Set<Duplex>();
 
   constructor(workers: number) {
     this.#workers = workers;
   }
 
-  queue(worker: Duplex): void {
+  queue(worker: Duplex, request: TurnRequest): void {
+    if (request === "meet") this.#meeting.add(worker);
     this.#waiting.push(worker);
     this.#next();
   }
@@ -265,6 +267,9 @@ class Turns {
   }
 
   #next(): void {
-    if (this.#waiting.length === this.#workers) this.#waiting.shift()?.write("!");
+    if (this.#waiting.length < this.#workers) return;
+    if (this.#waiting.every((worker) => this.#meeting.has(worker))) this.#meeting.clear();
+    const next = this.#waiting.findIndex((worker) => !this.#meeting.has(worker));
+    this.#waiting.splice(next, 1)[0]?.write("!");
   }
 }

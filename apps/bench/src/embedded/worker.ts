@@ -6,7 +6,14 @@ import { readSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { cacheDirectory } from "./disk.js";
 import type { Engine, EngineSettings, StoreName } from "./engines/engine.js";
-import { type Job, type JobMessage, type Metrics, type Phase, TURNS_FD } from "./job.js";
+import {
+  type Job,
+  type JobMessage,
+  type Metrics,
+  type Phase,
+  TURNS_FD,
+  type TurnRequest,
+} from "./job.js";
 import { Dice, KeySpace } from "./key-space.js";
 import { runCallCost } from "./phases/call-cost.js";
 import { runMergeLatency } from "./phases/merge-latency.js";
@@ -35,14 +42,15 @@ Object.assign(globalThis, { BALLAST });
 async function runJob(job: Job): Promise<Metrics> {
   const openEngine = await importEngine(job.store, job.checkout);
   const { directory } = job;
-  const giveWay = async (): Promise<void> => {
-    if (job.takesTurns) waitForTurn();
+  const ask = async (request: TurnRequest): Promise<void> => {
+    if (job.takesTurns) waitForTurn(request);
   };
-  await giveWay();
+  await ask("turn");
   await cacheDirectory(directory);
   return phaseRun(job.phase)({
     job,
-    giveWay,
+    giveWay: () => ask("turn"),
+    waitForOther: () => ask("meet"),
     keySpace: new KeySpace(job.seed),
     dice: new Dice(job.seed + 1),
     open: async ({ folder = "", ...settings } = {}) =>
@@ -51,8 +59,8 @@ async function runJob(job: Job): Promise<Metrics> {
 }
 
 /** It blocks, so that what the store does in the background, such as a merge, waits too. */
-function waitForTurn(): void {
-  writeSync(TURNS_FD, "?");
+function waitForTurn(request: TurnRequest): void {
+  writeSync(TURNS_FD, request);
   readSync(TURNS_FD, Buffer.alloc(1));
 }
 

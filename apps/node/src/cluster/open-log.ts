@@ -13,9 +13,9 @@ const MIB = 1024 * 1024;
 const LEAST_SEGMENT_BYTES = 16 * MIB;
 const BATCHES_PER_SEGMENT = 4;
 const BATCH_ROOM_BYTES = 64 * 1024;
-/** Enough for the writes under way. Entries that are kept longer reach V8's old generation. */
+/** Entries that are kept longer reach V8's old generation, which costs more than reading a few. */
 const CACHED_ENTRIES = 8192;
-/** Checkpoints soon cut what is left of a busy log's oldest segment, so copying it would be in vain. */
+/** Low, because checkpoints soon cut what busy shards have left in the oldest segment. */
 const REWRITE_LIVE_SHARE = 1 / 32;
 
 export interface OpenLogDeps {

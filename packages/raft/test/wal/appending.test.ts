@@ -141,8 +141,8 @@ describe("a batch", () => {
 
 describe("a view", () => {
   test("cuts at maxBytes but never to nothing, from cache and disk alike", async () => {
-    const limits = [{ cacheBytes: 0 }, {}, { cacheBytes: 800 }, { cacheEntries: 9 }];
-    for (const limit of limits) {
+    const limits = [0, 1_000_000, 800].map((cacheBytes) => ({ cacheBytes }));
+    for (const limit of [...limits, { cacheBytes: 1_000_000, cacheEntries: 9 }]) {
       const wal = await openWal(createWorld(), limit);
       for (let from = 1; from <= 17; from += 4) {
         await wal.append([{ group: 1, entries: entryRange(from, from + 3, 1, 100) }]);
@@ -168,8 +168,8 @@ describe("a view", () => {
     }
   });
 
-  test("caches the newest cacheEntries entries, whatever was cut or overwritten before", async () => {
-    const wal = await openWal(createWorld(), { cacheEntries: 8 });
+  test("caches cacheEntries entries, whatever was cut or overwritten before", async () => {
+    const wal = await openWal(createWorld(), { cacheBytes: 1_000_000, cacheEntries: 8 });
     await wal.append([{ group: 1, entries: entryRange(1, 8, 1, 100) }]);
     const bytesOfEight = wal.stats().cachedBytes;
     expect(bytesOfEight).toBeGreaterThan(800);

@@ -1,6 +1,6 @@
 /** The SDK, pipelined and not, beside etcd from Node and from Go, and Redis. */
 import { table, withGoal } from "../../figures.js";
-import { measure, type Store, worksOf } from "../load.js";
+import { measure, type Store, warmUp, worksOf } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { connectEtcd3, startRedis } from "../servers/npm-clients.js";
 import { Titan } from "../servers/titan.js";
@@ -9,9 +9,7 @@ import type { Cell, Part } from "../stage.js";
 const LOADS = (["put", "get", "mix"] as const).flatMap((work) =>
   [1, 64, 256, 1024].map((callers) => ({ work, callers, name: `${work} ${callers}` })),
 );
-const WARM_UP_MS = 3_000;
-/** V8 optimises code that runs once per round only after many rounds, which few callers make. */
-const FEW_CALLERS_WARM_UP_MS = 15_000;
+const WARM_UP_MS = 20_000;
 
 /** Ratios to etcd from Node, to etcd from Go, and to Redis. */
 const GOALS: Readonly<Record<string, { node?: number; go?: number; redis?: number }>> = {
@@ -28,9 +26,8 @@ const GOALS: Readonly<Record<string, { node?: number; go?: number; redis?: numbe
 export const client: Part = async (stage) => {
   const titan = await Titan.start(stage);
   await titan.loadKeys();
-  const sdk = await titan.connect();
   const stores = new Map<string, Store>([
-    ["Titan", sdk],
+    ["Titan", await titan.connect()],
     ["exactlyOnce", await titan.connect({ exactlyOnce: true })],
     ["not pipelined", await titan.connect({ pipelining: false })],
   ]);
@@ -43,12 +40,7 @@ export const client: Part = async (stage) => {
     const redis = await startRedis(stage);
     if (redis !== undefined) stores.set("Redis", redis);
   }
-  for (const work of ["put", "get"] as const) {
-    await measure(worksOf(sdk)[work], 8, FEW_CALLERS_WARM_UP_MS);
-  }
-  for (const { put, get } of [...stores.values()].map(worksOf)) {
-    for (const call of [put, get]) await measure(call, 256, WARM_UP_MS);
-  }
+  for (const store of stores.values()) await warmUp(store, WARM_UP_MS);
   const { ms } = stage.settings;
   const cells = LOADS.flatMap(({ work, callers, name }) => {
     const row = [...stores].map(
@@ -80,7 +72,7 @@ export const client: Part = async (stage) => {
 \`@titan/client\` with its defaults, with \`exactlyOnce\`, and without pipelining. One call in 20 of a mix is a put.
 etcd is asked by nice-grpc at its leader, by the npm package etcd3, and by its own Go client.
 Redis is one server without a replica, with \`appendfsync always\`, asked by ioredis with autopipelining.
-Titan's nodes first serve 8 callers for ${(2 * FEW_CALLERS_WARM_UP_MS) / 1_000} s: until V8 has optimised them, one caller gets as little as half.
+Each client from Node first makes calls for ${WARM_UP_MS / 1_000} s, so that V8 has optimised it and Titan's nodes.
 
 ${table(["work", "callers", ...columns, "by etcd from Node", "by etcd from Go", "by Redis"], rows)}`;
 };

@@ -1,9 +1,9 @@
-/** One caller's puts and gets beside their mere I/O in Node, which no tuning of Titan can beat. */
+/** One caller's puts and gets beside the mere I/O that Titan's design takes in Node. */
 import { once } from "node:events";
 import { connect } from "node:http2";
 import { join } from "node:path";
 import { fixed, table } from "../../figures.js";
-import { type Call, measure, worksOf } from "../load.js";
+import { type Call, measure, warmUp, worksOf } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
 import { cpuPerCall, type Servers, systemCallsPerCall } from "../servers/process-cost.js";
 import { startWorker } from "../servers/processes.js";
@@ -13,7 +13,8 @@ import type { startBareReplica } from "../workers/bare-replica.js";
 
 const WORKS = ["put", "get"] as const;
 const MESSAGE = Buffer.alloc(128, 1);
-const WARM_UP_MS = 10_000;
+const WARM_UP_MS = 60_000;
+const FIRST_RUN_MS = 3_000;
 
 interface Subject {
   readonly pids: readonly number[];
@@ -23,14 +24,16 @@ interface Subject {
 export const floor: Part = async (stage) => {
   const titan = await Titan.start(stage);
   await titan.loadKeys();
-  const calls = worksOf(await titan.connect());
+  const client = await titan.connect();
+  await warmUp(client, WARM_UP_MS);
+  const calls = worksOf(client);
   const subjects = new Map<string, Subject>([
     ["Titan", { pids: titan.pids, run: (work, ms) => measure(calls[work], 1, ms) }],
     ["I/O alone", await startBare(stage)],
   ]);
-  for (const { run } of subjects.values()) for (const work of WORKS) await run(work, WARM_UP_MS);
   const etcd = await Etcd.start(stage);
   if (etcd) subjects.set("etcd", { pids: etcd.pids, run: (work, ms) => etcd.measure(work, 1, ms) });
+  for (const { run } of subjects.values()) for (const work of WORKS) await run(work, FIRST_RUN_MS);
   const rows = [];
   for (const work of WORKS) {
     const loads = [...subjects].map(([name, { pids, run }]) => ({
@@ -51,7 +54,8 @@ export const floor: Part = async (stage) => {
   return `## The floor for one caller
 
 "I/O alone" is three processes of Node without any store or protocol: a message comes by HTTP/2, goes to the followers
-by TCP, and for a put to each disk by the thread pool. Costs are counted as above.
+by TCP, and for a put to each disk by the thread pool. Titan warms up for ${WARM_UP_MS / 1_000} s. Costs are those of the three
+servers together, and etcd is asked by its Go client.
 
 ${table(["work", "servers", "calls per second", "by etcd", "µs", "system calls"], rows)}`;
 };

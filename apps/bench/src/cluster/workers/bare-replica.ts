@@ -64,7 +64,7 @@ function replicate(caller: Duplex, logs: readonly Duplex[]): void {
   }
 }
 
-/** Passes bytes on once they are on the disk, by one `O_DSYNC` write over zeros in the thread pool. */
+/** Passes bytes on once they are durable, by one `O_DSYNC` write over zeros in the thread pool. */
 function durableLog(path: string): Duplex {
   const descriptor = openSync(path, constants.O_CREAT | constants.O_WRONLY | constants.O_DSYNC);
   writeSync(descriptor, Buffer.alloc(LOG_BYTES));

@@ -38,12 +38,14 @@ export const runMergeLatency: PhaseRun = async (context) => {
     await loadKeys(context, engine, (index) => (index * stride + pass * 7919) % job.keys);
   }
   await measure(context, engine, (ms) => ms > job.seconds * WARM_UP_SHARE * 1000);
+  await context.giveWay();
   let isMerging = true;
   const merge = engine.compact().finally(() => {
     isMerging = false;
   });
   const merging = await measure(context, engine, () => !isMerging);
   await merge;
+  await context.waitForOther();
   // The calm lasts as long as the merge did, because a maximum grows with the time observed.
   const calm = await measure(context, engine, (ms) => ms > merging.ms);
   await engine.close();
@@ -71,14 +73,14 @@ async function measure(
       await readLength(engine, key);
       const isFirst = now === begunAt;
       now = performance.now();
-      // The first call of a turn finds the processor's caches as the other worker left them.
-      if (isFirst) continue;
+      // After the other worker's turn, the processor's caches are cold.
+      if (isFirst && ms > 0) continue;
       put.record(toNanoseconds(putAt - startedAt));
       get.record(toNanoseconds(now - putAt));
     }
   };
   while (!isOver(ms)) {
-    await giveWay();
+    if (ms > 0) await giveWay();
     const begunAt = performance.now();
     await Promise.all(Array.from({ length: CALLERS }, () => caller(begunAt)));
     ms += performance.now() - begunAt;

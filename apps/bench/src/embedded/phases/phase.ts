@@ -10,6 +10,8 @@ export interface PhaseContext {
   readonly dice: Dice;
   /** Lets the other worker run, if there is one. It is called between timed pieces of work. */
   readonly giveWay: () => Promise<unknown>;
+  /** Gives way until the other worker, if there is one, has called this too. */
+  readonly waitForOther: () => Promise<unknown>;
   /**
    * Opens the job's store, or another in a subfolder. Settings that are left out are the cheapest.
    */
