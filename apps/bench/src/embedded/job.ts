@@ -49,11 +49,8 @@ export interface Job {
   readonly takesTurns: boolean;
 }
 
-/** The worker's descriptor on which it asks for a turn, and is given it by one byte. */
+/** The worker's descriptor on which it tells its progress, and gets its turn by one byte. */
 export const TURNS_FD = 4;
-
-/** A worker that wants to "meet" gets its turn only when all others want that too. */
-export type TurnRequest = "turn" | "meet";
 
 /** Figures by name, e.g. `opsPerSecond`. */
 export type Metrics = Readonly<Record<string, number>>;

@@ -12,7 +12,7 @@ import { ROOT } from "../checkout.js";
 import { needsMorePairs } from "../figures.js";
 import type { Arguments } from "./arguments.js";
 import { isPeer, type StoreName } from "./engines/engine.js";
-import { type Job, type JobMessage, type Phase, TURNS_FD, type TurnRequest } from "./job.js";
+import { type Job, type JobMessage, type Phase, TURNS_FD } from "./job.js";
 import { DATASETS, type Dataset, isMeasured, phaseOf, type Row } from "./rows.js";
 
 export interface Failure {
@@ -230,7 +230,7 @@ function runInProcess(job: Job, turns: Turns | undefined): Promise<JobMessage> {
       message = received;
     });
     const line = child.stdio[TURNS_FD] as Duplex;
-    line.setEncoding("latin1").on("data", (request: TurnRequest) => turns?.queue(line, request));
+    line.on("data", (progress: Buffer) => turns?.queue(line, Number(progress.toString())));
     // It breaks only with the worker, whose end is reported below.
     line.on("error", () => undefined);
     child.once("close", () => turns?.leave(line));
@@ -247,29 +247,25 @@ function runInProcess(job: Job, turns: Turns | undefined): Promise<JobMessage> {
  */
 class Turns {
   #workers: number;
-  #waiting: Duplex[] = [];
-  readonly #meeting = new Set<Duplex>();
+  #waiting: { readonly worker: Duplex; readonly progress: number }[] = [];
 
   constructor(workers: number) {
     this.#workers = workers;
   }
 
-  queue(worker: Duplex, request: TurnRequest): void {
-    if (request === "meet") this.#meeting.add(worker);
-    this.#waiting.push(worker);
+  queue(worker: Duplex, progress: number): void {
+    this.#waiting.push({ worker, progress });
+    this.#waiting.sort((a, b) => a.progress - b.progress);
     this.#next();
   }
 
   leave(worker: Duplex): void {
     this.#workers -= 1;
-    this.#waiting = this.#waiting.filter((other) => other !== worker);
+    this.#waiting = this.#waiting.filter((other) => other.worker !== worker);
     this.#next();
   }
 
   #next(): void {
-    if (this.#waiting.length < this.#workers) return;
-    if (this.#waiting.every((worker) => this.#meeting.has(worker))) this.#meeting.clear();
-    const next = this.#waiting.findIndex((worker) => !this.#meeting.has(worker));
-    this.#waiting.splice(next, 1)[0]?.write("!");
+    if (this.#waiting.length === this.#workers) this.#waiting.shift()?.worker.write("!");
   }
 }

@@ -6,14 +6,7 @@ import { readSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { cacheDirectory } from "./disk.js";
 import type { Engine, EngineSettings, StoreName } from "./engines/engine.js";
-import {
-  type Job,
-  type JobMessage,
-  type Metrics,
-  type Phase,
-  TURNS_FD,
-  type TurnRequest,
-} from "./job.js";
+import { type Job, type JobMessage, type Metrics, type Phase, TURNS_FD } from "./job.js";
 import { Dice, KeySpace } from "./key-space.js";
 import { runCallCost } from "./phases/call-cost.js";
 import { runMergeLatency } from "./phases/merge-latency.js";
@@ -42,15 +35,14 @@ Object.assign(globalThis, { BALLAST });
 async function runJob(job: Job): Promise<Metrics> {
   const openEngine = await importEngine(job.store, job.checkout);
   const { directory } = job;
-  const ask = async (request: TurnRequest): Promise<void> => {
-    if (job.takesTurns) waitForTurn(request);
+  const giveWay = async (progress = 0): Promise<void> => {
+    if (job.takesTurns) waitForTurn(progress);
   };
-  await ask("turn");
+  await giveWay();
   await cacheDirectory(directory);
   return phaseRun(job.phase)({
     job,
-    giveWay: () => ask("turn"),
-    waitForOther: () => ask("meet"),
+    giveWay,
     keySpace: new KeySpace(job.seed),
     dice: new Dice(job.seed + 1),
     open: async ({ folder = "", ...settings } = {}) =>
@@ -59,8 +51,8 @@ async function runJob(job: Job): Promise<Metrics> {
 }
 
 /** It blocks, so that what the store does in the background, such as a merge, waits too. */
-function waitForTurn(request: TurnRequest): void {
-  writeSync(TURNS_FD, request);
+function waitForTurn(progress: number): void {
+  writeSync(TURNS_FD, progress.toFixed(2));
   readSync(TURNS_FD, Buffer.alloc(1));
 }
 

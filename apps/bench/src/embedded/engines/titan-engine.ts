@@ -49,6 +49,10 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
     },
     sync: () => store.sync(),
     compact: () => store.merge(),
+    mergeProgress() {
+      const { completedSteps, currentBytes, currentTotalBytes } = store.stats().merge;
+      return completedSteps + currentBytes / Math.max(1, currentTotalBytes);
+    },
     close: () => store.close(),
   };
 }

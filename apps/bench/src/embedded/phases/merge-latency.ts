@@ -13,6 +13,8 @@ const PASSES = 2;
 
 /** Turns are long, so that few of a merge's syncs reach into the other worker's turn. */
 const TURN_MS = 100;
+/** Beyond the progress of any merge. */
+const CALM_PROGRESS = 1e6;
 
 const RANKS = new Map([
   ["p50", 50],
@@ -29,6 +31,12 @@ interface Latencies {
   readonly ms: number;
 }
 
+/** Both are told for how long the callers have run, without the other worker's turns. */
+interface Period {
+  readonly isOver: (ms: number) => boolean;
+  readonly progress: (ms: number) => number;
+}
+
 /** Latencies of puts and gets while the store collects its garbage, as multiples of those without. */
 export const runMergeLatency: PhaseRun = async (context) => {
   const { job } = context;
@@ -37,26 +45,33 @@ export const runMergeLatency: PhaseRun = async (context) => {
   for (let pass = 0; pass < PASSES; pass += 1) {
     await loadKeys(context, engine, (index) => (index * stride + pass * 7919) % job.keys);
   }
-  await measure(context, engine, (ms) => ms > job.seconds * WARM_UP_SHARE * 1000);
+  const warmUpMs = job.seconds * WARM_UP_SHARE * 1000;
+  await measure(context, engine, { isOver: (ms) => ms > warmUpMs, progress: () => 0 });
   await context.giveWay();
   let isMerging = true;
   const merge = engine.compact().finally(() => {
     isMerging = false;
   });
-  const merging = await measure(context, engine, () => !isMerging);
+  const merging = await measure(context, engine, {
+    isOver: () => !isMerging,
+    progress: () => engine.mergeProgress?.() ?? 0,
+  });
   await merge;
-  await context.waitForOther();
+  await context.giveWay(CALM_PROGRESS);
   // The calm lasts as long as the merge did, because a maximum grows with the time observed.
-  const calm = await measure(context, engine, (ms) => ms > merging.ms);
+  const calm = await measure(context, engine, {
+    isOver: (ms) => ms > merging.ms,
+    progress: (ms) => CALM_PROGRESS + ms / merging.ms,
+  });
+  await context.giveWay(CALM_PROGRESS + 2);
   await engine.close();
   return { ...ratios("put", merging.put, calm.put), ...ratios("get", merging.get, calm.get) };
 };
 
-/** @param isOver is told for how long the callers have run, without the other worker's turns */
 async function measure(
   { job, keySpace, dice, giveWay }: PhaseContext,
   engine: Engine,
-  isOver: (ms: number) => boolean,
+  { isOver, progress }: Period,
 ): Promise<Latencies> {
   const values = createValues(job.seed, job.valueBytes);
   const put = createHistogram();
@@ -80,7 +95,7 @@ async function measure(
     }
   };
   while (!isOver(ms)) {
-    if (ms > 0) await giveWay();
+    if (ms > 0) await giveWay(progress(ms));
     const begunAt = performance.now();
     await Promise.all(Array.from({ length: CALLERS }, () => caller(begunAt)));
     ms += performance.now() - begunAt;

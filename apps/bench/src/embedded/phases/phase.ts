@@ -8,10 +8,11 @@ export interface PhaseContext {
   readonly job: Job;
   readonly keySpace: KeySpace;
   readonly dice: Dice;
-  /** Lets the other worker run, if there is one. It is called between timed pieces of work. */
-  readonly giveWay: () => Promise<unknown>;
-  /** Gives way until the other worker, if there is one, has called this too. */
-  readonly waitForOther: () => Promise<unknown>;
+  /**
+   * Lets the other worker run, if there is one. It is called between timed pieces of work.
+   * @param progress the worker with less goes first, so that work of unequal length stays in step
+   */
+  readonly giveWay: (progress?: number) => Promise<unknown>;
   /**
    * Opens the job's store, or another in a subfolder. Settings that are left out are the cheapest.
    */
