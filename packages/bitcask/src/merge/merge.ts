@@ -6,7 +6,7 @@
  * time.
  */
 
-import { posixCode, turnOfEventLoop } from "@titan/platform";
+import { posixCode } from "@titan/platform";
 import { type BitcaskError, isBitcaskError } from "../errors.js";
 import { notify } from "../events.js";
 import { type DataFile, hintFileName } from "../files/data-file.js";
@@ -292,8 +292,6 @@ export class Merger {
    * @throws BitcaskError `BITCASK_CORRUPT` in the end, when there was such a file
    */
   async #runSteps(candidates: readonly DataFile[], isDiskFull = false): Promise<MergeResult> {
-    // A merge often follows a rotation. The writers that waited for it are answered first.
-    await turnOfEventLoop();
     const result = { filesMerged: 0, filesCreated: 0, bytesReclaimed: 0 };
     const { fileBytes } = this.#parts.log.disk;
     const putOff = new Set<DataFile>();

@@ -129,15 +129,7 @@ test("once a merge has stopped the store, no write that waited meanwhile is call
   const outcomes: string[] = [];
   for (let head = 0; head < 24; head += 1) {
     const bench = new Bench();
-    let onBegun = () => {};
-    const begun = new Promise<void>((resolve) => {
-      onBegun = resolve;
-    });
-    const db = await bench.open({
-      dataFileMaxBytes: 512,
-      autoMerge: false,
-      onEvent: ({ type }) => type === "merge-begun" && onBegun(),
-    });
+    const db = await bench.open({ dataFileMaxBytes: 512, autoMerge: false });
     for (let index = 0; index < 40; index++) await db.put(`k${index % 5}`, `value ${index}`);
     const fault = { type: "error", code: "EIO" } as const;
     bench.fileSystem.faults.add({ kind: "write", path: /\.data\.tmp$/, fault });
@@ -146,7 +138,6 @@ test("once a merge has stopped the store, no write that waited meanwhile is call
       isStopped = true;
       return error;
     });
-    await begun;
     // Some turns ahead of the merge's failure, so that one or the other write meets it while it waits.
     for (let turn = 0; turn < head; turn += 1) await Promise.resolve();
     const writes = Array.from({ length: 60 }, async (_, index) => {
