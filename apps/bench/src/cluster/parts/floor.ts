@@ -54,7 +54,7 @@ export const floor: Part = async (stage) => {
   return `## The floor for one caller
 
 "I/O alone" is three processes of Node without any store or protocol: a message comes by HTTP/2, goes to the followers
-by TCP, and for a put to each disk by the thread pool. Titan warms up for ${WARM_UP_MS / 1_000} s. Costs are those of the three
+by TCP, and for a put to each disk by the thread pool. Titan warms up for ${WARM_UP_MS / 1_000} s, and all for ${(2 * FIRST_RUN_MS) / 1_000} s. Costs are those of the three
 servers together, and etcd is asked by its Go client.
 
 ${table(["work", "servers", "calls per second", "by etcd", "µs", "system calls"], rows)}`;

@@ -8,6 +8,7 @@ export async function importTitan(checkout: string) {
 }
 
 async function openTitan(library: typeof Bitcask, settings: EngineSettings): Promise<Engine> {
+  let begunSteps = 0;
   const store = await library.open(settings.directory, {
     sync: settings.isDurable ? "always" : "never",
     // Merges are asked for by the phase that measures them.
@@ -15,6 +16,9 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
     valueCacheBytes: settings.valueCacheBytes,
     ordered: settings.isOrdered,
     indexImage: settings.hasIndexImage,
+    onEvent: ({ type }) => {
+      if (type === "merge-begun") begunSteps += 1;
+    },
   });
   const batch = (puts: readonly Put[]) =>
     store.batch(puts.map(({ key, value }) => ({ type: "put", key, value })));
@@ -50,8 +54,8 @@ async function openTitan(library: typeof Bitcask, settings: EngineSettings): Pro
     sync: () => store.sync(),
     compact: () => store.merge(),
     mergeProgress() {
-      const { completedSteps, currentBytes, currentTotalBytes } = store.stats().merge;
-      return completedSteps + currentBytes / Math.max(1, currentTotalBytes);
+      const { currentBytes, currentTotalBytes } = store.stats().merge;
+      return begunSteps + currentBytes / Math.max(1, currentTotalBytes);
     },
     close: () => store.close(),
   };

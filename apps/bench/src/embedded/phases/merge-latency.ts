@@ -88,7 +88,7 @@ async function measure(
       await readLength(engine, key);
       const isFirst = now === begunAt;
       now = performance.now();
-      // After the other worker's turn, the processor's caches are cold.
+      // A turn may begin with cold caches. The first one counts whole, as the merge begins in it.
       if (isFirst && ms > 0) continue;
       put.record(toNanoseconds(putAt - startedAt));
       get.record(toNanoseconds(now - putAt));
