@@ -1,6 +1,6 @@
 /** Writing and reading of whole hint files; the bytes are described in `hint-format.ts`. */
 import { crc32 } from "node:zlib";
-import { unlinkIfPresent } from "@titan/platform";
+import { turnOfEventLoop, unlinkIfPresent } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
 import { openContents, writeSealed } from "../encryption/sealed-file.js";
 import {
@@ -25,6 +25,9 @@ import { readFault } from "../system/io-errors.js";
 import type { WorkSlices } from "../work-slices.js";
 import { type DataFile, hintFileName } from "./data-file.js";
 
+/** Entries that are packed in one go, which holds up the event loop for a third of a millisecond. */
+const BLOCK_BYTES = 32 * 1024;
+/** Bytes that are checked or decrypted in one go. */
 const CHUNK_BYTES = 256 * 1024;
 /** A larger hint is not read: it would take more memory than scanning the data file. */
 const MAX_HINT_BYTES = 2 ** 31 - 1;
@@ -32,7 +35,7 @@ const MAX_HINT_BYTES = 2 ** 31 - 1;
 /** Collects entries, then writes them. Holds them in memory: some 40 bytes beside each key. */
 export class HintBuilder {
   readonly #full: Buffer[] = [];
-  #chunk = Buffer.allocUnsafe(CHUNK_BYTES);
+  #chunk = Buffer.allocUnsafe(BLOCK_BYTES);
   #chunkBytes = 0;
   #entryCount = 0;
   #bytes = 0;
@@ -78,9 +81,12 @@ export class HintBuilder {
       if (chunk.length === 0) continue;
       const block = packer.pack(chunk);
       entriesCrc = crc32(block, entriesCrc);
-      // Each block is written by itself, so that the event loop turns between two of them.
+      // The event loop turns after each block. Encrypted ones are written once their size is known.
       if (cipher === undefined) await handle.write(block, HINT_HEADER_BYTES + packed);
-      else blocks.push(block);
+      else {
+        blocks.push(block);
+        await turnOfEventLoop();
+      }
       packed += block.length;
     }
     const header = encodeHintHeader({ ...about, entryCount: this.#entryCount, entriesCrc });
@@ -94,7 +100,7 @@ export class HintBuilder {
 
   #startChunk(atLeast: number): void {
     this.#full.push(this.#chunk.subarray(0, this.#chunkBytes));
-    this.#chunk = Buffer.allocUnsafe(Math.max(CHUNK_BYTES, atLeast));
+    this.#chunk = Buffer.allocUnsafe(Math.max(BLOCK_BYTES, atLeast));
     this.#chunkBytes = 0;
   }
 }

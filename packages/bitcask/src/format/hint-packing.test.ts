@@ -73,15 +73,12 @@ test("an entry of an ordinary merge takes little more than its key says", () => 
   const random = new SeededRandom(6);
   const hex = (): string =>
     Array.from({ length: 16 }, () => random.nextInt(16).toString(16)).join("");
-  const perKey = (entries: Buffer, count: number) => new EntryPacker().pack(entries).length / count;
+  // About as many as fill a block.
+  const count = 800;
+  const perKey = (entries: Buffer) => new EntryPacker().pack(entries).length / count;
   // 64 bits of chance are 8 bytes.
-  expect(perKey(ordinary(6000, hex), 6000)).toBeLessThan(8.4);
-  expect(
-    perKey(
-      ordinary(6000, (index) => `user:${1_000_000 + index * 7}`),
-      6000,
-    ),
-  ).toBeLessThan(4);
+  expect(perKey(ordinary(count, hex))).toBeLessThan(8.4);
+  expect(perKey(ordinary(count, (index) => `user:${1_000_000 + index * 7}`))).toBeLessThan(4);
 });
 
 test("whatever is changed in a block, unpacking it ends, and throws nothing", () => {

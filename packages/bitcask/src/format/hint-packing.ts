@@ -58,7 +58,8 @@ export class EntryPacker {
     for (let at = 0; at < entries.length; at = entry.end) {
       if (!readHintEntry(entries, at, entry)) throw new Error("assertion: half an entry");
       fields.write(entry);
-      keyBytes += entries.copy(keys, keyBytes, entry.keyStart, entry.end);
+      copyShort(entries, entry.keyStart, keys, keyBytes, entry.keySize);
+      keyBytes += entry.keySize;
       count += 1;
     }
     const allFields = fields.bytes.subarray(0, fields.length);

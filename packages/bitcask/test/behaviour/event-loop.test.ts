@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { Bitcask, SyncMode } from "../../src/index.js";
+import type { Bitcask, BitcaskOptions, SyncMode } from "../../src/index.js";
 import { MemoryFileSystem } from "../../src/testing/index.js";
 import { Bench } from "./bench-store.js";
 
@@ -32,8 +32,12 @@ class BusyLoop {
   }
 
   /** Runs `work` on a store, watching the loop. */
-  async watch(sync: SyncMode, work: (db: Bitcask) => Promise<void>): Promise<void> {
-    const db = await this.bench.open({ sync });
+  async watch(
+    sync: SyncMode,
+    work: (db: Bitcask) => Promise<void>,
+    options: BitcaskOptions = {},
+  ): Promise<void> {
+    const db = await this.bench.open({ ...options, sync });
     this.#turn();
     this.mostBlockedMs = 0;
     await work(db);
@@ -84,6 +88,24 @@ test("a timed sync that is due goes with the next write, though its timer has ha
   }
   expect(db.stats().writes.syncs).toBe(3);
   await db.close();
+});
+
+test.each([
+  ["plain", {}],
+  ["encrypted", { encryption: { keyId: 1, key: new Uint8Array(32).fill(1) } }],
+])("the event loop turns between the blocks of a hint: %s", async (_, options) => {
+  const loop = new BusyLoop(0);
+  const turnsAt: number[] = [];
+  loop.bench.fileSystem.onOperation = ({ path }) => {
+    if (path.endsWith(".hint.tmp")) turnsAt.push(loop.turns);
+  };
+  const work = async (db: Bitcask) => {
+    await Promise.all(Array.from({ length: 30_000 }, (_, index) => db.put(`key-${index}`, "")));
+    await db.merge({ all: true });
+  };
+  await loop.watch("never", work, options);
+  // The entries take almost a megabyte, and their file a few writes once they are packed.
+  expect(Math.max(...turnsAt) - Math.min(...turnsAt)).toBeGreaterThan(25);
 });
 
 function turnOfEventLoop(): Promise<void> {
