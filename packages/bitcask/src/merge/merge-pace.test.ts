@@ -64,9 +64,9 @@ test("with much to reclaim there is no ration, and slices grow", async () => {
 });
 
 test.each([
-  [0, 0, 4 * KIB],
-  [1, 0, 32 * KIB],
-  [1, 50 * KIB, 50 * KIB],
+  [0, 0, 8 * KIB],
+  [1, 0, 64 * KIB],
+  [1, 90 * KIB, 90 * KIB],
   [1, MIB, 128 * KIB],
 ])(
   "beside writes, at pressure %d with %d bytes owed, a slice has %d",

@@ -12,8 +12,9 @@ const LEAST_SLICE_BYTES = 16 * 1024;
 const MOST_SLICE_BYTES = 1024 * 1024;
 /** Bytes that may be read at once after a pause: the size of the token bucket. */
 const BURST_BYTES = 1024 * 1024;
-/** The share of the rate and of a slice that is left while the store is written to. */
-const BUSY_SHARE = 0.25;
+/** The shares of the rate and of a slice that are left while the store is written to. */
+const BUSY_RATE_SHARE = 0.25;
+const BUSY_SLICE_SHARE = 0.5;
 
 export interface MergeLoad {
   /** Garbage relative to its allowance. From 1 on the rate is not limited. */
@@ -50,7 +51,7 @@ export class MergePace implements ScanPauses {
     const whole = Math.min(LEAST_SLICE_BYTES * 8 ** Math.max(0, pressure), MOST_SLICE_BYTES);
     if (!this.#wasBusy || this.#isHurrying) return Math.floor(whole);
     // A slice is what a put may wait for. Held writers wait for all owed bytes anyway.
-    return Math.floor(Math.min(whole, Math.max(BUSY_SHARE * whole, this.#load.owedBytes())));
+    return Math.floor(Math.min(whole, Math.max(BUSY_SLICE_SHARE * whole, this.#load.owedBytes())));
   }
 
   /** Lets the event loop turn after `bytes` were processed, and sleeps if the rate requires it. */
@@ -58,7 +59,7 @@ export class MergePace implements ScanPauses {
     await turnOfEventLoop();
     this.#wasBusy = this.#isBusy();
     if (this.#isHurrying || !this.#isRateLimited || this.#load.pressure() >= 1) return;
-    const rate = this.#bytesPerSecond * (this.#wasBusy ? BUSY_SHARE : 1);
+    const rate = this.#bytesPerSecond * (this.#wasBusy ? BUSY_RATE_SHARE : 1);
     const now = this.#clock.monotonicMs();
     const earned = ((now - this.#refilledAtMs) / 1000) * rate;
     this.#refilledAtMs = now;

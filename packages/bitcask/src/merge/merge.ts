@@ -12,6 +12,7 @@ import { notify } from "../events.js";
 import { type DataFile, hintFileName } from "../files/data-file.js";
 import { writeHintOf } from "../files/hint-file.js";
 import { writeFailure } from "../files/io-failures.js";
+import type { ScanPauses } from "../format/record-scanner.js";
 import type { ResolvedOptions } from "../options.js";
 import type { MergeStats } from "../stats.js";
 import { isDamage, isShortage } from "../system/io-errors.js";
@@ -229,7 +230,7 @@ export class Merger {
       if (this.#options.autoMerge && this.#dueFiles().includes(file)) return;
       this.#throttle.enter("finishing");
       try {
-        await writeHintOf(this.#parts, file, this.#pace);
+        await writeHintOf(this.#parts, file, this.#pausesOfHint(file));
       } catch (error) {
         throw this.#failure(error);
       } finally {
@@ -239,15 +240,31 @@ export class Merger {
     this.#mergeIfDue();
   }
 
+  /** Gives the hint up once a caller waits for a merge that will take its file. */
+  #pausesOfHint(file: DataFile): ScanPauses {
+    const pace = this.#pace;
+    return {
+      get sliceBytes() {
+        return pace.sliceBytes;
+      },
+      pause: async (bytes) => {
+        await pace.pause(bytes);
+        if (this.#asked === undefined || !this.#isTaken(file, this.#asked.isForced)) return;
+        throw new Error("the hint is no longer needed");
+      },
+    };
+  }
+
+  /** Whether a merge that a caller asks for takes this file. */
+  #isTaken({ isSealed, deadBytes, keyId }: DataFile, isForced: boolean): boolean {
+    return isSealed && (isForced || deadBytes > 0 || keyId !== this.#parts.keys.currentKeyId);
+  }
+
   async #runAll(isForced: boolean): Promise<MergeResult> {
-    const { log, files, keys } = this.#parts;
+    const { log, files } = this.#parts;
     await this.sweep.run();
     if (isForced || log.file.deadBytes > 0) await this.#sealActive();
-    return this.#runSteps(
-      files.list().filter(({ isSealed, deadBytes, keyId }) => {
-        return isSealed && (isForced || deadBytes > 0 || keyId !== keys.currentKeyId);
-      }),
-    );
+    return this.#runSteps(files.list().filter((file) => this.#isTaken(file, isForced)));
   }
 
   async #sealActive(): Promise<void> {

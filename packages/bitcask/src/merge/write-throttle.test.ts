@@ -37,6 +37,20 @@ test("near the bound the next write waits until as much has been merged as it ow
   expect(await isOver(rest)).toBe(true);
 });
 
+test("writers do not wait for what the latest slice has merged ahead, and for no earlier one", async () => {
+  const throttle = new WriteThrottle(
+    () => BOUND_PRESSURE,
+    () => undefined,
+  );
+  throttle.enter("reading");
+  throttle.merged(1e9);
+  throttle.merged(32_000);
+  expect([throttle.wrote(1000), throttle.wrote(1000)]).toEqual([undefined, undefined]);
+  const rest = throttle.wrote(1000);
+  expect(await isOver(rest)).toBe(false);
+  expect(throttle.owedBytes).toBe(16_000);
+});
+
 test("a merge that has read all, or has failed, lets writers go: it may wait for them", async () => {
   const throttle = new WriteThrottle(
     () => 9,

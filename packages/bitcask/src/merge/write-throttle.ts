@@ -20,7 +20,7 @@ export class WriteThrottle {
   /** Called when writers wait, to wake a sleeping merge. */
   readonly #onWait: () => void;
   #phase: MergePhase = "idle";
-  /** Bytes to be merged before more is written. */
+  /** Bytes to be merged before more is written. Below 0, the merge is ahead by so many. */
   #owed = 0;
   #release: (() => void) | undefined;
 
@@ -32,7 +32,8 @@ export class WriteThrottle {
   /** Begins a phase, and releases a waiting writer. */
   enter(phase: MergePhase): void {
     this.#phase = phase;
-    this.merged(this.#owed);
+    this.#owed = 0;
+    this.#release?.();
   }
 
   /** Lets writes go on while the merge waits for them, then returns to its phase. */
@@ -42,14 +43,14 @@ export class WriteThrottle {
     await wait().finally(() => this.enter(phase));
   }
 
-  /** Notes that the merge has read `bytes` more. */
+  /** Notes that the merge has read `bytes` more. It gets ahead by no more than these. */
   merged(bytes: number): void {
-    this.#owed = Math.max(0, this.#owed - bytes);
-    if (this.#owed === 0) this.#release?.();
+    this.#owed = Math.max(0, this.#owed) - bytes;
+    if (this.#owed <= 0) this.#release?.();
   }
 
   get owedBytes(): number {
-    return this.#owed;
+    return Math.max(0, this.#owed);
   }
 
   /** Whether a merge, or the writing of a hint, is under way. */
@@ -70,6 +71,7 @@ export class WriteThrottle {
     if (this.#phase === "waiting" || (this.#phase === "finishing" && isNear))
       return turnOfEventLoop();
     this.#owed += bytes * MOST_OWED * Math.min(1, excess);
+    if (this.#owed <= 0) return undefined;
     this.#onWait();
     return new Promise((resolve) => {
       this.#release = () => {

@@ -28,7 +28,7 @@ test("the event loop turns sooner while a merge runs", () => {
   const clock = new ManualClock();
   const pace = new WritePace(clock);
   const started = pace.started();
-  clock.advance(1);
+  clock.advance(3);
   pace.ended(started);
   expect([pace.isTurnDue(false), pace.isTurnDue(true)]).toEqual([false, true]);
 });

@@ -12,7 +12,7 @@ const MAX_BLOCKING_BYTES = 128 * 1024;
 const MAX_BLOCKED_MS = 5;
 const MAX_BLOCKED_GROUPS = 256;
 /** A merge works one slice per turn. With more turns, its slices can be shorter. */
-const MAX_BLOCKED_WHILE_MERGING_MS = 1;
+const MAX_BLOCKED_WHILE_MERGING_MS = 2.5;
 /** After a slower group, the next GROUPS_AFTER_SLOW groups go through the thread pool. */
 const SLOW_GROUP_MS = 3;
 const GROUPS_AFTER_SLOW = 64;

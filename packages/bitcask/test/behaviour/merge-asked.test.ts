@@ -71,12 +71,12 @@ test("a merge of everything that is asked for during another rewrites every file
   await db.close();
 });
 
-test("a writer on a disk that takes a millisecond gives a merge a turn after each put", async () => {
+test("a writer on a disk that takes 2.5 ms gives a merge a turn after each put", async () => {
   const bench = new Bench();
   const db = await bench.open({ autoMerge: false });
   for (let key = 0; key < 400; key++) await db.put(`key-${key % 300}`, Buffer.alloc(4096));
   let nowMs = bench.clock.monotonicMs();
-  bench.clock.monotonicMs = () => ++nowMs;
+  bench.clock.monotonicMs = () => (nowMs += 2.5);
   const turnsOfPuts = async (count: number) => {
     let [turned, isOver] = [0, false];
     const counting = turns(1000, () => ++turned > 0 && isOver);
@@ -91,5 +91,26 @@ test("a writer on a disk that takes a millisecond gives a merge a turn after eac
   expect(await turnsOfPuts(30)).toBeGreaterThanOrEqual(30);
   expect(calm).toBeLessThan(30);
   await merge;
+  await db.close();
+});
+
+test.each([
+  ["is given up if the merge takes its file", 300, false],
+  ["is finished if the merge leaves its file", 1000, true],
+])("a hint under way when a merge is asked for %s", async (_, keys, isHinted) => {
+  const bench = new Bench();
+  const db = await bench.open({ dataFileMaxBytes: 2 * MIB, autoMerge: false });
+  const written: string[] = [];
+  bench.fileSystem.onOperation = ({ kind, path }) => {
+    if (kind === "write") written.push(path);
+  };
+  for (let key = 0; db.stats().files.length < 2; key++) {
+    await db.put(`key-${key % keys}`, Buffer.alloc(4096));
+  }
+  await turns(3);
+  const hint = bench.path("0000000001.hint.tmp");
+  expect(written).not.toContain(hint);
+  const { filesMerged } = await withoutTime(db.merge());
+  expect([written.includes(hint), filesMerged]).toEqual([isHinted, isHinted ? 0 : 1]);
   await db.close();
 });
