@@ -25,8 +25,8 @@ import { readFault } from "../system/io-errors.js";
 import type { WorkSlices } from "../work-slices.js";
 import { type DataFile, hintFileName } from "./data-file.js";
 
-/** Entries that are packed in one go, which holds up the event loop for a third of a millisecond. */
-const BLOCK_BYTES = 32 * 1024;
+/** Entries that are packed in one go, which holds up the event loop for half a millisecond. */
+const BLOCK_BYTES = 64 * 1024;
 /** Bytes that are checked or decrypted in one go. */
 const CHUNK_BYTES = 256 * 1024;
 /** A larger hint is not read: it would take more memory than scanning the data file. */

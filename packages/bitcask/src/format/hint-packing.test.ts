@@ -74,7 +74,7 @@ test("an entry of an ordinary merge takes little more than its key says", () => 
   const hex = (): string =>
     Array.from({ length: 16 }, () => random.nextInt(16).toString(16)).join("");
   // About as many as fill a block.
-  const count = 800;
+  const count = 1600;
   const perKey = (entries: Buffer) => new EntryPacker().pack(entries).length / count;
   // 64 bits of chance are 8 bytes.
   expect(perKey(ordinary(count, hex))).toBeLessThan(8.4);

@@ -44,7 +44,7 @@ export interface MergeParts extends StoreParts {
 }
 
 /** Entries between two turns of the event loop while the keydir is moved over. */
-const MOVE_SLICE = 128;
+const MOVE_SLICE = 256;
 /** Bytes between two reports of progress. */
 const PROGRESS_BYTES = 1024 * 1024;
 

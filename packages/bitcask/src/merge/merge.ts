@@ -57,6 +57,9 @@ interface AskedMerge {
   readonly result: Promise<MergeResult>;
 }
 
+/** Ends the work on a hint, to let a merge go first. */
+class HintPutOff extends Error {}
+
 export class Merger {
   readonly #parts: MergeParts;
   readonly #options: ResolvedOptions;
@@ -232,7 +235,9 @@ export class Merger {
       try {
         await writeHintOf(this.#parts, file, this.#pausesOfHint(file));
       } catch (error) {
-        throw this.#failure(error);
+        if (!(error instanceof HintPutOff)) throw this.#failure(error);
+        // The file still needs its hint if that merge fails.
+        this.#sealed(file);
       } finally {
         this.#throttle.enter("idle");
       }
@@ -240,7 +245,7 @@ export class Merger {
     this.#mergeIfDue();
   }
 
-  /** Gives the hint up once a caller waits for a merge that will take its file. */
+  /** Ends the reading of `file` once a caller waits for a merge that will take it. */
   #pausesOfHint(file: DataFile): ScanPauses {
     const pace = this.#pace;
     return {
@@ -249,8 +254,7 @@ export class Merger {
       },
       pause: async (bytes) => {
         await pace.pause(bytes);
-        if (this.#asked === undefined || !this.#isTaken(file, this.#asked.isForced)) return;
-        throw new Error("the hint is no longer needed");
+        if (this.#asked && this.#isTaken(file, this.#asked.isForced)) throw new HintPutOff();
       },
     };
   }

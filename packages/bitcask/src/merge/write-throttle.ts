@@ -1,7 +1,8 @@
 /**
  * Slows writers down once merging does not keep up with them, so that garbage stays within its
  * bound. For each byte written, some have to be merged before the next group of writes; the closer
- * the bound, the more. A merge that cannot run holds nobody up.
+ * the bound, the more. What the latest slice merged beyond that counts for the next writes. A merge
+ * that cannot run holds nobody up.
  */
 import { turnOfEventLoop } from "@titan/platform";
 

@@ -100,11 +100,11 @@ test.each([
     if (path.endsWith(".hint.tmp")) turnsAt.push(loop.turns);
   };
   const work = async (db: Bitcask) => {
-    await Promise.all(Array.from({ length: 30_000 }, (_, index) => db.put(`key-${index}`, "")));
+    await Promise.all(Array.from({ length: 60_000 }, (_, index) => db.put(`key-${index}`, "")));
     await db.merge({ all: true });
   };
   await loop.watch("never", work, options);
-  // The entries take almost a megabyte, and their file a few writes once they are packed.
+  // The entries take almost two megabytes, and their file a few writes once they are packed.
   expect(Math.max(...turnsAt) - Math.min(...turnsAt)).toBeGreaterThan(25);
 });
 

@@ -1,5 +1,5 @@
 /** Merges that a caller waits for, beside others that were asked for or that run in the background. */
-import { expect, test } from "vitest";
+import { describe, expect, test } from "vitest";
 import type { Bitcask, MergeResult } from "../../src/index.js";
 import { Bench } from "./bench-store.js";
 
@@ -94,23 +94,41 @@ test("a writer on a disk that takes 2.5 ms gives a merge a turn after each put",
   await db.close();
 });
 
-test.each([
-  ["is given up if the merge takes its file", 300, false],
-  ["is finished if the merge leaves its file", 1000, true],
-])("a hint under way when a merge is asked for %s", async (_, keys, isHinted) => {
-  const bench = new Bench();
-  const db = await bench.open({ dataFileMaxBytes: 2 * MIB, autoMerge: false });
-  const written: string[] = [];
-  bench.fileSystem.onOperation = ({ kind, path }) => {
-    if (kind === "write") written.push(path);
-  };
-  for (let key = 0; db.stats().files.length < 2; key++) {
-    await db.put(`key-${key % keys}`, Buffer.alloc(4096));
+describe("a hint that is under way when a merge is asked for", () => {
+  /** @returns a store that is reading its first file, and whether it has written that file's hint */
+  async function hinting(keys: number) {
+    const bench = new Bench();
+    const db = await bench.open({ dataFileMaxBytes: 2 * MIB, autoMerge: false });
+    const written = new Set<string>();
+    bench.fileSystem.onOperation = ({ kind, path }) => {
+      if (kind === "write") written.add(path);
+    };
+    for (let key = 0; db.stats().files.length < 2; key++) {
+      await db.put(`key-${key % keys}`, Buffer.alloc(4096));
+    }
+    await turns(3);
+    const isHinted = () => written.has(bench.path("0000000001.hint.tmp"));
+    expect(isHinted()).toBe(false);
+    return { bench, db, isHinted };
   }
-  await turns(3);
-  const hint = bench.path("0000000001.hint.tmp");
-  expect(written).not.toContain(hint);
-  const { filesMerged } = await withoutTime(db.merge());
-  expect([written.includes(hint), filesMerged]).toEqual([isHinted, isHinted ? 0 : 1]);
-  await db.close();
+
+  test.each([
+    ["is given up if the merge takes its file", 300, 1],
+    ["is finished if the merge leaves its file", 1000, 0],
+  ])("%s", async (_, keys, filesMerged) => {
+    const { db, isHinted } = await hinting(keys);
+    expect(await withoutTime(db.merge())).toMatchObject({ filesMerged });
+    await db.close();
+    expect(isHinted()).toBe(filesMerged === 0);
+  });
+
+  test("is written after all if the merge fails", async () => {
+    const { bench, db, isHinted } = await hinting(300);
+    const fault = { type: "error", code: "EMFILE" } as const;
+    bench.fileSystem.faults.add({ kind: "create", path: /data\.tmp/, fault });
+    await expect(db.merge()).rejects.toMatchObject({ code: "BITCASK_TOO_MANY_FILES" });
+    await turns(3);
+    await db.close();
+    expect(isHinted()).toBe(true);
+  });
 });
