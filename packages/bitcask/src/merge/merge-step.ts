@@ -63,6 +63,11 @@ export class MergeStep implements ScanPauses {
   readonly #expired: { readonly key: Uint8Array; readonly sequence: number }[] = [];
   doneBytes = 0;
   readonly totalBytes: number;
+  /**
+   * The size of the new file once the store has it, less the inputs retired since. Each copied
+   * record counts as dead, there or in its input, until that input is retired.
+   */
+  doubledBytes = 0;
 
   constructor(
     parts: MergeParts,
@@ -111,6 +116,12 @@ export class MergeStep implements ScanPauses {
     if (created !== undefined) await this.#moveKeys(created);
     await this.#forgetExpired();
     return created;
+  }
+
+  /** Takes a merged input out of the store. @returns whether it may be unlinked */
+  retire(input: DataFile): boolean {
+    this.doubledBytes = Math.max(0, this.doubledBytes - input.size);
+    return this.#parts.files.retire(input);
   }
 
   async #readInput(input: DataFile): Promise<void> {
@@ -185,7 +196,9 @@ export class MergeStep implements ScanPauses {
         obsoleteFileIds: [...current.obsoleteFileIds, ...this.#inputIds],
       };
     });
-    if (created !== undefined) files.add(created);
+    if (created === undefined) return;
+    files.add(created);
+    this.doubledBytes = created.size;
   }
 
   /** Points the keydir to the new file, where it still points to an input. */

@@ -288,12 +288,14 @@ export class Merger {
 
   /**
    * Garbage relative to its bound, which is the live data plus two files. The bound is reached at
-   * {@link BOUND_PRESSURE}, so there is room left when merges speed up at 1.
+   * {@link BOUND_PRESSURE}, so there is room left when merges speed up at 1. A step's new file is
+   * left out: the bound of disk space has a file's room for it.
    */
   #pressure(): number {
     const { liveBytes, sealedDeadBytes } = this.#parts.files.totals();
     const fileBytes = activeGarbageLimit(liveBytes, this.#options.dataFileMaxBytes);
-    return (BOUND_PRESSURE * sealedDeadBytes) / (liveBytes + 2 * fileBytes);
+    const garbage = sealedDeadBytes - (this.#step?.doubledBytes ?? 0);
+    return (BOUND_PRESSURE * garbage) / (liveBytes + 2 * fileBytes);
   }
 
   /** Whether the active file holds so much garbage that it should be sealed and merged. */
@@ -360,7 +362,7 @@ export class Merger {
         bytesReclaimed,
       });
       for (const file of inputs) {
-        if (this.#parts.files.retire(file)) await this.#unlink(file);
+        if (step.retire(file)) await this.#unlink(file);
       }
       return created;
     } catch (error) {

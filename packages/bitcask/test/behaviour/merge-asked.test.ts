@@ -132,3 +132,21 @@ describe("a hint that is under way when a merge is asked for", () => {
     expect(isHinted()).toBe(true);
   });
 });
+
+test("a merge's new file is no garbage: below the bound, puts go on while keys move to it", async () => {
+  const db = await new Bench().open({ dataFileMaxBytes: MIB, autoMerge: false, sync: "never" });
+  const keyOf = (number: number) => String(number % 10_000).padStart(8, "0");
+  for (let number = 0; db.stats().deadBytes < 2.3 * MIB; ) {
+    await Promise.all(Array.from({ length: 500 }, () => db.put(keyOf(number++), "x".repeat(56))));
+  }
+  const merge = db.merge();
+  await turns(20_000, () => db.stats().merge.isRunning);
+  const fileCount = db.stats().files.length;
+  await turns(20_000, () => db.stats().files.length > fileCount);
+  // Only with the new file do dead bytes exceed the bound of garbage.
+  expect(db.stats().deadBytes).toBeGreaterThan(db.stats().liveBytes + 2 * MIB);
+  for (const key of ["a", "b", "c"]) await db.put(key, "value");
+  expect(db.stats().merge).toMatchObject({ isRunning: true, completedSteps: 0 });
+  expect((await merge).filesCreated).toBe(1);
+  await db.close();
+});
