@@ -148,7 +148,7 @@ class Run {
   }
 
   /** Walks a random range, with writes between the steps, and compares with the twin's copy. */
-  scan(): void {
+  scan(mostWrites = Number.POSITIVE_INFINITY): void {
     const { random } = this;
     const view = this.views[random.nextInt(this.views.length + 1)];
     const model = new Map(view?.model ?? this.model);
@@ -185,10 +185,11 @@ class Run {
     }
     expected = expected.slice(0, limit);
     const seen: string[] = [];
+    let writes = 0;
     while (cursor.next()) {
       const key = toKey(cursor.key());
       seen.push(key);
-      if (random.nextInt(8) === 0) this.write();
+      if (random.nextInt(8) === 0 && writes++ < mostWrites) this.write();
       cursor.location(this.out);
       assert.deepEqual({ ...this.out, isNewest: false }, { ...model.get(key), isNewest: false });
     }
@@ -255,6 +256,7 @@ describe("the keydir behaves like a sorted map with copies for snapshots", () =>
       caught = error;
     }
     expect(isBitcaskError(caught) && caught.code).toBe("BITCASK_SNAPSHOT_GONE");
-    run.scan();
+    // With more writes, the scan's own snapshot could be given up too.
+    run.scan(maxVersions);
   });
 });
