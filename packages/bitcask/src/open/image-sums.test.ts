@@ -1,7 +1,7 @@
 import { randomBytes } from "node:crypto";
 import { crc32 } from "node:zlib";
-import { expect, test } from "vitest";
-import { checkPieces } from "./index-image.js";
+import { describe, expect, test } from "vitest";
+import { checkPieces } from "./image-sums.js";
 
 test.each([3, 200])("a flipped bit is found in each of %i pieces of one size", async (count) => {
   const image = Buffer.from(Array.from({ length: count * 40 }, (_, at) => (at * at) % 251));
@@ -17,23 +17,49 @@ test.each([3, 200])("a flipped bit is found in each of %i pieces of one size", a
   }
 });
 
-test("each run is checked while the next is read, and no read outlives the check", async () => {
+describe("an image of more runs than buffers", () => {
   const size = 400_000;
-  const image = randomBytes(5 * size);
-  const sizes = new Float64Array(5).fill(size);
-  const sums = sizes.map((_, piece) => crc32(image.subarray(piece * size, (piece + 1) * size)));
-  let underWay = 0;
-  const read = async (into: Uint8Array, position: number) => {
-    underWay += 1;
-    const count = image.copy(into, 0, position);
-    await new Promise(setImmediate);
-    underWay -= 1;
-    return count;
-  };
-  const check = () =>
-    checkPieces({ handle: { read } as never, position: 0, sizes, sums }, () => {});
-  expect(await check()).toBeUndefined();
-  image[2 * size]! ^= 1;
-  expect(await check()).toBe("a block's checksum");
-  expect(underWay).toBe(0);
+  const count = 21;
+  const sound = randomBytes(count * size);
+  const sizes = new Float64Array(count).fill(size);
+  const sums = sizes.map((_, piece) => crc32(sound.subarray(piece * size, (piece + 1) * size)));
+
+  /** Later reads end first, and none may outlive the check. */
+  async function check(image: Buffer, failsAt?: number, progress: number[] = []) {
+    let underWay = 0;
+    const read = async (into: Uint8Array, position: number) => {
+      underWay += 1;
+      const bytes = image.copy(into, 0, Math.min(position, image.length));
+      for (let turn = underWay; turn < 8; turn++) await new Promise(setImmediate);
+      underWay -= 1;
+      if (position === failsAt) throw new Error("EIO");
+      return bytes;
+    };
+    const pieces = { handle: { read } as never, position: 0, sizes, sums };
+    try {
+      return await checkPieces(pieces, (bytes) => progress.push(bytes));
+    } finally {
+      expect(underWay).toBe(0);
+    }
+  }
+
+  test("is checked in order, to its end", async () => {
+    const progress: number[] = [];
+    expect(await check(sound, undefined, progress)).toBeUndefined();
+    expect(progress).toEqual([2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 21].map((n) => n * size));
+  });
+
+  test.each([0, 9, 20])("has a flipped bit found in piece %i", async (piece) => {
+    const image = Buffer.from(sound);
+    image[piece * size]! ^= 1;
+    expect(await check(image)).toBe("a block's checksum");
+  });
+
+  test("is found to be cut short", async () => {
+    expect(await check(sound.subarray(0, 9 * size))).toBe("it is cut short");
+  });
+
+  test("fails with a read that failed before its turn", async () => {
+    await expect(check(sound, 4 * size)).rejects.toThrow("EIO");
+  });
 });

@@ -5,7 +5,7 @@
  * Opening reads it through once and checks every piece; memory is only taken, and filled by a
  * second read, for the pieces that are needed. That is what makes opening fast: the tables of a
  * million keys take 60 MB, and having the system provide so much memory takes longer than to read
- * and checksum them in two buffers.
+ * and checksum them in a few buffers.
  *
  * It is only ever a shortcut. It counts if it has the manifest's generation, or if the manifest
  * names its checksum; in the second case, later records are replayed (`image-tail.ts`). So neither
@@ -17,7 +17,6 @@ import type { FileCipher } from "../encryption/file-cipher.js";
 import { openContents, type ReadableFile } from "../encryption/sealed-file.js";
 import { corruption, isBitcaskError } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
-import { crc32Joiner } from "../format/crc32.js";
 import {
   decodeContents,
   decodeImageHeader,
@@ -33,13 +32,10 @@ import { bytesOf, type PieceSource, TableReader } from "../keydir/table-image.js
 import type { ResolvedOptions } from "../options.js";
 import type { FileSystem } from "../ports.js";
 import { readFault } from "../system/io-errors.js";
+import { checkPieces } from "./image-sums.js";
 
 /** A bound far above what the tables of two billion keys need. */
 const MAX_CONTENTS_BYTES = 1024 * 1024 * 1024;
-/** Small pieces are read together in runs of this size. */
-const RUN_BYTES = 512 * 1024;
-/** Making a joiner costs as much as summing so many pieces. */
-const LEAST_JOINED_PIECES = 32;
 
 /** An image whose header and contents are sound and fit the manifest. The opener closes it. */
 export class IndexImage implements PieceSource {
@@ -181,91 +177,4 @@ async function readContents(
   if ((await handle.read(view, header.contentsAt)) !== view.length) return "it is cut short";
   if (crc32(view) !== header.contentsCrc) return "checksum of its contents";
   return new IndexImage(path, handle, numbers, header);
-}
-
-/** Pieces of an image, back to back. */
-interface ImagedPieces {
-  readonly handle: ReadableFile;
-  /** Where the first piece begins in the file. */
-  readonly position: number;
-  readonly sizes: Float64Array;
-  /** The CRC-32 of each piece. */
-  readonly sums: Float64Array;
-}
-
-/**
- * Reads all pieces and checks them. The thread pool reads one run while this thread sums the one
- * before, in two buffers that take turns. An encrypted image is read by this thread.
- * @param onProgress called with the bytes checked so far
- * @returns a string saying what is wrong
- */
-export async function checkPieces(
-  { handle, position, sizes, sums }: ImagedPieces,
-  onProgress: (checkedBytes: number) => void,
-): Promise<string | undefined> {
-  const buffers: Uint8Array[] = [];
-  const read = async (piece: number, offset: number) => {
-    if (piece === sizes.length) return undefined;
-    const { end, bytes: size } = runFrom(sizes, piece);
-    const idle = buffers.length === 2 ? buffers.shift() : undefined;
-    const buffer = idle && idle.length >= size ? idle : new Uint8Array(Math.max(size, RUN_BYTES));
-    buffers.push(buffer);
-    const bytes = buffer.subarray(0, size);
-    const count = await handle.read(bytes, position + offset);
-    return { piece, end, bytes, isWhole: count === size, endOffset: offset + size };
-  };
-  const isSound = runChecker();
-  let reading = read(0, 0);
-  try {
-    for (let run = await reading; run !== undefined; run = await reading) {
-      const { piece, end, bytes } = run;
-      if (!run.isWhole) return "it is cut short";
-      reading = read(end, run.endOffset);
-      if (!isSound(bytes, sizes.subarray(piece, end), sums.subarray(piece, end)))
-        return "a block's checksum";
-      onProgress(run.endOffset);
-    }
-    return undefined;
-  } finally {
-    // The caller closes the file next.
-    await reading.catch(() => undefined);
-  }
-}
-
-/** Checks many pieces of one size with one call, which is a third faster than one each. */
-function runChecker(): (bytes: Uint8Array, sizes: Float64Array, sums: Float64Array) => boolean {
-  let joiner: { readonly size: number; readonly join: (sums: Float64Array) => number } | undefined;
-  return (bytes, sizes, sums) => {
-    const size = sizes[0] as number;
-    if (sizes.length >= LEAST_JOINED_PIECES && areEqual(sizes)) {
-      if (joiner?.size !== size) joiner = { size, join: crc32Joiner(size) };
-      return crc32(bytes) === joiner.join(sums);
-    }
-    let end = 0;
-    return sizes.every((length, piece) => {
-      end += length;
-      return crc32(bytes.subarray(end - length, end)) === sums[piece];
-    });
-  };
-}
-
-/** Compares natively, because this code runs once, before the compiler has optimised loops. */
-function areEqual(sizes: Float64Array): boolean {
-  return Buffer.compare(bytesOf(sizes, sizes.length - 1), bytesOf(sizes.subarray(1))) === 0;
-}
-
-/** As many pieces as fit {@link RUN_BYTES}, one at least. */
-function runFrom(
-  sizes: Float64Array,
-  from: number,
-): { readonly end: number; readonly bytes: number } {
-  let end = from + 1;
-  let bytes = sizes[from] as number;
-  const like = sizes.subarray(from, from + Math.floor(RUN_BYTES / bytes));
-  if (like.length > 1 && areEqual(like))
-    return { end: from + like.length, bytes: like.length * bytes };
-  while (end < sizes.length && bytes + (sizes[end] as number) <= RUN_BYTES) {
-    bytes += sizes[end++] as number;
-  }
-  return { end, bytes };
 }
