@@ -133,20 +133,33 @@ describe("a hint that is under way when a merge is asked for", () => {
   });
 });
 
-test("a merge's new file is no garbage: below the bound, puts go on while keys move to it", async () => {
-  const db = await new Bench().open({ dataFileMaxBytes: MIB, autoMerge: false, sync: "never" });
-  const keyOf = (number: number) => String(number % 10_000).padStart(8, "0");
-  for (let number = 0; db.stats().deadBytes < 2.3 * MIB; ) {
-    await Promise.all(Array.from({ length: 500 }, () => db.put(keyOf(number++), "x".repeat(56))));
+describe("while keys move to a merge's new file", () => {
+  /** Merges a store whose bound of garbage is 2.8 MiB, and makes three puts at that moment. */
+  async function mergeAfterPuts(deadBytes: number) {
+    const db = await new Bench().open({ dataFileMaxBytes: MIB, autoMerge: false, sync: "never" });
+    const put = (number: number) =>
+      db.put(String(number % 10_000).padStart(8, "0"), "x".repeat(56));
+    for (let number = 0; db.stats().deadBytes < deadBytes; ) {
+      await Promise.all(Array.from({ length: 500 }, () => put(number++)));
+    }
+    const merge = db.merge();
+    await turns(20_000, () => db.stats().merge.isRunning);
+    const fileCount = db.stats().files.length;
+    await turns(20_000, () => db.stats().files.length > fileCount);
+    // With the new file, dead bytes exceed the bound in any case.
+    expect(db.stats().deadBytes).toBeGreaterThan(db.stats().liveBytes + 2 * MIB);
+    for (const key of ["a", "b", "c"]) await db.put(key, "value");
+    const afterPuts = db.stats().merge;
+    expect((await merge).filesCreated).toBe(1);
+    await db.close();
+    return afterPuts;
   }
-  const merge = db.merge();
-  await turns(20_000, () => db.stats().merge.isRunning);
-  const fileCount = db.stats().files.length;
-  await turns(20_000, () => db.stats().files.length > fileCount);
-  // Only with the new file do dead bytes exceed the bound of garbage.
-  expect(db.stats().deadBytes).toBeGreaterThan(db.stats().liveBytes + 2 * MIB);
-  for (const key of ["a", "b", "c"]) await db.put(key, "value");
-  expect(db.stats().merge).toMatchObject({ isRunning: true, completedSteps: 0 });
-  expect((await merge).filesCreated).toBe(1);
-  await db.close();
+
+  test("that file is no garbage: below the bound, puts go on", async () => {
+    expect(await mergeAfterPuts(2.3 * MIB)).toMatchObject({ isRunning: true, completedSteps: 0 });
+  });
+
+  test("puts wait if the garbage is beyond its bound without that file", async () => {
+    expect(await mergeAfterPuts(3 * MIB)).toMatchObject({ completedSteps: 1 });
+  });
 });
