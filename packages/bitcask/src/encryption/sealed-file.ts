@@ -109,6 +109,7 @@ class SealedFile implements ReadableFile {
   readonly #sealed = Buffer.allocUnsafe(SEGMENT_BYTES + TAG_BYTES);
   /** The segment that was decrypted last. */
   #segment: { readonly index: number; readonly bytes: Buffer } | undefined;
+  #lastTurn: Promise<void> = Promise.resolve();
 
   constructor(handle: FileHandle, key: KeyObject, head: Buffer, contentBytes: number) {
     this.#handle = handle;
@@ -121,9 +122,10 @@ class SealedFile implements ReadableFile {
     return Promise.resolve(this.#contentBytes);
   }
 
-  /** Lets the event loop turn first, as reading a plain file does. */
+  /** This thread does the work, so each read waits for a turn of the event loop of its own. */
   async read(into: Uint8Array, position: number): Promise<number> {
-    await turnOfEventLoop();
+    this.#lastTurn = this.#lastTurn.then(turnOfEventLoop);
+    await this.#lastTurn;
     return this.readSync(into, position);
   }
 

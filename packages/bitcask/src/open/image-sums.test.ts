@@ -24,11 +24,13 @@ describe("an image of more runs than buffers", () => {
   const sizes = new Float64Array(count).fill(size);
   const sums = sizes.map((_, piece) => crc32(sound.subarray(piece * size, (piece + 1) * size)));
 
-  /** Later reads end first, and none may outlive the check. */
+  /** Reads end out of order. Three are under way at once, and none may outlive the check. */
   async function check(image: Buffer, failsAt?: number, progress: number[] = []) {
     let underWay = 0;
+    let most = 0;
     const read = async (into: Uint8Array, position: number) => {
       underWay += 1;
+      most = Math.max(most, underWay);
       const bytes = image.copy(into, 0, Math.min(position, image.length));
       for (let turn = underWay; turn < 8; turn++) await new Promise(setImmediate);
       underWay -= 1;
@@ -39,7 +41,7 @@ describe("an image of more runs than buffers", () => {
     try {
       return await checkPieces(pieces, (bytes) => progress.push(bytes));
     } finally {
-      expect(underWay).toBe(0);
+      expect({ underWay, most }).toEqual({ underWay: 0, most: 3 });
     }
   }
 
@@ -49,7 +51,7 @@ describe("an image of more runs than buffers", () => {
     expect(progress).toEqual([2, 4, 6, 8, 10, 12, 14, 16, 18, 20, 21].map((n) => n * size));
   });
 
-  test.each([0, 9, 20])("has a flipped bit found in piece %i", async (piece) => {
+  test.each([0, 2, 4, 7, 9, 11, 20])("has a flipped bit found in piece %i", async (piece) => {
     const image = Buffer.from(sound);
     image[piece * size]! ^= 1;
     expect(await check(image)).toBe("a block's checksum");

@@ -7,8 +7,8 @@ import { bytesOf } from "../keydir/table-image.js";
 
 /** Small pieces are read together in runs of this size. */
 const RUN_BYTES = 1024 * 1024;
-/** So many runs are under way at once, so that the summing seldom waits for a read. */
-const BUFFERS = 4;
+/** Runs under way at once: the summing seldom waits, and one of the pool's four threads is free. */
+const BUFFERS = 3;
 /** Making a joiner costs as much as summing so many pieces. */
 const LEAST_JOINED_PIECES = 32;
 
