@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { Comparison } from "./comparison.js";
-import { Stage } from "./stage.js";
+import { type Figures, Stage } from "./stage.js";
 
 test("a clear row ends at a power of two, one in doubt goes on, and a shorter time counts as faster", async () => {
   const comparison = new Comparison(10);
@@ -14,7 +14,22 @@ test("a clear row ends at a power of two, one in doubt goes on, and a shorter ti
   };
   await Promise.all([run("before", 20, [100]), run("now", 10, [50, 200])]);
   expect(comparison.rows("part")).toEqual([
-    ["part: clear", "ms", "20.0", "10.0", 8, "2.00 (2.00 to 2.00)"],
+    ["part: clear", "ms", "20.00", "10.00", 8, "2.00 (2.00 to 2.00)"],
     ["part: noisy", "opsPerSecond", "100", "100", 10, "1.00 (0.50 to 2.00)"],
+  ]);
+});
+
+test("every time and cost of a sample is compared, the leading one first, but no count", async () => {
+  const comparison = new Comparison(1);
+  const run = (side: "now" | "before", figures: Figures) =>
+    comparison.samplerOf(side).take("put", async () => figures);
+  await Promise.all([
+    run("before", { calls: 1, p99Ms: 100, opsPerSecond: 100, heapPerGroup: 400 }),
+    run("now", { calls: 2, p99Ms: 400, opsPerSecond: 200, heapPerGroup: 100 }),
+  ]);
+  expect(comparison.rows("part").map((row) => [row[1], row.at(-1)])).toEqual([
+    ["opsPerSecond", "2.00 (only 1 pairs)"],
+    ["p99Ms", "0.25 (only 1 pairs)"],
+    ["heapPerGroup", "4.00 (only 1 pairs)"],
   ]);
 });

@@ -2,8 +2,12 @@
 import { evenMedian, fixed, needsMorePairs, pairedRatio, type Row } from "../figures.js";
 import type { Figures, Sampler } from "./stage.js";
 
-/** The figures that are compared, most telling first. Only a rate is better when higher. */
-const COMPARED = ["opsPerSecond", "cpuMicros", "ms", "p99Ms", "longestGapMs"];
+/** Figures that are better when higher. All others are times and costs. */
+const RATES = ["opsPerSecond", "perCpuSecond"];
+/** Of these, the first that a sample has decides whether more pairs are taken. */
+const LEADING = ["opsPerSecond", "cpuMicros", "ms", "p99Ms", "longestGapMs"];
+/** Counts that say how a sample went, and of which neither more nor less is faster. */
+const UNCOMPARED = ["calls", "failed", "failures", "perSync", "node", "mainThread", "client"];
 
 const SIDES = ["before", "now"] as const;
 type Side = (typeof SIDES)[number];
@@ -28,20 +32,23 @@ export class Comparison {
     return {
       take: async (label, run) => (await this.#take(side, label, run))[side],
       wantsMore: (label) => {
-        const speeds = speedsOf(this.#pairs.get(label) ?? []);
+        const pairs = this.#pairs.get(label) ?? [];
+        const speeds = speedsOf(pairs, fieldsOf(pairs)[0] ?? "");
         return speeds.length < this.#mostRounds && needsMorePairs(speeds);
       },
     };
   }
 
-  /** One row for each label: both medians, and how many times as fast `now` is. */
+  /** One row for each figure of each label: both medians, and how many times as good `now` is. */
   rows(part: string): Row[] {
-    return [...this.#pairs].map(([label, pairs]) => {
-      const field = fieldOf(pairs);
-      const medians = SIDES.map((side) => evenMedian(pairs.map((one) => one[side][field] ?? 0)));
-      const cells = medians.map((figure) => fixed(figure, figure < 100 ? 1 : 0));
-      return [`${part}: ${label}`, field, ...cells, pairs.length, pairedRatio(speedsOf(pairs))];
-    });
+    return [...this.#pairs].flatMap(([label, pairs]) =>
+      fieldsOf(pairs).map((field) => {
+        const medians = SIDES.map((side) => evenMedian(pairs.map((one) => one[side][field] ?? 0)));
+        const cells = medians.map((figure) => fixed(figure, figure < 100 ? 2 : 0));
+        const ratio = pairedRatio(speedsOf(pairs, field));
+        return [`${part}: ${label}`, field, ...cells, pairs.length, ratio];
+      }),
+    );
   }
 
   #take(side: Side, label: string, run: () => Promise<Figures>): Promise<Pair> {
@@ -68,14 +75,15 @@ export class Comparison {
   }
 }
 
-function fieldOf([first]: readonly Pair[]): string {
-  return COMPARED.find((name) => first?.now[name] !== undefined) ?? "";
+/** The figures to compare, the leading one first. */
+function fieldsOf([first]: readonly Pair[]): string[] {
+  const fields = Object.keys(first?.now ?? {}).filter((name) => !UNCOMPARED.includes(name));
+  return [...new Set([...LEADING.filter((name) => fields.includes(name)), ...fields])];
 }
 
-function speedsOf(pairs: readonly Pair[]): number[] {
-  const field = fieldOf(pairs);
+function speedsOf(pairs: readonly Pair[], field: string): number[] {
   return pairs.map(({ now, before }) => {
     const ratio = (now[field] ?? Number.NaN) / (before[field] ?? Number.NaN);
-    return field === "opsPerSecond" ? ratio : 1 / ratio;
+    return RATES.includes(field) ? ratio : 1 / ratio;
   });
 }

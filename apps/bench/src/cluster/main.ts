@@ -101,6 +101,7 @@ async function run(part: Part, checkout: string, sampler: Sampler) {
   const directory = await mkdtemp(join(fromCaller(flags.directory), "titan-bench-"));
   const stage = new Stage({
     checkout,
+    checkouts: flags.before ? [ROOT, flags.before] : [ROOT],
     directory,
     sampler,
     rounds: Number(flags.rounds),
@@ -126,7 +127,7 @@ for (const { name, part } of flags.parts) {
       run(part, flags.before, comparison.samplerOf("before")),
     ]);
     const commits = [flags.before, ROOT].map(commitOf);
-    const head = ["work", "figure", ...commits, "pairs", "speed (95 % interval)"];
+    const head = ["work", "figure", ...commits, "pairs", "times as good (95 % interval)"];
     console.log(`${table(head, comparison.rows(name))}\n`);
     continue;
   }

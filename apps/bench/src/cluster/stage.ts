@@ -4,6 +4,8 @@ import { fixed, median } from "../figures.js";
 export interface Settings {
   /** The built checkout of Titan that is measured. */
   readonly checkout: string;
+  /** This one and that which it is compared with. Both must take the same samples. */
+  readonly checkouts: readonly string[];
   /** For the part's data; removed afterwards. */
   readonly directory: string;
   readonly rounds: number;

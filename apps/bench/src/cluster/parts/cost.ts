@@ -2,7 +2,7 @@
 import { fixed, table, withGoal } from "../../figures.js";
 import { measure, worksOf } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
-import { cpuPerCall, type Servers, systemCallsPerCall } from "../servers/process-cost.js";
+import { cpuPerCall, type Servers, sampleSystemCalls } from "../servers/process-cost.js";
 import { Titan } from "../servers/titan.js";
 import type { Part } from "../stage.js";
 
@@ -33,8 +33,8 @@ export const cost: Part = async (stage) => {
       ...(theirs ? [[labels[1], () => cpuOnly(theirs)] as const] : []),
     ]);
     const [ourMicros = 0, theirMicros = 0] = labels.map((one) => stage.median(one, "cpuMicros"));
-    const ourCalls = await systemCallsPerCall(ours);
-    const theirCalls = theirs && (await systemCallsPerCall(theirs));
+    const ourCalls = await sampleSystemCalls(stage, labels[0], ours);
+    const theirCalls = theirs && (await sampleSystemCalls(stage, labels[1], theirs));
     const byEtcd = withGoal(ourMicros / theirMicros, 2, "≤", maxCpuRatio);
     const total = withGoal(ourCalls.get("total") ?? Number.NaN, 1, "≤", maxSystemCalls);
     const frequent = [...ourCalls].slice(0, 6).map(([name, count]) => `${name} ${fixed(count, 2)}`);

@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { fixed, table } from "../../figures.js";
 import { type Call, measure, warmUp, worksOf } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
-import { cpuPerCall, type Servers, systemCallsPerCall } from "../servers/process-cost.js";
+import { cpuPerCall, type Servers, sampleSystemCalls } from "../servers/process-cost.js";
 import { startWorker } from "../servers/processes.js";
 import { Titan } from "../servers/titan.js";
 import type { Cell, Part, Stage } from "../stage.js";
@@ -47,7 +47,7 @@ export const floor: Part = async (stage) => {
     for (const { name, label, servers } of loads) {
       const byEtcd = fixed(stage.median(label) / stage.median(`${work}, etcd`), 2);
       const micros = fixed(stage.median(label, "cpuMicros"));
-      const systemCalls = fixed((await systemCallsPerCall(servers)).get("total"), 1);
+      const systemCalls = fixed((await sampleSystemCalls(stage, label, servers)).get("total"), 1);
       rows.push([work, name, stage.describe(label), byEtcd, micros, systemCalls]);
     }
   }

@@ -18,10 +18,11 @@ export const idle: Part = async (stage) => {
     const before = pids.map((pid) => cpuMicros([pid]));
     await sleep(MEASURED_MS);
     const most = Math.max(...pids.map((pid, at) => cpuMicros([pid]) - (before[at] ?? 0)));
-    await stage.sample("busiest node", async () => ({ cpuMicros: most }));
+    const megabytes = Math.max(...pids.map(residentBytes)) / 1e6;
+    await stage.sample("busiest node", async () => ({ cpuMicros: most, megabytes }));
   }
   const percent = stage.median("busiest node", "cpuMicros") / MEASURED_MS / 10;
-  const megabytes = Math.max(...pids.map(residentBytes)) / 1e6;
+  const megabytes = Math.max(...stage.all("busiest node", "megabytes"));
   const row = [withGoal(percent, 2, "≤", 2), withGoal(megabytes, 0, "≤", 200)];
   return `## An idle cluster
 

@@ -6,7 +6,7 @@ import { TestAuthority, type TestNodeFiles } from "@titan/testkit";
 import { fixed, median, table, withGoal } from "../../figures.js";
 import { measure, pick, type Store, worksOf } from "../load.js";
 import { Etcd } from "../servers/etcd.js";
-import { Titan } from "../servers/titan.js";
+import { hasTls, Titan } from "../servers/titan.js";
 import type { Cell, Part, Stage } from "../stage.js";
 
 /** Puts come first, so that the gets find their keys. */
@@ -19,11 +19,13 @@ const WARM_UP_MS = 5_000;
 const TURNS = 8;
 
 export const security: Part = async (stage) => {
-  const { directory, rounds, ms } = stage.settings;
+  const { checkouts, directory, rounds, ms } = stage.settings;
+  const isSecurable = checkouts.every(hasTls);
+  if (!isSecurable) console.error("without the secured cluster: one of the commits has no TLS");
   const files = await (await TestAuthority.create(directory)).node();
   const titans = Object.entries({
     Titan: worksOf(await (await Titan.start(stage)).connect()),
-    "Titan, secured": worksOf(await startSecured(stage, files)),
+    ...(isSecurable && { "Titan, secured": worksOf(await startSecured(stage, files)) }),
   });
   const etcds = { etcd: await Etcd.start(stage), "etcd, secured": await Etcd.start(stage, files) };
   await etcds["etcd, secured"]?.enableAccessControl("key");

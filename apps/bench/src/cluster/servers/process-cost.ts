@@ -2,6 +2,7 @@
 import { spawn } from "node:child_process";
 import { readFileSync } from "node:fs";
 import type { Measurement } from "../load.js";
+import type { Stage } from "../stage.js";
 
 /** Processes, and a load to put on them. */
 export interface Servers {
@@ -40,13 +41,22 @@ export async function cpuPerCall({ pids, run }: Servers) {
   return { ...measured, cpuMicros: (cpuMicros(pids) - before) / measured.calls };
 }
 
-/** As {@link countSystemCalls}, per call of the load; empty without strace. */
-export async function systemCallsPerCall({ pids, run }: Servers): Promise<Map<string, number>> {
-  let calls = 0;
-  const counts = await countSystemCalls(pids, async () => {
-    calls = (await run()).calls;
+/** As {@link countSystemCalls}, per call of the load; empty without strace. The total is a sample. */
+export async function sampleSystemCalls(
+  stage: Stage,
+  label: string,
+  { pids, run }: Servers,
+): Promise<ReadonlyMap<string, number>> {
+  const perCall = new Map<string, number>();
+  await stage.sample(`${label}, traced`, async () => {
+    let calls = 0;
+    const counts = await countSystemCalls(pids, async () => {
+      calls = (await run()).calls;
+    });
+    for (const [name, count] of counts ?? []) perCall.set(name, count / calls);
+    return { systemCalls: perCall.get("total") ?? Number.NaN };
   });
-  return new Map([...(counts ?? [])].map(([name, count]) => [name, count / calls]));
+  return perCall;
 }
 
 /**

@@ -1,4 +1,5 @@
 /** Nodes of Titan as processes on this machine, with their defaults. */
+import { execFileSync } from "node:child_process";
 import { mkdtemp } from "node:fs/promises";
 import { join } from "node:path";
 import type { ClientOptions, TitanClient } from "@titan/client";
@@ -15,6 +16,15 @@ export interface TitanNode extends ClusterNode {
   readonly administration: Client<typeof ClusterServiceDefinition>;
 }
 
+export function hasTls(checkout: string): boolean {
+  const help = execFileSync(process.execPath, [scriptOf(checkout), "--help"], { encoding: "utf8" });
+  return help.includes("--tls-cert-file");
+}
+
+function scriptOf(checkout: string): string {
+  return join(checkout, "apps", "node", "bin", "titan-node.js");
+}
+
 export class Titan {
   readonly cluster: ProcessCluster;
   readonly nodes: TitanNode[];
@@ -22,7 +32,7 @@ export class Titan {
 
   /** Resolves when all nodes listen. */
   static async start(stage: Stage, args: readonly string[] = [], nodes = 3): Promise<Titan> {
-    const script = join(stage.settings.checkout, "apps", "node", "bin", "titan-node.js");
+    const script = scriptOf(stage.settings.checkout);
     const directory = await mkdtemp(join(stage.settings.directory, "titan-"));
     const cluster = stage.use(await ProcessCluster.start({ script, directory, nodes, args }));
     await cluster.listening();
