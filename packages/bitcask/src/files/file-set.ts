@@ -173,7 +173,10 @@ export class FileSet {
     return file.pinCount === 0;
   }
 
-  /** Closes and removes a retired file. After a failure, the next opening removes it. */
+  /**
+   * Closes and removes a retired file. After a failure, the next opening removes it. Truncating it
+   * in steps would stall the disk less, but empty it under a checkpoint or a read-only store too.
+   */
   async unlinkRetired(file: DataFile, extraPaths: readonly string[]): Promise<void> {
     if (this.#isClosed) throw new Error("assertion: unlink in a closed set of files");
     this.#retired.delete(file);
