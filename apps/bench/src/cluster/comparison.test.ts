@@ -19,17 +19,20 @@ test("a clear row ends at a power of two, one in doubt goes on, and a shorter ti
   ]);
 });
 
-test("every time and cost of a sample is compared, the leading one first, but no count", async () => {
+test("all figures are compared, the leading one first, and failures are summed", async () => {
   const comparison = new Comparison(1);
   const run = (side: "now" | "before", figures: Figures) =>
     comparison.samplerOf(side).take("put", async () => figures);
-  await Promise.all([
-    run("before", { calls: 1, p99Ms: 100, opsPerSecond: 100, heapPerGroup: 400 }),
-    run("now", { calls: 2, p99Ms: 400, opsPerSecond: 200, heapPerGroup: 100 }),
-  ]);
-  expect(comparison.rows("part").map((row) => [row[1], row.at(-1)])).toEqual([
-    ["opsPerSecond", "2.00 (only 1 pairs)"],
-    ["p99Ms", "0.25 (only 1 pairs)"],
-    ["heapPerGroup", "4.00 (only 1 pairs)"],
+  for (const failed of [0, 0, 7]) {
+    await Promise.all([
+      run("before", { calls: 1, p99Ms: 100, opsPerSecond: 100, perCpuSecond: 100, failed: 0 }),
+      run("now", { calls: 2, p99Ms: 400, opsPerSecond: 200, perCpuSecond: 300, failed }),
+    ]);
+  }
+  expect(comparison.rows("part").map((row) => row.slice(1))).toEqual([
+    ["opsPerSecond", "100", "200", 3, "2.00 (only 3 pairs)"],
+    ["p99Ms", "100", "400", 3, "0.25 (only 3 pairs)"],
+    ["perCpuSecond", "100", "300", 3, "3.00 (only 3 pairs)"],
+    ["failed", 0, 7, 3, "–"],
   ]);
 });

@@ -3,11 +3,13 @@ import { evenMedian, fixed, needsMorePairs, pairedRatio, type Row } from "../fig
 import type { Figures, Sampler } from "./stage.js";
 
 /** Figures that are better when higher. All others are times and costs. */
-const RATES = ["opsPerSecond", "perCpuSecond"];
+const RATES = ["opsPerSecond", "perCpuSecond", "perSync"];
 /** Of these, the first that a sample has decides whether more pairs are taken. */
 const LEADING = ["opsPerSecond", "cpuMicros", "ms", "p99Ms", "longestGapMs"];
-/** Counts that say how a sample went, and of which neither more nor less is faster. */
-const UNCOMPARED = ["calls", "failed", "failures", "perSync", "node", "mainThread", "client"];
+/** Counts of failed calls. They are summed, since a median would hide rare ones. */
+const FAILURES = ["failed", "failures"];
+/** Calls grow with a sample's duration, and a busier core is neither better nor worse. */
+const UNCOMPARED = ["calls", "node", "mainThread", "client"];
 
 const SIDES = ["before", "now"] as const;
 type Side = (typeof SIDES)[number];
@@ -23,7 +25,7 @@ export class Comparison {
   /** Takes the second side's sample, once the first side waits. */
   #meet: ((run: () => Promise<Figures>) => Promise<Pair>) | undefined;
 
-  /** @param mostRounds up to so many, a row is sampled until it is clearly slower or clearly not */
+  /** @param mostRounds up to so many, a cell is sampled until its leading figure is beyond doubt */
   constructor(mostRounds: number) {
     this.#mostRounds = mostRounds;
   }
@@ -42,12 +44,7 @@ export class Comparison {
   /** One row for each figure of each label: both medians, and how many times as good `now` is. */
   rows(part: string): Row[] {
     return [...this.#pairs].flatMap(([label, pairs]) =>
-      fieldsOf(pairs).map((field) => {
-        const medians = SIDES.map((side) => evenMedian(pairs.map((one) => one[side][field] ?? 0)));
-        const cells = medians.map((figure) => fixed(figure, figure < 100 ? 2 : 0));
-        const ratio = pairedRatio(speedsOf(pairs, field));
-        return [`${part}: ${label}`, field, ...cells, pairs.length, ratio];
-      }),
+      fieldsOf(pairs).map((field) => [`${part}: ${label}`, field, ...cellsOf(pairs, field)]),
     );
   }
 
@@ -73,6 +70,15 @@ export class Comparison {
     this.#pairs.set(label, [...(this.#pairs.get(label) ?? []), pair]);
     return pair;
   }
+}
+
+function cellsOf(pairs: readonly Pair[], field: string): Row {
+  const sides = SIDES.map((side) => pairs.map((pair) => pair[side][field] ?? 0));
+  if (FAILURES.includes(field)) {
+    return [...sides.map((counts) => counts.reduce((sum, one) => sum + one)), pairs.length, "–"];
+  }
+  const medians = sides.map(evenMedian).map((figure) => fixed(figure, figure < 100 ? 2 : 0));
+  return [...medians, pairs.length, pairedRatio(speedsOf(pairs, field))];
 }
 
 /** The figures to compare, the leading one first. */

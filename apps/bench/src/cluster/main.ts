@@ -51,7 +51,7 @@ const USAGE = `npm run bench:cluster -- [options]
   --seconds s      time of one measurement [1]
   --trials n       kills and hand-overs [20]
   --before dir     compares with a built checkout of another commit, and prints only that
-  --most-rounds n  with --before, goes on with the rows that may be 5 % slower, up to n rounds
+  --most-rounds n  with --before, goes on where the first figure may be 5 % worse, up to n rounds
   --directory d    on the disk to measure [the system's temporary directory]
   --no-etcd        leaves the peers out
   --dry            does not write docs/benchmarks.md`;

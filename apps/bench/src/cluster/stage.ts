@@ -4,7 +4,7 @@ import { fixed, median } from "../figures.js";
 export interface Settings {
   /** The built checkout of Titan that is measured. */
   readonly checkout: string;
-  /** This one and that which it is compared with. Both must take the same samples. */
+  /** All checkouts of the run, this one included. They must take the same samples. */
   readonly checkouts: readonly string[];
   /** For the part's data; removed afterwards. */
   readonly directory: string;

@@ -175,7 +175,7 @@ export class FileSet {
 
   /**
    * Closes and removes a retired file. After a failure, the next opening removes it. Truncating it
-   * in steps would stall the disk less, but empty it under a checkpoint or a read-only store too.
+   * in steps would stall the disk less, but a checkpoint or a read-only store may still use it.
    */
   async unlinkRetired(file: DataFile, extraPaths: readonly string[]): Promise<void> {
     if (this.#isClosed) throw new Error("assertion: unlink in a closed set of files");

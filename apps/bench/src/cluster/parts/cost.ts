@@ -52,7 +52,7 @@ its Go client. System calls are counted in a further round by strace, which slow
 ${table(["callers", "µs, Titan", "µs, etcd", "by etcd", ...calls], rows)}`;
 };
 
-/** Without the rate, which a comparison of commits would take for the figure of this part. */
+/** Without the rate, which a comparison of commits would take for the leading figure of this part. */
 async function cpuOnly(servers: Servers) {
   return { cpuMicros: (await cpuPerCall(servers)).cpuMicros };
 }

@@ -29,6 +29,7 @@ export const openLoop: Part = async (stage) => {
   await stage.interleave(
     loads.map(({ store, put, rate }) => [`${store} ${rate}`, () => measureOpen(put, rate, ms)]),
   );
+  await stage.sample("in line", async () => ({ bytes: await bytesPerQueuedCall(titan) }));
   const rows = loads.map(({ store, rate }) => {
     const of = (field: string, who = store): number => stage.median(`${who} ${rate}`, field);
     const latencies = ["p50Ms", "p99Ms", "p999Ms", "maxMs"].map((field) => fixed(of(field), 1));
@@ -52,7 +53,7 @@ and only at the rates that it can keep up with that way.
 
 ${table(head, rows)}
 
-A put that waits in line in the SDK holds ${fixed(await bytesPerQueuedCall(titan))} bytes.`;
+A put that waits in line in the SDK holds ${fixed(stage.median("in line", "bytes"))} bytes.`;
 };
 
 async function bytesPerQueuedCall(titan: Titan): Promise<number> {

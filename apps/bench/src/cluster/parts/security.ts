@@ -20,7 +20,7 @@ const TURNS = 8;
 
 export const security: Part = async (stage) => {
   const { checkouts, directory, rounds, ms } = stage.settings;
-  const isSecurable = checkouts.every(hasTls);
+  const isSecurable = checkouts.length === 1 || checkouts.every(hasTls);
   if (!isSecurable) console.error("without the secured cluster: one of the commits has no TLS");
   const files = await (await TestAuthority.create(directory)).node();
   const titans = Object.entries({

@@ -41,7 +41,7 @@ export async function cpuPerCall({ pids, run }: Servers) {
   return { ...measured, cpuMicros: (cpuMicros(pids) - before) / measured.calls };
 }
 
-/** As {@link countSystemCalls}, per call of the load; empty without strace. The total is a sample. */
+/** As {@link countSystemCalls}, per call of the load; empty without strace. Samples the total. */
 export async function sampleSystemCalls(
   stage: Stage,
   label: string,
