@@ -229,6 +229,9 @@ importers:
       '@titan/node':
         specifier: workspace:^
         version: link:../node
+      '@titan/platform':
+        specifier: workspace:^
+        version: link:../../packages/platform
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43
@@ -532,6 +535,9 @@ importers:
       '@titan/platform':
         specifier: workspace:^
         version: link:../platform
+      '@titan/testkit':
+        specifier: workspace:^
+        version: link:../testkit
       '@types/node':
         specifier: 'catalog:'
         version: 20.19.43

@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { freeAddresses } from "../packages/testkit/src/process/free-addresses.js";
+import { freeAddresses } from "../packages/platform/src/system/free-addresses.js";
 
 export const ROOT = dirname(import.meta.dirname);
 

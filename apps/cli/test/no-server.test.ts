@@ -1,11 +1,13 @@
 /** The real process, with nobody at the other end, or somebody who never answers. */
+
 import { once } from "node:events";
 import { type AddressInfo, createServer, type Socket } from "node:net";
+import { freeAddress } from "@titan/platform";
 import { expect, test } from "vitest";
-import { deadEndpoint, runBash, runTitan } from "./process.js";
+import { runBash, runTitan } from "./process.js";
 
 test("a server that is down ends with 4 long before the deadline, named, with what to do", async () => {
-  const endpoint = await deadEndpoint();
+  const endpoint = await freeAddress();
   for (const words of [["get", "k"], ["put", "k", "v"], ["scan"], ["status"]]) {
     // Were the deadline waited for, the test would not live to see it.
     const { code, stdout, stderr } = await runTitan([...words, "--timeout", "1h"], { endpoint });
@@ -29,7 +31,7 @@ test("a server that accepts and never answers ends with 4 at the deadline that w
 });
 
 test("a script stops at a server that is down", async () => {
-  const endpoint = await deadEndpoint();
+  const endpoint = await freeAddress();
   const { code, stderr } = await runTitan([], { endpoint, stdin: "PUT a 1\nPUT b 2\n" });
   expect(code).toBe(4);
   expect(stderr).toContain("line 1: ");

@@ -4,9 +4,9 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { createRequire } from "node:module";
-import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { freeAddress } from "@titan/platform";
 
 export const BINARY = join(import.meta.dirname, "..", "bin", "titan.js");
 
@@ -64,16 +64,6 @@ async function run(
   };
 }
 
-/** An address on which nothing listens: a port that was free a moment ago. */
-export async function deadEndpoint(): Promise<string> {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address() as AddressInfo;
-  server.close();
-  await once(server, "close");
-  return `127.0.0.1:${port}`;
-}
-
 /** A titan-node of its own, on a free port, with its data in a scratch directory. */
 export class Server {
   readonly endpoint: string;
@@ -99,9 +89,9 @@ export class Server {
 
   /** One that waits for a cluster which is not there; it answers soon. */
   static async startWaiting(): Promise<Server> {
-    const endpoint = await deadEndpoint();
-    const addresses = ["--grpc-addr", endpoint, "--raft-addr", await deadEndpoint()];
-    const args = ["--node-id", "waiting", ...addresses, "--join", await deadEndpoint()];
+    const endpoint = await freeAddress();
+    const addresses = ["--grpc-addr", endpoint, "--raft-addr", await freeAddress()];
+    const args = ["--node-id", "waiting", ...addresses, "--join", await freeAddress()];
     const { child, directory } = spawnNode(args);
     return new Server(endpoint, child, directory);
   }

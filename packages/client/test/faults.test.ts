@@ -1,16 +1,18 @@
 /** What callers see when the network and the nodes misbehave. Real sockets, short deadlines. */
+
 import { setImmediate as nextTurn } from "node:timers/promises";
+import { freeAddress } from "@titan/platform";
 import { Status } from "nice-grpc";
 import { describe, expect, test, vi } from "vitest";
 import { type FakeNode } from "./fakes/fake-node.js";
 import { afterTest, clientOf, FAST, failureOf, gate, hang, startNode } from "./fakes/harness.js";
-import { openBlackhole, openHttpServer, openProxy, unusedEndpoint } from "./fakes/sockets.js";
+import { openBlackhole, openHttpServer, openProxy } from "./fakes/sockets.js";
 import { titanError } from "./fakes/titan-error.js";
 import { VirtualClock } from "./fakes/virtual-clock.js";
 
 describe("a node that is down", () => {
   test("calls fail within their deadline, unapplied, naming the address and the reason", async () => {
-    const endpoint = await unusedEndpoint();
+    const endpoint = await freeAddress();
     const client = clientOf([endpoint], { timeoutMs: 20_000, retry: { ...FAST, maxAttempts: 2 } });
     const calls = [client.put("k", "v"), client.get("k"), client.status(endpoint)];
     for (const error of await Promise.all(calls.map(failureOf))) {
@@ -21,7 +23,7 @@ describe("a node that is down", () => {
   });
 
   test("with one attempt the first refusal is final", async () => {
-    const endpoint = await unusedEndpoint();
+    const endpoint = await freeAddress();
     const client = clientOf([endpoint], { timeoutMs: 60_000, retry: { maxAttempts: 1 } });
     expect(await failureOf(client.get("k"))).toMatchObject({ attempts: 1 });
   });
@@ -47,7 +49,7 @@ describe("a node that is down", () => {
   });
 
   test("calls go through once it comes up", async () => {
-    const endpoint = await unusedEndpoint();
+    const endpoint = await freeAddress();
     const client = clientOf([endpoint]);
     const call = client.put("k", "v");
     await nextTurn();
@@ -388,7 +390,7 @@ test("calls that fail leave no unhandled rejection behind", async () => {
   afterTest(() => {
     process.off("unhandledRejection", unhandled);
   });
-  const client = clientOf([await unusedEndpoint(), await unusedEndpoint()], { timeoutMs: 100 });
+  const client = clientOf([await freeAddress(), await freeAddress()], { timeoutMs: 100 });
   await Promise.all(Array.from({ length: 50 }, () => failureOf(client.put("k", "v"))));
   const late = failureOf(client.get("k"));
   await client.close();

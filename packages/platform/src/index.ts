@@ -29,6 +29,7 @@ export { isAbortSignal, onAbort } from "./shared-abort.js";
 export type { StandardSchema } from "./standard-schema.js";
 export { SystemClock, SystemRandom } from "./system/clock-and-random.js";
 export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";
+export { AddressPool, freeAddress, freeAddresses } from "./system/free-addresses.js";
 export { NodeFileSystem } from "./system/node-file-system.js";
 export { bootId } from "./system/process-identity.js";
 export { NodeProcessTable } from "./system/process-table.js";

@@ -10,10 +10,10 @@
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
+import { freeAddresses } from "@titan/testkit";
 import typescript from "typescript";
 
 const PACKAGE = join(import.meta.dirname, "..");
@@ -37,22 +37,14 @@ function randomOf(seed) {
   };
 }
 
-async function freePorts(count) {
-  const servers = Array.from({ length: count }, () => createServer().listen(0, "127.0.0.1"));
-  await Promise.all(servers.map((server) => once(server, "listening")));
-  const ports = servers.map((server) => server.address().port);
-  for (const server of servers) server.close();
-  return ports;
-}
-
 /** The example as JavaScript in a folder of its own, where the package is installed. */
 async function prepare() {
   const directory = mkdtempSync(join(tmpdir(), "titan-raft-chaos-"));
   mkdirSync(join(directory, "node_modules", "@titan"), { recursive: true });
   symlinkSync(PACKAGE, join(directory, "node_modules", "@titan", "raft"));
   let source = readFileSync(join(PACKAGE, "examples", "counter.ts"), "utf8");
-  for (const [at, port] of (await freePorts(3)).entries()) {
-    source = source.replace(`127.0.0.1:710${at + 1}`, `127.0.0.1:${port}`);
+  for (const [at, address] of (await freeAddresses(3)).entries()) {
+    source = source.replace(`127.0.0.1:710${at + 1}`, address);
   }
   const { ModuleKind, ScriptTarget } = typescript;
   const compilerOptions = { module: ModuleKind.ESNext, target: ScriptTarget.ES2022 };

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { freeAddresses, ManagedProcess, waitUntil, withTemporaryDirectory } from "../src/index.js";
+import { ManagedProcess, waitUntil, withTemporaryDirectory } from "../src/index.js";
 
 const script = join(import.meta.dirname, "programs", "server.mjs");
 let server: ManagedProcess;
@@ -69,11 +69,6 @@ test("a process cannot be started twice at once", async () => {
   one.start();
   expect(() => one.start()).toThrow("runs already");
   await one.listening();
-});
-
-test("free addresses differ", async () => {
-  make();
-  expect(new Set(await freeAddresses(20)).size).toBe(20);
 });
 
 test("a temporary directory is there for its time", async () => {

@@ -4,8 +4,8 @@ import { Buffer } from "node:buffer";
 import { setTimeout as pause } from "node:timers/promises";
 import { SystemClock } from "@titan/bitcask";
 import { TitanClient, type TlsOptions } from "@titan/client";
+import { AddressPool } from "@titan/platform";
 import { z } from "zod";
-import { freeAddresses } from "../cluster/join/reserved-port.js";
 import { systemMachineTime } from "../cluster/time/cluster-clock.js";
 import { TLS_SETTINGS, usesTls } from "../config/tls-settings.js";
 import { type NodeOptions, startNode } from "../node.js";
@@ -56,7 +56,6 @@ interface Member {
 }
 
 const LOOK_MS = 5;
-const LOCAL = "127.0.0.1";
 
 /**
  * Titan nodes of this process that are a cluster, on free ports of the loopback interface.
@@ -74,6 +73,7 @@ const LOCAL = "127.0.0.1";
 export class TestCluster implements AsyncDisposable {
   readonly #members: Member[] = [];
   readonly #clients: TitanClient[] = [];
+  readonly #addresses = new AddressPool();
   readonly #options: TestClusterOptions;
 
   private constructor(options: TestClusterOptions) {
@@ -91,11 +91,7 @@ export class TestCluster implements AsyncDisposable {
     }
     const cluster = new TestCluster(options);
     try {
-      // All at once, so that none is given twice.
-      const addresses = await freeAddresses(LOCAL, 2 * nodes);
-      for (let at = 0; at < nodes; at += 1) {
-        await cluster.#addMember(undefined, addresses.slice(2 * at, 2 * at + 2));
-      }
+      for (let at = 0; at < nodes; at += 1) await cluster.#addMember(undefined);
       await Promise.all(cluster.#members.map((member) => cluster.#run(member)));
       await cluster.led();
       return cluster;
@@ -175,7 +171,7 @@ export class TestCluster implements AsyncDisposable {
   /** Adds a node, which joins. @returns its id, once it serves */
   async add(): Promise<string> {
     const seeds = this.running.map((id) => this.endpoint(id));
-    const member = await this.#addMember(seeds, await this.#unusedAddresses());
+    const member = await this.#addMember(seeds);
     await this.#run(member);
     return member.id;
   }
@@ -251,16 +247,15 @@ export class TestCluster implements AsyncDisposable {
     // The data is thrown away, so there is no point in a graceful end.
     await Promise.all(members.map(async ({ running }) => running && abandon(running)));
     await Promise.all(members.map(({ disk }) => disk.wipe()));
+    await this.#addresses.close();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.shutdown();
   }
 
-  async #addMember(
-    join: readonly string[] | undefined,
-    [grpcAddr = "", raftAddr = ""]: readonly string[],
-  ): Promise<Member> {
+  async #addMember(join: readonly string[] | undefined): Promise<Member> {
+    const [grpcAddr = "", raftAddr = ""] = await this.#addresses.take(2);
     const id = `n${this.#members.length + 1}`;
     const { storage = "memory" } = this.#options;
     const member: Member = {
@@ -274,15 +269,6 @@ export class TestCluster implements AsyncDisposable {
     };
     this.#members.push(member);
     return member;
-  }
-
-  /** Finds addresses for a new node that no stopped node will want back. */
-  async #unusedAddresses(): Promise<readonly string[]> {
-    const taken = new Set(this.#members.flatMap(({ grpcAddr, raftAddr }) => [grpcAddr, raftAddr]));
-    for (;;) {
-      const addresses = await freeAddresses(LOCAL, 2);
-      if (addresses.every((address) => !taken.has(address))) return addresses;
-    }
   }
 
   async #run(member: Member): Promise<void> {

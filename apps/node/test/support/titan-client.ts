@@ -1,5 +1,7 @@
 /** @titan/client against a node in this process. */
+
 import { type ClientOptions, isClientError, TitanClient } from "@titan/client";
+import { freeAddress } from "@titan/testkit";
 import { type NodeOptions, startNode } from "../../src/index.js";
 import { withDirectory } from "./test-node.js";
 
@@ -26,8 +28,9 @@ export async function withTitan(
       shutdownTimeout: "5s",
       raftAddr: "127.0.0.1:0",
       ...options,
+      grpcAddr: await freeAddress(),
     };
-    let node = await startNode({ ...settings, grpcAddr: "127.0.0.1:0" });
+    let node = await startNode(settings);
     const { address } = node;
     const clients: TitanClient[] = [];
     const connect = (more: MoreOptions): TitanClient => {
@@ -37,7 +40,7 @@ export async function withTitan(
     };
     const restart = async (): Promise<void> => {
       await node.close();
-      node = await startNode({ ...settings, grpcAddr: address });
+      node = await startNode(settings);
     };
     try {
       await body({ client: connect({}), address, connect, restart });

@@ -80,14 +80,6 @@ export async function openProxy(toPort: number): Promise<Proxy> {
   };
 }
 
-/** An address where nobody listens, at least for now. */
-export async function unusedEndpoint(): Promise<string> {
-  const server = createServer();
-  const port = await listen(server);
-  await new Promise((resolve) => server.close(resolve));
-  return `127.0.0.1:${port}`;
-}
-
 function listen(server: Server): Promise<number> {
   return new Promise((resolve, reject) => {
     server.once("error", reject);

@@ -1,5 +1,5 @@
-import { createServer } from "node:net";
 import type { PeerCertificate } from "node:tls";
+import { freeAddress } from "@titan/platform";
 import { afterEach, describe, expect, test } from "vitest";
 import { toNodeId } from "../../src/core/index.js";
 import { encodeWelcome } from "../../src/transport/tcp-handshake.js";
@@ -175,11 +175,7 @@ describe("streams", () => {
   });
 
   test("a node that does not listen is unreachable; one that is removed meanwhile, too", async () => {
-    const free = createServer().listen(0, "127.0.0.1");
-    await until(() => free.listening);
-    const { port } = free.address() as { port: number };
-    await new Promise((resolve) => free.close(resolve));
-    const node = await startNode({ peers: { 2: `127.0.0.1:${port}` } });
+    const node = await startNode({ peers: { 2: await freeAddress() } });
     const opening = node.transport.openStream(B, bytes("x"));
     await expect(opening).rejects.toMatchObject({ code: "RAFT_TRANSPORT_UNREACHABLE" });
     const silent = await RawServer.listen();

@@ -3,8 +3,8 @@
  * directories and addresses; the caller gives all others.
  */
 import { join } from "node:path";
+import { freeAddresses } from "@titan/platform";
 import { ProxyNetwork } from "../proxy/proxy-network.js";
-import { freeAddresses } from "./free-addresses.js";
 import { ManagedProcess } from "./managed-process.js";
 
 export interface ProcessClusterOptions {

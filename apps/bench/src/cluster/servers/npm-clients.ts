@@ -6,7 +6,7 @@ import { execFileSync, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
 import { createRequire } from "node:module";
 import { join } from "node:path";
-import { freeAddresses } from "@titan/testkit";
+import { freeAddress } from "@titan/testkit";
 import { PEERS_DIRECTORY } from "../../checkout.js";
 import type { Store } from "../load.js";
 import type { Stage } from "../stage.js";
@@ -61,7 +61,7 @@ export async function startRedis(stage: Stage): Promise<Store | undefined> {
     console.error("without Redis: redis-server is not installed");
     return undefined;
   }
-  const [address = ""] = await freeAddresses(1);
+  const address = await freeAddress();
   const [host = "", port = ""] = address.split(":");
   const args = ["--bind", host, "--port", port, "--dir", stage.settings.directory, "--save", ""];
   args.push("--appendonly", "yes", "--appendfsync", "always");

@@ -2,13 +2,11 @@
 
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { reservePort } from "../../../src/cluster/join/reserved-port.js";
+import { freeAddress, freeAddresses } from "@titan/testkit";
 import type { StaticPeer } from "../../../src/config/value-types.js";
 import { type NodeOptions, startNode } from "../../../src/node.js";
 import type { RunningNode } from "../../../src/running-node.js";
 import { withDirectory } from "../../support/test-node.js";
-
-const ANY = "127.0.0.1:0";
 
 export class TestNodes {
   readonly #directory: string;
@@ -30,12 +28,11 @@ export class TestNodes {
 
   /** Entries of `--peers` for nodes of these ids. */
   async peers(ids: readonly string[]): Promise<readonly StaticPeer[]> {
-    const ports = await Promise.all(ids.flatMap(() => [reservePort(ANY), reservePort(ANY)]));
-    await Promise.all(ports.map((port) => port.release()));
+    const addresses = await freeAddresses(2 * ids.length);
     return ids.map((id, at) => ({
       id,
-      grpcAddr: ports[2 * at]?.address ?? "",
-      raftAddr: ports[2 * at + 1]?.address ?? "",
+      grpcAddr: addresses[2 * at] ?? "",
+      raftAddr: addresses[2 * at + 1] ?? "",
     }));
   }
 
@@ -43,8 +40,8 @@ export class TestNodes {
   async start(options: NodeOptions): Promise<RunningNode> {
     const listed = asPeers(options.peers).find(({ id }) => id === options.nodeId);
     const node = await startNode({
-      grpcAddr: listed?.grpcAddr ?? ANY,
-      raftAddr: listed?.raftAddr ?? ANY,
+      grpcAddr: listed?.grpcAddr ?? (await freeAddress()),
+      raftAddr: listed?.raftAddr ?? (await freeAddress()),
       dataDir: this.dataDir(options.nodeId ?? "alone"),
       sync: "never",
       shutdownTimeout: "2s",

@@ -1,0 +1,86 @@
+/**
+ * Finds addresses on the loopback interface that stay free until a test listens on them.
+ *
+ * A port that the system chose would not: it may give the same one to the next connection or to
+ * another test. So ports come from below its ephemeral range, in blocks. Whoever listens on the
+ * first port of a block owns the block.
+ */
+import { randomInt } from "node:crypto";
+import { createServer, type Server } from "node:net";
+import { posixCode } from "../any-realm.js";
+
+const HOST = "127.0.0.1";
+/** Linux's ephemeral ports begin at 32768, those of macOS and Windows higher. */
+const BLOCKS = { firstPort: 12_000, ports: 64, count: 320 };
+/** Windows answers `EACCES` for the ranges that it keeps to itself. */
+const TAKEN: readonly unknown[] = ["EADDRINUSE", "EACCES"];
+
+/** Gives out addresses that no other pool, in any process, gives out until this one is closed. */
+export class AddressPool {
+  readonly #blocks: Server[] = [];
+  readonly #ports = this.#freePorts();
+
+  /** @throws Error when all blocks are owned by others */
+  async take(count: number): Promise<readonly string[]> {
+    const addresses: string[] = [];
+    while (addresses.length < count) {
+      const { value: port } = await this.#ports.next();
+      if (port === undefined) throw new Error("all ports for tests are taken");
+      addresses.push(`${HOST}:${port}`);
+    }
+    return addresses;
+  }
+
+  async close(): Promise<void> {
+    await this.#ports.return(undefined);
+    await Promise.all(this.#blocks.splice(0).map(close));
+  }
+
+  async *#freePorts(): AsyncGenerator<number, undefined> {
+    // By chance, so that the clients of a test that is over seldom meet the servers of the next.
+    const start = randomInt(BLOCKS.count);
+    for (let block = 0; block < BLOCKS.count; block += 1) {
+      const first = BLOCKS.firstPort + ((start + block) % BLOCKS.count) * BLOCKS.ports;
+      const owner = await listen(first);
+      if (owner === undefined) continue;
+      this.#blocks.push(owner.unref());
+      for (let port = first + 1; port < first + BLOCKS.ports; port += 1) {
+        const probe = await listen(port);
+        if (probe === undefined) continue;
+        await close(probe);
+        yield port;
+      }
+    }
+    return undefined;
+  }
+}
+
+let ofProcess: AddressPool | undefined;
+
+/** Addresses that belong to this process for as long as it lives. */
+export function freeAddresses(count: number): Promise<readonly string[]> {
+  ofProcess ??= new AddressPool();
+  return ofProcess.take(count);
+}
+
+/** One such address; nothing answers there unless this process has it listened on. */
+export async function freeAddress(): Promise<string> {
+  const [address = ""] = await freeAddresses(1);
+  return address;
+}
+
+/** Undefined if the port is taken. */
+function listen(port: number): Promise<Server | undefined> {
+  return new Promise((resolve, reject) => {
+    const server = createServer((socket) => socket.destroy());
+    server.once("error", (error) =>
+      TAKEN.includes(posixCode(error)) ? resolve(undefined) : reject(error),
+    );
+    // Workers of `node:cluster` would otherwise share the port.
+    server.listen({ port, host: HOST, exclusive: true }, () => resolve(server));
+  });
+}
+
+function close(server: Server): Promise<unknown> {
+  return new Promise((resolve) => server.close(resolve));
+}
