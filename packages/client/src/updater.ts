@@ -9,7 +9,7 @@
  */
 
 import { AsyncResource } from "node:async_hooks";
-import { REMOVE, type Remove } from "@titan/platform";
+import { ChurnMap, REMOVE, type Remove } from "@titan/platform";
 import type { CompareAndSetRequest, KeyValue } from "@titan/proto";
 import type { CallOptions } from "./api.js";
 import type { CallScope } from "./call/call-scope.js";
@@ -68,7 +68,7 @@ interface Round {
 
 export class Updater {
   readonly #caller: Caller;
-  readonly #queues = new Map<string, KeyQueue>();
+  readonly #queues = new ChurnMap<string, KeyQueue>();
   #count = 0;
 
   constructor(caller: Caller) {

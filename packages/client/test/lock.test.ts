@@ -1,3 +1,4 @@
+import { ChurnSet } from "@titan/platform";
 import { describe, expect, test } from "vitest";
 import { CallScope } from "../src/call/call-scope.js";
 import type { Holding } from "../src/call/caller.js";
@@ -148,7 +149,7 @@ function deps(store: Store, seed = 1) {
 const scopes: CallScope[] = [];
 
 function scopeOf(store: Store, timeoutMs = 60_000, signal?: AbortSignal): CallScope {
-  const scope = new CallScope(store.clock, timeoutMs, signal, new Set());
+  const scope = new CallScope(store.clock, timeoutMs, signal, new ChurnSet());
   scopes.push(scope);
   return scope;
 }

@@ -1,5 +1,6 @@
 export { isBytes, isError, isRangeError, posixCode, reasonOf } from "./any-realm.js";
 export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
+export { ChurnMap, ChurnSet } from "./churn-map.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { HeldDirectory } from "./directory/held-directory.js";
 export {

@@ -3,8 +3,10 @@
  * of a leak at the eleventh listener, so all who wait for a signal share one listener.
  */
 
+import { ChurnSet } from "./churn-map.js";
+
 interface Listeners {
-  readonly waiting: Set<() => void>;
+  readonly waiting: ChurnSet<() => void>;
   readonly fire: () => void;
 }
 
@@ -31,10 +33,10 @@ export function onAbort(signal: AbortSignal, callback: () => void): () => void {
 }
 
 function listenTo(signal: AbortSignal): Listeners {
-  const waiting = new Set<() => void>();
+  const waiting = new ChurnSet<() => void>();
   const fire = (): void => {
     listening.delete(signal);
-    for (const one of [...waiting]) one();
+    for (const one of waiting.values()) one();
   };
   const listeners = { waiting, fire };
   listening.set(signal, listeners);

@@ -3,7 +3,7 @@
  * so a peer that calls without listening costs no more than any other.
  */
 
-import { MalformedBytes } from "@titan/platform";
+import { ChurnMap, MalformedBytes } from "@titan/platform";
 import type { CallLimits } from "../call-limits.js";
 import { toKvError } from "../kv/engine-failure.js";
 import { KvError } from "../kv/kv-error.js";
@@ -43,7 +43,7 @@ export class IncomingCalls {
   readonly #deps: LinkDeps;
   readonly #queue: SendQueue;
   /** The calls under way, by sequence. */
-  readonly #running = new Map<number, IncomingCall>();
+  readonly #running = new ChurnMap<number, IncomingCall>();
   #epoch: number | undefined;
   #bytes = 0;
   #calls = 0;

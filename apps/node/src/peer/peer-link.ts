@@ -1,6 +1,6 @@
 /** The calls between this node and one peer, in both directions. */
 
-import { MalformedBytes } from "@titan/platform";
+import { ChurnMap, MalformedBytes } from "@titan/platform";
 import type { CallLimits } from "../call-limits.js";
 import { KvError } from "../kv/kv-error.js";
 import { IncomingCalls } from "./incoming-calls.js";
@@ -14,7 +14,7 @@ const MAX_U32 = 2 ** 32 - 1;
 export class PeerLink {
   readonly #deps: LinkDeps;
   readonly #queue: SendQueue;
-  readonly #calls = new Map<number, OutgoingCall>();
+  readonly #calls = new ChurnMap<number, OutgoingCall>();
   #sequence = 0;
   #isUp = false;
   /** The peer's current stream. A later one replaces it. */

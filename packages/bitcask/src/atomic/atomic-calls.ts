@@ -1,4 +1,4 @@
-import { type Change, checkOptions, type OptionNames } from "@titan/platform";
+import { type Change, ChurnSet, checkOptions, type OptionNames } from "@titan/platform";
 import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
 import { notApplied } from "../errors.js";
 import type { PutOptions, WriteOptions } from "../options.js";
@@ -173,7 +173,7 @@ interface Parts {
 export class Changes {
   readonly store: Store;
   /** Calls of several steps that are under way. Closing the store waits for them. */
-  readonly #running = new Set<Promise<unknown>>();
+  readonly #running = new ChurnSet<Promise<unknown>>();
   readonly #assertWritable: () => void;
   /** Made on first use, so that a store without atomic changes pays nothing for them. */
   #parts: Parts | undefined;
@@ -197,7 +197,7 @@ export class Changes {
   /** Ends the waiting of takes. @returns the calls that closing has to wait for */
   stop(): Iterable<Promise<unknown>> {
     this.#parts?.takes.waiting.stop();
-    return this.#running;
+    return this.#running.values();
   }
 
   /** Admits and runs a call of several steps. */

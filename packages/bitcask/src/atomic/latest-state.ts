@@ -7,7 +7,7 @@
  * everything behind a refused write, and a crash leaves a prefix of the log. A step that writes
  * nothing waits in the queue too, so its answer never rests on a write that did not happen.
  */
-import { turnOfEventLoop } from "@titan/platform";
+import { ChurnMap, turnOfEventLoop } from "@titan/platform";
 import { asBuffer } from "../bytes.js";
 import type { ValueUnpacker } from "../compression/value-packer.js";
 import { BitcaskError, isBitcaskError, notApplied } from "../errors.js";
@@ -166,9 +166,9 @@ class QueuedWrites {
   readonly #unpacker: ValueUnpacker;
   readonly #header = createRecordHeader();
   /** How far each cohort has been read. Only the backlog's last cohort can still grow. */
-  readonly #indexed = new Map<WriteCohort, { end: number; writes: QueuedWrite[] }>();
+  readonly #indexed = new ChurnMap<WriteCohort, { end: number; writes: QueuedWrite[] }>();
   /** The newest queued write of each key, as of the last {@link QueuedWrites.catchUp}. */
-  readonly newest = new Map<string, QueuedWrite>();
+  readonly newest = new ChurnMap<string, QueuedWrite>();
   /** Changes whenever a key may have appeared: a put was indexed, or a cohort left the backlog. */
   generation = 0;
   /** Called with the sequence number of each indexed write that has become visible. */

@@ -6,6 +6,7 @@
  */
 import {
   type Change,
+  ChurnMap,
   checkOptions,
   checkUntouched,
   type OptionNames,
@@ -234,7 +235,7 @@ export interface Turn {
 export class KeyTurns {
   readonly #clock: Clock;
   /** For each contended key, the functions that begin its turns. The first one has been called. */
-  readonly #lines = new Map<string, Set<() => void>>();
+  readonly #lines = new ChurnMap<string, Set<() => void>>();
 
   constructor(clock: Clock) {
     this.#clock = clock;

@@ -1,6 +1,6 @@
 /** Joins a call's deadline, its caller's signal and the client's close into one end. */
 
-import { onAbort } from "@titan/platform";
+import { type ChurnSet, onAbort } from "@titan/platform";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Clock, Connection } from "../ports.js";
 
@@ -35,7 +35,7 @@ export class ScopeEnd extends Error {
 export class CallScope {
   readonly #clock: Clock;
   readonly #userSignal: AbortSignal | undefined;
-  readonly #open: Set<CallScope>;
+  readonly #open: ChurnSet<CallScope>;
   /** This is made lazily, because a signal would be a third of the cost of a pipelined call. */
   #controller: AbortController | undefined;
   #end: ScopeEnd | undefined;
@@ -56,7 +56,7 @@ export class CallScope {
     clock: Clock,
     readonly timeoutMs: number,
     userSignal: AbortSignal | undefined,
-    open: Set<CallScope>,
+    open: ChurnSet<CallScope>,
   ) {
     this.#clock = clock;
     this.#userSignal = userSignal;

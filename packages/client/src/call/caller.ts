@@ -2,7 +2,7 @@
  * Makes calls: limits their number and time, retries where that is safe, and types their errors.
  */
 
-import { isAbortSignal } from "@titan/platform";
+import { ChurnSet, isAbortSignal } from "@titan/platform";
 import { type BatchRequest, CALLS, Consistency, type GetRequest } from "@titan/proto";
 import { hashTagOfRange } from "@titan/ring";
 import type { CallOptions, ReadOptions } from "../api.js";
@@ -61,7 +61,7 @@ export class Caller {
   /** The locks, leaderships and leases that are given back when the client closes. */
   readonly holdings = new Set<Holding>();
   readonly #limiter: CallLimiter;
-  readonly #scopes = new Set<CallScope>();
+  readonly #scopes = new ChurnSet<CallScope>();
   /** There are sessions only with `exactlyOnce`. */
   readonly #sessions: SessionPool | undefined;
   #closing: Promise<void> | undefined;
@@ -182,7 +182,7 @@ export class Caller {
   }
 
   async #end(): Promise<void> {
-    for (const scope of this.#scopes) scope.close();
+    for (const scope of this.#scopes.values()) scope.close();
     const { pool, routes } = this.context;
     await Promise.all([...this.holdings].map((holding) => holding.giveBack(LAST_CALL)));
     const sessions = this.#sessions?.end() ?? [];

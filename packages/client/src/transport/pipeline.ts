@@ -6,7 +6,7 @@
  * it has read, as it also does when it stops. Only a broken stream leaves outcomes unknown.
  */
 
-import { isError, nextTick, onAbort, turnOfEventLoop } from "@titan/platform";
+import { ChurnMap, isError, nextTick, onAbort, turnOfEventLoop } from "@titan/platform";
 import type {
   DeepPartial,
   PipelineAnswer,
@@ -38,16 +38,25 @@ type OpenStream = (
   signal: AbortSignal,
 ) => AsyncIterable<PipelineResponse>;
 
-interface Waiting {
-  readonly id: number;
-  readonly call: PipelinedCall;
+/**
+ * A call without an answer yet. It is a class because after a burst V8 would allocate an object
+ * literal in the old generation, from where it keeps request and answer alive.
+ */
+class Waiting {
   readonly bytes: number;
-  readonly timeoutMs: number;
-  isSent: boolean;
+  isSent = false;
   /** Stops listening to the signal, if the call has one. */
-  unlisten: () => void;
-  resolve(answer: unknown): void;
-  reject(error: Error): void;
+  unlisten: () => void = nothing;
+
+  constructor(
+    readonly id: number,
+    readonly call: PipelinedCall,
+    readonly timeoutMs: number,
+    readonly resolve: (answer: unknown) => void,
+    readonly reject: (error: Error) => void,
+  ) {
+    this.bytes = bytesOnTheWire(call);
+  }
 }
 
 const FRAME_CALLS = 1024;
@@ -81,7 +90,7 @@ export interface PipelineDeps {
 /** One stream, which must be replaced once it `isOver`. */
 export class Pipeline {
   readonly #deps: PipelineDeps;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new ChurnMap<number, Waiting>();
   #queue: Waiting[] = [];
   #nextId = 1;
   #takenBytes = 0;
@@ -116,25 +125,15 @@ export class Pipeline {
       else if (end.end !== undefined) throw end.end;
       const id = this.#nextId;
       this.#nextId += 1;
-      const bytes = bytesOnTheWire(call);
       const timeoutMs = Math.min(LONGEST_MS, wholeMs(timeLeftMs));
-      const waiting: Waiting = {
-        id,
-        call,
-        bytes,
-        timeoutMs,
-        isSent: false,
-        unlisten: nothing,
-        resolve,
-        reject,
-      };
+      const waiting = new Waiting(id, call, timeoutMs, resolve, reject);
       if (end instanceof CallScope) end.onEnd = (reason) => this.#giveUp(waiting, reason);
       else waiting.unlisten = onAbort(end, () => this.#giveUp(waiting, end.reason as Error));
       this.#cancelIdle();
       this.#cancelIdle = nothing;
       this.#waiting.set(id, waiting);
       this.#queue.push(waiting);
-      this.#takenBytes += bytes;
+      this.#takenBytes += waiting.bytes;
       if (this.#takenBytes >= STREAM_BYTES) this.#isDraining = true;
       this.#wakeSoon();
     });

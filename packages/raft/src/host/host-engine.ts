@@ -64,7 +64,7 @@ export class HostEngine {
   /** Received frames that wait for the next turn; at most `maxInboxBytes`. */
   #inbox: { readonly from: NodeId; readonly frame: Uint8Array }[] = [];
   readonly #ticker: Ticker;
-  readonly #dirty = new Set<HostedGroup>();
+  #dirty = new Set<HostedGroup>();
   #isScheduled = false;
   #isInTurn = false;
   #isRunning = true;
@@ -199,6 +199,8 @@ export class HostEngine {
       this.#dirty.delete(group);
       group.work(nowMs);
     }
+    // A set that is kept would burden the collector; `ChurnMap` says why.
+    this.#dirty = new Set();
     this.#isInTurn = false;
     this.outbox.flush();
     this.writer.flush();

@@ -1,5 +1,6 @@
 /** Gathers the messages of all groups into one frame per peer and turn. */
 
+import { ChurnMap } from "@titan/platform";
 import type { NodeId } from "../core/ids.js";
 import type { Transport } from "../transport/transport.js";
 import type { Clock } from "../wal/ports.js";
@@ -18,7 +19,7 @@ export class Outbox {
   readonly #transport: Transport;
   readonly #maxFrameBytes: number;
   readonly #meter: HostMeter;
-  readonly #frames = new Map<NodeId, OpenFrame>();
+  readonly #frames = new ChurnMap<NodeId, OpenFrame>();
 
   constructor(transport: Transport, maxFrameBytes: number, meter: HostMeter) {
     this.#transport = transport;
@@ -46,7 +47,7 @@ export class Outbox {
 
   flush(): void {
     if (this.#frames.size === 0) return;
-    const frames = [...this.#frames];
+    const frames = this.#frames.entries();
     this.#frames.clear();
     for (const [to, frame] of frames) this.#send(to, frame);
   }

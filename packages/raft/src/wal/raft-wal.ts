@@ -3,6 +3,7 @@
  * format is in `docs/formats/raft-log.md`.
  */
 
+import { ChurnMap } from "@titan/platform";
 import type { LogStorage } from "../core/storage.js";
 import type { ActiveSegment, PlacedRecord } from "./active-segment.js";
 import { AppendQueue, type AppendReceipt } from "./append-queue.js";
@@ -55,7 +56,7 @@ export class RaftWal {
   readonly #queue: AppendQueue;
   readonly #collector: GarbageCollector;
   /** Groups with batches that have been accepted and not yet written. */
-  readonly #accepted = new Map<number, AcceptedState>();
+  readonly #accepted = new ChurnMap<number, AcceptedState>();
   /** Groups that a batch has removed since the log was last idle. */
   readonly #removed = new Set<number>();
   #closing: Promise<void> | undefined;

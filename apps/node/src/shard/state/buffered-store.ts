@@ -8,7 +8,9 @@
  *
  * Bound: `bufferBytes` and one batch of commands, because no batch starts while `mustWrite` is set.
  */
+
 import type { BatchOperation, Bitcask, Clock, ScanOptions, Snapshot } from "@titan/bitcask";
+import { ChurnMap } from "@titan/platform";
 import { MAX_KEYSPACE_NUMBER, nameOf, toStoreKey } from "../../kv/keyspace.js";
 import { ShardUsage } from "../../limits/shard-usage.js";
 import { isRetryableWrite } from "../replica-errors.js";
@@ -48,7 +50,7 @@ export class BufferedStore {
   readonly #db: Bitcask;
   readonly #deps: BufferedStoreDeps;
   /** The last change of each key, by the key's name. */
-  readonly #buffer = new Map<string, Change>();
+  readonly #buffer = new ChurnMap<string, Change>();
   #bytes = 0;
   /** The head that goes with the buffer; undefined when the store is up to date. */
   #head: ShardHead | undefined;
@@ -167,7 +169,7 @@ export class BufferedStore {
   async #write(): Promise<void> {
     this.#assertSound();
     if (this.#head === undefined) return;
-    const operations = [...this.#buffer.values()];
+    const operations = this.#buffer.values();
     operations.push({ type: "put", key: HEAD_KEY, value: encodeHead(this.#head) });
     while (!(await this.#tryBatch(operations))) this.#assertSound();
     this.#buffer.clear();

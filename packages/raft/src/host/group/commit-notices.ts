@@ -11,6 +11,7 @@
  * Bound: one held message, one request and two indexes per member.
  */
 
+import { ChurnMap } from "@titan/platform";
 import type { NodeId } from "../../core/ids.js";
 import type { AppendResponse, PeerMessage } from "../../core/message.js";
 import type { HostedGroup } from "./hosted-group.js";
@@ -19,7 +20,7 @@ export class CommitNotices {
   readonly #group: HostedGroup;
   readonly #delayMs: number;
   /** Slots are emptied and not deleted, since deleting would make the map rehash all the time. */
-  readonly #held = new Map<NodeId, PeerMessage | undefined>();
+  readonly #held = new ChurnMap<NodeId, PeerMessage | undefined>();
   /** The tick until which each follower wants notices at once. */
   readonly #requests = new Map<NodeId, number>();
   /** The last commit index that each follower was sent, and the highest read index. */

@@ -8,6 +8,7 @@
  * Bounds: `maxPendingProposals`, and `maxQueuedProposalBytes` over all groups.
  */
 
+import { ChurnMap } from "@titan/platform";
 import { type Entry, NO_BYTES } from "../../core/entry.js";
 import { isRaftError, RaftError } from "../../core/errors.js";
 import type { LogIndex } from "../../core/ids.js";
@@ -55,7 +56,7 @@ export class Proposals {
   readonly #limits: GroupLimits;
   readonly #budget: ByteBudget;
   #queue: Queued[] = [];
-  readonly #pending = new Map<LogIndex, Pending>();
+  readonly #pending = new ChurnMap<LogIndex, Pending>();
   #pendingCount = 0;
   /** A lower bound on all deadlines, so that most ticks need not look at any. */
   #nextDeadlineMs = Number.POSITIVE_INFINITY;
@@ -217,7 +218,7 @@ export class Proposals {
   }
 
   #rejectWhere(test: (pending: Pending) => boolean, toError: () => Error): void {
-    for (const [index, newest] of this.#pending) {
+    for (const [index, newest] of this.#pending.entries()) {
       let kept: Pending | undefined;
       for (let one: Pending | undefined = newest; one !== undefined; one = one.earlier) {
         if (test(one)) {

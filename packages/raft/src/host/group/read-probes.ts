@@ -7,6 +7,7 @@
  * Bound: one held message per member.
  */
 
+import { ChurnMap } from "@titan/platform";
 import type { NodeId } from "../../core/ids.js";
 import type { HeartbeatRequest, HeartbeatResponse } from "../../core/message.js";
 import type { HostedGroup } from "./hosted-group.js";
@@ -36,7 +37,7 @@ export class PeerRanking {
 export class ReadProbes {
   readonly #group: HostedGroup;
   readonly #delayMs: number;
-  readonly #held = new Map<NodeId, HeartbeatRequest>();
+  readonly #held = new ChurnMap<NodeId, HeartbeatRequest>();
   /** The highest read position that each voter has confirmed in `#term`. */
   readonly #confirmed = new Map<NodeId, number>();
   #term = 0;

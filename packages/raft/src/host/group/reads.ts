@@ -9,6 +9,7 @@
  * Bound: `maxPendingReads` reads.
  */
 
+import { ChurnMap } from "@titan/platform";
 import { isRaftError } from "../../core/errors.js";
 import type { LogIndex } from "../../core/ids.js";
 import { RaftHostError } from "../errors.js";
@@ -38,7 +39,7 @@ interface Confirmed extends Round {
 export class Reads {
   readonly #group: HostedGroup;
   #gathering: Waiter[] = [];
-  readonly #rounds = new Map<number, Round>();
+  readonly #rounds = new ChurnMap<number, Round>();
   #confirmed: Confirmed[] = [];
   #count = 0;
   #nextContext: number;
@@ -116,7 +117,7 @@ export class Reads {
       .filter(({ waiters }) => waiters.length > 0);
     const { electionTicks, tickMs } = this.#group.host.options;
     const again: Waiter[] = [];
-    for (const [context, { askedMs, waiters }] of this.#rounds) {
+    for (const [context, { askedMs, waiters }] of this.#rounds.entries()) {
       const left = this.#withoutExpired(waiters, nowMs);
       if (left.length > 0 && nowMs - askedMs < electionTicks * tickMs) {
         this.#rounds.set(context, { askedMs, waiters: left });
