@@ -1,5 +1,7 @@
+import { ChurnSet } from "@titan/platform";
 import { expect, test } from "vitest";
 import { CallLimiter } from "./call-limiter.js";
+import { CallScope, nothing } from "./call-scope.js";
 
 const never = new AbortController().signal;
 
@@ -44,4 +46,20 @@ test("who leaves the line frees its place and gets no slot", async () => {
   expect(limiter.load()).toEqual({ running: 0, waiting: 0 });
   await expect(limiter.wait(stop.signal)).rejects.toThrow("enough");
   expect(limiter.load().waiting).toBe(0);
+});
+
+test("a call that ends leaves from anywhere in the line, and only while it waits", async () => {
+  const limiter = new CallLimiter(1, 10);
+  limiter.tryAcquire();
+  const clock = { monotonicMs: () => 0, schedule: () => nothing };
+  const scopes = [0, 1, 2, 3].map(() => new CallScope(clock, 1_000, undefined, new ChurnSet()));
+  const waits = Promise.allSettled(scopes.map((scope) => limiter.wait(scope)));
+  limiter.release();
+  for (const at of [0, 2]) scopes[at]?.close();
+  expect(limiter.load()).toEqual({ running: 1, waiting: 2 });
+  limiter.release();
+  limiter.release();
+  const outcomes = (await waits).map(({ status }) => status);
+  expect(outcomes).toEqual(["fulfilled", "fulfilled", "rejected", "fulfilled"]);
+  expect(limiter.load()).toEqual({ running: 1, waiting: 0 });
 });

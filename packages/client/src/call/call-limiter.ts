@@ -1,13 +1,38 @@
 /** Bounds how many calls are on the wire and how many wait for that, first come first served. */
-import { throwIfAborted } from "./call-scope.js";
+import { type CallEnd, listenTo, nothing } from "./call-scope.js";
+
+/** A place in a ring. A `Set` would search past all removed items for its first, at each call. */
+class Place {
+  previous: Place = this;
+  next: Place = this;
+  grant: () => void = nothing;
+
+  joinBefore(other: Place): void {
+    this.previous = other.previous;
+    this.next = other;
+    other.previous.next = this;
+    other.previous = this;
+  }
+
+  /** @returns false if it had left already */
+  leave(): boolean {
+    if (this.next === this) return false;
+    this.previous.next = this.next;
+    this.next.previous = this.previous;
+    this.previous = this;
+    this.next = this;
+    return true;
+  }
+}
 
 /** Invariant: nobody waits while a slot is free. */
 export class CallLimiter {
   readonly #maxRunning: number;
   readonly #maxWaiting: number;
   #running = 0;
-  // A Set keeps the order of insertion and removes from anywhere in constant time.
-  readonly #line = new Set<() => void>();
+  #waiting = 0;
+  /** Nobody's place: the first in line follows it, and the last precedes it. */
+  readonly #line = new Place();
 
   constructor(maxRunning: number, maxWaiting: number) {
     this.#maxRunning = maxRunning;
@@ -22,38 +47,39 @@ export class CallLimiter {
   }
 
   hasRoom(): boolean {
-    return this.#line.size < this.#maxWaiting;
+    return this.#waiting < this.#maxWaiting;
   }
 
-  /** Waits for a slot, or rejects with the signal's reason. The line must have room. */
-  wait(signal: AbortSignal): Promise<void> {
+  /** Waits for a slot, or rejects with the reason of `end`. The line must have room. */
+  wait(end: CallEnd): Promise<void> {
     return new Promise((resolve, reject) => {
-      throwIfAborted(signal);
-      const leave = (): void => {
-        this.#line.delete(grant);
-        reject(signal.reason as Error);
-      };
-      const grant = (): void => {
-        signal.removeEventListener("abort", leave);
+      const place = new Place();
+      const unlisten = listenTo(end, (reason) => {
+        if (this.#remove(place)) reject(reason);
+      });
+      place.grant = () => {
+        unlisten();
         resolve();
       };
-      signal.addEventListener("abort", leave, { once: true });
-      this.#line.add(grant);
+      place.joinBefore(this.#line);
+      this.#waiting += 1;
     });
   }
 
   /** Gives a slot back, and hands it to the first in line. */
   release(): void {
-    const first = this.#line.values().next();
-    if (first.done === true) {
-      this.#running -= 1;
-      return;
-    }
-    this.#line.delete(first.value);
-    first.value();
+    const first = this.#line.next;
+    if (this.#remove(first)) first.grant();
+    else this.#running -= 1;
   }
 
   load(): { readonly running: number; readonly waiting: number } {
-    return { running: this.#running, waiting: this.#line.size };
+    return { running: this.#running, waiting: this.#waiting };
+  }
+
+  #remove(place: Place): boolean {
+    if (!place.leave()) return false;
+    this.#waiting -= 1;
+    return true;
   }
 }

@@ -39,7 +39,7 @@ export class CallScope {
   /** This is made lazily, because a signal would be a third of the cost of a pipelined call. */
   #controller: AbortController | undefined;
   #end: ScopeEnd | undefined;
-  /** Called when the call is to end. The current try sets it instead of listening to the signal. */
+  /** Called when the call is to end. {@link listenTo} sets it, which spares making a signal. */
   onEnd: ((reason: ScopeEnd) => void) | undefined;
   #deadlineMs = 0;
   #checkMs = 0;
@@ -210,6 +210,21 @@ export function wholeMs(leftMs: number): number {
 /** Stands in for the signal's own method, which the DOM of some test environments lacks. */
 export function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted === true) throw signal.reason as Error;
+}
+
+/**
+ * Calls `onEnd` when `end` comes. A scope has one listener at a time, and keeps it until the next.
+ * @returns a function that stops listening to a signal
+ * @throws the reason of an end that has come already
+ */
+export function listenTo(end: CallEnd, onEnd: (reason: Error) => void): () => void {
+  if (end instanceof CallScope) {
+    if (end.end !== undefined) throw end.end;
+    end.onEnd = onEnd;
+    return nothing;
+  }
+  throwIfAborted(end);
+  return onAbort(end, () => onEnd(end.reason as Error));
 }
 
 export function signalOf(end: CallEnd): AbortSignal {

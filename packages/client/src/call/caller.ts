@@ -48,12 +48,17 @@ type Method = keyof UnaryCalls;
 type Call = (typeof CALLS)[Method];
 type Result<M extends Method> = Answered<UnaryCalls[M][1]>;
 
-/** A call while it is being sent. */
-interface Sending<M extends Method> {
-  readonly method: M;
-  request: UnaryCalls[M][0];
-  readonly scope: CallScope;
-  readonly attempts: Attempts;
+/**
+ * A call while it is being sent. As an object literal, V8 would allocate it in the old generation
+ * for good once a burst of calls has waited, and from there it would keep all of its call alive.
+ */
+class Sending<M extends Method> {
+  constructor(
+    readonly method: M,
+    public request: UnaryCalls[M][0],
+    readonly scope: CallScope,
+    readonly attempts: Attempts,
+  ) {}
 }
 
 export class Caller {
@@ -143,7 +148,7 @@ export class Caller {
       hasSlot = true;
       // The deadline may have passed before its timer fired. A write sent now ends as "unknown".
       if (scope.remainingMs() <= 0) throw attempts.ended("queued");
-      const sending = { method, request, scope, attempts };
+      const sending = new Sending(method, request, scope, attempts);
       if (hedgeAfterMs !== undefined) return await this.#sendHedged(sending, hedgeAfterMs);
       if (!isOnce) return await this.#send(sending);
       return await this.#sendOnce(sending);
@@ -206,7 +211,7 @@ export class Caller {
       const leftMs = Math.max(1, Math.floor(scope.remainingMs()));
       other = new CallScope(clock, leftMs, scope.signal, this.#scopes);
       const others = new Attempts(this.context, other, READ, { target });
-      return this.#send({ ...sending, scope: other, attempts: others });
+      return this.#send(new Sending(sending.method, sending.request, other, others));
     };
     try {
       return await hedge(this.#send(sending), second, afterMs, clock);
@@ -249,7 +254,9 @@ export class Caller {
     const companion = scope.openCompanion();
     try {
       const beside = attempts.beside(companion);
-      scope.answer(await this.#send({ ...sending, scope: companion, attempts: beside }));
+      scope.answer(
+        await this.#send(new Sending(sending.method, sending.request, companion, beside)),
+      );
     } catch {
       // Only the call's own tries decide its error.
     } finally {
@@ -292,7 +299,7 @@ export class Caller {
     const attempts = new Attempts(this.context, scope, RECOGNISED_WRITE);
     const request = { idleTimeoutMs: SESSION_IDLE_MS };
     try {
-      const { answer } = await this.#send({ method: "openSession", request, scope, attempts });
+      const { answer } = await this.#send(new Sending("openSession", request, scope, attempts));
       return answer.sessionId;
     } catch (error) {
       write.ranOut ||= scope.ranOut;
@@ -307,7 +314,7 @@ export class Caller {
     const scope = new CallScope(this.context.clock, CLOSE_MS, undefined, this.#scopes);
     const attempts = new Attempts(this.context, scope, REPEATABLE_WRITE);
     try {
-      await this.#send({ method: "closeSession", request: { sessionId }, scope, attempts });
+      await this.#send(new Sending("closeSession", { sessionId }, scope, attempts));
     } catch {
       // The cluster forgets an idle session by itself.
     } finally {
@@ -321,7 +328,7 @@ export class Caller {
       throw notApplied("CLIENT_OVERLOADED", message);
     }
     try {
-      await this.#limiter.wait(scope.signal);
+      await this.#limiter.wait(scope);
     } catch {
       throw attempts.ended("queued");
     }

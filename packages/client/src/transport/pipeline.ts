@@ -6,7 +6,7 @@
  * it has read, as it also does when it stops. Only a broken stream leaves outcomes unknown.
  */
 
-import { ChurnMap, isError, nextTick, onAbort, turnOfEventLoop } from "@titan/platform";
+import { ChurnMap, isError, nextTick, turnOfEventLoop } from "@titan/platform";
 import type {
   DeepPartial,
   PipelineAnswer,
@@ -14,7 +14,7 @@ import type {
   PipelineRequest,
   PipelineResponse,
 } from "@titan/proto";
-import { type CallEnd, CallScope, nothing, throwIfAborted, wholeMs } from "../call/call-scope.js";
+import { type CallEnd, listenTo, nothing, wholeMs } from "../call/call-scope.js";
 import { connectionLost, STATUS } from "../call/failure-mapping.js";
 import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
@@ -38,10 +38,7 @@ type OpenStream = (
   signal: AbortSignal,
 ) => AsyncIterable<PipelineResponse>;
 
-/**
- * A call without an answer yet. It is a class because after a burst V8 would allocate an object
- * literal in the old generation, from where it keeps request and answer alive.
- */
+/** A call without an answer yet. It is no object literal, for the reason given at `Sending`. */
 class Waiting {
   readonly bytes: number;
   isSent = false;
@@ -121,14 +118,11 @@ export class Pipeline {
   /** @throws RpcFailure, {@link UseUnaryCall}, or the reason of `end` */
   call(call: PipelinedCall, end: CallEnd, timeLeftMs: number): Promise<unknown> {
     return new Promise((resolve, reject) => {
-      if (!(end instanceof CallScope)) throwIfAborted(end);
-      else if (end.end !== undefined) throw end.end;
       const id = this.#nextId;
       this.#nextId += 1;
       const timeoutMs = Math.min(LONGEST_MS, wholeMs(timeLeftMs));
       const waiting = new Waiting(id, call, timeoutMs, resolve, reject);
-      if (end instanceof CallScope) end.onEnd = (reason) => this.#giveUp(waiting, reason);
-      else waiting.unlisten = onAbort(end, () => this.#giveUp(waiting, end.reason as Error));
+      waiting.unlisten = listenTo(end, (reason) => this.#giveUp(waiting, reason));
       this.#cancelIdle();
       this.#cancelIdle = nothing;
       this.#waiting.set(id, waiting);
