@@ -16,6 +16,15 @@ export class KeySlice {
   hash?: number | undefined = undefined;
 }
 
+/** Up to this length a loop is faster than making a view to copy from. */
+const LOOPED_BYTES = 64;
+
+export function copyKey({ bytes, start, length }: KeySlice, into: Uint8Array, at: number): void {
+  if (length > LOOPED_BYTES) into.set(bytes.subarray(start, start + length), at);
+  else
+    for (let index = 0; index < length; index++) into[at + index] = bytes[start + index] as number;
+}
+
 /** A key as callers pass it: bytes, a string that stands for its UTF-8, or a slice of a buffer. */
 export type KeyInput = string | Uint8Array | KeySlice;
 

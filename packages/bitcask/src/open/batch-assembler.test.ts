@@ -9,7 +9,7 @@ function assembled(records: readonly (readonly [number, number])[]) {
   });
   records.forEach(([flags, sequence], index) => {
     const record = { flags, sequence, expiresAt: 0, recordSize: 100, position: index * 100 };
-    batches.add(record, Buffer.from("k"), record.position);
+    batches.add(record, { bytes: Buffer.from("k"), start: 0, length: 1 }, record.position);
     for (const _ of batches.delivering());
   });
   return { delivered, fault: batches.fault, openSince: batches.openSince };

@@ -3,13 +3,14 @@
  * pass straight through, and so may overtake those of a batch.
  */
 import { BATCH_END, BATCH_PART } from "../format/record-format.js";
+import { copyKey, KeySlice } from "../keydir/key-probe.js";
 import type { LoadedRecord } from "./index-loader.js";
 
 /** Records delivered in one step, which takes some tenths of a millisecond. */
 const RECORDS_PER_STEP = 256;
 
 export class BatchAssembler {
-  readonly #deliver: (record: LoadedRecord, key: Uint8Array) => void;
+  readonly #deliver: (record: LoadedRecord, key: KeySlice) => void;
   readonly #held = new HeldRecords();
   /** How many held records belong to batches whose end has been seen. */
   #completeCount = 0;
@@ -19,12 +20,13 @@ export class BatchAssembler {
   /** In words, what breaks the rules of batches; `undefined` while nothing has. */
   fault: string | undefined;
 
-  constructor(deliver: (record: LoadedRecord, key: Uint8Array) => void) {
+  /** @param deliver gets a key that is valid only during the call */
+  constructor(deliver: (record: LoadedRecord, key: KeySlice) => void) {
     this.#deliver = deliver;
   }
 
   /** Takes the next record of the file. @returns false from the first fault on */
-  add(record: LoadedRecord, key: Uint8Array, position: number): boolean {
+  add(record: LoadedRecord, key: KeySlice, position: number): boolean {
     if (this.fault !== undefined) return false;
     const isMember = (record.flags & (BATCH_PART | BATCH_END)) !== 0;
     const isOpen = this.openSince !== undefined;
@@ -79,9 +81,10 @@ interface Chunk {
  */
 class HeldRecords {
   readonly #chunks: Chunk[] = [];
+  readonly #key = new KeySlice();
   length = 0;
 
-  push(record: LoadedRecord, key: Uint8Array): void {
+  push(record: LoadedRecord, key: KeySlice): void {
     const size = FIELDS + Math.ceil(key.length / 8);
     let chunk = this.#chunks.at(-1);
     if (chunk === undefined || chunk.written + size > chunk.numbers.length) {
@@ -96,13 +99,13 @@ class HeldRecords {
     numbers[at + 3] = record.position;
     numbers[at + 4] = record.expiresAt;
     numbers[at + 5] = key.length;
-    chunk.bytes.set(key, 8 * (at + FIELDS));
+    copyKey(key, chunk.bytes, 8 * (at + FIELDS));
     chunk.written += size;
     this.length += 1;
   }
 
   /** Removes the oldest record, which must exist, and hands it to `take`. */
-  shift(take: (record: LoadedRecord, key: Uint8Array) => void): void {
+  shift(take: (record: LoadedRecord, key: KeySlice) => void): void {
     if (this.#chunks[0]?.read === this.#chunks[0]?.written) this.#chunks.shift();
     const chunk = this.#chunks[0] as Chunk;
     const { numbers, read: at } = chunk;
@@ -113,10 +116,12 @@ class HeldRecords {
       position: numbers[at + 3] as number,
       expiresAt: numbers[at + 4] as number,
     };
-    const keyStart = 8 * (at + FIELDS);
-    const keyEnd = keyStart + (numbers[at + 5] as number);
-    chunk.read = Math.ceil(keyEnd / 8);
+    const key = this.#key;
+    key.bytes = chunk.bytes;
+    key.start = 8 * (at + FIELDS);
+    key.length = numbers[at + 5] as number;
+    chunk.read = Math.ceil((key.start + key.length) / 8);
     this.length -= 1;
-    take(record, chunk.bytes.subarray(keyStart, keyEnd));
+    take(record, key);
   }
 }

@@ -17,7 +17,6 @@ import {
   CONTROL,
   CONTROL_TIME_FLOOR,
   expiryOrFloor,
-  keyOf,
   type RecordHeader,
   syncedBefore,
   TIME_FLOOR_BYTES,
@@ -120,6 +119,7 @@ export async function loadRecords(
   let brokenAt: number | undefined;
   const batches = new BatchAssembler((record, key) => loader.loadCopy(file, record, key));
   const source = { handle, salt: file.salt, cipher: file.cipher, path: file.path };
+  const slice = new KeySlice();
   const visit: RecordVisitor = (header, buffer, at, position) => {
     if (brokenAt !== undefined || refusal !== undefined) return;
     refusal = unsupported(file, header, buffer, at, position);
@@ -127,7 +127,10 @@ export async function loadRecords(
     const { flags, sequence, recordSize } = header;
     const expiresAt = expiryOrFloor(header, buffer, at);
     const record = { flags, sequence, recordSize, position, expiresAt };
-    if (!batches.add(record, keyOf(header, buffer, at), position)) {
+    slice.bytes = buffer;
+    slice.start = at + header.keyStart;
+    slice.length = header.keySize;
+    if (!batches.add(record, slice, position)) {
       brokenAt = position;
       return;
     }

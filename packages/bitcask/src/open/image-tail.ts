@@ -6,6 +6,7 @@ import type { DataFile } from "../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import type { ImagedFile } from "../format/image-format.js";
 import { CONTROL, TOMBSTONE } from "../format/record-format.js";
+import { copyKey, type KeySlice } from "../keydir/key-probe.js";
 import type { Keydir } from "../keydir/keydir.js";
 import { createLocation } from "../keydir/location.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
@@ -62,9 +63,12 @@ export class ImageTail {
     return this.recordCount > this.#maxRecords;
   }
 
-  loadCopy(file: DataFile, record: LoadedRecord, key: Uint8Array): void {
+  loadCopy(file: DataFile, record: LoadedRecord, key: KeySlice): void {
     this.recordCount += 1;
-    if (!this.isTooLong) this.#records.push({ file, record, key: new Uint8Array(key) });
+    if (this.isTooLong) return;
+    const copy = new Uint8Array(key.length);
+    copyKey(key, copy, 0);
+    this.#records.push({ file, record, key: copy });
   }
 
   /** Updates the keydir and the files' live bytes, one record per step. */

@@ -41,7 +41,8 @@ test("the newest record of a key wins, in whatever order the files come", () => 
       const [record] = records.splice(random.nextInt(records.length), 1);
       if (record === undefined) break;
       const { file, key, ...rest } = record;
-      loader.loadCopy(file, { ...rest, expiresAt: 0, recordSize: 10, position: 64 }, key);
+      const slice = { bytes: key, start: 0, length: key.length };
+      loader.loadCopy(file, { ...rest, expiresAt: 0, recordSize: 10, position: 64 }, slice);
     }
     for (const _ of loader.keys.finishing());
     const found = createLocation();

@@ -4,7 +4,7 @@
  */
 import type { DataFile } from "../files/data-file.js";
 import { CONTROL, TOMBSTONE } from "../format/record-format.js";
-import { KeySlice } from "../keydir/key-probe.js";
+import { copyKey, KeySlice } from "../keydir/key-probe.js";
 import type { Keydir } from "../keydir/keydir.js";
 import type { KeydirLoader } from "../keydir/keydir-loader.js";
 import { createLocation } from "../keydir/location.js";
@@ -73,13 +73,13 @@ export class IndexLoader {
   }
 
   /** Takes a record whose key's bytes may change after the call. */
-  loadCopy(file: DataFile, record: LoadedRecord, key: Uint8Array): void {
+  loadCopy(file: DataFile, record: LoadedRecord, key: KeySlice): void {
     if (this.#copiedBytes + key.length > this.#copies.length) {
       this.flush();
       if (key.length > this.#copies.length) this.#copies = new Uint8Array(key.length);
     }
     const slice = this.#slice;
-    this.#copies.set(key, this.#copiedBytes);
+    copyKey(key, this.#copies, this.#copiedBytes);
     slice.bytes = this.#copies;
     slice.start = this.#copiedBytes;
     slice.length = key.length;
