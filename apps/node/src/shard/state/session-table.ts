@@ -58,8 +58,8 @@ type Verdict =
 const FRESH: Verdict = { kind: "fresh" };
 
 export class SessionTable {
-  /** The sessions by id, the least recently used first. */
-  readonly #sessions = new Map<string, Session>();
+  /** By id. Their order here differs between replicas; {@link byUse} does not. */
+  #sessions = new Map<string, Session>();
   #earliestIdleMs = Infinity;
   #answers = 0;
   #answerBytes = 0;
@@ -99,12 +99,10 @@ export class SessionTable {
       answerBytes += value.length;
       if (usage.usedIndex > session.usedIndex) Object.assign(session, usage);
     }
-    this.#sessions.clear();
+    this.#sessions = loaded;
     this.#answers = answers;
     this.#answerBytes = answerBytes;
-    const byUse = [...loaded.values()].sort((a, b) => a.usedIndex - b.usedIndex);
-    for (const session of byUse) this.#sessions.set(nameOf(session.id), session);
-    this.#earliestIdleMs = earliestIdle(byUse);
+    this.#earliestIdleMs = earliestIdle(loaded.values());
   }
 
   /** Opening a session that is open only refreshes it, since the call may be a repetition. */
@@ -124,7 +122,6 @@ export class SessionTable {
       acknowledgedBelow: known?.acknowledgedBelow ?? 0,
       slots: known?.slots ?? new Map<number, Answer>(),
     };
-    this.#sessions.delete(name);
     this.#sessions.set(name, session);
     this.#earliestIdleMs = Math.min(this.#earliestIdleMs, idleAt(session));
     putSession(state, session);
@@ -194,7 +191,7 @@ export class SessionTable {
   endIdle(state: ShardState): boolean {
     if (this.#earliestIdleMs > state.nowMs()) return false;
     const idle = [...this.#sessions.values()].filter((one) => idleAt(one) <= state.nowMs());
-    for (const session of idle.slice(0, EXPIRED_AT_ONCE)) this.#end(state, session);
+    for (const session of idle.sort(byUse).slice(0, EXPIRED_AT_ONCE)) this.#end(state, session);
     this.#earliestIdleMs = earliestIdle(this.#sessions.values());
     return idle.length > EXPIRED_AT_ONCE;
   }
@@ -203,9 +200,6 @@ export class SessionTable {
     session.usedIndex = state.index;
     session.usedAtMs = state.nowMs();
     session.acknowledgedBelow = Math.max(session.acknowledgedBelow, acknowledgedBelow);
-    const name = nameOf(session.id);
-    this.#sessions.delete(name);
-    this.#sessions.set(name, session);
   }
 
   /** Large answers would crowd out other sessions if they stayed until their slot is reused. */
@@ -219,7 +213,10 @@ export class SessionTable {
   }
 
   #evict(state: ShardState): void {
-    const [oldest] = this.#sessions.values();
+    let oldest: Session | undefined;
+    for (const one of this.#sessions.values()) {
+      if (oldest === undefined || byUse(one, oldest) < 0) oldest = one;
+    }
     if (oldest !== undefined) this.#end(state, oldest);
   }
 
@@ -287,6 +284,11 @@ function readerOf(record: Uint8Array): ByteReader {
   const version = reader.u8();
   if (version !== VERSION) throw new Error(`a session's record has unknown version ${version}`);
   return reader;
+}
+
+/** The least recently used comes first. No command uses two sessions, so there is no tie. */
+function byUse(a: Session, b: Session): number {
+  return a.usedIndex - b.usedIndex;
 }
 
 function idleAt(session: Session): number {
