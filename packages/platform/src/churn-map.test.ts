@@ -30,15 +30,16 @@ test("a loop that deletes each item meets each once", () => {
 test("items that stay shortly in an old set do not reach the old generation", () => {
   setFlagsFromString("--expose-gc");
   const collect = runInNewContext("gc") as () => void;
-  const set = new ChurnSet<ArrayLike<number>>();
-  const underWay = new Array<ArrayLike<number>>(64).fill([]);
+  const set = new ChurnSet<number[]>();
+  const pattern = Array.from({ length: 100 }, (_, at) => at);
+  const underWay = Array.from({ length: 64 }, () => pattern);
   collect();
   collect();
   const profiler = new GCProfiler();
   profiler.start();
-  const [items, leastItemBytes] = [200_000, 100 * 4];
+  const [items, leastItemBytes] = [200_000, pattern.length * 4];
   for (let at = 0; at < items; at += 1) {
-    const item = new Array<number>(100).fill(at);
+    const item = [...pattern];
     set.delete(underWay[at % 64] ?? []);
     set.add(item);
     underWay[at % 64] = item;

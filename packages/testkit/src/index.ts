@@ -1,7 +1,5 @@
-// Histories: what concurrent clients did, and whether it can have been.
-
-// Processes and the network between them.
 export { freeAddress, freeAddresses } from "@titan/platform";
+// Histories: what concurrent clients did, and whether it can have been.
 export type { HistoryCounts, RecordedCall } from "./history/history.js";
 export { History } from "./history/history.js";
 export type { Action, Answer, Operation, Value } from "./history/operation.js";
@@ -10,6 +8,7 @@ export { checkHistory } from "./linearizability/check-history.js";
 export type { CheckLimits } from "./linearizability/check-key.js";
 export { renderCounterexample } from "./linearizability/render.js";
 export type { Counterexample } from "./linearizability/shrink.js";
+// Processes and the network between them.
 export { type Ending, ManagedProcess, type ProcessOptions } from "./process/managed-process.js";
 export {
   type ClusterNode,

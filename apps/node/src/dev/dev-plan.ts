@@ -4,7 +4,7 @@ import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { reasonOf } from "@titan/platform";
 import { z } from "zod";
-import { freeAddresses } from "../cluster/join/reserved-port.js";
+import { addressesFreeNow } from "../cluster/join/reserved-port.js";
 import { splitAddress } from "../config/addresses.js";
 import { ConfigError } from "../config/load-config.js";
 import { DEFAULT_GRPC_ADDR, flagOf, type SettingName } from "../config/settings.js";
@@ -171,7 +171,7 @@ async function extend(
   const { host, port } = splitAddress(first);
   const more = wanted - known.length;
   const addresses = isAnyPort
-    ? await freeAddresses(host, more * PORTS_PER_NODE)
+    ? await addressesFreeNow(host, more * PORTS_PER_NODE)
     : addressesFrom(host, port + known.length * PORTS_PER_NODE, more * PORTS_PER_NODE);
   const added = Array.from({ length: more }, (_, at) => ({
     id: `n${known.length + at + 1}`,

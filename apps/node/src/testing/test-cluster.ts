@@ -59,6 +59,7 @@ const LOOK_MS = 5;
 
 /**
  * Titan nodes of this process that are a cluster, on free ports of the loopback interface.
+ * These lie between 12,000 and 32,479, and no other test cluster takes them while this one exists.
  *
  * ```ts
  * await using cluster = await TestCluster.start();
@@ -246,8 +247,8 @@ export class TestCluster implements AsyncDisposable {
     const members = this.#members.splice(0);
     // The data is thrown away, so there is no point in a graceful end.
     await Promise.all(members.map(async ({ running }) => running && abandon(running)));
-    await Promise.all(members.map(({ disk }) => disk.wipe()));
     await this.#addresses.close();
+    await Promise.all(members.map(({ disk }) => disk.wipe()));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -108,6 +108,23 @@ test("an idle session is ended by expiry, with all that it kept", async () => {
   expect(bench.machine.earliestDueMs).toBe(Number.POSITIVE_INFINITY);
 });
 
+test.each([false, true])("the idlest sessions end first (reopened: %s)", async (isReopened) => {
+  const ids = Array.from({ length: 20 }, (_, at) => Buffer.from([at]));
+  for (const one of ids) await open(one);
+  // One expiry ends 16 sessions.
+  const usedLast = ids.slice(0, 4);
+  for (const one of usedLast) await write(id(1, 0, one));
+  if (isReopened) {
+    await bench.machine.close();
+    bench = await bench.reopen();
+  }
+  await bench.run({ type: "expire" }, IDLE_MS);
+  for (const [at, one] of usedLast.entries()) {
+    await open(one, IDLE_MS);
+    expect(await write(id(1, 0, one), IDLE_MS)).toMatchObject({ value: at + 1 });
+  }
+});
+
 test("opening a session again keeps its answers", async () => {
   await open();
   const first = await write(id(1));

@@ -26,7 +26,7 @@ export async function withTitan(
       dataDir,
       sync: "never" as const,
       shutdownTimeout: "5s",
-      raftAddr: "127.0.0.1:0",
+      raftAddr: await freeAddress(),
       ...options,
       grpcAddr: await freeAddress(),
     };

@@ -19,10 +19,13 @@ export class KeySlice {
 /** Up to this length a loop is faster than making a view to copy from. */
 const LOOPED_BYTES = 64;
 
+/** Copies a key to `into`, which must have room from `at` on. */
 export function copyKey({ bytes, start, length }: KeySlice, into: Uint8Array, at: number): void {
-  if (length > LOOPED_BYTES) into.set(bytes.subarray(start, start + length), at);
-  else
-    for (let index = 0; index < length; index++) into[at + index] = bytes[start + index] as number;
+  if (length > LOOPED_BYTES) {
+    into.set(bytes.subarray(start, start + length), at);
+    return;
+  }
+  for (let index = 0; index < length; index++) into[at + index] = bytes[start + index] as number;
 }
 
 /** A key as callers pass it: bytes, a string that stands for its UTF-8, or a slice of a buffer. */

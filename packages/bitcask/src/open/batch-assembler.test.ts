@@ -55,3 +55,21 @@ test("an interrupted batch, a gap in it, and an end without a beginning are faul
     ]),
   ).toMatchObject({ delivered: [], fault: expect.stringMatching(/never/) });
 });
+
+test("keys of any length are delivered as they were, though their buffer is reused", () => {
+  const lengths = [1, 7, 8, 64, 65, 20_000, 65_535, 3];
+  const keys = lengths.map((length) => Uint8Array.from({ length }, (_, at) => length + at));
+  const delivered: Uint8Array[] = [];
+  const batches = new BatchAssembler((_record, { bytes, start, length }) => {
+    delivered.push(bytes.slice(start, start + length));
+  });
+  const bytes = new Uint8Array(70_000);
+  keys.forEach((key, sequence) => {
+    const flags = sequence === keys.length - 1 ? BATCH_END : BATCH_PART;
+    const record = { flags, sequence, expiresAt: 0, recordSize: 100, position: 0 };
+    bytes.set(key, 5);
+    batches.add(record, { bytes, start: 5, length: key.length }, 0);
+  });
+  for (const _ of batches.delivering());
+  expect(delivered).toEqual(keys);
+});

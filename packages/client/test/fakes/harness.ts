@@ -1,4 +1,5 @@
 /** What tests against real sockets share: nodes and clients that are taken down after each test. */
+import { freeAddress } from "@titan/platform";
 import { afterEach } from "vitest";
 import {
   type ClientError,
@@ -25,8 +26,9 @@ export function afterTest(cleanup: () => Promise<void> | void): void {
   cleanups.push(cleanup);
 }
 
+/** Its port stays free when it stops, so that a test can start another there. */
 export async function startNode(port?: number): Promise<FakeNode> {
-  const node = await FakeNode.start(port);
+  const node = await FakeNode.start(port ?? Number((await freeAddress()).split(":")[1]));
   afterTest(() => node.kill());
   return node;
 }

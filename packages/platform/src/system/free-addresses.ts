@@ -20,12 +20,12 @@ export class AddressPool {
   readonly #blocks: Server[] = [];
   readonly #ports = this.#freePorts();
 
-  /** @throws Error when all blocks are owned by others */
+  /** @throws Error when others own all blocks, and after `close` */
   async take(count: number): Promise<readonly string[]> {
     const addresses: string[] = [];
     while (addresses.length < count) {
       const { value: port } = await this.#ports.next();
-      if (port === undefined) throw new Error("all ports for tests are taken");
+      if (port === undefined) throw new Error("no port for tests is free, or the pool is closed");
       addresses.push(`${HOST}:${port}`);
     }
     return addresses;

@@ -49,10 +49,10 @@ export function cannotListen(address: string, cause: unknown): NodeError {
 }
 
 /**
- * Different addresses of a host where nothing listens now.
+ * Different addresses of a host, which the system chose and may give to another program next.
  * @throws NodeError `NODE_ADDRESS`
  */
-export async function freeAddresses(host: string, count: number): Promise<readonly string[]> {
+export async function addressesFreeNow(host: string, count: number): Promise<readonly string[]> {
   // All are held at once, or the system might give the same port twice.
   const ports = await Promise.all(Array.from({ length: count }, () => reservePort(`${host}:0`)));
   await Promise.all(ports.map((port) => port.release()));

@@ -212,6 +212,7 @@ export class SessionTable {
     }
   }
 
+  /** Searching all sessions is rare, whereas keeping them in order would cost every write. */
   #evict(state: ShardState): void {
     let oldest: Session | undefined;
     for (const one of this.#sessions.values()) {
@@ -286,9 +287,9 @@ function readerOf(record: Uint8Array): ByteReader {
   return reader;
 }
 
-/** The least recently used comes first. No command uses two sessions, so there is no tie. */
+/** The least recently used comes first. */
 function byUse(a: Session, b: Session): number {
-  return a.usedIndex - b.usedIndex;
+  return a.usedIndex - b.usedIndex || Buffer.compare(a.id, b.id);
 }
 
 function idleAt(session: Session): number {
