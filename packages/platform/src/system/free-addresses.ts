@@ -63,7 +63,7 @@ export function freeAddresses(count: number): Promise<readonly string[]> {
   return ofProcess.take(count);
 }
 
-/** One such address; nothing answers there unless this process has it listened on. */
+/** One of {@link freeAddresses}. Left unused, it is an address that refuses connections. */
 export async function freeAddress(): Promise<string> {
   const [address = ""] = await freeAddresses(1);
   return address;
