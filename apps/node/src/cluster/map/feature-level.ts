@@ -17,6 +17,8 @@ export const FEATURE_LEVELS = {
   expireAndTake: 2,
   /** The map has users, roles and quotas, and peers know traced calls. */
   operations: 3,
+  /** Shards know JSON comparisons and revision floors. */
+  exactResults: 4,
 } as const;
 
 export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
