@@ -85,6 +85,7 @@ export class NodeTls {
   readonly #verified: VerifiedConnections;
   #current: Certificates;
   #hosts: readonly string[] = [];
+  #reloading: Promise<void> | undefined;
   #reloadProblem: string | undefined;
   #refusedConnections = 0;
   /** Undefined once closed. */
@@ -217,6 +218,12 @@ export class NodeTls {
     this.#warnEvery(REFUSAL_LOG_MS, { problem, address }, "a connection was refused");
   }
 
+  /** Reads the files now, unless a read is in progress. Problems are logged, not thrown. */
+  reload(): Promise<void> {
+    this.#reloading ??= this.#reload().finally(() => (this.#reloading = undefined));
+    return this.#reloading;
+  }
+
   /** Stops reading the files. Idempotent. */
   close(): void {
     this.#cancelReload?.();
@@ -236,7 +243,8 @@ export class NodeTls {
   }
 
   #reloadLater(): void {
-    this.#cancelReload = this.#deps.clock.schedule(RELOAD_MS, () => void this.#reload());
+    this.#cancelReload?.();
+    this.#cancelReload = this.#deps.clock.schedule(RELOAD_MS, () => void this.reload());
   }
 
   async #reload(): Promise<void> {
