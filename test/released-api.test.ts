@@ -90,7 +90,7 @@ async function read(release: string): Promise<Released> {
   return JSON.parse(gunzipSync(bytes).toString()) as Released;
 }
 
-describe.each(["e77ed7d"])("what relies on release %s goes on:", (release) => {
+describe.each(["e77ed7d", "2b353c36"])("what relies on release %s goes on:", (release) => {
   test("programs compile", async () => {
     const { files, entries } = await read(release);
     const folder = await mkdtemp(join(tmpdir(), "titan-api-"));
