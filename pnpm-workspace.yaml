@@ -18,6 +18,7 @@ catalog:
   abstract-level: ^3.1.1
   arktype: ^2.1.0
   commander: ^14.0.3
+  csv-parse: ^7.0.3
   esbuild: ^0.27.7
   fast-check: ^4.10.2
   keyv: ^5.6.0

@@ -58,6 +58,11 @@ export class Printer {
     return this.streams.note(line);
   }
 
+  /** Prints a warning on standard error. The exit code does not change. */
+  warn(text: string): Promise<void> {
+    return this.aside(`warning: ${text}`, { warning: text });
+  }
+
   /** Prints a line that is only for a person who is watching. */
   async hint(text: string): Promise<void> {
     const isWatched = !this.isJson && (this.streams.isTerminal || this.#isShell);
