@@ -2,7 +2,7 @@
  * Run in a package's folder: writes the declarations of the entry points that `exports` lists, one set for
  * ES modules and one for CommonJS. The native compiler declares each file, which takes a tenth of what
  * tsup's own way through the JavaScript compiler does; tsup then only joins them
- * (docs/decisions/0017-short-check.md).
+ * (docs/internals/decisions/0017-short-check.md).
  */
 import { execFileSync } from "node:child_process";
 import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";

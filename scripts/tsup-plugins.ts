@@ -1,4 +1,4 @@
-/** Build steps that make bundles faster in V8; docs/decisions/0001-toolchain.md has the figures. */
+/** Build steps that make bundles faster in V8; docs/internals/decisions/0001-toolchain.md has the figures. */
 import { readFile } from "node:fs/promises";
 import type { Options } from "tsup";
 import ts from "typescript";

@@ -7,7 +7,7 @@ import { ROOT, Workshop } from "./readme-workshop.js";
 /** Lines that only make sense outside a test run; `scripts/first-steps.mjs` runs them in CI. */
 const RUN_ELSEWHERE = /^(npm (start|test|install)\b|git clone\b|cd \w|titan-node\b)/;
 
-const readmes = ["README.md", "CONTRIBUTING.md", join("docs", "coming-from.md")].concat(
+const readmes = ["README.md", "CONTRIBUTING.md", "docs/guide/coming-from.md"].concat(
   ["packages", "apps"].flatMap((folder) =>
     readdirSync(join(ROOT, folder)).map((name) => join(folder, name, "README.md")),
   ),

@@ -10,7 +10,7 @@ import { writeDocPrograms } from "./doc-programs.mjs";
 const programs = writeDocPrograms("types", [
   "README.md",
   "docs/recipes.md",
-  "docs/coming-from.md",
+  "docs/guide/coming-from.md",
   "packages/bitcask/README.md",
   "packages/client/README.md",
 ]);

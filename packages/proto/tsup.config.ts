@@ -9,7 +9,7 @@ export default defineConfig({
   sourcemap: true,
   clean: true,
   plugins: [keepConstants],
-  // protobufjs is bundled: docs/decisions/0002-proto-codec.md.
+  // protobufjs is bundled: docs/internals/decisions/0002-proto-codec.md.
   inject: [SHIM],
   esbuildOptions(options) {
     options.alias = { long: SHIM };

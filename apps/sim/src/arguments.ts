@@ -5,7 +5,7 @@ import { parseArgs } from "node:util";
 import { PLANTED_BUGS } from "./planted/bugs.js";
 import { WORKLOADS } from "./workloads/all.js";
 
-export const HELP = `Runs whole clusters under faults, in virtual time. See docs/simulation.md.
+export const HELP = `Runs whole clusters under faults, in virtual time. See docs/internals/simulation.md.
 
   pnpm sim --seed N         one seed; a failure is shrunk and explained
   pnpm sim --seeds A..B     a range, or a list such as 3,17,100..200

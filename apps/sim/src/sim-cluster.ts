@@ -1,4 +1,4 @@
-/** The nodes and clients of a run, and the operator who follows `docs/operating.md`. */
+/** The nodes and clients of a run, and the operator who follows `docs/operate/runbooks.md`. */
 import type { NodeOptions } from "@titan/node";
 import { World } from "@titan/testkit/world";
 import { type ClusterMap, ReplicaJudge } from "./judges/replicas.js";

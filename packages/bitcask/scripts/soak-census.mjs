@@ -42,7 +42,7 @@ export class Census {
     this.disk = Math.max(this.disk, bytes);
   }
 
-  /** docs/bitcask/memory-and-disk.md; records here have some 800 bytes, packed hint entries 16 at most. */
+  /** docs/operate/sizing.md; records here have some 800 bytes, packed hint entries 16 at most. */
   get diskBound() {
     return (2 * this.live + 4 * DATA_FILE_BYTES) * 1.03 + IMAGE_BYTES;
   }

@@ -34,7 +34,7 @@ export function hostObserver(
     onGroupFailed: (group, error) => {
       logger.error(
         { ...nameOf(group), error },
-        "a replica has stopped on this node, and others go on without it; see docs/raft-operations.md",
+        "a replica has stopped on this node, and others go on without it; see docs/raft/operations.md",
       );
       told.onGroupFailed(group, error);
     },

@@ -82,7 +82,7 @@ async function loadSpans({ clock, logger }: MonitoringDeps): Promise<Spans> {
     logger.warn(
       {},
       "--tracing records nothing until an OpenTelemetry SDK is registered: " +
-        "load one with NODE_OPTIONS=--import, as docs/monitoring.md shows",
+        "load one with NODE_OPTIONS=--import, as docs/operate/monitoring.md shows",
     );
   }
   return spans;

@@ -8,8 +8,8 @@ import { dashboardQueries, repositoryFile } from "./support/deployed.js";
 const clock = new VirtualClock();
 const calls = new CallMonitor({ clock, count: undefined, slowLog: undefined, spans: undefined });
 const { body } = await createNodeMetrics(clock, 0).page({ calls });
-const manual = repositoryFile("docs/monitoring.md");
-const operating = repositoryFile("docs/operating.md");
+const manual = repositoryFile("docs/operate/monitoring.md");
+const operating = repositoryFile("docs/operate/alerts.md");
 const alerts = repositoryFile("deploy/prometheus/alerts.yml");
 
 function all(pattern: RegExp, text: string): string[] {
@@ -33,7 +33,7 @@ test("every alert has a test and links to its own section of the manual", () => 
     names,
   );
   expect(all(/^### (Titan\w+)/gm, operating)).toEqual(names);
-  expect(all(/- alert: (\w+).*?operating\.md#(\w+)/gs, alerts)).toEqual(
+  expect(all(/- alert: (\w+).*?\.md#(\w+)/gs, alerts)).toEqual(
     names.map((name) => `${name} ${name.toLowerCase()}`),
   );
 });

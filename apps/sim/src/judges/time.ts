@@ -1,4 +1,4 @@
-/** How exact the cluster's time has to be, by the rules on time in `docs/guarantees.md`. */
+/** How exact the cluster's time has to be, by the rules on time in `docs/reference/guarantees.md`. */
 import type { Machine } from "@titan/testkit/world";
 import type { SimCluster } from "../sim-cluster.js";
 

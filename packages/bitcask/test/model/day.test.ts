@@ -1,6 +1,6 @@
 /**
  * A day in the life of a store on a virtual clock: some thousand random actions, crashes and merges among
- * them, 24 hours in all. The disk stays within what docs/bitcask/memory-and-disk.md says.
+ * them, 24 hours in all. The disk stays within what docs/operate/sizing.md says.
  * `TITAN_SEED` replays it.
  */
 import * as fc from "fast-check";

@@ -1,4 +1,4 @@
-/** Users, roles and tokens. See docs/access-control.md. */
+/** Users, roles and tokens. See docs/operate/access-control.md. */
 import { createHash, randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { AccessGrant } from "@titan/proto";

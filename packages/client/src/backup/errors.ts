@@ -2,7 +2,7 @@
 import { posixCode, reasonOf } from "@titan/platform";
 import type { Outcome } from "../errors.js";
 
-/** docs/backup.md says what each code means. */
+/** docs/operate/backup.md says what each code means. */
 export type BackupErrorCode =
   | "BACKUP_INCOMPLETE"
   | "BACKUP_CORRUPT"

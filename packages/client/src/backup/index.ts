@@ -1,4 +1,4 @@
-/** Backup and restore of a whole cluster. See docs/backup.md. */
+/** Backup and restore of a whole cluster. See docs/operate/backup.md. */
 export { backup } from "./backup.js";
 export { BackupError, type BackupErrorCode, isBackupError } from "./errors.js";
 export type { BackupKeyspace, BackupManifest, BackupShard } from "./manifest.js";

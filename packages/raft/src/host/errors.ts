@@ -124,7 +124,7 @@ function isTyped(error: unknown): boolean {
 
 const REPLACE =
   "remove this node from the group and add a new one, with a node id never used before" +
-  " (docs/raft-operations.md)";
+  " (docs/raft/operations.md)";
 
 export function toGroupFailure(group: number, cause: unknown): RaftHostError {
   const stopped = `group ${group} has stopped: ${reasonOf(cause)}`;

@@ -3,7 +3,7 @@
  * bundled for a run; the source itself has no switch for it.
  */
 
-/** The mistakes that the library guards against, as docs/raft-conformance.md numbers them. */
+/** The mistakes that the library guards against, as docs/raft/conformance.md numbers them. */
 export const PITFALLS = {
   1: "a vote or term is spoken of before it is durable, or is cleared within its term",
   2: "state and entries are written out of order, or a late report is believed",

@@ -9,7 +9,7 @@ export const protobufPackage = "titan.v1";
 export const protobufFileName = "titan/v1/access.proto";
 
 /**
- * Users, their credentials and their roles. See docs/access-control.md.
+ * Users, their credentials and their roles. See docs/operate/access-control.md.
  *
  * A client sends its token with each call, as the metadata "authorization: Bearer TOKEN".
  */

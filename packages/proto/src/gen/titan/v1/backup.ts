@@ -9,7 +9,7 @@ export const protobufPackage = "titan.v1";
 
 export const protobufFileName = "titan/v1/backup.proto";
 
-/** The calls behind `titan backup` and `titan restore`. See docs/backup.md. */
+/** The calls behind `titan backup` and `titan restore`. See docs/operate/backup.md. */
 
 /** A snapshot of one shard. */
 export interface ShardPin {
