@@ -3,6 +3,7 @@ export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
 export { ChurnMap, ChurnSet } from "./churn-map.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { HeldDirectory } from "./directory/held-directory.js";
+export { allowPingsWhileDraining } from "./http2-drain.js";
 export {
   checkOptions,
   misnamedOptionCheck,

@@ -1,9 +1,10 @@
 /** The gRPC server: which services, which bounds, where it listens, how it stops. */
 
 import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import type { Http2Stream } from "node:http2";
 import { isIP, type Socket } from "node:net";
-import { setLogger } from "@grpc/grpc-js";
-import { reasonOf } from "@titan/platform";
+import { type ServerInterceptor, setLogger } from "@grpc/grpc-js";
+import { allowPingsWhileDraining, reasonOf } from "@titan/platform";
 import { type Methods, SERVICES, ServerReflectionDefinition } from "@titan/proto";
 import { createServer, type ServiceImplementation } from "nice-grpc";
 import { HealthDefinition } from "nice-grpc-server-health";
@@ -41,6 +42,12 @@ export interface GrpcServer {
 const KEEPALIVE_INTERVAL_MS = 30_000;
 const KEEPALIVE_TIMEOUT_MS = 10_000;
 
+/** grpc-js exposes a connection's session only through an internal field of its calls. */
+const keepAliveWhileDraining: ServerInterceptor = (_method, call) => {
+  allowPingsWhileDraining((call as { readonly stream?: Http2Stream }).stream?.session);
+  return call as ReturnType<ServerInterceptor>;
+};
+
 export async function listenGrpc(
   address: string,
   handlers: ContractHandlers,
@@ -52,6 +59,7 @@ export async function listenGrpc(
   const secure = tls && new SecureGrpcPort(tls);
   const server = createServer({
     interceptors: [
+      keepAliveWhileDraining,
       await explainOversizedRequests(messageBytes),
       await boundHalfReceived(Math.max(messageBytes, settings.maxRequestBytes / 2)),
       tellTimeLeft(Date.now),

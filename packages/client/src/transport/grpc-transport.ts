@@ -5,8 +5,9 @@
  * channel here connects once, and is thrown away when it goes down. Calls are sent only on channels
  * that are up, which tells a refused connection from a lost answer.
  */
+import type { Http2Session } from "node:http2";
 import timers from "node:timers";
-import { onAbort } from "@titan/platform";
+import { allowPingsWhileDraining, onAbort } from "@titan/platform";
 import { connectionProblem, explainHandshake } from "@titan/platform/tls";
 import {
   CALLS,
@@ -111,12 +112,22 @@ async function openConnection(
   const connection = new GrpcConnection(channel, options, new ConnectionCredentials(credentials));
   try {
     await untilUp(channel, signal);
+    for (const session of sessionsOf(channel)) allowPingsWhileDraining(session);
     return connection;
   } catch (error) {
     const problem = signal.aborted ? error : await connection.explainRefusal(signal);
     connection.close();
     throw problem;
   }
+}
+
+type SubchannelPool = Record<string, { subchannel?: { transport?: { session?: Http2Session } } }[]>;
+
+/** Reads internal fields of grpc-js. A version without them yields no sessions. */
+function sessionsOf(channel: object): (Http2Session | undefined)[] {
+  const internals: { internalChannel?: { subchannelPool?: { pool?: SubchannelPool } } } = channel;
+  const entries = Object.values(internals.internalChannel?.subchannelPool?.pool ?? {}).flat();
+  return entries.map(({ subchannel }) => subchannel?.transport?.session);
 }
 
 /** Resolves when the channel is ready; rejects when it failed or `signal` fired. */
