@@ -1,7 +1,7 @@
 /** Wires up a node's part in its cluster: Raft host, meta group, replicas and workers. */
 
 import { type GroupLogs, latestCommands, nodeHostPorts, RaftHost } from "@titan/raft";
-import { isRaftTransportError, TcpTransport, type Transport } from "@titan/raft/transport";
+import { TcpTransport, type Transport } from "@titan/raft/transport";
 import { BALANCER_DEFAULTS, Balancer } from "../balancer/balancer.js";
 import { ClusterPort, describeBalancer } from "../balancer/cluster-balancer.js";
 import { serveReplicaChanges } from "../balancer/replica-change.js";
@@ -26,7 +26,7 @@ import type { ClusterDialer } from "./join/cluster-dialer.js";
 import type { Membership } from "./join/node-identity.js";
 import { PeerAddresses } from "./join/peer-addresses.js";
 import { PeerFinder } from "./join/peer-finder.js";
-import { cannotListen, type ReservedPort } from "./join/reserved-port.js";
+import type { ReservedPort } from "./join/reserved-port.js";
 import { KeyMemory, usualKeyMemory } from "./key-memory.js";
 import {
   type ClusterMap,
@@ -221,7 +221,7 @@ async function openClock({ settings, data, logger }: ClusterSetup): Promise<Clus
 }
 
 async function startHost(
-  { settings, member, data, log, raftPort, logger, monitoring, failure }: ClusterSetup,
+  { settings, member, data, log, logger, monitoring, failure }: ClusterSetup,
   { calls: { transport }, replicas }: Foundation,
 ): Promise<RaftHost> {
   const { directory } = data;
@@ -236,7 +236,6 @@ async function startHost(
       else replicas.reopen(shardOfGroup(group));
     },
   };
-  await raftPort.release();
   try {
     return await RaftHost.start(
       {
@@ -256,8 +255,7 @@ async function startHost(
     );
   } catch (error) {
     await transport.close();
-    const isTaken = isRaftTransportError(error) && error.code === "RAFT_TRANSPORT_LISTEN_FAILED";
-    throw isTaken ? cannotListen(raftPort.address, error.cause ?? error) : error;
+    throw error;
   }
 }
 
@@ -321,6 +319,7 @@ function tcpTransport({ settings, member, data, raftPort, logger, tls }: Cluster
   return new TcpTransport(
     { nodeId, cluster, listen: raftPort.address, ports: { clock, random } },
     {
+      listener: raftPort,
       security: tls?.raftSecurity(),
       ...linkTimeoutsOf(settings.electionTimeout),
       observer: transportObserver(loggerOf(logger, "peer"), clock),

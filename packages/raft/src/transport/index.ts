@@ -8,6 +8,7 @@ export type { MemoryNetworkOptions, MemoryTransport } from "./memory-network.js"
 export { MemoryNetwork } from "./memory-network.js";
 export type { TcpFault, TcpFaultDetail, TcpTransportObserver } from "./tcp-faults.js";
 export type {
+  TcpListener,
   TcpSecurity,
   TcpTlsOptions,
   TcpTransportDeps,

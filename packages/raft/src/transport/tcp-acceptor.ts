@@ -45,6 +45,7 @@ export class TcpAcceptor {
   readonly #server: Server;
   /** Handshakes by remote address and port, oldest first. */
   readonly #handshakes = new Map<string, Handshake>();
+  #usesListener = false;
 
   constructor(context: TcpContext, events: TcpAcceptorEvents) {
     this.#context = context;
@@ -71,6 +72,7 @@ export class TcpAcceptor {
 
   /** Where others reach this end; the empty string while it does not listen. */
   get address(): string {
+    if (this.#usesListener) return this.#context.listen;
     const address = this.#server.address();
     if (address === null || typeof address === "string") return "";
     return formatHostPort({ host: address.address, port: address.port });
@@ -78,6 +80,12 @@ export class TcpAcceptor {
 
   /** @throws RaftTransportError `RAFT_TRANSPORT_LISTEN_FAILED` */
   async listen(): Promise<void> {
+    const { listener } = this.#context;
+    if (listener !== undefined) {
+      listener.accept((socket) => this.#server.emit("connection", socket));
+      this.#usesListener = true;
+      return;
+    }
     const { host, port } = toHostPort(this.#context.listen, 0);
     await new Promise<void>((resolve, reject) => {
       const onError = (cause: Error): void => {
@@ -96,9 +104,12 @@ export class TcpAcceptor {
 
   /** Stops listening, and resolves when all incoming connections have ended. */
   async close(): Promise<void> {
-    const closed = new Promise<void>((resolve) => {
-      this.#server.close(() => resolve());
-    });
+    this.#usesListener = false;
+    const closed =
+      this.#context.listener?.release() ??
+      new Promise<void>((resolve) => {
+        this.#server.close(() => resolve());
+      });
     for (const { raw } of this.#handshakes.values()) raw.destroy();
     await closed;
   }

@@ -47,6 +47,14 @@ export interface TcpSecurity {
   accept(raw: Socket, onReady: (socket: Socket, refusal: string | undefined) => void): void;
 }
 
+/** A port that is already bound, for example because its number had to be announced first. */
+export interface TcpListener {
+  /** Called at `start`. Passes each new connection, created with `noDelay`, to `onConnection`. */
+  accept(onConnection: (socket: Socket) => void): void;
+  /** Called at `close`, possibly more than once. No connection may be passed on afterwards. */
+  release(): Promise<void>;
+}
+
 export interface TcpTransportDeps {
   /** This node, as its peers know it. */
   readonly nodeId: number;
@@ -66,6 +74,8 @@ export interface TcpTransportOptions {
   readonly tls?: TcpTlsOptions;
   /** An alternative to `tls`. @default none */
   readonly security?: TcpSecurity | undefined;
+  /** Supplies the connections to `listen`. @default the transport binds that address itself */
+  readonly listener?: TcpListener | undefined;
   /** Largest frame. @default 33_554_432 (32 MiB) */
   readonly maxFrameBytes?: number;
   /** Bytes of frames that wait for one peer; more are refused. @default 67_108_864 (64 MiB) */
@@ -94,7 +104,7 @@ export interface TcpTransportOptions {
 }
 
 type ResolvedTcpOptions = Required<
-  Omit<TcpTransportOptions, "tls" | "security" | "peers" | "observer">
+  Omit<TcpTransportOptions, "tls" | "security" | "listener" | "peers" | "observer">
 >;
 
 const DEFAULTS: ResolvedTcpOptions = {
@@ -119,6 +129,7 @@ export interface TcpContext {
   readonly random: Random;
   readonly tls: TcpTlsOptions | undefined;
   readonly security: TcpSecurity | undefined;
+  readonly listener: TcpListener | undefined;
   readonly limits: ResolvedTcpOptions;
   readonly faults: TcpFaults;
   readonly traffic: TcpTraffic;
@@ -134,7 +145,7 @@ export interface TcpTraffic {
 
 /** @throws RangeError naming what is out of range */
 export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOptions): TcpContext {
-  const { peers: _, tls, security, observer = {}, ...given } = options;
+  const { peers: _, tls, security, listener, observer = {}, ...given } = options;
   if (tls && security) throw new RangeError("give tls or security, not both");
   const set = Object.entries(given).filter(([, value]) => value !== undefined);
   const limits: ResolvedTcpOptions = { ...DEFAULTS, ...Object.fromEntries(set) };
@@ -158,6 +169,7 @@ export function toTcpContext(deps: TcpTransportDeps, options: TcpTransportOption
     random: deps.ports.random,
     tls,
     security,
+    listener,
     limits,
     faults: new TcpFaults(observer),
     traffic: { framesSent: 0, framesReceived: 0, bytesSent: 0, bytesReceived: 0 },

@@ -143,7 +143,6 @@ type FormerClusterDeps = Pick<MembershipDeps, "clock" | "random" | "logger" | "s
  * Finds out whether this node was in a cluster before its disk was emptied: the other members go on
  * dialling its address, so it listens there for a while.
  * @returns the caller's IP address; undefined if nobody called, and at once on loopback
- * @throws RaftTransportError `RAFT_TRANSPORT_LISTEN_FAILED`
  */
 export async function callerFromFormerCluster(
   port: ReservedPort,
@@ -151,7 +150,6 @@ export async function callerFromFormerCluster(
 ): Promise<string | undefined> {
   const listen = port.address;
   if (LOOPBACK.test(splitAddress(listen).host)) return undefined;
-  await port.release();
   logger.info({ listen }, "listens for nodes of a cluster that exists before it founds one");
   let end: (caller?: string) => void = () => undefined;
   const heard = new Promise<string | undefined>((resolve) => {
@@ -163,9 +161,11 @@ export async function callerFromFormerCluster(
     },
   };
   const ports = { clock, random };
+  // The port stays bound for the transport that follows this one.
+  const listener = { ...port, release: async () => port.accept(undefined) };
   const transport = new TcpTransport(
     { nodeId: 1, cluster: NO_CLUSTER, listen, ports },
-    { observer, security: tls?.raftSecurity() },
+    { observer, listener, security: tls?.raftSecurity() },
   );
   const onStop = (): void => end();
   signal.addEventListener("abort", onStop);

@@ -25,10 +25,16 @@ test("a node hears of the cluster that still dials it, and ends as soon as it is
   }
   const signal = AbortSignal.abort();
   expect(await callerFromFormerCluster(reserved, { ...deps, signal })).toBeUndefined();
+  await expect(reservePort(`127.0.0.1:${port}`)).rejects.toThrow("EADDRINUSE");
+  await reserved.release();
 });
 
 test("only this machine reaches loopback, so that nobody is waited for there", async () => {
   // An address at which nobody can listen: it is not even tried.
-  const port = { address: "127.0.0.1:none", release: () => Promise.resolve() };
+  const port = {
+    address: "127.0.0.1:none",
+    accept: () => undefined,
+    release: () => Promise.resolve(),
+  };
   expect(await callerFromFormerCluster(port, deps)).toBeUndefined();
 });

@@ -1,9 +1,9 @@
 /**
- * Holds the Raft port until the transport listens there. Others are told the address long before,
- * and a port that is taken is noticed before anything is founded.
+ * The Raft port. It is bound once, before its address is announced, and stays bound until the node
+ * stops. Connections are dropped while no transport accepts them.
  */
 
-import { createServer } from "node:net";
+import { createServer, type Socket } from "node:net";
 import { reasonOf } from "@titan/platform";
 import { hostOf, splitAddress } from "../../config/addresses.js";
 import { NodeError } from "../../node-error.js";
@@ -11,6 +11,8 @@ import { NodeError } from "../../node-error.js";
 export interface ReservedPort {
   /** `HOST:PORT` with the actual port. */
   readonly address: string;
+  /** Passes new connections to `onConnection`, or drops them again if it is undefined. */
+  accept(onConnection: ((socket: Socket) => void) | undefined): void;
   /** Frees the port. Idempotent. */
   release(): Promise<void>;
 }
@@ -18,9 +20,14 @@ export interface ReservedPort {
 /** @throws NodeError `NODE_ADDRESS` */
 export async function reservePort(address: string): Promise<ReservedPort> {
   const { host, port } = splitAddress(address);
-  const server = createServer((socket) => socket.destroy());
+  let receiver: ((socket: Socket) => void) | undefined;
+  const server = createServer({ noDelay: true }, (socket) => {
+    if (receiver === undefined) socket.destroy();
+    else receiver(socket);
+  });
   const found = await new Promise<number>((resolve, reject) => {
-    server.once("error", reject);
+    // Later errors, such as EMFILE, lose one connection and are ignored.
+    server.on("error", reject);
     server.listen({ port, host: hostOf(address), exclusive: true }, () => {
       const bound = server.address();
       resolve(typeof bound === "object" && bound !== null ? bound.port : 0);
@@ -31,6 +38,9 @@ export async function reservePort(address: string): Promise<ReservedPort> {
   let released: Promise<void> | undefined;
   return {
     address: `${host}:${found}`,
+    accept: (onConnection) => {
+      receiver = onConnection;
+    },
     release: () => {
       released ??= new Promise<void>((resolve) => {
         server.close(() => resolve());
@@ -40,7 +50,7 @@ export async function reservePort(address: string): Promise<ReservedPort> {
   };
 }
 
-export function cannotListen(address: string, cause: unknown): NodeError {
+function cannotListen(address: string, cause: unknown): NodeError {
   const why = reasonOf(cause);
   const advice = why.includes("EADDRINUSE")
     ? "another program listens there: stop it, or choose another address with --raft-addr"
