@@ -1,18 +1,16 @@
-/** A node's access control, put together. See docs/access-control.md. */
+/** A node's access control, put together. See docs/operate/access-control.md. */
 
-import { readFile } from "node:fs/promises";
-import { reasonOf } from "@titan/platform";
 import type { AccessServiceImplementation } from "@titan/proto";
 import type { ClusterParts } from "../cluster/cluster.js";
 import type { ClusterDialer } from "../cluster/join/cluster-dialer.js";
 import type { NodeDirectory } from "../cluster/join/node-identity.js";
 import type { Settings } from "../config/settings.js";
-import { NodeError } from "../node-error.js";
 import type { Caller, Calls, RequestContext } from "../services/calls.js";
 import { AccessAdmin } from "./access-admin.js";
 import { createAccessService } from "./access-service.js";
 import { Authorizer, type AuthorizerDeps } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
+import { readTokenFile } from "./token-file.js";
 
 interface AccessControlDeps extends AuthorizerDeps {
   readonly directory: Pick<NodeDirectory, "readMap" | "writeMap">;
@@ -119,27 +117,6 @@ export function exposureWarning(status: ReturnType<AccessControl["status"]>): st
   if (status.verifiesPeers) return undefined;
   return (
     "access control is on, but TLS is not required: tokens can be overheard, and anybody who " +
-    "reaches the Raft port can act as a node; see docs/tls.md"
-  );
-}
-
-/** @throws NodeError `NODE_CONFIG_INVALID`, which never quotes the file's content */
-export async function readTokenFile(
-  flag: string,
-  path: string | undefined,
-): Promise<string | undefined> {
-  if (path === undefined) return undefined;
-  const bytes = await readFile(path).catch((cause: unknown) => {
-    throw new NodeError("NODE_CONFIG_INVALID", `${flag}: cannot read it: ${reasonOf(cause)}`, {
-      cause,
-    });
-  });
-  // Windows PowerShell redirects output as UTF-16. `trim` removes a byte order mark too.
-  const token = bytes.toString(bytes[0] === 0xff ? "utf16le" : "utf8").trim();
-  if (/^[!-~]{32,512}$/.test(token)) return token;
-  throw new NodeError(
-    "NODE_CONFIG_INVALID",
-    `${flag}: ${path} must hold one token of 32 to 512 ASCII characters without blanks; ` +
-      "`openssl rand -hex 32` makes a good one",
+    "reaches the Raft port can act as a node; see docs/operate/tls.md"
   );
 }

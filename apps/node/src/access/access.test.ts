@@ -12,11 +12,12 @@ import { genesisMap } from "../cluster/map/genesis.js";
 import type { MapCommand } from "../cluster/map/map-command.js";
 import { MapSource } from "../cluster/map/map-source.js";
 import { silentLogger } from "../logger.js";
-import { exposureWarning, readTokenFile } from "./access-control.js";
+import { exposureWarning } from "./access-control.js";
 import { Authorizer } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
 import { hashToken, KeySet } from "./policy.js";
 import { RULES } from "./rules.js";
+import { readTokenFile } from "./token-file.js";
 
 test("every method in the contract's files has a rule of its own", async () => {
   const folder = new URL("../../../../proto/titan/v1/", import.meta.url);

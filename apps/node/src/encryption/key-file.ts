@@ -1,11 +1,9 @@
 /** Reads `--encryption-key-file`, and tracks which keys a data directory needs. */
 
-import { createReadStream } from "node:fs";
-import { buffer } from "node:stream/consumers";
 import type { FileSystem } from "@titan/bitcask";
 import { readSmallFile, reasonOf, replaceFile } from "@titan/platform";
 import { z } from "zod";
-import { decodeText } from "../config/load-config.js";
+import { decodeText, looksLikeSecret, readSettingsFile } from "../config/text-file.js";
 import { decodeJson } from "../json.js";
 import { NodeError } from "../node-error.js";
 import { DataKeys } from "./data-keys.js";
@@ -20,10 +18,12 @@ export async function readKeyFile(path: string): Promise<DataKeys> {
     const message = "--encryption-key-file takes the path of a file, not the key itself";
     throw new NodeError("NODE_CONFIG_INVALID", message);
   }
-  const content = createReadStream(path, { end: MAX_FILE_BYTES });
-  const bytes = await buffer(content).catch((error: unknown) => {
-    throw invalid(path, `cannot be read: ${reasonOf(error)}`);
-  });
+  let bytes: Buffer;
+  try {
+    bytes = readSettingsFile(path);
+  } catch (error) {
+    throw invalid(looksLikeSecret(path) ? "(hidden)" : path, `cannot be read: ${reasonOf(error)}`);
+  }
   return parseKeyFile(bytes, path);
 }
 
@@ -35,8 +35,8 @@ export function parseKeyFile(bytes: Uint8Array, path: string): DataKeys {
     const text = line.replace(/#.*/, "").trim();
     if (text === "") return [];
     const key = decodeKey(text);
-    if (key === undefined) throw invalid(path, `has no valid key in line ${at + 1}; ${ADVICE}`);
-    return [key];
+    if (key !== undefined) return [key];
+    throw invalid(path, `has no valid key in line ${at + 1}: ${problemOf(text)}; ${ADVICE}`);
   });
   if (current === undefined) throw invalid(path, `holds no key; ${ADVICE}`);
   return new DataKeys(current, others);
@@ -45,6 +45,15 @@ export function parseKeyFile(bytes: Uint8Array, path: string): DataKeys {
 function decodeKey(text: string): Buffer | undefined {
   if (/^[0-9a-f]{64}$/i.test(text)) return Buffer.from(text, "hex");
   return /^[a-z0-9+/]{43}=$/i.test(text) ? Buffer.from(text, "base64") : undefined;
+}
+
+function problemOf(line: string): string {
+  if (/[^\t -~]/.test(line)) return "it contains binary data or non-ASCII characters";
+  if (line.startsWith("-----BEGIN")) return "it is a PEM file";
+  if (/["']/.test(line)) return "it contains quotes";
+  if (/^0x[0-9a-f]{64}$|[=:].{32}/i.test(line)) return "it has a name or prefix before the key";
+  if (/[^a-z0-9+/=]/i.test(line)) return "it contains spaces or punctuation";
+  return `it has ${line.length} ${/^[0-9a-f]+$/i.test(line) ? "hexadecimal digits" : "base64 characters"}`;
 }
 
 function invalid(path: string, problem: string): NodeError {

@@ -1,0 +1,71 @@
+/** Reads the small files that operators write: configuration, keys and tokens. */
+
+import { closeSync, openSync, readSync } from "node:fs";
+import { isAbsolute, resolve } from "node:path";
+import { posixCode, reasonOf } from "@titan/platform";
+
+const MAX_FILE_BYTES = 1024 * 1024;
+
+/** Reads a file or pipe of at most 1 MiB. @throws Error whose message is the cause */
+export function readSettingsFile(path: string): Buffer {
+  const buffer = Buffer.alloc(MAX_FILE_BYTES + 1);
+  let length = 0;
+  let descriptor: number | undefined;
+  try {
+    descriptor = openSync(path, "r");
+    while (length < buffer.length) {
+      const count = readSync(descriptor, buffer, length, buffer.length - length, null);
+      if (count === 0) return buffer.subarray(0, length);
+      length += count;
+    }
+  } catch (cause) {
+    throw new Error(explainReadError(cause, path), { cause });
+  } finally {
+    if (descriptor !== undefined) closeSync(descriptor);
+  }
+  throw new Error("it is larger than 1 MiB");
+}
+
+function explainReadError(error: unknown, path: string): string {
+  const code = posixCode(error);
+  if (code === "EISDIR") {
+    return "it is a directory (Docker creates one when the source of a mount does not exist)";
+  }
+  if (code === "EACCES") {
+    return `EACCES: permission denied for user ID ${process.getuid?.() ?? "of this process"}`;
+  }
+  if (code !== "ENOENT") return reasonOf(error);
+  if (path.startsWith("~")) return 'ENOENT: no such file ("~" is not expanded)';
+  return `ENOENT: no such file${isAbsolute(path) ? "" : ` (the working directory is ${resolve()})`}`;
+}
+
+/** Whether a key or token seems to have been given in place of a path. It must not be logged. */
+export function looksLikeSecret(text: string): boolean {
+  return /^[\w+=-]{32,}$|^[\w+/]{42,}==?$|-----BEGIN/.test(text.trim());
+}
+
+/** Without a byte order mark, UTF-16 is recognized by its first character, which is ASCII. */
+function encodingOf([first, second]: Uint8Array): string {
+  if ((first === 0xff && second === 0xfe) || second === 0) return "UTF-16LE";
+  return (first === 0xfe && second === 0xff) || first === 0 ? "UTF-16BE" : "UTF-8";
+}
+
+/** Decodes UTF-8 or UTF-16. Invalid bytes become U+FFFD. */
+export function decodeText(bytes: Uint8Array): string {
+  return new TextDecoder(encodingOf(bytes)).decode(bytes);
+}
+
+/** Decodes UTF-8 or UTF-16. @throws Error that names the first line with invalid bytes */
+export function decodeValidText(bytes: Uint8Array): string {
+  const text = decodeText(bytes);
+  if (text.includes("\0")) {
+    throw new Error("it contains NUL bytes (binary, compressed or UTF-32); save it as UTF-8 text");
+  }
+  const encoding = encodingOf(bytes);
+  try {
+    return new TextDecoder(encoding, { fatal: true }).decode(bytes);
+  } catch (cause) {
+    const line = text.slice(0, text.indexOf("\uFFFD")).split(/\r\n?|\n/).length;
+    throw new Error(`line ${line} is not valid ${encoding}; save the file as UTF-8`, { cause });
+  }
+}
