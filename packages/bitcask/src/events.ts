@@ -1,4 +1,5 @@
 /** The events that a store reports to its option `onEvent`. */
+import { guardListener } from "@titan/platform";
 
 /** Progress of merges, and warnings about the file system. Sizes are bytes. */
 export type BitcaskEvent =
@@ -29,14 +30,10 @@ export type BitcaskEvent =
       readonly error: unknown;
     };
 
-/** Called within the store's own work: it must be short. What it throws is ignored. */
+/** Called within the store's own work: it must be short. A failure only causes a warning. */
 export type BitcaskObserver = (event: BitcaskEvent) => void;
 
-/** Calls `observer` and ignores what it throws. */
+/** Calls `observer`, which cannot disturb the store by throwing or rejecting. */
 export function notify(observer: BitcaskObserver | undefined, event: BitcaskEvent): void {
-  try {
-    observer?.(event);
-  } catch {
-    // A failing observer must not disturb the store.
-  }
+  if (observer !== undefined) guardListener("onEvent", observer)(event);
 }

@@ -4,6 +4,8 @@
  */
 import {
   checkOptions,
+  guardListener,
+  guardRejection,
   NodeFileSystem,
   NodeProcessTable,
   SystemClock,
@@ -176,7 +178,8 @@ export interface ReadOptions {
 
 /** @throws TypeError when it is no function */
 export function checkOnDamage({ onDamage }: ReadOptions): ReadOptions["onDamage"] {
-  if (onDamage === undefined || typeof onDamage === "function") return onDamage;
+  if (onDamage === undefined) return undefined;
+  if (typeof onDamage === "function") return guardRejection("onDamage", onDamage);
   throw new TypeError(`onDamage must be a function, got ${typeof onDamage}`);
 }
 
@@ -295,6 +298,7 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
     }
   }
   const resolved = merged as typeof DEFAULTS;
+  resolved.onOpenProgress = guardListener("onOpenProgress", resolved.onOpenProgress);
   checkSyncMode(resolved.sync);
   if (!(resolved.maxKeydirBytes >= MIN_KEYDIR_BYTES)) {
     throw outOfRange("maxKeydirBytes", `at least ${MIN_KEYDIR_BYTES}`, resolved.maxKeydirBytes);

@@ -1,6 +1,6 @@
 /** The options of a client, their defaults, and checks of arguments. */
 
-import { checkOptions, type OptionNames, type ValuesOption } from "@titan/platform";
+import { checkOptions, guardListener, type OptionNames, type ValuesOption } from "@titan/platform";
 import type { CallOptions, WriteOptions } from "./api.js";
 import type { Interceptor } from "./call/interceptors.js";
 import { checkKeysOption, type KeysOption } from "./keys.js";
@@ -12,7 +12,7 @@ import {
   resolveCredentials,
 } from "./transport/credential-options.js";
 
-/** When and how often a call is tried again. Only what is safe is: see the README. */
+/** When and how often a call is tried again. Only what is safe is: see docs/guide/client.md. */
 export interface RetryOptions {
   /** The most tries of a call, with the first; at least 1. @default as its deadline allows */
   readonly maxAttempts?: number | undefined;
@@ -212,13 +212,7 @@ function resolveInterceptors(interceptors: readonly Interceptor[]): readonly Int
 
 function resolveLogger(logger: Logger = () => {}): Logger {
   if (typeof logger !== "function") throw new TypeError("logger is a function");
-  return (entry) => {
-    try {
-      logger(entry);
-    } catch {
-      // A logger that throws must not fail a call.
-    }
-  };
+  return guardListener("the logger", logger);
 }
 
 function resolveEndpoints(texts: readonly string[]): readonly Endpoint[] {

@@ -2,7 +2,7 @@
  * Type checks that work across realms. Test environments and `vm` have their own `Error` and
  * `Uint8Array`, so `instanceof` fails for values from Node's own modules.
  */
-import { types } from "node:util";
+import { inspect, types } from "node:util";
 
 /** Whether `value` is a `Uint8Array`, which includes a `Buffer`. */
 export function isBytes(value: unknown): value is Uint8Array {
@@ -20,7 +20,13 @@ export function isRangeError(value: unknown): value is RangeError {
 
 /** The message of any thrown value. */
 export function reasonOf(error: unknown): string {
-  return isError(error) ? error.message : String(error);
+  if (isError(error)) return error.message;
+  try {
+    return String(error);
+  } catch {
+    // An object without a prototype has no string form.
+    return inspect(error);
+  }
 }
 
 /** The POSIX code of an operating system's error, such as `"ENOSPC"`. */

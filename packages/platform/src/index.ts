@@ -4,6 +4,7 @@ export { ChurnMap, ChurnSet } from "./churn-map.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { HeldDirectory } from "./directory/held-directory.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
+export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
 export {
   checkOptions,
   misnamedOptionCheck,

@@ -1,6 +1,6 @@
 /** Examines every file of a store, for verification and for repair. Changes nothing. */
 
-import { posixCode } from "@titan/platform";
+import { guardRejection, posixCode } from "@titan/platform";
 import type { KeyRing } from "../encryption/key-ring.js";
 import { isBitcaskError } from "../errors.js";
 import { dataFileName, hintFileName } from "../files/data-file.js";
@@ -52,11 +52,12 @@ export async function examineStore(
   await reportNames(context, survey, damages);
   const totalBytes = survey.members.reduce((sum, { size }) => sum + size, 0);
   const files: ExaminedFile[] = [];
+  const report = onProgress && guardRejection("onProgress", onProgress);
   let doneBytes = 0;
   for (const member of survey.members) {
     const before = doneBytes;
     const progress = (position: number): void =>
-      onProgress?.({ file: member.path, doneBytes: before + position, totalBytes });
+      report?.({ file: member.path, doneBytes: before + position, totalBytes });
     const examined = await examineFile(context, survey, member, { damages, progress, keys });
     if (examined !== undefined) files.push(examined);
     doneBytes += member.size;
