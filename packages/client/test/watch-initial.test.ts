@@ -89,15 +89,14 @@ test("a range of several parts adds up to the store, with no change repeated or 
   await fc.assert(property, { seed, numRuns: Number(process.env["TITAN_RUNS"] ?? 3) });
 }, 120_000);
 
-test("a watch that stopped among the entries gives all of them again", async () => {
+test("a watch that stopped among the entries resumes with the remaining ones", async () => {
   await using server = createTestServer({ clock: "stopped" });
   const client = server.client({ maxConcurrentWatches: 1 });
   for (const key of "abc") await client.put(key, "1");
   const first = client.watch({ initial: true });
-  for await (const event of first) if (event.type === "put" && event.key === "c") break;
-  expect(first.position).toEqual([]);
+  for await (const event of first) if (event.type === "put" && event.key === "b") break;
   await using second = client.watch({ initial: true, from: first.position });
-  expect(await untilProgress(second)).toHaveLength(3);
+  expect(await untilProgress(second)).toMatchObject([{ key: "c" }]);
 });
 
 test("a failing scan is repeated until giveUpAfterMs", async () => {

@@ -92,20 +92,18 @@ describe("what is told", () => {
     ]);
   });
 
-  test("is taken when the next event is asked for, one change after the other", async () => {
+  test("moves the position as it is delivered, one change after the other", async () => {
     const { client, clock, requests } = rig(
       () => [frame([put("a", 8), put("b", 9)], 9), frame([], 12), "silence"],
       () => ["silence"],
     );
     const from = [{ shard: SHARD, revision: 7 }];
     const watch = client.watch({ from });
-    await take(watch, 1, clock);
     expect(watch.position).toEqual(from);
-    await take(watch, 1, clock);
-    expect(watch.position).toEqual([{ shard: SHARD, revision: 8 }]);
-    const next = take(watch, 1, clock);
-    expect(watch.position).toEqual([{ shard: SHARD, revision: 9 }]);
-    await next;
+    for (const revision of [8, 9, 12]) {
+      await take(watch, 1, clock);
+      expect(watch.position).toEqual([{ shard: SHARD, revision }]);
+    }
     await watch.return?.();
     const position: unknown = JSON.parse(JSON.stringify(watch.position));
     const later = client.watch({ from: position as typeof from }).next();
@@ -130,8 +128,7 @@ describe("what is told", () => {
       together,
     );
     const first = client.watch();
-    // Asking for c takes b.
-    await take(first, 4, clock);
+    await take(first, 3, clock);
     const position = JSON.parse(JSON.stringify(first.position)) as typeof first.position;
     await first.return?.();
     expect(keysOf(await take(client.watch({ from: position }), 2, clock))).toEqual(["c", "d"]);

@@ -80,9 +80,8 @@ class Follower {
     const watch = sdk.watch({ prefix: "watched/", from: this.#position, giveUpAfterMs: 15_000 });
     try {
       for await (const event of watch) {
-        // An event counts as taken only when the next is asked for, so this one comes again.
-        if (event.type !== "progress" && dice.chance(0.05)) return;
         this.#take(event);
+        if (event.type !== "progress" && dice.chance(0.05)) return;
       }
     } finally {
       this.#position = watch.position;

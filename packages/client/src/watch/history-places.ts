@@ -15,19 +15,34 @@ interface Place {
   readonly changes: number;
 }
 
+/**
+ * The shard of the element that holds `nextKey`. Servers refuse it, so a release that does not know
+ * `nextKey` fails instead of skipping the remaining entries.
+ */
+const NO_SHARD = 2 ** 32 - 1;
+
 export class HistoryPlaces {
   readonly #keys: string;
   readonly #places = new Map<number, Place>();
   /** The keyspace's number, once known. The default keyspace needs none, as it is never dropped. */
   keyspace: number | undefined;
   cluster: string | undefined;
+  /** The stored entries from this key on have yet to be delivered. */
+  nextKey: Uint8Array | undefined;
 
   /** @param keys a fingerprint of the watched keys */
   constructor(from: WatchPosition, keys: string) {
     this.#keys = keys;
     this.keyspace = from.find((place) => place.keyspace !== undefined)?.keyspace;
     this.cluster = from.find((place) => place.cluster !== undefined)?.cluster;
-    for (const { shard, revision, changes = 0, keys: counted } of from) {
+    for (const { shard, revision, changes = 0, keys: counted, nextKey } of from) {
+      if (nextKey !== undefined) {
+        if (counted !== keys) {
+          throw new RangeError("from: the position is among the initial entries of another range");
+        }
+        this.nextKey = Buffer.from(nextKey, "hex");
+        continue;
+      }
       // A count of other keys' changes means nothing here, and a repeat is better than a gap.
       this.#places.set(shard, { revision, changes: counted === keys ? changes : 0 });
     }
@@ -36,13 +51,16 @@ export class HistoryPlaces {
   get position(): WatchPosition {
     const { keyspace, cluster } = this;
     const keys = this.#keys;
-    return [...this.#places].map(([shard, { revision, changes }], at) => ({
+    const shards = [...this.#places].map(([shard, { revision, changes }], at) => ({
       shard,
       revision,
       ...(changes > 0 && { changes, keys }),
       ...(keyspace !== undefined && { keyspace }),
       ...(cluster !== undefined && at === 0 && { cluster }),
     }));
+    if (this.nextKey === undefined) return shards;
+    const nextKey = Buffer.from(this.nextKey).toString("hex");
+    return [...shards, { shard: NO_SHARD, revision: 0, keys, nextKey }];
   }
 
   /** The position as servers understand it, in whole revisions. */
@@ -88,6 +106,14 @@ export class HistoryPlaces {
   finish({ shard }: Change): void {
     const place = this.#places.get(shard);
     if (place !== undefined) this.#places.set(shard, { ...place, changes: place.changes + 1 });
+  }
+
+  /** Moves past one change of a frame, and past its revision if the frame shows that it is over. */
+  pass(change: Change, following: Change | undefined, progress: readonly ShardRevision[]): void {
+    this.begin(change);
+    this.finish(change);
+    if (following === undefined) this.reach(progress);
+    else this.begin(following);
   }
 
   /** Returns the changes that a stream from this position will send again. */

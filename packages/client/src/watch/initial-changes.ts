@@ -10,9 +10,10 @@
  * - dropped when its key is in a later part, whose scan will see its effect.
  *
  * Invariant: after each part, what has been yielded adds up to the keys before the next part as
- * they are at `places`. One part is in memory at a time.
+ * they are at `places`. One part is in memory at a time. The same holds after each entry of a
+ * part, so a position and the next key are enough to resume.
  */
-import { type Change, ChangeKind, type KeyValue } from "@titan/proto";
+import { type Change, ChangeKind, type KeyValue, type ShardRevision } from "@titan/proto";
 import type { TokenRanges } from "@titan/ring";
 import { NO_BYTES, toLatin1 } from "../keys.js";
 import type { Shared } from "../kv-client.js";
@@ -26,31 +27,50 @@ export const CATCH_UP_PROGRESS_MS = 100;
 const PART_KEYS = 10_000;
 const PART_BYTES = 4 * 1024 * 1024;
 
-/** @param places empty at the call; in the end the position from which the watch continues */
+export type InitialStep =
+  /** A frame of the history. Only `changes`, a subset of `all`, are passed on. */
+  | {
+      readonly type: "history";
+      readonly changes: readonly Change[];
+      readonly all: readonly Change[];
+      readonly progress: readonly ShardRevision[];
+    }
+  /** The entries of a part, and the first key of the next part, if there is one. */
+  | {
+      readonly type: "entries";
+      readonly changes: readonly Change[];
+      readonly end: Uint8Array | undefined;
+    };
+
+/**
+ * @param places empty, or with the `nextKey` to resume at; in the end it has the revisions from
+ *   which the watch continues
+ */
 export async function* initialChanges(
   shared: Shared,
   watched: WatchSpec,
   places: HistoryPlaces,
   bounds: WatchBounds,
-): AsyncGenerator<readonly Change[], void> {
+): AsyncGenerator<InitialStep, void> {
   const { watcher } = shared;
   const request = { ...watched, progressIntervalMs: CATCH_UP_PROGRESS_MS };
-  places.reach(await watcher.now(request, places, bounds));
+  if (places.nextKey === undefined) places.reach(await watcher.now(request, places, bounds));
   const shards = await retrying(shared, bounds, () => shardRanges(shared, bounds));
-  let next: Uint8Array | undefined = request.range?.start ?? NO_BYTES;
+  let next: Uint8Array | undefined = places.nextKey ?? request.range?.start ?? NO_BYTES;
   while (next !== undefined) {
     const start: Uint8Array = next;
     const part = await retrying(shared, bounds, () => scanPart(shared, request, start, bounds));
     const afterScan = await watcher.now(request, places, bounds);
     if (!places.includes(afterScan)) {
-      for await (const { changes } of watcher.groups(request, places, bounds)) {
-        yield part.merge(changes);
+      for await (const { changes, progress } of watcher.groups(request, places, bounds)) {
+        yield { type: "history", changes: part.merge(changes), all: changes, progress };
         if (places.includes(afterScan)) break;
       }
     }
-    yield part
+    const changes = part
       .sorted()
       .map((entry) => ({ kind: ChangeKind.PUT, entry, shard: shards.rangeOf(entry.key) }));
+    yield { type: "entries", changes, end: part.end };
     next = part.end;
   }
 }

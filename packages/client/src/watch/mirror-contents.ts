@@ -56,7 +56,7 @@ export class MirrorContents<V> {
     return [...new Set([...this.#stored.keys(), ...loaded.#stored.keys()])].flatMap((key) => {
       const next = loaded.#stored.get(key);
       // Revisions alone would not do: a cluster that was founded anew uses the same ones again.
-      return isDeepStrictEqual(this.#stored.get(key), next) ? [] : this.#set(key, next);
+      return isUnchanged(this.#stored.get(key), next) ? [] : this.#set(key, next);
     });
   }
 
@@ -92,6 +92,15 @@ export class MirrorContents<V> {
       if (!isClientError(error)) throw error;
       return { revision, bytes: size + ERROR_OVERHEAD_BYTES, error };
     }
+  }
+}
+
+/** A value that is nested too deeply to compare counts as changed. */
+function isUnchanged(before: unknown, after: unknown): boolean {
+  try {
+    return isDeepStrictEqual(before, after);
+  } catch {
+    return false;
   }
 }
 

@@ -92,7 +92,7 @@ export class MirrorFollower<V> {
     const { request, bounds, onLoading } = this.#deps;
     let loaded = 0;
     const parts = initialChanges(this.#deps, request, places, { ...bounds, signal });
-    for await (const changes of parts) {
+    for await (const { changes } of parts) {
       loaded += changes.length;
       if (loaded > this.#mostLoaded) onLoading();
       this.#mostLoaded = Math.max(this.#mostLoaded, loaded);

@@ -1,11 +1,11 @@
 /** The options and events of `watch()`, and the position up to which the caller has taken them. */
 
-import { type OptionNames, onAbort } from "@titan/platform";
+import { guardListener, type OptionNames, onAbort } from "@titan/platform";
 import { type Change, ChangeKind, type WatchRequest } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
 import type { Entry, KeyEntry } from "../api.js";
 import type { Caller } from "../call/caller.js";
-import { type ClientError, notApplied } from "../errors.js";
+import { abortedError, type ClientError, isClientError, notApplied } from "../errors.js";
 import {
   BOUNDS,
   type Key,
@@ -19,7 +19,7 @@ import type { View } from "../kv-client.js";
 import { checkInteger } from "../options.js";
 import { HistoryPlaces } from "./history-places.js";
 import { initialChanges } from "./initial-changes.js";
-import type { WatchBounds, WatchSpec } from "./watcher.js";
+import { isDefault, type WatchBounds, type WatchSpec } from "./watcher.js";
 
 /**
  * How far a watch has come in each shard's history. It is plain data: keep all of it, for example
@@ -37,6 +37,8 @@ export type WatchPosition = readonly {
   readonly keyspace?: number | undefined;
   /** The cluster's id, in the first element only. A cluster that was made anew has another. */
   readonly cluster?: string | undefined;
+  /** Where the entries of `initial` continue. It is in an extra element that names no real shard. */
+  readonly nextKey?: string | undefined;
 }[];
 
 /** Without a key, prefix or bound, a watch covers the whole keyspace. */
@@ -58,8 +60,8 @@ export interface WatchOptions extends RangeBounds {
    * already delivered, deletes included, come in between. A key that expired just before it would
    * have been read can have an `expire` event without a `put`.
    *
-   * The position is empty until all entries have been taken. With an empty `from` they all come
-   * again, so discard those you have; with any other `from` the watch only resumes.
+   * With a `from` that is not empty the watch only resumes, whatever this option says. If that
+   * position was saved among the entries, the remaining ones come first.
    * @default false
    */
   readonly initial?: boolean | undefined;
@@ -74,6 +76,21 @@ export interface WatchOptions extends RangeBounds {
   readonly giveUpAfterMs?: number | undefined;
   /** Ends the watch with `CLIENT_ABORTED` when it fires. */
   readonly signal?: AbortSignal | undefined;
+  /**
+   * Receives each change whose key or value does not decode, as bytes, with its
+   * `CLIENT_DECODE_FAILED`. The watch continues, and does not wait for a promise.
+   * @default the watch ends with that error, and its `position` is after that change
+   */
+  readonly onError?: ((error: ClientError, change: RawChange) => unknown) | undefined;
+}
+
+/** A change as it is stored. `value` is empty unless it is a put, and with `keysOnly`. */
+interface RawChange {
+  readonly type: "put" | "delete" | "expire";
+  readonly shard: number;
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly revision: number;
 }
 
 /** An event of a watch. `shard` and `revision` order the events of one shard. */
@@ -102,8 +119,8 @@ export interface Watch<V, K extends Key = never>
   extends AsyncIterableIterator<EventOf<V, K>>,
     AsyncDisposable {
   /**
-   * Give this to `from` to resume. A change counts as taken once the next event is requested, and a
-   * `progress` when it arrives. Without `from` it is empty until the first `progress`.
+   * Give this to `from` to resume after the last event that was delivered. Save it once that event
+   * has been handled. Without `from` it is empty until the first event.
    */
   readonly position: WatchPosition;
 }
@@ -139,9 +156,15 @@ export const WATCH_OPTIONS: OptionNames<WatchOptions> = {
   progressIntervalMs: true,
   giveUpAfterMs: true,
   signal: true,
+  onError: true,
 };
 
 const NO_KEYS = { prefix: NO_BYTES, start: Uint8Array.of(0), end: Uint8Array.of(0) };
+const CHANGE_TYPES: Partial<Record<ChangeKind, RawChange["type"]>> = {
+  [ChangeKind.PUT]: "put",
+  [ChangeKind.DELETE]: "delete",
+  [ChangeKind.EXPIRE]: "expire",
+};
 const DEFAULT_PROGRESS_MS = 5_000;
 const LEAST_PROGRESS_MS = 100;
 const LONGEST_PROGRESS_MS = 3_600_000;
@@ -185,35 +208,36 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
   async *#run(): AsyncGenerator<Event<V, K>, void> {
     const request = watchRequest(this.#options, this.#view.keyspace);
     const bounds = watchBounds(this.#options, request, this.#view.caller);
-    const from = checkPosition(this.#options.from);
-    const { initial = false } = this.#options;
+    const from = checkPosition(this.#options.from, request);
+    const { initial = false, onError } = this.#options;
     if (typeof initial !== "boolean") throw new TypeError("initial is true or false");
+    if (onError !== undefined && typeof onError !== "function") {
+      throw new TypeError("onError is a function");
+    }
+    const places = new HistoryPlaces(from, nameOf(request));
     const { signal } = this.#end;
     const ends = new AbortController();
     const forget = [signal, bounds.signal].map(
       (one) => one && onAbort(one, () => ends.abort(one.reason)),
     );
-    const places = new HistoryPlaces(from, nameOf(request));
     const untilEnd = { ...bounds, signal: ends.signal };
     let release: (() => void) | undefined;
     try {
       release = this.#view.watcher.reserve();
-      if (initial && from.length === 0) {
-        for await (const changes of initialChanges(this.#view, request, places, untilEnd)) {
-          for (const change of changes) yield this.#event(change, request.keysOnly);
-        }
+      if (places.nextKey !== undefined || (initial && from.length === 0)) {
+        yield* this.#initial(request, places, untilEnd);
       }
-      // Only now is there a position: resuming from an earlier one would skip entries.
-      const taken = places.copy();
+      const taken = this.#taken ?? places.copy();
       this.#taken = taken;
       const groups = this.#view.watcher.groups(request, places, untilEnd);
       for await (const { changes, progress, keyspace, cluster } of groups) {
         taken.keyspace = keyspace;
         taken.cluster = cluster;
-        for (const change of changes) {
-          taken.begin(change);
-          yield this.#event(change, request.keysOnly);
-          taken.finish(change);
+        for (const [at, change] of changes.entries()) {
+          await Promise.resolve();
+          const advance = (): void => taken.pass(change, changes[at + 1], progress);
+          const event = this.#deliver(change, advance);
+          if (event !== undefined) yield event;
         }
         taken.reach(progress);
         if (changes.length === 0) yield { type: "progress", position: taken.position };
@@ -226,22 +250,61 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
     }
   }
 
-  #event({ kind, entry, shard }: Change, keysOnly: boolean): Event<V, K> {
-    if (entry === undefined) throw unknownChange();
-    const { codec } = this.#view;
-    switch (kind) {
-      case ChangeKind.PUT:
-        return keysOnly
-          ? { type: "put", shard, ...codec.keyEntry(entry) }
-          : { type: "put", shard, ...codec.entry(entry) };
-      case ChangeKind.DELETE:
-      case ChangeKind.EXPIRE: {
-        const { key, revision } = codec.keyEntry(entry);
-        return { type: kind === ChangeKind.DELETE ? "delete" : "expire", shard, key, revision };
+  /** Yields the stored entries, and the changes of those that were already delivered. */
+  async *#initial(
+    request: WatchSpec,
+    places: HistoryPlaces,
+    bounds: WatchBounds,
+  ): AsyncGenerator<Event<V, K>, void> {
+    if (places.nextKey !== undefined) this.#taken = places.copy();
+    for await (const step of initialChanges(this.#view, request, places, bounds)) {
+      if (step.type === "history") {
+        const { all, progress } = step;
+        const wanted = new Set(step.changes);
+        for (const [at, change] of all.entries()) {
+          await Promise.resolve();
+          const advance = (): void => this.#taken?.pass(change, all[at + 1], progress);
+          const event = wanted.has(change) ? this.#deliver(change, advance) : void advance();
+          if (event !== undefined) yield event;
+        }
+        continue;
       }
-      case ChangeKind.UNSPECIFIED:
-      default:
-        throw unknownChange();
+      const taken = places.copy();
+      const advanceTo = (at: number): void => {
+        taken.nextKey = step.changes[at]?.entry?.key ?? step.end;
+        this.#taken = taken;
+      };
+      for (const [at, change] of step.changes.entries()) {
+        await Promise.resolve();
+        const event = this.#deliver(change, () => advanceTo(at + 1));
+        if (event !== undefined) yield event;
+      }
+      advanceTo(step.changes.length);
+    }
+  }
+
+  /**
+   * Moves the position past `change`, unless the watch was stopped. Callers wait a microtask first,
+   * so that a reader that calls `next()` and stops at once does not lose a buffered change.
+   * @returns undefined if the change went to `onError`
+   */
+  #deliver({ kind, entry, shard }: Change, advance: () => void): Event<V, K> | undefined {
+    const { keysOnly, onError, signal } = this.#options;
+    if (this.#end.signal.aborted || signal?.aborted === true) {
+      throw abortedError({ outcome: "not-applied", cause: signal?.reason });
+    }
+    const type = CHANGE_TYPES[kind];
+    if (entry === undefined || type === undefined) throw unknownChange();
+    advance();
+    const { codec } = this.#view;
+    const { key, value, revision } = entry;
+    try {
+      if (type !== "put") return { type, shard, key: codec.key(key), revision };
+      return { type, shard, ...(keysOnly ? codec.keyEntry(entry) : codec.entry(entry)) };
+    } catch (error) {
+      if (onError === undefined || !isClientError(error)) throw error;
+      guardListener("onError of a watch", onError)(error, { type, shard, key, value, revision });
+      return undefined;
     }
   }
 }
@@ -272,15 +335,23 @@ function rangeOf(options: WatchOptions): WatchRequest["range"] {
   return { prefix: NO_BYTES, start: only, end: keyAfter(only) };
 }
 
-function checkPosition(from: WatchPosition = []): WatchPosition {
+function checkPosition(from: WatchPosition | undefined, request: WatchSpec): WatchPosition {
+  if (from === undefined) return [];
   if (!Array.isArray(from)) throw new TypeError("from is the position of a watch");
+  // The default keyspace has two names, and so its ranges have two fingerprints.
+  const names = isDefault(request.keyspace) ? ["", "default"] : [];
+  const aliases = new Set<unknown>(names.map((keyspace) => nameOf({ ...request, keyspace })));
   return from.map((place: WatchPosition[number]) => {
-    const { shard, revision, changes = 0, keys, keyspace, cluster } = place;
+    const { shard, revision, changes = 0, keyspace, cluster, nextKey } = place;
+    const keys = aliases.has(place.keys) ? nameOf(request) : place.keys;
     checkInteger(shard, "from: shard", 0, 2 ** 32 - 1);
     checkInteger(revision, "from: revision", 0);
     checkInteger(changes, "from: changes", 0);
     if (keyspace !== undefined) checkInteger(keyspace, "from: keyspace", 0, 2 ** 32 - 1);
-    return { shard, revision, changes, keys, cluster, keyspace };
+    if (nextKey !== undefined && !/^(?:[\da-f]{2})+$/.test(nextKey)) {
+      throw new TypeError("from: nextKey is not a key in hexadecimal");
+    }
+    return { shard, revision, changes, keys, cluster, keyspace, nextKey };
   });
 }
 

@@ -268,7 +268,7 @@ class WatchRun {
 }
 
 /** The default keyspace is never dropped. */
-function isDefault(keyspace: string): boolean {
+export function isDefault(keyspace: string): boolean {
   return keyspace === "" || keyspace === "default";
 }
 

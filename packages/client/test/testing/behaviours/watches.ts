@@ -99,7 +99,6 @@ export const WATCHES: readonly Behaviour[] = [
       await begun(first);
       await client.put(`${x}a`, "1");
       const told = await take(first, 1, x);
-      // Asking for the next one takes it.
       const next = nextOf(first, x);
       await client.put(`${x}b`, "2");
       told.push(await next);
@@ -109,9 +108,9 @@ export const WATCHES: readonly Behaviour[] = [
       await client.put(`${x}c`, "3");
       const kept = JSON.parse(JSON.stringify(position)) as typeof position;
       await using second = client.watch({ prefix: x, from: kept });
-      return [told, position.length, await take(second, 3, x)];
+      return [told, position.length, await take(second, 2, x)];
     },
-    gives: [["put a=1", "put b=2"], 16, ["put b=2", "delete a", "put c=3"]],
+    gives: [["put a=1", "put b=2"], 16, ["delete a", "put c=3"]],
   },
   {
     title: "a watch that goes on says first where it does, and then tells what it missed",
@@ -172,6 +171,24 @@ export const WATCHES: readonly Behaviour[] = [
     gives: ["b", "c", "progress", "delete b"],
   },
   {
+    title: "a watch that is resumed after each initial entry gives every entry and change once",
+    async run({ client, prefix }) {
+      for (const name of "abcd") await client.put(prefix + name, "old");
+      const events: string[] = [];
+      let from: Events["position"] = [];
+      while (events.length < 4) {
+        await using watch: Events = client.watch({ prefix, initial: true, from });
+        events.push(await nextOf(watch, prefix));
+        from = watch.position;
+        if (events.length > 1) continue;
+        for (const name of "ac") await client.put(prefix + name, "new");
+        await client.delete(`${prefix}b`);
+      }
+      return events;
+    },
+    gives: ["put a=old", "put a=new", "put c=new", "put d=old"],
+  },
+  {
     title: "a watch whose bounds leave no key gives only progress",
     async run({ client, prefix }) {
       await client.put(prefix, "1");
@@ -203,16 +220,15 @@ export const WATCHES: readonly Behaviour[] = [
       const put = (name: string) => ({ type: "put", key: `${x}${name}`, value: "1" }) as const;
       await client.batch([put("a"), put("b"), put("a"), put("c")]);
       await client.put(`${x}d`, "2");
-      // Asking for the third takes the second.
       const told = await take(first, 3, x);
       const kept = JSON.parse(JSON.stringify(first.position)) as typeof first.position;
       await first.return?.();
       await using second = client.watch({ prefix: x, from: kept });
-      return [told, await take(second, 3, x)];
+      return [told, await take(second, 2, x)];
     },
     gives: [
       ["put a=1", "put b=1", "put a=1"],
-      ["put a=1", "put c=1", "put d=2"],
+      ["put c=1", "put d=2"],
     ],
   },
   {
