@@ -3,8 +3,8 @@
 import type { CallOptions } from "./api.js";
 import { wholeMs } from "./call/call-scope.js";
 import type { Caller } from "./call/caller.js";
-import { isClientError, withOutcome } from "./errors.js";
-import type { Key } from "./keys.js";
+import { asUncertain, isUncertain } from "./call/outcomes.js";
+import { type Key, keyToBytes } from "./keys.js";
 
 const DELETED_AT_ONCE = 256;
 
@@ -44,6 +44,50 @@ export async function forMany<Item, Result, Options extends CallOptions>(
   return results;
 }
 
+/**
+ * As {@link forMany}, for writes. All items are prepared first, so that an invalid one is refused
+ * before anything is written. A failure is `"not-applied"` only if that is true of every item.
+ */
+export async function writeMany<Item, Prepared, Options extends CallOptions>(
+  caller: Caller,
+  items: readonly Item[],
+  steps: {
+    readonly prepare: (item: Item) => Prepared;
+    readonly write: (prepared: Prepared, options: Options) => Promise<unknown>;
+  },
+  options: Options,
+): Promise<void> {
+  if (!Array.isArray(items)) throw new TypeError("a list is missing");
+  const all = Array.from(items, (item: Item) => steps.prepare(item));
+  const writes = new Writes();
+  try {
+    await forMany(caller, all, (item, one) => writes.track(steps.write(item, one)), options);
+  } catch (error) {
+    throw writes.failure(error);
+  }
+}
+
+/** Records whether any write of an operation may have been applied. */
+class Writes {
+  #mayHaveApplied = false;
+
+  async track<Result>(write: Promise<Result>): Promise<Result> {
+    try {
+      const result = await write;
+      this.#mayHaveApplied = true;
+      return result;
+    } catch (error) {
+      this.#mayHaveApplied ||= isUncertain(error);
+      throw error;
+    }
+  }
+
+  /** The error of the whole operation. No write may be in flight. */
+  failure(error: unknown): unknown {
+    return this.#mayHaveApplied ? partlyDone(error) : error;
+  }
+}
+
 export async function* keysOf<K extends Key>(
   entries: AsyncIterable<{ readonly key: K }>,
 ): AsyncGenerator<K, void> {
@@ -55,24 +99,31 @@ export async function deleteEach<K extends Key>(
   keys: AsyncIterable<K> | Iterable<K>,
   remove: (key: K) => Promise<boolean>,
 ): Promise<boolean> {
+  // An invalid key in a list is refused before anything is deleted.
+  if (Array.isArray(keys)) for (const key of keys as K[]) keyToBytes(key);
+  const writes = new Writes();
   let hasDeleted = false;
   let some: K[] = [];
   const removeSome = async (): Promise<void> => {
-    const deleted = await Promise.all(some.map(remove));
-    hasDeleted ||= deleted.includes(true);
+    for (const result of await Promise.allSettled(some.map((key) => writes.track(remove(key))))) {
+      if (result.status === "rejected") throw result.reason;
+      hasDeleted ||= result.value;
+    }
     some = [];
   };
-  for await (const key of keys) {
-    some.push(key);
-    if (some.length >= DELETED_AT_ONCE) await removeSome();
+  try {
+    for await (const key of keys) {
+      some.push(key);
+      if (some.length >= DELETED_AT_ONCE) await removeSome();
+    }
+    await removeSome();
+  } catch (error) {
+    throw writes.failure(error);
   }
-  await removeSome();
   return hasDeleted;
 }
 
 /** Gives the outcome "unknown" to the failure of one write among several. */
 export function partlyDone(error: unknown): unknown {
-  if (!isClientError(error) || error.outcome === "unknown") return error;
-  const message = `${error.message} (others of the same call may have been written)`;
-  return withOutcome(error, "unknown", message);
+  return asUncertain(error, "others of the same call may have been written");
 }

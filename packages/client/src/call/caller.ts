@@ -18,7 +18,12 @@ import { RetryBudget } from "./backoff.js";
 import { CallLimiter } from "./call-limiter.js";
 import { CallScope, takesScopes } from "./call-scope.js";
 import type { CallNature } from "./failure-mapping.js";
-import { type Answered, type InterceptedCall, intercept, withTraceparent } from "./interceptors.js";
+import {
+  type Answered,
+  type InterceptedCall,
+  InterceptorChain,
+  withTraceparent,
+} from "./interceptors.js";
 import { SessionPool, type WriteTicket } from "./session-pool.js";
 
 export const READ: CallNature = { writes: false, retryUnknown: false, mayOverlap: true };
@@ -121,9 +126,10 @@ export class Caller {
       key: keyOf(CALLS[method], request),
       timeoutMs: options?.timeoutMs ?? timeoutMs,
     };
-    return intercept(interceptors, about, () =>
+    const { writes } = nature ?? natureOf(CALLS[method]);
+    return new InterceptorChain(interceptors, about, writes, () =>
       this.#make(method, withTraceparent(request, about.traceparent), nature, options, target),
-    );
+    ).run();
   }
 
   async #make<M extends Method>(

@@ -1,5 +1,9 @@
 /** Runs the user's interceptors around each call, and carries trace contexts to the transport. */
+import { reasonOf, warnOfFailure } from "@titan/platform";
+import { ClientError } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
+import { nothing } from "./call-scope.js";
+import { isUncertain } from "./outcomes.js";
 
 export interface InterceptedCall {
   /** The contract's name of the call, such as `"put"`, `"compareAndSet"` or `"getStatus"`. */
@@ -25,7 +29,11 @@ export interface CallSummary {
  * Runs around each call except scans and watches. It must call `next` once, or throw, which rejects
  * the call without sending it. `next` starts the deadline, and rejects with the call's
  * {@link ClientError} or what an inner interceptor made of it. Swallowing that error does not make
- * the call succeed.
+ * the call succeed. The interceptor's return value is ignored.
+ *
+ * An interceptor cannot change the outcome of a write. If it throws after the write succeeded, the
+ * call resolves; if it throws while the write is in flight, the outcome is `"unknown"`. An error
+ * with that outcome can be replaced only by one that has the same `outcome`, or has it as `cause`.
  */
 export type Interceptor = (
   call: InterceptedCall,
@@ -36,27 +44,78 @@ export interface Answered<Answer> extends CallSummary {
   readonly answer: Answer;
 }
 
-/** Makes a call within its interceptors, the first one outermost. */
-export async function intercept<Answer>(
-  interceptors: readonly Interceptor[],
-  call: InterceptedCall,
-  make: () => Promise<Answered<Answer>>,
-): Promise<Answered<Answer>> {
-  let made: Promise<Answered<Answer>> | undefined;
-  let innermost = async (): Promise<CallSummary> => {
-    if (made !== undefined) throw new TypeError("an interceptor called `next` twice");
-    made = make();
-    const { endpoint, attempts } = await made;
-    return { endpoint, attempts };
-  };
-  for (const interceptor of interceptors.toReversed()) {
-    const next = innermost;
-    innermost = async () => (await interceptor(call, next)) as CallSummary;
+/** One call within its interceptors, the first one outermost. */
+export class InterceptorChain<Answer> {
+  readonly #interceptors: readonly Interceptor[];
+  readonly #call: InterceptedCall;
+  readonly #isWrite: boolean;
+  readonly #send: () => Promise<Answered<Answer>>;
+  #sent: Promise<Answered<Answer>> | undefined;
+  /** Undefined until the call that was sent has settled. */
+  #result: "succeeded" | "failed" | "uncertain" | undefined;
+  #hasEnded = false;
+
+  constructor(
+    interceptors: readonly Interceptor[],
+    call: InterceptedCall,
+    isWrite: boolean,
+    send: () => Promise<Answered<Answer>>,
+  ) {
+    this.#interceptors = interceptors;
+    this.#call = call;
+    this.#isWrite = isWrite;
+    this.#send = send;
   }
-  await innermost();
-  if (made === undefined) throw new TypeError("an interceptor did not call `next`");
-  // This also reports a failure that an interceptor swallowed or did not wait for.
-  return made;
+
+  /** Runs the interceptors from `index` on, and then the call. */
+  async run(index = 0): Promise<Answered<Answer>> {
+    const interceptor = this.#interceptors[index];
+    if (interceptor === undefined) return this.#sendOnce();
+    try {
+      await interceptor(this.#call, () => this.#next(index + 1));
+    } catch (error) {
+      if (!this.#hidesOutcome(error)) throw error;
+      if (this.#result === undefined) throw abandoned(error);
+      warnOfFailure(`an interceptor of ${this.#call.method}`, interceptor, error);
+    } finally {
+      if (index === 0) this.#hasEnded = true;
+    }
+    if (this.#sent === undefined) throw new TypeError("an interceptor did not call `next`");
+    // This also reports a failure that the interceptor swallowed or did not wait for.
+    return this.#sent;
+  }
+
+  #next(index: number): Promise<CallSummary> {
+    const summary = this.run(index).then(({ endpoint, attempts }) => ({ endpoint, attempts }));
+    // An interceptor that omits `await` must not cause an unhandled rejection.
+    summary.catch(nothing);
+    return summary;
+  }
+
+  async #sendOnce(): Promise<Answered<Answer>> {
+    if (this.#sent !== undefined) throw new TypeError("an interceptor called `next` twice");
+    if (this.#hasEnded) throw new TypeError("an interceptor called `next` after the call ended");
+    this.#sent = this.#send();
+    try {
+      const answered = await this.#sent;
+      this.#result = "succeeded";
+      return answered;
+    } catch (error) {
+      this.#result = isUncertain(error) ? "uncertain" : "failed";
+      throw error;
+    }
+  }
+
+  /** Whether rejecting with `error` would conceal that a write was, or may be, applied. */
+  #hidesOutcome(error: unknown): boolean {
+    if (!this.#isWrite || this.#sent === undefined || this.#result === "failed") return false;
+    return this.#result === "succeeded" || !isUncertain(error);
+  }
+}
+
+function abandoned(cause: unknown): ClientError {
+  const message = `an interceptor failed while the write was in flight: ${reasonOf(cause)}`;
+  return new ClientError({ code: "CLIENT_ABORTED", outcome: "unknown", message, cause });
 }
 
 export interface StreamCall {

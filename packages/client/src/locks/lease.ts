@@ -9,6 +9,7 @@ import { setMaxListeners } from "node:events";
 import type { CallOptions, TitanClient, WriteResult } from "../api.js";
 import { nothing, wholeMs } from "../call/call-scope.js";
 import type { Holding } from "../call/caller.js";
+import { asUncertain, isUncertain } from "../call/outcomes.js";
 import { isClientError, notApplied } from "../errors.js";
 import { type Key, keyToBytes, toLatin1 } from "../keys.js";
 import type { Clock } from "../ports.js";
@@ -143,7 +144,9 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     if (leased === undefined) return false;
     return this.#inTurn(leased, async () => {
       this.#drop(leased);
-      return this.#remove(leased, options);
+      return this.#remove(leased, options).catch((error: unknown) => {
+        throw asUncertain(error, "the key has left the lease and will expire");
+      });
     });
   }
 
@@ -189,7 +192,7 @@ export class RenewedLease<V> implements Lease<V>, Holding {
       this.#renewed(leased, { value, revision }, asked);
       return { revision };
     } catch (error) {
-      if (isClientError(error) && error.outcome === "unknown") {
+      if (isUncertain(error)) {
         leased.unanswered = [...leased.unanswered, value].slice(-MOST_UNSURE);
         // The next renewal finds out whether the put happened.
         this.#renewIn(leased, this.ttlMs / RENEWALS);
@@ -220,7 +223,8 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     );
     this.#held.clear();
     const results = await Promise.allSettled(removals);
-    for (const result of results) if (result.status === "rejected") throw result.reason;
+    const failed = results.find((result) => result.status === "rejected");
+    if (failed) throw asUncertain(failed.reason, "the lease has ended; remaining keys will expire");
   }
 
   #renewed(leased: LeasedKey, stored: Stored, asked: Moment): void {

@@ -7,6 +7,7 @@
 import type { CallOptions, TitanClient } from "../api.js";
 import { type CallScope, nothing, wholeMs } from "../call/call-scope.js";
 import type { Holding } from "../call/caller.js";
+import { asUncertain, isUncertain } from "../call/outcomes.js";
 import { ClientError, closedError, isClientError } from "../errors.js";
 import type { Key } from "../keys.js";
 import { MAX_TIMER_MS } from "../options.js";
@@ -111,7 +112,7 @@ async function tryTake(
   scope: CallScope,
   { calls, clock }: LockDeps,
 ): Promise<Taken | { readonly waitMs: number }> {
-  for (;;) {
+  for (let isRetry = false; ; isRetry = true) {
     if (scope.end !== undefined) throw waitError(scope);
     const options = { timeoutMs: wholeMs(scope.remainingMs()), signal: scope.signal };
     const asked = momentOf(clock);
@@ -124,8 +125,10 @@ async function tryTake(
         return { token: current.revision, asked, leaseMs: current.ttlMs ?? 0 };
       return { waitMs: current?.ttlMs ?? Number.POSITIVE_INFINITY };
     } catch (error) {
-      if (scope.end !== undefined) throw waitError(scope, error);
-      if (!isClientError(error) || error.outcome !== "unknown") throw error;
+      if (scope.end !== undefined || !isUncertain(error)) {
+        const failure = scope.end === undefined ? error : waitError(scope, error);
+        throw isRetry ? asUncertain(failure, "an earlier attempt may hold the lock") : failure;
+      }
     }
     // The lock may be ours, which the next try will show.
     await scope.sleep(RETRY_MS).catch((error: unknown) => {

@@ -1,0 +1,99 @@
+/** What a call reports when a callback, or one of its steps, fails. */
+import { expect, test, vi } from "vitest";
+import { ClientError, type Interceptor } from "../src/index.js";
+import { deleteEach } from "../src/many.js";
+import { openTelemetry } from "../src/opentelemetry/index.js";
+import { createTestServer } from "../src/testing/index.js";
+
+const refusal = new ClientError({ code: "CLIENT_TIMEOUT", outcome: "not-applied", message: "no" });
+const DENIED = { reason: "PERMISSION_DENIED" } as const;
+const UNKNOWN = { outcome: "unknown" };
+const newServer = () => createTestServer({ clock: "stopped" });
+const spyOnWarnings = () => vi.spyOn(process, "emitWarning").mockReturnValue();
+
+test.each([new Error("bug"), refusal, Object.create(null) as Error])(
+  "an interceptor that throws after a write changes no result (%#)",
+  async (error) => {
+    await using server = newServer();
+    using warnings = spyOnWarnings();
+    const attempts: number[] = [];
+    const count: Interceptor = async (_call, next) => void attempts.push((await next()).attempts);
+    const broken: Interceptor = (_call, next) => next().then(() => Promise.reject(error));
+    const client = server.client({ interceptors: [openTelemetry(), count, count, broken] });
+    expect(await client.increment("n")).toMatchObject({ value: 1 });
+    expect(await client.take({ prefix: "n" })).toMatchObject([{ key: "n" }]);
+    expect(attempts).toEqual([1, 1, 1, 1]);
+    await expect(client.get("n")).rejects.toBe(error);
+    expect(warnings).toHaveBeenCalledOnce();
+  },
+);
+
+test("an interceptor can translate an error, but not hide an unknown outcome", async () => {
+  await using server = newServer();
+  using warnings = spyOnWarnings();
+  const put = (outcome: "applied" | "not-applied", translate: (cause: unknown) => Error) => {
+    server.failNext({ method: "put", reason: "INTERNAL", outcome });
+    const interceptor: Interceptor = (_call, next) =>
+      next().catch((error: unknown) => Promise.reject(translate(error)));
+    return server.client({ interceptors: [interceptor] }).put("k", "v");
+  };
+  await expect(put("not-applied", () => new Error("mine"))).rejects.toThrow("mine");
+  await expect(put("applied", (cause) => new Error("mine", { cause }))).rejects.toThrow("mine");
+  await expect(put("applied", () => new Error("mine"))).rejects.toMatchObject(UNKNOWN);
+  await expect(put("applied", () => refusal)).rejects.toMatchObject(UNKNOWN);
+  expect(warnings).toHaveBeenCalledTimes(2);
+});
+
+test("a write that an interceptor abandons is unknown if it was sent, and else never sent", async () => {
+  await using server = newServer();
+  const impatient: Interceptor = (_call, next) => Promise.race([next(), Promise.reject(refusal)]);
+  const slow: Interceptor = (_call, next) => server.advance(0).then(next);
+  const sent = server.client({ interceptors: [impatient] }).put("sent", "v");
+  await expect(sent).rejects.toMatchObject({ ...UNKNOWN, cause: refusal });
+  const held = server.client({ interceptors: [impatient, slow] }).put("held", "v");
+  await expect(held).rejects.toBe(refusal);
+  await server.advance(0);
+  await server.advance(0);
+  expect(await server.client().getMany(["sent", "held"])).toEqual(["v", undefined]);
+});
+
+test("a logger that rejects, or a next() without await, leaves no unhandled rejection", async () => {
+  await using server = newServer();
+  using warnings = spyOnWarnings();
+  const logger = (): unknown => Promise.reject(new Error("log"));
+  const client = server.client({ logger, interceptors: [async (_call, next) => void next()] });
+  server.failNext({ method: "put", ...DENIED });
+  await expect(client.put("k", "v")).rejects.toMatchObject(DENIED);
+  expect(warnings).toHaveBeenCalledOnce();
+});
+
+test("a lock that an earlier attempt took is not reported as not applied", async () => {
+  await using server = newServer();
+  const client = server.client();
+  server.failNext({ method: "compareAndSet", reason: "INTERNAL", outcome: "applied" });
+  server.failNext({ method: "compareAndSet", ...DENIED });
+  const failure = client.lock("k").catch((error: unknown) => error);
+  await server.advance(1_000);
+  expect(await failure).toMatchObject({ ...DENIED, ...UNKNOWN });
+  expect(await client.has("k")).toBe(true);
+});
+
+test("a failed delete or revoke of a lease is unknown, because its keys still go", async () => {
+  await using server = newServer();
+  const client = server.client();
+  const lease = client.lease();
+  for (const key of "abc") await lease.put(key, "v");
+  server.failNext({ method: "compareAndSet", times: 2, ...DENIED });
+  await expect(lease.delete("a")).rejects.toMatchObject(UNKNOWN);
+  await expect(lease.revoke()).rejects.toMatchObject(UNKNOWN);
+  await server.advance(lease.ttlMs);
+  expect(await client.getMany(["a", "b", "c"])).toEqual([undefined, undefined, undefined]);
+});
+
+test("deleting many keys is not applied only if no delete was", async () => {
+  const remove = vi.fn(async (key: string) => key === "good" || Promise.reject(refusal));
+  await expect(deleteEach(["good", "\ud800"], remove)).rejects.toThrow(RangeError);
+  expect(remove).not.toHaveBeenCalled();
+  await expect(deleteEach(["bad"], remove)).rejects.toBe(refusal);
+  await expect(deleteEach(["bad", "good"], remove)).rejects.toMatchObject(UNKNOWN);
+});
