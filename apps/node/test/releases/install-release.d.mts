@@ -1,1 +1,1 @@
-export function installRelease(release: string, folder: string): { server: string; sdk: string };
+export function installRelease(release: string, folder: string): { server: string; sdk: string; store: string };

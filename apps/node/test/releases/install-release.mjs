@@ -5,7 +5,7 @@ import { brotliDecompressSync } from "node:zlib";
 
 const ROOT = join(import.meta.dirname, "..", "..", "..", "..");
 
-/** @returns the paths of its server and of its SDK */
+/** @returns the paths of its server, its SDK and its store */
 export function installRelease(release, folder) {
   const packed = readFileSync(join(import.meta.dirname, `${release}-packages.json.br`));
   const modules = join(folder, "node_modules");
@@ -25,5 +25,6 @@ export function installRelease(release, folder) {
   return {
     server: join(modules, "@titan/node/bin/titan-node.js"),
     sdk: join(modules, "@titan/client/dist/index.js"),
+    store: join(modules, "@titan/bitcask/dist/index.js"),
   };
 }

@@ -4,7 +4,7 @@ import { describe, expect, test } from "vitest";
 import { withNodes } from "../cluster/support/nodes.js";
 import { unpackRelease } from "../support/released-data.js";
 
-describe.each(["e77ed7d"])("a node with the data of release %s", (release) => {
+describe.each(["e77ed7d", "2b353c36"])("a node with the data of release %s", (release) => {
   test.each([
     ["stopped", "value 1", 5],
     ["killed", "written after a restart", 6],

@@ -5,7 +5,7 @@ import { withUpgradedCluster } from "./upgraded-cluster.js";
 
 test("a rolling upgrade from e77ed7d loses no call, and going back afterwards is refused", () =>
   withUpgradedCluster(
-    { exactlyOnce: false },
+    { from: "e77ed7d", exactlyOnce: false },
     async ({ directory, nodes, client, start, replace }) => {
       for (const node of nodes) await replace(node, "today");
       await expect.poll(() => client.expire("old-1", 3_600_000)).toBe(true);

@@ -1,4 +1,4 @@
-/** Three processes that begin with release e77ed7d, under load from its SDK and from today's. */
+/** Three processes that begin with an earlier release, under load from its SDK and from today's. */
 import assert from "node:assert/strict";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -17,7 +17,7 @@ const TODAY = join(import.meta.dirname, "..", "..", "bin", "titan-node.js");
 const COUNTERS = 4;
 const PAUSE_MS = 20;
 
-type Release = "e77ed7d" | "today";
+type Release = "e77ed7d" | "2b353c36" | "today";
 
 export interface UpgradedCluster {
   readonly directory: string;
@@ -71,18 +71,18 @@ class Load {
 
 /** Rejects if a call of the load fails or gets a wrong answer while `steps` run. */
 export function withUpgradedCluster(
-  { exactlyOnce }: { readonly exactlyOnce: boolean },
+  { from, exactlyOnce }: { readonly from: Release; readonly exactlyOnce: boolean },
   steps: (cluster: UpgradedCluster) => Promise<void>,
 ): Promise<void> {
   return withTemporaryDirectory("titan-upgrade", async (directory) => {
-    const old = installRelease("e77ed7d", directory);
+    const old = installRelease(from, directory);
     const script = join(directory, "installed.mjs");
     const install = (release: Release, flags: string[] = []): void => {
       const { href } = pathToFileURL(release === "today" ? TODAY : old.server);
       const addFlags = `process.argv.push(...${JSON.stringify(flags)});`;
       writeFileSync(script, `${addFlags} await import(${JSON.stringify(href)});`);
     };
-    install("e77ed7d");
+    install(from);
     const sdk = (await import(old.sdk)) as { TitanClient: typeof TitanClient };
     const cluster = await ProcessCluster.start({
       script,
