@@ -1,7 +1,9 @@
-import { X509Certificate } from "node:crypto";
-import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync } from "node:fs";
+import "reflect-metadata";
+import { KeyObject, webcrypto, X509Certificate } from "node:crypto";
+import { chmodSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import * as x509 from "@peculiar/x509";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import type { ClientSettings } from "../src/ports.js";
 import { systemClock } from "../src/system/clock.js";
@@ -44,6 +46,8 @@ test.each([
   ["node n1", "--overwrite"],
   ["node ../n1", "needs a name"],
   ["node n2 db2:7420", "without ports"],
+  ["node n2 10.0.0.256", "not a host"],
+  ["node n2 fe80::1%eth0", "zones"],
   ["client titan-node", "marks nodes"],
   ["client bob --dir nowhere", "titan certs ca"],
 ])("certs %s is refused", async (line, advice) => {
@@ -58,6 +62,42 @@ test("a rotation keeps the old CA trusted until it is retired", async () => {
   await certs("ca --retire");
   expect(text("ca")).not.toContain(old);
   expect(read("node-n1").verify(read("ca").publicKey)).toBe(true);
+});
+
+test("an IPv6 address with a dotted end is certified as that address", async () => {
+  await certs("node mapped ::ffff:10.0.0.1");
+  expect(read("node-mapped").subjectAltName).toBe("IP Address:0:0:0:0:0:FFFF:A00:1");
+});
+
+test.each([
+  { name: "ECDSA", namedCurve: "P-256", hash: "SHA-256" },
+  { name: "ECDSA", namedCurve: "P-384", hash: "SHA-384" },
+  {
+    name: "RSASSA-PKCS1-v1_5",
+    modulusLength: 2048,
+    publicExponent: Uint8Array.of(1, 0, 1),
+    hash: "SHA-256",
+  },
+])("an imported intermediate CA with its own key id signs: $name $hash", async (algorithm) => {
+  const keys = await webcrypto.subtle.generateKey(algorithm, true, ["sign", "verify"]);
+  const ca = await x509.X509CertificateGenerator.create({
+    subject: "CN=Imported, O=Zürich",
+    issuer: "CN=Root",
+    publicKey: keys.publicKey,
+    signingKey: keys.privateKey,
+    signingAlgorithm: algorithm,
+    extensions: [
+      new x509.BasicConstraintsExtension(true, 0, true),
+      new x509.SubjectKeyIdentifierExtension("0102030405060708"),
+    ],
+  });
+  writeFileSync(join(dir, "ca.crt"), ca.toString("pem"));
+  const key = KeyObject.from(keys.privateKey).export({ type: "pkcs8", format: "pem" });
+  writeFileSync(join(dir, "ca.key"), key);
+  expect(await certs("node n1 --overwrite")).toMatchObject({ code: 0 });
+  expect(read("node-n1").checkIssued(read("ca"))).toBe(true);
+  expect(read("node-n1").verify(read("ca").publicKey)).toBe(true);
+  expect(text("node-n1")).toContain(text("ca"));
 });
 
 test("flags override variables, for every client that a command opens", async () => {

@@ -30,37 +30,86 @@ export function decodeText(content: string | Uint8Array): string {
   return decodeText(new TextDecoder(encoding).decode(content));
 }
 
+type Chain = [X509Certificate, ...X509Certificate[]];
+
 /** @throws RangeError unless there is at least one certificate, and all are complete */
-export function parseCertificates({ text, source }: Pem): [X509Certificate, ...X509Certificate[]] {
+export function parseCertificates({ text, source }: Pem): Chain {
   const blocks = text.match(/-----BEGIN CERTIFICATE-----[^-]*(-----END CERTIFICATE-----)?/g) ?? [];
   const [first, ...others] = blocks.map((block) => {
     try {
-      return new X509Certificate(block);
+      return new X509Certificate(restoreLines(block));
     } catch (cause) {
       throw new RangeError(`${source} holds a damaged certificate: copy it again`, { cause });
     }
   });
   if (first !== undefined) return [first, ...others];
-  throw new RangeError(`${source} holds no certificate: expected PEM ("BEGIN CERTIFICATE")`);
-}
-
-/** @throws RangeError unless `key` is the private key of the first certificate in `cert` */
-export function checkKeyPair(cert: Pem, key: Pem): void {
-  if (parseCertificates(cert)[0].checkPrivateKey(parseKey(key))) return;
   throw new RangeError(
-    `${key.source} does not fit ${cert.source}: use the key that the certificate was issued for`,
+    `${source} holds no certificate: expected PEM ("BEGIN CERTIFICATE")${describeContent(text)}`,
   );
 }
 
-function parseKey({ text, source }: Pem): KeyObject {
+/** Repairs PEM that YAML has indented, or whose line breaks became spaces or `\n` in a variable. */
+function restoreLines(text: string): string {
+  return text.replace(
+    /(-----BEGIN [A-Z ]+-----)([^-]*)(-----END [A-Z ]+-----)/g,
+    (_block, begin: string, body: string, end: string) =>
+      ["", begin, ...(body.replace(/\\[rn]|\s/g, "").match(/.{1,64}/g) ?? []), end, ""].join("\n"),
+  );
+}
+
+/** Says what a file holds instead of the expected PEM, without quoting it. */
+function describeContent(text: string): string {
+  const label = /-----BEGIN ([A-Z\d ]{1,40})-----/.exec(text)?.[1];
+  if (label !== undefined) return `, but found "BEGIN ${label}"`;
+  if (text.trim() === "") return ", but it is empty";
+  if (text.includes("LS0tLS1CRUdJTi")) return ", but it is encoded in base64: decode it";
+  const isBinary = text.startsWith("0") && text.includes("\uFFFD");
+  return isBinary ? ", but it is binary (DER or PKCS#12): convert it with openssl" : "";
+}
+
+/**
+ * @returns the key as PEM, and the chain with the key's certificate first, wherever it stood
+ * @throws RangeError unless `key` belongs to one of the certificates
+ */
+export function parseKeyPair(cert: Pem, key: Pem): { readonly chain: Chain; readonly key: string } {
+  const all = parseCertificates(cert);
+  const parsed = parseKey(key);
+  // A CA's key that was given by mistake must not turn the CA into this side's identity.
+  const own = all.find((one, at) => (at === 0 || !one.ca) && one.checkPrivateKey(parsed));
+  if (own === undefined) {
+    throw new RangeError(
+      `${key.source} does not fit ${cert.source}: use the key that the certificate was issued for`,
+    );
+  }
+  return {
+    chain: [own, ...all.filter((one) => one !== own)],
+    key: parsed.export({ type: "pkcs8", format: "pem" }).toString(),
+  };
+}
+
+/**
+ * The options of a secure context that trusts `authorities`. If one of them is an intermediate CA
+ * without its issuer, a chain may end at any of them; otherwise it must reach a root.
+ */
+export function trustOptions(authorities: readonly X509Certificate[]): {
+  readonly ca: string[];
+  readonly allowPartialTrustChain: boolean;
+} {
+  const subjects = new Set(authorities.map(({ subject }) => subject));
+  const allowPartialTrustChain = authorities.some(({ ca, issuer }) => ca && !subjects.has(issuer));
+  return { ca: authorities.map(String), allowPartialTrustChain };
+}
+
+/** @throws RangeError */
+export function parseKey({ text, source }: Pem): KeyObject {
   if (text.includes("ENCRYPTED")) {
     throw new RangeError(`${source} has a passphrase: remove it with "openssl pkey"`);
   }
   try {
-    return createPrivateKey(text);
+    return createPrivateKey(restoreLines(text));
   } catch (cause) {
     const message = `${source} holds no private key: expected PEM ("BEGIN PRIVATE KEY")`;
-    throw new RangeError(message, { cause });
+    throw new RangeError(message + describeContent(text), { cause });
   }
 }
 
@@ -83,10 +132,18 @@ const ADVICE: readonly (readonly [RegExp, string])[] = [
     "use a host that the certificate names, or set --tls-server-name (SDK: tls.serverName)",
   ],
   [
-    /self.signed|unable to (verify|get)|signature failure/,
+    /unable to (verify|get)/,
+    "the server's CA is not trusted here; add it to --tls-ca-file (SDK: tls.caFile). If it is " +
+      "there, the server's certificate file lacks an intermediate certificate",
+  ],
+  [
+    /self.signed|signature failure/,
     "the server's CA is not trusted here; add it to --tls-ca-file (SDK: tls.caFile)",
   ],
-  [/certificate purpose/, "the server needs a certificate with the key usage serverAuth"],
+  [
+    /certificate purpose/,
+    "the server needs a certificate with the key usage serverAuth, from a CA that allows it",
+  ],
 ];
 
 /** Says what to do about a failed handshake with a server; undefined for other failures. */

@@ -11,6 +11,8 @@ export interface TestCertificateOptions {
   /** Whether servers may use it too. @default false */
   readonly isServer?: boolean;
   readonly isSelfSigned?: boolean;
+  /** Makes an intermediate CA. With `isServer: false`, it may only sign for clients. */
+  readonly isAuthority?: boolean;
 }
 
 /** Fits the SDK's `tls` option. */
@@ -43,6 +45,15 @@ export class TestAuthority {
   /** @param directory exists, and receives all files; several authorities may share it */
   static async create(directory: string): Promise<TestAuthority> {
     const authority = new TestAuthority(directory, await sign(`CA ${randomUUID()}`, {}));
+    await writeFile(authority.caFile, authority.pem);
+    return authority;
+  }
+
+  /** Makes an intermediate CA, whose `caFile` holds only its own certificate. */
+  async intermediate(options: TestCertificateOptions = {}): Promise<TestAuthority> {
+    const all = { isServer: true, ...options, isAuthority: true };
+    const signed = await sign(`CA ${randomUUID()}`, all, this.#root);
+    const authority = new TestAuthority(this.#directory, signed);
     await writeFile(authority.caFile, authority.pem);
     return authority;
   }
@@ -84,6 +95,7 @@ async function sign(name: string, options: TestCertificateOptions, root?: Signed
       root === undefined
         ? new x509.BasicConstraintsExtension(true, undefined, true)
         : new x509.ExtendedKeyUsageExtension(isServer ? [clientAuth, serverAuth] : [clientAuth]),
+      ...(options.isAuthority ? [new x509.BasicConstraintsExtension(true, 0, true)] : []),
       ...(names.length > 0 ? [new x509.SubjectAlternativeNameExtension(names)] : []),
     ],
   });

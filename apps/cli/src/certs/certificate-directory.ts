@@ -1,14 +1,12 @@
 /** The directory of `titan certs`: NAME.crt and NAME.key for the CA, each node and each client. */
 
-import { createPrivateKey, X509Certificate } from "node:crypto";
 import { existsSync } from "node:fs";
 import { chmod, mkdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
+import { decodeText, type Pem, parseCertificates, parseKey } from "@titan/platform/tls";
 import { messageOf, UsageError } from "../errors.js";
 import { createFile } from "../system/files.js";
 import type { KeyedCertificate } from "./issue.js";
-
-const PEM_CERTIFICATE = /-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----/g;
 
 export class CertificateDirectory {
   readonly #path: string;
@@ -31,15 +29,14 @@ export class CertificateDirectory {
   async readCa(): Promise<KeyedCertificate & { readonly bundle: string }> {
     const { certFile, keyFile } = this.filesOf("ca");
     try {
-      const bundle = await readFile(certFile, "utf8");
-      const key = createPrivateKey(await readFile(keyFile));
-      const found = (bundle.match(PEM_CERTIFICATE) ?? [])
-        .map((block) => new X509Certificate(block))
-        .find((certificate) => certificate.ca && certificate.checkPrivateKey(key));
+      const all = parseCertificates(await readPem(certFile));
+      const key = parseKey(await readPem(keyFile));
+      // A CA that was renewed with the same key may be listed twice.
+      const [found] = all
+        .filter((certificate) => certificate.ca && certificate.checkPrivateKey(key))
+        .sort((a, b) => Date.parse(b.validTo) - Date.parse(a.validTo));
       if (found === undefined) throw new Error("ca.key fits no CA in ca.crt");
-      if (key.asymmetricKeyDetails?.namedCurve !== "prime256v1") {
-        throw new Error("its key is not ECDSA P-256");
-      }
+      const bundle = all.map(String).join("");
       return { pem: found.toString(), key, expires: new Date(found.validTo), bundle };
     } catch (cause) {
       const why = messageOf(cause);
@@ -57,6 +54,10 @@ export class CertificateDirectory {
     await chmod(certFile, 0o644);
     await replace(keyFile, key.export({ type: "pkcs8", format: "pem" }).toString());
   }
+}
+
+async function readPem(source: string): Promise<Pem> {
+  return { source, text: decodeText(await readFile(source)) };
 }
 
 async function replace(path: string, text: string): Promise<void> {

@@ -36,7 +36,12 @@ export function registerCerts(program: CliCommand): void {
     .durationOption("--valid-for <duration>", lifetimeHelp, 100 * YEAR_MS)
     .option("--overwrite", "node, client: replace the certificate and key")
     .option("--rotate", "ca: sign with a new CA from now on, and keep the old one in ca.crt")
-    .addOption(new Option("--retire", "ca: remove the old CAs from ca.crt").conflicts("rotate"))
+    .addOption(
+      new Option("--retire", "ca: remove the old CAs from ca.crt").conflicts([
+        "rotate",
+        "validFor",
+      ]),
+    )
     .examples(HELP)
     .plan((kind: string, name: string | undefined, hosts: string[], flags: Flags) => {
       // The environment may name files that this command has yet to make.
@@ -64,11 +69,19 @@ function toLeaf(kind: string, name: string | undefined, hosts: readonly string[]
     if (hosts.length > 0) throw new UsageError("a client's certificate has no hosts");
     return { kind, file, commonName: name, hosts };
   }
-  const wrong = hosts.find((host) => isIP(host) === 0 && !/^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(host));
+  const wrong = hosts.find((host) => !isHost(host));
   if (wrong !== undefined) {
-    throw new UsageError(`'${wrong}' is not a host: give names or IP addresses, without ports`);
+    throw new UsageError(
+      `'${wrong}' is not a host: give names or IP addresses, without ports or zones`,
+    );
   }
   return { kind, file, commonName: NODE_NAME, hosts: hosts.length > 0 ? hosts : LOCAL_HOSTS };
+}
+
+function isHost(host: string): boolean {
+  if (isIP(host) > 0) return !host.includes("%");
+  const isMistypedAddress = /^\d+(\.\d+)+$/.test(host);
+  return !isMistypedAddress && /^(\*\.)?[\w-]+(\.[\w-]+)*$/.test(host);
 }
 
 async function makeLeaf({ ports, print }: CommandContext, leaf: Leaf, flags: Flags): Ending {

@@ -10,11 +10,12 @@ import {
 } from "node:tls";
 import { reasonOf } from "@titan/platform";
 import {
-  checkKeyPair,
   decodeText,
   type Pem,
   parseCertificates,
+  parseKeyPair,
   TLS_PROTOCOL,
+  trustOptions,
 } from "@titan/platform/tls";
 import type { TlsSettings } from "../config/tls-settings.js";
 
@@ -51,18 +52,24 @@ export async function loadCertificates(
   const content = [cert.text, key.text, ca?.text].join();
   if (content === previous?.content) return previous;
 
-  const [leaf, ...intermediates] = parseCertificates(cert);
-  checkKeyPair(cert, key);
+  const pair = parseKeyPair(cert, key);
+  const [leaf, ...intermediates] = pair.chain;
   const outdated = dateProblem(leaf, ports.wallMs());
   if (outdated !== undefined) throw new RangeError(`${cert.source} ${outdated}`);
   const authorities = ca === undefined ? [] : parseCertificates(ca);
-  const untilMs = trustedUntilMs(leaf, [...intermediates, ...authorities], authorities);
+  const issuers = [...intermediates, ...authorities];
+  const trust = trustOptions(authorities);
+  const anchors = authorities.filter(
+    (one) => trust.allowPartialTrustChain || one.subject === one.issuer,
+  );
+  const chains = chainsOf(leaf, issuers, anchors);
+  const ends = chains.map((chain) => Math.min(...chain.map(({ validTo }) => Date.parse(validTo))));
   const options = {
     ...TLS_PROTOCOL,
-    cert: [leaf, ...intermediates].map(String).join(""),
-    key: key.text,
+    cert: pair.chain.map(String).join(""),
+    key: pair.key,
     // An empty list trusts nobody, whereas no list would trust all public authorities.
-    ca: authorities.map(String),
+    ...trust,
     honorCipherOrder: true,
     // A resumed session would skip the check of a certificate that has expired since.
     secureOptions: constants.SSL_OP_NO_TICKET | constants.SSL_OP_NO_RENEGOTIATION,
@@ -71,22 +78,55 @@ export async function loadCertificates(
   return {
     content,
     options,
-    context: createSecureContext(options),
+    context: contextOf(options, cert),
     own,
     expiresAtMs: Date.parse(leaf.validTo),
-    caExpiresAtMs: untilMs === 0 ? undefined : untilMs,
-    peerProblem: chainProblem(ca, untilMs, ports) ?? nodeProblem(own, settings.tlsNodeNames),
+    caExpiresAtMs: ends.length === 0 ? undefined : Math.max(...ends),
+    peerProblem:
+      chainProblem(ca, leaf, chains, ports.wallMs()) ?? nodeProblem(own, settings.tlsNodeNames),
   };
 }
 
-function chainProblem(ca: Pem | undefined, untilMs: number, { wallMs }: CertificatePorts) {
+function contextOf(options: SecureContextOptions, { source }: Pem): SecureContext {
+  try {
+    return createSecureContext(options);
+  } catch (cause) {
+    throw new RangeError(`OpenSSL refuses ${source}: ${reasonOf(cause)}`, { cause });
+  }
+}
+
+function chainProblem(
+  ca: Pem | undefined,
+  leaf: X509Certificate,
+  chains: readonly X509Certificate[][],
+  nowMs: number,
+): string | undefined {
   if (ca === undefined) return "cannot be verified without --tls-ca-file, which a cluster needs";
-  if (untilMs >= wallMs()) return undefined;
-  if (untilMs > 0) return "is signed by a CA that has expired: replace the CA";
-  return (
-    `is not signed by a CA in ${ca.source}: add its root CA there, and any intermediate ` +
-    "certificates after the node's own"
+  if (chains.length === 0) {
+    return (
+      `is not signed by a CA in ${ca.source}: its issuer is ${quoted(leaf.issuer)}. Add that CA ` +
+      "or its root there, and any intermediate certificates after the node's own"
+    );
+  }
+  const problems = chains.map(
+    (chain) => chain.flatMap((one) => issuerProblem(one, nowMs) ?? [])[0],
   );
+  return problems.includes(undefined) ? undefined : problems[0];
+}
+
+function issuerProblem(issuer: X509Certificate, nowMs: number): string | undefined {
+  const name = quoted(issuer.subject);
+  if (nowMs > Date.parse(issuer.validTo)) {
+    return `is signed by a CA that has expired: replace the CA ${name}`;
+  }
+  const problem = hasNodeUsages(issuer.toLegacyObject())
+    ? dateProblem(issuer, nowMs)
+    : "does not allow both key usages, serverAuth and clientAuth";
+  return problem && `is signed by the CA ${name}, which ${problem}`;
+}
+
+function quoted(name = ""): string {
+  return JSON.stringify(name.replaceAll("\n", ", "));
 }
 
 async function read(flag: string, path: string, { readFile }: CertificatePorts): Promise<Pem> {
@@ -166,24 +206,20 @@ function dateProblem(certificate: X509Certificate, nowMs: number): string | unde
 }
 
 /**
- * The time until which `certificate` has a chain to a root among `authorities`; 0 without a chain.
+ * The lists of issuers that lead from `certificate` to one of `anchors`.
  * This only finds mistakes early. OpenSSL decides who is trusted, in each handshake.
  */
-function trustedUntilMs(
+function chainsOf(
   certificate: X509Certificate,
   issuers: readonly X509Certificate[],
-  authorities: readonly X509Certificate[],
-): number {
-  const isTrusted = authorities.some(({ raw }) => raw.equals(certificate.raw));
-  if (isTrusted && certificate.subject === certificate.issuer) {
-    return Date.parse(certificate.validTo);
-  }
+  anchors: readonly X509Certificate[],
+): X509Certificate[][] {
+  if (anchors.some(({ raw }) => raw.equals(certificate.raw))) return [[certificate]];
   const signers = issuers.filter(
     (issuer) => certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey),
   );
   const others = issuers.filter((issuer) => !signers.includes(issuer));
-  const ends = signers.map((signer) =>
-    Math.min(Date.parse(signer.validTo), trustedUntilMs(signer, others, authorities)),
+  return signers.flatMap((signer) =>
+    chainsOf(signer, others, anchors).map((chain) => [signer, ...chain]),
   );
-  return Math.max(0, ...ends);
 }

@@ -4,6 +4,7 @@ import type { Socket } from "node:net";
 import {
   createServer,
   type DetailedPeerCertificate,
+  type SecureContext,
   type SecureContextOptions,
   type Server,
   TLSSocket,
@@ -28,12 +29,15 @@ const PLAINTEXT =
 const MISSING =
   "a TLS client certificate is required: give --tls-cert-file and --tls-key-file " +
   "(SDK: tls.certFile and tls.keyFile)";
-const UNTRUSTED = "is not signed by a CA in the server's --tls-ca-file: get one from such a CA";
+const UNTRUSTED =
+  "is not signed by a CA in the server's --tls-ca-file: get one from such a CA, " +
+  "and send any intermediate certificates with it";
 const INVALID: Readonly<Record<string, string>> = {
-  CERT_HAS_EXPIRED: "has expired: renew it",
+  CERT_HAS_EXPIRED: "has expired: renew it or its CA",
   CERT_NOT_YET_VALID: "is not valid yet: compare the clocks of the server and the issuer",
   DEPTH_ZERO_SELF_SIGNED_CERT: "is self-signed: get one from a CA in the server's --tls-ca-file",
-  INVALID_PURPOSE: "is not meant for clients: get one with the key usage clientAuth",
+  INVALID_PURPOSE:
+    "is not meant for clients: get one with the key usage clientAuth, from a CA that allows it",
 };
 
 /** Decides whether a connection is served, as a client's or as a node's. */
@@ -81,8 +85,9 @@ export class Handshakes {
   ) {
     // Certificates are judged after the handshake, when the other end can be told what is wrong.
     const { alpn, requestCert } = protocol;
+    const ALPNProtocols = alpn === "http/1.1" ? [alpn, "http/1.0"] : [alpn];
     this.#server = createServer(
-      { ...options, ALPNProtocols: [alpn], requestCert, rejectUnauthorized: false },
+      { ALPNProtocols, requestCert, rejectUnauthorized: false },
       (socket) => {
         socket.on("error", () => socket.destroy());
         const onReady = this.#waiting.get(keyOf(socket));
@@ -90,6 +95,7 @@ export class Handshakes {
         else onReady(socket);
       },
     );
+    this.use(options);
     this.#server.on("tlsClientError", (error: NodeJS.ErrnoException, socket) => {
       socket.destroy();
       if (error.code !== "ECONNRESET") onFailure(`TLS failed: ${error.code ?? error.message}`);
@@ -99,6 +105,10 @@ export class Handshakes {
   /** Applies to new connections. */
   use(options: SecureContextOptions): void {
     this.#server.setSecureContext(options);
+    if (options.allowPartialTrustChain !== true) return;
+    // `tls.Server` drops this option. Without the internal field, chains must reach a root.
+    const { _sharedCreds } = this.#server as { _sharedCreds?: SecureContext };
+    _sharedCreds?.context.setAllowPartialTrustChain?.();
   }
 
   /**

@@ -4,12 +4,13 @@ import { readFileSync } from "node:fs";
 import { checkServerIdentity, createSecureContext, type SecureContext } from "node:tls";
 import { onAbort, reasonOf } from "@titan/platform";
 import {
-  checkKeyPair,
   decodeText,
   type Pem,
   parseCertificates,
+  parseKeyPair,
   serverNameIndication,
   TLS_PROTOCOL,
+  trustOptions,
 } from "@titan/platform/tls";
 import { ChannelCredentials, type ChannelOptions } from "nice-grpc";
 import { throwIfAborted } from "../call/call-scope.js";
@@ -116,12 +117,12 @@ export class Credentials {
     const [ca, cert, key] = [pemOf(tls, "ca"), pemOf(tls, "cert"), pemOf(tls, "key")];
     const loaded = [ca?.text, cert?.text, key?.text].join();
     if (loaded === this.#loaded) return;
-    if (cert !== undefined && key !== undefined) checkKeyPair(cert, key);
+    const pair = cert && key && parseKeyPair(cert, key);
     this.#context = createSecureContext({
       ...TLS_PROTOCOL,
-      ca: ca && parseCertificates(ca).map(String),
-      cert: cert && parseCertificates(cert).map(String).join(""),
-      key: key?.text,
+      ...(ca && trustOptions(parseCertificates(ca))),
+      cert: pair?.chain.map(String).join(""),
+      key: pair?.key,
     });
     this.#loaded = loaded;
   }
