@@ -66,7 +66,8 @@ export class LocalPins {
       }
       const head = readShardHead(view);
       const pinnedAtMs = Math.floor(clock.wallMs());
-      const pin = { shard, node, revision: head.index, pinnedAtMs, keys: replica.status().keys };
+      const revision = head.index + (head.revisionOffset ?? 0);
+      const pin = { shard, node, revision, pinnedAtMs, keys: replica.status().keys };
       shards.set(shard, { pin, view, nowMs: Math.max(nowMs, head.nowMs), logMs: head.nowMs });
       return pin;
     } catch (error) {

@@ -116,6 +116,7 @@ export class FakeShard {
       case "delete-range":
       case "expire":
       case "drop-keyspace":
+      case "raise-revision":
       case "checksum":
         return {
           type: "refused",

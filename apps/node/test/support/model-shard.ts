@@ -90,6 +90,7 @@ export class ModelShard {
       case "delete-range":
       case "open-session":
       case "close-session":
+      case "raise-revision":
       case "checksum":
         throw new Error(`the model knows no ${body.type}`);
     }

@@ -201,7 +201,7 @@ function select(state: ShardState, { range, limit, maxBytes, phase }: ShardTake)
 
 function removeAll(state: ShardState, removals: readonly Removal[]): void {
   for (const { storeKey, kind } of removals) state.remove(storeKey, kind);
-  state.removals.add(state.index, removals);
+  state.removals.add(state.revision, removals);
 }
 
 function tooManyHolds(): KvError {

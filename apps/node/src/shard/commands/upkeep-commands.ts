@@ -1,6 +1,7 @@
 /** The commands that keep a shard in order: expiry, dropped keyspaces, sessions and checksums. */
 
 import { keyspacePrefix } from "../../kv/keyspace.js";
+import { invalidField } from "../../kv/kv-error.js";
 import type { Revision } from "../../kv/requests.js";
 import type { StoreReader } from "../state/buffered-store.js";
 import type { ShardState } from "../state/shard-state.js";
@@ -13,6 +14,9 @@ type Step<Type> = {
   readonly type: Type;
   readonly isMore: boolean;
 };
+
+/** It leaves 10^15 revisions that are safe integers. */
+const MAX_REVISION_FLOOR = 8e15;
 
 const nothing = (): void => undefined;
 
@@ -118,12 +122,35 @@ const CHECKSUM: StoreCommand<
   readResult: (reader) => ({ type: "checksum", revision: readRevision(reader) }),
 };
 
+/** Moves revisions past those of the cluster that a backup came from. It never lowers them. */
+const RAISE_REVISION: StoreCommand<
+  { readonly type: "raise-revision"; readonly floor: number },
+  { readonly type: "raise-revision" }
+> = {
+  kind: 21,
+  freesSpace: false,
+  isIdempotent: true,
+  startsTimer: () => false,
+  writeBody: (writer, { floor }) => writer.varint(floor),
+  readBody: (reader) => ({ type: "raise-revision", floor: reader.varint() }),
+  apply({ state }, { type, floor }) {
+    if (floor > MAX_REVISION_FLOOR) {
+      throw invalidField("revision_floor", `${floor} is more than ${MAX_REVISION_FLOOR}`);
+    }
+    state.raiseRevision(floor);
+    return { type };
+  },
+  writeResult: nothing,
+  readResult: () => ({ type: "raise-revision" }),
+};
+
 export const UPKEEP_COMMANDS = {
   expire: EXPIRE,
   "drop-keyspace": DROP_KEYSPACE,
   "open-session": OPEN_SESSION,
   "close-session": CLOSE_SESSION,
   checksum: CHECKSUM,
+  "raise-revision": RAISE_REVISION,
 };
 
 export type ShardUpkeep = BodyIn<typeof UPKEEP_COMMANDS>;

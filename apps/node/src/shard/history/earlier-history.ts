@@ -15,6 +15,7 @@ import type { WritableState } from "../commands/definition.js";
 import { applyWrite, isKeyWrite, type ShardWrite } from "../commands/key-writes.js";
 import { removalsAt } from "../state/removal-journal.js";
 import { encodeStoredRecord, liveEntry, revisionOf } from "../state/stored-record.js";
+import { readShardHead } from "../state/system-keys.js";
 import type { ChangeHistory, ChangeKind, Lookup } from "./change-history.js";
 
 const INDEX_BYTES = 8;
@@ -42,11 +43,21 @@ export async function loadEarlier(
   clock: Pick<Clock, "schedule">,
 ): Promise<void> {
   try {
-    history.reset(index);
-    if (file !== undefined && loadFile(history, index, file)) return;
-    await historyFromLog(history, commands, (key) => view.getSync(key), clock);
+    const { revisionOffset = 0 } = readShardHead(view);
+    history.reset(index + revisionOffset);
+    if (file !== undefined && loadFile(history, index + revisionOffset, file)) return;
+    const numbered = revisionOffset === 0 ? commands : byRevision(commands, revisionOffset);
+    await historyFromLog(history, numbered, (key) => view.getSync(key), clock);
   } finally {
     view.release();
+  }
+}
+
+/** Replaces indexes with revisions, back to the command before which the offset is unknown. */
+function* byRevision(commands: Iterable<Command>, offset: number): Generator<Command> {
+  for (const command of commands) {
+    if (decodeCommand(command.data).body.type === "raise-revision") return;
+    yield { ...command, index: (command.index + offset) as Command["index"] };
   }
 }
 

@@ -20,6 +20,7 @@ export class ShardState {
   readonly #isAlone: () => boolean;
   #hasFailedRead = false;
   #index: number;
+  #revisionOffset: number;
   #nowMs: number;
   #expiring: number;
   #earliestExpiryMs: number;
@@ -35,6 +36,7 @@ export class ShardState {
     this.#isAlone = isAlone;
     this.#history = history;
     this.#index = head.index;
+    this.#revisionOffset = head.revisionOffset ?? 0;
     this.#nowMs = head.nowMs;
     this.#expiring = head.expiring;
     this.#earliestExpiryMs = head.expiring > 0 ? earliestExpiry(db) : NO_EXPIRY;
@@ -46,7 +48,12 @@ export class ShardState {
   }
 
   get revision(): Revision {
-    return toRevision(this.#index);
+    return toRevision(this.#index + this.#revisionOffset);
+  }
+
+  /** Gives the current command a revision of at least `floor`. Later ones count on from there. */
+  raiseRevision(floor: number): void {
+    this.#revisionOffset = Math.max(this.#revisionOffset, floor - this.#index);
   }
 
   /** The shard's clock: the latest time of any command. */
@@ -65,7 +72,12 @@ export class ShardState {
   }
 
   get head(): ShardHead {
-    return { index: this.#index, nowMs: this.#nowMs, expiring: this.#expiring };
+    return {
+      index: this.#index,
+      nowMs: this.#nowMs,
+      expiring: this.#expiring,
+      revisionOffset: this.#revisionOffset,
+    };
   }
 
   /** Whether the disk failed a read of the last command, so that a replay might end differently. */
@@ -117,21 +129,21 @@ export class ShardState {
   put(storeKey: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
     if (this.#expiring > 0) this.#dropExpiry(storeKey);
     this.holds.noteWrite(storeKey);
-    const stored = encodeStoredRecord(this.#index, expiresAtMs, value);
+    const stored = encodeStoredRecord(this.revision, expiresAtMs, value);
     this.putRecord(storeKey, stored);
     if (expiresAtMs > 0) {
       this.putRecord(expiryKey(expiresAtMs, storeKey), NOTHING);
       this.#expiring += 1;
       if (expiresAtMs < this.#earliestExpiryMs) this.#earliestExpiryMs = expiresAtMs;
     }
-    this.#history.add("put", this.#index, storeKey, stored);
+    this.#history.add("put", this.revision, storeKey, stored);
   }
 
   remove(storeKey: Uint8Array, kind: "delete" | "expire"): void {
     if (this.#expiring > 0) this.#dropExpiry(storeKey);
     this.holds.release(storeKey);
     this.removeRecord(storeKey);
-    this.#history.add(kind, this.#index, storeKey);
+    this.#history.add(kind, this.revision, storeKey);
   }
 
   /** Writes a record without touching expiries, holds or history. */

@@ -108,16 +108,21 @@ export interface ShardHead {
   readonly nowMs: number;
   /** How many keys have an expiry. */
   readonly expiring: number;
+  /** A command's revision is its index plus this. @default 0 */
+  readonly revisionOffset?: number;
 }
 
-const HEAD_VERSION = 1;
+/** A head without an offset keeps the version that earlier releases read. */
+const HEAD_VERSIONS = { plain: 1, withOffset: 2 };
 
 export function encodeHead(head: ShardHead): Uint8Array {
   const writer = new ByteWriter(32);
-  writer.u8(HEAD_VERSION);
+  const { revisionOffset = 0 } = head;
+  writer.u8(revisionOffset > 0 ? HEAD_VERSIONS.withOffset : HEAD_VERSIONS.plain);
   writer.varint(head.index);
   writer.varint(head.nowMs);
   writer.varint(head.expiring);
+  if (revisionOffset > 0) writer.varint(revisionOffset);
   return writer.finish();
 }
 
@@ -127,8 +132,16 @@ export function readShardHead(store: Pick<StoreReader, "getSync">): ShardHead {
   if (bytes === undefined) return { index: 0, nowMs: 0, expiring: 0 };
   const reader = new ByteReader(bytes);
   const version = reader.u8();
-  if (version !== HEAD_VERSION) throw new Error(`the shard's head has unknown version ${version}`);
-  const head = { index: reader.varint(), nowMs: reader.varint(), expiring: reader.varint() };
+  const hasOffset = version === HEAD_VERSIONS.withOffset;
+  if (version !== HEAD_VERSIONS.plain && !hasOffset) {
+    throw new Error(`the shard's head has unknown version ${version}`);
+  }
+  const head = {
+    index: reader.varint(),
+    nowMs: reader.varint(),
+    expiring: reader.varint(),
+    ...(hasOffset && { revisionOffset: reader.varint() }),
+  };
   reader.expectEnd();
   return head;
 }
