@@ -6,7 +6,7 @@ import { openTelemetry } from "../src/opentelemetry/index.js";
 import { createTestServer } from "../src/testing/index.js";
 
 const refusal = new ClientError({ code: "CLIENT_TIMEOUT", outcome: "not-applied", message: "no" });
-const DENIED = { reason: "PERMISSION_DENIED" } as const;
+const REFUSED = { reason: "KEYSPACE_UNKNOWN" } as const;
 const UNKNOWN = { outcome: "unknown" };
 const newServer = () => createTestServer({ clock: "stopped" });
 const spyOnWarnings = () => vi.spyOn(process, "emitWarning").mockReturnValue();
@@ -62,8 +62,8 @@ test("a logger that rejects, or a next() without await, leaves no unhandled reje
   using warnings = spyOnWarnings();
   const logger = (): unknown => Promise.reject(new Error("log"));
   const client = server.client({ logger, interceptors: [async (_call, next) => void next()] });
-  server.failNext({ method: "put", ...DENIED });
-  await expect(client.put("k", "v")).rejects.toMatchObject(DENIED);
+  server.failNext({ method: "put", ...REFUSED });
+  await expect(client.put("k", "v")).rejects.toMatchObject(REFUSED);
   expect(warnings).toHaveBeenCalledOnce();
 });
 
@@ -71,10 +71,10 @@ test("a lock that an earlier attempt took is not reported as not applied", async
   await using server = newServer();
   const client = server.client();
   server.failNext({ method: "compareAndSet", reason: "INTERNAL", outcome: "applied" });
-  server.failNext({ method: "compareAndSet", ...DENIED });
+  server.failNext({ method: "compareAndSet", ...REFUSED });
   const failure = client.lock("k").catch((error: unknown) => error);
   await server.advance(1_000);
-  expect(await failure).toMatchObject({ ...DENIED, ...UNKNOWN });
+  expect(await failure).toMatchObject({ ...REFUSED, ...UNKNOWN });
   expect(await client.has("k")).toBe(true);
 });
 
@@ -83,7 +83,7 @@ test("a failed delete or revoke of a lease is unknown, because its keys still go
   const client = server.client();
   const lease = client.lease();
   for (const key of "abc") await lease.put(key, "v");
-  server.failNext({ method: "compareAndSet", times: 2, ...DENIED });
+  server.failNext({ method: "compareAndSet", times: 2, ...REFUSED });
   await expect(lease.delete("a")).rejects.toMatchObject(UNKNOWN);
   await expect(lease.revoke()).rejects.toMatchObject(UNKNOWN);
   await server.advance(lease.ttlMs);
