@@ -18,6 +18,10 @@ export const MAX_CONNECTIONS = 256;
 export const CONNECTION_MS = 15_000;
 /** The probes of Kubernetes and of load balancers have no client certificate. */
 const OPEN_PATHS = new Set(["/livez", "/readyz"]);
+/** HAProxy checks with OPTIONS by default, so that gets the status that GET would. */
+const METHODS = ["GET", "HEAD", "OPTIONS"];
+/** The scheme and authority of a target in absolute form (RFC 9112, section 3.2.2). */
+const ORIGIN = /^https?:\/\/[^/?]*/i;
 
 export interface Page {
   readonly status: number;
@@ -83,7 +87,7 @@ async function answer(request: IncomingMessage, response: ServerResponse, deps: 
     "content-type": contentType,
     "content-length": Buffer.byteLength(body),
     "cache-control": "no-store",
-    allow: "GET, HEAD",
+    allow: METHODS.join(", "),
     connection: "close",
   });
   response.end(body);
@@ -93,7 +97,7 @@ async function pageOf(
   request: IncomingMessage,
   { pages, logger, tls }: HttpPortDeps,
 ): Promise<Page> {
-  const path = request.url?.split("?")[0] ?? "";
+  const path = request.url?.replace(ORIGIN, "").split("?")[0] ?? "";
   const refusal = OPEN_PATHS.has(path) ? undefined : tls?.refusalOf(request.socket);
   if (refusal !== undefined) {
     tls?.noteRefusal(refusal, request.socket.remoteAddress);
@@ -103,7 +107,7 @@ async function pageOf(
   if (page === undefined) {
     return { status: 404, body: `This port serves ${[...pages.keys()].join(", ")}.\n` };
   }
-  if (request.method !== "GET" && request.method !== "HEAD") {
+  if (!METHODS.includes(request.method ?? "")) {
     return { status: 405, body: "Use GET.\n" };
   }
   try {

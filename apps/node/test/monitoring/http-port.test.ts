@@ -31,6 +31,10 @@ function send(line: string): Promise<string> {
 test.each([
   ["GET /livez?verbose", /200 OK.*ok$/s],
   ["HEAD /livez", /200 OK.*\r\n$/s],
+  ["OPTIONS /livez", /200 OK.*allow: GET, HEAD, OPTIONS/s],
+  ["OPTIONS /broken", /500 Internal/],
+  ["GET HTTP://titan:7480/livez?verbose", /200 OK.*ok$/s],
+  ["GET http://titan?/livez", /404 Not Found/],
   ["GET /", /404 Not Found.*serves \/livez/s],
   ["POST /livez", /405 Method/],
   ["GET /broken", /500 Internal/],
