@@ -1,4 +1,4 @@
-/** Metrics that are updated when something happens. docs/monitoring.md lists all of them. */
+/** Metrics that are updated when something happens. docs/reference/metrics.md lists all of them. */
 import type { Clock } from "@titan/bitcask";
 import type { HostObserver } from "@titan/raft";
 import { Counter, Histogram, type Registry } from "prom-client";

@@ -77,12 +77,13 @@ export async function openMonitoring(
 }
 
 async function loadSpans({ clock, logger }: MonitoringDeps): Promise<Spans> {
-  const spans = new (await import("./spans.js")).Spans(clock);
+  const spans = new (await import("./spans.js")).Spans(clock, logger);
   if (!spans.hasProvider) {
     logger.warn(
       {},
       "--tracing records nothing until an OpenTelemetry SDK is registered: " +
-        "load one with NODE_OPTIONS=--import, as docs/operate/monitoring.md shows",
+        "load one with NODE_OPTIONS=--import, as docs/operate/monitoring.md shows, " +
+        "and check that OTEL_SDK_DISABLED or OTEL_TRACES_EXPORTER does not turn it off",
     );
   }
   return spans;

@@ -1,16 +1,21 @@
 /** Spans through the OpenTelemetry API. This file is loaded only with `--tracing`. */
 import {
   type Attributes,
+  type Context,
+  INVALID_SPAN_CONTEXT,
   isSpanContextValid,
   ROOT_CONTEXT,
   type Span,
   type SpanContext,
   SpanKind,
+  type SpanOptions,
   SpanStatusCode,
   TraceFlags,
+  type TracerProvider,
   trace,
 } from "@opentelemetry/api";
 import type { Clock } from "@titan/bitcask";
+import type { Logger } from "../logger.js";
 import { VERSION } from "../version.js";
 
 /** https://www.w3.org/TR/trace-context/#traceparent-header; later versions may append fields. */
@@ -20,36 +25,88 @@ const CLOCK_STEP_MS = 5;
 const FLUSH_MS = 3_000;
 
 /** The API has no way to flush, but the providers of its SDKs have. */
-interface RegisteredProvider {
+interface RegisteredProvider extends TracerProvider {
   getDelegate?(): { forceFlush?(): Promise<void> };
 }
 
-const tracer = () => trace.getTracer("@titan/node", VERSION);
+const GLOBAL_API = Symbol.for("opentelemetry.js.api.1");
+
+/**
+ * The API hides a provider that was registered through an older minor version of itself. This file
+ * needs nothing newer than 1.0, so it reads the registration directly.
+ */
+function provider(): RegisteredProvider {
+  const registered = Reflect.get(globalThis, GLOBAL_API) as { trace?: TracerProvider } | undefined;
+  return registered?.trace ?? trace.getTracerProvider();
+}
+
+/** Runs the operator's samplers and span processors, whose exceptions must not fail a call. */
+class GuardedTracer {
+  readonly #logger: Logger;
+  #hasFailed = false;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+  }
+
+  start(name: string, options: SpanOptions, parent: Context): Span {
+    try {
+      return provider().getTracer("@titan/node", VERSION).startSpan(name, options, parent);
+    } catch (error) {
+      this.#report(error);
+      return trace.wrapSpanContext(INVALID_SPAN_CONTEXT);
+    }
+  }
+
+  end(span: Span, wallMs: number): void {
+    try {
+      span.end(wallMs);
+    } catch (error) {
+      this.#report(error);
+    }
+  }
+
+  #report(error: unknown): void {
+    if (this.#hasFailed) return;
+    this.#hasFailed = true;
+    this.#logger.warn({ error }, "the OpenTelemetry SDK failed; further failures are not logged");
+  }
+}
 
 export class Spans {
   readonly #clock: Clock;
+  readonly #logger: Logger;
+  readonly #tracer: GuardedTracer;
   #originMs = 0;
 
-  constructor(clock: Clock) {
+  constructor(clock: Clock, logger: Logger) {
     this.#clock = clock;
+    this.#logger = logger;
+    this.#tracer = new GuardedTracer(logger);
   }
 
   /** Whether an SDK is registered. The probing span never ends, so it is not exported. */
   get hasProvider(): boolean {
-    return isSpanContextValid(tracer().startSpan("probe", {}, ROOT_CONTEXT).spanContext());
+    return isSpanContextValid(this.#tracer.start("probe", {}, ROOT_CONTEXT).spanContext());
   }
 
   /** Exports what is left before the process exits, but waits for a collector only briefly. */
-  flush(): Promise<void> {
-    const provider = (trace.getTracerProvider() as RegisteredProvider).getDelegate?.();
-    return new Promise((resolve) => {
-      const cancel = this.#clock.schedule(FLUSH_MS, resolve);
-      const finish = (): void => {
-        cancel();
-        resolve();
-      };
-      Promise.resolve(provider?.forceFlush?.()).then(finish, finish);
+  async flush(): Promise<void> {
+    let cancel: (() => void) | undefined;
+    const timeout = new Promise((_resolve, reject) => {
+      const message = `the export took more than ${FLUSH_MS} ms`;
+      cancel = this.#clock.schedule(FLUSH_MS, () => reject(new Error(message)));
     });
+    try {
+      await Promise.race([provider().getDelegate?.().forceFlush?.(), timeout]);
+    } catch (failure) {
+      // The SDK rejects with a list of errors, one for each processor.
+      for (const error of [failure].flat()) {
+        this.#logger.warn({ error }, "the last spans were not exported");
+      }
+    } finally {
+      cancel?.();
+    }
   }
 
   /** Begins the span of an incoming call. @returns undefined if the call is not sampled */
@@ -60,17 +117,19 @@ export class Spans {
     const parent = remote ? trace.setSpanContext(ROOT_CONTEXT, remote) : ROOT_CONTEXT;
     const startTime = this.#originMs + atMs;
     const options = { kind: SpanKind.SERVER, startTime, attributes: { "rpc.method": method } };
-    const span = tracer().startSpan(`titan.${method}`, options, parent);
-    return span.isRecording() ? new OpenSpan(span, this.#originMs) : undefined;
+    const span = this.#tracer.start(`titan.${method}`, options, parent);
+    return span.isRecording() ? new OpenSpan(this.#tracer, span, this.#originMs) : undefined;
   }
 }
 
 /** A span that is being recorded. All times are those of the monotonic clock. */
 export class OpenSpan {
+  readonly #tracer: GuardedTracer;
   readonly #span: Span;
   readonly #originMs: number;
 
-  constructor(span: Span, originMs: number) {
+  constructor(tracer: GuardedTracer, span: Span, originMs: number) {
+    this.#tracer = tracer;
     this.#span = span;
     this.#originMs = originMs;
   }
@@ -87,8 +146,8 @@ export class OpenSpan {
   child(name: string, atMs: number): OpenSpan {
     const kind = name === "peer.call" ? SpanKind.CLIENT : SpanKind.INTERNAL;
     const parent = trace.setSpan(ROOT_CONTEXT, this.#span);
-    const span = tracer().startSpan(name, { kind, startTime: this.#originMs + atMs }, parent);
-    return new OpenSpan(span, this.#originMs);
+    const span = this.#tracer.start(name, { kind, startTime: this.#originMs + atMs }, parent);
+    return new OpenSpan(this.#tracer, span, this.#originMs);
   }
 
   /** Only the code of an error is recorded, because its message may quote a key. */
@@ -98,7 +157,7 @@ export class OpenSpan {
     if (code !== "OK" && code !== "CANCELLED") {
       this.#span.setAttribute("error.type", code).setStatus({ code: SpanStatusCode.ERROR });
     }
-    this.#span.end(this.#originMs + atMs);
+    this.#tracer.end(this.#span, this.#originMs + atMs);
   }
 }
 
