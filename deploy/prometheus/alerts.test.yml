@@ -14,7 +14,7 @@ tests:
           - exp_labels: { severity: critical, job: titan, instance: n1 }
             exp_annotations:
               summary: n1 does not answer scrapes.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannodedown
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannodedown
 
   - interval: 1m
     input_series:
@@ -29,12 +29,14 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1 }
             exp_annotations:
               summary: n1 runs but is not ready.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannodenotready
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannodenotready
 
   - interval: 1m
     input_series:
       - series: titan_shard_has_leader{job="titan-healthy", instance="n1", shard="3"}
         values: 1+0x90
+      - series: titan_shard_has_leader{job="titan-healthy", instance="n2", zone="b", shard="3"}
+        values: 0+0x90
       - series: titan_shard_has_leader{job="titan", instance="n1", shard="3"}
         values: 0+0x90
     alert_rule_test:
@@ -44,12 +46,14 @@ tests:
           - exp_labels: { severity: critical, job: titan, shard: "3" }
             exp_annotations:
               summary: Shard 3 has no leader.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannoleader
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannoleader
 
   - interval: 1m
     input_series:
       - series: titan_meta_has_leader{job="titan-healthy", instance="n1"}
         values: 1+0x90
+      - series: titan_meta_has_leader{job="titan-healthy", instance="n2", zone="b"}
+        values: 0+0x90
       - series: titan_meta_has_leader{job="titan", instance="n1"}
         values: 0+0x90
     alert_rule_test:
@@ -59,7 +63,7 @@ tests:
           - exp_labels: { severity: critical, job: titan }
             exp_annotations:
               summary: The meta group has no leader.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannometaleader
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannometaleader
 
   - interval: 1m
     input_series:
@@ -74,7 +78,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1, peer: n2 }
             exp_annotations:
               summary: n1 cannot reach n2.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanpeerunreachable
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanpeerunreachable
 
   - interval: 1m
     input_series:
@@ -89,7 +93,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1 }
             exp_annotations:
               summary: n1 keeps winning new elections.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanfrequentelections
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanfrequentelections
 
   - interval: 1m
     input_series:
@@ -104,7 +108,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1, shard: "3" }
             exp_annotations:
               summary: A replica of shard 3 is far behind.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanreplicalagging
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanreplicalagging
 
   - interval: 1m
     input_series:
@@ -127,7 +131,7 @@ tests:
           - exp_labels: { severity: critical, job: titan, instance: n1 }
             exp_annotations:
               summary: n1 reports a damaged, divergent or stopped replica.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanreplicadamaged
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanreplicadamaged
 
   - interval: 1m
     input_series:
@@ -150,7 +154,7 @@ tests:
           - exp_labels: { severity: critical, job: titan, instance: n1 }
             exp_annotations:
               summary: Over 5% of the calls to n1 fail.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsfailing
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancallsfailing
 
   - interval: 1m
     input_series:
@@ -173,7 +177,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1 }
             exp_annotations:
               summary: Over 1% of the calls to n1 take more than 500 ms.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsslow
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancallsslow
 
   - interval: 1m
     input_series:
@@ -188,7 +192,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1, code: OVERLOADED }
             exp_annotations:
               summary: n1 refuses calls as OVERLOADED.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsthrottled
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancallsthrottled
 
   - interval: 1m
     input_series:
@@ -203,7 +207,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1, code: UNAUTHENTICATED }
             exp_annotations:
               summary: n1 denies calls as UNAUTHENTICATED.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsdenied
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancallsdenied
 
   - interval: 1m
     input_series:
@@ -211,9 +215,9 @@ tests:
         values: 80+0x90
       - series: titan_keyspace_quota_keys{job="titan-healthy", instance="n1", keyspace="app"}
         values: 100+0x90
-      - series: titan_keyspace_used_keys{job="titan", instance="n1", keyspace="app"}
+      - series: titan_keyspace_used_keys{job="titan", instance="n1", zone="a", keyspace="app"}
         values: 95+0x90
-      - series: titan_keyspace_quota_keys{job="titan", instance="n1", keyspace="app"}
+      - series: titan_keyspace_quota_keys{job="titan", instance="n1", zone="a", keyspace="app"}
         values: 100+0x90
     alert_rule_test:
       - alertname: TitanQuotaNearlyUsed
@@ -222,7 +226,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, keyspace: app }
             exp_annotations:
               summary: Keyspace app has used over 90% of its quota.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanquotanearlyused
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanquotanearlyused
 
   - interval: 1m
     input_series:
@@ -241,7 +245,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1 }
             exp_annotations:
               summary: The disk of n1 will soon reach its reserve.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titandiskfilling
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titandiskfilling
 
   - interval: 1m
     input_series:
@@ -256,7 +260,7 @@ tests:
           - exp_labels: { severity: critical, job: titan, instance: n1 }
             exp_annotations:
               summary: n1 refuses writes because its disk is full.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titandiskfull
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titandiskfull
 
   - interval: 1m
     input_series:
@@ -279,7 +283,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1 }
             exp_annotations:
               summary: The disk of n1 is slow to sync.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titandiskslow
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titandiskslow
 
   - interval: 1m
     input_series:
@@ -294,7 +298,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1 }
             exp_annotations:
               summary: Merges keep failing on n1.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanmergesfailing
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanmergesfailing
 
   - interval: 1m
     input_series:
@@ -313,7 +317,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1 }
             exp_annotations:
               summary: Keys take over 85% of their memory on n1.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titankeymemoryhigh
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titankeymemoryhigh
 
   - interval: 1m
     input_series:
@@ -336,7 +340,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1 }
             exp_annotations:
               summary: The event loop of n1 stalls.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titaneventloopblocked
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titaneventloopblocked
 
   - interval: 1m
     input_series:
@@ -351,7 +355,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1 }
             exp_annotations:
               summary: The balancer on n1 makes no progress.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanbalancerfailing
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanbalancerfailing
 
   - interval: 1m
     input_series:
@@ -366,7 +370,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1, peer: n2 }
             exp_annotations:
               summary: The clocks of n1 and n2 differ.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanclockskew
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanclockskew
 
   - interval: 1m
     input_series:
@@ -381,7 +385,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1, certificate: node }
             exp_annotations:
               summary: The node certificate of n1 expires soon.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificateexpiring
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancertificateexpiring
 
   - interval: 1m
     input_series:
@@ -396,7 +400,7 @@ tests:
           - exp_labels: { severity: critical, job: titan, instance: n1, certificate: node }
             exp_annotations:
               summary: The node certificate of n1 expires in under 2 days.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificateexpiryimminent
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancertificateexpiryimminent
 
   - interval: 1m
     input_series:
@@ -411,7 +415,7 @@ tests:
           - exp_labels: { severity: warning, job: titan, instance: n1 }
             exp_annotations:
               summary: n1 cannot use its new TLS files.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificatereloadfailing
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancertificatereloadfailing
 
   - interval: 1m
     input_series:
@@ -421,7 +425,7 @@ tests:
         values: 1+0x20
       - series: titan_build_info{job="titan", instance="n1", version="1"}
         values: 1+0x90
-      - series: titan_build_info{job="titan", instance="n1", version="2"}
+      - series: titan_build_info{job="titan", instance="n2", zone="b", version="2"}
         values: 1+0x90
     alert_rule_test:
       - alertname: TitanMixedVersions
@@ -430,4 +434,52 @@ tests:
           - exp_labels: { severity: warning, job: titan }
             exp_annotations:
               summary: The nodes run different releases.
-              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanmixedversions
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanmixedversions
+
+  # Frozen for 20 s of each minute.
+  - interval: 1m
+    input_series:
+      - series: titan_event_loop_delay_seconds_sum{job="titan-healthy", instance="n1"}
+        values: 0+2x90
+      - series: titan_event_loop_delay_seconds_sum{job="titan", instance="n1"}
+        values: 0+20x90
+    alert_rule_test:
+      - alertname: TitanEventLoopBlocked
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warning, job: titan, instance: n1 }
+            exp_annotations:
+              summary: The event loop of n1 stalls.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titaneventloopblocked
+
+  # One cluster loses all targets, while the other only shrinks.
+  - interval: 1m
+    input_series:
+      - series: up{job="titan-healthy", instance="n1"}
+        values: 1+0x90
+      - series: up{job="titan-healthy", instance="n2"}
+        values: 1+0x5 stale
+      - series: up{job="titan", instance="n1"}
+        values: 1+0x5 stale
+    alert_rule_test:
+      - alertname: TitanTargetsMissing
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: critical, job: titan }
+            exp_annotations:
+              summary: Prometheus has no target for a Titan cluster.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantargetsmissing
+
+  # No target was ever discovered.
+  - interval: 1m
+    input_series:
+      - series: up{job="other", instance="n1"}
+        values: 1+0x90
+    alert_rule_test:
+      - alertname: TitanTargetsMissing
+        eval_time: 9m
+        exp_alerts:
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: Prometheus has no target for a Titan cluster.
+              runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantargetsmissing

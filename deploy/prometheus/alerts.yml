@@ -1,5 +1,6 @@
-# docs/operating.md says what each alert means. Scrape each cluster as one job with "titan" in its
+# docs/operate/alerts.md describes what each alert means. Scrape each cluster as one job with "titan" in its
 # name. Test changes with: promtool test rules alerts.test.yml
+# Rules on a whole cluster group by cluster, namespace and job; any other label may differ by node.
 groups:
   - name: titan
     rules:
@@ -9,7 +10,19 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} does not answer scrapes."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannodedown
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannodedown
+
+      - alert: TitanTargetsMissing
+        # A target that service discovery drops has no `up` series at all.
+        expr: |
+          group by (cluster, namespace, job) (last_over_time(up{job=~".*titan.*"}[1d]))
+            unless group by (cluster, namespace, job) (up{job=~".*titan.*"})
+          or absent_over_time(up{job=~".*titan.*"}[1d]) unless on () titan_build_info
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "Prometheus has no target for a Titan cluster."
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titantargetsmissing
 
       - alert: TitanNodeNotReady
         expr: titan_ready == 0
@@ -17,23 +30,23 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} runs but is not ready."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannodenotready
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannodenotready
 
       - alert: TitanNoLeader
-        expr: max without (instance, pod) (titan_shard_has_leader) == 0
+        expr: max by (cluster, namespace, job, shard) (titan_shard_has_leader) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "Shard {{ $labels.shard }} has no leader."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannoleader
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannoleader
 
       - alert: TitanNoMetaLeader
-        expr: max without (instance, pod) (titan_meta_has_leader) == 0
+        expr: max by (cluster, namespace, job) (titan_meta_has_leader) == 0
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "The meta group has no leader."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titannometaleader
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titannometaleader
 
       - alert: TitanPeerUnreachable
         expr: titan_peer_up == 0
@@ -41,7 +54,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot reach {{ $labels.peer }}."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanpeerunreachable
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanpeerunreachable
 
       - alert: TitanFrequentElections
         expr: increase(titan_raft_elections_won_total[10m]) > 3
@@ -49,7 +62,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} keeps winning new elections."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanfrequentelections
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanfrequentelections
 
       - alert: TitanReplicaLagging
         expr: titan_shard_lag_entries > 10000
@@ -57,7 +70,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "A replica of shard {{ $labels.shard }} is far behind."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanreplicalagging
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanreplicalagging
 
       - alert: TitanReplicaDamaged
         expr: titan_replicas_damaged + titan_replicas_divergent + titan_raft_groups_failed > 0
@@ -65,7 +78,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} reports a damaged, divergent or stopped replica."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanreplicadamaged
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanreplicadamaged
 
       - alert: TitanCallsFailing
         expr: |
@@ -76,7 +89,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "Over 5% of the calls to {{ $labels.instance }} fail."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsfailing
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancallsfailing
 
       - alert: TitanCallsSlow
         expr: |
@@ -87,7 +100,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Over 1% of the calls to {{ $labels.instance }} take more than 500 ms."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsslow
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancallsslow
 
       - alert: TitanCallsThrottled
         expr: rate(titan_calls_refused_total{code=~"OVERLOADED|RATE_LIMITED"}[5m]) > 1
@@ -95,7 +108,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} refuses calls as {{ $labels.code }}."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsthrottled
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancallsthrottled
 
       - alert: TitanCallsDenied
         expr: rate(titan_calls_refused_total{code=~"UNAUTHENTICATED|PERMISSION_DENIED"}[5m]) > 0.1
@@ -103,17 +116,17 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} denies calls as {{ $labels.code }}."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancallsdenied
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancallsdenied
 
       - alert: TitanQuotaNearlyUsed
         expr: |
-          max without (instance, pod) (titan_keyspace_used_bytes / titan_keyspace_quota_bytes) > 0.9
-          or max without (instance, pod) (titan_keyspace_used_keys / titan_keyspace_quota_keys) > 0.9
+          max by (cluster, namespace, job, keyspace) (titan_keyspace_used_bytes / titan_keyspace_quota_bytes) > 0.9
+          or max by (cluster, namespace, job, keyspace) (titan_keyspace_used_keys / titan_keyspace_quota_keys) > 0.9
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Keyspace {{ $labels.keyspace }} has used over 90% of its quota."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanquotanearlyused
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanquotanearlyused
 
       - alert: TitanDiskFilling
         expr: |
@@ -123,7 +136,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.instance }} will soon reach its reserve."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titandiskfilling
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titandiskfilling
 
       - alert: TitanDiskFull
         expr: titan_disk_full == 1
@@ -131,7 +144,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.instance }} refuses writes because its disk is full."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titandiskfull
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titandiskfull
 
       - alert: TitanDiskSlow
         expr: |
@@ -141,7 +154,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The disk of {{ $labels.instance }} is slow to sync."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titandiskslow
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titandiskslow
 
       - alert: TitanMergesFailing
         expr: increase(titan_merge_failures_total[20m]) > 0
@@ -149,7 +162,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Merges keep failing on {{ $labels.instance }}."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanmergesfailing
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanmergesfailing
 
       - alert: TitanKeyMemoryHigh
         expr: titan_key_memory_bytes / titan_key_memory_limit_bytes > 0.85
@@ -157,15 +170,18 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "Keys take over 85% of their memory on {{ $labels.instance }}."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titankeymemoryhigh
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titankeymemoryhigh
 
       - alert: TitanEventLoopBlocked
-        expr: histogram_quantile(0.99, rate(titan_event_loop_delay_seconds_bucket[5m])) > 0.25
+        # A long stall is a single sample, so it shows in the sum and not in a quantile.
+        expr: |
+          rate(titan_event_loop_delay_seconds_sum[5m]) > 0.1
+          or histogram_quantile(0.99, rate(titan_event_loop_delay_seconds_bucket[5m])) > 0.25
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "The event loop of {{ $labels.instance }} stalls."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titaneventloopblocked
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titaneventloopblocked
 
       - alert: TitanBalancerFailing
         expr: avg_over_time(titan_balancer_failing[10m]) > 0.5
@@ -173,7 +189,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The balancer on {{ $labels.instance }} makes no progress."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanbalancerfailing
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanbalancerfailing
 
       - alert: TitanClockSkew
         expr: abs(titan_peer_clock_offset_seconds) > 1
@@ -181,7 +197,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The clocks of {{ $labels.instance }} and {{ $labels.peer }} differ."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanclockskew
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanclockskew
 
       - alert: TitanCertificateExpiring
         expr: titan_certificate_expiry_timestamp_seconds - time() < 14 * 86400
@@ -189,7 +205,7 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires soon."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificateexpiring
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancertificateexpiring
 
       - alert: TitanCertificateExpiryImminent
         expr: titan_certificate_expiry_timestamp_seconds - time() < 2 * 86400
@@ -197,7 +213,7 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The {{ $labels.certificate }} certificate of {{ $labels.instance }} expires in under 2 days."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificateexpiryimminent
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancertificateexpiryimminent
 
       - alert: TitanCertificateReloadFailing
         expr: titan_tls_reload_failing == 1
@@ -205,12 +221,12 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "{{ $labels.instance }} cannot use its new TLS files."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titancertificatereloadfailing
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titancertificatereloadfailing
 
       - alert: TitanMixedVersions
-        expr: count without (version) (count without (instance, pod) (titan_build_info)) > 1
+        expr: count by (cluster, namespace, job) (count by (cluster, namespace, job, version) (titan_build_info)) > 1
         for: 1h
         labels: { severity: warning }
         annotations:
           summary: "The nodes run different releases."
-          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operating.md#titanmixedversions
+          runbook_url: https://github.com/titan-kv/titan/blob/main/docs/operate/alerts.md#titanmixedversions

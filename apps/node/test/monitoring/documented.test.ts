@@ -21,7 +21,10 @@ test("the manual lists exactly the metrics that a node has, with their types", (
 });
 
 test("dashboards, alerts and manuals name only metrics that exist", () => {
-  const buckets = all(/^# TYPE (\w+) histogram/gm, body).map((name) => `${name}_bucket`);
+  const buckets = all(/^# TYPE (\w+) histogram/gm, body).flatMap((name) => [
+    `${name}_bucket`,
+    `${name}_sum`,
+  ]);
   const known = new Set([...all(/^# TYPE (\w+)/gm, body), ...buckets]);
   const named = all(/\b(titan_\w+)/g, [...dashboardQueries(), alerts, operating, manual].join());
   expect(named.filter((name) => !known.has(name))).toEqual([]);
@@ -29,9 +32,9 @@ test("dashboards, alerts and manuals name only metrics that exist", () => {
 
 test("every alert has a test and links to its own section of the manual", () => {
   const names = all(/- alert: (\w+)/g, alerts);
-  expect(all(/alertname: (\w+)/g, repositoryFile("deploy/prometheus/alerts.test.yml"))).toEqual(
-    names,
-  );
+  expect([
+    ...new Set(all(/alertname: (\w+)/g, repositoryFile("deploy/prometheus/alerts.test.yml"))),
+  ]).toEqual(names);
   expect(all(/^### (Titan\w+)/gm, operating)).toEqual(names);
   expect(all(/- alert: (\w+).*?\.md#(\w+)/gs, alerts)).toEqual(
     names.map((name) => `${name} ${name.toLowerCase()}`),
