@@ -303,6 +303,15 @@ export class Router {
     await this.#onAllShards((shard) => this.#requests.write(shard, body, undefined, limits));
   }
 
+  /** Makes all later revisions exceed `floor`. @returns false if the feature level is too low */
+  async raiseRevisions(floor: number, limits: CallLimits): Promise<boolean> {
+    const left = await this.#features.seek(FEATURE_LEVELS.exactResults, limits);
+    if (!this.#features.has(FEATURE_LEVELS.exactResults)) return false;
+    const body = { type: "raise-revision", floor } as const;
+    await this.#onAllShards((shard) => this.#requests.write(shard, body, undefined, left));
+    return true;
+  }
+
   async #onAllShards(run: (shard: number) => Promise<unknown>): Promise<void> {
     await Promise.all(Array.from({ length: this.#table.count }, (_, shard) => run(shard)));
   }

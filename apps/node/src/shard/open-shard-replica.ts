@@ -254,7 +254,7 @@ export class OpenShardReplica implements ShardReplica {
     const machine = this.#machine;
     if (from === "now") {
       await this.#barrier.pass({ type: "linearizable" }, limits);
-      return { type: "changes", changes: [], progress: machine.appliedIndex };
+      return { type: "changes", changes: [], progress: machine.revision };
     }
     checkLimits(limits);
     if (from < machine.history.floor) await machine.recallHistory();

@@ -62,7 +62,7 @@ export class ReadBarrier {
     if (maxStalenessMs > 0 && this.stalenessMs > maxStalenessMs) {
       await this.#refresh(maxStalenessMs, limits);
     }
-    if (this.#machine.appliedIndex < atLeast) await this.#reach(atLeast, limits);
+    if (this.#machine.revision < atLeast) await this.#reach(atLeast, limits);
   }
 
   async #prove(timeoutMs: number): Promise<void> {
@@ -114,7 +114,7 @@ export class ReadBarrier {
   async #reach(index: number, { timeoutMs, signal }: CallLimits): Promise<void> {
     const machine = this.#machine;
     // An audit would otherwise wait for minutes, and hold up the replacement of this very replica.
-    const isOver = (): boolean => machine.appliedIndex >= index || machine.refusal !== undefined;
+    const isOver = (): boolean => machine.revision >= index || machine.refusal !== undefined;
     if (!isOver()) {
       await waitFor(this.#clock, timeoutMs, signal, (wake) =>
         machine.onChange(() => {
@@ -122,9 +122,9 @@ export class ReadBarrier {
         }),
       );
     }
-    if (machine.appliedIndex >= index) return;
+    if (machine.revision >= index) return;
     if (machine.refusal !== undefined) throw machine.refusal;
-    throw tooStale(`this replica stands at ${machine.appliedIndex}, ${index} was asked for`);
+    throw tooStale(`this replica stands at ${machine.revision}, ${index} was asked for`);
   }
 }
 

@@ -79,6 +79,7 @@ export class ShardMachine implements OnDiskStateMachine {
   readonly #listeners = new Set<() => void>();
   #opened: Opened | undefined;
   #appliedIndex = 0;
+  #revision = 0;
   #nowMs = 0;
   #latestChange = 0;
   #failGroup: ((error: unknown) => void) | undefined;
@@ -145,6 +146,11 @@ export class ShardMachine implements OnDiskStateMachine {
     return this.#appliedIndex;
   }
 
+  /** The revision of `appliedIndex`. It is higher once a backup has been restored. */
+  get revision(): number {
+    return this.#revision;
+  }
+
   /** The shard's clock as of {@link ShardMachine.appliedIndex}. */
   get nowMs(): number {
     return this.#nowMs;
@@ -171,7 +177,7 @@ export class ShardMachine implements OnDiskStateMachine {
   /** Changes behind `from`, up to what shows in reads. @throws what reading the store throws */
   changes(from: number, page: { readonly changes: number; readonly bytes: number }): ShardHistory {
     const { db } = this;
-    return this.history.read(from, this.#appliedIndex, page, (key) => db.getSync(key));
+    return this.history.read(from, this.#revision, page, (key) => db.getSync(key));
   }
 
   /** Adds the changes from before the opening to the history. @returns undefined once done */
@@ -313,7 +319,7 @@ export class ShardMachine implements OnDiskStateMachine {
         await db.close();
       }
       // The history is saved last, so that it is never ahead of the store.
-      await this.#directory.saveHistory(toHistoryFile(this.#appliedIndex, history));
+      await this.#directory.saveHistory(toHistoryFile(this.#revision, history));
     } catch (error) {
       this.#deps.onCloseFailed?.(error);
       // Nothing is lost: the log is cut only behind a `sync`, and without a history watches begin
@@ -354,6 +360,7 @@ export class ShardMachine implements OnDiskStateMachine {
     }
     if (state.index !== this.#appliedIndex) store.advance(state.head);
     this.#appliedIndex = state.index;
+    this.#revision = state.revision;
     this.#nowMs = state.nowMs();
     this.#latestChange = this.history.latest;
     return !mustWrite;
@@ -364,7 +371,7 @@ export class ShardMachine implements OnDiskStateMachine {
     try {
       do {
         await store.write();
-        if (runner.takeChecksum()) this.#checksums.begin(this.#appliedIndex, db.snapshot());
+        if (runner.takeChecksum()) this.#checksums.begin(this.#revision, db.snapshot());
       } while (store.mustWrite || !this.#run(commands, results));
     } catch (error) {
       await this.#fail(error);
@@ -414,6 +421,7 @@ export class ShardMachine implements OnDiskStateMachine {
     const runner = new CommandRunner({ db: store, state, sessions: this.#sessions });
     this.#opened = { db, store, state, runner };
     this.#appliedIndex = head.index;
+    this.#revision = state.revision;
     this.#nowMs = head.nowMs;
     this.#latestChange = this.history.latest;
     return head.index;
@@ -425,11 +433,14 @@ export class ShardMachine implements OnDiskStateMachine {
 
   async #prepareRecall(db: Bitcask): Promise<void> {
     const { options, ports, commands } = this.#deps;
-    const { index } = readShardHead(db);
+    const head = readShardHead(db);
+    // The history is indexed by revision.
+    const index = head.index + (head.revisionOffset ?? 0);
     this.history.reset(index);
     const most = 2 * options.history.bytes + HISTORY_FILE_OVERHEAD_BYTES;
     const file = await this.#directory.takeHistory(most);
-    const source = { index, file, view: db.snapshot(), commands: commands?.(index) ?? [] };
+    const log = commands?.(head.index) ?? [];
+    const source = { index: head.index, file, view: db.snapshot(), commands: log };
     const cancel = ports.clock.schedule(RECALL_MS + ports.random.nextInt(RECALL_MS), () => {
       this.#beginRecall();
     });

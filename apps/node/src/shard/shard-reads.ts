@@ -26,7 +26,7 @@ export function readKeys(
 ): ReadEntry[] {
   const { db } = machine;
   const nowMs = Math.max(machine.nowMs, atMs);
-  const shardRevision = toRevision(machine.appliedIndex);
+  const shardRevision = toRevision(machine.revision);
   return keys.map((key) => {
     const stored = storedUnder(db, toStoreKey(keyspace, key));
     return { entry: liveEntry(stored, machine.nowMs), nowMs, shardRevision };
@@ -55,7 +55,7 @@ export async function readPage(
   atMs: number = machine.nowMs,
 ): Promise<ShardPage> {
   const { db, nowMs } = machine;
-  const shardRevision = toRevision(machine.appliedIndex);
+  const shardRevision = toRevision(machine.revision);
   const entries: ScanEntry[] = [];
   let bytes = 0;
   let slice = { entries: 0, bytes: 0 };
