@@ -54,6 +54,9 @@ catalogs:
     fast-check:
       specifier: ^4.10.2
       version: 4.10.2
+    jsonc-parser:
+      specifier: ^3.3.1
+      version: 3.3.1
     keyv:
       specifier: ^5.6.0
       version: 5.6.0
@@ -274,6 +277,9 @@ importers:
       '@titan/ring':
         specifier: workspace:^
         version: link:../../packages/ring
+      jsonc-parser:
+        specifier: 'catalog:'
+        version: 3.3.1
       nice-grpc:
         specifier: 'catalog:'
         version: 2.1.18
@@ -3037,6 +3043,9 @@ packages:
 
   json-bigint@1.0.0:
     resolution: {integrity: sha512-SiPv/8VpZuWbvLSMtTDU8hEfrZWg/mH/nV/b4o0CYbSxu1UIQPLdwKOCIyLQX+VIPO5vrLX3i8qtqFyhdPSUSQ==}
+
+  jsonc-parser@3.3.1:
+    resolution: {integrity: sha512-HUgH65KyejrUFPvHFPbqOY0rsFip3Bo5wb4ngvdi1EpCYWUQDC5V+Y7mZws+DLkr4M//zQJoanu1SP+87Dv1oQ==}
 
   jsonfile@4.0.0:
     resolution: {integrity: sha512-m6F1R3z8jjlf2imQHS2Qez5sjKWQzbuuhuJ/FKYFRZvPE3PuHcSMVZzfsLhGVOkfd20obL5SWEBew5ShlquNxg==}
@@ -6585,6 +6594,8 @@ snapshots:
   json-bigint@1.0.0:
     dependencies:
       bignumber.js: 9.3.1
+
+  jsonc-parser@3.3.1: {}
 
   jsonfile@4.0.0:
     optionalDependencies:

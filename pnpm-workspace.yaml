@@ -21,6 +21,7 @@ catalog:
   csv-parse: ^7.0.3
   esbuild: ^0.27.7
   fast-check: ^4.10.2
+  jsonc-parser: ^3.3.1
   keyv: ^5.6.0
   nice-grpc: ^2.1.18
   nice-grpc-common: ^2.0.4

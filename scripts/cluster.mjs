@@ -30,6 +30,7 @@ function parse(words) {
   let chosen = DEFAULT_DATA_DIR;
   for (let at = 0; at < rest.length; at += 1) {
     if (rest[at] === "--data-dir") chosen = resolve(rest[(at += 1)] ?? fail(USAGE));
+    else if (/^--data-dir=./.test(rest[at])) chosen = resolve(rest[at].replace("--data-dir=", ""));
     else others.push(rest[at]);
   }
   const name = first === "start" || others[0]?.startsWith("-") ? undefined : others[0];

@@ -9,7 +9,11 @@ import { ensureInstalled, ROOT, turbo } from "./toolchain.mjs";
 
 /** What a stop does. Before there is a cluster, it ends this process. */
 let stop = () => process.exit(143);
-onStopRequest((signal) => stop(signal));
+let reload = () => undefined;
+onStopRequest(
+  (signal) => stop(signal),
+  () => reload(),
+);
 
 await ensureInstalled();
 const built = await turbo(
@@ -28,6 +32,10 @@ const cluster = spawn(
   { cwd: ROOT, detached: true, stdio: ["ignore", "inherit", "inherit", "ipc"] },
 );
 stop = (signal) => cluster.kill(signal);
+// Until it reports, the process may have no handler for SIGHUP.
+cluster.once("message", () => {
+  reload = () => cluster.kill("SIGHUP");
+});
 cluster.once("error", (error) => {
   console.error(`titan-node could not be started: ${error.message}`);
   process.exit(1);

@@ -1,9 +1,9 @@
 /** The container's entrypoint, run with a stand-in for titan-node that says what it was given. */
 import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
-import { chmodSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { createServer as createHttp2Server } from "node:http2";
-import { type AddressInfo, createServer } from "node:net";
+import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { delimiter, dirname, join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
@@ -37,13 +37,16 @@ function enter(environment: Record<string, string>, ...args: string[]) {
   const { status, stdout, stderr } = spawnSync(join(DOCKER, "entrypoint.sh"), args, {
     encoding: "utf8",
     timeout: 240_000,
-    env: { PATH: path, TITAN_WAIT_FOR: join(DOCKER, "wait-for.mjs"), ...environment },
+    env: { PATH: path, ...environment },
   });
   return { status, stdout, stderr };
 }
 
-/** Starts it, and stops it once it waits. */
-async function stopWaiting(environment: Record<string, string>) {
+/** Starts it, and signals it after its first message. */
+async function stopWaiting(
+  environment: Record<string, string>,
+  signal: NodeJS.Signals = "SIGTERM",
+) {
   const path = [folder, dirname(process.execPath), "/usr/bin", "/bin"].join(delimiter);
   const child = spawn(join(DOCKER, "entrypoint.sh"), {
     env: { PATH: path, ...environment },
@@ -51,7 +54,7 @@ async function stopWaiting(environment: Record<string, string>) {
   });
   const ended = once(child, "exit");
   await once(child.stderr, "data");
-  child.kill("SIGTERM");
+  child.kill(signal);
   return (await ended) as [code: number | null, signal: string | null];
 }
 
@@ -62,83 +65,29 @@ function settingsOf(environment: Record<string, string>, ...args: string[]) {
 
 describe("the container's entrypoint", () => {
   test("runs titan-node, which listens on all interfaces and advertises the container's name", () => {
-    const { args, settings } = settingsOf({});
-    expect(args).toEqual([]);
-    expect(settings).toMatchObject({
-      TITAN_NODE_ID: "box",
-      TITAN_GRPC_ADDR: "0.0.0.0:7420",
-      TITAN_RAFT_ADDR: "0.0.0.0:7421",
-      TITAN_ADVERTISE_GRPC_ADDR: "box:7420",
-      TITAN_ADVERTISE_RAFT_ADDR: "box:7421",
-      TITAN_DATA_DIR: "/data",
+    const bin = join(DOCKER, "..", "..", "apps", "node", "bin", "titan-node.js");
+    writeFileSync(join(folder, "titan-node"), `#!/bin/sh\nexec node "${bin}" "$@"\n`);
+    const { stdout, stderr } = enter({}, "--print-config");
+    expect(JSON.parse(stdout)).toMatchObject({
+      nodeId: "box",
+      grpcAddr: "0.0.0.0:7420",
+      raftAddr: "0.0.0.0:7421",
+      advertiseGrpcAddr: "box:7420",
+      advertiseRaftAddr: "box:7421",
+      dataDir: "/data",
     });
+    expect(stderr).toContain('dataDir = "/data" from container default');
   });
 
-  test("takes short names, which the full ones win over, and hands flags on as they are", () => {
-    const { args, settings } = settingsOf(
-      { NODE_ID: "a", GRPC_ADDR: ":5000", DATA_DIR: "/d", TITAN_DATA_DIR: "/own" },
-      "--zone",
-      "rack 1; $(exit 3)",
-    );
-    expect(args).toEqual(["--zone", "rack 1; $(exit 3)"]);
-    expect(settings).toMatchObject({
-      TITAN_NODE_ID: "a",
-      TITAN_GRPC_ADDR: ":5000",
-      TITAN_ADVERTISE_GRPC_ADDR: "box:5000",
-      TITAN_DATA_DIR: "/own",
+  test("passes flags unchanged, and sets no variable that would override the config file", () => {
+    expect(settingsOf({}, "--zone", "rack 1; $(exit 3)")).toEqual({
+      args: ["--zone", "rack 1; $(exit 3)"],
+      settings: { TITAN_CONTAINER_HOSTNAME: "box" },
     });
   });
-
-  test.each(["a|a:1|a:2,b|b:1|b:2", "a|$(touch pwned)|`id`,b c|\"x\"|'y'", "* ? [a-z] \\ \n end"])(
-    "leaves %j in PEERS alone",
-    (peers) => {
-      expect(settingsOf({ PEERS: peers }).settings["TITAN_PEERS"]).toBe(peers);
-    },
-  );
 
   test("runs another program when the first argument is none of titan-node's", () => {
     expect(enter({}, "echo", "a  b").stdout).toBe("a  b\n");
-  });
-
-  test("waits for one of its seeds, and says so when there is none", async () => {
-    const server = createServer().listen(0, "127.0.0.1");
-    await new Promise((resolve) => server.once("listening", resolve));
-    const { port } = server.address() as AddressInfo;
-    // A listening socket takes connections by itself, also while this process waits for the other.
-    expect(enter({ WAIT_FOR: `127.0.0.1:1,127.0.0.1:${port}` }).status).toBe(0);
-    await new Promise((resolve) => server.close(resolve));
-    const alone = enter({ WAIT_FOR: "127.0.0.1:1", WAIT_SECONDS: "0" });
-    expect(alone).toMatchObject({ status: 1, stdout: "" });
-    expect(alone.stderr).toContain("127.0.0.1:1");
-    expect(enter({ WAIT_FOR: "nonsense" }).status).toBe(2);
-  });
-
-  test("does not wait when it has joined before", () => {
-    const data = join(folder, "data");
-    mkdirSync(data);
-    writeFileSync(join(data, "node.json"), "{}");
-    const settings = { DATA_DIR: data, WAIT_FOR: "127.0.0.1:1", WAIT_SECONDS: "0" };
-    expect(enter(settings).status).toBe(0);
-  });
-
-  test("a container made anew on its volume is the node that its data says", () => {
-    const data = join(folder, "data");
-    mkdirSync(data);
-    writeFileSync(join(data, "node.json"), '{"format":2,"nodeId":"old-box","joinToken":"t"}\n');
-    const { settings } = settingsOf({ DATA_DIR: data });
-    expect(settings).toMatchObject({ TITAN_NODE_ID: "old-box" });
-    expect(settings).toMatchObject({ TITAN_ADVERTISE_GRPC_ADDR: "box:7420" });
-    expect(settingsOf({ DATA_DIR: data, NODE_ID: "own" }).settings["TITAN_NODE_ID"]).toBe("own");
-  });
-
-  test("finds its data and its ports also where flags say", () => {
-    writeFileSync(join(folder, "node.json"), '{"nodeId":"old-box"}\n');
-    const flags = ["--data-dir", folder, "--grpc-addr=:5000", "--raft-addr", ":5001"];
-    expect(settingsOf({}, ...flags).settings).toMatchObject({
-      TITAN_NODE_ID: "old-box",
-      TITAN_ADVERTISE_GRPC_ADDR: "box:5000",
-      TITAN_ADVERTISE_RAFT_ADDR: "box:5001",
-    });
   });
 
   test("a stop that a second signal cuts off does not end with 0", async () => {
@@ -146,12 +95,6 @@ describe("the container's entrypoint", () => {
       "let seen = 0; process.on('SIGTERM', () => seen++ ? process.exit(143) : process.kill(process.ppid)); console.error('serves'); setInterval(() => 0, 1000);";
     writeFileSync(join(folder, "titan-node"), `#!${process.execPath}\n${script}\n`);
     expect(await stopWaiting({})).toEqual([143, null]);
-  });
-
-  test("a stop ends the wait for a seed", async () => {
-    const waiting = join(folder, "waiting.mjs");
-    writeFileSync(waiting, 'console.error("waits"); setInterval(() => undefined, 1000);');
-    expect(await stopWaiting({ WAIT_FOR: "seed:1", TITAN_WAIT_FOR: waiting })).toEqual([0, null]);
   });
 
   test("a stop ends titan-node at once before it listens for signals", async () => {
@@ -166,16 +109,17 @@ describe("the container's entrypoint", () => {
     expect(await stopWaiting({})).toEqual([8, null]);
   });
 
-  test("a node that has left its cluster is not started again, and ends when it is stopped", async () => {
-    writeFileSync(join(folder, "left-cluster"), "");
-    expect(await stopWaiting({ DATA_DIR: folder })).toEqual([0, null]);
+  test("forwards SIGHUP, and repeats a start that it interrupted", async () => {
+    const script = '[ -e "$0.ran" ] && exit 8\n: >"$0.ran"\necho loads >&2\nexec sleep 60';
+    writeFileSync(join(folder, "titan-node"), `#!/bin/sh\n${script}\n`);
+    expect(await stopWaiting({}, "SIGHUP")).toEqual([8, null]);
   });
 });
 
 describe("the container's health check", () => {
-  const check = async (port: number): Promise<unknown> => {
+  const check = async (port: number, env?: Record<string, string>): Promise<unknown> => {
     const child = spawn(process.execPath, [join(DOCKER, "healthy.mjs")], {
-      env: { TITAN_GRPC_ADDR: `0.0.0.0:${port}` },
+      env: env ?? { TITAN_GRPC_ADDR: `0.0.0.0:${port}` },
       stdio: "ignore",
     });
     return (await once(child, "exit"))[0];
@@ -194,6 +138,9 @@ describe("the container's health check", () => {
     expect(await check(port)).toBe(1);
     status = 1;
     expect(await check(port)).toBe(0);
+    const file = join(folder, "titan.json");
+    writeFileSync(file, `\uFEFF{"grpcAddr": "127.0.0.1:${port}"\n// "grpcAddr": ":"\n}`, "utf16le");
+    expect(await check(port, { TITAN_CONFIG: file })).toBe(0);
     await new Promise((resolve) => {
       server.close(resolve);
     });

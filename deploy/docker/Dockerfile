@@ -17,7 +17,7 @@ RUN pnpm="npx --yes $(node -p 'JSON.parse(require("node:fs").readFileSync("packa
 
 FROM node:22-bookworm-slim
 COPY --from=build /out /usr/local/lib/titan
-COPY deploy/docker/entrypoint.sh deploy/docker/wait-for.mjs deploy/docker/healthy.mjs /usr/local/lib/titan/
+COPY deploy/docker/entrypoint.sh deploy/docker/healthy.mjs /usr/local/lib/titan/
 RUN ln -s ../lib/titan/node/bin/titan-node.js /usr/local/bin/titan-node \
   && ln -s ../lib/titan/cli/bin/titan.js /usr/local/bin/titan \
   && mkdir /data && chown node:node /data

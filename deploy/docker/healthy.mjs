@@ -11,13 +11,28 @@ const EVERYTHING = Buffer.alloc(5);
 /** A frame whose message says `status: SERVING`. */
 const SERVING = Buffer.from([0, 0, 0, 0, 2, 0x08, 0x01]);
 
-/** Where titan-node listens: a flag wins over the environment. */
-function listenAddress() {
-  const { TITAN_GRPC_ADDR, GRPC_ADDR } = process.env;
+/** Matches the setting. Other strings and comments match too, so that their content is skipped. */
+const GRPC_ADDR_IN_FILE = /"grpcAddr"\s*:\s*"([^"]*)"|"(?:\\.|[^"\\])*"|\/\/.*|\/\*[\s\S]*?\*\//g;
+
+function flag(name) {
   const words = readFileSync("/proc/1/cmdline", "utf8").split("\0");
-  const at = words.findLastIndex((word) => /^--grpc-addr(=|$)/.test(word));
-  const flag = at < 0 ? "" : (words[at].split("=")[1] ?? words[at + 1]);
-  return flag || TITAN_GRPC_ADDR || GRPC_ADDR || "0.0.0.0:7420";
+  const at = words.findLastIndex((word) => word === name || word.startsWith(`${name}=`));
+  if (at < 0) return undefined;
+  return words[at] === name ? words[at + 1] : words[at].slice(name.length + 1);
+}
+
+function addressInFile(path) {
+  if (!path) return undefined;
+  // Addresses are ASCII, so dropping NUL bytes is enough to read UTF-16.
+  const text = readFileSync(path, "latin1").replaceAll("\0", "");
+  return [...text.matchAll(GRPC_ADDR_IN_FILE)].findLast((match) => match[1])?.[1];
+}
+
+/** Follows the precedence of titan-node, which takes too long to load for each check. */
+function listenAddress() {
+  const { TITAN_GRPC_ADDR, GRPC_ADDR, TITAN_CONFIG } = process.env;
+  const given = flag("--grpc-addr") || TITAN_GRPC_ADDR || GRPC_ADDR;
+  return given || addressInFile(flag("--config") ?? TITAN_CONFIG) || "0.0.0.0:7420";
 }
 
 const address = listenAddress()

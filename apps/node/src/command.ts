@@ -1,15 +1,21 @@
 /** The command line: settings, start, signals and exit code. */
 
-import { readFileSync } from "node:fs";
 import type { Clock } from "@titan/bitcask";
+import { CONTAINER_VARIABLE, readVariable } from "./config/environment.js";
 import { helpText } from "./config/help.js";
+import { settingsFixedByCluster } from "./config/ineffective-settings.js";
 import {
   type Command,
-  ConfigError,
-  decodeText,
+  type Config,
+  type ConfigInput,
+  configInput,
+  describeSources,
   loadConfig,
-  type ServeCommand,
+  withSources,
 } from "./config/load-config.js";
+import { settingsReloader } from "./config/reload.js";
+import { ConfigError, type Environment } from "./config/sources.js";
+import { waitInContainer } from "./container-start.js";
 import {
   EXIT_ADDRESS,
   EXIT_CLUSTER_REFUSED,
@@ -26,22 +32,24 @@ import {
 import { createLogger, type Logger, type LogSink, withLevels } from "./logger.js";
 import { runNode } from "./node.js";
 import { NodeError, type NodeErrorCode } from "./node-error.js";
-import type { RunningNode } from "./running-node.js";
+import { partsOf, type RunningNode } from "./running-node.js";
 import { logGrpcTo } from "./services/grpc-server.js";
 import { nodePorts, type StorePorts } from "./store-ports.js";
 import { VERSION } from "./version.js";
 import { sharedController } from "./waiting.js";
 
-/** The signals that ask to stop. SIGHUP means that the terminal is gone. */
+/** SIGHUP stops only a process with a terminal, where it means that the terminal was closed. */
 const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
 type StopSignal = keyof typeof SIGNAL_NUMBERS;
 
 export interface ProcessIo {
-  readonly environment: Readonly<Record<string, string | undefined>>;
+  readonly environment: Environment;
   readonly stdout: LogSink;
   readonly stderr: LogSink;
   /** Calls back for each signal that asks to stop. */
   onSignal(callback: (name: StopSignal) => void): void;
+  /** Calls back for each SIGHUP that does not ask to stop. */
+  onReload(callback: () => void): void;
   /** Calls back when a parent with an IPC channel is gone. */
   onParentGone(callback: () => void): void;
   tellParent(message: object): void;
@@ -75,10 +83,10 @@ export async function runCommand(
   io: ProcessIo,
   ports: StorePorts = nodePorts(),
 ): Promise<number> {
+  const input = configInput(args, io.environment);
   let command: Command;
   try {
-    const readFile = (path: string) => decodeText(readFileSync(path));
-    command = loadConfig({ arguments: args, environment: io.environment, readFile });
+    command = loadConfig(input);
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     io.stderr.write(`titan-node: ${error.message}\nSee titan-node --help.\n`);
@@ -92,18 +100,34 @@ export async function runCommand(
       io.stdout.write(`${VERSION}\n`);
       return EXIT_OK;
     case "print-config":
-      io.stdout.write(`${JSON.stringify(command.settings, undefined, 2)}\n`);
+      printConfig(command, io);
       return EXIT_OK;
     case "serve":
-      return serve(command, io, ports);
+      return serve(command, input, io, ports);
   }
 }
 
+/** Standard output is a valid config file; everything else goes to standard error. */
+function printConfig({ settings, sources, warnings }: Config, io: ProcessIo): void {
+  io.stdout.write(`${JSON.stringify(settings, undefined, 2)}\n`);
+  for (const [name, origin] of Object.entries(describeSources(sources))) {
+    io.stderr.write(`${name} = ${origin}\n`);
+  }
+  if (sources.size > 0) io.stderr.write("All other settings have their default values.\n");
+  for (const warning of warnings) io.stderr.write(`titan-node: warning: ${warning}\n`);
+}
+
+function isContainer(environment: Environment): boolean {
+  return readVariable(environment, CONTAINER_VARIABLE) !== undefined;
+}
+
 async function serve(
-  { settings, warnings }: ServeCommand,
+  config: Config,
+  input: ConfigInput,
   io: ProcessIo,
   ports: StorePorts,
 ): Promise<number> {
+  const { settings, sources, warnings } = config;
   const output = createLogger({ level: "debug", format: settings.logFormat }, io.stdout);
   const logger = withLevels(output, settings);
   for (const warning of warnings) logger.warn({}, warning);
@@ -111,15 +135,36 @@ async function serve(
   const stopAsked = whenAskedToStop(io, logger, ports.clock);
   const stop = sharedController();
   void stopAsked.then(() => stop.abort());
-  let node: RunningNode;
+  let node: RunningNode | undefined;
+  // The operator asked for the result of a reload, so only "silent" suppresses it.
+  const reloadLog = settings.logLevel === "silent" ? logger : output;
+  const reload = settingsReloader(input, settings, { levels: logger.levels, logger: reloadLog });
+  io.onReload(() => {
+    if (stop.signal.aborted) return;
+    reload();
+    if (node !== undefined) void partsOf(node).tls?.reload();
+  });
   try {
-    node = await runNode(settings, { ports, logger, signal: stop.signal });
+    const deps = { ports, logger, signal: stop.signal };
+    if (isContainer(io.environment)) {
+      const code = await waitInContainer(settings.dataDir, { ...io, ...deps });
+      if (code !== undefined) return code;
+    }
+    node = await runNode(settings, deps);
   } catch (error) {
     if (error instanceof NodeError && error.code === "NODE_STOPPED") {
       logger.info({}, error.message);
       return EXIT_OK;
     }
-    return reportStartFailure(error, settings.logFormat === "json" ? logger : undefined, io);
+    return reportStartFailure(error, config, logger, io);
+  }
+  // Flags are visible on the command line, and would only repeat it.
+  if ([...sources.values()].some(({ kind }) => kind !== "flag")) {
+    logger.info({ settings: describeSources(sources) }, "configuration sources");
+  }
+  const map = partsOf(node).cluster.map.current;
+  for (const warning of settingsFixedByCluster(settings, (name) => sources.has(name), map)) {
+    logger.warn({}, withSources(warning, sources));
   }
   io.tellParent({ type: "listening", address: node.address, dataDir: settings.dataDir });
   const why = await Promise.race([stopAsked, node.storeFailed, node.left]);
@@ -151,11 +196,13 @@ function whenAskedToStop(io: ProcessIo, logger: Logger, clock: Clock): Promise<"
   });
 }
 
-/** @param log is given only when programs read it, since a person would read everything twice */
-function reportStartFailure(error: unknown, log: Logger | undefined, io: ProcessIo): number {
+function reportStartFailure(error: unknown, config: Config, logger: Logger, io: ProcessIo): number {
+  // A person who reads the pretty log would see the error twice.
+  const log = config.settings.logFormat === "json" ? logger : undefined;
   if (error instanceof NodeError) {
-    log?.error({ code: error.code, reason: error.message }, "titan-node cannot start");
-    io.stderr.write(`titan-node: ${error.message}\n`);
+    const reason = withSources(error.message, config.sources);
+    log?.error({ code: error.code, reason }, "titan-node cannot start");
+    io.stderr.write(`titan-node: ${reason}\n`);
     return EXIT_BY_ERROR[error.code];
   }
   log?.error({ error }, "titan-node cannot start");
@@ -166,19 +213,26 @@ function reportStartFailure(error: unknown, log: Logger | undefined, io: Process
 export function processIo(process: NodeJS.Process): ProcessIo {
   // Whoever reads the log may go away, and its disk may be full: neither may take the store down.
   for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
+  // A container's terminal outlives its users, so SIGHUP there is always sent on purpose.
+  const stopsOnHangup = (process.stdout.isTTY || process.stderr.isTTY) && !isContainer(process.env);
   return {
     environment: process.env,
     stdout: process.stdout,
     stderr: process.stderr,
     onSignal: (callback) => {
-      for (const name of Object.keys(SIGNAL_NUMBERS) as StopSignal[])
-        process.on(name, () => callback(name));
+      for (const name of Object.keys(SIGNAL_NUMBERS) as StopSignal[]) {
+        if (name !== "SIGHUP" || stopsOnHangup) process.on(name, () => callback(name));
+      }
+    },
+    onReload: (callback) => {
+      if (!stopsOnHangup) process.on("SIGHUP", callback);
     },
     onParentGone: (callback) => {
-      if (process.send !== undefined) process.once("disconnect", callback);
+      if (process.connected) process.once("disconnect", callback);
+      else if (process.send !== undefined) queueMicrotask(callback);
     },
     tellParent: (message) => {
-      process.send?.(message);
+      if (process.connected) process.send?.(message);
     },
     exit: (code) => process.exit(code),
   };

@@ -14,17 +14,20 @@ export const EXIT_CLUSTER_REFUSED = 9;
 export const EXIT_SIGNAL_BASE = 128;
 
 export const EXIT_CODES: readonly { readonly code: number; readonly meaning: string }[] = [
-  { code: EXIT_OK, meaning: "stopped as asked" },
-  { code: EXIT_CRASH, meaning: "a defect of the server" },
-  { code: EXIT_USAGE, meaning: "a flag, variable or config file is not understood" },
-  { code: EXIT_DATA_IN_USE, meaning: "another process uses the data directory" },
+  { code: EXIT_OK, meaning: "normal shutdown" },
+  { code: EXIT_CRASH, meaning: "internal error" },
+  { code: EXIT_USAGE, meaning: "invalid flag, environment variable or config file" },
+  { code: EXIT_DATA_IN_USE, meaning: "the data directory is in use by another process" },
   { code: EXIT_DATA_DAMAGED, meaning: "the data is damaged" },
-  { code: EXIT_DATA_NEWER, meaning: "the data was written by a newer version, or by one too old" },
-  { code: EXIT_DISK, meaning: "the disk refuses: permission, space, or an error" },
-  { code: EXIT_ADDRESS, meaning: "the address cannot be listened on" },
+  {
+    code: EXIT_DATA_NEWER,
+    meaning: "the data was written by a newer version, or an unsupported older one",
+  },
+  { code: EXIT_DISK, meaning: "disk error: permission denied, no space, or I/O failure" },
+  { code: EXIT_ADDRESS, meaning: "cannot listen on an address" },
   { code: EXIT_STORE_FAILED, meaning: "the disk failed while serving" },
-  { code: EXIT_CLUSTER_REFUSED, meaning: "the cluster does not take this node" },
-  { code: EXIT_SIGNAL_BASE + 1, meaning: "forced by a second signal, a SIGHUP" },
+  { code: EXIT_CLUSTER_REFUSED, meaning: "the cluster rejected this node" },
+  { code: EXIT_SIGNAL_BASE + 1, meaning: "forced by SIGHUP during shutdown" },
   { code: EXIT_SIGNAL_BASE + 2, meaning: "forced by a second SIGINT" },
   { code: EXIT_SIGNAL_BASE + 15, meaning: "forced by a second SIGTERM" },
 ];

@@ -1,4 +1,5 @@
 /** Structured logs, as JSON lines or for a terminal. Keys and values are never logged. */
+import { guardListener } from "@titan/platform";
 import pino from "pino";
 
 /** What the server asks of a logger; pino's loggers are such. */
@@ -83,7 +84,7 @@ interface LevelSettings {
 
 /** A log level for each component of a node, which can be changed while the node runs. */
 export class LogLevels {
-  readonly #settings: LevelSettings;
+  #settings: LevelSettings;
   readonly #changed = new Map<Component, LogLevel>();
 
   constructor(settings: LevelSettings) {
@@ -95,7 +96,16 @@ export class LogLevels {
     return this.#changed.get(component) ?? logLevels?.[component] ?? logLevel;
   }
 
-  /** `"default"` goes back to the level that the node was started with. */
+  /** Applies reloaded settings. A changed level also replaces one that was set at run time. */
+  reconfigure(settings: LevelSettings): void {
+    const [before, after] = [new LogLevels(this.#settings), new LogLevels(settings)];
+    for (const component of COMPONENTS) {
+      if (before.get(component) !== after.get(component)) this.#changed.delete(component);
+    }
+    this.#settings = settings;
+  }
+
+  /** `"default"` restores the configured level. */
   set(component: Component, level: LogLevel | "default"): void {
     if (level === "default") this.#changed.delete(component);
     else this.#changed.set(component, level);
@@ -143,7 +153,18 @@ export class ComponentLogger implements Logger {
 
 /** The root logger of a node. `output` should let every level through. */
 export function withLevels(output: Logger, settings: LevelSettings): ComponentLogger {
-  return new ComponentLogger(output, new LogLevels(settings), "node");
+  // A user's logger that throws must not fail a request or the node.
+  const guard = (level: keyof Logger): Logger["info"] =>
+    guardListener("the logger", (fields: object, message: string) =>
+      output[level](fields, message),
+    );
+  const guarded = {
+    debug: guard("debug"),
+    info: guard("info"),
+    warn: guard("warn"),
+    error: guard("error"),
+  };
+  return new ComponentLogger(guarded, new LogLevels(settings), "node");
 }
 
 /** The logger of a component, given any logger of the same node. */

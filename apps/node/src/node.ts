@@ -13,6 +13,7 @@ import { openData } from "./cluster/open-data.js";
 import { withLogSync } from "./cluster/open-log.js";
 import { raiseFeatureLevel } from "./cluster/raise-feature-level.js";
 import { raftListenAddress, withReachableAddress } from "./config/addresses.js";
+import { ineffectiveSettings, settingsFixedByCluster } from "./config/ineffective-settings.js";
 import { type Settings, settingsConflict, settingsSchema } from "./config/settings.js";
 import {
   type ComponentLogger,
@@ -24,7 +25,7 @@ import {
 import { serveLogLevels } from "./monitoring/log-level-service.js";
 import { openMonitoring } from "./monitoring/monitoring.js";
 import { NodeError, toNodeError } from "./node-error.js";
-import { RunningNode } from "./running-node.js";
+import { partsOf, RunningNode } from "./running-node.js";
 import { GrpcFrontEnd } from "./services/grpc-front-end.js";
 import { StoreFailure } from "./store-failure.js";
 import { nodePorts, type StorePorts } from "./store-ports.js";
@@ -61,7 +62,7 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
   }
   const conflict = settingsConflict(result.data);
   if (conflict !== undefined) throw new NodeError("NODE_CONFIG_INVALID", conflict);
-  return runNode(result.data, {
+  const deps: NodeDeps = {
     ports: {
       ...nodePorts(),
       // The machine's uptime says nothing about a clock that was injected.
@@ -74,7 +75,13 @@ export async function startNode(options: NodeOptions = {}): Promise<RunningNode>
       logLevel: settings.logLevel ?? "debug",
     }),
     signal: signal ?? sharedController().signal,
-  });
+  };
+  for (const warning of ineffectiveSettings(result.data)) deps.logger.warn({}, warning);
+  const node = await runNode(result.data, deps);
+  const map = partsOf(node).cluster.map.current;
+  const fixed = settingsFixedByCluster(result.data, (name) => settings[name] !== undefined, map);
+  for (const warning of fixed) deps.logger.warn({}, warning);
+  return node;
 }
 
 interface NodeDeps {

@@ -20,6 +20,7 @@ export interface RunningNodeParts {
   readonly failure: StoreFailure;
   readonly raftPort: ReservedPort;
   readonly monitoring: Monitoring | undefined;
+  readonly tls?: { reload(): Promise<void> } | undefined;
   readonly left: Promise<"left">;
   readonly closeLog: () => Promise<void>;
 }

@@ -47,6 +47,7 @@ const silentIo: ProcessIo = {
   stdout: { write: () => true },
   stderr: { write: () => true },
   onSignal: () => undefined,
+  onReload: () => undefined,
   onParentGone: () => undefined,
   tellParent: () => undefined,
   exit: (code) => {

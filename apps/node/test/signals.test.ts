@@ -19,6 +19,7 @@ async function servingCommand() {
     onSignal: (callback) => {
       signal = callback;
     },
+    onReload: () => undefined,
     onParentGone: () => undefined,
     tellParent: () => listening(),
     exit: (code) => {

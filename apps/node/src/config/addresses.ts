@@ -1,4 +1,4 @@
-/** Where a node listens, and where it tells others to dial. */
+/** Where a node listens, and which addresses it advertises. */
 
 import { createSocket } from "node:dgram";
 import { lookup } from "node:dns/promises";
@@ -6,23 +6,14 @@ import { once } from "node:events";
 import { isIP } from "node:net";
 import { networkInterfaces } from "node:os";
 import { NodeError } from "../node-error.js";
+import { isWildcard, nextPort, splitAddress } from "./host-port.js";
 import { DEFAULT_GRPC_ADDR, type PlacedSettings, type Settings } from "./settings.js";
 
-const WILDCARD_HOSTS: ReadonlySet<string> = new Set(["0.0.0.0", "[::]", "[::0]"]);
-
-/** `HOST:PORT` in two; the host of IPv6 keeps its brackets. */
-export function splitAddress(address: string): { readonly host: string; readonly port: number } {
-  const at = address.lastIndexOf(":");
-  return { host: address.slice(0, at), port: Number(address.slice(at + 1)) };
-}
+export { splitAddress };
 
 /** Where to listen for other nodes: beside the port for clients unless told otherwise. */
 export function raftListenAddress({ grpcAddr, raftAddr }: PlacedSettings): string {
-  if (raftAddr !== undefined) return raftAddr;
-  const { host, port } = splitAddress(grpcAddr);
-  if (port === 0) return `${host}:0`;
-  // No port comes after 65,535.
-  return `${host}:${port === 65_535 ? port - 1 : port + 1}`;
+  return raftAddr ?? nextPort(grpcAddr);
 }
 
 /**
@@ -35,12 +26,12 @@ export function advertisedAddress(
   given: string | undefined,
   hostname: string,
 ): string {
-  const { host, port } = splitAddress(bound);
+  const { port } = splitAddress(bound);
   if (given !== undefined) {
     const wanted = splitAddress(given);
     return wanted.port === 0 ? `${wanted.host}:${port}` : given;
   }
-  return WILDCARD_HOSTS.has(host) ? `${hostname}:${port}` : bound;
+  return isWildcard(bound) ? `${hostname}:${port}` : bound;
 }
 
 /** The host of `HOST:PORT`, without the brackets of IPv6. */
@@ -89,8 +80,8 @@ export async function withReachableAddress<Given extends ListenSettings>(
   }
   throw new NodeError(
     "NODE_ADDRESS",
-    `there is no way from here to ${seeds.join(", ")}, so it is not known where others reach this node: check the ` +
-      "network and the names, or say where to listen with --grpc-addr",
+    `cannot choose a listen address, because ${seeds.join(", ")} cannot be resolved or has no route: ` +
+      "check the host names and the network, or set --grpc-addr",
   );
 }
 

@@ -20,10 +20,11 @@ export function helpText(): string {
     "titan-node: a durable, replicated key-value store over gRPC",
     "",
     "Usage: titan-node [flags]",
-    "       titan-node dev [flags]   a cluster on this machine, in one terminal; see titan-node dev --help",
+    "       titan-node dev [flags]   run a local cluster; see titan-node dev --help",
     "",
-    "Each setting is a flag, an environment variable or a key in a JSON file; a flag wins over the",
-    "environment, the environment over the file. Sizes take KiB, MiB, GiB; times take ms, s, m, h.",
+    "Each setting is a flag, an environment variable or a key in a JSON file, in this",
+    "order of precedence. Sizes take the units KiB, MiB, GiB and TiB; durations take",
+    "ms, s, m, h and d. Relative paths are resolved against the working directory.",
   ];
   for (const [heading, group] of Object.entries(SETTING_GROUPS)) {
     lines.push("", `${heading}:`);
@@ -33,14 +34,24 @@ export function helpText(): string {
   lines.push("", "Other:");
   lines.push(
     "  --config FILE   (TITAN_CONFIG)",
-    ...wrap("JSON file of settings, keys in camelCase."),
+    ...wrap("JSON file of settings, with keys in camelCase. Comments are allowed."),
   );
-  lines.push("  --print-config", ...wrap("Print the settings that result, as JSON, and stop."));
+  lines.push(
+    "  --print-config",
+    ...wrap(
+      "Validate the settings, print the effective values as JSON, and exit. The source of each value and any warnings go to standard error.",
+    ),
+  );
   lines.push("  --version, -v   print the version");
-  lines.push("  --help, -h      print this");
+  lines.push("  --help, -h      print this help");
   lines.push("", "Exit codes:");
   for (const { code, meaning } of EXIT_CODES) lines.push(`  ${String(code).padEnd(4)} ${meaning}`);
-  lines.push("", "SIGINT or SIGTERM stops it gracefully; a second one at once.");
+  lines.push(
+    "",
+    "SIGINT or SIGTERM starts a graceful shutdown; a second signal exits immediately.",
+    "SIGHUP reloads certificates and log levels, and logs the changed settings that",
+    "need a restart. If the node writes to a terminal, SIGHUP shuts it down instead.",
+  );
   return `${lines.join("\n")}\n`;
 }
 

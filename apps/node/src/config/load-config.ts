@@ -1,239 +1,171 @@
-/** Reads settings from flags, environment and a config file, in this order of precedence. */
+/** Merges flags, variables, the config file and container defaults, in this order of precedence. */
 
+import { readConfigFile } from "./config-file.js";
+import { containerDefaults, readShortVariables } from "./container-defaults.js";
+import {
+  CONFIG_VARIABLE,
+  CONTAINER_VARIABLE,
+  readVariable,
+  readVariables,
+  unknownVariableWarnings,
+} from "./environment.js";
+import { parseFlags } from "./flags.js";
+import { ineffectiveSettings } from "./ineffective-settings.js";
+import { quote } from "./quote.js";
 import {
   DEFAULT_GRPC_ADDR,
   flagOf,
-  helpOf,
-  SETTING_NAMES,
-  type SettingName,
   type Settings,
   settingsConflict,
   settingsSchema,
-  variableOf,
 } from "./settings.js";
+import { dataDirWarnings, overrideWarnings, valueWarnings } from "./source-warnings.js";
+import {
+  ConfigError,
+  type Environment,
+  type Given,
+  quoteGiven,
+  type ReadFile,
+  type Sources,
+} from "./sources.js";
+import { decodeValidText, readSettingsFile } from "./text-file.js";
 
 export type Command =
-  | ServeCommand
-  | { readonly type: "print-config"; readonly settings: Settings }
+  | ({ readonly type: "serve" | "print-config" } & Config)
   | { readonly type: "help" }
   | { readonly type: "version" };
 
-export interface ServeCommand {
-  readonly type: "serve";
+export interface Config {
   readonly settings: Settings;
+  readonly sources: Sources;
   readonly warnings: readonly string[];
 }
 
 export interface ConfigInput {
-  /** They do not include the node executable and the script. */
+  /** Without the node executable and the script. */
   readonly arguments: readonly string[];
-  readonly environment: Readonly<Record<string, string | undefined>>;
-  /** Reads a text file; throws when it cannot. */
-  readonly readFile: (path: string) => string;
+  readonly environment: Environment;
+  readonly readFile: ReadFile;
 }
 
-/** A value before it is checked, and where it comes from. */
-interface Given {
-  readonly value: unknown;
-  readonly source: string;
+const MAX_LIST_ENTRIES = 1_000;
+
+/** An input that reads the files of this machine. */
+export function configInput(args: readonly string[], environment: Environment): ConfigInput {
+  return {
+    arguments: args,
+    environment,
+    readFile: (path) => decodeValidText(readSettingsFile(path)),
+  };
 }
 
-const CONFIG_VARIABLE = "TITAN_CONFIG";
+/** @throws ConfigError that names each invalid setting and its source */
+export function loadConfig({ arguments: args, environment, readFile }: ConfigInput): Command {
+  const flags = parseFlags(args);
+  if (flags.switches.has("help")) return { type: "help" };
+  if (flags.switches.has("version")) return { type: "version" };
 
-/** @throws ConfigError for anything that is not understood, naming the setting and its source */
-export function loadConfig(input: ConfigInput): Command {
-  const { switches, values, configFile } = parseFlags(input.arguments);
-  if (switches.has("help")) return { type: "help" };
-  if (switches.has("version")) return { type: "version" };
-
-  const given = new Map<SettingName, Given>();
-  const file = configFile ?? input.environment[CONFIG_VARIABLE];
-  if (file !== undefined && file !== "") {
-    for (const [name, value] of readConfigFile(file, input.readFile)) {
-      given.set(name, { value, source: `${name} in ${file}` });
-    }
+  const pathInVariable = readVariable(environment, CONFIG_VARIABLE);
+  const path = flags.configFile ?? pathInVariable;
+  const file = path === undefined || path === "" ? undefined : readConfigFile(path, readFile);
+  const host = readVariable(environment, CONTAINER_VARIABLE);
+  // Later entries take precedence.
+  const all = [
+    ...(file?.values ?? []),
+    ...(host === undefined ? [] : readShortVariables(environment)),
+    ...readVariables(environment),
+    ...[...flags.values].map(
+      ([name, value]): Given => ({ name, value, kind: "flag", source: flagOf(name) }),
+    ),
+  ];
+  all.forEach(checkLength);
+  const sources = new Map(all.map((given) => [given.name, given]));
+  if (host !== undefined) {
+    for (const given of containerDefaults(host, sources, readFile)) sources.set(given.name, given);
   }
-  for (const name of SETTING_NAMES) {
-    const variable = variableOf(name);
-    const value = input.environment[variable];
-    // An empty variable is how many tools say "not set".
-    if (value !== undefined && value !== "") given.set(name, { value, source: variable });
-  }
-  for (const [name, value] of values) given.set(name, { value, source: flagOf(name) });
-
-  const settings = check(given);
-  if (switches.has("print-config")) return { type: "print-config", settings: shown(settings) };
-  return { type: "serve", settings, warnings: misspeltVariables(input.environment) };
+  const settings = validate(sources);
+  const warnings = [
+    ...unreadFileWarnings(path, pathInVariable),
+    ...(file?.warnings ?? []),
+    ...unknownVariableWarnings(environment),
+    ...overrideWarnings(all, sources),
+    ...[...sources.values()].flatMap((given) => valueWarnings(given, path)),
+    ...dataDirWarnings(settings.dataDir, path, readFile),
+    ...ineffectiveSettings(settings).map((warning) => withSources(warning, sources)),
+  ];
+  return flags.switches.has("print-config")
+    ? { type: "print-config", settings: withDefaultAddress(settings), sources, warnings }
+    : { type: "serve", settings, sources, warnings };
 }
 
-/** The default address is shown only for a node alone; others choose theirs at the start. */
-function shown(settings: Settings): Settings {
+/** Messages name settings by their flags. This adds where they were set, if that was elsewhere. */
+export function withSources(message: string, sources: Sources): string {
+  const named = new Set(message.match(/--[a-z-]+/g));
+  const notes = [...sources.values()]
+    .filter(({ name, kind }) => kind !== "flag" && named.has(flagOf(name)))
+    .map(({ name, source }) => `${flagOf(name)} is set by ${source}`);
+  return notes.length === 0 ? message : `${message} (${notes.join("; ")})`;
+}
+
+/** The value and source of each setting that has one, by name. */
+export function describeSources(sources: Sources): Record<string, string> {
+  return Object.fromEntries(
+    [...sources].map(([name, given]) => [name, `${quoteGiven(given)} from ${given.source}`]),
+  );
+}
+
+function unreadFileWarnings(path: string | undefined, inVariable: string | undefined): string[] {
+  if (path === "") return ["--config is empty, so no config file is read"];
+  if (inVariable === undefined || inVariable === path) return [];
+  return [
+    `--config (${quote(path)}) overrides ${CONFIG_VARIABLE} (${quote(inVariable)}), which is not read`,
+  ];
+}
+
+/** Only a standalone node has a fixed default address. Others choose theirs at startup. */
+function withDefaultAddress(settings: Settings): Settings {
   const isAlone = settings.join.length === 0 && settings.peers.length <= 1;
   return isAlone ? { grpcAddr: DEFAULT_GRPC_ADDR, ...settings } : settings;
 }
 
-function check(given: ReadonlyMap<SettingName, Given>): Settings {
-  const values = Object.fromEntries([...given].map(([name, { value }]) => [name, value]));
+/** Validation keeps an issue for each invalid entry, so lists are bounded first. */
+function checkLength({ value, source }: Given): void {
+  const entries = typeof value === "string" ? value.split(",") : Object.keys(value ?? {});
+  if (entries.length <= MAX_LIST_ENTRIES) return;
+  throw new ConfigError(`${source}: too many entries (${entries.length})`);
+}
+
+function validate(sources: Sources): Settings {
+  const values = Object.fromEntries([...sources].map(([name, { value }]) => [name, value]));
   const result = settingsSchema.safeParse(values);
   if (result.success) {
-    const problem = settingsConflict(result.data);
-    if (problem !== undefined) throw new ConfigError(problem);
+    const conflict = settingsConflict(result.data);
+    if (conflict !== undefined) throw new ConfigError(withSources(conflict, sources));
     return result.data;
   }
-  const problems = result.error.issues.map((issue) => {
-    const name = issue.path[0] as SettingName;
-    const { value, source } = given.get(name) ?? { value: undefined, source: name };
-    // Only the wrong entry of a list is shown.
+  const problems = [...sources.values()].flatMap(({ name, value, kind, source }) => {
+    const issue = result.error.issues.find(({ path }) => path[0] === name);
+    if (issue === undefined) return [];
+    // Only the invalid entry of a list is shown.
     const at = issue.path[1];
-    const part = Array.isArray(value) && typeof at === "number" ? value[at] : value;
-    return `${source}: ${JSON.stringify(part)}: ${issue.message}`;
+    const part: unknown = Array.isArray(value) && typeof at === "number" ? value[at] : value;
+    const subject = kind === "container" ? `${name} (${source})` : source;
+    return [`${subject}: ${quote(part)}: ${issue.message}${likelyCause(part)}`];
   });
   throw new ConfigError(problems.join("\n"));
 }
 
-function readConfigFile(
-  file: string,
-  readFile: (path: string) => string,
-): readonly (readonly [SettingName, unknown])[] {
-  let content: unknown;
-  try {
-    content = JSON.parse(readFile(file));
-  } catch (error) {
-    const why = error instanceof Error ? error.message : "unreadable";
-    const what = error instanceof SyntaxError ? "is not JSON" : "cannot be read";
-    throw new ConfigError(`config file ${file} ${what}: ${why}`, { cause: error });
-  }
-  if (typeof content !== "object" || content === null || Array.isArray(content)) {
-    throw new ConfigError(`config file ${file}: expected an object of settings`);
-  }
-  return Object.entries(content).map(([key, value]) => {
-    const name = SETTING_NAMES.find((candidate) => candidate === key);
-    if (name !== undefined) return [name, value] as const;
-    throw new ConfigError(
-      `config file ${file}: there is no setting "${key}"${didYouMean(key, SETTING_NAMES)}`,
-    );
-  });
-}
+const CAUSES: readonly (readonly [RegExp, string])[] = [
+  [/\r$/, "it ends with a carriage return, as in a file with Windows line endings"],
+  [/^\s|\s$/, "remove the surrounding white space"],
+  [/^["']/, "the quotes are part of the value"],
+  [/\$[{(A-Z]/, "variables are not expanded"],
+  [/:\/\//, "omit the URL scheme"],
+  [/^:\d+$/, "the host is missing (0.0.0.0 listens on all interfaces)"],
+];
 
-/**
- * Unknown TITAN_ variables are no error, since Kubernetes makes TITAN_PORT for a service named
- * titan. Those that are nearly ours get a warning.
- */
-function misspeltVariables(environment: ConfigInput["environment"]): string[] {
-  const known = [...SETTING_NAMES.map(variableOf), CONFIG_VARIABLE];
-  return Object.keys(environment)
-    .filter((name) => name.startsWith("TITAN_") && !known.includes(name))
-    .map((name) => ({ name, hint: didYouMean(name, known) }))
-    .filter(({ hint }) => hint !== "")
-    .map(({ name, hint }) => `environment variable ${name} is not a setting${hint}`);
-}
-
-/** Flags without a value. */
-type Switch = "help" | "version" | "print-config";
-
-/** A command line taken apart; values are not checked yet. */
-interface Flags {
-  readonly switches: ReadonlySet<Switch>;
-  readonly values: ReadonlyMap<SettingName, string>;
-  readonly configFile: string | undefined;
-}
-
-const SWITCHES: ReadonlyMap<string, Switch> = new Map([
-  ["--help", "help"],
-  ["-h", "help"],
-  ["--version", "version"],
-  ["-v", "version"],
-  ["--print-config", "print-config"],
-]);
-const CONFIG_FLAG = "--config";
-const SETTINGS: ReadonlyMap<string, SettingName> = new Map(
-  SETTING_NAMES.map((name) => [flagOf(name), name]),
-);
-const ALL_FLAGS = [...SETTINGS.keys(), ...SWITCHES.keys(), CONFIG_FLAG];
-
-/**
- * `--name value` and `--name=value` are the same, but a yes-or-no flag takes only the latter.
- * @throws ConfigError for unknown flags, flags given twice, missing and superfluous values
- */
-function parseFlags(args: readonly string[]): Flags {
-  const switches = new Set<Switch>();
-  const values = new Map<SettingName, string>();
-  let configFile: string | undefined;
-  const queue = [...args];
-  for (let argument = queue.shift(); argument !== undefined; argument = queue.shift()) {
-    if (!argument.startsWith("-")) {
-      throw new ConfigError(`unexpected argument "${argument}"; settings are given as flags`);
-    }
-    const [flag, inline] = splitOnce(argument);
-    const found = SWITCHES.get(flag);
-    if (found !== undefined) {
-      if (inline !== undefined) throw new ConfigError(`${flag} takes no value`);
-      switches.add(found);
-      continue;
-    }
-    const name = SETTINGS.get(flag);
-    if (name === undefined && flag !== CONFIG_FLAG) {
-      throw new ConfigError(`unknown flag ${flag}${didYouMean(flag, ALL_FLAGS)}`);
-    }
-    const isOnOff = name !== undefined && helpOf(name).placeholder === "";
-    const value = inline ?? (isOnOff ? "true" : queue.shift());
-    if (value === undefined || (inline === undefined && value.startsWith("--"))) {
-      throw new ConfigError(`${flag} needs a value`);
-    }
-    const before = name === undefined ? configFile : values.get(name);
-    const isList = name !== undefined && helpOf(name).placeholder.endsWith("...");
-    if (before !== undefined && !isList) throw new ConfigError(`${flag} is given twice`);
-    if (name === undefined) configFile = value;
-    else values.set(name, before === undefined ? value : `${before},${value}`);
-  }
-  return { switches, values, configFile };
-}
-
-function splitOnce(argument: string): readonly [string, string | undefined] {
-  const at = argument.indexOf("=");
-  return at < 0 ? [argument, undefined] : [argument.slice(0, at), argument.slice(at + 1)];
-}
-
-/** A setting, flag or file is not understood. The message is for the person who gave it. */
-export class ConfigError extends Error {
-  override readonly name: string = "ConfigError";
-  readonly code = "NODE_CONFIG_INVALID";
-}
-
-/** `; did you mean "x"?`, or nothing when no candidate is near. */
-function didYouMean(name: string, candidates: readonly string[]): string {
-  const nearest = nearestName(name, candidates);
-  return nearest === undefined ? "" : `; did you mean "${nearest}"?`;
-}
-
-/** The candidate with the fewest edits from `name`, when few enough to be a slip. */
-function nearestName(name: string, candidates: readonly string[]): string | undefined {
-  let best: string | undefined;
-  let bestDistance = Math.max(2, Math.floor(name.length / 4)) + 1;
-  for (const candidate of candidates) {
-    const distance = editDistance(name, candidate);
-    if (distance < bestDistance) [best, bestDistance] = [candidate, distance];
-  }
-  return best;
-}
-
-/** Insertions, deletions and substitutions that turn `a` into `b` (Wagner and Fischer 1974). */
-function editDistance(a: string, b: string): number {
-  let previous = Array.from({ length: b.length + 1 }, (_, index) => index);
-  for (let i = 1; i <= a.length; i += 1) {
-    const current = [i];
-    for (let j = 1; j <= b.length; j += 1) {
-      const substitution = (previous[j - 1] ?? 0) + (a[i - 1] === b[j - 1] ? 0 : 1);
-      current.push(Math.min(substitution, (previous[j] ?? 0) + 1, (current[j - 1] ?? 0) + 1));
-    }
-    previous = current;
-  }
-  return previous[b.length] ?? 0;
-}
-
-/** Decodes a file that a person wrote: UTF-8, or UTF-16 with a byte order mark. */
-export function decodeText(bytes: Uint8Array): string {
-  if (bytes[0] === 0xff && bytes[1] === 0xfe) return new TextDecoder("utf-16le").decode(bytes);
-  if (bytes[0] === 0xfe && bytes[1] === 0xff) return new TextDecoder("utf-16be").decode(bytes);
-  return new TextDecoder().decode(bytes);
+function likelyCause(value: unknown): string {
+  if (value === null) return "; omit the key to use the default";
+  const cause = CAUSES.find(([pattern]) => typeof value === "string" && pattern.test(value));
+  return cause === undefined ? "" : `; ${cause[1]}`;
 }

@@ -3,9 +3,11 @@
  * name: `grpcAddr` is `--grpc-addr`, `TITAN_GRPC_ADDR` and `"grpcAddr"`.
  */
 
+import { isDeepStrictEqual } from "node:util";
 import { z } from "zod";
 import { MAX_KEY_BYTES } from "../kv/limits.js";
 import { COMPONENTS, LOG_LEVELS } from "../logger.js";
+import { nextPort, overlap } from "./host-port.js";
 import { TIMING_SETTINGS, timingConflict } from "./timing-settings.js";
 import { TLS_SETTINGS, tlsConflict } from "./tls-settings.js";
 import {
@@ -28,34 +30,34 @@ import {
   zoneName,
 } from "./value-types.js";
 
-/** Only this machine reaches it, which suits a node alone. */
+/** Loopback, which suits a standalone node. */
 export const DEFAULT_GRPC_ADDR = "127.0.0.1:7420";
 
 const SERVING_SETTINGS = {
   grpcAddr: setting(
     hostPort().optional(),
     "HOST:PORT",
-    `Where clients connect. With --peers or --join the default is the address by which this machine reaches the others. Port 0 lets the system choose. [default: ${DEFAULT_GRPC_ADDR}]`,
+    `Address to listen on for clients. With --peers or --join, the default host is the local address that has a route to the other nodes. Port 0 selects a free port. [default: ${DEFAULT_GRPC_ADDR}]`,
   ),
   raftAddr: setting(
     hostPort().optional(),
     "HOST:PORT",
-    "Where other nodes connect. [default: the host of --grpc-addr, and the port after its port]",
+    "Address to listen on for other nodes. [default: --grpc-addr with the next port]",
   ),
   advertiseGrpcAddr: setting(
     hostPort().optional(),
     "HOST:PORT",
-    "Where clients and joining nodes reach this node, if that is not --grpc-addr: behind a NAT, in a container, or when it listens on all addresses. [default: --grpc-addr, with this machine's name for a host like 0.0.0.0]",
+    "Address that clients and joining nodes connect to, if it differs from --grpc-addr, as behind NAT or in a container. [default: the entry in --peers, or --grpc-addr with the host name in place of 0.0.0.0]",
   ),
   advertiseRaftAddr: setting(
     hostPort().optional(),
     "HOST:PORT",
-    "Where other nodes reach this node. [default: --raft-addr, with this machine's name for a host like 0.0.0.0]",
+    "Address that other nodes connect to. [default: the entry in --peers, or --raft-addr with the host name in place of 0.0.0.0]",
   ),
   shutdownTimeout: setting(
     duration(0, 3_600_000).default(5_000),
     "TIME",
-    "How long after the signal a stop cuts off the calls that are still under way. Closing comes after that, and containers are killed 10 s after the signal unless told otherwise.",
+    "Maximum time that a shutdown waits for requests in flight. Files are closed afterwards, so keep it below the supervisor's grace period (10s in Docker).",
   ),
 };
 
@@ -63,63 +65,63 @@ const CLUSTER_SETTINGS = {
   nodeId: setting(
     nodeId().optional(),
     "ID",
-    "Name of this node for the life of its data. Chosen at the first start when not given.",
+    "Unique name of this node, stored permanently in its data directory. [default: generated at first startup]",
   ),
   bootstrap: setting(
     yesOrNo().default(false),
     "",
-    "Found a cluster of this node alone if --data-dir is empty. It is what happens without --peers and --join, too: the flag says that it is meant.",
+    "Create a single-node cluster if --data-dir is empty. This also happens without the flag, unless --peers or --join is set.",
   ),
   peers: setting(
     peerList().default([]),
     "ID@GRPC@RAFT,...",
-    "Found a cluster of these nodes, this one among them, once all of them run with the same list and an empty --data-dir: node id, gRPC address, Raft address. The flag may be repeated. ID|GRPC|RAFT is understood too, but has to be quoted in a shell.",
+    "Initial members of a new cluster, including this node, each as node ID, gRPC address and Raft address. The cluster is created once all of them are running with the same list and an empty --data-dir. The flag may be repeated. ID|GRPC|RAFT is also accepted.",
   ),
   join: setting(
     addressList().default([]),
     "GRPC,...",
-    "Join the cluster of the node at any of these gRPC addresses, if --data-dir is empty; asked again until it is admitted.",
+    "gRPC addresses of members of an existing cluster to join if --data-dir is empty. The node retries until it is admitted. The flag may be repeated.",
   ),
   zone: setting(
     zoneName().default(""),
     "NAME",
-    "What this node fails together with, such as a rack: replicas are spread over zones.",
+    "Failure domain of this node, such as a rack. Replicas are spread across zones.",
   ),
   weight: setting(
     number(0.01, 1000).default(1),
     "NUMBER",
-    "This node's share of the data, compared with the others'.",
+    "This node's share of the data, relative to the other nodes.",
   ),
   shards: setting(
     wholeNumber(1, 1024).default(16),
     "COUNT",
-    "Shards that a new cluster is cut into, for good.",
+    "Number of shards in a new cluster. It cannot be changed later.",
   ),
   replicationFactor: setting(
     wholeNumber(1, 9).default(3),
     "COUNT",
-    "Replicas of each shard in a new cluster, if there are as many nodes.",
+    "Number of replicas of each shard in a new cluster, limited by the number of nodes.",
   ),
   virtualNodes: setting(
     wholeNumber(1, 10_000).default(150),
     "COUNT",
-    "Points on the hash ring per unit of weight in a new cluster.",
+    "Number of points on the hash ring per unit of weight in a new cluster.",
   ),
   replaceAfter: setting(
     duration(0, 7 * 24 * 3_600_000).default(1_800_000),
     "TIME",
-    "Replicas of a node that is gone for so long are made anew on others. 0s: never.",
+    "Time after which the replicas of an unreachable node are rebuilt on other nodes. 0s disables replacement.",
   ),
   auditInterval: setting(
     duration(0, 7 * 24 * 3_600_000).default(60_000),
     "TIME",
-    "A node compares the replicas of one of the shards that it leads so often, one after the other. 0s: never.",
+    "Interval between consistency checks. Each check compares the replicas of one shard that this node leads. 0s disables the checks.",
   ),
   ...TIMING_SETTINGS,
   leaderLease: setting(
     yesOrNo().default(false),
     "",
-    "Leaders serve reads without asking a majority each time. Rests on clocks that run at about the same speed; the same on all nodes.",
+    "Let leaders serve reads without contacting a majority each time. Requires clocks that run at about the same rate, and the same value on all nodes.",
   ),
 };
 
@@ -127,37 +129,37 @@ const STORAGE_SETTINGS = {
   dataDir: setting(
     path().default("./data"),
     "DIR",
-    "Where the data is kept. Made when missing; used by one process at a time.",
+    "Data directory. It is created if missing, and only one process can use it at a time.",
   ),
   sync: setting(
     choice("always", "interval", "never").default("always"),
     "WHEN",
-    "When a write is durable on a node: always = on stable storage before it counts; interval = synced every --sync-interval; never = by the operating system. With the last two a power cut can lose writes that were answered.",
+    "When writes are flushed to disk: always (before they are acknowledged), interval (every --sync-interval) or never (left to the operating system). With interval or never, a power failure can lose acknowledged writes.",
   ),
   syncInterval: setting(
     duration(1, 60_000).default(100),
     "TIME",
-    "Time between syncs with --sync interval.",
+    "Interval between flushes with --sync interval.",
   ),
   minFreeBytes: setting(
     byteSize(1, 1024 ** 4).default(256 * MiB),
     "SIZE",
-    "With less free on the disk the node leads nothing and refuses writes, but for those that free space; so there is room left to mend things.",
+    "Minimum free disk space. Below it, the node gives up leadership and rejects writes, except those that free space.",
   ),
   encryptionKeyFile: setting(
     path().optional(),
     "FILE",
-    "Encrypts keys and values on disk. One key per line (openssl rand -hex 32), the same on all nodes. The first one encrypts, and existing data is rewritten with it at the start; the others only decrypt.",
+    "File of keys for encryption at rest, one per line (openssl rand -hex 32), identical on all nodes. The first key encrypts, and existing data is rewritten with it at startup. The others only decrypt.",
   ),
   compression: setting(
     choice("none", "deflate", "brotli").default("none"),
     "CODEC",
-    "Compresses the values that are stored from now on: none, deflate or brotli.",
+    "Compression of newly written values: none, deflate or brotli.",
   ),
   cacheBytes: setting(
     byteSize(0, 4096 * MiB).optional(),
     "SIZE",
-    "Memory for recently read values, for all shards of the node together. 0: no cache. [default: a sixteenth of the machine's or container's memory, at most 1GiB]",
+    "Size of the read cache, shared by all shards of the node. 0 disables it. [default: 1/16 of the machine's or container's memory, at most 1GiB]",
   ),
   dataFileBytes: setting(
     byteSize(MiB, 4096 * MiB).default(64 * MiB),
@@ -167,22 +169,22 @@ const STORAGE_SETTINGS = {
   maxOpenFiles: setting(
     wholeNumber(2, 100_000).default(32),
     "COUNT",
-    "Data files that each shard keeps open.",
+    "Maximum number of open data files per shard.",
   ),
   mergeDeadFraction: setting(
     number(0.05, 1).default(0.5),
     "NUMBER",
-    "A data file is merged once this share of it is overwritten or deleted. Less saves disk space and costs more writing.",
+    "Fraction of overwritten or deleted data at which a data file is merged. Lower values save disk space but cause more writes.",
   ),
   mergeDeadBytes: setting(
     byteSize(MiB, 4096 * MiB).default(128 * MiB),
     "SIZE",
-    "A data file with this many dead bytes is merged, whatever their share.",
+    "Amount of overwritten or deleted data at which a data file is merged, regardless of --merge-dead-fraction.",
   ),
   mergeBytesPerSecond: setting(
     byteSize(MiB, 1024 ** 4).default(64 * MiB),
     "SIZE",
-    "How fast each shard's merges read, unless dead data piles up.",
+    "Read rate limit for the merges of each shard. It is exceeded when merging falls behind.",
   ),
 };
 
@@ -191,19 +193,17 @@ const ACCESS_SETTINGS = {
   rootTokenFile: setting(
     path().optional(),
     "FILE",
-    "File with a token that may do everything on this node. Switches access control on, unless " +
-      "its mode was set before.",
+    "File containing a token with all permissions on this node. Enables access control, unless the access mode has already been set.",
   ),
   joinTokenFile: setting(
     path().optional(),
     "FILE",
-    "File with an administrator's token, to join a cluster that has access control but no TLS. " +
-      "Without it the root token is used.",
+    "File containing an administrator's token, used to join a cluster that has access control but no TLS. [default: the root token]",
   ),
   accessMaxStaleness: setting(
     duration(1_000, 86_400_000).default(10_000),
     "TIME",
-    "How long a node that is cut off from the majority trusts the users and roles that it knows.",
+    "Maximum time that a node keeps using its copy of users and roles after losing contact with the majority.",
   ),
 };
 
@@ -211,77 +211,81 @@ const ACCESS_SETTINGS = {
 const MAX_OPEN_VIEWS = 4096;
 
 const LIMIT_SETTINGS = {
-  maxKeyBytes: setting(byteSize(1, MAX_KEY_BYTES).default(MAX_KEY_BYTES), "SIZE", "Largest key."),
-  maxValueBytes: setting(byteSize(1, 64 * MiB).default(MiB), "SIZE", "Largest value."),
+  maxKeyBytes: setting(
+    byteSize(1, MAX_KEY_BYTES).default(MAX_KEY_BYTES),
+    "SIZE",
+    "Maximum size of a key.",
+  ),
+  maxValueBytes: setting(byteSize(1, 64 * MiB).default(MiB), "SIZE", "Maximum size of a value."),
   maxBatchBytes: setting(
     byteSize(1, 64 * MiB).default(2 * MiB),
     "SIZE",
-    "Largest batch or transaction, keys and values together.",
+    "Maximum total size of the keys and values in a batch or transaction.",
   ),
   maxBatchOperations: setting(
     wholeNumber(1, 100_000).default(10_000),
     "COUNT",
-    "Most operations and comparisons in a batch or transaction.",
+    "Maximum number of operations and comparisons in a batch or transaction.",
   ),
   maxResponseBytes: setting(
     byteSize(1024, 256 * MiB).default(4 * MiB),
     "SIZE",
-    "Most bytes that the gets of one transaction may return.",
+    "Maximum total size of the values that one transaction returns.",
   ),
   maxConcurrentRequests: setting(
     wholeNumber(1, 1_000_000).default(4096),
     "COUNT",
-    "Most requests under way at once; more are refused with OVERLOADED. Clients with less than an equal share may use another quarter.",
+    "Maximum number of requests in flight. Further requests are rejected with OVERLOADED. An additional 25% is reserved for clients that use less than an equal share.",
   ),
   maxConcurrentScans: setting(
     wholeNumber(1, MAX_OPEN_VIEWS).default(64),
     "COUNT",
-    "Most scans under way at once.",
+    "Maximum number of concurrent scans.",
   ),
   maxRequestBytes: setting(
     byteSize(1, 4096 * MiB).default(256 * MiB),
     "SIZE",
-    "Most bytes of keys and values of all writes under way at once.",
+    "Maximum total size of the keys and values of all writes in flight.",
   ),
   maxClientRequests: setting(
     wholeNumber(0, 1_000_000).default(0),
     "COUNT",
-    "Most requests that one client has under way on this node. A client is a user or, without access control, a connection. 0: no limit.",
+    "Maximum number of requests in flight per client on this node. A client is a user or, without access control, a connection. 0 means no limit.",
   ),
   maxClientWatches: setting(
     wholeNumber(0, 1_000_000).default(0),
     "COUNT",
-    "Most watches of one client on this node. 0: no limit.",
+    "Maximum number of watches per client on this node. 0 means no limit.",
   ),
   maxClientRate: setting(
     wholeNumber(0, 100_000_000).default(0),
     "COUNT",
-    "Most calls per second of one client on this node. 0: no limit.",
+    "Maximum number of requests per second per client on this node. 0 means no limit.",
   ),
   maxKeyMemory: setting(
     byteSize(MiB, 1024 ** 4).optional(),
     "SIZE",
-    "Memory that keys may take; values are on disk. With more, writes that add keys are refused with INDEX_FULL. [default: half of the machine's memory, or of the container's]",
+    "Maximum memory for the key index. Above it, writes that add keys are rejected with INDEX_FULL. [default: half of the machine's or container's memory]",
   ),
   maxStreamsPerConnection: setting(
     wholeNumber(1, 100_000).default(2048),
     "COUNT",
-    "Most calls under way on one connection; a client's further calls wait in the client.",
+    "Maximum number of concurrent gRPC streams per connection. Further calls are queued in the client.",
   ),
   scanPageBytes: setting(
     byteSize(1, 64 * MiB).default(64 * 1024),
     "SIZE",
-    "A page of a scan ends when it has so many bytes.",
+    "Size at which a page of scan results ends.",
   ),
   scanPageKeys: setting(
     wholeNumber(1, 100_000).default(1000),
     "COUNT",
-    "A page of a scan ends after so many keys.",
+    "Maximum number of keys in a page of scan results.",
   ),
   requestTimeout: setting(
     duration(1, 3_600_000).default(10_000),
     "TIME",
-    "Longest time for a request, also where the client's deadline is later.",
+    "Maximum duration of a request, even if the client's deadline is later.",
   ),
 };
 
@@ -289,33 +293,32 @@ const MONITORING_SETTINGS = {
   httpAddr: setting(
     hostPort().optional(),
     "HOST:PORT",
-    "Where to serve /metrics, /livez and /readyz. Without it there is no HTTP port.",
+    "Address to serve /metrics, /livez and /readyz on. If unset, no HTTP port is opened.",
   ),
   slowCallThreshold: setting(
     duration(0, 3_600_000).optional(),
     "TIME",
-    "Log calls that take this long, with where their time went; 0ms turns that off. " +
-      "Unless given, it is 500ms with --http-addr and off without.",
+    "Log requests that take at least this long, with a timing breakdown. 0s disables the log. [default: 500ms with --http-addr, otherwise disabled]",
   ),
   tracing: setting(
     yesOrNo().default(false),
     "",
-    "Record spans with the OpenTelemetry SDK that the process has loaded; see docs/monitoring.md.",
+    "Record spans with the OpenTelemetry SDK that the process has loaded; see docs/operate/monitoring.md.",
   ),
   logLevel: setting(
     choice(...LOG_LEVELS).default("info"),
     "LEVEL",
-    "debug, info, warn, error or silent.",
+    "Log level: debug, info, warn, error or silent. Reloaded on SIGHUP.",
   ),
   logLevels: setting(
     componentLevels().optional(),
     "NAME=LEVEL,...",
-    `Levels of single components: ${COMPONENTS.join(", ")}.`,
+    `Log levels of individual components: ${COMPONENTS.join(", ")}. Reloaded on SIGHUP.`,
   ),
   logFormat: setting(
     choice("json", "pretty").default("json"),
     "FORMAT",
-    "json = one object per line; pretty = for reading in a terminal.",
+    "Log format: json (one object per line) or pretty (human-readable).",
   ),
 };
 
@@ -356,6 +359,10 @@ export function helpOf(name: SettingName): SettingHelp {
   return helpOfSchema(settingsSchema.shape[name]);
 }
 
+export function isDefault(name: SettingName, value: unknown): boolean {
+  return isDeepStrictEqual(value, settingsSchema.shape[name].parse(undefined));
+}
+
 /** `grpcAddr` → `--grpc-addr`. */
 export function flagOf(name: SettingName): string {
   return `--${hyphenated(name)}`;
@@ -376,7 +383,7 @@ export function settingsConflict(settings: Settings): string | undefined {
   if (maxBatchBytes < maxValueBytes + maxKeyBytes) {
     return (
       `maxBatchBytes (${maxBatchBytes}) is less than maxKeyBytes + maxValueBytes ` +
-      `(${maxKeyBytes + maxValueBytes}): a batch could not hold what a put can. ` +
+      `(${maxKeyBytes + maxValueBytes}): a batch must have room for the largest key and value. ` +
       `Raise ${flagOf("maxBatchBytes")}, or lower ${flagOf("maxValueBytes")}`
     );
   }
@@ -388,18 +395,39 @@ export function settingsConflict(settings: Settings): string | undefined {
   if (join.length > 0 && peers.length > 0) return conflict("join", "peers");
   if (peers.length > 0) {
     if (nodeId === undefined) {
-      return `${flagOf("peers")} needs ${flagOf("nodeId")}, to say which of them this node is`;
+      return `${flagOf("peers")} requires ${flagOf("nodeId")} to identify this node in the list`;
     }
     if (!peers.some(({ id }) => id === nodeId)) {
       const ids = peers.map(({ id }) => id).join(", ");
-      return `${flagOf("peers")} names ${ids}, and not this node: ${flagOf("nodeId")} ${nodeId}`;
+      return `${flagOf("peers")} lists ${ids}, but not this node: ${flagOf("nodeId")} ${nodeId}`;
     }
+  }
+  return portConflict(settings);
+}
+
+/** Without this check, the failed bind would suggest that another program has the port. */
+function portConflict({ grpcAddr, raftAddr, httpAddr, peers, join }: Settings): string | undefined {
+  const grpc = grpcAddr ?? (peers.length + join.length === 0 ? DEFAULT_GRPC_ADDR : undefined);
+  const listeners = [
+    ["--grpc-addr", grpc],
+    raftAddr === undefined
+      ? ["--raft-addr (by default the port after --grpc-addr)", grpc && nextPort(grpc)]
+      : ["--raft-addr", raftAddr],
+    ["--http-addr", httpAddr],
+  ] as const;
+  for (const [at, [flag, address]] of listeners.entries()) {
+    if (address === undefined) continue;
+    const other = listeners
+      .slice(at + 1)
+      .find(([, next]) => next !== undefined && overlap(address, next));
+    if (other !== undefined)
+      return `${flag} and ${other[0]} both use ${address}: each needs its own port`;
   }
   return undefined;
 }
 
 function conflict(one: SettingName, other: SettingName): string {
-  return `${flagOf(one)} and ${flagOf(other)} exclude each other: a node joins a cluster or founds one`;
+  return `${flagOf(one)} and ${flagOf(other)} are mutually exclusive: a node either joins a cluster or creates one`;
 }
 
 type SizeSettings = Pick<Settings, "maxBatchBytes" | "maxBatchOperations">;

@@ -15,12 +15,12 @@ export const TIMING_SETTINGS = {
   heartbeatInterval: setting(
     ticks(TICK_MS, 6_000).default(100),
     "TIME",
-    "Time between a leader's heartbeats. About the round trip between the farthest nodes.",
+    "Interval between a leader's heartbeats. Set it to about the longest round-trip time between nodes.",
   ),
   electionTimeout: setting(
     ticks(DEFAULT_ELECTION_MS, 30_000).default(DEFAULT_ELECTION_MS),
     "TIME",
-    "A leader that is silent for once to twice this time is replaced. About ten round trips, and at least five heartbeats. Other timeouts between nodes grow with it.",
+    "Followers start an election after one to two times this period without contact from the leader. Set it to about ten round trips, and at least five heartbeat intervals. Other timeouts between nodes scale with it.",
   ),
 };
 
@@ -41,7 +41,7 @@ export function timingConflict(settings: Timing): string | undefined {
   if (electionTimeout > DEFAULT_ELECTION_MS && requestTimeout < 2 * electionTimeout) {
     return (
       `--request-timeout (${requestTimeout}ms) must be at least twice ` +
-      `--election-timeout (${electionTimeout}ms), or requests could not outlast an election`
+      `--election-timeout (${electionTimeout}ms), or requests would time out during an election`
     );
   }
   return undefined;

@@ -9,19 +9,18 @@ export const TLS_SETTINGS = {
   tlsEnabled: setting(
     yesOrNo().optional(),
     "",
-    "Use TLS on all ports. Implied by --tls-cert-file; with =false all TLS settings are ignored.",
+    "Use TLS on all ports. Implied by --tls-cert-file. With --tls-enabled=false, all other TLS settings are ignored.",
   ),
   tlsCertFile: setting(
     path().optional(),
     "FILE",
-    "This node's certificate, then any intermediate ones (PEM). `titan certs` makes one. " +
-      "All TLS files are read again when they change.",
+    "This node's certificate, followed by any intermediate certificates (PEM). `titan certs` generates one. All TLS files are reloaded when they change, and on SIGHUP.",
   ),
   tlsKeyFile: setting(path().optional(), "FILE", "The certificate's private key (PEM)."),
   tlsCaFile: setting(
     path().optional(),
     "FILE",
-    "The authorities that sign the certificates of nodes and clients (PEM). A cluster needs it.",
+    "CA certificates used to verify nodes and clients (PEM). Required for TLS with more than one node.",
   ),
   tlsClientAuth: setting(
     choice(
@@ -32,16 +31,15 @@ export const TLS_SETTINGS = {
       "RequireAndVerifyClientCert",
     ).optional(),
     "POLICY",
-    "NoClientCert, RequestClientCert, RequireAnyClientCert, VerifyClientCertIfGiven (the default " +
-      "with --tls-ca-file) or RequireAndVerifyClientCert. Nodes always verify each other.",
+    "Client certificate policy: NoClientCert, RequestClientCert, RequireAnyClientCert, VerifyClientCertIfGiven (the default with --tls-ca-file) or RequireAndVerifyClientCert. Nodes always verify each other.",
   ),
   tlsServerName: setting(
     z
-      .string()
+      .string("expected a host name")
       .regex(/^[\w.:-]+$/, "expected a host name")
       .optional(),
     "NAME",
-    "The name to expect in the certificates of other nodes, in place of their advertised hosts.",
+    "Name to expect in the certificates of other nodes, instead of their advertised hosts.",
   ),
   tlsNodeNames: setting(
     z
@@ -49,14 +47,12 @@ export const TLS_SETTINGS = {
       .pipe(z.array(z.string().min(1)).min(1, "expected at least one name"))
       .default([NODE_NAME]),
     "NAME,...",
-    "A certificate is a node's if its common name or an alternative name is one of these. " +
-      "*.example.com matches one label.",
+    "Common names or subject alternative names that identify a certificate as belonging to a node. A wildcard, as in *.example.com, matches one label. [default: titan-node]",
   ),
   tlsMode: setting(
     choice("allow", "prefer", "require").optional(),
     "MODE",
-    "The steps that move a running cluster to TLS. allow = accept both, dial plaintext; " +
-      "prefer = accept both, dial TLS; require = only TLS (the default).",
+    "Stage of migrating a running cluster to TLS: allow (accept both, connect in plaintext), prefer (accept both, connect with TLS) or require (TLS only). [default: require]",
   ),
 };
 
@@ -76,10 +72,10 @@ export function tlsConflict(settings: TlsSettings): string | undefined {
   const given = [...files, tlsEnabled, tlsClientAuth, tlsMode, settings.tlsServerName];
   if (tlsEnabled === false || given.every((value) => value === undefined)) return undefined;
   if (tlsCertFile === undefined || tlsKeyFile === undefined) {
-    return "TLS needs both --tls-cert-file and --tls-key-file; `titan certs` makes them";
+    return "TLS needs both --tls-cert-file and --tls-key-file; `titan certs` generates them";
   }
   if (tlsCaFile === undefined && tlsClientAuth?.includes("Verify") === true) {
-    return `--tls-client-auth ${tlsClientAuth} needs --tls-ca-file to verify certificates with`;
+    return `--tls-client-auth ${tlsClientAuth} needs --tls-ca-file to verify certificates`;
   }
   return undefined;
 }

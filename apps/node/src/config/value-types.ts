@@ -1,6 +1,7 @@
 /** The types of settings. Each takes text (flags, environment) or a JSON value (file). */
 import { z } from "zod";
 import { COMPONENTS, LOG_LEVELS } from "../logger.js";
+import { quote } from "./quote.js";
 
 export const MiB = 1024 ** 2;
 const NODE_ID = /^[a-z0-9][a-z0-9._-]{0,62}$/;
@@ -47,41 +48,70 @@ const SIZE_UNITS: Readonly<Record<string, number>> = {
   KiB: 1024,
   MiB: 1024 ** 2,
   GiB: 1024 ** 3,
+  TiB: 1024 ** 4,
 };
 const DURATION_UNITS: Readonly<Record<string, number>> = {
   ms: 1,
   s: 1_000,
   m: 60_000,
   h: 3_600_000,
+  d: 86_400_000,
 };
 
+/** Parses `10s` or `1.5GiB`. @returns NaN for anything else */
 function withUnit(units: Readonly<Record<string, number>>, text: string): number {
-  const match = /^([0-9]+) ?([A-Za-z]*)$/.exec(text);
-  const factor = match?.[2] === undefined ? undefined : units[match[2]];
-  return factor === undefined ? Number.NaN : Number(match?.[1]) * factor;
+  // Three decimals are refused, because "1.000" is a thousand in many locales.
+  const [, whole, decimals = "", unit = ""] = /^(\d+)(?:\.(\d\d?))? ?([A-Za-z]*)$/.exec(text) ?? [];
+  const factor = Object.hasOwn(units, unit) ? units[unit] : undefined;
+  if (whole === undefined || factor === undefined) return Number.NaN;
+  return (Number(whole + decimals) * factor) / 10 ** decimals.length;
 }
 
-function integer(units: Record<string, number>, min: number, max: number, problem: string) {
-  return z
-    .union([z.number(), z.string().transform((text) => withUnit(units, text))], problem)
-    .refine((value) => Number.isSafeInteger(value) && value >= min && value <= max, problem);
+/** @param syntax is added to the message unless the value has a valid unit */
+function integer(
+  parse: (text: string) => number,
+  [min, max]: readonly [number, number],
+  expected: string,
+  syntax = "",
+) {
+  return z.union([z.number(), z.string()], expected).transform((given, context): number => {
+    const value = typeof given === "number" ? given : parse(given);
+    if (Number.isSafeInteger(value) && value >= min && value <= max) return value;
+    const isOutOfRange = typeof given === "string" && Number.isInteger(value) && /\D$/.test(given);
+    context.addIssue({ code: "custom", message: isOutOfRange ? expected : expected + syntax });
+    return z.NEVER;
+  });
 }
 
 export function wholeNumber(min: number, max: number) {
-  const problem = `expected a whole number from ${min} to ${max}`;
-  return integer({ "": 1 }, min, max, problem);
+  const expected = `expected a whole number from ${min} to ${max}`;
+  return integer((text) => withUnit({ "": 1 }, text), [min, max], expected);
 }
 
-/** Bytes in `[min, max]`, as a number or with a unit: `"64KiB"`. */
+/** Bytes in `[min, max]`, as a number or with a unit: `"64KiB"`, or `"64Ki"` as in Kubernetes. */
 export function byteSize(min: number, max: number) {
-  const problem = `expected ${min} to ${max} bytes, for example "64KiB" or "1MiB"`;
-  return integer(SIZE_UNITS, min, max, problem);
+  return integer(
+    (text) => withUnit(SIZE_UNITS, text.replace(/i$/, "iB")),
+    [min, max],
+    `expected ${min < 1024 ? min : withLargestUnit(min, "SIZE")} to ${withLargestUnit(max, "SIZE")}`,
+    ', as a whole number of bytes or with one of the units KiB, MiB, GiB, TiB (such as "64MiB")',
+  );
 }
 
-/** Milliseconds in `[min, max]`; text needs a unit: `"250ms"`, `"10s"`. */
+/** Milliseconds in `[min, max]`; text needs units: `"250ms"`, `"1h30m"`. */
 export function duration(min: number, max: number) {
-  const problem = `expected ${min} to ${max} milliseconds, for example "250ms" or "10s"`;
-  return integer(DURATION_UNITS, min, max, problem);
+  const parse = (text: string): number =>
+    text === "0"
+      ? 0
+      : text
+          .split(/(?<=[a-z])(?=\d)/)
+          .reduce((sum, part) => sum + withUnit(DURATION_UNITS, part), 0);
+  return integer(
+    parse,
+    [min, max],
+    `expected ${withLargestUnit(min, "TIME")} to ${withLargestUnit(max, "TIME")}`,
+    ', with one of the units ms, s, m, h, d (such as "10s")',
+  );
 }
 
 export function choice<const Words extends readonly [string, ...string[]]>(...words: Words) {
@@ -114,12 +144,12 @@ export function yesOrNo() {
   );
 }
 
-/** Addresses to dial, separated by commas, or a list of them. */
+/** Addresses to connect to, separated by commas, or a list of them. */
 export function addressList() {
-  const address = hostPort().refine((text) => !text.endsWith(":0"), "port 0 cannot be dialled");
+  const address = hostPort().refine((text) => !text.endsWith(":0"), "cannot connect to port 0");
   return z
     .union([z.array(z.string()), z.string().transform(splitList)], "expected HOST:PORT,...")
-    .pipe(z.array(address).max(64));
+    .pipe(z.array(address).max(64, "expected at most 64 addresses"));
 }
 
 export function splitList(text: string): string[] {
@@ -131,16 +161,20 @@ export function splitList(text: string): string[] {
 
 /** A zone is a set of nodes that fail together. */
 export function zoneName() {
-  const problem = "expected at most 63 of a-z, A-Z, 0-9, '.', '_', '-', '/'";
+  const problem = "expected at most 63 characters from a-z, A-Z, 0-9, '.', '_', '-', '/'";
   return z.string(problem).regex(/^[A-Za-z0-9._/-]{0,63}$/, problem);
 }
 
 export function path() {
-  return z.string("expected a path").min(1, "expected a path");
+  return z
+    .string("expected a path")
+    .min(1, "expected a path")
+    .refine((text) => !text.includes("\0"), "a path cannot contain NUL");
 }
 
 export function nodeId() {
-  const problem = "expected 1 to 63 of a-z, 0-9, '.', '_', '-'";
+  const problem =
+    "expected 1 to 63 characters from a-z, 0-9, '.', '_', '-', beginning with a letter or digit";
   return z.string(problem).regex(NODE_ID, problem);
 }
 
@@ -172,12 +206,12 @@ export function peerList() {
       const peers: StaticPeer[] = [];
       for (const entry of entries) {
         const peer = typeof entry === "string" ? parsePeer(entry) : entry;
-        const flaw = peer === undefined ? problem : flawOf(peer);
-        if (flaw !== undefined) context.addIssue({ code: "custom", message: flaw });
+        const message = peer === undefined ? problem : problemOf(peer);
+        if (message !== undefined) context.addIssue({ code: "custom", message });
         else if (peer !== undefined) peers.push(peer);
       }
-      const flaw = flawOfList(peers);
-      if (flaw !== undefined) context.addIssue({ code: "custom", message: flaw });
+      const message = problemOfList(peers);
+      if (message !== undefined) context.addIssue({ code: "custom", message });
       return peers;
     });
 }
@@ -188,20 +222,22 @@ function parsePeer(text: string): StaticPeer | undefined {
   return rest.length === 0 ? { id, grpcAddr, raftAddr } : undefined;
 }
 
-function flawOf({ id, grpcAddr, raftAddr }: StaticPeer): string | undefined {
-  if (!NODE_ID.test(id)) return `"${id}" is no node id: 1 to 63 of a-z, 0-9, '.', '_', '-'`;
+function problemOf({ id, grpcAddr, raftAddr }: StaticPeer): string | undefined {
+  if (!NODE_ID.test(id))
+    return `${quote(id)} is not a valid node ID: expected 1 to 63 characters from a-z, 0-9, '.', '_', '-'`;
   for (const address of [grpcAddr, raftAddr]) {
     const port = Number(HOST_PORT.exec(address)?.[2]);
-    if (!(port >= 1 && port <= 65_535)) return `"${address}" of ${id} is no HOST:PORT; ${EXAMPLE}`;
+    if (!(port >= 1 && port <= 65_535))
+      return `address ${quote(address)} of ${id} is not HOST:PORT, ${EXAMPLE}`;
   }
   return undefined;
 }
 
-function flawOfList(peers: readonly StaticPeer[]): string | undefined {
+function problemOfList(peers: readonly StaticPeer[]): string | undefined {
   if (peers.length > MAX_PEERS) return `more than ${MAX_PEERS} peers`;
   const twice = (values: readonly string[]) => values.find((one, at) => values.indexOf(one) !== at);
   const id = twice(peers.map((peer) => peer.id));
-  if (id !== undefined) return `node id ${id} is given twice`;
+  if (id !== undefined) return `node ID ${id} is given twice`;
   const address = twice(peers.flatMap(({ grpcAddr, raftAddr }) => [grpcAddr, raftAddr]));
   return address === undefined ? undefined : `address ${address} is given twice`;
 }

@@ -4,6 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { EXIT_OK } from "../exit-code.js";
 import type { DevNode } from "./dev-plan.js";
 import type { DevScreen } from "./dev-screen.js";
+import { sharedEnvironment } from "./dev-settings.js";
 
 /** The pause is long enough to watch the other nodes go on. */
 const START_AGAIN_MS = 5_000;
@@ -51,6 +52,12 @@ export class DevCluster {
     return this.#members.map(({ process }) => process?.pid);
   }
 
+  /** A node that is still starting may have no handler yet, so it is signaled once it serves. */
+  reload(): void {
+    for (const { process } of this.#members)
+      void process?.serving.then(() => process.kill("SIGHUP"));
+  }
+
   stop(): void {
     this.#isStopping = true;
     for (const { process } of this.#members) process?.kill("SIGTERM");
@@ -79,15 +86,13 @@ export class DevCluster {
     if (!this.#isStopping) {
       if (signal !== null && this.#hasServed) {
         const seconds = START_AGAIN_MS / 1_000;
-        this.#screen.say(
-          `\n${id} was ended by ${signal}. The others go on; it starts again in ${seconds} s.\n\n`,
-        );
+        this.#screen.say(`\n${id} was killed by ${signal} and will restart in ${seconds} s.\n\n`);
         member.timer = setTimeout(() => {
           member.timer = undefined;
           this.#start(member);
         }, START_AGAIN_MS);
       } else {
-        this.#screen.say(`\n${id} ended with ${signal ?? code}.\n\n`);
+        this.#screen.say(`\n${id} exited with ${signal ?? `code ${code}`}.\n\n`);
         this.#code = code ?? 1;
         // Without one of its founders there is no cluster to wait for.
         if (!this.#hasServed) this.stop();
@@ -109,10 +114,6 @@ interface DevEnding {
   readonly signal: NodeJS.Signals | null;
 }
 
-/** These settings differ between nodes, so they are not inherited from the environment. */
-const NOT_HANDED_ON =
-  /^TITAN_(NODE_ID|PEERS|JOIN|BOOTSTRAP|DATA_DIR|GRPC_ADDR|RAFT_ADDR|ADVERTISE_\w+|CONFIG)$/;
-
 /** A node of a local cluster as a process of its own, that ends when this one does. */
 class DevProcess {
   /** Resolves when it serves; never if it ends before. */
@@ -122,9 +123,7 @@ class DevProcess {
   #isEnded = false;
 
   constructor(node: DevNode, bin: string, print: (chunk: string) => void) {
-    const env = Object.fromEntries(
-      Object.entries(process.env).filter(([name]) => !NOT_HANDED_ON.test(name)),
-    );
+    const env = sharedEnvironment(process.env);
     // It is detached, so that Ctrl-C reaches it once, through us. The IPC channel tells it when we
     // are gone.
     const child = spawn(process.execPath, [bin, ...node.args], {

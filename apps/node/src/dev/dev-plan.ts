@@ -2,12 +2,14 @@
 
 import { mkdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { reasonOf } from "@titan/platform";
+import { freeAddresses, reasonOf } from "@titan/platform";
 import { z } from "zod";
-import { addressesFreeNow } from "../cluster/join/reserved-port.js";
 import { splitAddress } from "../config/addresses.js";
-import { ConfigError } from "../config/load-config.js";
-import { DEFAULT_GRPC_ADDR, flagOf, type SettingName } from "../config/settings.js";
+import { quote } from "../config/quote.js";
+import { DEFAULT_GRPC_ADDR, flagOf, type Settings } from "../config/settings.js";
+import { ConfigError, type Environment } from "../config/sources.js";
+import { hostPort } from "../config/value-types.js";
+import { loadNodeConfig, PER_NODE } from "./dev-settings.js";
 
 interface DevOptions {
   /** Undefined means as many as there are, or three for a new cluster. */
@@ -15,6 +17,8 @@ interface DevOptions {
   readonly dataDir: string;
   /** Where the first node listens. Undefined means where it did, or the default. */
   readonly grpcAddr: string | undefined;
+  /** The HTTP address of the first node. */
+  readonly httpAddr: string | undefined;
   /** Settings that all nodes get, as flags. */
   readonly forAll: readonly string[];
   /** Only say how each node would be started. */
@@ -23,16 +27,6 @@ interface DevOptions {
 
 const MAX_DEV_NODES = 9;
 const DEFAULT_DATA_DIR = ".titan/cluster";
-/** What differs from node to node, and is chosen here. */
-const CHOSEN_HERE: readonly SettingName[] = [
-  "nodeId",
-  "peers",
-  "join",
-  "bootstrap",
-  "raftAddr",
-  "advertiseGrpcAddr",
-  "advertiseRaftAddr",
-];
 
 /** @throws ConfigError; settings for all nodes are not checked yet */
 export function parseDevOptions(args: readonly string[]): DevOptions {
@@ -43,13 +37,14 @@ export function parseDevOptions(args: readonly string[]): DevOptions {
     const word = args[at] ?? "";
     const cut = word.indexOf("=");
     const flag = cut < 0 ? word : word.slice(0, cut);
-    if (CHOSEN_HERE.some((name) => flagOf(name) === flag)) {
-      throw new ConfigError(`${flag} differs from node to node: titan-node dev chooses it`);
+    if (PER_NODE.some((name) => flagOf(name) === flag)) {
+      throw new ConfigError(`${flag} cannot be set: titan-node dev chooses it for each node`);
     }
+    if (word.startsWith("--plan=")) throw new ConfigError("--plan takes no value");
     if (flag === "--plan") isPlanOnly = true;
-    else if (["--nodes", "--data-dir", "--grpc-addr"].includes(flag)) {
+    else if (["--nodes", "--data-dir", "--grpc-addr", "--http-addr"].includes(flag)) {
       const value = cut < 0 ? args[(at += 1)] : word.slice(cut + 1);
-      if (value === undefined || value.startsWith("--"))
+      if (value === undefined || value === "" || value.startsWith("--"))
         throw new ConfigError(`${flag} needs a value`);
       if (own.has(flag)) throw new ConfigError(`${flag} is given twice`);
       own.set(flag, value);
@@ -62,28 +57,41 @@ export function parseDevOptions(args: readonly string[]): DevOptions {
   return {
     nodes: nodes === undefined ? undefined : Number(nodes),
     dataDir: own.get("--data-dir") ?? DEFAULT_DATA_DIR,
-    grpcAddr: own.get("--grpc-addr"),
+    grpcAddr: addressIn(own, "--grpc-addr"),
+    httpAddr: addressIn(own, "--http-addr"),
     forAll,
     isPlanOnly,
   };
 }
 
-export const DEV_HELP = `titan-node dev: a cluster on this machine, its nodes as processes in one terminal
+function addressIn(flags: ReadonlyMap<string, string>, flag: string): string | undefined {
+  const value = flags.get(flag);
+  const issue = hostPort().optional().safeParse(value).error?.issues[0];
+  if (issue !== undefined) throw new ConfigError(`${flag}: ${quote(value)}: ${issue.message}`);
+  return value;
+}
+
+export const DEV_HELP = `titan-node dev: run a local cluster in one terminal, with one process per node
 
 Usage: titan-node dev [--nodes COUNT] [--data-dir DIR] [--grpc-addr HOST:PORT] [flags]
 
   --nodes COUNT
-      1 to ${MAX_DEV_NODES}; 3 for a new cluster. With more than there are, the new ones join.
+      Number of nodes, from 1 to ${MAX_DEV_NODES}. Raising it adds nodes to an existing
+      cluster. [default: 3, or the size of the existing cluster]
   --data-dir DIR
-      Where the nodes keep their data. [default: ${DEFAULT_DATA_DIR}]
+      Parent of the nodes' data directories. [default: ${DEFAULT_DATA_DIR}]
   --grpc-addr HOST:PORT
-      Where clients reach the first node; its Raft port is the next one, and the other nodes follow. Port 0
-      lets the system choose all of them. Kept in DIR. [default: 127.0.0.1:7420]
+      Client address of the first node. Its Raft port and the ports of the other
+      nodes follow consecutively. Port 0 selects free ports. The addresses are
+      saved in DIR. [default: 127.0.0.1:7420]
+  --http-addr HOST:PORT
+      Metrics address of the first node. The other nodes use the next ports.
   --plan
-      Print how each node would be started, as JSON, and stop. For scripts.
+      Print the arguments of each node as JSON, and exit.
 
-All other flags are those of titan-node and go to every node. Logs are for reading unless --log-format says
-otherwise. A node that is killed is started again after a while. SIGINT or SIGTERM stops all of them.
+All other flags are passed to every node; see titan-node --help. The default log
+format is pretty. A node that is killed is restarted after 5 seconds. SIGINT or
+SIGTERM stops all nodes. Without a terminal, SIGHUP reloads their settings.
 `;
 
 export interface DevNode {
@@ -101,7 +109,7 @@ const MAX_PORT = 65_535;
 
 const recordSchema = z.strictObject({
   version: z.literal(1),
-  /** The system chose the ports. */
+  /** The ports were selected automatically. */
   isAnyPort: z.boolean(),
   /** This many of the first nodes founded the cluster, and the others joined it. */
   founders: z.int().min(1),
@@ -111,16 +119,44 @@ const recordSchema = z.strictObject({
 });
 type DevRecord = z.infer<typeof recordSchema>;
 
+interface DevPlan {
+  readonly nodes: readonly (DevNode & { readonly settings: Settings })[];
+  /** Saves the addresses for later runs. @throws ConfigError */
+  save(): void;
+}
+
 /**
- * Keeps what it chooses in `options.dataDir`, where it finds it again.
- * @throws ConfigError when the cluster that is there is not the one that is wanted
- * @throws NodeError `NODE_ADDRESS` when no port can be had
+ * Validates the settings of all nodes, so that a mistake is reported once. Writes nothing.
+ * @throws ConfigError, also when the options contradict the existing cluster
  */
-export async function planDevCluster(options: DevOptions): Promise<readonly DevNode[]> {
-  const { dataDir, forAll } = options;
-  const found = readRecord(dataDir);
+export async function planDevCluster(
+  options: DevOptions,
+  environment: Environment,
+): Promise<DevPlan> {
+  const found = readRecord(options.dataDir);
   const record = await extend(found, options);
-  if (record !== found) writeRecord(dataDir, record);
+  const nodes = nodesOf(record, options).map((node, at) => {
+    const args = [...node.args];
+    const { settings, sources } = loadNodeConfig(args, environment);
+    if (!sources.has("logFormat")) args.push("--log-format", "pretty");
+    const firstHttp = options.httpAddr ?? settings.httpAddr;
+    if (firstHttp !== undefined) {
+      const { host, port } = splitAddress(firstHttp);
+      args.push("--http-addr", `${host}:${port === 0 ? 0 : port + at}`);
+    }
+    for (const name of ["advertiseGrpcAddr", "advertiseRaftAddr"] as const) {
+      if (at === 0 || splitAddress(settings[name] ?? ":0").port === 0) continue;
+      throw new ConfigError(`${sources.get(name)?.source} would give all nodes the same address`);
+    }
+    return { ...node, args, settings: loadNodeConfig(args, environment).settings };
+  });
+  return {
+    nodes,
+    save: () => (record === found ? undefined : writeRecord(options.dataDir, record)),
+  };
+}
+
+function nodesOf(record: DevRecord, { dataDir, forAll }: DevOptions): DevNode[] {
   const founders = record.nodes.slice(0, record.founders);
   const peers = founders.map((node) => `${node.id}@${node.grpcAddr}@${node.raftAddr}`).join(",");
   const seeds = founders.map(({ grpcAddr }) => grpcAddr).join(",");
@@ -153,7 +189,7 @@ async function extend(
   const wanted = nodes ?? (known.length > 0 ? known.length : DEFAULT_NODES);
   if (wanted < known.length) {
     throw new ConfigError(
-      `the cluster in ${dataDir} has ${known.length} nodes: take nodes out of it with titan leave, or choose another ` +
+      `the cluster in ${dataDir} has ${known.length} nodes: remove nodes with titan leave, or use another ` +
         "--data-dir for a smaller one",
     );
   }
@@ -163,7 +199,7 @@ async function extend(
     const isAny = isAnyPort && splitAddress(grpcAddr).port === 0;
     if (!isAny) {
       throw new ConfigError(
-        `the cluster in ${dataDir} listens at ${first}: choose another --data-dir for a cluster at ${grpcAddr}`,
+        `the cluster in ${dataDir} listens on ${first}: use another --data-dir for a cluster on ${grpcAddr}`,
       );
     }
   }
@@ -171,7 +207,7 @@ async function extend(
   const { host, port } = splitAddress(first);
   const more = wanted - known.length;
   const addresses = isAnyPort
-    ? await addressesFreeNow(host, more * PORTS_PER_NODE)
+    ? await reservedAddresses(host, more * PORTS_PER_NODE, known)
     : addressesFrom(host, port + known.length * PORTS_PER_NODE, more * PORTS_PER_NODE);
   const added = Array.from({ length: more }, (_, at) => ({
     id: `n${known.length + at + 1}`,
@@ -182,9 +218,26 @@ async function extend(
   return { version: 1, isAnyPort, founders, nodes: [...known, ...added] };
 }
 
+/**
+ * The ports must stay free until the nodes listen, and across their restarts. So they come from a
+ * block that this process holds, outside the range that the system assigns to other sockets.
+ */
+async function reservedAddresses(
+  host: string,
+  count: number,
+  known: DevRecord["nodes"],
+): Promise<readonly string[]> {
+  const used = known.flatMap(({ grpcAddr, raftAddr }) => [grpcAddr, raftAddr]);
+  return (await freeAddresses(count + used.length))
+    .map((address) => `${host}:${splitAddress(address).port}`)
+    .filter((address) => !used.includes(address));
+}
+
 function addressesFrom(host: string, port: number, count: number): readonly string[] {
   if (port + count - 1 > MAX_PORT) {
-    throw new ConfigError(`there are no ports up to ${port + count - 1} for all nodes`);
+    throw new ConfigError(
+      `--grpc-addr: the nodes need ports up to ${port + count - 1}, but the maximum is ${MAX_PORT}`,
+    );
   }
   return Array.from({ length: count }, (_, at) => `${host}:${port + at}`);
 }
@@ -196,14 +249,17 @@ function readRecord(dataDir: string): DevRecord | undefined {
     text = readFileSync(path, "utf8");
   } catch (error) {
     if (error instanceof Error && "code" in error && error.code === "ENOENT") return undefined;
-    throw new ConfigError(`${path} cannot be read: ${String(error)}`, { cause: error });
+    throw new ConfigError(`${path} cannot be read: ${reasonOf(error)}`, { cause: error });
   }
   try {
     return recordSchema.parse(JSON.parse(text));
   } catch (error) {
-    throw new ConfigError(`${path} is not what titan-node dev writes: choose another --data-dir`, {
-      cause: error,
-    });
+    throw new ConfigError(
+      `${path} is damaged or was not written by titan-node dev: use another --data-dir`,
+      {
+        cause: error,
+      },
+    );
   }
 }
 

@@ -1,4 +1,4 @@
-/** How a local cluster is, in one line. */
+/** The status of a local cluster, in one line. */
 
 import { ClusterServiceDefinition, type GetStatusResponse } from "@titan/proto";
 import { ClientError, createClient, Status } from "nice-grpc";
@@ -10,7 +10,7 @@ const TIMEOUT_MS = 2_000;
 
 /** Asks one node after the other until one answers. @throws when none does */
 async function askAny(addresses: readonly string[], tls?: NodeTls): Promise<GetStatusResponse> {
-  let failure: unknown = new Error("no node runs");
+  let failure: unknown = new Error("no node is running");
   for (const address of addresses) {
     const channel = openNodeChannel(address, tls);
     try {
@@ -27,12 +27,14 @@ async function askAny(addresses: readonly string[], tls?: NodeTls): Promise<GetS
 
 function whyUnknown(error: unknown): string {
   const isClosed = error instanceof ClientError && error.code === Status.UNAUTHENTICATED;
-  return isClosed ? "access control is on: use titan status with a token" : "no node answers";
+  return isClosed
+    ? "access control is enabled: use titan status with a token"
+    : "no node is responding";
 }
 
-/** `3/3 nodes up | 16/16 shards led | n1 6, n2 5, n3 5 | 12 keys`. */
+/** `3/3 nodes up | 16/16 shards with a leader | n1 6, n2 5, n3 5 | 12 keys`. */
 function statusLine({ cluster }: GetStatusResponse): string {
-  if (cluster === undefined) return "the cluster is being founded";
+  if (cluster === undefined) return "the cluster is being created";
   const { nodes, shards, balancer, balancerPaused, divergent } = cluster;
   const up = nodes.filter(({ reachable }) => reachable);
   const led = shards.filter(({ leader }) => leader > 0).length;
@@ -41,7 +43,7 @@ function statusLine({ cluster }: GetStatusResponse): string {
   const leads = up.map(({ node, leads: count }) => `${node?.nodeId ?? "?"} ${count}`).join(", ");
   return [
     `${up.length}/${nodes.length} nodes up`,
-    `${led}/${shards.length} shards led`,
+    `${led}/${shards.length} shards with a leader`,
     leads,
     `${keys} keys`,
     ...(moving > 0 ? [`${moving} moving`] : []),
@@ -52,8 +54,8 @@ function statusLine({ cluster }: GetStatusResponse): string {
 }
 
 /**
- * Shows the status again and again.
- * @returns what ends that
+ * Shows the status periodically.
+ * @returns a function that stops the updates
  */
 export function watchStatus(
   addresses: readonly string[],

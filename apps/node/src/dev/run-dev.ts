@@ -1,12 +1,13 @@
 /** The command `titan-node dev`. */
 
-import { readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import { createServer } from "node:net";
+import { join } from "node:path";
 import { SystemClock } from "@titan/bitcask";
 import { type ProcessIo, SAME_REQUEST_MS } from "../command.js";
 import { hostOf, splitAddress } from "../config/addresses.js";
-import { ConfigError, loadConfig } from "../config/load-config.js";
-import { DEFAULT_GRPC_ADDR, type Settings } from "../config/settings.js";
+import { DEFAULT_GRPC_ADDR } from "../config/settings.js";
+import { ConfigError } from "../config/sources.js";
 import { EXIT_ADDRESS, EXIT_OK, EXIT_SIGNAL_BASE, EXIT_USAGE } from "../exit-code.js";
 import { silentLogger } from "../logger.js";
 import { NodeError } from "../node-error.js";
@@ -14,6 +15,7 @@ import { type NodeTls, openTls } from "../tls/node-tls.js";
 import { DevCluster } from "./dev-cluster.js";
 import { DEV_HELP, type DevNode, parseDevOptions, planDevCluster } from "./dev-plan.js";
 import { DevScreen, type Terminal } from "./dev-screen.js";
+import { ignoredVariableWarnings } from "./dev-settings.js";
 import { watchStatus } from "./dev-status.js";
 
 interface DevIo extends ProcessIo {
@@ -23,7 +25,6 @@ interface DevIo extends ProcessIo {
 }
 
 const SIGINT = 2;
-const LOG_FORMAT = "--log-format";
 
 /** Runs until it is told to stop. @returns the exit code */
 export async function runDev(args: readonly string[], io: DevIo): Promise<number> {
@@ -31,12 +32,25 @@ export async function runDev(args: readonly string[], io: DevIo): Promise<number
     io.stdout.write(DEV_HELP);
     return EXIT_OK;
   }
-  let nodes: readonly DevNode[];
   try {
-    const options = parseDevOptions(withReadableLogs(args, io));
-    nodes = await planDevCluster(options);
-    const [settings] = nodes.map((node) => checkSettings(node, io));
+    const options = parseDevOptions(args);
+    const plan = await planDevCluster(options, io.environment);
+    const nodes = plan.nodes.map(({ id, grpcAddr, raftAddr, args }) => ({
+      id,
+      grpcAddr,
+      raftAddr,
+      args,
+    }));
+    const settings = plan.nodes[0]?.settings;
+    const warnings = ignoredVariableWarnings(io.environment);
+    if (existsSync(join(options.dataDir, "node.json"))) {
+      warnings.push(
+        `${options.dataDir} holds the data of a single node, which titan-node dev does not use`,
+      );
+    }
+    for (const warning of warnings) io.stderr.write(`titan-node: warning: ${warning}\n`);
     if (options.isPlanOnly) {
+      plan.save();
       io.stdout.write(`${JSON.stringify(nodes, undefined, 2)}\n`);
       return EXIT_OK;
     }
@@ -47,7 +61,12 @@ export async function runDev(args: readonly string[], io: DevIo): Promise<number
     }
     const deps = { clock: new SystemClock(), logger: silentLogger };
     const tls = settings && (await openTls(settings, deps));
-    return await run(nodes, options.dataDir, io, tls).finally(() => tls?.close());
+    try {
+      plan.save();
+      return await run(nodes, options.dataDir, io, tls);
+    } finally {
+      tls?.close();
+    }
   } catch (error) {
     if (error instanceof ConfigError) {
       io.stderr.write(`titan-node: ${error.message}\nSee titan-node dev --help.\n`);
@@ -57,25 +76,6 @@ export async function runDev(args: readonly string[], io: DevIo): Promise<number
     io.stderr.write(`titan-node: ${error.message}\n`);
     return error.code === "NODE_CONFIG_INVALID" ? EXIT_USAGE : EXIT_ADDRESS;
   }
-}
-
-function withReadableLogs(args: readonly string[], { environment }: DevIo): readonly string[] {
-  const isGiven =
-    args.some((word) => word === LOG_FORMAT || word.startsWith(`${LOG_FORMAT}=`)) ||
-    (environment["TITAN_LOG_FORMAT"] ?? "") !== "";
-  return isGiven ? args : [...args, LOG_FORMAT, "pretty"];
-}
-
-/** Checks the settings here, so that a mistake is reported once and not by each node. */
-function checkSettings({ args }: DevNode, { environment }: DevIo): Settings {
-  const shared = Object.entries(environment).filter(([name]) => /^TITAN_(LOG|TLS)_/.test(name));
-  const command = loadConfig({
-    arguments: args,
-    environment: Object.fromEntries(shared),
-    readFile: (path) => readFileSync(path, "utf8"),
-  });
-  if (command.type !== "serve") throw new ConfigError(`${command.type} is for titan-node alone`);
-  return command.settings;
 }
 
 async function run(
@@ -103,9 +103,11 @@ async function run(
   };
   io.onSignal(stop);
   io.onParentGone(stop);
+  io.onReload(() => cluster.reload());
+  io.tellParent({ type: "starting" });
   void cluster.start().then(() => {
     screen.say(welcome(nodes, cluster.pids(), dataDir));
-    if (tls !== undefined) screen.say("TLS is on: add --tls-ca-file to these commands.\n\n");
+    if (tls !== undefined) screen.say("TLS is enabled: add --tls-ca-file to these commands.\n\n");
     if (screen.isLive) endStatus = watchStatus(addresses, (line) => screen.status(line), tls);
   });
   const code = await cluster.ended;
@@ -122,35 +124,36 @@ function welcome(
   const [first] = nodes;
   const at = first?.grpcAddr === DEFAULT_GRPC_ADDR ? "" : ` --endpoint ${first?.grpcAddr}`;
   const second = nodes[1];
-  const name = nodes.length === 1 ? "A node serves" : `A cluster of ${nodes.length} nodes serves`;
+  const name =
+    nodes.length === 1 ? "One node is running" : `A cluster of ${nodes.length} nodes is running`;
   const list = nodes.map((node, index) => {
     const { port } = splitAddress(node.raftAddr);
-    return `  ${node.id}  ${node.grpcAddr}  (for other nodes: port ${port}; process ${pids[index]})\n`;
+    return `  ${node.id}  ${node.grpcAddr}  (Raft port ${port}, PID ${pids[index]})\n`;
   });
   const kill =
     second === undefined || first === undefined || nodes.length < 3
       ? ""
       : `
-A cluster goes on without one of its nodes; try it, and ask another one:
+The cluster tolerates the loss of a node. Kill one and read from another:
   kill -9 ${pids[0]}
   npx @titan/cli --endpoint ${second.grpcAddr} get greeting
 `;
   return `
 ${name}; its data is in ${dataDir}.
 ${list.join("")}
-In another terminal, in this folder:
+In another terminal, in this directory:
   npx @titan/cli${at} put greeting "hello, world"
   npx @titan/cli${at} get greeting
   npx @titan/cli${at} scan
   npx @titan/cli${at} status
-  npx @titan/cli${at}                 (a shell; try HELP)
+  npx @titan/cli${at}                 (interactive shell; try HELP)
 ${kill}
-Ctrl-C stops ${nodes.length === 1 ? "it" : "all of them"}; the data stays.
+Ctrl-C stops ${nodes.length === 1 ? "the node" : "all nodes"}. The data is kept.
 
 `;
 }
 
-/** @returns what to tell the user; `undefined` when all ports can be had */
+/** @returns what to tell the user; `undefined` when all ports are available */
 async function portInUse(nodes: readonly DevNode[]): Promise<string | undefined> {
   for (const { id, grpcAddr, raftAddr } of nodes) {
     for (const address of [grpcAddr, raftAddr]) {
@@ -158,8 +161,8 @@ async function portInUse(nodes: readonly DevNode[]): Promise<string | undefined>
       if (code === undefined) continue;
       if (code !== "EADDRINUSE") return `cannot listen on ${address} for ${id}: ${code}`;
       return (
-        `${address}, which ${id} needs, is in use: perhaps this cluster runs already, in another terminal. Stop what ` +
-        "runs there, or run another cluster beside it, such as --grpc-addr 127.0.0.1:7520 --data-dir .titan/other"
+        `${address}, which ${id} needs, is in use. This cluster may already be running in another terminal. ` +
+        "Stop that process, or start a separate cluster, for example with --grpc-addr 127.0.0.1:7520 --data-dir .titan/other"
       );
     }
   }

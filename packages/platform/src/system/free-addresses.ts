@@ -1,5 +1,5 @@
 /**
- * Finds addresses on the loopback interface that stay free until a test listens on them.
+ * Finds addresses on the loopback interface that stay free until a server listens on them.
  *
  * A port that the system chose would not: it may give the same one to the next connection or to
  * another test. So ports come from below its ephemeral range, in blocks. Whoever listens on the
@@ -25,7 +25,7 @@ export class AddressPool {
     const addresses: string[] = [];
     while (addresses.length < count) {
       const { value: port } = await this.#ports.next();
-      if (port === undefined) throw new Error("no port for tests is free, or the pool is closed");
+      if (port === undefined) throw new Error("no port is free, or the pool is closed");
       addresses.push(`${HOST}:${port}`);
     }
     return addresses;

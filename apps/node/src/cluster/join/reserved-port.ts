@@ -57,14 +57,3 @@ function cannotListen(address: string, cause: unknown): NodeError {
     : "choose an address of this machine with --raft-addr";
   return new NodeError("NODE_ADDRESS", `cannot listen on ${address}: ${why}; ${advice}`, { cause });
 }
-
-/**
- * Different addresses of a host, which the system chose and may give to another program next.
- * @throws NodeError `NODE_ADDRESS`
- */
-export async function addressesFreeNow(host: string, count: number): Promise<readonly string[]> {
-  // All are held at once, or the system might give the same port twice.
-  const ports = await Promise.all(Array.from({ length: count }, () => reservePort(`${host}:0`)));
-  await Promise.all(ports.map((port) => port.release()));
-  return ports.map(({ address }) => address);
-}
