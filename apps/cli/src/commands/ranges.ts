@@ -1,7 +1,7 @@
 /** Commands on a range of keys: `scan`, `take` and `watch`. */
 
 import type { WatchPosition } from "@titan/client";
-import { UsageError } from "../errors.js";
+import { StoppedMidway, UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { isIntegerFrom } from "../input/operations.js";
 import { counted } from "../output/format.js";
@@ -41,7 +41,7 @@ UTF-8 as \\xNN, so that each key is one line. With --json each line is an object
 Examples:
   titan scan user: --limit 10
   titan scan --start a --end n --keys-only
-  titan scan --json > backup.ndjson
+  titan scan user: --json
 `;
 
 async function scan(context: CommandContext, prefix: string | undefined, flags: ScanFlags): Ending {
@@ -93,7 +93,16 @@ async function take(context: CommandContext, text: string | undefined, flags: Ta
   }
   if (limit > MAX_TAKE) throw new UsageError(`--limit must be at most ${MAX_TAKE}`);
   const entries = await client.take({ ...call, prefix, gte, lt, limit, reverse, holdMs, waitMs });
-  for (const entry of entries) await print.entry(entry);
+  try {
+    for (const entry of entries) await print.entry(entry);
+    await print.streams.finish();
+  } catch (cause) {
+    // Held keys come back, but removed ones existed only in the output.
+    const needsWholeOutput = holdMs === undefined;
+    const text = `${counted(entries.length, "key")} had been taken`;
+    const counts = { taken: entries.length };
+    throw new StoppedMidway(cause, { text, counts, outcome: "unknown", needsWholeOutput });
+  }
   if (entries.length > 0) return;
   await print.remark("Nothing to take");
   return EXIT.notFound;
@@ -102,6 +111,7 @@ async function take(context: CommandContext, text: string | undefined, flags: Ta
 interface WatchFlags extends RangeFlags {
   readonly key?: string;
   readonly from?: WatchPosition;
+  readonly positions?: true;
   readonly limit?: number;
   readonly keysOnly?: true;
 }
@@ -119,6 +129,7 @@ export function registerWatch(program: CliCommand): void {
     .option("--start <key>", "only keys from this one on")
     .option("--end <key>", "only keys before this one")
     .option("--from <position>", "begin behind a position that --json has shown", parsePosition)
+    .option("--positions", "with --json, give each change the position after it")
     .countOption("-n, --limit <count>", "stop after so many changes")
     .option("--keys-only", "leave the values out")
     .examples(WATCH_HELP)
@@ -127,7 +138,8 @@ export function registerWatch(program: CliCommand): void {
 
 const WATCH_HELP = `
 Keys and values are written as by 'titan scan'. With --json each line is an object; lines of the type
-"progress" say how far all has been shown, for --from; the last line is one.
+"progress" say how far all has been shown, for --from; the last line is one. Use --positions if the
+reader may stop at any line, or the command may be killed.
 
 Examples:
   titan watch user:
@@ -141,11 +153,11 @@ async function watch(context: CommandContext, text: string | undefined, flags: W
   if (flags.key !== undefined && Object.values(range).some((bound) => bound !== undefined)) {
     throw new UsageError("give --key, or a prefix and bounds, not both");
   }
-  const enough = new AbortController();
+  if (flags.positions && !print.isJson) throw new UsageError("--positions needs --json");
   const options = {
     ...(flags.key === undefined ? range : { key: toKey(flags.key, context) }),
     from: flags.from,
-    signal: AbortSignal.any([call.signal, enough.signal]),
+    signal: call.signal,
   };
   const events = flags.keysOnly
     ? client.watch({ ...options, keysOnly: true })
@@ -161,15 +173,11 @@ async function watch(context: CommandContext, text: string | undefined, flags: W
         hasBegun = true;
         continue;
       }
-      if (print.isJson) await print.json({ type, ...jsonEntry(event), shard: event.shard });
+      const place = { shard: event.shard, ...(flags.positions && { position: events.position }) };
+      if (print.isJson) await print.json({ type, ...jsonEntry(event), ...place });
       else await print.streams.write(`${type}\t${print.entryLine(event)}`);
       left -= 1;
-      if (left > 0) continue;
-      // Asking for the next event moves the position past this one, so `--from` will not repeat it.
-      const next = events.next();
-      enough.abort();
-      await next.catch(() => undefined);
-      return;
+      if (left === 0) return;
     }
   } finally {
     // The last line says where `--from` can go on, however the watch has ended.
@@ -193,6 +201,11 @@ function parsePosition(text: string): WatchPosition {
 }
 
 function isPlace(place: unknown): place is WatchPosition[number] {
-  const { shard, revision } = (place ?? {}) as Partial<Record<string, unknown>>;
-  return isIntegerFrom(0, shard) && isIntegerFrom(0, revision);
+  const {
+    shard,
+    revision,
+    changes = 0,
+    keyspace = 0,
+  } = (place ?? {}) as Partial<Record<string, unknown>>;
+  return [shard, revision, changes, keyspace].every((field) => isIntegerFrom(0, field));
 }
