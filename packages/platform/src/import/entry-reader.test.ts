@@ -1,0 +1,157 @@
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { gzipSync } from "node:zlib";
+import { expect, test } from "vitest";
+import { SeededRandom, seedFrom } from "../testing/seeded-random.js";
+import { EntryReader, type ImportOptions, InputError } from "./index.js";
+
+const seed = seedFrom(process.env, 1);
+const RUNS = Number(process.env["TITAN_RUNS"] ?? 200);
+type Pair = [string, string];
+
+async function read(input: string | Buffer, options: ImportOptions = {}, size = 65_536) {
+  const bytes = Buffer.from(input);
+  async function* chunks(): AsyncGenerator<Uint8Array> {
+    for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
+  }
+  const reader = new EntryReader(options);
+  const pairs: Pair[] = [];
+  for await (const { key, value } of reader.read(chunks())) {
+    pairs.push([Buffer.from(key).toString(), Buffer.from(value).toString()]);
+  }
+  return { pairs, warnings: reader.warnings };
+}
+
+test.each<[string, string, ImportOptions?]>([
+  [
+    '{"a":9007199254740993,"b":1.10,"c":{ "n": [1e400, " x "] }}',
+    'a,9007199254740993,b,1.10,c,{"n":[1e400," x "]}',
+  ],
+  ['{"Key":12345678901234567890,"Value":true,"ttl_ms":null}', "12345678901234567890,true"],
+  ['{"__proto__":"a","header":"b","red":{"hex":"ff"}}', '__proto__,a,header,b,red,{"hex":"ff"}'],
+  ['{"key":"a","value":"b"}', "key,a,value,b", { format: "object" }],
+  ['{"id":7,"n":1.0}', '7,{"id":7,"n":1.0}', { keyField: "id", wholeRecord: true }],
+  ['[{"key":"a","flags":0,"value":"abcd"}]', "a,abcd", { valueField: "value" }],
+  ['[{"LockIndex":0,"Key":"dir/","Flags":0,"Value":null}]', "dir/,"],
+  ['{"kvs":[{"key":"YQ==","mod_revision":"2","value":"Yg=="}],"count":"1"}', "a,b"],
+  ['{"id":1,"ID":2,"_id":3,"v":4}', "1,4", { keyField: "id", valueField: "v" }],
+  ['{"header":{"revision":1}}', ""],
+  ['{"key":"YQ","value":{"hex":"62"}}', "a,b", { keyEncoding: "base64", valueEncoding: "base64" }],
+  ['\uFEFF[["a","1"]]\n\uFEFF[["b","2"]]', "a,1,b,2"],
+])("%s is read", async (input, expected, options) => {
+  expect((await read(input, options)).pairs.join()).toBe(expected);
+});
+
+test("a named encoding is decoded", async () => {
+  const { pairs } = await read(Buffer.from('{"\xe9":"\x80"}', "latin1"), { encoding: "cp1252" });
+  expect(pairs).toEqual([["é", "€"]]);
+});
+
+test.each<[RegExp, string | Buffer]>([
+  [/^line 1: "key" is missing.*--key-field/, '{"id":1}\n{"id":2}'],
+  [/--format object/, '{"name":"a","key":"b"}'],
+  [/inside "data"/, '{"data":[{"key":"a","value":"b"}]}'],
+  [/^line 1, entry 2: "value" is missing/, '[{"key":"a","value":""},{"key":"b"}]'],
+  [/^line 2: .*truncated/, '[\n["a","b"]'],
+  [/^line 3: not JSON/, '[{\n"key":"a"\n"value":"b"}]'],
+  [/^line 1: not JSON/, '{"key":"a","value":"b"\n{"key":"c","value":"d"}'],
+  [/after the comma/, '{"a":"b",}'],
+  [/surrogate/, '{"a":"\\ud800"}'],
+  [/nested/, "[".repeat(20_000)],
+  [/^line 2 is not UTF-8/, Buffer.from('{\n"\xe9":1}', "latin1")],
+  [/gzip data is truncated/, gzipSync('{"a":"b"}').subarray(0, -3)],
+  [/spreadsheet/, "PK\x03\x04"],
+  [/only titan import reads CSV/, "key,value"],
+])("refusal %s", async (message, input) => {
+  await expect(read(input)).rejects.toThrow(message);
+});
+
+test.each([
+  ['{"a":1,"a":2,"a":3}', "line 1, entry 2 and 1 more: the key occurs earlier"],
+  ['{"key":"a","value":"1","value":"2"}', "given twice"],
+  ["", "no entries"],
+  ['{"key":"YQ==","value":"Yg=="}', "--base64"],
+  ['{"key":"a","value":"","expiresAtMs":2000000000}', "not seconds"],
+  ['{"key":"YQ==","value":"","mod_revision":1,"lease":7}', "lease is not imported"],
+  ['{"header":{"revision":1},"kvs":[{"key":"YQ==","value":""}],"more":true}', "incomplete"],
+  ['[{"key":"a","flags":42,"value":""}]', '"flags" is not imported'],
+])("%s gives a warning", async (input, text) => {
+  expect((await read(input)).warnings).toEqual([expect.stringContaining(text)]);
+});
+
+test.each([
+  ["[", '["a","#"],'],
+  ["{", '"a":"#",'],
+  ['{"header":{"revision":1},"kvs":[', '{"key":"YQ==","value":"#"},'],
+])("%s is streamed, and its source is closed early", async (head, item) => {
+  let chunks = 0;
+  let isClosed = false;
+  async function* source(): AsyncGenerator<Uint8Array> {
+    try {
+      yield Buffer.from(head);
+      while (++chunks < 100) yield Buffer.from(item.replace("#", "A".repeat(100_000)));
+    } finally {
+      isClosed = true;
+    }
+  }
+  const entries = new EntryReader().read(source());
+  expect((await entries.next()).done).toBe(false);
+  await entries.return(undefined);
+  expect(chunks).toBeLessThan(13);
+  expect(isClosed).toBe(true);
+});
+
+function randomFile(random: SeededRandom): { pairs: Pair[]; bytes: Buffer } {
+  const pick = <Item>(items: readonly Item[]): Item => items[random.nextInt(items.length)] as Item;
+  const alphabet = Array.from('a0 "\\{}[],:\n\r\0é😀\uFEFF\uFFFD');
+  const text = () => Array.from({ length: random.nextInt(8) }, () => pick(alphabet)).join("");
+  const pairs = Array.from(
+    { length: random.nextInt(5) },
+    (_, n): Pair => [`k${n}${text()}`, text()],
+  );
+  const base64 = (plain: string) => Buffer.from(plain).toString("base64");
+  const records = pairs.map(([key, value]) => ({ key, value }));
+  const kvs = pairs.map(([key, value]) => ({
+    key: base64(key),
+    value: base64(value) || undefined,
+  }));
+  const values = pick<readonly unknown[]>([
+    records,
+    [records],
+    [pairs],
+    [Object.fromEntries(pairs)],
+    [{ header: { revision: 1 }, kvs }],
+    [pairs.map(([key, value]) => ({ key, flags: 0, value: base64(value) }))],
+  ]);
+  const json = values.map((value) => JSON.stringify(value, null, pick([0, 1]))).join("\n");
+  const file = pick(["", "\uFEFF", "\n "]) + json.replaceAll("\n", pick(["\n", "\r\n"]));
+  const utf16 = () => Buffer.from(file, "utf16le");
+  const bytes = pick([Buffer.from(file), Buffer.from(file), utf16(), utf16().swap16()]);
+  return { pairs, bytes: random.nextInt(8) === 0 ? gzipSync(bytes) : bytes };
+}
+
+test(`every format and encoding reads back at any chunk size (seed ${seed})`, async () => {
+  const random = new SeededRandom(seed);
+  for (let run = 0; run < RUNS; run++) {
+    const { pairs, bytes } = randomFile(random);
+    assert.deepEqual((await read(bytes, {}, 1 + random.nextInt(20))).pairs, pairs);
+  }
+});
+
+test(`any bytes give the same entries or InputError at any chunk size (seed ${seed})`, async () => {
+  const random = new SeededRandom(seed);
+  for (let run = 0; run < RUNS; run++) {
+    const { bytes } = randomFile(random);
+    for (let left = run % 10 === 0 ? bytes.length : 1; left > 0; left--) {
+      const other = bytes[random.nextInt(bytes.length + 1)] ?? 0;
+      bytes[random.nextInt(bytes.length + 1)] = run % 2 === 0 ? random.nextInt(256) : other;
+    }
+    const outcome = (size?: number) =>
+      read(bytes, {}, size).catch((error: unknown) => {
+        assert.ok(error instanceof InputError, String(error));
+        // Corrupt gzip data can fail as text before its checksum is reached.
+        return bytes[0] === 0x1f ? "refused" : error.message;
+      });
+    assert.deepEqual(await outcome(1 + random.nextInt(20)), await outcome());
+  }
+});

@@ -1,0 +1,102 @@
+/** The streaming reader of `titan import` and `bitcask load`. */
+import { Buffer } from "node:buffer";
+import { InputError, type Position } from "./input-error.js";
+import { jsonEntries } from "./json-entries.js";
+import { type ImportEntry, type ImportOptions, RecordDecoder } from "./records.js";
+import { decodeText, peek, resolveEncoding } from "./text.js";
+
+/** Reads an input that is not JSON. */
+type TableReader = (
+  text: AsyncIterable<string>,
+  decoder: RecordDecoder,
+) => AsyncIterable<ImportEntry>;
+
+const MAX_LEADING_BLANKS = 64 * 1024;
+/** Memory for the keys that are remembered to report duplicates, and the overhead of each. */
+const SEEN_BYTES = 16 * 1024 * 1024;
+const SEEN_OVERHEAD_BYTES = 64;
+
+/** @throws InputError for options that are invalid or contradict each other */
+export function checkImportOptions(options: ImportOptions): void {
+  const { format = "json", encoding, valueField, wholeRecord } = options;
+  if (encoding !== undefined) resolveEncoding(encoding);
+  if (wholeRecord && valueField !== undefined) {
+    throw new InputError("give --value-field or --whole-record, not both");
+  }
+  if (new RecordDecoder(options).selectsFields && ["object", "etcd", "consul"].includes(format)) {
+    throw new InputError(`--format ${format} has no fields to select`);
+  }
+}
+
+/** The last line that is fully read once `entry` is. */
+export function lastCompleteLine({ line, item }: Position): number {
+  return item === undefined ? line : line - 1;
+}
+
+/** Reads one input. Callers check the sizes of keys and values, since their limits differ. */
+export class EntryReader {
+  readonly #decoder: RecordDecoder;
+  readonly #readTable: TableReader | undefined;
+  readonly #seen = new Set<string>();
+  #seenBytes = 0;
+
+  constructor(options: ImportOptions = {}, readTable?: TableReader) {
+    this.#decoder = new RecordDecoder(options);
+    this.#readTable = readTable;
+  }
+
+  /** What has been skipped or assumed so far, one line for each kind. */
+  get warnings(): string[] {
+    return this.#decoder.warnings;
+  }
+
+  /** The product whose export was recognized and decoded, if any. */
+  get origin(): "etcd" | "consul" | undefined {
+    return this.#decoder.origin;
+  }
+
+  /** @throws InputError, or what `source` throws */
+  async *read(source: AsyncIterable<Uint8Array>): AsyncGenerator<ImportEntry> {
+    const decoded = decodeText(source, this.#decoder.options.encoding);
+    try {
+      for await (const entry of await this.#open(decoded)) {
+        this.#remember(entry);
+        yield entry;
+      }
+    } finally {
+      await decoded.return(undefined);
+    }
+    if (this.#seenBytes === 0) this.#decoder.warn("the input has no entries");
+    const keys = [...this.#seen];
+    const isBase64 = (key: string): boolean => key.length % 4 === 0 && /^[\w+/]+=?=?$/.test(key);
+    if (keys.every(isBase64) && keys.some((key) => key.endsWith("="))) {
+      this.#decoder.warn("the keys look like base64 and are taken as text; --base64 decodes them");
+    }
+  }
+
+  async #open(decoded: AsyncIterable<string>): Promise<AsyncIterable<ImportEntry>> {
+    let length = 0;
+    const [head, text] = await peek(
+      decoded,
+      (chunk) => /\S/.test(chunk) || (length += chunk.length) > MAX_LEADING_BLANKS,
+    );
+    const { format } = this.#decoder.options;
+    const isTable =
+      format === undefined ? /^\s*[^\s[{]/.test(head.join("")) : /^[ct]sv$/.test(format);
+    if (!isTable) return jsonEntries(text, this.#decoder);
+    if (this.#readTable !== undefined) return this.#readTable(text, this.#decoder);
+    throw new InputError(
+      "not JSON: expected JSON lines, an array, an object, or an export of etcd (-w json) or " +
+        "Consul; only titan import reads CSV and TSV",
+      { line: 1 },
+    );
+  }
+
+  #remember(entry: ImportEntry): void {
+    const { buffer, byteOffset, length } = entry.key;
+    const key = Buffer.from(buffer, byteOffset, length).toString("latin1");
+    if (this.#seen.has(key)) {
+      this.#decoder.warn("the key occurs earlier in the input; the last value is kept", entry);
+    } else if ((this.#seenBytes += length + SEEN_OVERHEAD_BYTES) <= SEEN_BYTES) this.#seen.add(key);
+  }
+}

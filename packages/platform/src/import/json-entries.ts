@@ -1,0 +1,106 @@
+/** Detects the layout of a JSON input and reads its entries. */
+import { excerpt, InputError } from "./input-error.js";
+import { JsonScanner } from "./json-scanner.js";
+import { type ImportEntry, normalizeName, type RecordDecoder } from "./records.js";
+
+type Entries = AsyncGenerator<ImportEntry>;
+type Layout = "records" | "array" | "object" | "etcd";
+
+/** An object that has shown no sign of another layout after so many characters maps keys to values. */
+const LOOKAHEAD_LENGTH = 1024 * 1024;
+const ETCD_MEMBERS = ["header", "kvs", "count", "more"];
+const OBJECT_ADVICE = "; if each member of the object is a key, use --format object";
+
+/** @throws InputError */
+export async function* jsonEntries(text: AsyncIterable<string>, decoder: RecordDecoder): Entries {
+  const json = new JsonScanner(text);
+  if ((await json.peek()) === "") return;
+  const layout = await layoutOf(json, decoder);
+  // Files of the same layout may be concatenated.
+  while ((await json.peek()) !== "") {
+    const { line } = json;
+    if (layout === "records") {
+      yield decoder.fromJson(await json.value(), { line });
+      decoder.formatAdvice = "";
+    } else if (layout === "array") yield* arrayEntries(json, decoder);
+    else if (layout === "etcd") yield* etcdEntries(json, decoder);
+    else yield* objectEntries(json, decoder);
+  }
+}
+
+async function layoutOf(json: JsonScanner, decoder: RecordDecoder): Promise<Layout> {
+  const { format } = decoder.options;
+  const first = await json.peek();
+  if (format === "jsonl" || format === "ndjson") return "records";
+  if (format === "array" || format === "object") {
+    if (first === (format === "array" ? "[" : "{")) return format;
+    const reason = `--format is ${format}, but the input begins with ${excerpt(first)}`;
+    throw new InputError(reason, { line: json.line });
+  }
+  if (first === "[") return "array";
+  if (first !== "{" || decoder.selectsFields || format === "consul") return "records";
+  decoder.formatAdvice = OBJECT_ADVICE;
+  const layout = await json.lookAhead(() => inspectObject(json, format === "etcd"));
+  return layout === "object" && format === "etcd" ? "etcd" : layout;
+}
+
+async function inspectObject(json: JsonScanner, isEtcd: boolean): Promise<Layout> {
+  const { line, offset } = json;
+  for await (const _ of json.items("{")) {
+    // The first line is a truncated record.
+    if ((await json.peek()) === "{") return "records";
+    const name = await json.name();
+    if (["key", "value"].includes(normalizeName(name))) return "records";
+    if (name === "kvs" && (await json.peek()) === "[") {
+      // The array can be large, so only its first element is inspected.
+      if (isEtcd || (await json.items("[").next()).done) return "etcd";
+      if (/"mod_?revision"/i.test(await json.value())) return "etcd";
+      throw new InputError(`if this is an etcd export, use --format etcd${OBJECT_ADVICE}`, {
+        line,
+      });
+    }
+    const value = await json.value();
+    if (name === "header" && /^\{.*"(cluster_id|raft_term|revision)"/s.test(value)) return "etcd";
+    if (/^\[\s*\{[^}]*"key"\s*:/i.test(value)) {
+      const advice = `extract that array, for example with jq${OBJECT_ADVICE}`;
+      throw new InputError(`the entries seem to be inside ${excerpt(name)}; ${advice}`, { line });
+    }
+    if (name === "node" && /"(nodes|modifiedIndex)"/.test(value)) {
+      throw new InputError(`the format of etcd v2 is not supported${OBJECT_ADVICE}`, { line });
+    }
+    if (json.offset - offset > LOOKAHEAD_LENGTH && (await json.peek()) !== "}") return "object";
+  }
+  return (await json.peek()) === "{" ? "records" : "object";
+}
+
+async function* arrayEntries(json: JsonScanner, decoder: RecordDecoder): Entries {
+  for await (const item of json.items("[")) {
+    const at = { line: json.line, item };
+    yield decoder.fromJson(await json.value(), at);
+  }
+}
+
+async function* objectEntries(json: JsonScanner, decoder: RecordDecoder): Entries {
+  for await (const item of json.items("{")) {
+    const at = { line: json.line, item };
+    yield decoder.fromPair(JSON.stringify(await json.name()), await json.value(), at);
+  }
+  if (decoder.options.format !== "object" && (await json.peek()) !== "") {
+    throw await json.unexpected("the end of the input");
+  }
+}
+
+async function* etcdEntries(json: JsonScanner, decoder: RecordDecoder): Entries {
+  decoder.origin = "etcd";
+  for await (const _ of json.items("{")) {
+    const name = await json.name();
+    if (!ETCD_MEMBERS.includes(name)) {
+      const reason = `etcd exports have no field ${excerpt(name)}${OBJECT_ADVICE}`;
+      throw new InputError(reason, { line: json.line });
+    }
+    if (name === "kvs") yield* arrayEntries(json, decoder);
+    else if ((await json.value()) === "true" && name === "more") {
+      decoder.warn('the export is incomplete ("more" is true); run etcdctl get without --limit');
+    }
+  }
+}

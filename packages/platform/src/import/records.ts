@@ -1,0 +1,246 @@
+/** Converts records (JSON objects, or rows of a table) to entries. */
+import { Buffer } from "node:buffer";
+import { excerpt, InputError, type Position, positionText } from "./input-error.js";
+import { compact, partsOf, unquote } from "./json-scanner.js";
+
+export const JSON_FORMATS = [
+  "json",
+  "jsonl",
+  "ndjson",
+  "array",
+  "object",
+  "etcd",
+  "consul",
+] as const;
+export type ImportFormat = (typeof JSON_FORMATS)[number] | "csv" | "tsv";
+export type ByteEncoding = "utf8" | "hex" | "base64";
+
+export interface ImportOptions {
+  /** Detected from the content by default. */
+  readonly format?: ImportFormat | undefined;
+  /** The character encoding of the file. */
+  readonly encoding?: string | undefined;
+  readonly keyEncoding?: ByteEncoding | undefined;
+  readonly valueEncoding?: ByteEncoding | undefined;
+  readonly keyField?: string | undefined;
+  /** If given, unknown fields are ignored. */
+  readonly valueField?: string | undefined;
+  /** Stores each record as a JSON object. */
+  readonly wholeRecord?: boolean | undefined;
+}
+
+export interface ImportEntry extends Position {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+  readonly ttlMs?: number | undefined;
+  readonly expiresAtMs?: number | undefined;
+}
+
+/** A name, and the JSON text of its value. */
+export type Field = readonly [name: string, json: string];
+type Fields = ReadonlyMap<string, string>;
+
+const OWN_FIELDS = ["type", "ttlms", "expiresatms", "revision"];
+const FOREIGN_FIELDS = {
+  etcd: /^(key|value|(create|mod)revision|version|lease)$/,
+  consul: /^(key|value|flags|namespace|partition|session|(lock|create|modify)index)$/,
+};
+const FIELD_ADVICE = "select fields with --key-field and --value-field or --whole-record";
+
+/** Field names match regardless of case and word separators. */
+export function normalizeName(name: string): string {
+  if (name === "key" || name === "value") return name;
+  return name
+    .trim()
+    .toLowerCase()
+    .replaceAll(/(?<=.)[\s_-]/g, "");
+}
+
+/** Returns `undefined` for invalid text, parts of which `Buffer.from` would skip or replace. */
+export function decodeBytes(text: string, encoding: ByteEncoding): Uint8Array | undefined {
+  const bytes = Buffer.from(text, encoding);
+  if (encoding === "utf8") return /\p{Surrogate}/u.test(text) ? undefined : bytes;
+  if (encoding === "hex") return bytes.toString("hex") === text.toLowerCase() ? bytes : undefined;
+  const urlSafe = text
+    .replaceAll("+", "-")
+    .replaceAll("/", "_")
+    .replace(/={1,2}$/, "");
+  return bytes.toString("base64url") === urlSafe ? bytes : undefined;
+}
+
+/** Methods throw InputError. */
+export class RecordDecoder {
+  readonly options: ImportOptions;
+  readonly keyName: string;
+  readonly valueName: string;
+  /** Whether the options name the fields to read. */
+  readonly selectsFields: boolean;
+  /** The product whose export is being read. */
+  origin: "etcd" | "consul" | undefined;
+  /** Appended to errors about fields, if the input could have another format. */
+  formatAdvice = "";
+  readonly #warnings = new Map<string, { readonly first: Position | undefined; count: number }>();
+  #isFirst = true;
+
+  constructor(options: ImportOptions) {
+    const { format, keyField, valueField, wholeRecord = false } = options;
+    this.options = options;
+    this.keyName = normalizeName(keyField ?? "key");
+    this.valueName = normalizeName(valueField ?? "value");
+    this.selectsFields = (keyField ?? valueField) !== undefined || wholeRecord;
+    this.origin = format === "etcd" || format === "consul" ? format : undefined;
+  }
+
+  /** Counts a warning. `text` must not depend on the entry, which keeps their number bounded. */
+  warn(text: string, position?: Position): void {
+    const known = this.#warnings.get(text);
+    if (known === undefined) this.#warnings.set(text, { first: position, count: 1 });
+    else known.count += 1;
+  }
+
+  get warnings(): string[] {
+    return [...this.#warnings].map(([text, { first, count }]) => {
+      const more = count > 1 ? ` and ${count - 1} more` : "";
+      return first === undefined ? text : `${positionText(first)}${more}: ${text}`;
+    });
+  }
+
+  /** Converts a valid JSON object, or a `[key, value]` pair inside an array. */
+  fromJson(json: string, at: Position): ImportEntry {
+    const parts = json[0] === "{" || json[0] === "[" ? partsOf(json) : [];
+    if (json[0] === "{") {
+      const fields: Field[] = [];
+      for (let index = 0; index < parts.length; index += 2) {
+        fields.push([unquote(parts[index] ?? ""), parts[index + 1] ?? ""]);
+      }
+      return this.fromFields(fields, at);
+    }
+    if (parts.length !== 2 || at.item === undefined || this.selectsFields || this.origin) {
+      throw new InputError('expected an object such as {"key":"k","value":"v"}', at);
+    }
+    return this.fromPair(parts[0] ?? "", parts[1] ?? "", at);
+  }
+
+  fromPair(keyJson: string, valueJson: string, at: Position): ImportEntry {
+    const key = this.#bytes(keyJson, "key", at);
+    return { ...at, key, value: this.#bytes(valueJson, "value", at) };
+  }
+
+  fromFields(list: readonly Field[], at: Position): ImportEntry {
+    const { format = "json", keyField, valueField, wholeRecord } = this.options;
+    const fields = new Map<string, string>();
+    for (const [name, json] of list) fields.set(normalizeName(name), json);
+    if (fields.size < list.length) {
+      const exact = [keyField ?? "key", valueField ?? "value"];
+      for (const [name, json] of list)
+        if (exact.includes(name)) fields.set(normalizeName(name), json);
+      this.warn("a field is given twice; the last one with the exact name is preferred", at);
+    }
+    if (this.#isFirst && format === "json" && !this.selectsFields) this.origin ??= originOf(fields);
+    this.#isFirst = false;
+    if (this.origin !== undefined) return this.#fromExport(this.origin, fields, at);
+    const key = this.#field(fields, "key", at);
+    if (wholeRecord) {
+      const members = list.map(([name, json]) => `${JSON.stringify(name)}:${json}`);
+      return { ...at, key, value: this.#bytes(`{${members.join(",")}}`, "value", at) };
+    }
+    if (valueField === undefined) this.#checkFields(list, at);
+    const value = this.#field(fields, "value", at);
+    const ttlMs = milliseconds(fields.get("ttlms"), "ttlMs", at);
+    const expiresAtMs = milliseconds(fields.get("expiresatms"), "expiresAtMs", at);
+    if (ttlMs !== undefined) {
+      if (expiresAtMs) throw new InputError('give "ttlMs" or "expiresAtMs", not both', at);
+      this.warn('"ttlMs" counts from now, not from when the file was written', at);
+    } else if (expiresAtMs !== undefined && expiresAtMs >= 1e9 && expiresAtMs < 1e11) {
+      this.warn('"expiresAtMs" is before 1974; it takes milliseconds, not seconds', at);
+    }
+    return { line: at.line, item: at.item, key, value, ttlMs, expiresAtMs };
+  }
+
+  #checkFields(list: readonly Field[], at: Position): void {
+    for (const [given, json] of list) {
+      const name = normalizeName(given);
+      if (name === this.keyName || name === this.valueName) continue;
+      if (name === "type" && (JSON.parse(json) ?? "put") !== "put") {
+        throw new InputError(`"type" is "put", not ${json.slice(0, 40)}`, at);
+      }
+      if (OWN_FIELDS.includes(name)) continue;
+      const advice = name === "flags" ? `use --format consul, or ${FIELD_ADVICE}` : FIELD_ADVICE;
+      const known = `it has key, value, ttlMs and expiresAtMs; ${advice}${this.formatAdvice}`;
+      throw new InputError(`a "put" has no field ${excerpt(given)}; ${known}`, at);
+    }
+  }
+
+  #fromExport(origin: "etcd" | "consul", fields: Fields, at: Position): ImportEntry {
+    const stray = [...fields.keys()].find((name) => !FOREIGN_FIELDS[origin].test(name));
+    if (stray !== undefined) {
+      throw new InputError(`${origin} exports have no field ${excerpt(stray)}`, at);
+    }
+    const { keyEncoding = "utf8", valueEncoding } = this.options;
+    if (keyEncoding === "hex" || valueEncoding === "hex") {
+      throw new InputError(`${origin} exports use base64, not hex`, at);
+    }
+    const isSet = (name: string): boolean =>
+      !/^"?(0|0\.0|null|default)?"?$/.test(fields.get(name) ?? "");
+    for (const name of ["lease", "session"].filter(isSet)) {
+      this.warn(`the ${name} is not imported, so the key outlives it`, at);
+    }
+    for (const name of ["flags", "namespace", "partition"].filter(isSet)) {
+      this.warn(`the field "${name}" is not imported`, at);
+    }
+    const key = fields.get("key");
+    if (key === undefined) throw new InputError('"key" is missing', at);
+    // etcd omits an empty value, and every value with --keys-only. Consul's HTTP API writes null.
+    if (!fields.has("value")) this.warn("the entry has no value; an empty one is used", at);
+    const value = (fields.get("value") ?? "null").replace(/^null$/, '""');
+    return {
+      ...at,
+      key: this.#bytes(key, "key", at, origin === "etcd" ? "base64" : keyEncoding),
+      value: this.#bytes(value, "value", at, "base64"),
+    };
+  }
+
+  /** Reads the key or the value of a record, where `{"base64":…}` and `{"hex":…}` are bytes. */
+  #field(fields: Fields, role: "key" | "value", at: Position): Uint8Array {
+    const json = fields.get(role === "key" ? this.keyName : this.valueName);
+    if (json === undefined) {
+      const name = excerpt(this.options[`${role}Field`] ?? role);
+      throw new InputError(`${name} is missing; ${FIELD_ADVICE}${this.formatAdvice}`, at);
+    }
+    const [name, text, more] = json[0] === "{" ? partsOf(json) : [];
+    const tag = name === undefined || more !== undefined ? undefined : unquote(name);
+    if (tag === "base64" || tag === "hex") return this.#bytes(text ?? "", role, at, tag);
+    return this.#bytes(json, role, at);
+  }
+
+  #bytes(json: string, role: "key" | "value", at: Position, tag?: ByteEncoding): Uint8Array {
+    const { keyEncoding, valueEncoding } = this.options;
+    const encoding = tag ?? (role === "key" ? keyEncoding : valueEncoding) ?? "utf8";
+    const isString = json[0] === '"';
+    if (!isString && (encoding !== "utf8" || (role === "key" && !/^[\d-]/.test(json)))) {
+      const expected = encoding === "utf8" ? "a string or a number" : `a ${encoding} string`;
+      throw new InputError(`the ${role} must be ${expected}, not ${json.slice(0, 40)}`, at);
+    }
+    if (json === "null") this.warn('null is stored as the JSON text "null"', at);
+    const text = isString ? unquote(json) : compact(json);
+    const bytes = decodeBytes(text, encoding);
+    if (bytes !== undefined) return bytes;
+    const fault = encoding === "utf8" ? "has half of a surrogate pair" : `is not ${encoding}`;
+    const why = this.origin ? `; if this is no ${this.origin} export, use --value-field value` : "";
+    throw new InputError(`the ${role} ${excerpt(text)} ${fault}${why}`, at);
+  }
+}
+
+function originOf(fields: Fields): "etcd" | "consul" | undefined {
+  if (fields.has("modrevision")) return "etcd";
+  const isConsul = [...fields.keys()].every((name) => FOREIGN_FIELDS.consul.test(name));
+  return isConsul && /^"?\d+(\.0)?"?$/.test(fields.get("flags") ?? "") ? "consul" : undefined;
+}
+
+function milliseconds(json: string | undefined, name: string, at: Position): number | undefined {
+  if (json === undefined || json === "null") return undefined;
+  const number = Number(json);
+  if (Number.isSafeInteger(number) && number >= 1) return number;
+  const expected = "a whole number of milliseconds, at least 1";
+  throw new InputError(`"${name}" is ${expected}, not ${json.slice(0, 40)}`, at);
+}

@@ -1,0 +1,147 @@
+/** Decodes a byte stream to text: gzip, byte order marks and character encodings. */
+import { Buffer } from "node:buffer";
+import { pipeline } from "node:stream";
+import { TextDecoder } from "node:util";
+import { createGunzip } from "node:zlib";
+import { posixCode, reasonOf } from "../any-realm.js";
+import { excerpt, InputError } from "./input-error.js";
+
+type Bytes = AsyncIterable<Uint8Array>;
+
+const SLICE_BYTES = 64 * 1024;
+const STREAM = { stream: true };
+
+/** Patterns over the first four bytes in hexadecimal. */
+const UNSUPPORTED: readonly (readonly [RegExp, string])[] = [
+  [/^(fffe0000|0000feff)/, "UTF-32; save it as UTF-8"],
+  [/^504b0304/, "a ZIP archive or a spreadsheet; unpack it, or save it as CSV"],
+  [/^d0cf11e0/, "an Excel workbook; save it as CSV"],
+  [/^28b52ffd/, "compressed with zstd; decompress it first"],
+  [/^fd377a58/, "compressed with xz; decompress it first"],
+  [/^425a683[1-9]/, "compressed with bzip2; decompress it first"],
+  [/^1f8b/, "compressed twice; decompress it first"],
+];
+
+/** Reads until `isEnough` accepts a chunk. Returns those chunks, and the stream from its start. */
+export async function peek<Chunk>(
+  source: AsyncIterable<Chunk>,
+  isEnough: (chunk: Chunk) => boolean,
+): Promise<[Chunk[], AsyncIterable<Chunk>]> {
+  const iterator = source[Symbol.asyncIterator]();
+  const head: Chunk[] = [];
+  for (let next = await iterator.next(); !next.done; next = await iterator.next()) {
+    head.push(next.value);
+    if (isEnough(next.value)) break;
+  }
+  const replay = head.values();
+  const all: AsyncIterator<Chunk> = {
+    async next() {
+      const next = replay.next();
+      return next.done ? iterator.next() : next;
+    },
+    return: async () => (await iterator.return?.()) ?? { done: true, value: undefined },
+  };
+  return [head, { [Symbol.asyncIterator]: () => all }];
+}
+
+async function withSignature(source: Bytes): Promise<[string, Bytes]> {
+  let length = 0;
+  const [head, all] = await peek(source, (chunk) => (length += chunk.length) >= 4);
+  return [Buffer.concat(head, Math.min(length, 4)).toString("hex"), all];
+}
+
+async function* gunzip(source: Bytes): AsyncGenerator<Uint8Array> {
+  try {
+    // An error of the pipeline also fails the iteration.
+    yield* pipeline(source, createGunzip(), () => {}) as Bytes;
+  } catch (error) {
+    if (!posixCode(error)?.startsWith("Z_")) throw error;
+    throw new InputError(`the gzip data is truncated or corrupt: ${reasonOf(error)}`);
+  }
+}
+
+function encodingOf(signature: string, label: string | undefined): string {
+  const unsupported = UNSUPPORTED.find(([pattern]) => pattern.test(signature));
+  if (unsupported !== undefined) throw new InputError(`the input is ${unsupported[1]}`);
+  let found: string | undefined;
+  if (signature.startsWith("efbbbf")) found = "utf-8";
+  else if (/^(fffe|((?!00)..00){2})/.test(signature)) found = "utf-16le";
+  else if (/^(feff|(00(?!00)..){2})/.test(signature)) found = "utf-16be";
+  if (label === undefined) return found ?? "utf-8";
+  if (/^utf-?16$/i.test(label) && found?.startsWith("utf-16")) return found;
+  const named = resolveEncoding(label);
+  if (found === undefined || found === named) return named;
+  throw new InputError(`--encoding is ${label}, but the input is ${found.toUpperCase()}`);
+}
+
+/** The standard name of a character encoding. @throws InputError */
+export function resolveEncoding(label: string): string {
+  try {
+    return new TextDecoder(label.replace(/^utf16/i, "utf-16").replace(/^latin-/i, "latin"))
+      .encoding;
+  } catch {
+    throw new InputError(`--encoding takes a name such as windows-1252, not ${excerpt(label)}`);
+  }
+}
+
+export function countNewlines(text: string): number {
+  let count = 0;
+  for (let at = text.indexOf("\n"); at >= 0; at = text.indexOf("\n", at + 1)) count += 1;
+  return count;
+}
+
+function tryDecode(decoder: TextDecoder, bytes?: Uint8Array): string | undefined {
+  try {
+    return bytes === undefined ? decoder.decode() : decoder.decode(bytes, STREAM);
+  } catch {
+    return undefined;
+  }
+}
+
+function validPrefix(decoder: TextDecoder, bytes: Uint8Array): string {
+  let text = "";
+  for (const byte of bytes) {
+    const next = tryDecode(decoder, Uint8Array.of(byte));
+    if (next === undefined) break;
+    text += next;
+  }
+  return text;
+}
+
+/**
+ * Yields the text of `source`. Invalid bytes are never replaced: they fail after the text before them.
+ * @param label the character encoding; by default UTF-8 or UTF-16, by the first bytes
+ * @throws InputError
+ */
+export async function* decodeText(source: Bytes, label?: string): AsyncGenerator<string> {
+  let [signature, bytes] = await withSignature(source);
+  if (signature.startsWith("1f8b")) [signature, bytes] = await withSignature(gunzip(bytes));
+  try {
+    yield* decodeAs(encodingOf(signature, label), bytes);
+  } finally {
+    await bytes[Symbol.asyncIterator]().return?.();
+  }
+}
+
+async function* decodeAs(encoding: string, bytes: Bytes): AsyncGenerator<string> {
+  const decoder = new TextDecoder(encoding, { fatal: true });
+  // A failed decoder loses its state and reports no offset. This one stays a slice behind to find it.
+  const trailing = new TextDecoder(encoding, { fatal: true });
+  let line = 1;
+  const invalid = (): InputError =>
+    new InputError(
+      `line ${line} is not ${encoding.toUpperCase()}; save it as UTF-8, or import it with --encoding, such as windows-1252`,
+    );
+  for await (const chunk of bytes) {
+    for (let at = 0; at < chunk.length; at += SLICE_BYTES) {
+      const slice = chunk.subarray(at, at + SLICE_BYTES);
+      const decoded = tryDecode(decoder, slice);
+      const text = decoded ?? validPrefix(trailing, slice);
+      line += countNewlines(text);
+      if (text !== "") yield text;
+      if (decoded === undefined) throw invalid();
+      trailing.decode(slice, STREAM);
+    }
+  }
+  if (tryDecode(decoder) === undefined) throw invalid();
+}
