@@ -1,5 +1,6 @@
 /** Runs one command line. Commands that only read work beside a process that has the store open. */
-import { reasonOf } from "@titan/platform";
+import { reasonOf, SystemClock } from "@titan/platform";
+import { EntryReader, type ImportEntry } from "@titan/platform/import";
 import { Bitcask } from "../bitcask.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { repair } from "../maintenance/repair.js";
@@ -8,7 +9,7 @@ import { verify } from "../maintenance/verify.js";
 import type { BitcaskOptions } from "../options.js";
 import { describeRepair, describeStats, describeVerification, toJson } from "./describe.js";
 import { readKeys } from "./keys.js";
-import { LoadError, load } from "./load.js";
+import { LoadError, type LoadResult, load, MAX_KEY_BYTES } from "./load.js";
 import { formatLine } from "./ndjson.js";
 import { type CliPorts, OutputClosed } from "./ports.js";
 import {
@@ -26,6 +27,7 @@ export async function runCli(argv: readonly string[], ports: CliPorts): Promise<
     const line = parseCommandLine(argv);
     const command = COMMANDS[line.command];
     if (!line.isHelp && command !== undefined) {
+      warn(line.warnings, ports);
       return await command(line, ports).catch((error: unknown) => {
         throw line.command === "load" ? withAdvice(error) : error;
       });
@@ -63,7 +65,7 @@ const OUTPUT_CHARACTERS = 64 * 1024;
 type Command = (line: CommandLine, ports: CliPorts) => Promise<ExitCode>;
 
 /** The largest limits there are, since the command does not know those of the store's owner. */
-const LIMITS: BitcaskOptions = { maxKeyBytes: 131_071, maxValueBytes: 1024 * 1024 * 1024 };
+const LIMITS: BitcaskOptions = { maxKeyBytes: MAX_KEY_BYTES, maxValueBytes: 1024 * 1024 * 1024 };
 
 const COMMANDS: Readonly<Record<string, Command>> = {
   async stat(line, ports) {
@@ -111,8 +113,21 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   async load(line, ports) {
     const file = line.arguments[1] ?? "-";
     const source = file === "-" ? ports.stdin : ports.openInput(file);
-    const result = await withStore(line, ports, "write", (db) => load(db, source, line.batchLines));
-    return print(line, ports, result, `${result.entries} entries in ${result.batches} batches\n`);
+    const reader = new EntryReader(line.input);
+    const { expired, ...result } = await loadEntries(line, ports, reader.read(source)).finally(() =>
+      warn(reader.warnings, ports),
+    );
+    const { origin } = reader;
+    const from = origin === undefined ? "" : ` (${origin} export)`;
+    const skipped = expired === 0 ? "" : `; skipped ${expired} that had expired`;
+    const extra = { format: origin, expired: expired || undefined };
+    if (!line.isDryRun) {
+      const text = `${result.entries} entries in ${result.batches} batches${from}${skipped}\n`;
+      return print(line, ports, { ...result, ...extra }, text);
+    }
+    const checked = result.entries + expired;
+    const text = `${checked} entries checked${from}; nothing was written${skipped}\n`;
+    return print(line, ports, { entries: 0, batches: 0, checked, dryRun: true, ...extra }, text);
   },
 
   async checkpoint(line, ports) {
@@ -140,6 +155,24 @@ const COMMANDS: Readonly<Record<string, Command>> = {
     return print(line, ports, report, text);
   },
 };
+
+async function loadEntries(
+  line: CommandLine,
+  ports: CliPorts,
+  entries: AsyncIterable<ImportEntry>,
+): Promise<LoadResult> {
+  const clock = ports.store?.clock ?? new SystemClock();
+  const options = { batchEntries: line.batchLines, clock, showStatus: ports.showStatus };
+  if (!line.isDryRun) return withStore(line, ports, "write", (db) => load(db, entries, options));
+  // A dry run also finds a missing store or an invalid key file.
+  if (line.mayCreate) await readKeys(line.keyFiles, ports);
+  else await withStore(line, ports, "read", async () => {});
+  return load(undefined, entries, options);
+}
+
+function warn(warnings: readonly string[], ports: CliPorts): void {
+  for (const warning of warnings) ports.writeError(`bitcask: warning: ${warning}\n`);
+}
 
 function directoryOf({ arguments: [directory = ""] }: CommandLine): string {
   return directory;

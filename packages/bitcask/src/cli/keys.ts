@@ -32,9 +32,14 @@ export async function readKeys(
     const { id, rest } = withId(entry, KEYS_VARIABLE);
     add(id, decoded(Buffer.from(rest), `key ${id} in ${KEYS_VARIABLE}`));
   }
+  const fromVariable = keyId;
   for (const entry of keyFiles) {
     const { id, rest: path } = withId(entry, "--key-file");
     add(id, decoded(await readKeyFile(path, ports), path));
+  }
+  if (fromVariable !== 0 && keyId !== fromVariable) {
+    const text = `new files use key ${keyId} of --key-file, not key ${fromVariable} of ${KEYS_VARIABLE}`;
+    ports.writeError(`bitcask: warning: ${text}\n`);
   }
   return keyId === 0 ? undefined : { keyId, key: (id) => keys.get(id) };
 }
@@ -67,7 +72,8 @@ async function readKeyFile(path: string, ports: CliPorts): Promise<Buffer> {
 /** Decodes a key given as 32 raw bytes, in hexadecimal, or in base64. @throws UsageError */
 function decoded(bytes: Buffer, where: string): Buffer {
   if (bytes.length === ENCRYPTION_KEY_BYTES) return bytes;
-  const text = bytes.toString("latin1").trim();
+  const encoding = bytes[0] === 0xff ? "utf-16le" : bytes[0] === 0xfe ? "utf-16be" : "utf-8";
+  const text = new TextDecoder(encoding).decode(bytes).trim();
   if (/^[0-9a-fA-F]{64}$/.test(text)) return Buffer.from(text, "hex");
   const key = Buffer.from(text, "base64");
   if (key.length === ENCRYPTION_KEY_BYTES && key.toString("base64") === text) return key;

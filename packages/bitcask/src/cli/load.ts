@@ -1,72 +1,112 @@
-/** `bitcask load`: stores lines of JSON as entries, in atomic batches. */
+/** `bitcask load`: stores the entries of a file in atomic batches. */
 import { reasonOf } from "@titan/platform";
+import {
+  type ImportEntry,
+  InputError,
+  lastCompleteLine,
+  type Position,
+  positionText,
+} from "@titan/platform/import";
 import type { Bitcask } from "../bitcask.js";
+import { BitcaskError } from "../errors.js";
 import type { BatchOperation } from "../options.js";
-import { type LineEntry, LineError, linesOf, parseLine } from "./ndjson.js";
+import type { Clock } from "../ports.js";
 
-/** Bytes of keys and values at which a batch is written before it has all its lines. */
+/** The highest limit that a store can have. */
+export const MAX_KEY_BYTES = 131_071;
+/** Bytes of keys and values at which a batch is written before it has all its entries. */
 const BATCH_BYTES = 8 * 1024 * 1024;
+const PROGRESS_INTERVAL_MS = 200;
+
+interface LoadOptions {
+  readonly batchEntries: number;
+  readonly clock: Clock;
+  readonly showStatus?: ((text: string) => void) | undefined;
+}
 
 export interface LoadResult {
   readonly entries: number;
   readonly batches: number;
+  /** The number of entries that were skipped because they had expired. */
+  readonly expired: number;
 }
 
-/** Its message says which line failed, and which lines were loaded before it. */
+/** Its message says which line failed, and what was loaded before it. */
 export class LoadError extends Error {
   override readonly name: string = "LoadError";
 }
 
 /**
- * Blank lines are skipped. The first bad line ends the load; batches before it stay.
- * @throws LoadError that names the line
+ * The first invalid entry ends the load; batches before it stay.
+ * @param db is `undefined` for a dry run
+ * @throws LoadError
  */
 export async function load(
-  db: Bitcask,
-  source: AsyncIterable<Uint8Array>,
-  batchLines: number,
+  db: Bitcask | undefined,
+  entries: AsyncIterable<ImportEntry>,
+  { batchEntries, clock, showStatus }: LoadOptions,
 ): Promise<LoadResult> {
+  const result = { entries: 0, batches: 0, expired: 0 };
   let batch: BatchOperation[] = [];
   let batchBytes = 0;
-  let line = 0;
-  let loadedLines = 0;
-  let firstLine = 1;
-  const result = { entries: 0, batches: 0 };
+  let last: Position = { line: 0 };
+  let loaded = last;
+  let shownAtMs = clock.monotonicMs();
   const write = async (): Promise<void> => {
-    if (batch.length > 0) await db.batch(batch);
+    if (batch.length === 0) return;
+    await db?.batch(batch);
     result.entries += batch.length;
-    result.batches += batch.length > 0 ? 1 : 0;
+    result.batches += 1;
     batch = [];
     batchBytes = 0;
-    loadedLines = line;
-    firstLine = line + 1;
-  };
-  const refusal = (where: string, error: unknown): LoadError => {
-    const why = reasonOf(error);
-    const before = loadedLines === 0 ? "nothing was loaded" : `lines 1-${loadedLines} were loaded`;
-    return new LoadError(`${where}: ${why}; ${before}, nothing after`, { cause: error });
+    if (db !== undefined) loaded = last;
   };
   try {
-    for await (const text of linesOf(source)) {
-      line += 1;
-      if (text.trim() === "") continue;
-      let entry: LineEntry;
-      try {
-        entry = parseLine(text);
-      } catch (error) {
-        throw refusal(`line ${line}`, error);
+    for await (const entry of entries) {
+      const { key, value, ttlMs, expiresAtMs } = entry;
+      checkKey(entry);
+      last = entry;
+      if (expiresAtMs !== undefined && expiresAtMs <= clock.wallMs()) result.expired += 1;
+      else {
+        batch.push({ type: "put", key, value, ttlMs, expiresAtMs });
+        batchBytes += key.length + value.length;
+        if (batch.length >= batchEntries || batchBytes >= BATCH_BYTES) await write();
       }
-      batch.push({ type: "put", ...entry });
-      batchBytes += entry.key.length + entry.value.length;
-      if (batch.length >= batchLines || batchBytes >= BATCH_BYTES) await write();
+      if (showStatus && clock.monotonicMs() - shownAtMs >= PROGRESS_INTERVAL_MS) {
+        shownAtMs = clock.monotonicMs();
+        showStatus(`${result.entries + result.expired + batch.length} entries read`);
+      }
     }
     await write();
     return result;
   } catch (error) {
-    if (error instanceof LoadError) throw error;
-    // `linesOf` failed before it yielded the line, so the line has not been counted.
-    if (error instanceof LineError) throw refusal(`line ${line + 1}`, error);
-    const where = line === 0 ? "the input" : `lines ${firstLine}-${line}`;
-    throw refusal(where, error);
+    throw failure(error, loaded, last);
+  } finally {
+    showStatus?.("");
   }
+}
+
+/** The store checks this too, but for a whole batch, and not in a dry run. */
+function checkKey(entry: ImportEntry): void {
+  const { length } = entry.key;
+  if (length > 0 && length <= MAX_KEY_BYTES) return;
+  const cause = new BitcaskError(
+    length === 0
+      ? { code: "BITCASK_KEY_EMPTY", message: "a key has at least one byte" }
+      : { code: "BITCASK_KEY_TOO_LARGE", message: `a key has at most ${MAX_KEY_BYTES} bytes` },
+  );
+  throw new InputError(cause.message, entry, { cause });
+}
+
+function failure(error: unknown, loaded: Position, last: Position): LoadError {
+  const range = loaded.item
+    ? `the entries up to ${positionText(loaded)}`
+    : `lines 1-${loaded.line}`;
+  const outcome = loaded.line === 0 ? "nothing was loaded" : `${range} were loaded, nothing after`;
+  if (error instanceof InputError) {
+    return new LoadError(`${error.message}; ${outcome}`, { cause: error.cause });
+  }
+  const where =
+    last === loaded ? "the input" : `lines ${lastCompleteLine(loaded) + 1}-${last.line}`;
+  return new LoadError(`${where}: ${reasonOf(error)}; ${outcome}`, { cause: error });
 }

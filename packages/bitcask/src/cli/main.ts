@@ -28,10 +28,15 @@ async function* openInput(path: string): AsyncGenerator<Uint8Array, void, undefi
   yield* createReadStream(path) as AsyncIterable<Buffer>;
 }
 
+function showStatus(text: string): void {
+  process.stderr.write(`\r\u001b[K${text}`);
+}
+
 const ports = {
   stdin: process.stdin,
   write,
   writeError: (text: string) => void process.stderr.write(text),
+  showStatus: process.stderr.isTTY && process.env["TERM"] !== "dumb" ? showStatus : undefined,
   openInput,
   writeFile: writeNewFile,
   environment: process.env,

@@ -11,6 +11,8 @@ export interface CliPorts {
   /** Resolves once there is room for more. @throws OutputClosed */
   readonly write: (output: Uint8Array | string) => Promise<void>;
   readonly writeError: (text: string) => void;
+  /** Replaces the progress line; `""` removes it. Absent without a terminal. */
+  readonly showStatus?: ((text: string) => void) | undefined;
   readonly openInput: (path: string) => AsyncIterable<Uint8Array>;
   /** Writes all of `chunks` to a new file, synced; nothing has its name before it is complete. */
   readonly writeFile: (path: string, chunks: AsyncIterable<Uint8Array>) => Promise<void>;

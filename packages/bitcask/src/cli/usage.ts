@@ -1,8 +1,9 @@
 /** The help text, the parser of the command line, and the exit codes. */
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { reasonOf } from "@titan/platform";
+import { checkImportOptions, type ImportOptions, JSON_FORMATS } from "@titan/platform/import";
 
-export const HELP = `Usage: bitcask <command> <directory> [arguments] [--json]
+export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [--json]
 
   stat DIR                 what the store consists of
   verify DIR               read everything, report damage; changes nothing
@@ -12,9 +13,19 @@ export const HELP = `Usage: bitcask <command> <directory> [arguments] [--json]
   dump DIR                 entries as lines of JSON on standard output
       --prefix TEXT        only keys that begin so
       --limit N            at most N entries
-  load DIR [FILE]          entries from lines of JSON, from FILE or standard input
+  load DIR [FILE]          entries from FILE or standard input: JSON lines, an array, an object, or
+                           an export of etcd or Consul; gzip and UTF-16 are detected
       --create             make the store when there is none
-      --batch N            lines per atomic batch, 1 to 100000 (default 1000)
+      --batch N            entries per atomic batch, 1 to 100000 (default 1000)
+      --dry-run            check the input, write nothing
+      --format NAME        ${JSON_FORMATS.join(", ")} (default: detected)
+      --encoding NAME      the character encoding, such as windows-1252
+      --key-field NAME     the field that holds the key (default: key)
+      --value-field NAME   the field that holds the value (default: value); others are ignored
+      --whole-record       store each record as a JSON object
+      --base64, --hex      keys and values are strings in this encoding
+      --key-encoding NAME, --value-encoding NAME
+                           the same for one side: utf8, hex or base64
   checkpoint DIR TARGET    copy by hard links into a new or empty directory
   backup DIR [FILE]        the store as one file, or to standard output
   restore FILE DIR         a new store from a backup; FILE "-" is standard input
@@ -47,15 +58,33 @@ export interface CommandLine {
   readonly mayCreate: boolean;
   readonly mergesAll: boolean;
   readonly keyFiles: readonly string[];
+  readonly isDryRun: boolean;
+  readonly input: ImportOptions;
+  /** Options that are accepted but have no effect. */
+  readonly warnings: readonly string[];
 }
+
+const LOAD_OPTIONS = {
+  batch: { type: "string" },
+  create: { type: "boolean" },
+  "dry-run": { type: "boolean" },
+  format: { type: "string" },
+  encoding: { type: "string" },
+  "key-field": { type: "string" },
+  "value-field": { type: "string" },
+  "whole-record": { type: "boolean" },
+  base64: { type: "boolean" },
+  hex: { type: "boolean" },
+  "key-encoding": { type: "string" },
+  "value-encoding": { type: "string" },
+} as const satisfies ParseArgsConfig["options"];
 
 const OPTIONS = {
   json: { type: "boolean" },
   help: { type: "boolean", short: "h" },
   prefix: { type: "string" },
   limit: { type: "string" },
-  batch: { type: "string" },
-  create: { type: "boolean" },
+  ...LOAD_OPTIONS,
   all: { type: "boolean" },
   "key-file": { type: "string", multiple: true },
 } as const satisfies ParseArgsConfig["options"];
@@ -70,7 +99,7 @@ const COMMANDS: Readonly<Record<string, readonly [number, number, readonly strin
   repair: [1, 1, []],
   merge: [1, 1, ["all"]],
   dump: [1, 1, ["prefix", "limit"]],
-  load: [1, 2, ["batch", "create"]],
+  load: [1, 2, Object.keys(LOAD_OPTIONS)],
   checkpoint: [2, 2, []],
   backup: [1, 2, []],
   restore: [2, 2, []],
@@ -100,11 +129,73 @@ export function parseCommandLine(argv: readonly string[]): CommandLine {
     mayCreate: values.create === true,
     mergesAll: values.all === true,
     keyFiles: values["key-file"] ?? [],
+    isDryRun: values["dry-run"] === true,
+    input: importOptions(parsed),
+    warnings: warningsOf(parsed),
   };
 }
 
+function importOptions({ values }: ReturnType<typeof parse>): ImportOptions {
+  if (values.hex && values.base64) throw new UsageError("give --hex or --base64, not both");
+  const both = values.hex ? "hex" : values.base64 ? "base64" : undefined;
+  const encodings = ["utf8", "hex", "base64"] as const;
+  const options: ImportOptions = {
+    format: choice("format", values.format, JSON_FORMATS),
+    encoding: values.encoding,
+    keyField: values["key-field"],
+    valueField: values["value-field"],
+    wholeRecord: values["whole-record"],
+    keyEncoding: choice("key-encoding", values["key-encoding"], encodings) ?? both,
+    valueEncoding: choice("value-encoding", values["value-encoding"], encodings) ?? both,
+  };
+  try {
+    checkImportOptions(options);
+  } catch (error) {
+    throw new UsageError(reasonOf(error), { cause: error });
+  }
+  return options;
+}
+
+function choice<Name extends string>(
+  option: string,
+  text: string | undefined,
+  names: readonly Name[],
+): Name | undefined {
+  const name = names.find((one) => one === text);
+  if (name === text) return name;
+  throw new UsageError(`--${option} must be one of ${names.join(", ")}: ${text}`);
+}
+
+function warningsOf({ values, positionals, tokens }: ReturnType<typeof parse>): string[] {
+  const [command, , file = "-"] = positionals;
+  const names = tokens.flatMap((token) =>
+    token.kind === "option" && token.value !== undefined ? [token.name] : [],
+  );
+  const repeated = names.filter(
+    (name, index) => name !== "key-file" && names.indexOf(name) < index,
+  );
+  const warnings = [...new Set(repeated)].map(
+    (name) => `--${name} is given more than once; the last value is used`,
+  );
+  if (command === "restore" && values["key-file"] !== undefined) {
+    warnings.push(
+      "--key-file has no effect on restore: files are encrypted as in the backup, if at all",
+    );
+  }
+  if (command === "backup" && file === "-" && values.json) {
+    warnings.push("--json has no effect when the backup goes to standard output");
+  }
+  return warnings;
+}
+
 function parse(argv: readonly string[]) {
-  return parseArgs({ args: [...argv], options: OPTIONS, allowPositionals: true, strict: true });
+  return parseArgs({
+    args: [...argv],
+    options: OPTIONS,
+    allowPositionals: true,
+    strict: true,
+    tokens: true,
+  });
 }
 
 function check(command: string, rest: readonly string[], options: readonly string[]): void {

@@ -83,9 +83,9 @@ describe("the bitcask command", () => {
     const good = (n: number) => `{"key":"k${n}","value":"v"}\n`;
     const bad = {
       "not JSON": "{oops\n",
-      "no object": "[1]\n",
-      "unknown field": '{"key":"a","value":"b","ttl":1}\n',
-      "no value": '{"key":"a"}\n',
+      "expected an object": "[1]\n",
+      'no field "ttl"': '{"key":"a","value":"b","ttl":1}\n',
+      '"value" is missing': '{"key":"a"}\n',
       "not base64": '{"key":"a","value":{"base64":"?"}}\n',
       expiresAtMs: '{"key":"a","value":"b","expiresAtMs":-1}\n',
     };
@@ -100,10 +100,24 @@ describe("the bitcask command", () => {
     const machine = portsOver(new MemoryDisk());
     const notText = Buffer.concat([Buffer.from(good(1)), Buffer.of(0xff, 10)]);
     const ran = await run(machine, ["load", DIRECTORY, "--create"], notText);
-    expect(ran.errors).toContain("line 2: it is not UTF-8; nothing was loaded");
+    expect(ran.errors).toMatch(/line 2 is not UTF-8; .*; nothing was loaded/);
     const empty = await run(machine, ["load", DIRECTORY], '{"key":"","value":""}\n');
-    expect(empty.errors).toContain("lines 1-1: a key has at least one byte");
+    expect(empty.errors).toContain("line 1: a key has at least one byte");
     expect(empty.errors).toContain("BITCASK_KEY_EMPTY");
+  });
+
+  test("counts expired entries, and touches no file in a dry run", async () => {
+    const machine = portsOver(new MemoryDisk());
+    const input = '[{"key":"61","value":"62"},{"key":"63","value":"","expiresAtMs":1}]';
+    const argv = ["load", DIRECTORY, "--create", "--hex"];
+    const dry = await run(machine, [...argv, "--dry-run"], input);
+    expect(dry.output).toBe("2 entries checked; nothing was written; skipped 1 that had expired\n");
+    expect(machine.fileSystem.operationCount).toBe(0);
+    expect(await run(machine, [...argv, "--batch", "1", "--batch", "2"], input)).toMatchObject({
+      output: "1 entries in 1 batches; skipped 1 that had expired\n",
+      errors: "bitcask: warning: --batch is given more than once; the last value is used\n",
+    });
+    expect((await run(machine, ["dump", DIRECTORY])).output).toBe('{"key":"a","value":"b"}\n');
   });
 
   test("verifies and repairs, with exit codes that say what was found", async () => {
@@ -179,6 +193,9 @@ describe("the bitcask command", () => {
       ["dump", DIRECTORY, "--limit", "-1"],
       ["dump", DIRECTORY, "--limit", "x"],
       ["load", DIRECTORY, "--batch", "0"],
+      ["load", DIRECTORY, "--format", "csv"],
+      ["load", DIRECTORY, "--encoding", "ansi"],
+      ["dump", DIRECTORY, "--base64"],
       ["stat", DIRECTORY, "--nonsense"],
       ["checkpoint", DIRECTORY],
     ];

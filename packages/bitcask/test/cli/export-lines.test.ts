@@ -1,12 +1,17 @@
 /** `bitcask load` reads every kind of line that `titan import` reads. */
 import { Readable } from "node:stream";
+import { EntryReader } from "@titan/platform/import";
+import { ManualClock } from "@titan/platform/testing";
 import { expect, test } from "vitest";
 import { load } from "../../src/cli/load.js";
 import { Bench } from "../behaviour/bench-store.js";
 
 async function loaded(text: string): Promise<unknown[]> {
   await using db = await new Bench().open();
-  await load(db, Readable.from([Buffer.from(text)]), 10);
+  await load(db, new EntryReader().read(Readable.from([Buffer.from(text)])), {
+    batchEntries: 10,
+    clock: new ManualClock(),
+  });
   return [...db.view().entriesSync()];
 }
 
@@ -15,11 +20,24 @@ test("ttlMs, hex, type, revision and a byte order mark are understood", async ()
   expect(await loaded(line)).toEqual([{ key: "k", value: "v", ttlMs: 50 }]);
 });
 
+test("progress is shown and then removed", async () => {
+  let nowMs = 0;
+  const clock = Object.assign(new ManualClock(), { monotonicMs: () => (nowMs += 100) });
+  const shown: string[] = [];
+  const entries = new EntryReader().read(Readable.from([Buffer.from('{"a":1,"b":2,"c":3}')]));
+  await load(undefined, entries, {
+    batchEntries: 1,
+    clock,
+    showStatus: (text) => void shown.push(text),
+  });
+  expect(shown).toEqual(["2 entries read", ""]);
+});
+
 test.each([
-  ['"value":"v","ttlMs":0', "ttlMs is no positive integer"],
-  ['"value":"v","ttlMs":1,"expiresAtMs":1', "it has both"],
-  ['"value":"v","type":"delete"', "its type is not"],
-  ['"value":{"hex":"6"}', "its value is not hexadecimal"],
+  ['"value":"v","ttlMs":0', '"ttlMs" is a whole number'],
+  ['"value":"v","ttlMs":1,"expiresAtMs":1', 'give "ttlMs" or "expiresAtMs", not both'],
+  ['"value":"v","type":"delete"', '"type" is "put", not "delete"'],
+  ['"value":{"hex":"6"}', 'the value "6" is not hex'],
 ])("%s is refused", async (fields, message) => {
   await expect(loaded(`{"key":"k",${fields}}`)).rejects.toThrow(`line 1: ${message}`);
 });
