@@ -2,6 +2,7 @@
 
 import type { ExitCode } from "./exit-codes.js";
 import { parseWords } from "./parse/program.js";
+import { settingWarnings } from "./parse/setting-sources.js";
 import { initialSettings, toClientSettings } from "./parse/settings.js";
 import type { ByteClient, CliPorts } from "./ports.js";
 import { Runner } from "./runner.js";
@@ -20,6 +21,12 @@ export async function runCli(words: readonly string[], ports: CliPorts): Promise
   let client: ByteClient | undefined;
   try {
     const parsed = parseWords(words, { audience: "command", base, version: ports.version });
+    const warnings = [
+      ...(parsed.kind === "text" ? [] : settingWarnings(parsed.settings, ports.env)),
+      // The runner prints those of a command, also in the shell.
+      ...(parsed.kind === "work" ? [] : (parsed.warnings ?? [])),
+    ];
+    for (const warning of warnings) await runner.warn(warning, fallback);
     if (parsed.kind === "text") return await runner.say(parsed.text, fallback);
     client = await ports.openClient(toClientSettings(parsed.settings));
     if (parsed.kind === "shell") return await runShell(parsed.settings, ports, client);

@@ -1,6 +1,7 @@
 /** Turns an error into what users see: what happened, what to do next, and the exit code. */
 import type { ClientError, ClientErrorCode } from "@titan/client";
 import type { BackupError, BackupErrorCode } from "@titan/client/backup";
+import { InputError } from "@titan/platform/import";
 import {
   Interrupted,
   LockFailure,
@@ -99,6 +100,7 @@ export function failureOf(error: unknown, endpoints: readonly string[]): Failure
   if (error instanceof Interrupted) {
     return { ...none, code: "INTERRUPTED", message, exitCode: EXIT.interrupted };
   }
+  if (error instanceof InputError) return { ...none, code: "USAGE", message, exitCode: EXIT.usage };
   if (error instanceof UsageError) {
     const advice = error.usage === undefined ? undefined : `Usage: ${error.usage}`;
     return { ...none, code: "USAGE", message, advice, exitCode: EXIT.usage };

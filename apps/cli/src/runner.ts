@@ -1,6 +1,7 @@
 /** Runs parsed commands, and turns whatever they throw into a message and an exit code. */
 
 import { setMaxListeners } from "node:events";
+import { InputError } from "@titan/platform/import";
 import { Interrupted, OutputFailed, StoppedMidway, UsageError } from "./errors.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
 import { failureOf } from "./failure.js";
@@ -35,7 +36,7 @@ export class Runner {
 
   /** Never rejects. `place`, such as `"line 3: "`, goes before the message of a failure. */
   async run(
-    { work, settings, usage }: ParsedWork,
+    { work, settings, usage, warnings }: ParsedWork,
     client: ByteClient,
     signal: AbortSignal,
     place = "",
@@ -45,12 +46,14 @@ export class Runner {
     // Every call under way listens to the signal, and Node warns of a leak from ten listeners on.
     setMaxListeners(0, signal);
     try {
+      for (const warning of warnings) await this.warn(place + warning, settings);
       const exitCode = await work({
         client: keyspace === undefined ? client : client.keyspace(keyspace),
         connect: (endpoint) => ports.openClient(toClientSettings(settings, [endpoint])),
         endpoints,
         call: { timeoutMs, signal },
         encodings,
+        settings,
         isShell: this.#isShell,
         ports: this.#isShell ? { ...ports, stdin: undefined } : ports,
         print: this.#printer(settings),
@@ -58,9 +61,13 @@ export class Runner {
       await this.#streams.finish();
       return exitCode ?? EXIT.ok;
     } catch (error) {
-      const isUsage = error instanceof UsageError;
+      const isUsage = error instanceof UsageError || error instanceof InputError;
       return this.fail(isUsage ? new UsageError(error.message, { usage }) : error, settings, place);
     }
+  }
+
+  warn(text: string, settings: Settings): Promise<void> {
+    return this.#printer(settings).warn(text);
   }
 
   /** Prints plain text, such as help. Never rejects. */

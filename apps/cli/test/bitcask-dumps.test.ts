@@ -30,17 +30,15 @@ test("an export loads into a store, whose dump imports with the same bytes and e
   source.set("empty", "");
   source.set("grüße", "\uFEFFtwo\r\nlines\0");
   source.set(Buffer.from([255, 0]), Buffer.from([254, 10]), HOUR_MS);
-  const exported = (await titan(["export"], { client: source })).stdout;
+  const ports = at(Date.now());
+  const exported = (await titan(["export"], { client: source, ports })).stdout;
 
-  const beforeMs = Date.now();
   bitcask(["load", directory, "--create"], exported);
   const dump = bitcask(["dump", directory]);
-  const loadedAtMs = Number(/"expiresAtMs":(\d+)/.exec(dump)?.[1]) - HOUR_MS;
-  expect(loadedAtMs).toBeGreaterThanOrEqual(beforeMs);
-  expect(loadedAtMs).toBeLessThanOrEqual(Date.now());
+  expect(dump).toBe(exported);
 
-  const { client } = await titan(["import"], { stdin: dump, ports: at(loadedAtMs) });
-  expect((await titan(["export"], { client })).stdout).toBe(exported);
+  const { client } = await titan(["import"], { stdin: dump, ports });
+  expect((await titan(["export"], { client, ports })).stdout).toBe(exported);
 });
 
 test("lines of a dump that have expired are skipped and counted", async () => {

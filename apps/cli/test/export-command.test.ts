@@ -41,7 +41,7 @@ function store(): FakeClient {
 
 const LINES = [
   '{"key":"user:1","value":"Ada"}\n',
-  '{"key":"user:2","value":"a\\nb","ttlMs":60000}\n',
+  '{"key":"user:2","value":"a\\nb","expiresAtMs":1767225660000}\n',
   '{"key":{"base64":"/wA="},"value":{"base64":"AP4="}}\n',
 ].join("");
 
@@ -180,9 +180,9 @@ describe("export", () => {
     expect(stderr).toBe(
       [
         count("1 key  31 bytes  1/s"),
-        count("2 keys  77 bytes  1/s"),
-        count("3 keys  129 bytes  1/s"),
-        count("titan: Exported 3 keys, 129 bytes\n"),
+        count("2 keys  91 bytes  1/s"),
+        count("3 keys  143 bytes  1/s"),
+        count("titan: Exported 3 keys, 143 bytes\n"),
       ].join(""),
     );
   });

@@ -165,7 +165,7 @@ describe("import --dry-run", () => {
 describe("an import that fails", () => {
   test.each([
     ["{", "line 1: not JSON"],
-    ["[]", "line 1: expected an object"],
+    ["[1]", "line 1, entry 1: expected an object"],
     ['{"type":"delete","key":"k"}', 'line 1: "type" is "put", not "delete"'],
     ['{"key":"k"}', 'line 1: "value" is missing'],
     ['{"key":"","value":"v"}', "line 1: the key is empty"],

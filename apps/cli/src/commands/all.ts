@@ -22,6 +22,7 @@ import { registerKeyspaces, registerQuotas } from "./keyspaces.js";
 import { registerLock } from "./lock.js";
 import { registerLogLevel } from "./log-level.js";
 import { registerScan, registerTake, registerWatch } from "./ranges.js";
+import { registerSettings } from "./settings.js";
 import { registerStatus } from "./status.js";
 
 export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
@@ -50,5 +51,6 @@ export const COMMANDS: readonly ((program: CliCommand) => void)[] = [
   registerKeyspaces,
   registerCerts,
   registerQuotas,
+  registerSettings,
   registerCompletion,
 ];

@@ -6,7 +6,7 @@ import { UsageError } from "../errors.js";
 import { EXIT } from "../exit-codes.js";
 import { linesOf } from "../input/lines.js";
 import { parseBatchLine, parseTxn } from "../input/operations.js";
-import { readChunks, readValue } from "../input/read.js";
+import { readChunks, readText } from "../input/read.js";
 import { counted } from "../output/format.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { printMissing } from "./keys.js";
@@ -40,18 +40,23 @@ Each line of the file is a JSON object:
   {"type":"put","key":"user:1","value":"Ada","ttlMs":60000}
   {"type":"delete","key":"user:2"}
 Keys and values that are not text are {"base64":"…"} or {"hex":"…"}. Empty lines are skipped. A line that
-is wrong is named, and nothing is sent.
+is wrong is named, and nothing is sent. A put may have "expiresAtMs"; it is skipped if that has passed.
 `;
 
 async function readOperations(
   file: string,
-  { ports, call }: CommandContext,
+  { ports, call, print }: CommandContext,
 ): Promise<BatchOperation<Uint8Array>[]> {
   const operations: BatchOperation<Uint8Array>[] = [];
   let bytes = 0;
+  let expired = 0;
   for await (const line of linesOf(readChunks(ports, file, call.signal))) {
     if (line.text.trim() === "") continue;
-    const operation = parseBatchLine(line);
+    const operation = parseBatchLine(line, ports.clock.wallMs());
+    if (operation === "expired") {
+      expired += 1;
+      continue;
+    }
     bytes += operation.key.length + (operation.type === "put" ? operation.value.length : 0);
     if (operations.length === MAX_BATCH_OPERATIONS || bytes > MAX_BATCH_BYTES) {
       throw new UsageError(
@@ -61,6 +66,7 @@ async function readOperations(
     }
     operations.push(operation);
   }
+  if (expired > 0) await print.warn(`skipped ${counted(expired, "key")} that had expired`);
   return operations;
 }
 
@@ -84,11 +90,12 @@ The file is a JSON object:
    "otherwise":[{"type":"get","key":"{cart}owner"}]}
 A condition names a value, a revision (0: there is none) or whether there is one; "is" relates the first two: equal
 (when left out), not-equal, less, greater. Keys and values that are not text are {"base64":"…"} or {"hex":"…"}.
+A "value" that is a JSON number is compared as a number (9 < 30); a string is compared by bytes ("9" > "30").
 Exit code 6 says that a condition did not hold, and "otherwise" was done.
 `;
 
 async function txn({ client, ports, call, print }: CommandContext, file = "-"): Ending {
-  const request = parseTxn((await readValue(ports, file, call.signal)).toString("utf8"));
+  const request = parseTxn(await readText(ports, file, call.signal));
   const { succeeded, revision, answers } = await client.txn(request, call);
   const steps = (succeeded ? request.then : request.otherwise) ?? [];
   for (const [index, answer] of answers.entries()) {

@@ -1,9 +1,10 @@
 /** `export` writes a range of keys as lines of JSON. */
 
 import { Buffer } from "node:buffer";
+import { Option } from "commander";
 import { StoppedMidway } from "../errors.js";
 import { formatSize, keyCount } from "../output/format.js";
-import { formatEntryLine } from "../output/json.js";
+import { type ExportedEntry, formatEntryLine } from "../output/json.js";
 import { printable } from "../output/printable.js";
 import { ProgressMeter } from "../output/progress.js";
 import { type RangeFlags, toRange, withRange } from "../parse/arguments.js";
@@ -11,14 +12,24 @@ import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 
 interface ExportFlags extends RangeFlags {
   readonly output?: string;
+  readonly ttl?: "deadline" | "remaining";
 }
+
+/** An exported expiry time is at most this much too early. */
+const MAX_SCAN_AGE_MS = 1_000;
 
 export function registerExport(program: CliCommand): void {
   withRange(program.define("export", "[prefix] [options]", "write keys and values to a file"))
     .description(
-      "Writes keys with their values and times to live, one JSON object per line, for `titan import`.",
+      "Writes keys with their values and expiry times, one JSON object per line, for `titan import`.",
     )
     .option("-o, --output <path>", "write to this file, which is there once it is whole")
+    .addOption(
+      new Option(
+        "--ttl <mode>",
+        "write when keys expire (the default), or the time they have left",
+      ).choices(["deadline", "remaining"]),
+    )
     .examples(HELP)
     .run(run);
 }
@@ -28,17 +39,24 @@ async function run(
   prefix: string | undefined,
   flags: ExportFlags,
 ): Ending {
-  const { client, call, ports, print } = context;
+  const { client, call, ports, print, encodings } = context;
   const { streams } = print;
   const range = toRange(prefix, flags, context);
   const path = flags.output === "-" ? undefined : flags.output;
+  if (/\.(gz|[ct]sv)$/i.test(path ?? "")) {
+    await print.warn("an export is uncompressed JSON lines, whatever the name of the file");
+  }
   const file = path === undefined ? undefined : await ports.createFile(path);
   // On a terminal that shows the lines themselves, progress would be in their way.
   const showsProgress = file !== undefined || !streams.isTerminal;
   const meter = new ProgressMeter(ports.clock);
   try {
-    for await (const entry of client.scan({ ...call, ...range, keysOnly: false })) {
-      const line = formatEntryLine(entry);
+    const entries =
+      flags.ttl === "remaining"
+        ? client.scan({ ...call, ...range, keysOnly: false })
+        : scanWithDeadlines(context, range);
+    for await (const entry of entries) {
+      const line = formatEntryLine(entry, undefined, encodings);
       await (file ?? streams).write(line);
       meter.entries += 1;
       meter.bytes += Buffer.byteLength(line);
@@ -63,10 +81,37 @@ async function run(
   if (print.isJson || (streams.isErrorTerminal && showsProgress)) await print.aside(text, json);
 }
 
+/**
+ * A time to live counts from when the server read the entry, which may then wait in buffers while
+ * the output is slow. So deadlines count from the start of the scan, and an old scan is restarted.
+ */
+async function* scanWithDeadlines(
+  { client, call, ports }: CommandContext,
+  range: ReturnType<typeof toRange>,
+): AsyncGenerator<ExportedEntry> {
+  let start = range.start;
+  do {
+    const entries = client.scan({ ...call, ...range, start, keysOnly: false });
+    let startedAtMs: number | undefined;
+    start = undefined;
+    for await (const entry of entries) {
+      const nowMs = ports.clock.wallMs();
+      startedAtMs ??= nowMs;
+      if (entry.ttlMs === undefined) yield entry;
+      else if (Math.abs(nowMs - startedAtMs) <= MAX_SCAN_AGE_MS) {
+        yield { ...entry, ttlMs: undefined, expiresAtMs: Math.floor(startedAtMs + entry.ttlMs) };
+      } else {
+        start = entry.key;
+        break;
+      }
+    }
+  } while (start !== undefined);
+}
+
 const HELP = `
-Lines are {"key":"user:1","value":"Ada","ttlMs":60000}; keys and values that are not text are
-{"base64":"…"}. What is written while it runs may or may not be among them. With -o a file that was there
-before is replaced when the new one is whole, and stays as it is when something fails. --json prints a
+Lines are {"key":"user:1","value":"Ada","expiresAtMs":1800000000000}; keys and values that are not text are
+{"base64":"…"}, as all are with --base64 or --hex. An export is not a snapshot: concurrent writes may or may
+not be included. With -o an existing file is replaced only when the new one is complete. --json prints a
 summary, to standard error when the lines go to standard output.
 
 Examples:

@@ -1,47 +1,110 @@
-/** `import` stores the lines of an export, many at once. */
+/** `import` stores the entries of a file, many at once. */
 
-import { StoppedMidway } from "../errors.js";
+import {
+  checkImportOptions,
+  EntryReader,
+  type ImportEntry,
+  type ImportOptions,
+  InputError,
+  JSON_FORMATS,
+  lastCompleteLine,
+  positionText,
+} from "@titan/platform/import";
+import { Option } from "commander";
+import { messageOf, StoppedMidway, UsageError } from "../errors.js";
 import { isClientError } from "../failure.js";
-import { linesOf } from "../input/lines.js";
-import { parseImportLine } from "../input/operations.js";
 import { readChunks } from "../input/read.js";
+import type { TableOptions } from "../input/table.js";
 import { formatCount, keyCount } from "../output/format.js";
 import { ProgressMeter } from "../output/progress.js";
+import { checkKey } from "../parse/arguments.js";
 import type { CliCommand, CommandContext, Ending } from "../parse/command.js";
 import { PutWindow } from "./put-window.js";
+
+interface ImportFlags extends ImportOptions, TableOptions {
+  readonly dryRun?: true;
+}
 
 export function registerImport(program: CliCommand): void {
   const usage = program.isShell ? "<file> [options]" : "[file] [options]";
   program
     .define("import", usage, "store the keys and values of a file")
     .description(
-      "Stores keys and values from a file, as `titan export` writes it. Other keys stay as they are. Each key " +
+      "Stores keys and values from a JSON, CSV or TSV file. Other keys stay as they are. Each key " +
         "is stored by itself: an import that fails has stored some, says which, and can be repeated.",
     )
     .fileArgument()
     .option("--dry-run", "check the file, store nothing")
+    .addOption(
+      new Option("--format <name>", "the format (default: detected)").choices([
+        ...JSON_FORMATS,
+        "csv",
+        "tsv",
+      ]),
+    )
+    .option("--encoding <name>", "the character encoding, such as windows-1252")
+    .option("--key-column, --key-field <name>", "where the key is (default: key)")
+    .option("--value-column, --value-field <name>", "where the value is (default: value)")
+    .option("--whole-record", "store each row or record as a JSON object")
+    .option("--columns <names>", "CSV: the columns of a file without a header", (text) =>
+      text.split(","),
+    )
+    .option("--delimiter <character>", "CSV: the delimiter (default: detected)", parseDelimiter)
+    .option("--no-quotes", "CSV: quotes are ordinary characters")
     .addHelpText("after", FORMAT + (program.isShell ? "" : EXAMPLES))
-    .run((context, file: string | undefined, { dryRun }: { dryRun?: true }) =>
-      run(context, file ?? "-", dryRun === true),
+    .run((context, file: string | undefined, flags: ImportFlags) =>
+      run(context, file ?? "-", flags),
     );
 }
 
-async function run(context: CommandContext, file: string, dryRun: boolean): Ending {
+function parseDelimiter(text: string): string {
+  if (text === "tab" || text === "\\t") return "\t";
+  if (/^[^"\r\n]$/u.test(text)) return text;
+  throw new UsageError(`--delimiter takes one character or "tab", not '${text}'`);
+}
+
+function createReader(flags: ImportFlags, { encodings }: CommandContext): EntryReader {
+  const isTable = (flags.columns ?? flags.delimiter) !== undefined || !flags.quotes;
+  const format = flags.format ?? (isTable ? "csv" : undefined);
+  if (isTable && format !== "csv" && format !== "tsv") {
+    throw new UsageError("--columns, --delimiter and --no-quotes apply to CSV and TSV only");
+  }
+  const options = { ...flags, format, keyEncoding: encodings.key, valueEncoding: encodings.value };
+  checkImportOptions(options);
+  return new EntryReader(options, async function* (text, decoder) {
+    // Loaded on demand, so that other commands start without the CSV parser.
+    const { tableEntries } = await import("../input/table.js");
+    yield* tableEntries(text, decoder, flags);
+  });
+}
+
+function checkEntry(entry: ImportEntry): void {
+  try {
+    checkKey(entry.key);
+  } catch (error) {
+    throw new InputError(messageOf(error), entry);
+  }
+}
+
+async function run(context: CommandContext, file: string, flags: ImportFlags): Ending {
   const { client, ports, call, print } = context;
+  const dryRun = flags.dryRun === true;
+  const reader = createReader(flags, context);
   const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
   const window = new PutWindow(client, call);
   let lastLine = 0;
   let expired = 0;
   try {
-    for await (const line of linesOf(meter.counted(readChunks(ports, file, call.signal)))) {
-      if (line.text.trim() !== "") {
-        const put = parseImportLine(line, ports.clock.wallMs());
-        if (put === "expired") expired += 1;
-        else if (!dryRun) await window.add(line.number, put);
-        meter.entries += 1;
-      }
+    for await (const entry of reader.read(meter.counted(readChunks(ports, file, call.signal)))) {
+      call.signal.throwIfAborted();
+      checkEntry(entry);
+      const { key, value, expiresAtMs } = entry;
+      const ttlMs = expiresAtMs ? Math.ceil(expiresAtMs - ports.clock.wallMs()) : entry.ttlMs;
+      if (ttlMs !== undefined && ttlMs <= 0) expired += 1;
+      else if (!dryRun) await window.add(entry, { key, value, ttlMs });
+      meter.entries += 1;
       if (window.hasFailed) break;
-      lastLine = line.number;
+      lastLine = lastCompleteLine(entry);
       const progress = meter.update();
       if (progress !== undefined) await print.status(progress);
     }
@@ -51,14 +114,18 @@ async function run(context: CommandContext, file: string, dryRun: boolean): Endi
     // When nothing was sent, the error about the file says all that there is to say.
     if (!call.signal.aborted && !window.hasFailed && window.applied === 0) throw error;
     throw stopped(call.signal.aborted ? call.signal.reason : error, window, lastLine);
+  } finally {
+    if (!print.isJson) for (const warning of reader.warnings) await print.warn(warning);
   }
   if (window.hasFailed) throw stopped(call.signal.reason, window, lastLine);
   const { entries: checked, bytes } = meter;
   const imported = dryRun ? 0 : checked - expired;
-  const json = { imported, checked, bytes, dryRun };
+  const warnings = reader.warnings.length > 0 ? reader.warnings : undefined;
+  const json = { imported, checked, bytes, dryRun, format: reader.origin, warnings };
+  const from = reader.origin === undefined ? "" : ` (${reader.origin} export)`;
   const text = dryRun
-    ? `Checked ${keyCount(checked)}; nothing was written`
-    : `Imported ${keyCount(imported)}`;
+    ? `Checked ${keyCount(checked)}${from}; nothing was written`
+    : `Imported ${keyCount(imported)}${from}`;
   if (expired === 0) return print.done(text, json);
   await print.done(`${text}; skipped ${keyCount(expired)} that had expired`, { ...json, expired });
 }
@@ -72,15 +139,17 @@ function stopped(
   const unknown = failures.filter(
     ({ error }) => !isClientError(error) || error.outcome === "unknown",
   ).length;
-  const [first] = failures.toSorted((a, b) => a.line - b.line);
-  const wholeUpToLine = first === undefined ? lastLine : first.line - 1;
+  const [first] = failures.toSorted(
+    (a, b) => a.at.line - b.at.line || (a.at.item ?? 0) - (b.at.item ?? 0),
+  );
+  const wholeUpToLine = first === undefined ? lastLine : first.at.line - 1;
   const written = `${keyCount(applied)} ${applied === 1 ? "was" : "were"} written`;
   const open = unknown === 0 ? "" : `, ${formatCount(unknown)} more may have been`;
   const upTo = `those up to line ${formatCount(wholeUpToLine)} are among them`;
   const isUntouched = applied === 0 && unknown === 0;
   const what = isUntouched ? "nothing was written" : `${written}${open}`;
   return new StoppedMidway(cause ?? first?.error, {
-    place: cause === undefined && first !== undefined ? `line ${first.line}: ` : "",
+    place: cause === undefined && first !== undefined ? `${positionText(first.at)}: ` : "",
     text: applied > 0 && wholeUpToLine > 0 ? `${what}; ${upTo}` : what,
     counts: { applied, unknown, wholeUpToLine },
     outcome: isUntouched ? "not-applied" : "unknown",
@@ -89,16 +158,25 @@ function stopped(
 }
 
 const FORMAT = `
-Each line of the file is a JSON object: {"key":"user:1","value":"Ada","ttlMs":60000}. Keys and values that
-are not text are {"base64":"…"} or {"hex":"…"}; "ttlMs" counts from now. Empty lines are skipped, and of two
-lines with one key the later one stays. A line that is wrong is named and ends the import; what stood before
-it may be stored by then: --dry-run finds it first. Lines of 'titan scan --json' do as well.
-So do those of 'bitcask dump'; a line whose "expiresAtMs" has passed is skipped and counted.
+Formats, detected from the content, also with gzip or in UTF-16:
+  jsonl     {"key":"user:1","value":"Ada"} on each line, as from 'titan export' and 'bitcask dump'
+  array     an array of such objects, or of [key, value] pairs
+  object    {"user:1":"Ada","user:2":"Grace"}
+  etcd      the output of 'etcdctl get --prefix "" -w json'
+  consul    the output of 'consul kv export'
+  csv, tsv  a header with the columns key and value; a title above it and blank rows are skipped
+
+Strings are stored as text, or decoded with --base64 or --hex; other JSON values are stored as JSON. In a
+record, {"base64":"…"} and {"hex":"…"} are bytes, "ttlMs" counts from now, and an entry whose "expiresAtMs"
+has passed is skipped. Of two entries with one key the later one stays. An invalid entry ends the import,
+and earlier ones may be stored by then: --dry-run finds it first, without contacting a server.
 `;
 
 const EXAMPLES = `
 Examples:
   titan import backup.ndjson --dry-run
   titan import backup.ndjson
-  gunzip -c users.ndjson.gz | titan import --keyspace copy
+  titan import users.ndjson.gz --keyspace copy
+  titan import users.csv --key-column email --whole-record
+  consul kv export app/ | titan import
 `;

@@ -8,6 +8,7 @@
 
 import { Buffer } from "node:buffer";
 import type { PutEntry } from "@titan/client";
+import type { Position } from "@titan/platform/import";
 import type { CommandContext } from "../parse/command.js";
 import type { ByteClient } from "../ports.js";
 
@@ -21,7 +22,7 @@ export class PutWindow {
   /** The number of puts that were acknowledged. */
   applied = 0;
   /** Stays short, because no put is begun after the first failure. */
-  readonly failures: { readonly line: number; readonly error: unknown }[] = [];
+  readonly failures: { readonly at: Position; readonly error: unknown }[] = [];
   // Invariant: `bytes` is the sum of the entries whose keys are in `underWay`.
   readonly #underWay = new Set<string>();
   #bytes = 0;
@@ -34,8 +35,8 @@ export class PutWindow {
     this.#call = call;
   }
 
-  /** Begins the put of `line` as soon as there is room. Await each call before the next. */
-  async add(line: number, put: Put): Promise<void> {
+  /** Begins the put as soon as there is room. Await each call before the next. */
+  async add(at: Position, put: Put): Promise<void> {
     const key = Buffer.from(put.key);
     const name = key.toString("latin1");
     const bytes = key.length + put.value.length;
@@ -43,7 +44,7 @@ export class PutWindow {
     if (this.hasFailed) return;
     this.#underWay.add(name);
     this.#bytes += bytes;
-    void this.#send(line, put).then(() => {
+    void this.#send(at, put).then(() => {
       this.#underWay.delete(name);
       this.#bytes -= bytes;
       this.#wake();
@@ -70,13 +71,13 @@ export class PutWindow {
   }
 
   /** Never rejects. */
-  async #send(line: number, { key, value, ttlMs }: Put): Promise<void> {
+  async #send(at: Position, { key, value, ttlMs }: Put): Promise<void> {
     try {
       // Writing the same value twice does no harm, so an unknown outcome is retried.
       await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
       this.applied += 1;
     } catch (error) {
-      this.failures.push({ line, error });
+      this.failures.push({ at, error });
     }
   }
 }

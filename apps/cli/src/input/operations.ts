@@ -1,5 +1,5 @@
 /**
- * Reads the JSON that `batch`, `import` and `txn` take. An operation is an object:
+ * Reads the JSON that `batch` and `txn` take. An operation is an object:
  *
  *     {"type":"put","key":"user:1","value":"Ada","ttlMs":60000}
  *     {"type":"delete","key":{"base64":"/w=="}}
@@ -29,21 +29,16 @@ const LINE_EXAMPLE = '{"type":"put","key":"k","value":"v"}';
 const TXN_EXAMPLE =
   '{"if":[{"key":"k","exists":false}],"then":[{"type":"put","key":"k","value":"v"}]}';
 
-export function parseBatchLine({ number, text }: Line): Operation<"put" | "delete"> {
-  return at(`line ${number}`, () =>
-    toOperation(parseObject(text, LINE_EXAMPLE), ["put", "delete"]),
-  );
-}
-
 /**
- * A line of `import` may have `expiresAtMs` in place of `ttlMs`, as `bitcask dump` writes it.
+ * A put may have `expiresAtMs` in place of `ttlMs`, as `titan export` writes it.
  * @param nowMs milliseconds since the Unix epoch
  */
-export function parseImportLine(line: Line, nowMs: number): Operation<"put"> | "expired" {
+export function parseBatchLine(line: Line, nowMs: number): Operation<"put" | "delete"> | "expired" {
   return at(`line ${line.number}`, () => {
     const { expiresAtMs, ...fields } = parseObject(line.text, LINE_EXAMPLE);
+    if (expiresAtMs === undefined) return toOperation(fields, ["put", "delete"]);
+    if (fields["type"] === "delete") throw new UsageError('a "delete" has no field "expiresAtMs"');
     const put = toOperation(fields, ["put"]);
-    if (expiresAtMs === undefined) return put;
     if (put.ttlMs !== undefined) throw new UsageError('give "ttlMs" or "expiresAtMs", not both');
     if (!isIntegerFrom(1, expiresAtMs)) {
       throw new UsageError('"expiresAtMs" is a whole number of milliseconds since 1970');

@@ -2,6 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import type { Readable } from "node:stream";
+import { decodeText } from "@titan/platform/import";
 import { messageOf, UsageError } from "../errors.js";
 
 /** The largest value that any server can be set to take. */
@@ -40,6 +41,18 @@ export async function* readChunks(
   } finally {
     signal.removeEventListener("abort", stop);
   }
+}
+
+/** The decoded text of `path`. @throws as {@link readChunks}; InputError for invalid text */
+export async function readText(inputs: Inputs, path: string, signal: AbortSignal): Promise<string> {
+  let text = "";
+  for await (const chunk of decodeText(readChunks(inputs, path, signal))) {
+    text += chunk;
+    if (text.length > MAX_VALUE_BYTES) {
+      throw new UsageError(`the input has more than ${MAX_VALUE_BYTES} characters`);
+    }
+  }
+  return text;
 }
 
 /** All bytes of `path`, at most {@link MAX_VALUE_BYTES}. @throws as {@link readChunks} */

@@ -1,7 +1,7 @@
-/** Keys and values in JSON output. `input/operations.ts` reads them back. */
+/** Keys and values in JSON output. */
 import { Buffer, isUtf8 } from "node:buffer";
-import { MAX_LINE_BYTES } from "../input/lines.js";
-import type { ByteEntry } from "../ports.js";
+import { MAX_RECORD_LENGTH } from "@titan/platform/import";
+import type { Encoding, Encodings } from "../parse/encoding.js";
 import { bufferOf } from "./printable.js";
 
 export type JsonBytes = string | { readonly base64: string };
@@ -31,15 +31,31 @@ export function jsonEntry({ key, value, revision, ttlMs }: ShownEntry): object {
   return { key: jsonBytes(key), value: value && jsonBytes(value), revision, ttlMs };
 }
 
+export type ExportedEntry = ShownEntry & {
+  readonly value: Uint8Array;
+  readonly expiresAtMs?: number;
+};
+
+/** `import --hex` and `--base64` decode strings, so an export with these options writes none. */
+function encoded(bytes: Uint8Array, encoding: Encoding = "utf8"): JsonBytes {
+  return encoding === "utf8" ? jsonBytes(bytes) : base64Bytes(bytes);
+}
+
 /**
  * One line of an export, with its line end. A value is also written as base64 when its text, with
  * JSON's escapes, would make the line too long for `import`.
  */
 export function formatEntryLine(
-  { key, value, ttlMs }: ByteEntry,
-  maxBytes = MAX_LINE_BYTES,
+  { key, value, ttlMs, expiresAtMs }: ExportedEntry,
+  maxBytes = MAX_RECORD_LENGTH,
+  encodings?: Encodings,
 ): string {
-  const json = { key: jsonBytes(key), value: jsonBytes(value), ttlMs };
+  const json = {
+    key: encoded(key, encodings?.key),
+    value: encoded(value, encodings?.value),
+    ttlMs,
+    expiresAtMs,
+  };
   // The longest escape, such as `\u0000`, takes six bytes for one.
   const isSurelyShort = 6 * (key.length + value.length) + 100 <= maxBytes;
   const line = JSON.stringify(json);

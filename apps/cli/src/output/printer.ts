@@ -6,6 +6,7 @@
 import picocolors from "picocolors";
 import type { Failure } from "../failure.js";
 import type { Encodings } from "../parse/encoding.js";
+import { colorFromEnv } from "../parse/setting-sources.js";
 import type { Settings } from "../parse/settings.js";
 import type { Environment } from "../ports.js";
 import { jsonEntry, jsonLine, type ShownEntry } from "./json.js";
@@ -100,13 +101,6 @@ export class Printer {
   }
 }
 
-/**
- * NO_COLOR wins (https://no-color.org: set and not empty), then FORCE_COLOR, then whether the
- * stream is a terminal that has colours.
- */
 function wantsColor(env: Environment, isTerminal: boolean): boolean {
-  if ((env["NO_COLOR"] ?? "") !== "") return false;
-  const forced = env["FORCE_COLOR"] ?? "";
-  if (forced !== "") return forced !== "0" && forced !== "false";
-  return isTerminal && env["TERM"] !== "dumb";
+  return colorFromEnv(env) ?? (isTerminal && env["TERM"] !== "dumb");
 }

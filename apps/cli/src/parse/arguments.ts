@@ -95,7 +95,8 @@ export interface ConsistencyFlags {
 }
 
 export function consistencyOption(): Option {
-  const help = "stale, one: any replica answers; the others see every write (the default)";
+  const help =
+    "stale, one: any replica answers; linearizable (the default), quorum, all: sees every acknowledged write, and needs a majority";
   return new Option("--consistency <level>", help).choices(Object.keys(LEVELS));
 }
 

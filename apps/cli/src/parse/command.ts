@@ -9,6 +9,7 @@ import type { Printer } from "../output/printer.js";
 import type { ByteClient, CliPorts } from "../ports.js";
 import type { Encodings } from "./encoding.js";
 import { parseCount, parseDuration } from "./quantities.js";
+import type { Settings } from "./settings.js";
 
 export interface CommandContext {
   readonly client: ByteClient;
@@ -19,6 +20,7 @@ export interface CommandContext {
   /** The options of every call. `signal` fires on Ctrl-C and when nobody reads the output any more. */
   readonly call: { readonly timeoutMs: number; readonly signal: AbortSignal };
   readonly encodings: Encodings;
+  readonly settings: Settings;
   readonly isShell: boolean;
   readonly ports: Omit<CliPorts, "stdin"> & Inputs;
   readonly print: Printer;

@@ -13,10 +13,10 @@ const FLAGS = {
   "--token-file <path>": "read the token from this file (default: $TITAN_TOKEN)",
 };
 
-const VARIABLES = Object.keys(FLAGS).map((flags) => {
+export const CREDENTIAL_VARIABLES = Object.keys(FLAGS).map((flags) => {
   const option = new Option(flags);
   const variable = `TITAN_${option.name().replaceAll("-", "_").toUpperCase()}`;
-  return { variable, flag: option.long, attribute: option.attributeName() };
+  return { variable, flag: `--${option.name()}`, attribute: option.attributeName() };
 });
 
 export function declareCredentials(program: Command): void {
@@ -30,13 +30,13 @@ export function declareCredentials(program: Command): void {
 
 /** The variables of `env` that hold credentials. */
 export function credentialsIn(env: Environment): Environment {
-  const names = new Set(["TITAN_TOKEN", ...VARIABLES.map(({ variable }) => variable)]);
+  const names = new Set(["TITAN_TOKEN", ...CREDENTIAL_VARIABLES.map(({ variable }) => variable)]);
   return Object.fromEntries(Object.entries(env).filter(([name]) => names.has(name)));
 }
 
 export function applyCredentialFlags(base: Environment, flags: object): Environment {
   const result = { ...base };
-  for (const { variable, flag, attribute } of VARIABLES) {
+  for (const { variable, flag, attribute } of CREDENTIAL_VARIABLES) {
     const value = (flags as Record<string, string | true | undefined>)[attribute];
     if (value === undefined) continue;
     if (value === "") throw new UsageError(`${flag} needs a value`);

@@ -7,6 +7,7 @@
  */
 
 import { Buffer } from "node:buffer";
+import { decodeBytes, excerpt } from "@titan/platform/import";
 import { UsageError } from "../errors.js";
 
 export const ENCODINGS = Object.freeze(["utf8", "hex", "base64"] as const);
@@ -33,8 +34,12 @@ export function escapedByte(byte: number): string {
  * @throws UsageError when it is not such an encoding, or was damaged on the way here
  */
 export function decodeArgument(text: string, encoding: Encoding, what: string): Uint8Array {
-  if (encoding === "hex") return decodeHex(text, what);
-  if (encoding === "base64") return decodeBase64(text, what);
+  if (encoding !== "utf8") {
+    const bytes = decodeBytes(text, encoding);
+    if (bytes !== undefined) return bytes;
+    const hint = encoding === "hex" ? ": two digits 0-9 a-f for each byte" : "";
+    throw new UsageError(`the ${what} ${excerpt(text)} is not ${encoding}${hint}`);
+  }
   if (text.includes("\uFFFD")) {
     // Node replaces bytes that are not UTF-8 with U+FFFD before we can see them. Going on would
     // store something else than what was typed.
@@ -56,28 +61,4 @@ function decodeEscapedBytes(text: string, what: string): Uint8Array {
     else throw new UsageError(`the ${what} has half of a surrogate pair, which is not text`);
   }
   return Buffer.concat(parts);
-}
-
-function decodeHex(text: string, what: string): Uint8Array {
-  if (!/^(?:[0-9a-f]{2})*$/i.test(text)) {
-    throw new UsageError(
-      `the ${what} ${quoted(text)} is not hex: two digits 0-9 a-f for each byte`,
-    );
-  }
-  return Buffer.from(text, "hex");
-}
-
-function decodeBase64(text: string, what: string): Uint8Array {
-  const bytes = Buffer.from(text, "base64");
-  const unpadded = (encoded: string): string => encoded.replace(/={0,2}$/, "");
-  // Node skips what it does not know; comparing tells "aGk" and "aGk=" from "a*Gk".
-  const standard = unpadded(text.replaceAll("-", "+").replaceAll("_", "/"));
-  if (unpadded(bytes.toString("base64")) !== standard) {
-    throw new UsageError(`the ${what} ${quoted(text)} is not base64`);
-  }
-  return bytes;
-}
-
-function quoted(text: string): string {
-  return JSON.stringify(text.length > 40 ? `${text.slice(0, 40)}…` : text);
 }

@@ -6,6 +6,7 @@ import { namesOf, outlineOf, type ProgramOutline } from "../completion/outline.j
 import { UsageError } from "../errors.js";
 import { CliCommand, type Work } from "./command.js";
 import { applyFlags, declareRunSettings, declareSettings, type Settings } from "./settings.js";
+import { trackFlags } from "./unused-flags.js";
 
 export interface ParsedWork {
   readonly kind: "work";
@@ -13,14 +14,15 @@ export interface ParsedWork {
   readonly settings: Settings;
   /** The command's usage line, for errors that show only when it runs. */
   readonly usage: string;
+  readonly warnings: readonly string[];
 }
 
 export type Parsed =
   | ParsedWork
   /** No command was named. */
-  | { readonly kind: "shell"; readonly settings: Settings }
+  | { readonly kind: "shell"; readonly settings: Settings; readonly warnings: readonly string[] }
   /** Help or the version was asked for. */
-  | { readonly kind: "text"; readonly text: string };
+  | { readonly kind: "text"; readonly text: string; readonly warnings?: readonly string[] };
 
 /** Who wrote a line: `"command"` is the process's arguments, `"shell"` a line of the shell. */
 export type Audience = "command" | "shell";
@@ -40,18 +42,25 @@ export function parseWords(
     program.commands.filter((one) => namesOf(one).includes(word)),
   );
   const usage = command === undefined ? undefined : usageOf(command, audience);
+  const warningsOf = trackFlags(program);
   try {
     program.parse([...words], { from: "user" });
-    if (chosen.text !== "") return { kind: "text", text: chosen.text };
+    if (chosen.text !== "") return { kind: "text", text: chosen.text, warnings: warningsOf() };
     if (chosen.work === undefined) throw new UsageError("no command was named");
-    const settings = applyFlags(base, program.opts());
-    return { kind: "work", work: chosen.work, settings, usage: usage ?? "" };
+    const settings = applyFlags(base, program);
+    return {
+      kind: "work",
+      work: chosen.work,
+      settings,
+      usage: usage ?? "",
+      warnings: warningsOf(),
+    };
   } catch (error) {
     if (error instanceof CommanderError) {
       if (error.exitCode === 0) return { kind: "text", text: chosen.text };
       // Commander reports a missing command as an error. Here it starts the shell.
       if (error.code === "commander.help" && program.args.length === 0) {
-        return { kind: "shell", settings: applyFlags(base, program.opts()) };
+        return { kind: "shell", settings: applyFlags(base, program), warnings: warningsOf() };
       }
       throw new UsageError(explain(error, program.args, audience), { usage });
     }

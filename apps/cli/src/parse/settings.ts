@@ -18,6 +18,8 @@ export interface Settings {
   /** Is `undefined` when the environment and the terminal decide. */
   readonly color: boolean | undefined;
   readonly encodings: Encodings;
+  /** The global options that were given, such as `--timeout`. */
+  readonly givenFlags: readonly string[];
 }
 
 export const DEFAULT_ENDPOINT = "127.0.0.1:7420";
@@ -34,6 +36,7 @@ export function initialSettings(env: Environment): Settings {
     keyspace: undefined,
     color: undefined,
     encodings: { key: "utf8", value: "utf8" },
+    givenFlags: [],
   };
 }
 
@@ -61,7 +64,7 @@ export function declareSettings(program: CliCommand): void {
       return name;
     })
     .option("--json", "print one JSON object per line, errors too")
-    .option("--hex", "keys and values are hex, in arguments and in text output")
+    .option("--hex", "keys and values are hex, in arguments, text output and imported files")
     .option("--base64", "the same with base64")
     .addOption(
       new Option("--key-encoding <encoding>", "the same for keys alone").choices(ENCODINGS),
@@ -96,7 +99,12 @@ function addEndpoints(text: string, previous: readonly string[] | undefined): re
 }
 
 /** `base` with what the options of a parsed command line change. */
-export function applyFlags(base: Settings, flags: Flags): Settings {
+export function applyFlags(base: Settings, program: Command): Settings {
+  const flags = program.opts<Flags>();
+  const given = program.options.filter((option) => {
+    const value: unknown = program.getOptionValue(option.attributeName());
+    return value !== undefined && option.negate === (value === false);
+  });
   if (flags.hex && flags.base64) throw new UsageError("give --hex or --base64, not both");
   const both = flags.hex ? "hex" : flags.base64 ? "base64" : undefined;
   return {
@@ -110,6 +118,7 @@ export function applyFlags(base: Settings, flags: Flags): Settings {
       key: flags.keyEncoding ?? both ?? base.encodings.key,
       value: flags.valueEncoding ?? both ?? base.encodings.value,
     },
+    givenFlags: [...base.givenFlags, ...given.map((option) => `--${option.name()}`)],
   };
 }
 

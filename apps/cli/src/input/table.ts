@@ -1,0 +1,229 @@
+/** Reads CSV and TSV. Cells are text and are never converted, so numbers keep their digits. */
+import {
+  excerpt,
+  type Field,
+  type ImportEntry,
+  InputError,
+  MAX_RECORD_LENGTH,
+  normalizeName,
+  peek,
+  type RecordDecoder,
+} from "@titan/platform/import";
+import { CsvError, type Options, Parser } from "csv-parse";
+import { parse } from "csv-parse/sync";
+
+export interface TableOptions {
+  readonly delimiter?: string;
+  /** The names of the columns of a file without a header. */
+  readonly columns?: readonly string[];
+  /** Whether `"` encloses cells. */
+  readonly quotes: boolean;
+}
+
+interface Layout {
+  readonly names: readonly string[];
+  readonly dialect: Options;
+  /** The lines above the header, with their line ends. */
+  readonly title: readonly string[];
+}
+
+interface Row {
+  readonly line: number;
+  readonly cells: readonly string[];
+}
+
+const DELIMITERS = [",", ";", "\t", "|"];
+/** The header is searched within these bounds. */
+const HEAD_LENGTH = 64 * 1024;
+const HEAD_LINES = 100;
+const EXPIRY_COLUMNS = ["ttlms", "expiresatms"];
+/** Excludes 60.000, whose point may separate thousands. */
+const EXPIRY_CELL = /^(\d+(\.0|(\.\d+)?e\+?\d+)?)?$/i;
+const QUOTE_ADVICE = 'write a quote inside a quoted cell as "", or use --no-quotes';
+
+/** @throws InputError */
+export async function* tableEntries(
+  source: AsyncIterable<string>,
+  decoder: RecordDecoder,
+  options: TableOptions,
+): AsyncGenerator<ImportEntry> {
+  let length = 0;
+  const [chunks, text] = await peek(source, (chunk) => (length += chunk.length) >= HEAD_LENGTH);
+  const head = chunks.join("").slice(0, HEAD_LENGTH);
+  if (length < HEAD_LENGTH && head.trim() === "") return;
+  const layout = findLayout(head, decoder, options);
+  const toFields = fieldSelector(layout, decoder);
+  const names = layout.names.map(normalizeName);
+  const headerLine = options.columns === undefined ? layout.title.length + 1 : 0;
+  for await (const row of rowsOf(text, layout)) {
+    const { line, cells } = row;
+    if (line === headerLine || cells.every(isBlank)) continue;
+    if (names.every((name, index) => name === normalizeName(cells[index] ?? ""))) {
+      decoder.warn("skipped a row that repeats the column names", { line });
+    } else yield decoder.fromFields(toFields(row), { line });
+  }
+}
+
+function isBlank(text: string): boolean {
+  return text.trim() === "";
+}
+
+/** The first row of `text`, or no cells if it is invalid in this dialect. */
+function firstRow(text: string, dialect: Options): string[] {
+  try {
+    return parse(text, { ...dialect, to: 1, skip_empty_lines: true })[0] ?? [];
+  } catch {
+    return [];
+  }
+}
+
+function findLayout(head: string, decoder: RecordDecoder, options: TableOptions): Layout {
+  const { format, wholeRecord, keyField = "key", valueField = "value" } = decoder.options;
+  const given = options.delimiter ?? (format === "tsv" ? "\t" : undefined);
+  const dialects = (given === undefined ? DELIMITERS : [given]).map((delimiter) => ({
+    delimiter,
+    quote: options.quotes ? '"' : false,
+    record_delimiter: ["\r\n", "\n", "\r"],
+    relax_quotes: true,
+    relax_column_count: true,
+  }));
+  const required = wholeRecord ? [keyField] : [keyField, valueField];
+  const expected = required.map(excerpt).join(" and ");
+  const isHeader = (cells: readonly string[]): boolean =>
+    required.every((name) => cells.map(normalizeName).includes(normalizeName(name)));
+  const { columns } = options;
+  if (columns !== undefined) {
+    if (!isHeader(columns)) throw new InputError(`--columns must include ${expected}`);
+    const [dialect, other] = dialects.filter(
+      (one) => given !== undefined || firstRow(head, one).length === columns.length,
+    );
+    if (dialect !== undefined && other === undefined) return { names: columns, dialect, title: [] };
+    const reason = `${other ? "more than one" : "no"} delimiter gives ${columns.length} columns`;
+    throw new InputError(`${reason}; name it with --delimiter`, { line: 1 });
+  }
+  const lines = head.split(/(?<=\n|\r(?!\n))/, HEAD_LINES);
+  for (const [index, text] of lines.entries()) {
+    for (const dialect of dialects) {
+      // Padding in the whole header shows that the file is aligned by hand.
+      const cells = firstRow(text, dialect);
+      const trim = cells.length > 1 && cells.slice(1).every((cell) => cell.startsWith(" "));
+      const names = trim ? firstRow(text, { ...dialect, trim }) : cells;
+      if (!isHeader(names)) continue;
+      const title = lines.slice(0, index);
+      for (const [above, skipped] of title.entries()) {
+        if (/^(sep=.)?[\s,;|]*$/.test(skipped)) continue;
+        decoder.warn("skipped text above the header", { line: above + 1 });
+      }
+      if (trim) decoder.warn("the header is padded, so spaces around unquoted cells are removed");
+      return { names: names.map((name) => name.trim()), dialect: { ...dialect, trim }, title };
+    }
+  }
+  const first = Math.max(
+    0,
+    lines.findIndex((text) => !isBlank(text)),
+  );
+  if (format === undefined && /^\s*(\/[/*]|#|```).*\r?\n\s*[[{]/.test(head)) {
+    throw new InputError("remove the comment or code fence around the JSON", { line: first + 1 });
+  }
+  throw new InputError(
+    `expected JSON, or a CSV or TSV header with ${expected}, found ${excerpt(lines[first]?.trim() ?? "")}; ` +
+      "select other columns with --key-column and --value-column or --whole-record, or name " +
+      "those of a file without a header with --columns key,value",
+    { line: first + 1 },
+  );
+}
+
+/** Checks the header, and returns a function that checks a row and picks its fields. */
+function fieldSelector(layout: Layout, decoder: RecordDecoder): (row: Row) => Field[] {
+  const { keyName, valueName, options } = decoder;
+  const { wholeRecord, valueField } = options;
+  const header = { line: layout.title.length + 1 };
+  const width = layout.names.findLastIndex((name) => name !== "") + 1;
+  const used = new Map<string, { readonly label: string; readonly index: number }>();
+  for (const [index, label] of layout.names.slice(0, width).entries()) {
+    const name = normalizeName(label);
+    const column = label === "" ? `column ${index + 1}` : `the column ${excerpt(label)}`;
+    if (used.has(name)) throw new InputError(`${column} occurs twice`, header);
+    if (wholeRecord ? name !== "" : [keyName, valueName, ...EXPIRY_COLUMNS].includes(name)) {
+      used.set(name, { label, index });
+    } else if (valueField === undefined) {
+      if (/^(p?ttl|expir)/.test(name)) {
+        const advice = "use ttlMs or expiresAtMs, or ignore it with --value-column value";
+        throw new InputError(`the unit of ${column} is not known; ${advice}`, header);
+      }
+      decoder.warn(`${column} is not imported`);
+    }
+  }
+  return ({ line, cells }) => {
+    if (!cells.slice(width).every(isBlank)) {
+      const advice = "quote cells that contain the delimiter";
+      throw new InputError(`the row has ${cells.length} cells, not ${width}; ${advice}`, { line });
+    }
+    return [...used].map(([name, { label, index }]): Field => {
+      const cell = cells[index];
+      if (!wholeRecord && name !== keyName && name !== valueName) {
+        const text = cell?.trim() ?? "";
+        if (/\de/i.test(text)) decoder.warn("an expiry with an exponent may be rounded", { line });
+        return [label, EXPIRY_CELL.test(text) ? text || "null" : JSON.stringify(text)];
+      }
+      if (cell === undefined) {
+        const reason = `the row ${excerpt(cells[0] ?? "")} has no cell for ${excerpt(label)}`;
+        throw new InputError(reason, { line });
+      }
+      if (name === keyName && cell !== cell.trim()) {
+        decoder.warn("the key begins or ends with white space, which is kept", { line });
+      }
+      if (name === keyName && /^((grand )?totals?|sum):?$/i.test(cell)) {
+        decoder.warn("the row looks like a total, but is imported as a key", { line });
+      }
+      if (layout.dialect.delimiter === "\t" && /\\[\\tnrxN]/.test(cell)) {
+        decoder.warn("backslash escapes are stored as they are written", { line });
+      }
+      return [label, JSON.stringify(cell)];
+    });
+  };
+}
+
+/** Yields the rows below the title, each with the line on which it begins. */
+async function* rowsOf(
+  text: AsyncIterable<string>,
+  { dialect, title }: Layout,
+): AsyncGenerator<Row> {
+  const parsed: { readonly record: string[]; readonly raw: string }[] = [];
+  const parser = new Parser({
+    ...dialect,
+    raw: true,
+    max_record_size: MAX_RECORD_LENGTH,
+    // Rows bypass the stream's buffer, which would drop them at a later error.
+    on_record: (row: unknown) => void parsed.push(row as (typeof parsed)[number]),
+  });
+  // Errors arrive through the callbacks of `write` and `end`.
+  parser.on("error", () => {});
+  let line = title.length + 1;
+  function* drain(error: unknown): Generator<Row> {
+    for (const { record: cells, raw } of parsed.splice(0)) {
+      // `relax_quotes` admits 5" in an unquoted cell, but also a quoted cell that is closed wrongly.
+      const isMisquoted = (cell: string): boolean =>
+        cell.startsWith('"') && !raw.includes(`"${cell.replaceAll('"', '""')}"`);
+      if (dialect.quote && cells.some(isMisquoted)) {
+        throw new InputError(`text follows a closing quote; ${QUOTE_ADVICE}`, { line });
+      }
+      yield { line, cells };
+      line += 1 + (cells.join().match(/\r\n?|\n/g)?.length ?? 0);
+    }
+    if (!(error instanceof Error)) return;
+    if (!(error instanceof CsvError)) throw error;
+    const reason =
+      error.code === "CSV_MAX_RECORD_SIZE"
+        ? `the row has more than ${MAX_RECORD_LENGTH} bytes`
+        : `a quoted cell is not closed; ${QUOTE_ADVICE}`;
+    throw new InputError(reason, { line });
+  }
+  let skip = title.join("").length;
+  for await (const chunk of text) {
+    const rest = chunk.slice(skip);
+    skip -= chunk.length - rest.length;
+    yield* drain(await new Promise((resolve) => void parser.write(rest, resolve)));
+  }
+  yield* drain(await new Promise((resolve) => void parser.end(resolve)));
+}

@@ -1,0 +1,110 @@
+/**
+ * Warnings about options that a command accepts but does not apply. They are not refused, because
+ * scripts pass one set of global options to every command.
+ */
+import type { Command } from "commander";
+
+const KEY = ["keyspace", "hex", "base64", "key-encoding"];
+const KEY_AND_VALUE = [...KEY, "value-encoding"];
+
+/** The global options about data that each command, or action, applies. Others apply none. */
+const DATA_OPTIONS: Readonly<Record<string, readonly string[]>> = {
+  put: KEY_AND_VALUE,
+  get: KEY_AND_VALUE,
+  cas: KEY_AND_VALUE,
+  scan: KEY_AND_VALUE,
+  take: KEY_AND_VALUE,
+  watch: KEY_AND_VALUE,
+  txn: KEY_AND_VALUE,
+  export: KEY_AND_VALUE,
+  import: KEY_AND_VALUE,
+  settings: KEY_AND_VALUE,
+  delete: KEY,
+  increment: KEY,
+  expire: KEY,
+  persist: KEY,
+  lock: KEY,
+  bench: KEY,
+  backup: KEY,
+  restore: KEY,
+  "role grant": KEY,
+  "role revoke": KEY,
+  "role list": KEY.slice(1),
+  whoami: KEY.slice(1),
+  batch: ["keyspace"],
+  "backup verify": [],
+};
+const OFFLINE = ["certs", "completion", "backup verify"];
+const CONNECTION_OPTION = /^(endpoints|server|timeout|token-file|tls-.*)$/;
+
+/** Call before parsing. The returned function gives the warnings for the parsed command line. */
+export function trackFlags(program: Command): () => string[] {
+  const overridden = new Set<string>();
+  const given = new Map<string, string>();
+  for (const command of [program, ...program.commands]) {
+    for (const option of command.options) {
+      const attribute = option.attributeName();
+      command.on(`option:${option.name()}`, (value?: string) => {
+        const isRepeatable = ["endpoints", "server", "role", "certName"].includes(attribute);
+        const text = value === undefined ? `${option.long}` : `${option.long} ${value}`;
+        const earlier = given.get(attribute) ?? text;
+        if (earlier !== text && !isRepeatable) overridden.add(`${text} overrides ${earlier}`);
+        given.set(attribute, text);
+      });
+    }
+  }
+  let chosen: Command | undefined;
+  program.hook("preAction", (_, command) => void (chosen = command));
+  return () => [
+    ...overridden,
+    ...(chosen === undefined ? [] : [...unusedGlobals(program, chosen), ...partlyUsed(chosen)]),
+  ];
+}
+
+function unusedGlobals(program: Command, command: Command): string[] {
+  const action = `${command.name()} ${command.args[0]}`;
+  const name = action in DATA_OPTIONS ? action : command.name();
+  const isUnused = (option: string): boolean => {
+    if (KEY_AND_VALUE.includes(option)) return DATA_OPTIONS[name]?.includes(option) !== true;
+    if (name === "watch") return option === "timeout";
+    if (option === "json") return name === "completion";
+    return OFFLINE.includes(name) && CONNECTION_OPTION.test(option);
+  };
+  return program.options
+    .filter((one) => program.getOptionValueSource(one.attributeName()) === "cli")
+    .filter((one) => isUnused(one.name()))
+    .map(({ long }) => `${long} has no effect on '${name}'`);
+}
+
+/** Options that another option cancels, or that do less than their name suggests. */
+function partlyUsed(command: Command): string[] {
+  const name = command.name();
+  const { hex, base64, keyEncoding, valueEncoding, json, raw, file, consistency } =
+    command.optsWithGlobals<Record<string, string | true | undefined>>();
+  const both = hex ? "hex" : base64 ? "base64" : "utf8";
+  const encoding = valueEncoding ?? both;
+  const encodesValues = encoding !== "utf8";
+  const readsFile =
+    ["put", "cas"].includes(name) && (file !== undefined || command.args[1] === "-");
+  const rules: readonly (readonly [unknown, string])[] = [
+    [
+      consistency === "all",
+      "--consistency all means linearizable: the read sees every acknowledged write, but only a majority of the replicas has to answer",
+    ],
+    [raw && json, "--raw has no effect with --json"],
+    [raw && !json && encodesValues, `--raw prints the bytes of the value, not ${encoding}`],
+    [
+      json && encodesValues && ["get", "scan", "take", "watch"].includes(name),
+      `${encoding} applies to arguments only: --json prints text, or {"base64":"…"} for other bytes`,
+    ],
+    [
+      readsFile && encodesValues,
+      `a value from a file or standard input is stored byte for byte, not decoded from ${encoding}`,
+    ],
+    [
+      name === "txn" && (encodesValues || (keyEncoding ?? both) !== "utf8"),
+      'the encoding applies to text output only; in the file, write {"base64":"…"} or {"hex":"…"}',
+    ],
+  ];
+  return rules.filter(([applies]) => applies).map(([, text]) => text);
+}

@@ -1,0 +1,152 @@
+import assert from "node:assert/strict";
+import { Buffer } from "node:buffer";
+import { Readable } from "node:stream";
+import { gzipSync } from "node:zlib";
+import { EntryReader, InputError } from "@titan/platform/import";
+import { SeededRandom, seedFrom } from "@titan/platform/testing";
+import { expect, test, vi } from "vitest";
+import { tableEntries } from "../src/input/table.js";
+import { FakeClient } from "./fake-client.js";
+import { titan } from "./rig.js";
+import { VirtualClock } from "./virtual-clock.js";
+
+const seed = seedFrom(process.env, 1);
+const RUNS = Number(process.env["TITAN_RUNS"] ?? 100);
+const text = (bytes: Uint8Array): string => Buffer.from(bytes).toString();
+const contents = ({ stored }: FakeClient): string =>
+  [...stored.values()].map(({ key, value }) => `${text(key)}=${text(value)}`).join(" ");
+const run = (flags: string, stdin: string) => titan(`import ${flags}`.trim().split(" "), { stdin });
+
+test.each([
+  ["key,value\n007,9223372036854775807\nb,", "", "007=9223372036854775807 b=", /^$/],
+  ['sep=;\r\nValue;Key;\r\n;;\r\n1,50;a;\r\n5" disk;b;', "", 'a=1,50 b=5" disk', /^$/],
+  ['"Prices, May\n\nkey\tvalue\na\t{"n":1,"m":""}', "", 'a={"n":1,"m":""}', /line 1: skipped/],
+  ['key, value\na, "b, c"', "", "a=b, c", /padded/],
+  ["key,value,note\na,1,x\nkey,value,note", "", "a=1", /"note".*line 3: skipped/s],
+  ["key,value,ttlMs\na,1,6E+04\nTotal,1", "", "a=1 Total=1", /rounded.*line 3: .*total/s],
+  ["{t}a;1", "--columns key,value", "{t}a=1", /^$/],
+  ["id,zip\n1,01", "--key-column id --whole-record", '1={"id":"1","zip":"01"}', /^$/],
+  ['id:v:x\n1:"a":', "--key-column id --value-column v --delimiter : --no-quotes", '1="a"', /^$/],
+  ['{"key":"YQ==","value":"Yg=="}', "--base64", "a=b", /^$/],
+])("%j is imported with '%s'", async (stdin, flags, expected, warning) => {
+  const { code, client, stderr } = await run(flags, stdin);
+  expect(stderr).toMatch(warning);
+  expect([code, contents(client)]).toEqual([0, expected]);
+});
+
+test.each([
+  ["a,1", "", /line 1: expected JSON, or a CSV.*--columns/],
+  ["// note\n{}", "", /line 1: remove the comment/],
+  ["a;1,5", "--columns key,value", /more than one delimiter/],
+  ['key,value\r\na,"x\r\ny"\r\nb,1,5', "", /line 4: the row has 3 cells/],
+  ["key,value\nTotal", "", /line 2: .*no cell for "value"/],
+  ["key,value\n,1", "", /line 2: the key is empty/],
+  ['key,value\na,"x\nb,y', "", /line 2: a quoted cell is not closed/],
+  ['key,value\na,"x\nb,"y"', "", /line 2: text follows a closing quote/],
+  ["key,value,ttl\na,b,60", "", /unit of the column "ttl"/],
+  ["key,value,ttlMs\na,b,60.000", "", /line 2: "ttlMs" is a whole number/],
+  ["key,value,Value\na,b,c", "", /occurs twice/],
+  ["{}", "--format object --delimiter ;", /CSV and TSV only/],
+  ["{}", "--encoding ansi", /--encoding takes/],
+  ['[["a","1"],["","2"]]', "", /line 1, entry 2: .*1 key was written\n/],
+])("%j is refused with '%s'", async (stdin, flags, message) => {
+  const { code, stderr } = await run(flags, stdin);
+  expect(stderr).toMatch(message);
+  expect(code).toBe(2);
+});
+
+test.each<[("batch" | "txn")[], string]>([
+  [["batch"], '{"key":"a","value":"é"}'],
+  [["txn"], '{"then":[{"key":"a","value":"é"}]}'],
+  [[], "PUT a é"],
+])("%j reads gzip and UTF-16, and refuses invalid text", async (words, file) => {
+  const stdin = gzipSync(Buffer.from(`\uFEFF${file}\r\n`, "utf16le"));
+  const client = new FakeClient();
+  const call = vi.spyOn(client, words[0] ?? "put");
+  expect((await titan(words, { stdin, client })).code).toBe(0);
+  expect(JSON.stringify(call.mock.calls)).toContain(JSON.stringify(Buffer.from("é")));
+  const { code, stderr } = await titan(words, { stdin: Buffer.from(file, "latin1") });
+  expect([code, stderr]).toEqual([2, expect.stringContaining("line 1 is not UTF-8")]);
+});
+
+test.each(["import", "batch"])(
+  "%s does not revive a key that expired after its export",
+  async (command) => {
+    const client = new FakeClient();
+    client.set("a", "1", 1_000);
+    client.set("b", "2", 5_000);
+    const ports = { clock: new VirtualClock() };
+    const { stdout: stdin } = await titan(["export"], { client, ports });
+    ports.clock.stall(1_000);
+    const { stored } = (await titan([command], { stdin, ports })).client;
+    expect([...stored.values()].map(({ key, ttlMs }) => [text(key), ttlMs])).toEqual([
+      ["b", 4_000],
+    ]);
+    expect((await titan(["export", "--ttl", "remaining"], { client })).stdout).toContain(
+      '"ttlMs":1000}',
+    );
+  },
+);
+
+test("slow output does not extend expiry times", async () => {
+  const clock = new VirtualClock();
+  const expiresAtMs = clock.wallMs() + 60_000;
+  const client = Object.assign(new FakeClient(), {
+    async *scan({ start = Buffer.of() }) {
+      const ttlMs = expiresAtMs - clock.wallMs();
+      for (const key of ["a", "b", "c"].filter((one) => one >= text(start))) {
+        yield { key: Buffer.from(key), value: Buffer.of(), ttlMs };
+        clock.stall(700);
+      }
+    },
+  });
+  const lines = ["a", "b", "c"].map(
+    (key) => `${JSON.stringify({ key, value: "", expiresAtMs })}\n`,
+  );
+  expect((await titan(["export"], { client, ports: { clock } })).stdout).toBe(lines.join(""));
+});
+
+test.each(["--hex", "--base64"])("export and import agree with %s on both", async (flag) => {
+  const client = new FakeClient();
+  client.set("cafe", "1234");
+  const { stdout } = await titan(["export", flag], { client });
+  expect(contents((await run(flag, stdout)).client)).toBe("cafe=1234");
+});
+
+async function readTable(bytes: Buffer, size: number): Promise<string[][] | string> {
+  const chunks: Buffer[] = [];
+  for (let at = 0; at < bytes.length; at += size) chunks.push(bytes.subarray(at, at + size));
+  const reader = new EntryReader({}, (file, decoder) =>
+    tableEntries(file, decoder, { quotes: true }),
+  );
+  const rows: string[][] = [];
+  try {
+    for await (const { key, value } of reader.read(Readable.from(chunks))) {
+      rows.push([text(key), text(value)]);
+    }
+    return rows;
+  } catch (error) {
+    assert.ok(error instanceof InputError, String(error));
+    return error.message;
+  }
+}
+
+test(`tables read back, and damaged ones give one outcome, at any chunk size (seed ${seed})`, async () => {
+  const random = new SeededRandom(seed);
+  const pick = (items: readonly string[]): string => items[random.nextInt(items.length)] ?? "";
+  const alphabet = Array.from('a0 "",;\t|\\\n\ré😀');
+  const cell = () => Array.from({ length: random.nextInt(6) }, () => pick(alphabet)).join("");
+  for (let round = 0; round < RUNS; round++) {
+    const delimiter = pick([",", ";", "\t", "|"]);
+    const quote = (one: string) =>
+      /["\r\n]/.test(one) || one.includes(delimiter) ? `"${one.replaceAll('"', '""')}"` : one;
+    const rows = Array.from({ length: random.nextInt(5) }, () => [`${cell()}k`, cell()]);
+    const lines = [["key", "value"], ...rows].map((row) => row.map(quote).join(delimiter));
+    const title = pick(["", "\uFEFF", "Keys, all; May\n\n"]);
+    const bytes = Buffer.from(title + lines.join(pick(["\n", "\r\n", "\r", "\n\n"])));
+    const size = 1 + random.nextInt(12);
+    assert.deepEqual(await readTable(bytes, size), rows);
+    bytes[random.nextInt(bytes.length)] = round % 2 ? random.nextInt(256) : 0x22;
+    assert.deepEqual(await readTable(bytes, size), await readTable(bytes, bytes.length));
+  }
+});
