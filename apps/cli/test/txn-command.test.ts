@@ -47,6 +47,15 @@ describe("txn", () => {
     expect(stderr).toContain("Key 'c' not found");
   });
 
+  test("compares a number as a number", async () => {
+    const client = new FakeClient();
+    client.txnResults.push({ succeeded: true, answers: [], revision: 9 });
+    await titan(["txn"], { client, stdin: '{"if":[{"key":"n","value":30,"is":"greater"}]}' });
+    expect(client.txns[0]?.if).toEqual([
+      { key: Buffer.from("n"), value: Buffer.from("30"), is: "greater", as: "json" },
+    ]);
+  });
+
   test("says so with code 6 when a condition does not hold", async () => {
     const client = new FakeClient();
     const gone = { type: "delete", existed: true } as const;
@@ -58,6 +67,7 @@ describe("txn", () => {
 
   test.each([
     ["[]", "expected an object"],
+    ['{"if":[{"key":"k","value":9007199254740993}]}', "within ±(2^53 - 1)"],
     ["{", "not JSON"],
     ['{"iff":[]}', 'has no field "iff"'],
     ['{"then":{}}', '"then" is a list'],

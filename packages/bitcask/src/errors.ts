@@ -5,6 +5,7 @@
  * A wrong type (a number for a key, an unknown option) is a plain `TypeError` or `RangeError`.
  */
 import { isError } from "@titan/platform";
+import type { TxnResult } from "./atomic/requests.js";
 
 /** The closed set of codes of {@link BitcaskError}. */
 export type BitcaskErrorCode =
@@ -102,6 +103,7 @@ export interface BitcaskErrorInit {
   readonly key?: Uint8Array | undefined;
   readonly keyId?: number | undefined;
   readonly taken?: readonly TakenBytes[] | undefined;
+  readonly result?: TxnResult<Uint8Array, Uint8Array> | undefined;
   readonly cause?: unknown;
 }
 
@@ -120,6 +122,8 @@ export class BitcaskError extends Error {
   readonly keyId: number | undefined;
   /** All entries of a `take` that happened although one of them does not decode. */
   declare readonly taken?: readonly TakenBytes[];
+  /** After a `txn` that was carried out but read something undecodable: its result, as bytes. */
+  declare readonly result?: TxnResult<Uint8Array, Uint8Array>;
 
   constructor(init: BitcaskErrorInit) {
     super(withAdvice(init), init.cause === undefined ? undefined : { cause: init.cause });
@@ -130,6 +134,7 @@ export class BitcaskError extends Error {
     this.key = init.key;
     this.keyId = init.keyId;
     if (init.taken !== undefined) this.taken = init.taken;
+    if (init.result !== undefined) this.result = init.result;
   }
 }
 

@@ -21,6 +21,7 @@ export type {
   CasRequest,
   CasResult,
   Comparison,
+  DecodeOptions,
   DeleteRangeOptions,
   Expected,
   IncrementOptions,

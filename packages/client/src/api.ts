@@ -1,11 +1,12 @@
 /** The client as its users see it, with what its calls take and return. All of it is public. */
 
-import type { Change, InputOf, ValueOf, ValuesOption } from "@titan/platform";
+import type { Change, InputOf, RawEntry, ValueOf, ValuesOption } from "@titan/platform";
 import type { AccessAdmin } from "./admin/access-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import type { NodeStatus } from "./admin/cluster-status.js";
 import type { LogAdmin } from "./admin/log-admin.js";
 import type { QuotaAdmin } from "./admin/quota-admin.js";
+import type { ClientError } from "./errors.js";
 import type { Key, KeyOf, KeysOption } from "./keys.js";
 import type { Election } from "./locks/election.js";
 import type { Lease, LeaseOptions } from "./locks/lease.js";
@@ -50,7 +51,7 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   getEntry(key: Key, options?: ReadOptions): Promise<Entry<V, K> | undefined>;
 
   /** Reads each key separately, within one deadline. A missing key gives `undefined`. */
-  getMany(keys: readonly Key[], options?: ReadOptions): Promise<(V | undefined)[]>;
+  getMany(keys: readonly Key[], options?: ReadOptions & DecodeOptions): Promise<(V | undefined)[]>;
 
   /**
    * Stores each value separately, in any order and on any shards, within one deadline. After a
@@ -76,7 +77,8 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /**
    * Atomically does `then` if all conditions of `if` hold, and `otherwise` if one does not.
    * `client.txn({ if: [{ key, exists: false }], then: [{ type: "put", key, value }] })`
-   * @throws ClientError `CLIENT_FAILED_PRECONDITION` (`CROSS_SHARD`) for keys of several shards
+   * @throws ClientError `CLIENT_FAILED_PRECONDITION` (`CROSS_SHARD`) for keys of several shards;
+   *   `CLIENT_DECODE_FAILED` for a "get", after the transaction was carried out: see its `result`
    */
   txn(request: TxnRequest<W>, options?: CallOptions): Promise<TxnResult<V, K>>;
 
@@ -109,8 +111,10 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
   /**
    * Removes the first keys of a range and gives them to this caller only. What a caller takes and
    * then dies with is lost, unless it says `holdMs` and deletes each key when it is done with it.
+   * With `holdMs`, entries that do not decode stay held and are skipped with a process warning.
    * @returns no entries when there is nothing to take
-   * @throws ClientError `CLIENT_DECODE_FAILED`, whose `taken` has all that was taken, as bytes
+   * @throws ClientError `CLIENT_DECODE_FAILED`, whose `taken` has all that was taken, as bytes,
+   *   if there is no `onError` and a bad entry was removed, or only bad entries were found
    */
   take(options: TakeOptions): Promise<Entry<V, K>[]>;
 
@@ -250,6 +254,14 @@ export interface ReadOptions extends CallOptions {
   readonly hedgeAfterMs?: number | undefined;
 }
 
+export interface DecodeOptions {
+  /**
+   * Receives each entry that does not decode, as bytes, with its `CLIENT_DECODE_FAILED`. The call
+   * continues without that entry, and does not wait for a promise. @default the call fails
+   */
+  readonly onError?: ((error: ClientError, entry: RawEntry) => unknown) | undefined;
+}
+
 export interface WriteOptions extends CallOptions {
   /** Milliseconds that the value lives once written; at least 1. @default it does not expire */
   readonly ttlMs?: number | undefined;
@@ -340,7 +352,10 @@ export interface IncrementResult extends WriteResult {
   readonly value: number;
 }
 
-/** How the stored value or revision must relate to the given one. Values compare by bytes. */
+/**
+ * How what is stored must relate to what is given. JSON numbers compare as numbers, strings and
+ * bytes in byte order. JSON values are equal whatever their formatting and field order.
+ */
 export type Comparison = "equal" | "not-equal" | "less" | "greater";
 
 /**
@@ -348,7 +363,12 @@ export type Comparison = "equal" | "not-equal" | "less" | "greater";
  * revision 0, and "not-equal" is the only comparison by value that holds for it.
  */
 export type TxnCompare<V> = { readonly key: Key } & (
-  | { readonly value: V; readonly is?: Comparison | undefined }
+  | {
+      readonly value: V;
+      readonly is?: Comparison | undefined;
+      /** Compares strings or bytes as JSON text, so that the counter "9" is less than "30". */
+      readonly as?: "json" | undefined;
+    }
   | { readonly revision: number; readonly is?: Comparison | undefined }
   | { readonly exists: boolean }
 );

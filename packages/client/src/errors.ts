@@ -1,5 +1,7 @@
 /** A wrong argument rejects with `TypeError` or `RangeError`, all else with {@link ClientError}. */
 
+import type { TxnResult } from "./api.js";
+
 /** Every code, in the order of the README's table. Codes may be added, but never change. */
 export const CLIENT_ERROR_CODES = Object.freeze([
   "CLIENT_UNAVAILABLE",
@@ -40,6 +42,8 @@ export interface ClientErrorInit {
   readonly attempts?: number | undefined;
   readonly cause?: unknown;
   readonly taken?: ClientError["taken"] | undefined;
+  readonly key?: Uint8Array | undefined;
+  readonly result?: ClientError["result"] | undefined;
 }
 
 const MARK = Symbol.for("@titan/client:ClientError");
@@ -62,6 +66,10 @@ export class ClientError extends Error {
   readonly attempts: number;
   /** After a `take` that failed with `CLIENT_DECODE_FAILED`: all that it took, as bytes. */
   declare readonly taken?: readonly { readonly key: Uint8Array; readonly value: Uint8Array }[];
+  /** With `CLIENT_DECODE_FAILED`: the entry's key. A scan can resume with `gt: error.key`. */
+  declare readonly key?: Uint8Array;
+  /** After a `txn` that was carried out but read something undecodable: its result, as bytes. */
+  declare readonly result?: TxnResult<Uint8Array, Uint8Array>;
 
   constructor(init: ClientErrorInit) {
     super(init.message, init.cause === undefined ? undefined : { cause: init.cause });
@@ -73,6 +81,8 @@ export class ClientError extends Error {
     this.endpoint = init.endpoint;
     this.attempts = init.attempts ?? 0;
     if (init.taken !== undefined) this.taken = init.taken;
+    if (init.key !== undefined) this.key = init.key;
+    if (init.result !== undefined) this.result = init.result;
   }
 
   static {
@@ -103,6 +113,17 @@ export function withOutcome(cause: ClientError, outcome: Outcome, message: strin
   const { code, reason, metadata, retryAfterMs, endpoint, attempts } = cause;
   const details = { reason, metadata, retryAfterMs, endpoint, attempts };
   return new ClientError({ ...details, code, outcome, message, cause });
+}
+
+/** Adds what a finished call did to the `CLIENT_DECODE_FAILED` of its answer. */
+export function afterCall(
+  error: unknown,
+  effect: string,
+  details: Pick<ClientErrorInit, "outcome" | "taken" | "result">,
+): unknown {
+  if (!isClientError(error)) return error;
+  const { code, message, key, cause } = error;
+  return new ClientError({ ...details, code, key, cause, message: `${message}; ${effect}` });
 }
 
 /** Makes the error of a call on a client that is closed. */

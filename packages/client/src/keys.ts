@@ -40,11 +40,17 @@ export function boundToBytes(bound: Key, what: string): Uint8Array {
   if (typeof bound !== "string" && !isBytes(bound)) {
     throw new TypeError(`a ${what} is a string or a Uint8Array, not ${typeof bound}`);
   }
-  const bytes = typeof bound === "string" ? utf8ToBytes(bound) : bound;
+  const bytes = typeof bound === "string" ? utf8ToBytes(bound) : copyOf(bound);
   if (bytes.length > MAX_KEY_BYTES) {
     throw new RangeError(`a ${what} has at most ${MAX_KEY_BYTES} bytes; this has ${bytes.length}`);
   }
   return bytes;
+}
+
+/** A request is sent, and perhaps sent again, after the caller may have reused its buffers. */
+export function copyOf(bytes: Uint8Array): Uint8Array {
+  const copy = Buffer.from(bytes);
+  return Buffer.isBuffer(bytes) ? copy : new Uint8Array(copy.buffer, copy.byteOffset, copy.length);
 }
 
 /** @throws ClientError `CLIENT_DECODE_FAILED` if text is wanted and the key is not UTF-8 */
@@ -56,7 +62,7 @@ export function keyFromBytes(bytes: Uint8Array, option: KeysOption): Key {
     const hex = Buffer.from(bytes.subarray(0, 32)).toString("hex");
     const shown = `0x${hex}${bytes.length > 32 ? "…" : ""}`;
     const message = `the key ${shown} is not UTF-8; use { keys: "bytes" }`;
-    throw notApplied("CLIENT_DECODE_FAILED", message, { cause });
+    throw notApplied("CLIENT_DECODE_FAILED", message, { cause, key: bytes });
   }
 }
 

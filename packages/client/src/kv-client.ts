@@ -3,14 +3,15 @@
 import {
   type Change,
   checkOptions,
-  checkUntouched,
   type OptionNames,
-  REMOVE,
+  type RawEntry,
+  type ResolvedCodec,
   resolveValues,
-  type ValueCodec,
+  SKIPPED,
+  skippingErrors,
   type ValuesOption,
 } from "@titan/platform";
-import type { KeyValue } from "@titan/proto";
+import type { KeyValue, PutRequest } from "@titan/proto";
 import { type AccessAdmin, CallingAccessAdmin } from "./admin/access-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import { type NodeStatus, nodeStatus } from "./admin/cluster-status.js";
@@ -19,6 +20,7 @@ import type { QuotaAdmin } from "./admin/quota-admin.js";
 import type * as api from "./api.js";
 import type { CallScope } from "./call/call-scope.js";
 import { type Caller, READ, REPEATABLE_WRITE } from "./call/caller.js";
+import { cas, txn } from "./conditional-writes.js";
 import { checkKeysOption, type Key, type KeysOption, keyToBytes } from "./keys.js";
 import { createElection, type Election } from "./locks/election.js";
 import { leaseTtlOf } from "./locks/hold-timer.js";
@@ -31,9 +33,9 @@ import {
   type LockRequest,
   tryAcquire,
 } from "./locks/lock.js";
-import { forMany, partlyDone } from "./many.js";
+import { forMany, writeMany } from "./many.js";
 import { ENTRY_FIELDS, freshness, MessageCodec } from "./messages.js";
-import { CALL_OPTIONS, checkInteger, checkOptional, WRITE_OPTIONS } from "./options.js";
+import { CALL_OPTIONS, checkInteger, WRITE_OPTIONS } from "./options.js";
 import type { CallOnKeys } from "./ports.js";
 import {
   type DeleteRangeOptions,
@@ -49,6 +51,7 @@ import {
 import { parseEndpoint } from "./routing/endpoint-address.js";
 import type { Scanner } from "./scanner.js";
 import type { Updater } from "./updater.js";
+import { increment, update } from "./value-changes.js";
 import { LiveMirror, type Mirror, type MirrorOptions } from "./watch/mirror.js";
 import {
   EventWatch,
@@ -77,7 +80,7 @@ export interface View<V = unknown, K extends Key = Key> extends Shared {
 
 /** What each view has for itself. */
 interface ViewSettings<V> {
-  readonly values: ValueCodec<V>;
+  readonly values: ResolvedCodec<V>;
   readonly keys: KeysOption;
   /** "" is the default keyspace. */
   readonly keyspace: string;
@@ -90,6 +93,7 @@ const READ_OPTIONS: OptionNames<api.ReadOptions> = {
   maxStalenessMs: true,
   hedgeAfterMs: true,
 };
+const GET_MANY_OPTIONS = { ...READ_OPTIONS, onError: true } as const;
 const PUT_OPTIONS: OptionNames<api.PutOptions> = { ...WRITE_OPTIONS, retryUnknown: true };
 const DELETE_OPTIONS: OptionNames<api.DeleteOptions> = { ...CALL_OPTIONS, retryUnknown: true };
 const BATCH_OPTIONS: OptionNames<api.BatchOptions> = { ...CALL_OPTIONS, allowNonAtomic: true };
@@ -131,13 +135,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   async put(key: Key, value: V, options?: api.PutOptions): Promise<api.WriteResult> {
     checkOptions(options, PUT_OPTIONS, "put()");
-    const request = {
-      key: keyToBytes(key),
-      value: this.codec.value(value),
-      keyspace: this.shared.keyspace,
-      ttlMs: checkOptional(options?.ttlMs, "ttlMs"),
-      writeId: undefined,
-    };
+    const request = this.codec.put(key, value, options?.ttlMs);
     const nature = options?.retryUnknown === true ? REPEATABLE_WRITE : undefined;
     const { answer } = await this.shared.caller.call("put", request, options, nature);
     return { revision: answer.revision };
@@ -155,21 +153,36 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     return (await this.read(keyToBytes(key), options)).answer.found;
   }
 
-  getMany(keys: readonly Key[], options: api.ReadOptions = {}): Promise<(V | undefined)[]> {
-    return forMany(this.shared.caller, keys, (key, one) => this.get(key, one), options);
+  async getMany(
+    keys: readonly Key[],
+    options: api.ReadOptions & api.DecodeOptions = {},
+  ): Promise<(V | undefined)[]> {
+    checkOptions(options, GET_MANY_OPTIONS, "getMany()");
+    const decode = skippingErrors(
+      ({ key, value }: RawEntry) => this.codec.decode(value, key),
+      options.onError,
+    );
+    const get = async (given: Key, one: api.ReadOptions) => {
+      const key = keyToBytes(given);
+      const { found, value } = (await this.read(key, one)).answer;
+      const decoded = found ? decode({ key, value }) : undefined;
+      return decoded === SKIPPED ? undefined : decoded;
+    };
+    return forMany(this.shared.caller, keys, get, options);
   }
 
   async putMany(entries: readonly api.PutEntry<V>[], options: api.PutOptions = {}): Promise<void> {
-    const put = async (entry: api.PutEntry<V>, one: api.PutOptions): Promise<api.WriteResult> => {
+    checkOptions(options, PUT_OPTIONS, "putMany()");
+    const { caller } = this.shared;
+    const nature = options.retryUnknown === true ? REPEATABLE_WRITE : undefined;
+    const prepare = (entry: api.PutEntry<V>): PutRequest => {
       checkOptions(entry, ENTRY_FIELDS, "an entry of putMany()");
       const { key, value, ttlMs = options.ttlMs } = entry;
-      return this.put(key, value, { ...one, ttlMs });
+      return this.codec.put(key, value, ttlMs);
     };
-    try {
-      await forMany(this.shared.caller, entries, put, options);
-    } catch (error) {
-      throw partlyDone(error);
-    }
+    const write = (request: PutRequest, one: api.PutOptions) =>
+      caller.call("put", request, one, nature);
+    await writeMany(caller, entries, { prepare, write }, options);
   }
 
   async getEntry(key: Key, options?: api.ReadOptions): Promise<api.Entry<V, K> | undefined> {
@@ -207,16 +220,12 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     options?: api.CallOptions,
   ): Promise<api.CasResult<V, K>> {
     checkOptions(options, CALL_OPTIONS, "cas()");
-    const message = this.codec.compareAndSet(key, request);
-    const { answer } = await this.shared.caller.call("compareAndSet", message, options);
-    return this.codec.casResult(answer);
+    return cas(this.shared, key, request, options);
   }
 
   async txn(request: api.TxnRequest<V>, options?: api.CallOptions): Promise<api.TxnResult<V, K>> {
     checkOptions(options, CALL_OPTIONS, "txn()");
-    const message = this.codec.txn(request);
-    const { answer } = await this.shared.caller.call("txn", message, options);
-    return this.codec.txnResult(answer, message);
+    return txn(this.shared, request, options);
   }
 
   async increment(
@@ -225,31 +234,12 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     options?: api.IncrementOptions,
   ): Promise<api.IncrementResult> {
     checkOptions(options, INCREMENT_OPTIONS, "increment()");
-    const request = this.codec.increment(key, delta, options ?? {});
-    const { answer } = await this.shared.caller.call("increment", request, options);
-    return { value: answer.value, revision: answer.revision };
+    return increment(this.shared, key, delta, options);
   }
 
   async update(key: Key, change: Change<V>, options?: api.UpdateOptions): Promise<V | undefined> {
     checkOptions(options, WRITE_OPTIONS, "update()");
-    if (typeof change !== "function") throw new TypeError("update() takes a function: old => next");
-    const bytes = keyToBytes(key);
-    // This decodes a copy, since the updates of a round share their bytes.
-    const decode = (value: Uint8Array | undefined) =>
-      value && this.codec.decode(new Uint8Array(value), bytes);
-    const request = {
-      key: bytes,
-      keyspace: this.shared.keyspace,
-      ttlMs: checkOptional(options?.ttlMs, "ttlMs"),
-      change: async (old: Uint8Array | undefined) => {
-        const argument = decode(old);
-        const next = await change(argument);
-        if (next === undefined) checkUntouched(argument, () => decode(old));
-        if (next === REMOVE) return REMOVE;
-        return next === undefined ? undefined : this.codec.value(next as V);
-      },
-    };
-    return decode(await this.shared.updater.update(request, options));
+    return update(this.shared, key, change, options);
   }
 
   async expire(key: Key, ttlMs: number, options?: api.CallOptions): Promise<boolean> {
@@ -328,7 +318,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
     const { context, holdings } = this.shared.caller;
     const { clock } = context;
     const encode = (value: V): Uint8Array => this.codec.value(value);
-    const calls = this.withValues("bytes");
+    const calls = this.view({ values: "bytes", keys: "bytes" });
     return new RenewedLease<V>(leaseTtlOf(options), { calls, clock, holdings, encode });
   }
 
@@ -341,10 +331,10 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
 
   view(options: api.ViewOptions & { readonly values?: ValuesOption | undefined } = {}): never {
     checkOptions(options, VIEW_OPTIONS, "view()");
-    const { values = this.settings.values, keys = this.settings.keys, keyspace } = options;
+    const { values, keys = this.settings.keys, keyspace } = options;
     // The overloads in api.ts work out the types.
     return new KvClient(this.shared, {
-      values: resolveValues(values),
+      values: values === undefined ? this.settings.values : resolveValues(values),
       keys: checkKeysOption(keys),
       keyspace: keyspace === undefined ? this.shared.keyspace : checkName(keyspace),
       closesConnections: false,
@@ -386,7 +376,7 @@ export class KvClient<V, K extends Key> implements api.TitanClient<V, K>, Contra
   private lockDeps(): LockDeps & { readonly calls: api.TitanClient } {
     const { context, holdings } = this.shared.caller;
     const { clock, random } = context;
-    return { calls: this.withValues("string"), clock, random, holdings };
+    return { calls: this.view({ values: "string", keys: "bytes" }), clock, random, holdings };
   }
 
   private read(key: Uint8Array, options: api.ReadOptions | undefined) {

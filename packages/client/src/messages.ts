@@ -1,11 +1,15 @@
 /** Converts what callers say into the contract's messages, and answers into results. */
 
 import {
+  type Condition,
+  type ConditionContext,
+  casCondition,
   checkOptions,
   isBytes,
   type OptionNames,
+  parseCondition,
+  type ResolvedCodec,
   reasonOf,
-  type ValueCodec,
 } from "@titan/platform";
 import {
   type BatchRequest,
@@ -16,6 +20,7 @@ import {
   Consistency,
   type IncrementRequest,
   type KeyValue,
+  type PutRequest,
   type TxnRequest as TxnMessage,
   type TxnResponse,
   type ReadOptions as WireReadOptions,
@@ -25,22 +30,20 @@ import type {
   CasRequest,
   CasResult,
   Entry,
-  Expected,
   IncrementOptions,
   KeyEntry,
   ReadOptions,
   TxnAnswer,
-  TxnCompare,
   TxnOperation,
   TxnRequest,
   TxnResult,
 } from "./api.js";
-import { ClientError, notApplied } from "./errors.js";
-import { type Key, type KeysOption, keyFromBytes, keyToBytes, NO_BYTES } from "./keys.js";
+import { afterCall, ClientError, notApplied } from "./errors.js";
+import { copyOf, type Key, type KeysOption, keyFromBytes, keyToBytes, NO_BYTES } from "./keys.js";
 import { checkInteger, checkOptional } from "./options.js";
 
 const NO_RESULT = "the server answers a part of the transaction with nothing";
-const OPERATORS = {
+export const OPERATORS = {
   equal: CompareOperator.EQUAL,
   "not-equal": CompareOperator.NOT_EQUAL,
   less: CompareOperator.LESS,
@@ -51,51 +54,66 @@ const OPERATORS = {
 export const ENTRY_FIELDS = { key: true, value: true, ttlMs: true, revision: true, shard: true };
 /** A delete may have a put's fields too, so that watch events can be written back. */
 const OPERATION_FIELDS = { type: true, ...ENTRY_FIELDS } as const;
-const CAS_FIELDS = { expected: true, value: true, remove: true, ttlMs: true } as const;
+const GET_FIELDS = { type: true, key: true } as const;
 const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = { if: true, then: true, otherwise: true };
 
+export type KeyCondition = Condition & { readonly key: Uint8Array };
+
+/** A checked and encoded `TxnRequest`. */
+export interface Transaction extends Pick<TxnMessage, "then" | "otherwise"> {
+  readonly conditions: readonly KeyCondition[];
+}
+
 export class MessageCodec<V, K extends Key> {
-  readonly #values: ValueCodec<V>;
+  readonly values: ResolvedCodec<V>;
   readonly #keys: KeysOption;
   readonly #maxMessageBytes: number;
   /** "" is the default keyspace. */
   readonly #keyspace: string;
+  readonly #conditionContext: ConditionContext;
 
-  constructor(values: ValueCodec<V>, keys: KeysOption, maxMessageBytes: number, keyspace: string) {
-    this.#values = values;
+  constructor(
+    values: ResolvedCodec<V>,
+    keys: KeysOption,
+    maxMessageBytes: number,
+    keyspace: string,
+  ) {
+    this.values = values;
     this.#keys = keys;
     this.#maxMessageBytes = maxMessageBytes;
     this.#keyspace = keyspace;
+    const encode = (value: V) => this.value(value);
+    this.#conditionContext = { codec: values, hasRevisions: true, encode };
   }
 
   /** @throws TypeError if the codec refuses the value, RangeError if no message could hold it */
   value(value: V): Uint8Array {
     let bytes: Uint8Array;
     try {
-      bytes = this.#values.encode(value);
+      bytes = this.values.encode(value);
     } catch (cause) {
       const why = reasonOf(cause);
-      throw new TypeError(`the value cannot be stored as ${this.#values.name}: ${why}`, { cause });
+      throw new TypeError(`the value cannot be stored as ${this.values.name}: ${why}`, { cause });
     }
     if (!isBytes(bytes)) {
-      throw new TypeError(`the ${this.#values.name} codec made something other than a Uint8Array`);
+      throw new TypeError(`the ${this.values.name} codec made something other than a Uint8Array`);
     }
     if (bytes.length > this.#maxMessageBytes) {
       throw new RangeError(
         `the value has ${bytes.length} bytes, more than maxMessageBytes (${this.#maxMessageBytes})`,
       );
     }
-    return bytes;
+    return bytes === value ? copyOf(bytes) : bytes;
   }
 
   /** Decodes a stored value. @throws ClientError `CLIENT_DECODE_FAILED` */
   decode(bytes: Uint8Array, key: Uint8Array): V {
     try {
-      return this.#values.decode(bytes);
+      return this.values.decode(bytes);
     } catch (cause) {
-      const problem = `the value of ${printable(key)} is not ${this.#values.name}`;
+      const problem = `the value of ${printable(key)} is not ${this.values.name}`;
       const message = `${problem}; read it as "bytes" (${reasonOf(cause)})`;
-      throw notApplied("CLIENT_DECODE_FAILED", message, { cause });
+      throw notApplied("CLIENT_DECODE_FAILED", message, { cause, key });
     }
   }
 
@@ -109,6 +127,16 @@ export class MessageCodec<V, K extends Key> {
     return ttlMs === undefined ? entry : { ...entry, ttlMs };
   }
 
+  put(key: Key, value: V, ttlMs: number | undefined): PutRequest {
+    return {
+      key: keyToBytes(key),
+      value: this.value(value),
+      keyspace: this.#keyspace,
+      ttlMs: checkOptional(ttlMs, "ttlMs"),
+      writeId: undefined,
+    };
+  }
+
   batch(operations: readonly BatchOperation<V>[], allowNonAtomic = false): BatchRequest {
     if (!Array.isArray(operations)) throw new TypeError("a batch is a list of operations");
     const messages = convertEach(operations, "operations", (operation) => ({
@@ -117,11 +145,21 @@ export class MessageCodec<V, K extends Key> {
     return { operations: messages, keyspace: this.#keyspace, writeId: undefined, allowNonAtomic };
   }
 
-  compareAndSet(key: Key, request: CasRequest<V>): CompareAndSetRequest {
-    checkOptions(request, CAS_FIELDS, "the request of cas()");
-    return {
-      key: keyToBytes(key),
-      expected: this.#expected(request.expected),
+  /** The message expects only the first of the conditions, and compares a value as bytes. */
+  compareAndSet(
+    givenKey: Key,
+    request: CasRequest<V>,
+  ): { message: CompareAndSetRequest; conditions: KeyCondition[] } {
+    const key = keyToBytes(givenKey);
+    const context = this.#conditionContext;
+    const expectations = parseCondition(casCondition(request, context), context);
+    const named = (request.expected as { readonly key?: Key }).key;
+    if (named !== undefined && Buffer.compare(keyToBytes(named), key) !== 0) {
+      throw new TypeError("expected is the entry of another key");
+    }
+    const message: CompareAndSetRequest = {
+      key,
+      expected: expectations.map(toExpected)[0],
       update:
         request.remove === true
           ? { $case: "remove", value: true }
@@ -130,6 +168,7 @@ export class MessageCodec<V, K extends Key> {
       ttlMs: checkOptional(request.ttlMs, "ttlMs"),
       writeId: undefined,
     };
+    return { message, conditions: expectations.map((one) => ({ ...one, key })) };
   }
 
   increment(key: Key, delta: number, { ttlMs, initialTtlMs }: IncrementOptions): IncrementRequest {
@@ -150,25 +189,28 @@ export class MessageCodec<V, K extends Key> {
     return { applied, current: current === undefined ? undefined : this.entry(current) };
   }
 
-  txn(request: TxnRequest<V>): TxnMessage {
+  txn(request: TxnRequest<V>): Transaction {
     checkOptions(request, TXN_FIELDS, "the request of txn()");
     const { if: conditions = [], then = [], otherwise = [] } = request;
     const operation = (one: TxnOperation<V>) => ({ operation: this.#txnOperation(one) });
     return {
-      compares: convertEach(conditions, "if", (condition) => this.#compare(condition)),
+      conditions: convertEach(conditions, "if", (given) =>
+        parseCondition(given, this.#conditionContext).map((one) => ({
+          ...one,
+          key: keyToBytes(given.key),
+        })),
+      ).flat(),
       then: convertEach(then, "then", operation),
       otherwise: convertEach(otherwise, "otherwise", operation),
-      keyspace: this.#keyspace,
-      writeId: undefined,
     };
   }
 
   txnResult(
     { succeeded, results, revision }: TxnResponse,
-    { then, otherwise }: TxnMessage,
+    { then, otherwise }: Transaction,
   ): TxnResult<V, K> {
     const done = succeeded ? then : otherwise;
-    const answers = results.map(({ result }, index): TxnAnswer<V, K> => {
+    const answers = results.map(({ result }, index): TxnAnswer<Uint8Array, Uint8Array> => {
       switch (result?.$case) {
         case "put":
           return { type: "put" };
@@ -177,8 +219,8 @@ export class MessageCodec<V, K extends Key> {
         case "get": {
           const { found, value, revision: version, ttlMs } = result.value;
           const key = done[index]?.operation?.value.key ?? NO_BYTES;
-          const entry = found ? this.entry({ key, value, revision: version, ttlMs }) : undefined;
-          return { type: "get", entry };
+          const entry = { key, value, revision: version, ...(ttlMs !== undefined && { ttlMs }) };
+          return { type: "get", entry: found ? entry : undefined };
         }
         case undefined:
           throw new ClientError({
@@ -188,37 +230,28 @@ export class MessageCodec<V, K extends Key> {
           });
       }
     });
-    return { succeeded, answers, revision };
+    const result = { succeeded, answers, revision };
+    try {
+      const decoded = answers.map((answer) =>
+        answer.type === "get"
+          ? { ...answer, entry: answer.entry && this.entry(answer.entry) }
+          : answer,
+      );
+      return { ...result, answers: decoded };
+    } catch (error) {
+      const hasWritten = answers.some(({ type }) => type !== "get");
+      const effect = `the transaction ${hasWritten ? "was applied" : "wrote nothing"}: see \`result\``;
+      throw afterCall(error, effect, { outcome: hasWritten ? "unknown" : "not-applied", result });
+    }
   }
 
   key(bytes: Uint8Array): K {
     return keyFromBytes(bytes, this.#keys) as K;
   }
 
-  #compare(condition: TxnCompare<V>): Compare {
-    const key = keyToBytes(condition.key);
-    if ("exists" in condition) {
-      if (typeof condition.exists !== "boolean") throw new TypeError("exists is true or false");
-      const target = { $case: "exists", value: condition.exists } as const;
-      return { key, operator: CompareOperator.EQUAL, target };
-    }
-    const { is = "equal" } = condition;
-    if (!Object.hasOwn(OPERATORS, is)) {
-      throw new TypeError(`is: one of ${Object.keys(OPERATORS).join(", ")}`);
-    }
-    const operator = OPERATORS[is];
-    if ("revision" in condition) {
-      const value = checkInteger(condition.revision, "revision", 0);
-      return { key, operator, target: { $case: "revision", value } };
-    }
-    if (!("value" in condition)) {
-      throw new TypeError("a condition has a value, a revision or exists");
-    }
-    return { key, operator, target: { $case: "value", value: this.value(condition.value) } };
-  }
-
   #txnOperation(operation: TxnOperation<V>) {
     if (operation.type === "get") {
+      checkOptions(operation, GET_FIELDS, "a get");
       return { $case: "get", value: { key: keyToBytes(operation.key) } } as const;
     }
     return this.#writeOperation(operation);
@@ -242,17 +275,29 @@ export class MessageCodec<V, K extends Key> {
         throw new TypeError('an operation has the type "put" or "delete"');
     }
   }
+}
 
-  #expected(expected: Expected<V>): CompareAndSetRequest["expected"] {
-    if (expected === "absent") return { $case: "absent", value: true };
-    if (expected === "present") return { $case: "absent", value: false };
-    if (typeof expected === "object" && expected !== null) {
-      if ("revision" in expected) {
-        return { $case: "revision", value: checkInteger(expected.revision, "revision", 0) };
-      }
-      if ("value" in expected) return { $case: "value", value: this.value(expected.value) };
-    }
-    throw new TypeError('expected is { value }, { revision }, "absent" or "present"');
+export function toCompare(condition: KeyCondition): Compare {
+  const common = { key: condition.key, operator: OPERATORS[condition.operator] };
+  switch (condition.type) {
+    case "exists":
+      return { ...common, target: { $case: "exists", value: condition.exists } };
+    case "revision":
+      return { ...common, target: { $case: "revision", value: condition.revision } };
+    case "value":
+      if (condition.json) return { ...common, target: undefined, jsonValue: condition.value };
+      return { ...common, target: { $case: "value", value: condition.value } };
+  }
+}
+
+function toExpected(condition: Condition): CompareAndSetRequest["expected"] {
+  switch (condition.type) {
+    case "exists":
+      return { $case: "absent", value: !condition.exists };
+    case "revision":
+      return { $case: "revision", value: condition.revision };
+    case "value":
+      return { $case: "value", value: condition.value };
   }
 }
 
@@ -277,7 +322,7 @@ function convertEach<Item, Message>(
   convert: (item: Item) => Message,
 ): Message[] {
   if (!Array.isArray(list)) throw new TypeError(`${name} is a list`);
-  return list.map((item, index) => {
+  return Array.from(list, (item: Item, index) => {
     try {
       return convert(item);
     } catch (cause) {

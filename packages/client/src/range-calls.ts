@@ -1,8 +1,14 @@
 /** The calls on ranges of keys: reading them, taking their first keys, deleting them. */
-import { checkOptions, type OptionNames } from "@titan/platform";
+import {
+  checkOptions,
+  type OptionNames,
+  SKIPPED,
+  skippingErrors,
+  takeDecodable,
+} from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
-import type { CallOptions, Entry, ReadOptions } from "./api.js";
-import { ClientError, isClientError } from "./errors.js";
+import type { CallOptions, DecodeOptions, Entry, ReadOptions } from "./api.js";
+import { afterCall } from "./errors.js";
 import {
   BOUNDS,
   type Key,
@@ -20,6 +26,7 @@ import { EventWatch } from "./watch/watch.js";
 /** Which keys are read, in byte order. Without bounds: all of them. */
 export interface RangeOptions
   extends RangeBounds,
+    DecodeOptions,
     Pick<ReadOptions, "consistency" | "maxStalenessMs"> {
   /** From the end to the beginning. @default false */
   readonly reverse?: boolean | undefined;
@@ -44,7 +51,7 @@ export interface ScanOptions extends RangeOptions {
 }
 
 /** At least one bound is needed. */
-export interface TakeOptions extends RangeBounds, CallOptions {
+export interface TakeOptions extends RangeBounds, DecodeOptions, CallOptions {
   /** Most keys to take, 1 to 1,000. Large values or other takers may make it fewer. @default 1 */
   readonly limit?: number | undefined;
   /** Take the last keys instead of the first. @default false */
@@ -68,6 +75,7 @@ const RANGE_OPTIONS: OptionNames<RangeOptions> = {
   ...BOUNDS,
   reverse: true,
   limit: true,
+  onError: true,
   pageSize: true,
   consistency: true,
   maxStalenessMs: true,
@@ -83,6 +91,7 @@ const TAKE_OPTIONS: OptionNames<TakeOptions> = {
   ...BOUNDS,
   reverse: true,
   limit: true,
+  onError: true,
   holdMs: true,
   waitMs: true,
   ...CALL_OPTIONS,
@@ -110,9 +119,13 @@ export async function* scanRange<Row>(
     pageSize: checkOptional(pageSize, "pageSize", 2 ** 32 - 1),
     read: freshness(options),
   };
+  const decode = skippingErrors(toRow, options.onError);
   if (request.range === undefined) return view.caller.checkCallable(options);
   for await (const page of view.scanner.pages(request, options)) {
-    for (const found of page) yield toRow(found);
+    for (const found of page) {
+      const row = decode(found);
+      if (row !== SKIPPED) yield row;
+    }
   }
 }
 
@@ -136,20 +149,36 @@ export async function take<V, K extends Key>(
 ): Promise<Entry<V, K>[]> {
   checkOptions(options, TAKE_OPTIONS, "take()");
   const waitMs = checkInteger(options?.waitMs ?? 0, "waitMs", 0);
-  const entries = await takeNow(view, options);
-  return entries.length > 0 || waitMs === 0 ? entries : takeWithin(view, waitMs, options);
+  return takeDecodable(options ?? {}, {
+    async take(isFirst) {
+      const entries = await takeNow(view, options);
+      const waits = isFirst && entries.length === 0 && waitMs > 0;
+      return waits ? takeWithin(view, waitMs, options) : entries;
+    },
+    decode: (entry: KeyValue) => view.codec.entry(entry),
+    failure: (error, taken) =>
+      afterCall(error, "all that was taken is in this error's `taken`", {
+        outcome: "unknown",
+        taken,
+      }),
+  });
 }
 
 /** Tries again whenever a key was written. The end of the wait never cuts a try off. */
-async function takeWithin<V, K extends Key>(
-  view: View<V, K>,
-  waitMs: number,
-  options: TakeOptions,
-): Promise<Entry<V, K>[]> {
+async function takeWithin(view: View, waitMs: number, options: TakeOptions): Promise<KeyValue[]> {
   const { clock } = view.caller.context;
   const { prefix, gt, gte, lt, lte, signal } = options;
   const endMs = clock.monotonicMs() + waitMs;
-  const watch = new EventWatch(view, { prefix, gt, gte, lt, lte, signal, keysOnly: true });
+  const watch = new EventWatch(view, {
+    prefix,
+    gt,
+    gte,
+    lt,
+    lte,
+    signal,
+    keysOnly: true,
+    onError: () => wake(),
+  });
   let wake: () => void;
   const nextWake = () =>
     new Promise<void>((resolve) => {
@@ -176,11 +205,8 @@ async function takeWithin<V, K extends Key>(
   }
 }
 
-async function takeNow<V, K extends Key>(
-  view: View<V, K>,
-  options: TakeOptions,
-): Promise<Entry<V, K>[]> {
-  const { caller, codec, keyspace } = view;
+async function takeNow(view: View, options: TakeOptions): Promise<KeyValue[]> {
+  const { caller, keyspace } = view;
   const range = toBoundedRange(options, "take()");
   const { reverse = false, limit = 1, holdMs } = options;
   if (typeof reverse !== "boolean") throw new TypeError("reverse is true or false");
@@ -196,19 +222,7 @@ async function takeNow<V, K extends Key>(
     caller.checkCallable(options);
     return [];
   }
-  const { entries } = (await caller.call("take", request, options)).answer;
-  try {
-    return entries.map((entry) => codec.entry(entry));
-  } catch (error) {
-    if (!isClientError(error)) throw error;
-    throw new ClientError({
-      code: error.code,
-      outcome: "unknown",
-      message: `${error.message}; all that was taken is in this error's \`taken\``,
-      cause: error.cause,
-      taken: entries.map(({ key, value }) => ({ key, value })),
-    });
-  }
+  return (await caller.call("take", request, options)).answer.entries;
 }
 
 export async function deleteRange(view: View, options: DeleteRangeOptions): Promise<number> {

@@ -36,6 +36,9 @@ export interface UpdateRequest {
   readonly key: Uint8Array;
   /** With 0 the key keeps its expiry. */
   readonly ttlMs: number;
+  /** Applies only if this update creates the key. */
+  readonly initialTtlMs?: number | undefined;
+  readonly onWritten?: (revision: number) => void;
   /** Must not modify the bytes that it gets. */
   readonly change: (old: Value) => Promise<Value | Remove>;
 }
@@ -172,6 +175,7 @@ class KeyQueue {
         if (!open.every(isLive)) continue;
         const result = round.hasChanged ? await this.#write(round, stored) : undefined;
         if (result?.applied !== false) {
+          if (result) for (const update of open) update.onWritten?.(result.revision);
           for (const { answer } of round.members) answer();
           return;
         }
@@ -273,6 +277,7 @@ function join(round: Round, update: Update, proposal: Proposal): void {
     round.value = undefined;
     round.ttlMs = 0;
   } else if (next !== undefined) {
+    if (round.value === undefined) round.ttlMs = update.initialTtlMs ?? round.ttlMs;
     round.value = next as Uint8Array;
     if (update.ttlMs > 0) round.ttlMs = update.ttlMs;
   }

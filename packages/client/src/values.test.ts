@@ -22,9 +22,7 @@ describe(`with TITAN_SEED=${seed}`, () => {
     const codec = jsonValues();
     fc.assert(
       fc.property(fc.jsonValue(), (value) => {
-        // JSON has one zero only.
-        const expected = JSON.parse(JSON.stringify(value)) as unknown;
-        expect(codec.decode(codec.encode(value as string))).toEqual(expected);
+        expect(codec.decode(codec.encode(value as string))).toEqual(value);
       }),
       { seed },
     );

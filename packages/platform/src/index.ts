@@ -1,6 +1,15 @@
 export { isBytes, isError, isRangeError, posixCode, reasonOf } from "./any-realm.js";
 export { ByteReader, ByteWriter, MalformedBytes } from "./bytes.js";
 export { ChurnMap, ChurnSet } from "./churn-map.js";
+export { type ConditionContext, casCondition, parseCondition } from "./condition-arguments.js";
+export {
+  type ComparedEntry,
+  type Comparison,
+  type Condition,
+  conditionHolds,
+  isOrdering,
+  jsonOperandProblem,
+} from "./conditions.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { HeldDirectory } from "./directory/held-directory.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
@@ -43,6 +52,8 @@ export {
   unlinkIfPresent,
 } from "./system/small-file.js";
 export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./system/timers.js";
+export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
+export { checkCounter, completeUpdate, counterSum } from "./value-changes.js";
 export {
   bytesValues,
   type Change,
@@ -53,6 +64,7 @@ export {
   jsonValues,
   REMOVE,
   type Remove,
+  type ResolvedCodec,
   resolveValues,
   stringValues,
   utf8ToBytes,

@@ -1,15 +1,17 @@
 /** How values are turned into bytes and back. */
-import { isDeepStrictEqual, TextDecoder, types } from "node:util";
-import { isBytes, reasonOf } from "./any-realm.js";
-import { conform, isStandardSchema, type StandardSchema } from "./standard-schema.js";
+import { isDeepStrictEqual, TextDecoder } from "node:util";
+import { isBytes } from "./any-realm.js";
+import { decodeJson, encodeJson } from "./json-values.js";
+import { decodeWithSchema, encodeWithSchema } from "./schema-values.js";
+import { isStandardSchema, type StandardSchema } from "./standard-schema.js";
 
 /**
  * Turns values into bytes and back: `decode(encode(value))` equals `value`.
  *
  * `encode` throws when a value cannot be stored; the call then rejects with a `TypeError` whose
  * `cause` is what was thrown, and nothing is written. `decode` throws when bytes are not such a
- * value; the call then rejects with the code `…_DECODE_FAILED`. `decode` owns the bytes that it
- * gets, `encode` gives its away.
+ * value; the call then rejects with the code `…_DECODE_FAILED`. `decode` gets a buffer of its own,
+ * at offset 0, so it may view it as any typed array. What `encode` returns is copied.
  */
 export interface ValueCodec<V> {
   /** The codec's name in error messages: `"json"`, `"msgpack"`, … */
@@ -51,42 +53,20 @@ export const bytesValues: ValueCodec<Uint8Array> = Object.freeze({
   decode: (bytes: Uint8Array): Uint8Array => bytes,
 });
 
-/**
- * Values as JSON text. Refuses top-level values that JSON cannot express (`undefined`, functions,
- * symbols, promises, maps, sets) and what `JSON.stringify` throws on (cycles, bigint). The type
- * parameter is not checked: `new TitanClient({ values: jsonValues<User>() })`.
- */
-export function jsonValues<V = JsonValue>(): ValueCodec<V> {
-  return {
-    name: "json",
-    encode(value: V): Uint8Array {
-      const text: string | undefined = JSON.stringify(value);
-      if (text === undefined || (text === "{}" && hidesContent(value)))
-        throw new TypeError(`JSON has no form for ${kindOf(value)}`);
-      return utf8ToBytes(text);
-    },
-    decode: (bytes: Uint8Array): V => JSON.parse(decoder.decode(bytes)) as V,
-  };
-}
+/** Marks the JSON functions, also for the copies of this code in other packages. */
+const IS_JSON = Symbol.for("titan.json");
+const JSON_FUNCTIONS = {
+  encode: Object.assign((value: unknown) => encodeJson(value), { [IS_JSON]: true }),
+  decode: Object.assign((bytes: Uint8Array) => decodeJson(bytes), { [IS_JSON]: true }),
+};
 
 /**
- * JSON that is checked when it is written and when it is read. The schema's output is stored, so
- * that defaults are settled once and stripped fields never reach the disk.
+ * Values as JSON text. Refuses, at any depth, what would not read back: `NaN`, a `Set`, a function,
+ * `undefined` in an array. `toJSON` is applied, and fields that are `undefined` are omitted. The
+ * type parameter is not checked: `new TitanClient({ values: jsonValues<User>() })`.
  */
-function schemaValues(schema: StandardSchema): ValueCodec<unknown> {
-  const json = jsonValues<unknown>();
-  const decode = (bytes: Uint8Array): unknown => conform(schema, json.decode(bytes));
-  const encode = (value: unknown): Uint8Array => {
-    const bytes = json.encode(conform(schema, value));
-    try {
-      // A Date that comes back as text, or a transform that applies twice, would spoil every read.
-      if (Buffer.compare(json.encode(decode(bytes)), bytes) === 0) return bytes;
-    } catch (cause) {
-      throw new TypeError(`it could not be read back from JSON: ${reasonOf(cause)}`, { cause });
-    }
-    throw new TypeError("the schema would change it again each time that it is read");
-  };
-  return { name: `JSON that fits the ${schema["~standard"].vendor} schema`, encode, decode };
+export function jsonValues<V = JsonValue>(): ValueCodec<V> {
+  return { name: "json", ...JSON_FUNCTIONS } as ValueCodec<V>;
 }
 
 /** A {@link ValueCodec} of whatever values. */
@@ -119,18 +99,48 @@ export type ValueOf<O extends ValuesOption> =
           ? JsonValue
           : string;
 
+export interface ResolvedCodec<V> extends ValueCodec<V> {
+  /** Decides how values are compared and checked. Strings count as "bytes". */
+  readonly kind: "bytes" | "json" | "schema" | "custom";
+}
+
 /** The codec that `option` names. */
-export function resolveValues<O extends ValuesOption>(option: O): ValueCodec<ValueOf<O>>;
-export function resolveValues(option: ValuesOption): unknown {
-  if (option === "string") return stringValues;
-  if (option === "bytes") return bytesValues;
-  if (option === "json") return jsonValues();
+export function resolveValues(option: ValuesOption): ResolvedCodec<unknown> {
+  if (option === "string" || option === stringValues) return { ...stringValues, kind: "bytes" };
+  if (option === "bytes" || option === bytesValues) return { ...bytesValues, kind: "bytes" };
+  if (option === "json") return { ...jsonValues(), kind: "json" };
   // Schemas are tested before codecs, because zod's have `encode` and `decode` too.
-  if (isStandardSchema(option)) return schemaValues(option);
-  if (typeof option?.encode === "function" && typeof option.decode === "function") return option;
+  if (isStandardSchema(option)) {
+    return {
+      kind: "schema",
+      name: `JSON that fits the ${option["~standard"].vendor} schema`,
+      encode: (value) => encodeWithSchema(option, value),
+      decode: (bytes) => decodeWithSchema(option, bytes),
+    };
+  }
+  if (typeof option?.encode === "function" && typeof option.decode === "function") {
+    const isJson = (["encode", "decode"] as const).every((name) => IS_JSON in option[name]);
+    return isJson ? { ...JSON_FUNCTIONS, name: option.name, kind: "json" } : isolated(option);
+  }
   throw new TypeError(
     `values must be "string", "bytes", "json", a schema or a codec, got ${kindOf(option)}`,
   );
+}
+
+/** Shares no memory with `codec`, which may reuse its output buffer and keep or change its input. */
+function isolated(codec: AnyValueCodec): ResolvedCodec<unknown> {
+  return {
+    kind: "custom",
+    name: codec.name,
+    encode(value) {
+      const bytes = codec.encode(value as never);
+      return isBytes(bytes) ? Buffer.from(bytes) : bytes;
+    },
+    decode(bytes) {
+      const copy = new Uint8Array(bytes);
+      return codec.decode(Buffer.isBuffer(bytes) ? Buffer.from(copy.buffer) : copy);
+    },
+  };
 }
 
 /** Returned by the function of an `update` to delete the key. */
@@ -153,11 +163,6 @@ export function checkUntouched(argument: unknown, decode: () => unknown): void {
   // A codec whose results never equal each other tells nothing.
   if (isDeepStrictEqual(argument, fresh) || !isDeepStrictEqual(fresh, decode())) return;
   throw new TypeError("the function of update() changed its argument but did not return it");
-}
-
-/** `JSON.stringify` makes `{}` of these, whatever they hold. */
-function hidesContent(value: unknown): boolean {
-  return types.isPromise(value) || ((types.isMap(value) || types.isSet(value)) && value.size > 0);
 }
 
 function kindOf(value: unknown): string {

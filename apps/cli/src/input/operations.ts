@@ -146,6 +146,14 @@ function toCompare(object: JsonObject): TxnCompare<Uint8Array> {
   if (is === undefined) {
     throw new UsageError(`"is" is one of ${OPERATORS.join(", ")}, not ${JSON.stringify(operator)}`);
   }
+  if (typeof value === "number") {
+    if (Math.abs(value) > Number.MAX_SAFE_INTEGER) {
+      throw new UsageError(
+        'a number as "value" is within ±(2^53 - 1); give a string to compare bytes',
+      );
+    }
+    return { key, is, value: Buffer.from(String(value)), as: "json" };
+  }
   if (revision === undefined) return { key, is, value: toBytes(value, "value") };
   if (!isIntegerFrom(0, revision)) throw new UsageError('"revision" is a whole number from 0 on');
   return { key, is, revision };

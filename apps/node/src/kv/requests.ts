@@ -1,5 +1,7 @@
 /** What a key holds, what may be asked of it, and the answers. */
 
+import type { Comparison, Condition } from "@titan/platform";
+
 declare const brand: unique symbol;
 
 /** When a key was last changed. Positive safe integer; 0 stands for "never". */
@@ -72,13 +74,9 @@ export interface Increment {
 }
 
 /** How the stored value or revision must relate to the given one. */
-export type CompareOperator = "equal" | "not-equal" | "less" | "greater";
+export type CompareOperator = Comparison;
 
-export type Compare = { readonly key: Uint8Array; readonly operator: CompareOperator } & (
-  | { readonly type: "value"; readonly value: Uint8Array }
-  | { readonly type: "revision"; readonly revision: number }
-  | { readonly type: "exists"; readonly exists: boolean }
-);
+export type Compare = { readonly key: Uint8Array } & Condition;
 
 export interface Txn {
   readonly keyspace: number;

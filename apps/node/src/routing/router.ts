@@ -6,6 +6,7 @@
 import type { Random } from "@titan/bitcask";
 import type { CallLimits } from "../call-limits.js";
 import type { MapKeyspace } from "../cluster/map/cluster-map.js";
+import { FEATURE_LEVELS } from "../cluster/map/feature-level.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
 import { checkBatch, checkKey, checkPut, checkTxn, type KvLimits } from "../kv/limits.js";
 import type {
@@ -211,7 +212,11 @@ export class Router {
     ];
     const { responseBytes } = this.limits;
     const txn = { ...body, then, otherwise, responseBytes };
-    return this.#requests.write(shard, txn, call.writeId, call.limits);
+    const level = levelOf(txn);
+    const limits = this.#features.has(level)
+      ? call.limits
+      : await this.#features.require(level, "a JSON comparison", call.limits);
+    return this.#requests.write(shard, txn, call.writeId, limits);
   }
 
   /**

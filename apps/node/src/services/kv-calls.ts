@@ -253,8 +253,9 @@ function bytesOfCas({ key, expected, update }: CompareAndSetRequest): number {
 
 function bytesOfTxn({ compares, then, otherwise }: TxnRequest): number {
   let bytes = bytesOfSteps(then) + bytesOfSteps(otherwise);
-  for (const { key, target } of compares) {
-    bytes += key.length + (target?.$case === "value" ? target.value.length : 0);
+  for (const { key, target, jsonValue } of compares) {
+    bytes +=
+      key.length + (target?.$case === "value" ? target.value.length : (jsonValue?.length ?? 0));
   }
   return bytes;
 }

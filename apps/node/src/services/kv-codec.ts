@@ -1,4 +1,5 @@
 /** Translates between the messages of the contract and the requests of the router. */
+import { jsonOperandProblem } from "@titan/platform";
 import {
   type CompareAndSetRequest,
   type Compare as CompareMessage,
@@ -101,10 +102,18 @@ const OPERATORS: ReadonlyMap<CompareOperatorMessage, CompareOperator> = new Map(
 ]);
 
 function toCompare(message: CompareMessage, index: number): Compare {
-  const { key, target } = message;
+  const { key, target, jsonValue } = message;
   const operator = OPERATORS.get(message.operator);
   if (operator === undefined) {
     throw invalidField(`compares[${index}].operator`, `${message.operator} is not known`);
+  }
+  if (jsonValue !== undefined) {
+    const problem = target ? "does not go with a target" : jsonOperandProblem(jsonValue, operator);
+    if (problem !== undefined) throw invalidField(`compares[${index}].json_value`, problem);
+    return { type: "value", key, operator, value: jsonValue, json: true };
+  }
+  if (target?.$case === "exists" && operator !== "equal") {
+    throw invalidField(`compares[${index}].operator`, "must be equal for exists");
   }
   switch (target?.$case) {
     case "value":

@@ -27,6 +27,13 @@ const expectation = fc.oneof(
   fc.record({ type: fc.constant("absent" as const), absent: fc.boolean() }),
 );
 const compare = fc.oneof(
+  fc.record({
+    type: fc.constant("value" as const),
+    operator,
+    key,
+    value: bytes,
+    json: fc.constant(true as const),
+  }),
   fc.record({ type: fc.constant("value" as const), operator, key, value: bytes }),
   fc.record({ type: fc.constant("revision" as const), operator, key, revision: nat }),
   fc.record({ type: fc.constant("exists" as const), operator, key, exists: fc.boolean() }),

@@ -1,10 +1,17 @@
-import { type Change, ChurnSet, checkOptions, type OptionNames } from "@titan/platform";
+import {
+  type Change,
+  ChurnSet,
+  type ConditionContext,
+  checkOptions,
+  type OptionNames,
+  takeDecodable,
+} from "@titan/platform";
 import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
 import { notApplied } from "../errors.js";
 import type { PutOptions, WriteOptions } from "../options.js";
 import type { Store } from "../store.js";
 import { type Coding, decodeEntry } from "../typed/coding.js";
-import { LatestState } from "./latest-state.js";
+import { type ByteEntry, LatestState } from "./latest-state.js";
 import { deleteRange } from "./range-walk.js";
 import type {
   CasRequest,
@@ -42,10 +49,13 @@ const ENTRY_FIELDS: OptionNames<PutEntry<unknown>> = {
 export abstract class AtomicCalls<V, K extends Key, W> {
   readonly #changes: Changes;
   readonly #coding: Coding<V, K, W>;
+  readonly #conditionContext: ConditionContext;
 
   protected constructor(changes: Changes, coding: Coding<V, K, W>) {
     this.#changes = changes;
     this.#coding = coding;
+    const encode = (value: W) => coding.encode(value);
+    this.#conditionContext = { codec: coding.codec, hasRevisions: false, encode };
   }
 
   abstract batch(operations: readonly WriteOperation<W>[], options?: WriteOptions): Promise<void>;
@@ -87,7 +97,10 @@ export abstract class AtomicCalls<V, K extends Key, W> {
    */
   async cas(key: Key, request: CasRequest<W>, options?: WriteOptions): Promise<CasResult<V, K>> {
     checkOptions(options, WRITE_OPTIONS, "cas()");
-    const { answers } = await this.txn(casTransaction(key, request), options);
+    const { answers } = await this.txn(
+      casTransaction(key, request, this.#conditionContext),
+      options,
+    );
     const [answer] = answers;
     return answer?.type === "get" ? { applied: false, current: answer.entry } : { applied: true };
   }
@@ -96,18 +109,21 @@ export abstract class AtomicCalls<V, K extends Key, W> {
    * Does the operations of `then` if all conditions hold, and those of `otherwise` if not. Their
    * writes are one batch, also across a crash.
    * @throws BitcaskError `BITCASK_BATCH_TOO_LARGE`; `BITCASK_DECODE_FAILED` for the answer of a
-   *   "get", with outcome "applied" if the transaction has written
+   *   "get", with outcome "applied" if the transaction has written, and its `result` as bytes
    */
   async txn(request: TxnRequest<W>, options?: WriteOptions): Promise<TxnResult<V, K>> {
     const { state } = this.#changes.begin();
     const coding = this.#coding;
     checkOptions(options, WRITE_OPTIONS, "txn()");
     const sync = toSyncMode(options, state.store.options.sync);
-    const result = await transact(state, request, (value) => coding.encode(value), sync);
+    const result = await transact(state, request, this.#conditionContext, sync);
     const outcome = result.answers.some(({ type }) => type !== "get") ? "applied" : "not-applied";
     const answers = result.answers.map((answer) =>
       answer.type === "get"
-        ? { ...answer, entry: answer.entry && decodeEntry(coding, answer.entry, { outcome }) }
+        ? {
+            ...answer,
+            entry: answer.entry && decodeEntry(coding, answer.entry, { outcome, result }),
+          }
         : answer,
     );
     return { succeeded: result.succeeded, answers };
@@ -116,10 +132,10 @@ export abstract class AtomicCalls<V, K extends Key, W> {
   /**
    * Adds the integer `delta` to a counter, which is stored as decimal text. An absent key counts
    * as 0.
-   * @throws BitcaskError `BITCASK_NOT_A_COUNTER`
+   * @throws BitcaskError `BITCASK_NOT_A_COUNTER`; TypeError if the sum does not fit the schema
    */
   async increment(key: Key, delta = 1, options?: IncrementOptions): Promise<IncrementResult> {
-    return increment(this.#changes.begin().state, key, delta, options);
+    return increment(this.#changes.begin().state, this.#coding.codec, key, delta, options);
   }
 
   /**
@@ -150,15 +166,19 @@ export abstract class AtomicCalls<V, K extends Key, W> {
   /**
    * Gives the first entries of a range to this caller only, and removes them, or holds them for
    * `holdMs`. The result is empty only if there is nothing to take.
+   * With `holdMs`, entries that do not decode stay held and are skipped with a process warning.
    * @throws TypeError without any bound; BitcaskError `BITCASK_UNORDERED`,
    *   `BITCASK_TOO_MANY_SNAPSHOTS`, `BITCASK_OVERLOADED` beyond 100,000 holds, `BITCASK_ABORTED`;
-   *   `BITCASK_DECODE_FAILED` with outcome "applied" and all entries as bytes in `taken`
+   *   `BITCASK_DECODE_FAILED` with outcome "applied" and all entries as bytes in `taken`, if there
+   *   is no `onError` and a bad entry was removed, or only bad entries were found
    */
   async take(options: TakeOptions): Promise<StoredEntry<V, K>[]> {
-    const entries = await this.#changes.run(({ takes }) => takes.take(options));
-    // Copies, because a codec may change the bytes that it decodes.
-    const taken = entries.map(({ key, value }) => ({ key, value: new Uint8Array(value) }));
-    return entries.map((entry) => decodeEntry(this.#coding, entry, { outcome: "applied", taken }));
+    return takeDecodable(options ?? {}, {
+      take: (isFirst) =>
+        this.#changes.run(({ takes }) => takes.take(isFirst ? options : { ...options, waitMs: 0 })),
+      decode: (entry: ByteEntry) => decodeEntry(this.#coding, entry, { outcome: "applied" }),
+      failure: (error, taken) => Object.assign(error as Error, { taken }),
+    });
   }
 }
 

@@ -1,4 +1,6 @@
 /** Arguments and results of atomic changes. They are those of `@titan/client` without revisions. */
+import type { RawEntry } from "@titan/platform";
+import type { BitcaskError } from "../errors.js";
 import type { PutOptions, ScanOptions, WriteOptions } from "../options.js";
 
 /** A key as calls take it: bytes, or text that stands for its UTF-8 form. */
@@ -23,7 +25,7 @@ export type WriteOperation<W> =
   | ({ readonly type: "put" } & PutEntry<W>)
   | { readonly type: "delete"; readonly key: Key };
 
-/** The state that `cas` expects: this value (compared as bytes), no value, or any value. */
+/** The state that `cas` expects: this value, no value, or any value. */
 export type Expected<W> = { readonly value: W } | "absent" | "present";
 
 /** What `cas` does on a match: store `value` (for `ttlMs` milliseconds), or remove the key. */
@@ -37,7 +39,10 @@ export type CasResult<V, K extends Key = string> =
   | { readonly applied: true }
   | { readonly applied: false; readonly current: StoredEntry<V, K> | undefined };
 
-/** How the stored value relates to the given one, in byte order. */
+/**
+ * How what is stored must relate to what is given. JSON numbers compare as numbers, strings and
+ * bytes in byte order. JSON values are equal whatever their formatting and field order.
+ */
 export type Comparison = "equal" | "not-equal" | "less" | "greater";
 
 /**
@@ -45,7 +50,12 @@ export type Comparison = "equal" | "not-equal" | "less" | "greater";
  * For an absent key, "not-equal" is the only comparison that holds.
  */
 export type TxnCompare<W> = { readonly key: Key } & (
-  | { readonly value: W; readonly is?: Comparison | undefined }
+  | {
+      readonly value: W;
+      readonly is?: Comparison | undefined;
+      /** Compares strings or bytes as JSON text, so that the counter "9" is less than "30". */
+      readonly as?: "json" | undefined;
+    }
   | { readonly exists: boolean }
 );
 
@@ -71,6 +81,14 @@ export interface TxnResult<V, K extends Key = string> {
   readonly succeeded: boolean;
   /** One for each operation of the list that was done. */
   readonly answers: readonly TxnAnswer<V, K>[];
+}
+
+export interface DecodeOptions {
+  /**
+   * Receives each entry that does not decode, as bytes, with its `BITCASK_DECODE_FAILED`. The call
+   * continues without that entry, and does not wait for a promise. @default the call fails
+   */
+  readonly onError?: ((error: BitcaskError, entry: RawEntry) => unknown) | undefined;
 }
 
 export interface UpdateOptions extends WriteOptions {
@@ -100,7 +118,7 @@ export interface DeleteRangeOptions
     Pick<ScanOptions, "prefix" | "gt" | "gte" | "lt" | "lte"> {}
 
 /** At least one bound is required; `prefix: ""` means all keys. */
-export interface TakeOptions extends DeleteRangeOptions {
+export interface TakeOptions extends DeleteRangeOptions, DecodeOptions {
   /** Takes the last keys of the range instead of the first. @default false */
   readonly reverse?: boolean | undefined;
   /** Most entries taken, 1 to 1,000; fewer if they would exceed `maxBatchBytes`. @default 1 */

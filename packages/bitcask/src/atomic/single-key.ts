@@ -1,6 +1,12 @@
 /** `increment`, `expire` and `persist`. Counters are stored as decimal text, as in a cluster. */
-import { checkOptions, type OptionNames } from "@titan/platform";
-import { asBuffer, keyBytes, valueBytes } from "../bytes.js";
+import {
+  checkCounter,
+  checkOptions,
+  counterSum,
+  type OptionNames,
+  type ResolvedCodec,
+} from "@titan/platform";
+import { keyBytes, valueBytes } from "../bytes.js";
 import { checkDuration, toExpiry, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
 import { notApplied } from "../errors.js";
 import type { WriteOptions } from "../options.js";
@@ -8,11 +14,10 @@ import type { LatestState } from "./latest-state.js";
 import type { IncrementOptions, IncrementResult, Key } from "./requests.js";
 
 const OPTIONS: OptionNames<IncrementOptions> = { ttlMs: true, initialTtlMs: true, sync: true };
-const LONGEST_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
-const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
 
 export function increment(
   state: LatestState,
+  codec: ResolvedCodec<unknown>,
   givenKey: Key,
   delta: number,
   options: IncrementOptions = {},
@@ -30,22 +35,15 @@ export function increment(
   const newExpiry = toExpiry({ ttlMs: ttlMs ?? initialTtlMs }, time);
   return state.change(key.length, toSyncMode(options, settings.sync), () => {
     const old = state.find(key);
-    const sum = (old === undefined ? 0 : parseCounter(old.read())) + delta;
-    if (!Number.isSafeInteger(sum)) {
-      const message = `adding ${delta} would take the counter beyond ±(2^53 - 1)`;
-      throw notApplied("BITCASK_NOT_A_COUNTER", message);
-    }
+    const stored = old?.read();
+    const sum = counterSum(stored, delta, (message) =>
+      notApplied("BITCASK_NOT_A_COUNTER", message),
+    );
+    checkCounter(codec, stored, sum);
     const value = valueBytes(String(sum), settings.maxValueBytes);
     const expiresAt = old !== undefined && ttlMs === undefined ? old.expiresAt : newExpiry;
     return { records: [{ key, value, expiresAt }], result: { value: sum } };
   });
-}
-
-function parseCounter(stored: Uint8Array): number {
-  const text = stored.length <= LONGEST_COUNTER_BYTES ? asBuffer(stored).toString("latin1") : "";
-  if (DECIMAL.test(text) && Number.isSafeInteger(Number(text))) return Number(text);
-  const message = "the stored value is not a decimal integer within ±(2^53 - 1)";
-  throw notApplied("BITCASK_NOT_A_COUNTER", message);
 }
 
 /**

@@ -22,6 +22,7 @@ const OPTIONS: OptionNames<TakeOptions> = {
   limit: true,
   holdMs: true,
   waitMs: true,
+  onError: true,
   signal: true,
 };
 const MAX_LIMIT = 1000;

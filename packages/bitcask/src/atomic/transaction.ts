@@ -1,5 +1,13 @@
 /** `txn`: checks conditions and writes one of two lists as a batch. `cas` is a special case. */
-import { checkOptions, type OptionNames } from "@titan/platform";
+import {
+  type ComparedEntry,
+  type ConditionContext,
+  casCondition,
+  checkOptions,
+  conditionHolds,
+  type OptionNames,
+  parseCondition,
+} from "@titan/platform";
 import { keyBytes, toBytes } from "../bytes.js";
 import { batchRecords, toList } from "../call-arguments.js";
 import type { SyncMode } from "../options.js";
@@ -8,7 +16,6 @@ import type { QueuedRecord } from "../write/write-backlog.js";
 import { type Decision, type LatestState, toKeyText, type Version } from "./latest-state.js";
 import type {
   CasRequest,
-  Comparison,
   Key,
   TxnAnswer,
   TxnCompare,
@@ -18,22 +25,9 @@ import type {
 } from "./requests.js";
 
 const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = { if: true, then: true, otherwise: true };
-const CAS_FIELDS = { expected: true, value: true, remove: true, ttlMs: true };
-const COMPARISONS: Readonly<Record<Comparison, (order: number) => boolean>> = {
-  equal: (order) => order === 0,
-  "not-equal": (order) => order !== 0,
-  less: (order) => order < 0,
-  greater: (order) => order > 0,
-};
 
 type Encode<W> = (value: W) => Uint8Array;
 type ByteResult = TxnResult<Uint8Array, Uint8Array>;
-
-interface Condition {
-  readonly key: Uint8Array;
-  readonly value: Uint8Array | undefined;
-  holdsFor(version: Version | undefined): boolean;
-}
 
 interface Operation extends QueuedRecord {
   readonly type: "put" | "delete" | "get";
@@ -44,12 +38,19 @@ interface Operation extends QueuedRecord {
 export function transact<W>(
   state: LatestState,
   request: TxnRequest<W>,
-  encode: Encode<W>,
+  context: ConditionContext,
   sync: SyncMode,
 ): Promise<ByteResult> {
   const { store } = state;
   checkOptions(request, TXN_FIELDS, "txn()");
-  const conditions = toList(request.if, "if").map((one) => toCondition(store, one, encode));
+  const encode = (value: W) => context.encode(value);
+  const conditions = Array.from(toList(request.if, "if")).flatMap((given) =>
+    parseCondition(given, context).map((condition) => ({
+      condition,
+      key: keyBytes(given.key, store.options.maxKeyBytes),
+      value: condition.type === "value" ? condition.value : undefined,
+    })),
+  );
   const onSuccess = toOperations(store, toList(request.then, "then"), encode);
   const onFailure = toOperations(store, toList(request.otherwise, "otherwise"), encode);
   const bytes = [...conditions, ...onSuccess, ...onFailure].reduce(
@@ -57,28 +58,21 @@ export function transact<W>(
     0,
   );
   return state.change(bytes, sync, () => {
-    const succeeded = conditions.every((one) => one.holdsFor(state.find(one.key)));
+    const succeeded = conditions.every(({ condition, key }) =>
+      conditionHolds(condition, toCompared(state.find(key))),
+    );
     return perform(state, succeeded ? onSuccess : onFailure, succeeded);
   });
 }
 
 /** The transaction that does a `cas`, and reads the key if it is not as expected. */
-export function casTransaction<W>(key: Key, request: CasRequest<W>): TxnRequest<W> {
-  checkOptions(request, CAS_FIELDS, "cas()");
-  const { expected, value, ttlMs } = request;
-  const removes = request.remove === true;
-  if (removes ? value !== undefined || ttlMs !== undefined : value === undefined) {
-    throw new TypeError("cas() takes either a value (and perhaps ttlMs) or remove: true");
-  }
-  let condition: TxnCompare<W>;
-  if (expected === "absent" || expected === "present") {
-    condition = { key, exists: expected === "present" };
-  } else if (expected?.value === undefined) {
-    throw new TypeError('expected must be "absent", "present" or { value }');
-  } else {
-    checkOptions(expected, { value: true }, "expected");
-    condition = { key, value: expected.value };
-  }
+export function casTransaction<W>(
+  key: Key,
+  request: CasRequest<W>,
+  context: ConditionContext,
+): TxnRequest<W> {
+  const condition = { ...casCondition(request, context), key } as TxnCompare<W>;
+  const { value, ttlMs } = request;
   return {
     if: [condition],
     then: [value === undefined ? { type: "delete", key } : { type: "put", key, value, ttlMs }],
@@ -86,23 +80,15 @@ export function casTransaction<W>(key: Key, request: CasRequest<W>): TxnRequest<
   };
 }
 
-function toCondition<W>(store: Store, compare: TxnCompare<W>, encode: Encode<W>): Condition {
-  const key = keyBytes(compare.key, store.options.maxKeyBytes);
-  if ("exists" in compare && typeof compare.exists === "boolean") {
-    checkOptions(compare, { key: true, exists: true }, "a condition with exists");
-    const { exists } = compare;
-    return { key, value: undefined, holdsFor: (version) => (version !== undefined) === exists };
-  }
-  if (!("value" in compare)) throw new TypeError("a condition has a value or a boolean exists");
-  checkOptions(compare, { key: true, value: true, is: true }, "a condition with a value");
-  const { is = "equal" } = compare;
-  if (!Object.hasOwn(COMPARISONS, is)) {
-    throw new TypeError(`is must be one of ${Object.keys(COMPARISONS).join(", ")}: ${is}`);
-  }
-  const value = encode(compare.value);
-  const holdsFor = (version: Version | undefined): boolean =>
-    version ? COMPARISONS[is](Buffer.compare(version.read(), value)) : is === "not-equal";
-  return { key, value, holdsFor };
+/** Reads the disk only if the condition needs the value. The store has no revisions. */
+function toCompared(version: Version | undefined): ComparedEntry | undefined {
+  if (version === undefined) return undefined;
+  return {
+    revision: 0,
+    get value() {
+      return version.read();
+    },
+  };
 }
 
 function toOperations<W>(

@@ -9,6 +9,7 @@ import {
   ChurnMap,
   checkOptions,
   checkUntouched,
+  completeUpdate,
   type OptionNames,
   onAbort,
   REMOVE,
@@ -117,7 +118,8 @@ export class Update<V, W> {
         return { stored, answer: () => this.#decode(old) };
       }
       if (next !== REMOVE) {
-        value = valueBytes(this.#coding.encode(next as W), state.store.options.maxValueBytes);
+        const bytes = completeUpdate(this.#coding.codec, old, this.#coding.encode(next as W));
+        value = valueBytes(bytes, state.store.options.maxValueBytes);
         result = this.#decode(value);
       }
     } catch (error) {

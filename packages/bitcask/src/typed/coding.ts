@@ -1,9 +1,9 @@
 /** How a store or a view converts keys and values, and how it reports those that do not fit. */
 import {
+  type ResolvedCodec,
   reasonOf,
   resolveValues,
   stringValues,
-  type ValueCodec,
   type ValuesOption,
 } from "@titan/platform";
 import type { Key, StoredEntry } from "../atomic/requests.js";
@@ -25,12 +25,13 @@ export interface ViewOptions {
 }
 
 /** What a decoding error says about the write during which it happened. */
-type WriteDetails = Pick<BitcaskErrorInit, "outcome" | "taken">;
+type WriteDetails = Pick<BitcaskErrorInit, "outcome" | "result">;
 
 /** Reads values as `V` and keys as `K`, and writes values of `W`. */
 export interface Coding<V, K extends Key, W> {
   /** What views inherit. */
   readonly options: ViewOptions;
+  readonly codec: ResolvedCodec<unknown>;
   encode(value: W): Uint8Array;
   value(bytes: Uint8Array, key: Key, write?: WriteDetails): V;
   key(bytes: Uint8Array, write?: WriteDetails): K;
@@ -39,6 +40,7 @@ export interface Coding<V, K extends Key, W> {
 /** The coding of a store that was opened without `values` and `keys`. */
 export const RAW_CODING: Coding<Uint8Array, Uint8Array, Uint8Array | string> = {
   options: {},
+  codec: resolveValues("bytes"),
   encode: (value) => toBytes(value, "value"),
   value: (bytes) => bytes,
   key: (bytes) => bytes,
@@ -50,9 +52,10 @@ export function createCoding(options: ViewOptions): Coding<unknown, Key, unknown
   if (keys !== "string" && keys !== "bytes") {
     throw new TypeError(`keys must be "string" or "bytes": ${String(keys)}`);
   }
-  const codec: ValueCodec<unknown> = resolveValues(values);
+  const codec = resolveValues(values);
   return {
     options: { values, keys },
+    codec,
     encode(value) {
       try {
         return toBytes(codec.encode(value), "value");

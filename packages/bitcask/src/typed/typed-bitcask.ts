@@ -1,6 +1,12 @@
-import { checkOptions, type OptionNames } from "@titan/platform";
+import {
+  checkOptions,
+  type OptionNames,
+  type RawEntry,
+  SKIPPED,
+  skippingErrors,
+} from "@titan/platform";
 import { AtomicCalls, type Changes } from "../atomic/atomic-calls.js";
-import type { Key, StoredEntry, WriteOperation } from "../atomic/requests.js";
+import type { DecodeOptions, Key, StoredEntry, WriteOperation } from "../atomic/requests.js";
 import type { Bitcask, Entry, KeyedEntry } from "../bitcask.js";
 import { toBytes } from "../bytes.js";
 import { rejection } from "../errors.js";
@@ -13,6 +19,7 @@ import type { StoreTime } from "../time/store-time.js";
 import { type Coding, createCoding, type ViewOptions } from "./coding.js";
 import type { CreateView } from "./signatures.js";
 
+const NO_VALUE = new Uint8Array(0);
 const VIEW_OPTIONS: OptionNames<ViewOptions> = { values: true, keys: true };
 
 /**
@@ -55,7 +62,7 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
   }
 
   /** The values of `keys` in their order, all as of the call. */
-  getMany(keys: readonly Key[], options?: ReadOptions): Promise<(V | undefined)[]> {
+  getMany(keys: readonly Key[], options?: ReadOptions & DecodeOptions): Promise<(V | undefined)[]> {
     return this.#reads.getMany(keys, options);
   }
 
@@ -80,27 +87,27 @@ export class TypedBitcask<V = string, K extends Key = string, W = V> extends Ato
   }
 
   /** The entries of a range in byte order of their keys, as of the first `next()`. */
-  entries(options?: ScanOptions): AsyncIterableIterator<StoredEntry<V, K>> {
+  entries(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<StoredEntry<V, K>> {
     return this.#reads.entries(options);
   }
 
   /** As `entries`, keys only. Reads no disk. */
-  keys(options?: ScanOptions): AsyncIterableIterator<K> {
+  keys(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<K> {
     return this.#reads.keys(options);
   }
 
   /** As `entries`, values only. */
-  values(options?: ScanOptions): AsyncIterableIterator<V> {
+  values(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<V> {
     return this.#reads.values(options);
   }
 
   /** As `entries`, blocking for each read of the disk. */
-  entriesSync(options?: ScanOptions): IterableIterator<StoredEntry<V, K>> {
+  entriesSync(options?: ScanOptions & DecodeOptions): IterableIterator<StoredEntry<V, K>> {
     return this.#reads.entriesSync(options);
   }
 
   /** As `keys`, without promises. */
-  keysSync(options?: ScanOptions): IterableIterator<K> {
+  keysSync(options?: ScanOptions & DecodeOptions): IterableIterator<K> {
     return this.#reads.keysSync(options);
   }
 
@@ -191,6 +198,8 @@ class TypedReads<V, K extends Key> {
   readonly #source: Bitcask | Snapshot;
   readonly #coding: Coding<V, K, never>;
   readonly #time: StoreTime;
+  readonly #toEntry = (row: KeyedEntry) => toStoredEntry(row, this.#coding, this.#time);
+  readonly #toValue = ({ key, value }: RawEntry) => this.#coding.value(value, key);
 
   constructor(source: Bitcask | Snapshot, coding: Coding<V, K, never>, time: StoreTime) {
     this.#source = source;
@@ -208,9 +217,19 @@ class TypedReads<V, K extends Key> {
     return bytes && this.#coding.value(bytes, key);
   }
 
-  async getMany(keys: readonly Key[], options?: ReadOptions): Promise<(V | undefined)[]> {
-    const values = await this.#source.getMany(keys, options);
-    return values.map((bytes, index) => bytes && this.#coding.value(bytes, keys[index] as Key));
+  async getMany(
+    keys: readonly Key[],
+    options?: ReadOptions & DecodeOptions,
+  ): Promise<(V | undefined)[]> {
+    const decode = skippingErrors(this.#toValue, options?.onError);
+    const values = await this.#source.getMany(keys, rawOptions(options));
+    return values.map((value, index) => {
+      if (value === undefined) return undefined;
+      const key = keys[index] as Key;
+      if (options?.onError === undefined) return this.#coding.value(value, key);
+      const decoded = decode({ key: toBytes(key, "key"), value });
+      return decoded === SKIPPED ? undefined : decoded;
+    });
   }
 
   async has(key: Key): Promise<boolean> {
@@ -221,26 +240,34 @@ class TypedReads<V, K extends Key> {
     return this.#source.has(key);
   }
 
-  entries(options?: ScanOptions): AsyncIterableIterator<StoredEntry<V, K>> {
-    const rows = this.#source.entries(options);
-    return mapScan(rows, (row) => toStoredEntry(row, this.#coding, this.#time));
+  entries(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<StoredEntry<V, K>> {
+    const rows = this.#source.entries(rawOptions(options));
+    return mapScan(rows, skippingErrors(this.#toEntry, options?.onError));
   }
 
-  entriesSync(options?: ScanOptions): IterableIterator<StoredEntry<V, K>> {
-    const rows = this.#source.entriesSync(options);
-    return mapScanSync(rows, (row) => toStoredEntry(row, this.#coding, this.#time));
+  entriesSync(options?: ScanOptions & DecodeOptions): IterableIterator<StoredEntry<V, K>> {
+    const rows = this.#source.entriesSync(rawOptions(options));
+    return mapScanSync(rows, skippingErrors(this.#toEntry, options?.onError));
   }
 
-  keys(options?: ScanOptions): AsyncIterableIterator<K> {
-    return mapScan(this.#source.keys(options), (key) => this.#coding.key(key));
+  keys(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<K> {
+    return mapScan(this.#source.keys(rawOptions(options)), this.#keyDecoder(options));
   }
 
-  keysSync(options?: ScanOptions): IterableIterator<K> {
-    return mapScanSync(this.#source.keysSync(options), (key) => this.#coding.key(key));
+  keysSync(options?: ScanOptions & DecodeOptions): IterableIterator<K> {
+    return mapScanSync(this.#source.keysSync(rawOptions(options)), this.#keyDecoder(options));
   }
 
-  values(options?: ScanOptions): AsyncIterableIterator<V> {
-    return mapScan(this.#source.entries(options), (row) => this.#coding.value(row.value, row.key));
+  values(options?: ScanOptions & DecodeOptions): AsyncIterableIterator<V> {
+    return mapScan(
+      this.#source.entries(rawOptions(options)),
+      skippingErrors(this.#toValue, options?.onError),
+    );
+  }
+
+  #keyDecoder(options: DecodeOptions | undefined) {
+    const decode = skippingErrors(({ key }: RawEntry) => this.#coding.key(key), options?.onError);
+    return (key: Uint8Array) => decode({ key, value: NO_VALUE });
   }
 }
 
@@ -278,14 +305,28 @@ function toStoredEntry<V, K extends Key>(
   return { ...entry, ttlMs: Math.max(1, time.fromWall(expiresAtMs) - time.now()) };
 }
 
+/** The store of bytes decodes nothing, and has no `onError`. */
+function rawOptions<Options extends DecodeOptions>(options?: Options): Options | undefined {
+  return options?.onError === undefined ? options : { ...options, onError: undefined };
+}
+
 /** Converts the rows of a scan. A conversion that throws ends the scan and releases its view. */
 async function* mapScan<T, U>(
   rows: AsyncIterable<T>,
-  convert: (row: T) => U,
+  convert: (row: T) => U | typeof SKIPPED,
 ): AsyncIterableIterator<U> {
-  for await (const row of rows) yield convert(row);
+  for await (const row of rows) {
+    const converted = convert(row);
+    if (converted !== SKIPPED) yield converted;
+  }
 }
 
-function* mapScanSync<T, U>(rows: Iterable<T>, convert: (row: T) => U): IterableIterator<U> {
-  for (const row of rows) yield convert(row);
+function* mapScanSync<T, U>(
+  rows: Iterable<T>,
+  convert: (row: T) => U | typeof SKIPPED,
+): IterableIterator<U> {
+  for (const row of rows) {
+    const converted = convert(row);
+    if (converted !== SKIPPED) yield converted;
+  }
 }

@@ -1,6 +1,7 @@
 /** The test server's handlers of unary calls. They are synchronous, and refuse by throwing. */
 
 import { randomBytes } from "node:crypto";
+import { conditionHolds, counterSum } from "@titan/platform";
 import {
   type BatchRequest,
   type BatchResponse,
@@ -208,30 +209,21 @@ function meets(
   entry: StoredEntry | undefined,
   expected: CompareAndSetRequest["expected"],
 ): boolean {
+  const operator = "equal";
   switch (expected?.$case) {
     case "absent":
-      return (entry === undefined) === expected.value;
+      return conditionHolds({ type: "exists", operator, exists: !expected.value }, entry);
     case "revision":
-      return (entry?.revision ?? 0) === expected.value;
+      return conditionHolds({ type: "revision", operator, revision: expected.value }, entry);
     case "value":
-      return entry !== undefined && Buffer.compare(entry.value, expected.value) === 0;
+      return conditionHolds({ type: "value", operator, value: expected.value }, entry);
     case undefined:
       throw invalidField("expected", "is not set");
   }
 }
 
-const DECIMAL = /^-?(?:0|[1-9][0-9]{0,15})$/;
-
 function sumOf(stored: Uint8Array | undefined, delta: number): number {
-  const text = stored === undefined ? "0" : Buffer.from(stored).toString("latin1");
-  const before = DECIMAL.test(text) ? Number(text) : Number.NaN;
-  if (!Number.isSafeInteger(before)) {
-    const message = "the stored value is not a decimal integer within ±(2^53 - 1)";
-    throw new Refusal("NOT_A_COUNTER", message);
-  }
-  if (Number.isSafeInteger(before + delta)) return before + delta;
-  const message = `adding ${delta} would take the counter beyond ±(2^53 - 1)`;
-  throw new Refusal("NOT_A_COUNTER", message);
+  return counterSum(stored, delta, (message) => new Refusal("NOT_A_COUNTER", message));
 }
 
 function checkNode(nodeId: string): void {

@@ -1,4 +1,5 @@
 /** Runs a transaction on the present state, and then commits one change for each key. */
+import { type Comparison, conditionHolds, jsonOperandProblem } from "@titan/platform";
 import {
   type Compare,
   CompareOperator,
@@ -7,6 +8,7 @@ import {
   type TxnResponse,
 } from "@titan/proto";
 import { toLatin1 } from "../keys.js";
+import { type KeyCondition, OPERATORS } from "../messages.js";
 import { type StoredEntry, toFound } from "./key-table.js";
 import type { MemoryKeyspace } from "./memory-keyspaces.js";
 import type { MemoryState, MemoryStore } from "./memory-store.js";
@@ -24,7 +26,7 @@ const RESULT_OVERHEAD_BYTES = 48;
 
 export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
   const { store, keyspaces, limits } = state;
-  const { compares } = request;
+  const compares = request.compares.map(toCondition);
   const then = stepsOf(request.then, "then");
   const otherwise = stepsOf(request.otherwise, "otherwise");
   const keyspace = keyspaces.get(request.keyspace);
@@ -37,7 +39,8 @@ export function txn(state: MemoryState, request: TxnRequest): TxnResponse {
   if (shard === undefined) throw new Error("assertion: there is a shard");
   const { succeeded, results, revision } = shard.write(request.writeId, (revision) => {
     const run = new TxnRun(store, keyspace, revision);
-    const succeeded = compares.every((compare) => run.holds(compare));
+    const table = store.table(keyspace.number);
+    const succeeded = compares.every((compare) => conditionHolds(compare, table.get(compare.key)));
     const results = (succeeded ? then : otherwise).map((step) => run.step(step));
     checkResponse(results, limits.maxResponseBytes);
     run.commit();
@@ -64,21 +67,6 @@ class TxnRun {
     this.#store = store;
     this.#keyspace = keyspace;
     this.#revision = revision;
-  }
-
-  holds({ key, operator, target }: Compare): boolean {
-    const entry = this.#store.table(this.#keyspace.number).get(key);
-    switch (target?.$case) {
-      case "exists":
-        return (entry !== undefined) === target.value;
-      case "revision":
-        return relates((entry?.revision ?? 0) - target.value, operator);
-      case "value":
-        if (entry === undefined) return operator === CompareOperator.NOT_EQUAL;
-        return relates(Buffer.compare(entry.value, target.value), operator);
-      case undefined:
-        throw invalidField("compares", "a target is not set");
-    }
   }
 
   step({ $case, value: operation }: Step): StepResult {
@@ -142,17 +130,30 @@ function toResult(
   }
 }
 
-function relates(difference: number, operator: CompareOperator): boolean {
-  switch (operator) {
-    case CompareOperator.NOT_EQUAL:
-      return difference !== 0;
-    case CompareOperator.LESS:
-      return difference < 0;
-    case CompareOperator.GREATER:
-      return difference > 0;
-    case CompareOperator.EQUAL:
-    case CompareOperator.UNSPECIFIED:
-    default:
-      return difference === 0;
+function toCondition(compare: Compare, index: number): KeyCondition {
+  const { key, target, jsonValue } = compare;
+  const code = compare.operator || CompareOperator.EQUAL;
+  const operator = (Object.keys(OPERATORS) as Comparison[]).find(
+    (name) => OPERATORS[name] === code,
+  );
+  if (operator === undefined)
+    throw invalidField(`compares[${index}].operator`, `${code} is not known`);
+  if (jsonValue !== undefined) {
+    const problem = target ? "does not go with a target" : jsonOperandProblem(jsonValue, operator);
+    if (problem !== undefined) throw invalidField(`compares[${index}].json_value`, problem);
+    return { type: "value", key, operator, value: jsonValue, json: true };
+  }
+  if (target?.$case === "exists" && operator !== "equal") {
+    throw invalidField(`compares[${index}].operator`, "must be equal for exists");
+  }
+  switch (target?.$case) {
+    case "value":
+      return { type: "value", key, operator, value: target.value };
+    case "revision":
+      return { type: "revision", key, operator, revision: target.value };
+    case "exists":
+      return { type: "exists", key, operator, exists: target.value };
+    case undefined:
+      throw invalidField(`compares[${index}].target`, "is not set");
   }
 }

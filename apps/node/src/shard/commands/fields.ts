@@ -22,6 +22,7 @@ const GET_STEP = 3;
 const BY_VALUE = 1;
 const BY_REVISION = 2;
 const BY_PRESENCE = 3;
+const BY_JSON = 4;
 const OPERATORS: readonly CompareOperator[] = ["equal", "not-equal", "less", "greater"];
 /** A step has at least a tag and a length. */
 const LEAST_STEP_BYTES = 2;
@@ -44,7 +45,7 @@ export function writeExpectation(writer: ByteWriter, expected: Expectation): voi
 
 export function writeCompare(writer: ByteWriter, compare: Compare): void {
   const type = { value: BY_VALUE, revision: BY_REVISION, exists: BY_PRESENCE }[compare.type];
-  writer.u8(type);
+  writer.u8(compare.type === "value" && compare.json ? BY_JSON : type);
   writer.u8(OPERATORS.indexOf(compare.operator));
   writer.sizedBytes(compare.key);
   if (compare.type === "value") writer.sizedBytes(compare.value);
@@ -85,6 +86,8 @@ export function readCompare(reader: ByteReader): Compare {
   switch (type) {
     case BY_VALUE:
       return { type: "value", operator, key, value: reader.sizedBytes() };
+    case BY_JSON:
+      return { type: "value", operator, key, value: reader.sizedBytes(), json: true };
     case BY_REVISION:
       return { type: "revision", operator, key, revision: reader.varint() };
     case BY_PRESENCE:

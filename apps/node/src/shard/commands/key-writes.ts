@@ -1,6 +1,6 @@
 /** The writes to named keys. A new one is defined here and listed in `KEY_WRITES`. */
 
-import { type ByteWriter, MalformedBytes } from "@titan/platform";
+import { type ByteWriter, conditionHolds, MalformedBytes } from "@titan/platform";
 import {
   FEATURE_LEVELS,
   type FeatureLevel,
@@ -370,12 +370,7 @@ function writeExisted(writer: ByteWriter, { existed, revision }: Existed<string>
 }
 
 function meets(entry: Entry | undefined, expected: Expectation): boolean {
-  switch (expected.type) {
-    case "absent":
-      return (entry === undefined) === expected.absent;
-    case "revision":
-      return (entry?.revision ?? 0) === expected.revision;
-    case "value":
-      return entry !== undefined && Buffer.compare(entry.value, expected.value) === 0;
-  }
+  const target =
+    expected.type === "absent" ? ({ type: "exists", exists: !expected.absent } as const) : expected;
+  return conditionHolds({ ...target, operator: "equal" }, entry);
 }

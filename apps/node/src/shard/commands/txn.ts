@@ -1,17 +1,11 @@
 /** The command of a conditional transaction. */
 
+import { conditionHolds } from "@titan/platform";
+import { FEATURE_LEVELS } from "../../cluster/map/feature-level.js";
 import { toStoreKey } from "../../kv/keyspace.js";
 import { KvError } from "../../kv/kv-error.js";
 import { checkTxn } from "../../kv/limits.js";
-import type {
-  Compare,
-  CompareOperator,
-  Entry,
-  Txn,
-  TxnOperation,
-  TxnResult,
-  TxnStepResult,
-} from "../../kv/requests.js";
+import type { Entry, Txn, TxnOperation, TxnResult, TxnStepResult } from "../../kv/requests.js";
 import {
   expiryAfter,
   growthBy,
@@ -49,6 +43,10 @@ export const TXN: KeyWrite<
 > = {
   kind: 6,
   freesSpace: false,
+  levelOfFields: ({ compares }) =>
+    compares.some((compare) => compare.type === "value" && compare.json)
+      ? FEATURE_LEVELS.exactResults
+      : FEATURE_LEVELS.first,
   startsTimer: () => true,
   check: checkTxn,
   keysPut: ({ then, otherwise }) => keysPutBy([...then, ...otherwise]),
@@ -116,7 +114,9 @@ class TxnRun {
    */
   decide() {
     const { compares, then, otherwise } = this.#request;
-    const succeeded = compares.every((compare) => holds(compare, this.#stored(compare.key)));
+    const succeeded = compares.every((compare) =>
+      conditionHolds(compare, this.#stored(compare.key)),
+    );
     const results = (succeeded ? then : otherwise).map((operation) => this.#step(operation));
     return { succeeded, results, changes: [...this.#changes.values()] };
   }
@@ -165,30 +165,5 @@ class TxnRun {
       message: `the values read are more than ${this.#request.responseBytes} bytes together`,
       metadata: { limit: String(this.#request.responseBytes) },
     });
-  }
-}
-
-function holds(compare: Compare, entry: Entry | undefined): boolean {
-  switch (compare.type) {
-    case "exists":
-      return (entry !== undefined) === compare.exists;
-    case "revision":
-      return relates((entry?.revision ?? 0) - compare.revision, compare.operator);
-    case "value":
-      if (entry === undefined) return compare.operator === "not-equal";
-      return relates(Buffer.compare(entry.value, compare.value), compare.operator);
-  }
-}
-
-function relates(difference: number, operator: CompareOperator): boolean {
-  switch (operator) {
-    case "equal":
-      return difference === 0;
-    case "not-equal":
-      return difference !== 0;
-    case "less":
-      return difference < 0;
-    case "greater":
-      return difference > 0;
   }
 }

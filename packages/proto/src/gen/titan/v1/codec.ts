@@ -2070,12 +2070,14 @@ function writeCompare($w: WireWriter, $m: kv.DeepPartial<kv.Compare>): void {
       if ($m.target.value != null) { $w.bool(40, $m.target.value); }
       break;
   }
+  if ($m.jsonValue != null) { $w.bytes(50, $m.jsonValue); }
 }
 
 function readCompare($r: WireReader, $end: number): kv.Compare {
   let key: kv.Compare["key"] = EMPTY_BYTES;
   let operator: kv.Compare["operator"] = 0;
   let target: kv.Compare["target"] = undefined;
+  let jsonValue: kv.Compare["jsonValue"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -2094,12 +2096,15 @@ function readCompare($r: WireReader, $end: number): kv.Compare {
       case 40:
         target = { $case: "exists", value: $r.bool() };
         break;
+      case 50:
+        jsonValue = $r.bytes();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { key, operator, target };
+  return { key, operator, target, jsonValue };
 }
 
 function completeCompare($m: kv.DeepPartial<kv.Compare>): kv.Compare {
@@ -2118,6 +2123,7 @@ function completeCompare($m: kv.DeepPartial<kv.Compare>): kv.Compare {
           return undefined;
       }
     })(),
+    jsonValue: $m.jsonValue ?? undefined,
   };
 }
 

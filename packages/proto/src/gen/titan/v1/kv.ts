@@ -348,9 +348,9 @@ export interface IncrementResponse {
 export interface Compare {
   /** Key to look at. */
   key: Uint8Array;
-  /** How stored and named relate. Ignored for `exists`. */
+  /** How stored and named relate. With `exists` it must be equal or unspecified. */
   operator: CompareOperator;
-  /** What to compare with. One must be set. */
+  /** What to compare with. One must be set, unless json_value is. */
   target:
     | //
     /** Compare the value. */
@@ -362,6 +362,12 @@ export interface Compare {
     /** Whether there is a value. */
     { $case: "exists"; value: boolean }
     | undefined;
+  /**
+   * Compare the value as JSON with this JSON text, instead of a target. Numbers are ordered by value
+   * and strings by their UTF-8 bytes; formatting and field order do not matter. A stored value of
+   * another type matches only NOT_EQUAL. Needs feature level 4.
+   */
+  jsonValue?: Uint8Array | undefined;
 }
 
 /** One step of a transaction. */

@@ -1,0 +1,40 @@
+/** The embedded store, the test server and a real node behind one interface. */
+import { Bitcask } from "@titan/bitcask";
+import { MemoryFileSystem } from "@titan/bitcask/testing";
+import { TitanClient, type ValuesOption } from "@titan/client";
+import { createTestServer } from "@titan/client/testing";
+import { TestCluster } from "@titan/node/testing";
+
+/** The store has the same calls as far as these tests use them, without revisions. */
+export type Db = TitanClient<unknown>;
+export type ViewOf = (values: ValuesOption) => Db;
+
+interface Backend {
+  readonly view: ViewOf;
+  readonly close: () => Promise<unknown>;
+}
+
+const timeoutMs = 120_000;
+
+export const BACKENDS: Readonly<Record<string, () => Promise<Backend>>> = {
+  async store() {
+    const db = await Bitcask.open("/db", { ports: { fileSystem: new MemoryFileSystem() } });
+    return { view: (values) => db.view({ values }) as never, close: () => db.close() };
+  },
+  async "test server"() {
+    const server = createTestServer();
+    const client = server.client({ timeoutMs });
+    return { view: (values) => client.view({ values }), close: () => server.close() };
+  },
+  async node() {
+    const cluster = await TestCluster.start({ nodes: 1, waitTimeoutMs: timeoutMs });
+    const client = new TitanClient({
+      endpoints: cluster.nodes.map((id) => cluster.endpoint(id)),
+      timeoutMs,
+    });
+    return {
+      view: (values) => client.view({ values }),
+      close: () => client.close().then(() => cluster.shutdown()),
+    };
+  },
+};

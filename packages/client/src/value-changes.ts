@@ -1,0 +1,72 @@
+/** `update` and `increment`. Both check their result before they write it. */
+import {
+  type Change,
+  checkCounter,
+  checkUntouched,
+  completeUpdate,
+  counterSum,
+  REMOVE,
+} from "@titan/platform";
+import type { IncrementOptions, IncrementResult, UpdateOptions } from "./api.js";
+import { notApplied } from "./errors.js";
+import { type Key, keyToBytes } from "./keys.js";
+import type { View } from "./kv-client.js";
+import { checkOptional } from "./options.js";
+
+export async function update<V>(
+  { codec, keyspace, updater }: View<V>,
+  givenKey: Key,
+  change: Change<V>,
+  options: UpdateOptions | undefined,
+): Promise<V | undefined> {
+  if (typeof change !== "function") throw new TypeError("update() takes a function: old => next");
+  const key = keyToBytes(givenKey);
+  // This decodes a copy, since the updates of a round share their bytes.
+  const decode = (value: Uint8Array | undefined) =>
+    value && codec.decode(new Uint8Array(value), key);
+  let result: V | undefined;
+  const changeBytes = async (old: Uint8Array | undefined) => {
+    const argument = decode(old);
+    const next = await change(argument);
+    if (next === undefined) {
+      checkUntouched(argument, () => decode(old));
+      result = decode(old);
+      return undefined;
+    }
+    const bytes =
+      next === REMOVE ? undefined : completeUpdate(codec.values, old, codec.value(next as V));
+    result = decode(bytes);
+    return bytes ?? REMOVE;
+  };
+  const ttlMs = checkOptional(options?.ttlMs, "ttlMs");
+  await updater.update({ key, keyspace, ttlMs, change: changeBytes }, options);
+  return result;
+}
+
+/** The server knows no schema or codec, so under one the increment is made as an update. */
+export async function increment(
+  { caller, codec, keyspace, updater }: View,
+  key: Key,
+  delta: number,
+  options: IncrementOptions | undefined,
+): Promise<IncrementResult> {
+  const request = codec.increment(key, delta, options ?? {});
+  if (codec.values.kind === "bytes" || codec.values.kind === "json") {
+    const { answer } = await caller.call("increment", request, options);
+    return { value: answer.value, revision: answer.revision };
+  }
+  const result = { value: 0, revision: 0 };
+  const change = async (old: Uint8Array | undefined) => {
+    result.value = counterSum(old, delta, (message) =>
+      notApplied("CLIENT_FAILED_PRECONDITION", message, { reason: "NOT_A_COUNTER" }),
+    );
+    checkCounter(codec.values, old, result.value);
+    return Buffer.from(String(result.value));
+  };
+  const onWritten = (revision: number): void => {
+    result.revision = revision;
+  };
+  const expiry = { ttlMs: options?.ttlMs ?? 0, initialTtlMs: options?.initialTtlMs };
+  await updater.update({ key: request.key, keyspace, ...expiry, change, onWritten }, options);
+  return result;
+}

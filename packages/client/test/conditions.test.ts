@@ -1,0 +1,113 @@
+import assert from "node:assert/strict";
+import { conditionHolds } from "@titan/platform";
+import * as fc from "fast-check";
+import { expect, onTestFinished, test } from "vitest";
+import type { StandardSchema } from "../src/index.js";
+import { createTestServer } from "../src/testing/index.js";
+
+const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const key = "k";
+const coerced: StandardSchema<unknown, number> = {
+  "~standard": { version: 1, vendor: "test", validate: (value) => ({ value: Number(value) }) },
+};
+
+function start() {
+  const server = createTestServer();
+  onTestFinished(() => server.close());
+  return { server, client: server.client({ timeoutMs: 120_000 }) };
+}
+
+test.each(["server", "older cluster", "schema"])(
+  `numeric conditions agree with JavaScript: %s (TITAN_SEED=${seed})`,
+  async (mode) => {
+    const { server, client } = start();
+    const db = client.view({ values: mode === "schema" ? coerced : "json" });
+    const number = fc.oneof(
+      fc.integer({ min: 9, max: 10 }),
+      fc.double({ noNaN: true, noDefaultInfinity: true }),
+    );
+    const condition = fc.record({
+      value: number,
+      is: fc.constantFrom("equal", "not-equal", "less", "greater"),
+    });
+    const conditions = fc.array(condition, { minLength: 1, maxLength: 2 });
+    const property = fc.asyncProperty(
+      number,
+      conditions,
+      fc.boolean(),
+      async (n, all, isQuoted) => {
+        await client.put(key, mode === "schema" && isQuoted ? `"${n}"` : n.toExponential());
+        if (mode === "older cluster") server.failNext({ reason: "CLUSTER_STATE", method: "txn" });
+        const { succeeded } = await db.txn({
+          if: all.map((one) => ({ key, ...one })),
+          then: [{ type: "put", key, value: 1 }],
+          otherwise: [{ type: "put", key, value: 0 }],
+        });
+        const holds = all.every(
+          ({ value, is }) =>
+            ({ equal: n === value, "not-equal": n !== value, less: n < value, greater: n > value })[
+              is
+            ],
+        );
+        assert.deepEqual([succeeded, await db.get(key)], [holds, Number(holds)]);
+      },
+    );
+    await fc.assert(property, { seed });
+  },
+);
+
+test(`JSON equality ignores formatting and field order only (TITAN_SEED=${seed})`, () => {
+  const equals = (a: string, b: string): boolean =>
+    conditionHolds(
+      { type: "value", operator: "equal", json: true, value: Buffer.from(a) },
+      { value: Buffer.from(b), revision: 1 },
+    );
+  const property = fc.property(fc.jsonValue(), fc.jsonValue(), (a, b) => {
+    assert.ok(equals(JSON.stringify({ a, b }), JSON.stringify({ b, a }, null, 1)));
+    assert.ok(!equals(JSON.stringify({ a, b }), JSON.stringify({ a, b: [b] })));
+  });
+  fc.assert(property, { seed });
+  const deep = "[".repeat(20_000) + "]".repeat(20_000);
+  expect(equals(deep, ` ${deep}`)).toBe(true);
+});
+
+test("a write between the evaluation in the client and its transaction is noticed", async () => {
+  const { server, client } = start();
+  let calls = 0;
+  const db = server.client({
+    values: coerced,
+    timeoutMs: 120_000,
+    interceptors: [
+      async (_, next) => {
+        if (++calls === 2) await client.put(key, '"2"');
+        return next();
+      },
+    ],
+  });
+  await client.put(key, '"1"');
+  const { succeeded } = await db.txn({ if: [{ key, value: 1 }], then: [{ type: "delete", key }] });
+  expect([succeeded, calls, await client.get(key)]).toEqual([false, 2, '"2"']);
+});
+
+test("an entry as a condition requires both its revision and its value", async () => {
+  const { client } = start();
+  const { revision } = await client.put(key, "a");
+  const entry = { key, value: "a", revision, ttlMs: 5 };
+  for (const expected of [
+    { ...entry, value: "b" },
+    { ...entry, revision: revision + 1 },
+  ]) {
+    expect((await client.txn({ if: [expected] })).succeeded).toBe(false);
+    expect(await client.cas(key, { expected, value: "c" })).toMatchObject({
+      current: { revision },
+    });
+  }
+  await expect(client.cas("other", { expected: entry, value: "c" })).rejects.toThrow("another key");
+  expect((await client.cas(key, { expected: entry, value: "c" })).applied).toBe(true);
+});
+
+test("an increment under a schema reports the revision of its write", async () => {
+  const db = start().client.view({ values: coerced });
+  const result = await db.increment(key, 2);
+  expect(await db.getEntry(key)).toEqual({ key, ...result });
+});

@@ -1,0 +1,121 @@
+import assert from "node:assert/strict";
+import { runInNewContext } from "node:vm";
+import { jsonValues } from "@titan/platform";
+import * as fc from "fast-check";
+import { expect, onTestFinished, test, vi } from "vitest";
+
+const seed = Number(process.env["TITAN_SEED"] ?? Math.floor(Math.random() * 2 ** 31));
+const json = jsonValues<unknown>();
+const roundTrip = (value: unknown): unknown => json.decode(json.encode(value));
+
+class Wallet {
+  readonly owner = "Ada";
+  readonly #cents = 5;
+  cents(): number {
+    return this.#cents;
+  }
+}
+
+const LOSSY: readonly unknown[] = [
+  Number.NaN,
+  -Infinity,
+  1n,
+  Symbol("s"),
+  () => 1,
+  new Set(),
+  new Map([[1, 2]]),
+  new WeakMap(),
+  /a/,
+  new Error("e"),
+  Promise.resolve(),
+  new Float32Array(1),
+  new Uint8Array(1),
+  new ArrayBuffer(1),
+  new URLSearchParams("a=1"),
+  [1].values(),
+  new Date(Number.NaN),
+  new Wallet(),
+  Object(1),
+  Object.create({ inherited: 1 }),
+  Object.assign([], { total: 1 }),
+  { toJSON: () => new Set([1]) },
+  runInNewContext("new Set([1])"),
+];
+
+test(`a lossy part is refused with its path at any depth (TITAN_SEED=${seed})`, () => {
+  const property = fc.property(
+    fc.array(fc.boolean()),
+    fc.jsonValue({ maxDepth: 2 }),
+    (steps, sibling) => {
+      const path = steps.map((isList) => (isList ? "[1]" : ".part")).join("");
+      for (const lossy of LOSSY) {
+        const root = steps.reduceRight(
+          (part: unknown, isList) => (isList ? [sibling, part] : { sibling, part }),
+          lossy,
+        );
+        assert.throws(
+          () => json.encode({ root }),
+          (error: Error) => error.message.startsWith(`root${path}: JSON has no form`),
+        );
+      }
+    },
+  );
+  fc.assert(property, { seed, numRuns: 30 });
+});
+
+test(`any value reads back or is refused (TITAN_SEED=${seed})`, () => {
+  const anything = fc.anything({
+    values: [
+      fc.double(),
+      fc.string({ unit: "binary" }),
+      fc.constantFrom(null, true, -0, "\ud800", "negative zero"),
+    ],
+    withBigInt: true,
+    withMap: true,
+    withSet: true,
+    withSparseArray: true,
+    withTypedArray: true,
+    maxKeys: 3,
+  });
+  const property = fc.property(anything, (value) => {
+    let back: unknown;
+    try {
+      back = roundTrip(value);
+    } catch (error) {
+      assert.match(String(error), /^TypeError: .*JSON has no form/s);
+      return;
+    }
+    assert.deepEqual(back, value);
+  });
+  fc.assert(property, { seed, numRuns: 500 });
+});
+
+test("holes, undefined items and cycles are refused, but shared parts are not", () => {
+  expect(() => json.encode({ "a b": [1, undefined] })).toThrow('["a b"][1]: ');
+  expect(() => json.encode(new Array(1))).toThrow("[0]: ");
+  const list: unknown[] = [];
+  expect(roundTrip([list, list])).toEqual([[], []]);
+  list.push({ list });
+  expect(() => json.encode(list)).toThrow("[0].list: JSON has no form for a circular reference");
+});
+
+test("toJSON, omitted fields, negative zero and other realms work", () => {
+  expect(roundTrip({ at: new Date(0), gone: undefined })).toStrictEqual({
+    at: "1970-01-01T00:00:00.000Z",
+  });
+  expect(roundTrip([-0, 0, "negative zero"])).toEqual([-0, 0, "negative zero"]);
+  expect(roundTrip(runInNewContext("({ a: [{ b: 1 }] })"))).toEqual({ a: [{ b: 1 }] });
+});
+
+test("an instance with public fields is stored, with one warning about its methods", () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  class Point {
+    readonly x = 1;
+    twice(): number {
+      return 2 * this.x;
+    }
+  }
+  expect(roundTrip([new Point(), new Point()])).toStrictEqual([{ x: 1 }, { x: 1 }]);
+  expect(warn).toHaveBeenCalledOnce();
+});

@@ -1,0 +1,159 @@
+/** Checks the conditions that callers of the store and the SDK write, and converts them. */
+import { reasonOf } from "./any-realm.js";
+import {
+  type Comparison,
+  type Condition,
+  compareJson,
+  isOrdering,
+  jsonOperandProblem,
+} from "./conditions.js";
+import { encodeJson, isRecord } from "./json-values.js";
+import { checkOptions } from "./option-names.js";
+import { attempt } from "./schema-values.js";
+import type { ResolvedCodec } from "./values.js";
+
+export interface ConditionContext {
+  readonly codec: ResolvedCodec<unknown>;
+  readonly hasRevisions: boolean;
+  /** Encodes a value with the checks and errors of a write. */
+  encode(value: unknown): Uint8Array;
+}
+
+const COMPARISONS: readonly Comparison[] = ["equal", "not-equal", "less", "greater"];
+const FIELDS = { key: true, exists: true, value: true, is: true, as: true };
+const FIELDS_WITH_REVISION = { ...FIELDS, revision: true };
+const ENTRY_FIELDS = { key: true, value: true, revision: true, ttlMs: true };
+const CAS_FIELDS = { expected: true, value: true, remove: true, ttlMs: true };
+
+/**
+ * Converts one item of a transaction's `if`, without its key. An entry that was read may serve as
+ * an item; it gives two conditions, on the revision and on the value.
+ * @throws TypeError for unknown, missing or contradictory fields; RangeError for a bad revision
+ */
+export function parseCondition(given: unknown, context: ConditionContext): Condition[] {
+  if (!isRecord(given)) throw new TypeError("a condition is an object, such as { key, value }");
+  const { exists, value, revision, is = "equal", as } = given;
+  if (isEntry(given, context)) {
+    checkOptions(given, ENTRY_FIELDS, "a condition with both a value and a revision");
+    return [onRevision(revision, "equal"), onValue(value, "equal", context)];
+  }
+  checkOptions(given, context.hasRevisions ? FIELDS_WITH_REVISION : FIELDS, "a condition");
+  if ([exists, value, revision].filter((field) => field !== undefined).length !== 1) {
+    const targets = context.hasRevisions ? "a value, a revision" : "a value";
+    throw new TypeError(`a condition has ${targets} or exists, and only one of them`);
+  }
+  const operator = COMPARISONS.find((name) => name === is);
+  if (operator === undefined) throw new TypeError(`is must be one of ${COMPARISONS.join(", ")}`);
+  if (as !== undefined) {
+    if (as !== "json" || value === undefined) throw new TypeError('as is "json", with a value');
+    const { kind } = context.codec;
+    if (kind === "bytes" || kind === "custom") return [onJson(context.encode(value), operator)];
+  }
+  if (value !== undefined) return [onValue(value, operator, context)];
+  if (revision !== undefined) return [onRevision(revision, operator)];
+  if (typeof exists !== "boolean") throw new TypeError("exists is true or false");
+  if (operator !== "equal") throw new TypeError(`exists does not go with is: "${operator}"`);
+  return [{ type: "exists", operator, exists }];
+}
+
+/**
+ * Checks the request of a `cas`.
+ * @returns its expectation as an argument for {@link parseCondition}
+ */
+export function casCondition(request: unknown, context: ConditionContext): object {
+  if (!isRecord(request)) throw new TypeError("cas() takes a request: { expected, value }");
+  checkOptions(request, CAS_FIELDS, "the request of cas()");
+  const { expected, value, ttlMs, remove = false } = request;
+  if (typeof remove !== "boolean") throw new TypeError("remove is true or false");
+  if (remove ? value !== undefined || ttlMs !== undefined : value === undefined) {
+    throw new TypeError("cas() takes either a value (and perhaps ttlMs) or remove: true");
+  }
+  if (expected === "absent" || expected === "present") return { exists: expected === "present" };
+  const { hasRevisions } = context;
+  const revision = hasRevisions && isRecord(expected) ? expected["revision"] : undefined;
+  if (!isRecord(expected) || (revision ?? expected["value"]) === undefined) {
+    const forms = hasRevisions ? "{ value }, { revision }" : "{ value }";
+    throw new TypeError(`expected must be ${forms}, "absent" or "present"`);
+  }
+  const fields = revision === undefined ? { value: true } : ENTRY_FIELDS;
+  checkOptions(expected, fields, "expected");
+  return { revision, value: expected["value"] };
+}
+
+function isEntry(given: Record<string, unknown>, { hasRevisions }: ConditionContext): boolean {
+  return hasRevisions && given["revision"] !== undefined && given["value"] !== undefined;
+}
+
+function onRevision(revision: unknown, operator: Comparison): Condition {
+  if (typeof revision !== "number") throw new TypeError("revision must be a number");
+  if (Number.isSafeInteger(revision) && revision >= 0)
+    return { type: "revision", operator, revision };
+  throw new RangeError(`revision must be an integer of 0 or more: ${revision}`);
+}
+
+function onJson(value: Uint8Array, operator: Comparison): Condition & { readonly type: "value" } {
+  const problem = jsonOperandProblem(value, operator);
+  if (problem !== undefined) throw new TypeError(problem);
+  return { type: "value", operator, value, json: true };
+}
+
+function onValue(operand: unknown, operator: Comparison, context: ConditionContext): Condition {
+  const { codec } = context;
+  if (codec.kind === "schema" && isOrdering(operator)) return onBound(operand, operator, codec);
+  const value = context.encode(operand);
+  const onBytes = { type: "value", operator, value } as const;
+  if (codec.kind === "bytes") return onBytes;
+  if (codec.kind === "json") return onJson(value, operator);
+  if (!isOrdering(operator)) {
+    // Under a schema, `refine` alone tells apart values whose bytes differ.
+    return { ...onBytes, refine: (stored, order) => order && compareAsRead(stored, value, codec) };
+  }
+  if (!isNumeric(operand)) return onBytes;
+  const refine = (stored: Uint8Array): number => {
+    const read = attempt(() => codec.decode(stored));
+    if (!isNumeric(read)) return Number.NaN;
+    return Number(read > operand) - Number(read < operand);
+  };
+  return { ...onBytes, refine };
+}
+
+/** A bound need not fit the schema: a positive number may be compared with 0. */
+function onBound(bound: unknown, operator: Comparison, codec: ResolvedCodec<unknown>): Condition {
+  const output = attempt(() => codec.decode(codec.encode(bound))) ?? bound;
+  let value: Uint8Array;
+  try {
+    value = encodeJson(typeof output === typeof bound ? bound : output);
+  } catch (cause) {
+    const message = `"${operator}" compares JSON numbers or strings only: ${reasonOf(cause)}`;
+    throw new TypeError(message, { cause });
+  }
+  const refine = (stored: Uint8Array, order: number): number => {
+    if (!Number.isNaN(order)) return order;
+    return attempt(() => compareJson(encodeJson(codec.decode(stored)), value)) ?? order;
+  };
+  return { ...onJson(value, operator), refine };
+}
+
+/** Gives 0 if reading `stored` and writing it back would store `operand`. */
+function compareAsRead(
+  stored: Uint8Array,
+  operand: Uint8Array,
+  codec: ResolvedCodec<unknown>,
+): number {
+  const rewrite = () => attempt(() => codec.encode(codec.decode(stored)));
+  const current = rewrite();
+  if (current === undefined) return Number.NaN;
+  const order =
+    codec.kind === "schema" ? compareJson(current, operand) : Buffer.compare(current, operand);
+  if (order === 0 || Buffer.compare(current, stored) === 0) return order;
+  if (Buffer.compare(current, rewrite() ?? current) === 0) return order;
+  // Reporting a mismatch would make the caller's retry loop endless.
+  throw new TypeError(
+    `the stored value cannot be compared: as ${codec.name} it is different each time ` +
+      "(a random default or nonce?); use update()",
+  );
+}
+
+function isNumeric(value: unknown): value is number | bigint {
+  return typeof value === "number" || typeof value === "bigint";
+}

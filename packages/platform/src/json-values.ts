@@ -1,0 +1,148 @@
+/** JSON encoding that refuses what `JSON.stringify` would silently drop or change. */
+import { TextDecoder, types } from "node:util";
+
+export type JsonPath = (string | number)[];
+
+interface ClassInfo {
+  /** What keeps every instance from being stored. */
+  hiddenState?: string;
+  hasMethods: boolean;
+  hasWarned: boolean;
+}
+
+const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
+const PRIVATE_FIELD = /\bthis\.#[\w$]+(?![\w$(])/;
+const classes = new WeakMap<object, ClassInfo>();
+
+export function decodeJson(bytes: Uint8Array): unknown {
+  return JSON.parse(decoder.decode(bytes));
+}
+
+/**
+ * As in `JSON.stringify`, `toJSON` is applied and fields that are `undefined` are omitted.
+ * @throws TypeError with the path of the first part that would not read back
+ */
+export function encodeJson(value: unknown): Uint8Array {
+  const check = new JsonCheck();
+  check.visit(value, "", false);
+  const text = JSON.stringify(value);
+  return Buffer.from(check.hasNegativeZero ? withNegativeZeros(value, text) : text, "utf8");
+}
+
+/** For example `orders[2].tags`. */
+export function formatPath(path: JsonPath): string {
+  const steps = path.map((step) =>
+    /^[A-Za-z_$][\w$]*$/.test(String(step)) ? `.${step}` : `[${JSON.stringify(step)}]`,
+  );
+  return steps.join("").replace(/^\./, "");
+}
+
+export function isRecord(value: unknown): value is Record<string, unknown> {
+  return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** A separate pass, because a replacer would take `JSON.stringify` off its fast path. */
+class JsonCheck {
+  hasNegativeZero = false;
+  readonly #ancestors: object[] = [];
+  /** The name of each ancestor in its parent. The root's is "". */
+  readonly #names: JsonPath = [];
+
+  visit(given: unknown, name: string | number, mayBeOmitted: boolean): void {
+    if (typeof given === "string" || typeof given === "boolean" || given === null) return;
+    const value = typeof given === "number" ? given : applyToJson(given, name);
+    if (typeof value === "number") {
+      if (!Number.isFinite(value)) this.#refuse(String(value), name);
+      this.hasNegativeZero ||= Object.is(value, -0);
+    } else if (value === null) {
+      if (types.isDate(given)) this.#refuse("an invalid Date", name);
+    } else if (typeof value === "object") {
+      this.#visitObject(value, name);
+    } else if (typeof value !== "string" && typeof value !== "boolean") {
+      if (value !== undefined || !mayBeOmitted) this.#refuse(typeof value, name);
+    }
+  }
+
+  #visitObject(value: object, name: string | number): void {
+    if (this.#ancestors.includes(value)) this.#refuse("a circular reference", name);
+    const problem = Array.isArray(value) ? arrayProblem(value) : objectProblem(value);
+    if (problem !== "") this.#refuse(problem, name);
+    this.#ancestors.push(value);
+    this.#names.push(name);
+    if (Array.isArray(value)) {
+      for (let index = 0; index < value.length; index++) this.visit(value[index], index, false);
+    } else {
+      for (const field of Object.keys(value)) {
+        this.visit((value as Record<string, unknown>)[field], field, true);
+      }
+    }
+    this.#names.pop();
+    this.#ancestors.pop();
+  }
+
+  #refuse(what: string, name: string | number): never {
+    const path = formatPath([...this.#names, name].slice(1));
+    throw new TypeError(`${path && `${path}: `}JSON has no form for ${what}`);
+  }
+}
+
+function applyToJson(value: unknown, name: string | number): unknown {
+  const toJson = (value as { toJSON?: unknown } | undefined)?.toJSON;
+  return typeof toJson === "function" ? toJson.call(value, String(name)) : value;
+}
+
+function arrayProblem(array: readonly unknown[]): string {
+  if (Object.values(array).length <= array.length) return "";
+  const named = Object.entries(array).slice(array.length);
+  const lost = named.find(([, value]) => value !== undefined);
+  return lost === undefined ? "" : `the field ${JSON.stringify(lost[0])} of an array`;
+}
+
+/** An instance of a class is accepted if all of its data is in its own fields. */
+function objectProblem(value: object): string {
+  const prototype = Object.getPrototypeOf(value) as object | null;
+  if (prototype === Object.prototype || prototype === null) return "";
+  const name = value.constructor?.name || "an object";
+  if (Object.prototype.toString.call(value) !== "[object Object]") return name;
+  const info = classes.get(prototype) ?? inspectClass(prototype);
+  const problem = info.hiddenState ?? fieldsProblem(value, info);
+  if (problem !== "") return `${name}, which has ${problem}; give it a toJSON method`;
+  if (info.hasMethods && !info.hasWarned) {
+    info.hasWarned = true;
+    const message = `${name} is stored as JSON and reads back as a plain object without methods`;
+    process.emitWarning(`${message}; give it a toJSON method to confirm`, "TitanValueWarning");
+  }
+  return "";
+}
+
+function fieldsProblem(instance: object, { hasMethods }: ClassInfo): string {
+  for (const field in instance) {
+    if (Object.hasOwn(instance, field)) continue;
+    if (typeof Reflect.get(instance, field) !== "function") return `the inherited field "${field}"`;
+  }
+  return hasMethods && Object.keys(instance).length === 0 ? "no public fields" : "";
+}
+
+function inspectClass(prototype: object): ClassInfo {
+  const info: ClassInfo = { hasMethods: false, hasWarned: false };
+  // The last prototype of the chain is the `Object.prototype` of some realm.
+  for (let at = prototype; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) {
+    for (const [field, member] of Object.entries(Object.getOwnPropertyDescriptors(at))) {
+      if ("get" in member) info.hiddenState ??= `the accessor "${field}"`;
+      if (typeof member.value !== "function") continue;
+      // Reflection does not show private fields; only the source text does.
+      if (PRIVATE_FIELD.test(String(member.value))) info.hiddenState ??= "private fields";
+      info.hasMethods ||= field !== "constructor";
+    }
+  }
+  classes.set(prototype, info);
+  return info;
+}
+
+/** `JSON.parse` reads `-0`, but `JSON.stringify` never writes it. */
+function withNegativeZeros(value: unknown, plainText: string): string {
+  let mark = "negative zero";
+  while (plainText.includes(mark)) mark += mark;
+  const text = JSON.stringify(value, (_, part: unknown) => (Object.is(part, -0) ? mark : part));
+  return text.replaceAll(`"${mark}"`, "-0");
+}

@@ -1,0 +1,81 @@
+/** Keeps an entry that does not decode from blocking the others of a read or a `take`. */
+import { reasonOf } from "./any-realm.js";
+import { guardListener } from "./listeners.js";
+
+/** An entry as it is stored. `value` is empty in a read of keys only. */
+export interface RawEntry {
+  readonly key: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+type OnError = (error: never, entry: RawEntry) => unknown;
+
+export const SKIPPED: unique symbol = Symbol("skipped");
+/** Maximum number of batches that one `take` fetches in search of an entry that decodes. */
+const MAX_TAKE_ROUNDS = 100;
+
+/** With `onError`, an entry that `decode` throws on is reported to it and gives `SKIPPED`. */
+export function skippingErrors<Raw extends RawEntry, Row>(
+  decode: (entry: Raw) => Row,
+  onError: OnError | undefined,
+): (entry: Raw) => Row | typeof SKIPPED {
+  if (onError === undefined) return decode;
+  if (typeof onError !== "function") throw new TypeError("onError must be a function");
+  const report = guardListener("onError", onError);
+  return (entry) => {
+    try {
+      return decode(entry);
+    } catch (error) {
+      report(error as never, entry);
+      return SKIPPED;
+    }
+  };
+}
+
+interface TakeSteps<Raw, Row> {
+  /** Takes one batch. Only the first may wait. */
+  take(isFirst: boolean): Promise<readonly Raw[]>;
+  decode(entry: Raw): Row;
+  /** The error for a batch that was taken but cannot be returned. */
+  failure(error: unknown, taken: readonly RawEntry[]): unknown;
+}
+
+/**
+ * Returns the entries of a take that decode. Without `onError`, it fails if a bad entry was
+ * removed, since only the error can still deliver it, or if there are only bad entries.
+ */
+export async function takeDecodable<Raw extends RawEntry, Row>(
+  options: { readonly holdMs?: number | undefined; readonly onError?: OnError | undefined },
+  steps: TakeSteps<Raw, Row>,
+): Promise<Row[]> {
+  const { holdMs, onError } = options;
+  let first: { readonly error: unknown; readonly batch: readonly Raw[] } | undefined;
+  let batch: readonly Raw[] = [];
+  const remember = (error: unknown): void => {
+    first ??= { error, batch };
+  };
+  const decode = skippingErrors((entry: Raw) => steps.decode(entry), onError ?? remember);
+  const hasRemovedBad = (): boolean => first !== undefined && holdMs === undefined;
+  let rows: Row[] = [];
+  for (let round = 0; round < MAX_TAKE_ROUNDS && rows.length === 0 && !hasRemovedBad(); round++) {
+    // The call has taken something by then, so a later round must not report "not-applied".
+    batch = await (round === 0 ? steps.take(true) : steps.take(false).catch(emptyIfNotApplied));
+    if (batch.length === 0) break;
+    rows = batch.map(decode).filter((row): row is Row => row !== SKIPPED);
+  }
+  if (first === undefined) return rows;
+  if (rows.length === 0 || hasRemovedBad()) {
+    throw steps.failure(
+      first.error,
+      first.batch.map(({ key, value }) => ({ key, value })),
+    );
+  }
+  const message = `take() skipped an entry, which stays stored: ${reasonOf(first.error)}`;
+  process.emitWarning(`${message}; handle such entries with onError`, "TitanValueWarning");
+  return rows;
+}
+
+function emptyIfNotApplied(error: unknown): [] {
+  if ((error as { outcome?: unknown } | undefined)?.outcome === "not-applied") return [];
+  throw error;
+}

@@ -1,0 +1,181 @@
+/** Keeps `update` and `increment` from damaging the value that they change. */
+import { isDeepStrictEqual } from "node:util";
+import { reasonOf } from "./any-realm.js";
+import { decodeJson, encodeJson, formatPath, isRecord, type JsonPath } from "./json-values.js";
+import { attempt } from "./schema-values.js";
+import type { ResolvedCodec } from "./values.js";
+
+const LONG_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
+const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
+const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
+const MAX_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
+/** A codec that reads one of these as a number is taken to be meant for counters. */
+const SAMPLE_COUNTERS = [0, 1, -1, 10, 50, 100, 1000, 1_000_000];
+const LOSES_FIELDS =
+  "update() would lose stored fields that the schema does not know; " +
+  "use a schema that keeps unknown fields, or put()";
+const warnedKinds = new Set<string>();
+
+/**
+ * The bytes that an `update` from `old` to `next` stores. Fields that a schema hid from the
+ * caller's function, such as those of a newer program, are kept.
+ * @throws TypeError if the update would lose data that the function could not see
+ */
+export function completeUpdate(
+  codec: ResolvedCodec<unknown>,
+  old: Uint8Array | undefined,
+  next: Uint8Array,
+): Uint8Array {
+  if (old === undefined || codec.kind === "bytes" || codec.kind === "custom") return next;
+  const complete = codec.kind === "schema" ? withHiddenFields(codec, old, next) : next;
+  checkIntegers(textOf(old), complete);
+  return complete;
+}
+
+/**
+ * Adds to a counter, which is a decimal integer as text. A missing one counts as 0.
+ * @param refusal makes the error for a value that is no counter, or a sum that is out of range
+ */
+export function counterSum(
+  stored: Uint8Array | undefined,
+  delta: number,
+  refusal: (message: string) => Error,
+): number {
+  const text = stored === undefined ? "0" : textOf(stored.subarray(0, MAX_COUNTER_BYTES + 1));
+  if (!DECIMAL.test(text) || !Number.isSafeInteger(Number(text))) {
+    throw refusal("the stored value is not a decimal integer within ±(2^53 - 1)");
+  }
+  const sum = Number(text) + delta;
+  if (Number.isSafeInteger(sum)) return sum;
+  throw refusal(`adding ${delta} would take the counter beyond ±(2^53 - 1)`);
+}
+
+/**
+ * A view of records may keep counters under other keys, which only gets a warning.
+ * @throws TypeError if a view that reads counters would not read `sum` back
+ */
+export function checkCounter(
+  codec: ResolvedCodec<unknown>,
+  old: Uint8Array | undefined,
+  sum: number,
+): void {
+  if (codec.kind === "bytes" || codec.kind === "json") return;
+  const read = (counter: number): unknown => codec.decode(Buffer.from(String(counter)));
+  let problem: string;
+  try {
+    const value = read(sum);
+    if (typeof value !== "number" || value === sum) return;
+    problem = `it would read back as ${value}`;
+  } catch (error) {
+    problem = reasonOf(error);
+  }
+  const message = `the counter ${sum} cannot be read as ${codec.name}: ${problem}`;
+  const samples = old === undefined ? SAMPLE_COUNTERS : [Number(textOf(old)), ...SAMPLE_COUNTERS];
+  const isNumeric = (sample: number): boolean =>
+    typeof attempt(() => read(sample)) === "number" ||
+    attempt(() => codec.decode(codec.encode(sample))) === sample;
+  if (samples.some(isNumeric)) throw new TypeError(message);
+  if (warnedKinds.has(codec.kind)) return;
+  warnedKinds.add(codec.kind);
+  process.emitWarning(`${message}; use a view with values: "json"`, "TitanValueWarning");
+}
+
+function textOf(bytes: Uint8Array): string {
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
+}
+
+/** Other languages store 64-bit integers, which `JSON.parse` rounds. */
+function checkIntegers(oldText: string, next: Uint8Array): void {
+  if (!LONG_INTEGER.test(oldText)) return;
+  const rounded = new Map<unknown, string>();
+  for (const [token] of oldText.matchAll(STRING_OR_NUMBER)) {
+    const isLong = token.length >= 16 && DECIMAL.test(token);
+    if (isLong && String(Number(token)) !== token) rounded.set(Number(token), token);
+  }
+  const visit = (value: unknown, path: JsonPath): void => {
+    const exact = rounded.get(value);
+    if (exact !== undefined) {
+      const place = formatPath(path) || "the value";
+      throw new TypeError(`${place}: update() would round the stored integer ${exact}`);
+    }
+    if (typeof value !== "object" || value === null) return;
+    const parts = Array.isArray(value) ? value.entries() : Object.entries(value);
+    for (const [name, part] of parts) visit(part, [...path, name]);
+  };
+  if (rounded.size > 0) visit(decodeJson(next), []);
+}
+
+function withHiddenFields(
+  codec: ResolvedCodec<unknown>,
+  old: Uint8Array,
+  next: Uint8Array,
+): Uint8Array {
+  const rewritten = attempt(() => codec.encode(codec.decode(old)));
+  if (rewritten === undefined || Buffer.compare(rewritten, old) === 0) return next;
+  const [stored, seen] = [decodeJson(old), decodeJson(rewritten)];
+  const visible = visiblePart(stored, seen);
+  if (isDeepStrictEqual(visible, stored)) return next;
+  // A field that affects what is read was not hidden, but renamed or consumed by a transform.
+  // Reading `old` before and after rules out a difference that comes from a time-based default.
+  const before = codec.decode(old);
+  const without = attempt(() => codec.decode(encodeJson(visible)));
+  if (!isDeepStrictEqual(without, before) && isDeepStrictEqual(codec.decode(old), before))
+    return next;
+  const merged = decodeJson(next);
+  restoreHidden(stored, seen, merged, []);
+  const bytes = encodeJson(merged);
+  if (attempt(() => isDeepStrictEqual(codec.decode(bytes), codec.decode(next)))) return bytes;
+  throw new TypeError(LOSES_FIELDS);
+}
+
+/** `stored` without the fields that are missing in `seen`. */
+function visiblePart(stored: unknown, seen: unknown): unknown {
+  if (Array.isArray(stored) && Array.isArray(seen)) {
+    return stored.map((item, index) => visiblePart(item, seen[index]));
+  }
+  if (!isRecord(stored) || !isRecord(seen)) return stored;
+  const fields = Object.keys(stored).filter((field) => Object.hasOwn(seen, field));
+  return Object.fromEntries(
+    fields.map((field) => [field, visiblePart(stored[field], seen[field])]),
+  );
+}
+
+/** Adds to `next` the fields of `stored` that are missing in `seen`. */
+function restoreHidden(stored: unknown, seen: unknown, next: unknown, path: JsonPath): void {
+  if (Array.isArray(stored) && Array.isArray(seen) && Array.isArray(next)) {
+    restoreInItems(stored, seen, next, path);
+  } else if (isRecord(stored) && isRecord(seen) && isRecord(next)) {
+    for (const [field, value] of Object.entries(stored)) {
+      const [wasSeen, isWritten] = [Object.hasOwn(seen, field), Object.hasOwn(next, field)];
+      if (wasSeen && isWritten) restoreHidden(value, seen[field], next[field], [...path, field]);
+      // An assignment would treat "__proto__" specially.
+      if (!wasSeen && !isWritten) Object.defineProperty(next, field, { value, enumerable: true });
+    }
+  }
+}
+
+/** Items may have moved, so they are recognised by their content. */
+function restoreInItems(stored: unknown[], seen: unknown[], next: unknown[], path: JsonPath): void {
+  const unmatched = new Map<string, number[]>();
+  for (let index = seen.length - 1; index >= 0; index--) {
+    const text = JSON.stringify(seen[index]);
+    const indexes = unmatched.get(text) ?? [];
+    indexes.push(index);
+    unmatched.set(text, indexes);
+  }
+  let hasNewItems = false;
+  for (const [at, item] of next.entries()) {
+    const index = unmatched.get(JSON.stringify(item))?.pop();
+    if (index === undefined) hasNewItems = true;
+    else if (!isDeepStrictEqual(visiblePart(stored[index], item), stored[index])) {
+      // Stored fields win, so that a schema that sorts cannot move hidden fields to another item.
+      const original = stored[index];
+      next[at] = isRecord(item) && isRecord(original) ? { ...item, ...original } : original;
+    }
+  }
+  const lost = [...unmatched.values()]
+    .flat()
+    .find((index) => !isDeepStrictEqual(visiblePart(stored[index], seen[index]), stored[index]));
+  if (!hasNewItems || lost === undefined) return;
+  throw new TypeError(`${formatPath([...path, lost])}: ${LOSES_FIELDS}`);
+}
