@@ -10,7 +10,9 @@ catalog:
   "@grpc/grpc-js": ^1.14.7
   "@keyv/test-suite": 2.1.2
   "@opentelemetry/api": ^1.9.0
+  "@opentelemetry/exporter-trace-otlp-grpc": ^0.223.3
   "@opentelemetry/exporter-trace-otlp-http": ^0.223.3
+  "@opentelemetry/exporter-trace-otlp-proto": ^0.223.3
   "@opentelemetry/resources": ^2.12.2
   "@opentelemetry/sdk-trace-base": ^2.12.2
   "@peculiar/x509": ^3.1.0

@@ -1,13 +1,52 @@
-// Exports a node's spans by OTLP over HTTP. The standard OTEL_* variables configure it:
+// Exports a node's spans by OTLP:
 //   NODE_OPTIONS="--import ./tracing.mjs" titan-node --tracing
-import { trace } from "@opentelemetry/api";
-import { OTLPTraceExporter } from "@opentelemetry/exporter-trace-otlp-http";
-import { resourceFromAttributes } from "@opentelemetry/resources";
-import { BasicTracerProvider, BatchSpanProcessor } from "@opentelemetry/sdk-trace-base";
+// Besides the variables named below, it follows OTEL_SERVICE_NAME, OTEL_RESOURCE_ATTRIBUTES,
+// OTEL_EXPORTER_OTLP_*, OTEL_TRACES_SAMPLER* and OTEL_BSP_*. Failed exports are reported on stderr.
+import { DiagConsoleLogger, DiagLogLevel, diag, trace } from "@opentelemetry/api";
+import {
+  defaultResource,
+  detectResources,
+  envDetector,
+  resourceFromAttributes,
+} from "@opentelemetry/resources";
+import {
+  BasicTracerProvider,
+  BatchSpanProcessor,
+  ConsoleSpanExporter,
+} from "@opentelemetry/sdk-trace-base";
 
-trace.setGlobalTracerProvider(
-  new BasicTracerProvider({
-    resource: resourceFromAttributes({ "service.name": process.env.OTEL_SERVICE_NAME ?? "titan" }),
-    spanProcessors: [new BatchSpanProcessor(new OTLPTraceExporter())],
-  }),
-);
+// Only the package of the protocol in use has to be installed.
+const PROTOCOLS = {
+  "http/json": () => import("@opentelemetry/exporter-trace-otlp-http"),
+  "http/protobuf": () => import("@opentelemetry/exporter-trace-otlp-proto"),
+  grpc: () => import("@opentelemetry/exporter-trace-otlp-grpc"),
+};
+const LOG_LEVELS = ["none", "error", "warn", "info", "debug", "verbose", "all"];
+
+/** Reads a variable. An unknown value is reported and ignored, as the specification asks. */
+function choice(name, choices, fallback) {
+  const value = process.env[name]?.trim().toLowerCase();
+  if (choices.includes(value)) return value;
+  if (value) process.emitWarning(`${name}=${value} is ignored: use one of ${choices.join(", ")}`);
+  return fallback;
+}
+
+async function otlpExporter() {
+  const names = Object.keys(PROTOCOLS);
+  const general = choice("OTEL_EXPORTER_OTLP_PROTOCOL", names, "http/json");
+  const protocol = choice("OTEL_EXPORTER_OTLP_TRACES_PROTOCOL", names, general);
+  const { OTLPTraceExporter } = await PROTOCOLS[protocol]();
+  return new OTLPTraceExporter();
+}
+
+const kind = choice("OTEL_TRACES_EXPORTER", ["otlp", "console", "none"], "otlp");
+if (kind !== "none" && choice("OTEL_SDK_DISABLED", ["true", "false"], "false") === "false") {
+  const level = choice("OTEL_LOG_LEVEL", LOG_LEVELS, "warn");
+  diag.setLogger(new DiagConsoleLogger(), DiagLogLevel[level.toUpperCase()]);
+  const resource = defaultResource()
+    .merge(resourceFromAttributes({ "service.name": "titan" }))
+    .merge(detectResources({ detectors: [envDetector] }));
+  const exporter = kind === "console" ? new ConsoleSpanExporter() : await otlpExporter();
+  const spanProcessors = [new BatchSpanProcessor(exporter)];
+  trace.setGlobalTracerProvider(new BasicTracerProvider({ resource, spanProcessors }));
+}

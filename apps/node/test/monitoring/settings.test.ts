@@ -1,5 +1,5 @@
 import { VirtualClock } from "@titan/raft/testing";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { settingsSchema } from "../../src/config/settings.js";
 import { withLevels } from "../../src/logger.js";
 import { openMonitoring } from "../../src/monitoring/monitoring.js";
@@ -16,6 +16,16 @@ test.each(["raft=debug, slow=silent", { raft: "debug", slow: "silent" }])(
     expect(lines).toEqual([{ level: "debug", component: "raft", message: "kept" }]);
   },
 );
+
+test("a logger that throws causes a warning and nothing else", () => {
+  using warnings = vi.spyOn(process, "emitWarning").mockReturnValue();
+  const { logger } = recordedLog();
+  vi.spyOn(logger, "info").mockImplementation(() => {
+    throw new Error("the log is full");
+  });
+  withLevels(logger, settingsSchema.parse({})).of("audit").info({}, "applied");
+  expect(warnings).toHaveBeenCalledOnce();
+});
 
 test.each(["rafd=debug", "raft=loud", "debug", "raft=info=warn"])("%s is refused", (logLevels) => {
   expect(() => settingsSchema.parse({ logLevels })).toThrow("expected NAME=LEVEL");
