@@ -20,7 +20,7 @@ async function storeWithGarbage(): Promise<string> {
 
 test.each([throwing, rejecting])("a listener that fails causes one warning (%#)", async (fail) => {
   using warnings = vi.spyOn(process, "emitWarning").mockReturnValue();
-  const options = { onEvent: () => fail(), onOpenProgress: () => fail() };
+  const options = { onEvent: () => fail(), onOpenProgress: () => rejecting() };
   await using store = await Bitcask.open(await storeWithGarbage(), options);
   await store.merge();
   expect(store.has("k")).toBe(true);

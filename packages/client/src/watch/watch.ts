@@ -264,7 +264,11 @@ export class EventWatch<V, K extends Key> implements Watch<Event<V, K>> {
         for (const [at, change] of all.entries()) {
           await Promise.resolve();
           const advance = (): void => this.#taken?.pass(change, all[at + 1], progress);
-          const event = wanted.has(change) ? this.#deliver(change, advance) : void advance();
+          if (!wanted.has(change)) {
+            advance();
+            continue;
+          }
+          const event = this.#deliver(change, advance);
           if (event !== undefined) yield event;
         }
         continue;
