@@ -11,7 +11,8 @@ import { parseArgs } from "node:util";
 import { setFlagsFromString } from "node:v8";
 import { TitanClient } from "@titan/client";
 import { backup, readBackup, restore } from "@titan/client/backup";
-import { ProcessCluster, waitUntil, withTemporaryDirectory } from "@titan/testkit";
+import { waitUntil, withTemporaryDirectory } from "@titan/testkit";
+import { runSuite, say, withCluster } from "../support/process-suite.js";
 import { Ledger } from "./ledger.js";
 
 const { values: flags } = parseArgs({
@@ -19,6 +20,7 @@ const { values: flags } = parseArgs({
     megabytes: { type: "string", default: "1024" },
     "value-bytes": { type: "string", default: "4096" },
     writers: { type: "string", default: "16" },
+    // Batches per second, or Infinity.
     rate: { type: "string", default: "100" },
   },
 });
@@ -30,10 +32,6 @@ const MIB = 1024 * 1024;
 const timeoutMs = 120_000;
 const encryptionKey = randomBytes(32);
 
-function say(text: string): void {
-  process.stdout.write(`${text}\n`);
-}
-
 async function timed<Result>(what: string, work: () => Promise<Result>): Promise<Result> {
   const startedMs = performance.now();
   const result = await work();
@@ -42,23 +40,19 @@ async function timed<Result>(what: string, work: () => Promise<Result>): Promise
 }
 
 /** Afterwards the nodes are killed and their directories removed. */
-function withCluster<Result>(
-  { nodes, shards }: { readonly nodes: number; readonly shards: number },
+function withClient<Result>(
+  shape: { readonly nodes: number; readonly shards: number },
   work: (client: TitanClient<Uint8Array>) => Promise<Result>,
 ): Promise<Result> {
-  return withTemporaryDirectory("titan-backup-nodes", async (directory) => {
-    const script = join(process.cwd(), "bin", "titan-node.js");
-    const args = ["--shards", String(shards)];
-    const cluster = await ProcessCluster.start({ script, directory, nodes, args });
-    const endpoints = cluster.nodes.map(({ address }) => address);
-    const client = new TitanClient({ endpoints, values: "bytes", exactlyOnce: true, timeoutMs });
-    try {
-      await cluster.listening();
-      return await work(client);
-    } finally {
-      await client.close();
-      await cluster.close();
-    }
+  return withCluster(shape, async ({ nodes }) => {
+    const endpoints = nodes.map(({ address }) => address);
+    await using client = new TitanClient({
+      endpoints,
+      values: "bytes",
+      exactlyOnce: true,
+      timeoutMs,
+    });
+    return await work(client);
   });
 }
 
@@ -90,15 +84,15 @@ async function takeBackups(client: TitanClient<Uint8Array>, paths: readonly [str
   return await ledger.underLoad(Number(flags.writers), takeBoth, Number(flags.rate));
 }
 
-await withTemporaryDirectory("titan-backups", async (directory) => {
+async function run(directory: string): Promise<string[]> {
   const paths = [join(directory, "full"), join(directory, "incremental")] as const;
-  const { ledger, full, incremental } = await withCluster({ nodes: 3, shards: 8 }, (client) =>
+  const { ledger, full, incremental } = await withClient({ nodes: 3, shards: 8 }, (client) =>
     takeBackups(client, paths),
   );
   await timed("compare the full backup with the record of writes", () =>
     ledger.compare(full, readBackup(paths[0], { encryptionKey })),
   );
-  await withCluster({ nodes: 5, shards: 5 }, async (client) => {
+  await withClient({ nodes: 5, shards: 5 }, async (client) => {
     const { keys } = await timed("verify and restore to 5 nodes, 5 shards", () =>
       restore(client, paths, { encryptionKey, timeoutMs }),
     );
@@ -109,4 +103,9 @@ await withTemporaryDirectory("titan-backups", async (directory) => {
     const peakMib = Math.round(process.resourceUsage().maxRSS / 1024);
     say(`all ${keys} keys are equal; this process used ${peakMib} MiB at most`);
   });
-});
+  return [];
+}
+
+await runSuite({ success: "Everything was restored." }, () =>
+  withTemporaryDirectory("titan-backups", run),
+);

@@ -2,15 +2,11 @@
  * Three nodes become five, all are restarted one after the other, and two leave, while callers go on all the time:
  * none of their calls may fail, and in the end every node has to give back everything.
  */
-import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { TitanClient } from "@titan/client";
-import {
-  type ClusterNode,
-  ProcessCluster,
-  waitUntil,
-  withTemporaryDirectory,
-} from "@titan/testkit";
+import { type ClusterNode, type ProcessCluster, waitUntil } from "@titan/testkit";
+import { describe, runSuite, say, withCluster, within } from "../support/process-suite.js";
 import { Load } from "./load.js";
 
 const { values: flags } = parseArgs({
@@ -28,16 +24,6 @@ const { values: flags } = parseArgs({
 const SETTLE_TIMEOUT_MS = 180_000;
 const FOUNDERS = 3;
 const REPLICAS = 3;
-
-function say(text: string): void {
-  process.stdout.write(`${text}\n`);
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => {
-    setTimeout(resolve, ms);
-  });
-}
 
 /** All replicas are where they should be, all shards are led, and the cluster has so many nodes. @returns what it is like */
 async function settled(admin: TitanClient, nodes: number): Promise<string> {
@@ -68,16 +54,6 @@ async function settled(admin: TitanClient, nodes: number): Promise<string> {
   } catch (error) {
     throw new Error(`the cluster did not settle with ${nodes} nodes: ${seen}`, { cause: error });
   }
-}
-
-/** A node that left and runs on has to fail the trial, not to hold it up. */
-async function withinTime<T>(ended: Promise<T>, id: string): Promise<T> {
-  return Promise.race([
-    ended,
-    pause(SETTLE_TIMEOUT_MS).then(() => {
-      throw new Error(`${id}, which left, runs on`);
-    }),
-  ]);
 }
 
 class Trial {
@@ -119,7 +95,7 @@ class Trial {
       for (const { id } of added) await this.#admin.admin.leave(id);
       await settled(this.#admin, FOUNDERS);
       for (const { id, process } of added) {
-        const { code, signal } = await withinTime(process.ended(), id);
+        const { code, signal } = await within(process.ended(), SETTLE_TIMEOUT_MS, `${id} to exit`);
         if (code !== 0) throw new Error(`${id}, which left, ended with ${signal ?? code}`);
       }
     });
@@ -151,37 +127,9 @@ class Trial {
   }
 }
 
-function describe(error: unknown): string {
-  if (!(error instanceof Error)) return String(error);
-  const cause = error.cause === undefined ? "" : ` (${describe(error.cause)})`;
-  return `${error.message}${cause}`;
-}
-
-async function run(directory: string): Promise<readonly string[]> {
-  const cluster = await ProcessCluster.start({
-    script: join(import.meta.dirname, "..", "..", "..", "bin", "titan-node.js"),
-    directory,
-    nodes: FOUNDERS,
-    args: ["--shards", flags.shards, "--log-level", flags.verbose ? "info" : "warn"],
-  });
-  const trial = new Trial(cluster);
-  try {
-    await cluster.listening();
-    return await trial.run();
-  } catch (error) {
-    const tails = cluster.nodes.map(({ id, process }) => `${id}: ${process.output.slice(-4000)}`);
-    return [describe(error), ...tails];
-  } finally {
-    if (flags.verbose) for (const { process } of cluster.nodes) say(process.output);
-    await trial.close();
-    await cluster.close();
-  }
-}
-
-// So that what was started ends too.
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
-
-const problems = await withTemporaryDirectory("titan-elastic", run);
-for (const problem of problems) say(problem);
-say(problems.length === 0 ? "No call failed, nothing lost." : "FAILED");
-process.exit(problems.length === 0 ? 0 : 1);
+await runSuite({ success: "No call failed, nothing lost." }, () =>
+  withCluster({ nodes: FOUNDERS, shards: flags.shards, verbose: flags.verbose }, (cluster) => {
+    const trial = new Trial(cluster);
+    return trial.run().finally(() => trial.close());
+  }),
+);

@@ -4,12 +4,19 @@
  * Every run has a partition, a killed node and a kill of all nodes, and then the random faults of
  * the chaos test for `--seconds`. The seed decides the faults, but not how processes are scheduled.
  */
-import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { SeededRandom } from "@titan/raft/testing";
-import { ProcessCluster, waitUntil, withTemporaryDirectory } from "@titan/testkit";
+import { type ProcessCluster, waitUntil } from "@titan/testkit";
 import { Nemesis } from "../chaos/nemesis.js";
+import {
+  crashesOf,
+  heal,
+  runSuite,
+  SEED_FLAG,
+  say,
+  withCluster,
+} from "../support/process-suite.js";
 import { openMirroredLists } from "./mirrored-lists.js";
 import { createQueues } from "./queues.js";
 import { Callers } from "./workload.js";
@@ -17,14 +24,13 @@ import { Callers } from "./workload.js";
 const { values: flags } = parseArgs({
   options: {
     seconds: { type: "string", default: "60" },
-    seed: { type: "string", default: process.env["TITAN_SEED"] ?? String(Date.now() % 2 ** 31) },
+    seed: SEED_FLAG,
   },
 });
 
 const PLACES = [0, 1, 2];
 const CALM_MS = 1_500;
 const FAULT_MS = 3_000;
-const OUTPUT_TAIL = 4_000;
 
 async function untilServing(callers: Callers): Promise<void> {
   const scans = [false, true]
@@ -39,8 +45,7 @@ async function untilServing(callers: Callers): Promise<void> {
 async function injectFaults(cluster: ProcessCluster, callers: Callers): Promise<void> {
   const random = new SeededRandom(Number(flags.seed), 2);
   const recover = async (): Promise<void> => {
-    cluster.network.heal();
-    for (const { process } of cluster.nodes) if (!process.isRunning) process.start();
+    heal(cluster);
     await untilServing(callers);
     await sleep(CALM_MS);
   };
@@ -62,18 +67,10 @@ async function injectFaults(cluster: ProcessCluster, callers: Callers): Promise<
   await untilServing(callers);
 }
 
-async function run(directory: string): Promise<string[]> {
-  const cluster = await ProcessCluster.start({
-    script: join(import.meta.dirname, "..", "..", "..", "bin", "titan-node.js"),
-    directory,
-    nodes: PLACES.length,
-    args: ["--shards", "4", "--log-level", "warn"],
-    isProxied: true,
-  });
+async function run(cluster: ProcessCluster): Promise<string[]> {
   const addresses = cluster.nodes.map(({ address }) => address);
   const callers = new Callers(addresses, new SeededRandom(Number(flags.seed), 1));
   try {
-    await cluster.listening();
     await untilServing(callers);
     const workloads = [...(await openMirroredLists(callers)), ...createQueues(callers)];
     const loops = workloads.flatMap(({ steps }) => steps.map((step) => callers.repeat(step)));
@@ -86,29 +83,13 @@ async function run(directory: string): Promise<string[]> {
       return findings.map((finding) => `${workload.name}: ${finding}`);
     });
     const findings = (await Promise.all(verdicts)).flat();
-    const crashes = cluster.nodes
-      .filter(({ process }) => process.unexpectedEnding !== undefined)
-      .map(({ id, process }) => `${id} ended by itself: ${process.output.slice(-OUTPUT_TAIL)}`);
-    return [...findings, ...crashes, ...callers.unexpected];
-  } catch (error) {
-    for (const { id, process } of cluster.nodes)
-      say(`${id}: ${process.output.slice(-OUTPUT_TAIL)}`);
-    throw error;
+    return [...findings, ...crashesOf(cluster), ...callers.unexpected];
   } finally {
     await callers.close();
-    await cluster.close();
   }
 }
 
-function say(text: string): void {
-  process.stdout.write(`${text}\n`);
-}
-
-// Exiting ends the nodes, too.
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
-
-say(`seed ${flags.seed}`);
-const findings = await withTemporaryDirectory("titan-histories", run);
-for (const finding of findings) say(finding);
-say(findings.length === 0 ? "Nothing lost, nothing taken twice, mirrors equal." : "FAILED");
-process.exit(findings.length === 0 ? 0 : 1);
+const success = "Nothing lost, nothing taken twice, mirrors equal.";
+await runSuite({ success, seed: flags.seed }, () =>
+  withCluster({ nodes: PLACES.length, shards: 4, isProxied: true }, run),
+);

@@ -5,28 +5,31 @@
 
 import { chmodSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
 import { TitanClient } from "@titan/client";
 import { freeAddresses, waitUntil, withTemporaryDirectory } from "@titan/testkit";
+import { runSuite, SEED_FLAG, SERVER, say } from "../support/process-suite.js";
 import { type Ending, Host } from "./host.js";
 
 const { values: flags } = parseArgs({
   options: {
     rounds: { type: "string", default: "10" },
+    // Each node gets its own PID namespace and host name, behind the entrypoint. Linux, as root.
     containers: { type: "boolean", default: false },
-    seed: { type: "string", default: String(Date.now() % 2 ** 31) },
+    seed: SEED_FLAG,
     verbose: { type: "boolean", default: false },
   },
 });
 
 const FOUNDERS = 3;
-const MOST_NODES = 5;
+const MAX_NODES = 5;
 const KEYS_PER_ROUND = 20;
 const PATIENCE_MS = 180_000;
 /** Half of what containers are given. */
 const SLOW_STOP_MS = 5_000;
 /** Of containers in a hosts file: founders, and nodes that join later. */
-const MOST_HOSTS = 200;
+const MAX_HOSTS = 200;
 
 let state = Number(flags.seed);
 /** A whole number below `bound`, the same ones for the same seed (Lehmer's generator). */
@@ -40,11 +43,6 @@ const shuffled = <Item>(items: readonly Item[]): readonly Item[] =>
     .map((item) => ({ item, at: below(2 ** 30) }))
     .toSorted((one, other) => one.at - other.at)
     .map(({ item }) => item);
-const pause = (ms: number): Promise<void> =>
-  new Promise((resolve) => {
-    setTimeout(resolve, ms);
-  });
-const say = (text: string): void => void process.stdout.write(`${text}\n`);
 
 class Trial {
   readonly #directory: string;
@@ -57,15 +55,14 @@ class Trial {
 
   constructor(directory: string) {
     this.#directory = directory;
-    const names = Array.from({ length: MOST_HOSTS }, (_, at) => `n${at + 1}`);
+    const names = Array.from({ length: MAX_HOSTS }, (_, at) => `n${at + 1}`);
     const again = names.flatMap((name) =>
       Array.from({ length: Number(flags.rounds) + 2 }, (_, at) => `${name}-again${at + 1}`),
     );
     const lines = ["localhost", ...names, ...again].map((name) => `127.0.0.1 ${name}\n`);
     writeFileSync(join(directory, "hosts"), lines.join(""));
     const command = join(directory, "titan-node");
-    const bin = join(import.meta.dirname, "..", "..", "..", "bin", "titan-node.js");
-    writeFileSync(command, `#!/bin/sh\nexec "${process.execPath}" "${bin}" "$@"\n`);
+    writeFileSync(command, `#!/bin/sh\nexec "${process.execPath}" "${SERVER}" "$@"\n`);
     chmodSync(command, 0o755);
   }
 
@@ -142,7 +139,7 @@ class Trial {
   /** Begins a change of the members, and does not wait for it. */
   async #change(): Promise<string> {
     const kind = below(3);
-    if (kind === 0 && this.#hosts.length < MOST_NODES) {
+    if (kind === 0 && this.#hosts.length < MAX_NODES) {
       const seeds = this.#hosts.map(({ address }) => address).join(",");
       const host = this.#add(["--join", seeds], await freePorts(2));
       host.start();
@@ -223,21 +220,17 @@ async function freePorts(count: number): Promise<readonly number[]> {
   return addresses.map((address) => Number(address.split(":")[1]));
 }
 
-for (const signal of ["SIGINT", "SIGTERM"] as const) process.once(signal, () => process.exit(1));
-
-const problem = await withTemporaryDirectory("titan-lifecycle", async (directory) => {
-  const trial = new Trial(directory);
-  process.once("exit", () => trial.kill());
-  try {
-    await trial.run();
-    return undefined;
-  } catch (error) {
-    if (flags.verbose) say(trial.outputs.join("\n"));
-    return error instanceof Error ? error.message : String(error);
-  } finally {
-    trial.kill();
-  }
-});
-say(problem ?? `${flags.rounds} rounds: nothing lost, one cluster, every node back by itself.`);
-if (problem !== undefined) say(`FAILED with --seed ${flags.seed}`);
-process.exit(problem === undefined ? 0 : 1);
+const success = `${flags.rounds} rounds: nothing lost, one cluster, every node back by itself.`;
+await runSuite({ success, seed: flags.seed }, () =>
+  withTemporaryDirectory("titan-lifecycle", async (directory) => {
+    const trial = new Trial(directory);
+    process.once("exit", () => trial.kill());
+    try {
+      await trial.run();
+      return [];
+    } finally {
+      if (flags.verbose) say(trial.outputs.join("\n"));
+      trial.kill();
+    }
+  }),
+);
