@@ -4,7 +4,6 @@
  */
 import {
   checkOptions,
-  guardListener,
   guardRejection,
   NodeFileSystem,
   NodeProcessTable,
@@ -298,7 +297,7 @@ export function resolveOptions(options: InternalOptions = {}): ResolvedOptions {
     }
   }
   const resolved = merged as typeof DEFAULTS;
-  resolved.onOpenProgress = guardListener("onOpenProgress", resolved.onOpenProgress);
+  resolved.onOpenProgress = guardRejection("onOpenProgress", resolved.onOpenProgress);
   checkSyncMode(resolved.sync);
   if (!(resolved.maxKeydirBytes >= MIN_KEYDIR_BYTES)) {
     throw outOfRange("maxKeydirBytes", `at least ${MIN_KEYDIR_BYTES}`, resolved.maxKeydirBytes);
