@@ -17,7 +17,7 @@ const ONE_SPAN = `require("@opentelemetry/api").trace.getTracer("t").startSpan("
 test.each([
   [
     { OTEL_RESOURCE_ATTRIBUTES: "zone=east" },
-    /^application\/json.*"titan".*"east"/s,
+    /^application\/json(?=.*"titan").*"east"/s,
     /Unauthorized/,
   ],
   [
