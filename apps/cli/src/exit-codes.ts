@@ -1,31 +1,31 @@
 /** The exit codes are public API: scripts test them. */
 export const EXIT = Object.freeze({
-  /** Done. Also when the reader of the output went away early, as in `titan scan | head -1`. */
+  /** Success, including when the output is closed early, as in `titan scan | head -1`. */
   ok: 0,
-  /** The server refused, its answer made no sense, or something unforeseen happened. */
+  /** The server rejected the request, a `bench` call failed, or an unexpected error occurred. */
   failed: 1,
-  /** An argument or an input is wrong. Nothing was sent, unless `import` says otherwise. */
+  /** An argument or an input is invalid. Nothing was sent, unless `import` says otherwise. */
   usage: 2,
-  /** The key is not there. */
+  /** The key does not exist. */
   notFound: 3,
-  /** No server could be reached, or none answered in time. A write did not happen. */
+  /** No server was reachable or responded in time. A write was not applied. */
   unavailable: 4,
-  /** It is not known whether the write happened. */
+  /** The outcome of the write is unknown. Check before retrying. */
   unknown: 5,
-  /** `cas`: the key was not as expected; nothing was changed. */
+  /** `cas`, `txn`: a condition was not met. */
   conditionNotMet: 6,
   /** `doctor`: there is a problem. */
   problemFound: 7,
   // `lock` also passes on its command's exit code, so its own are numbers that few commands use.
-  /** `lock`: not free in time; the command was not run. */
+  /** `lock`: not acquired in time; the command was not run. */
   lockNotFree: 121,
-  /** `lock`: lost while the command ran, which was ended. */
+  /** `lock`: the lock was lost, and the command was terminated. */
   lockLost: 122,
   /** `lock`: the command could not be run. Shells use this number too. */
   commandNotRun: 126,
   /** `lock`: there is no such command. Shells use this number too. */
   commandNotFound: 127,
-  /** Ended by Ctrl-C. */
+  /** Interrupted by Ctrl-C. */
   interrupted: 130,
 } as const);
 

@@ -5,7 +5,6 @@ import { InputError } from "@titan/platform/import";
 import {
   Interrupted,
   LockFailure,
-  type LockFailureDetails,
   messageOf,
   OutputFailed,
   StoppedMidway,
@@ -13,16 +12,25 @@ import {
 } from "./errors.js";
 import { EXIT, type ExitCode } from "./exit-codes.js";
 
+type CliErrorCode =
+  /** An argument or input file is invalid. */
+  | "USAGE"
+  /** The command was interrupted. */
+  | "INTERRUPTED"
+  /** The output could not be written. The command may have taken effect. */
+  | "OUTPUT"
+  /** An unexpected error occurred. Report this as a bug. */
+  | "UNFORESEEN"
+  /** The lock was not acquired in time. */
+  | "LOCK_NOT_FREE"
+  /** The lock was lost while the command was running. */
+  | "LOCK_LOST"
+  /** The command passed to `titan lock` could not be started. */
+  | "NOT_STARTED";
+
 /** `--json` prints this object as it is, so its fields and their order are public. */
 export interface Failure {
-  readonly code:
-    | ClientErrorCode
-    | BackupErrorCode
-    | LockFailureDetails["code"]
-    | "USAGE"
-    | "INTERRUPTED"
-    | "OUTPUT"
-    | "UNFORESEEN";
+  readonly code: ClientErrorCode | BackupErrorCode | CliErrorCode;
   readonly message: string;
   /** What to do next, when there is something. */
   readonly advice: string | undefined;

@@ -4,17 +4,25 @@ import { isRaftHostError } from "@titan/raft";
 import { isRaftWalError } from "@titan/raft/wal";
 
 export type NodeErrorCode =
+  /** A setting is invalid. */
   | "NODE_CONFIG_INVALID"
+  /** Another process is using the data directory. */
   | "NODE_DATA_IN_USE"
+  /** The data is corrupt. */
   | "NODE_DATA_DAMAGED"
+  /** The data was written by a newer release. */
   | "NODE_DATA_NEWER"
+  /** The data has a layout that is no longer supported. */
   | "NODE_DATA_OLDER"
+  /** The disk is full, denied access or reported an error. */
   | "NODE_DISK"
+  /** The node cannot listen on a configured address. */
   | "NODE_ADDRESS"
+  /** The disk failed while the node was serving. */
   | "NODE_STORE_FAILED"
-  /** The cluster does not take this node, or cannot be founded as told. */
+  /** The cluster rejected this node, or cannot be created as configured. */
   | "NODE_CLUSTER_REFUSED"
-  /** The node was told to stop before it belonged to a cluster. */
+  /** The node was stopped before it joined a cluster. */
   | "NODE_STOPPED";
 
 /** An error whose message is meant for whoever runs the node, and says what to do. */

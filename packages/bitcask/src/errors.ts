@@ -11,7 +11,7 @@ import type { TxnResult } from "./atomic/requests.js";
 export type BitcaskErrorCode =
   /** The call came after `close()`. */
   | "BITCASK_CLOSED"
-  /** Bytes on disk are not what was written; `file` and `offset` say where. */
+  /** Stored data is corrupt at `file` and `offset`. `repair` keeps the intact records. */
   | "BITCASK_CORRUPT"
   /** The directory is in use; the message names the holder. */
   | "BITCASK_LOCKED"
@@ -27,7 +27,7 @@ export type BitcaskErrorCode =
   | "BITCASK_NOT_FOUND"
   /** The operating system denies access (read-only directory, permissions). */
   | "BITCASK_ACCESS_DENIED"
-  /** No space left. The write did not happen; the store goes on once there is space. */
+  /** The disk is full. This write and those queued after it were not applied. */
   | "BITCASK_DISK_FULL"
   /** Out of file descriptors. The call did nothing and may be repeated. */
   | "BITCASK_TOO_MANY_FILES"
@@ -44,13 +44,13 @@ export type BitcaskErrorCode =
   | "BITCASK_OVERLOADED"
   /** The store was opened for reading only. Nothing happened. */
   | "BITCASK_READ_ONLY"
-  /** A checkpoint or restore was interrupted in this directory; it is not a store. */
+  /** A checkpoint or restore was interrupted. Remove the directory and repeat it. */
   | "BITCASK_INCOMPLETE_COPY"
-  /** The directory for a copy has something in it. Nothing happened. */
+  /** The target directory contains files other than system files such as `lost+found`. */
   | "BITCASK_TARGET_NOT_EMPTY"
   /** Only earlier releases report this. Files are copied where no hard link can be made. */
   | "BITCASK_CANNOT_LINK"
-  /** The bytes are no backup, or an incomplete or changed one. Nothing is restored. */
+  /** The backup is invalid, incomplete or altered. Nothing was restored. */
   | "BITCASK_BACKUP_DAMAGED"
   /** The key is empty. */
   | "BITCASK_KEY_EMPTY"
@@ -66,17 +66,17 @@ export type BitcaskErrorCode =
   | "BITCASK_DECODE_FAILED"
   /** `increment` found no decimal integer, or the sum is beyond ±(2^53 - 1). Nothing happened. */
   | "BITCASK_NOT_A_COUNTER"
-  /** `update` did not get to write within `timeoutMs`. Nothing happened. */
+  /** `update` did not complete within `timeoutMs`. Nothing was written. */
   | "BITCASK_TIMEOUT"
   /** The `signal` of an `update` or a `take` fired. Nothing happened. */
   | "BITCASK_ABORTED"
   /** The index of keys needs more memory than `maxKeydirBytes`. A refused write did not happen. */
   | "BITCASK_INDEX_FULL"
-  /** A scan was begun on a store opened with `ordered: false`. */
+  /** Scans are not available with `ordered: false`. */
   | "BITCASK_UNORDERED"
-  /** The scan's view was given up: too much was overwritten while it was open. Begin a new scan. */
+  /** The snapshot was evicted by too many overwrites or other scans. Start a new scan. */
   | "BITCASK_SNAPSHOT_GONE"
-  /** Too many scans are open at once. End one, or leave its loop. */
+  /** Too many snapshots are open. Release one. */
   | "BITCASK_TOO_MANY_SNAPSHOTS";
 
 /**

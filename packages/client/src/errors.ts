@@ -2,27 +2,43 @@
 
 import type { TxnResult } from "./api.js";
 
-/** Every code, in the order of the README's table. Codes may be added, but never change. */
+/** Codes may be added, but never change. */
 export const CLIENT_ERROR_CODES = Object.freeze([
+  /** No node is reachable or able to serve. Check `titan status` or add endpoints. */
   "CLIENT_UNAVAILABLE",
+  /** There was no response within `timeoutMs`. Raise it or reduce the load. */
   "CLIENT_TIMEOUT",
+  /** The call's `signal` or an interceptor aborted it; `cause` is the reason. */
   "CLIENT_ABORTED",
+  /** The client was closed before or during the call. */
   "CLIENT_CLOSED",
+  /** The server or the client's queue is full. Wait `retryAfterMs` or reduce concurrency. */
   "CLIENT_OVERLOADED",
+  /** A disk, memory, quota or response size limit was reached; see `reason`. */
   "CLIENT_RESOURCE_EXHAUSTED",
+  /** The server rejected the request; `metadata` has the field or limit. */
   "CLIENT_INVALID_ARGUMENT",
+  /** The keyspace or node does not exist. */
   "CLIENT_NOT_FOUND",
+  /** The request is not valid for the current data or cluster; see `reason`. */
   "CLIENT_FAILED_PRECONDITION",
+  /** The watch position is outside the history (`metadata.oldest`). Read the range again. */
   "CLIENT_COMPACTED",
+  /** The server or a proxy denied access. Check the credentials. */
   "CLIENT_PERMISSION_DENIED",
+  /** The server does not support the call. Upgrade it. */
   "CLIENT_UNIMPLEMENTED",
+  /** A stored record is corrupt; `metadata` has the file and offset. Restore or repair it. */
   "CLIENT_DATA_LOSS",
+  /** Stored bytes do not match the `values` or `keys` option. Read them as bytes. */
   "CLIENT_DECODE_FAILED",
+  /** The server sent a malformed response. Report this as a bug. */
   "CLIENT_PROTOCOL",
+  /** A bug in the client or the server (`metadata.incident`). Please report it. */
   "CLIENT_INTERNAL",
 ] as const);
 
-/** What went wrong; what to do about each is in the README's table. */
+/** See docs/reference/errors.md. */
 export type ClientErrorCode = (typeof CLIENT_ERROR_CODES)[number];
 
 /**

@@ -1,9 +1,10 @@
-/**
- * - `PROTO_MALFORMED`: the bytes are cut short, have overlapping lengths, or have invalid UTF-8.
- * - `PROTO_OUT_OF_RANGE`: a number is beyond ±(2^53 - 1), which JavaScript cannot hold exactly.
- * - `PROTO_TOO_MANY`: a list has more than {@link MAX_ELEMENTS} elements.
- */
-export type ProtoErrorCode = "PROTO_MALFORMED" | "PROTO_OUT_OF_RANGE" | "PROTO_TOO_MANY";
+export type ProtoErrorCode =
+  /** The input is truncated, has inconsistent lengths or contains invalid UTF-8. */
+  | "PROTO_MALFORMED"
+  /** A decoded number is beyond ±(2^53 - 1). Encoding one throws a `RangeError`. */
+  | "PROTO_OUT_OF_RANGE"
+  /** A list has more than 1,048,576 elements, which could exhaust memory. */
+  | "PROTO_TOO_MANY";
 
 /**
  * Most elements in one list of one message. An empty element takes two bytes on the wire and some

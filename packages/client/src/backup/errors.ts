@@ -2,16 +2,24 @@
 import { posixCode, reasonOf } from "@titan/platform";
 import type { Outcome } from "../errors.js";
 
-/** docs/operate/backup.md says what each code means. */
 export type BackupErrorCode =
+  /** The backup is truncated or unfinished. */
   | "BACKUP_INCOMPLETE"
+  /** The backup is corrupt or was altered. */
   | "BACKUP_CORRUPT"
+  /** The input is not a backup, or its version is not supported. */
   | "BACKUP_FORMAT"
+  /** The key is missing, wrong or too short, or the backup is not encrypted. */
   | "BACKUP_KEY"
+  /** The backups, cluster and options are incompatible, or a base backup is missing. */
   | "BACKUP_MISMATCH"
+  /** The target directory or cluster already contains data. */
   | "BACKUP_NOT_EMPTY"
+  /** A shard has no reachable replica, or lost its snapshot five times. */
   | "BACKUP_SHARD_UNAVAILABLE"
+  /** The local disk is full. */
   | "BACKUP_DISK_FULL"
+  /** A local file or stream failed. */
   | "BACKUP_IO";
 
 export class BackupError extends Error {

@@ -4,7 +4,7 @@
 export type RaftErrorCode =
   /** No leader is known in this term; try again after an election. */
   | "RAFT_NO_LEADER"
-  /** This node is not the leader and may not forward; `leader` names who is, when known. */
+  /** This node is not the leader; `leader` identifies the leader, if known. */
   | "RAFT_NOT_LEADER"
   /** This leader has been removed from the configuration and takes no more proposals. */
   | "RAFT_REMOVED"
@@ -14,7 +14,7 @@ export type RaftErrorCode =
   | "RAFT_BACKLOG_FULL"
   /** One proposal is larger than `maxEntryBytes`. */
   | "RAFT_ENTRY_TOO_LARGE"
-  /** Reads waiting for confirmation already number `maxPendingReads`. */
+  /** The number of pending reads has reached `maxPendingReads`. */
   | "RAFT_READ_BACKLOG_FULL"
   /** The configuration change cannot follow the current configuration; `reason` says why. */
   | "RAFT_CONFIG_CHANGE_REFUSED"
@@ -22,7 +22,7 @@ export type RaftErrorCode =
   | "RAFT_CONFIG_CHANGE_MALFORMED"
   /** A response from a node that is not in the configuration. */
   | "RAFT_PEER_NOT_FOUND"
-  /** A message that no correct peer sends: bad numbers, gaps, wrong addressee. Dropped. */
+  /** A malformed or misaddressed message was dropped. */
   | "RAFT_BAD_MESSAGE"
   /** Forgetting the leader would break lease reads. */
   | "RAFT_LEASE_READS"
@@ -30,7 +30,7 @@ export type RaftErrorCode =
   | "RAFT_LOG_COMPACTED"
   /** The entries asked for are beyond the end of the log. */
   | "RAFT_LOG_UNAVAILABLE"
-  /** Stored state contradicts itself or the group: this group must stop, others may go on. */
+  /** The stored state is inconsistent. This group must stop; others can continue. */
   | "RAFT_INVARIANT";
 
 /** Why a configuration change was refused. */

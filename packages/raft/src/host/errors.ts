@@ -10,15 +10,15 @@ export type RaftHostErrorCode =
   | "RAFT_HOST_UNKNOWN_GROUP"
   /** The group is open already. */
   | "RAFT_HOST_GROUP_OPEN"
-  /** The group has stopped on this host; `cause` says why. Other groups go on. */
+  /** The group has stopped on this host; see `cause`. Other groups continue. */
   | "RAFT_HOST_GROUP_FAILED"
-  /** The shared log failed: all groups have stopped. Open it anew, in a new process. */
+  /** The shared log failed and all groups have stopped. Restart the process. */
   | "RAFT_HOST_LOG_FAILED"
   /** Too many proposals or reads are waiting, or the log's index is full; slow down. */
   | "RAFT_HOST_OVERLOADED"
   /** The log's disk is short of space. Reads still work. */
   | "RAFT_HOST_NO_SPACE"
-  /** The time given for the call has run out. */
+  /** The call timed out. */
   | "RAFT_HOST_TIMEOUT"
   /** Another leader's entry was committed in the place of the proposed one. */
   | "RAFT_HOST_SUPERSEDED"
@@ -26,11 +26,11 @@ export type RaftHostErrorCode =
   | "RAFT_HOST_LOST_SIGHT"
   /** The session has ended. An earlier attempt at the request may have been applied. */
   | "RAFT_HOST_SESSION_EXPIRED"
-  /** The session holds too many answers that the client has not confirmed. */
+  /** The session has too many unacknowledged results. */
   | "RAFT_HOST_SESSION_FULL"
-  /** The client has said that it has the answer to this request, so it was forgotten. */
+  /** The client has acknowledged this request's result, so it was discarded. */
   | "RAFT_HOST_ALREADY_ANSWERED"
-  /** The request was applied by an earlier proposal, whose answer is not known any more. */
+  /** The request was already applied, but its result is no longer available. */
   | "RAFT_HOST_ANSWER_LOST"
   /**
    * State machine and log do not match: the files of one were lost, or belong to another member.

@@ -6,7 +6,7 @@ import type { NodeId } from "../core/ids.js";
 export type RaftTransportErrorCode =
   /** `start` was called before. */
   | "RAFT_TRANSPORT_STARTED"
-  /** The transport is closed, or closed while the call was under way. */
+  /** The transport was closed before or during the call. */
   | "RAFT_TRANSPORT_CLOSED"
   /** The address to listen at cannot be used; `cause` says why. */
   | "RAFT_TRANSPORT_LISTEN_FAILED"
@@ -14,7 +14,7 @@ export type RaftTransportErrorCode =
   | "RAFT_TRANSPORT_NO_PEER"
   /** The peer does not answer, or refuses this node. */
   | "RAFT_TRANSPORT_UNREACHABLE"
-  /** As many streams as allowed are open already; try again when one has ended. */
+  /** The maximum number of streams is open. Retry when one has ended. */
   | "RAFT_TRANSPORT_STREAM_LIMIT"
   /** The stream was lost, or one end gave up; how much arrived is unknown. */
   | "RAFT_TRANSPORT_STREAM_CUT"

@@ -8,17 +8,17 @@ export type RaftWalErrorCode =
   | "RAFT_WAL_CLOSED"
   /** Another process (or this one) has the directory open; the message names it. */
   | "RAFT_WAL_LOCKED"
-  /** A write failed, or a file could not be made: the log is poisoned until it is opened anew. */
+  /** A write or file creation failed. The log is unusable until it is reopened. */
   | "RAFT_WAL_WRITE_FAILED"
-  /** An fsync failed: the log is poisoned until it is opened anew. Nothing is retried. */
+  /** An fsync failed and is not retried. The log is unusable until it is reopened. */
   | "RAFT_WAL_SYNC_FAILED"
   /** Refused because an earlier failure poisoned the log; `cause` is that failure. */
   | "RAFT_WAL_POISONED"
-  /** No space (or descriptors) for another segment. Nothing was written; free some and go on. */
+  /** There is no space or descriptor for a new segment. Nothing was written. */
   | "RAFT_WAL_DISK_FULL"
   /** The operating system failed to read or list. Nothing is known to be damaged. */
   | "RAFT_WAL_READ_FAILED"
-  /** Bytes that were durable are not what was written; `damage` says where and what is lost. */
+  /** Durable data is corrupt; `damage` has the location and the lost entries. */
   | "RAFT_WAL_DAMAGED"
   /** Written by a newer release. */
   | "RAFT_WAL_NEWER_FORMAT"
