@@ -7,12 +7,19 @@ import { ROOT, Workshop } from "./readme-workshop.js";
 /** Lines that only make sense outside a test run; `scripts/first-steps.mjs` runs them in CI. */
 const RUN_ELSEWHERE = /^(npm (start|test|install)\b|git clone\b|cd \w|titan-node\b)/;
 
-const readmes = ["README.md", "CONTRIBUTING.md", "docs/guide/coming-from.md"].concat(
+const readmes = ["README.md", "CONTRIBUTING.md"].concat(
   ["packages", "apps"].flatMap((folder) =>
     readdirSync(join(ROOT, folder)).map((name) => join(folder, name, "README.md")),
   ),
 );
-const snippets = readmes
+const guides = readdirSync(join(ROOT, "docs/guide")).map((name) => `docs/guide/${name}`);
+const snippets = [
+  ...readmes,
+  ...guides,
+  "docs/raft/core.md",
+  "docs/reference/grpc.md",
+  "docs/operate/backup.md",
+]
   .filter((file) => existsSync(join(ROOT, file)))
   .flatMap((file) => snippetsOf(file, readFileSync(join(ROOT, file), "utf8")));
 

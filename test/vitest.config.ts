@@ -1,7 +1,7 @@
 import { defineConfig } from "vitest/config";
 
-/** It starts a process for each program and command of the docs, so `test:thorough` runs it. */
-const LONG = ["readme.test.ts"];
+/** These start a process for each program and command of the docs, so `test:thorough` runs them. */
+const LONG = ["readme.test.ts", "tutorial.test.ts"];
 
 export default defineConfig(({ mode }) => ({
   test: {

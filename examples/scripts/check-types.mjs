@@ -3,14 +3,14 @@
  * named versions of TypeScript: node scripts/check-types.mjs 5.4 5.9 latest
  */
 import { spawnSync } from "node:child_process";
-import { writeFileSync } from "node:fs";
+import { readdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { writeDocPrograms } from "./doc-programs.mjs";
 
 const programs = writeDocPrograms("types", [
   "README.md",
   "docs/recipes.md",
-  "docs/guide/coming-from.md",
+  ...readdirSync(new URL("../../docs/guide", import.meta.url)).map((name) => `docs/guide/${name}`),
   "packages/bitcask/README.md",
   "packages/client/README.md",
 ]);

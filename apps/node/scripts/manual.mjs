@@ -84,10 +84,10 @@ async function inTime(title, work) {
   clearTimeout(late);
 }
 
-const manual = readFileSync(
-  join(ROOT, "docs/operate", name === "cluster" ? "cluster.md" : "runbooks.md"),
-  "utf8",
-).replaceAll("10.0.0.", NETWORK);
+const manual = (name === "cluster" ? ["cluster"] : ["runbooks", "upgrade"])
+  .map((page) => readFileSync(join(ROOT, "docs/operate", `${page}.md`), "utf8"))
+  .join("\n")
+  .replaceAll("10.0.0.", NETWORK);
 const commands = new Set(linesOf(manual).map((line) => line.replace(/ +#.*/, "")));
 for (const [, named] of manual.matchAll(/`(titan(?:-node)?\s[^`]+)`/g)) {
   if (!commands.has(named.replace(/\s+/g, " "))) fail(`no block of the manual runs: ${named}`);

@@ -39,6 +39,7 @@ export function createNodeMetrics(clock: Clock, reserveBytes: number) {
     return text;
   };
   return {
+    registry,
     count: callMetrics(registry),
     raft: raftMetrics(registry),
     disk,
@@ -61,7 +62,7 @@ function declareNode(add: Sampler<Watched>): void {
   add.one("titan_ready", "1 if /readyz succeeds.", (parts) => readiness(parts).status === 200);
   add.one(
     "titan_calls_in_flight",
-    "Calls under way.",
+    "Calls in flight.",
     ({ calls }) => calls.open.unary + calls.open.scan,
   );
   add.one("titan_watches", "Open watches.", ({ calls }) => calls.open.watch);
@@ -74,7 +75,7 @@ function declareNode(add: Sampler<Watched>): void {
   );
   add.one(
     "titan_log_pending_write_seconds",
-    "Age of the write under way.",
+    "Age of the write in flight.",
     ({ log }) => log && log.stats().pendingWriteMs / 1000,
   );
 }

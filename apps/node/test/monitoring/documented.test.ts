@@ -17,7 +17,8 @@ function all(pattern: RegExp, text: string): string[] {
 }
 
 test("the manual lists exactly the metrics that a node has, with their types", () => {
-  expect(all(/^\| `(titan_\w+).*?` \| (\w+) /gm, manual)).toEqual(all(/^# TYPE (.*)/gm, body));
+  const reference = repositoryFile("docs/reference/metrics.md");
+  expect(all(/^\| `(titan_\w+)` \| (\w+) /gm, reference)).toEqual(all(/^# TYPE (.*)/gm, body));
 });
 
 test("dashboards, alerts and manuals name only metrics that exist", () => {
@@ -36,7 +37,7 @@ test("every alert has a test and links to its own section of the manual", () => 
     ...new Set(all(/alertname: (\w+)/g, repositoryFile("deploy/prometheus/alerts.test.yml"))),
   ]).toEqual(names);
   expect(all(/^### (Titan\w+)/gm, operating)).toEqual(names);
-  expect(all(/- alert: (\w+).*?\.md#(\w+)/gs, alerts)).toEqual(
+  expect(all(/- alert: (\w+).*?operate\/alerts\.md#(\w+)/gs, alerts)).toEqual(
     names.map((name) => `${name} ${name.toLowerCase()}`),
   );
 });

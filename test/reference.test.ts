@@ -1,0 +1,13 @@
+import { expect, test } from "vitest";
+import { cliPage, errorsPage, metricsPage, settingsPage } from "./reference-pages.js";
+
+test.each([
+  ["cli", cliPage, "### titan put"],
+  ["errors", errorsPage, "| `CLIENT_TIMEOUT` |"],
+  ["metrics", metricsPage, "| `titan_calls_total` | counter | method, code |"],
+  ["settings", settingsPage, "`TITAN_MAX_VALUE_BYTES` | 1MiB |"],
+])("docs/reference/%s.md is current (`npm run docs` updates it)", async (name, generate, entry) => {
+  const page = await generate();
+  expect(page).toContain(entry);
+  await expect(page).toMatchFileSnapshot(`../docs/reference/${name}.md`);
+});

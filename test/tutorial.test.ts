@@ -1,0 +1,48 @@
+/** Runs the tutorial in one shell. Only the ports differ, and the existing build is used. */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
+import { mkdtempSync, readFileSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { text } from "node:stream/consumers";
+import { expect, onTestFinished, test } from "vitest";
+import { freeAddresses } from "../packages/platform/src/system/free-addresses.js";
+import { snippetsOf } from "./readme-snippets.js";
+import { ROOT } from "./readme-workshop.js";
+
+const PAGE = "docs/start.md";
+const SEPARATOR = "end-of-block\n";
+
+test("the tutorial's commands succeed and print what it shows", async () => {
+  const blocks = snippetsOf(PAGE, readFileSync(join(ROOT, PAGE), "utf8"));
+  const addresses = await freeAddresses(10);
+  const script = blocks
+    .map(({ code }) => code)
+    .join(`echo ${SEPARATOR}`)
+    .replace("npm run build\n", "")
+    .replaceAll(/127\.0\.0\.1:742(\d)/g, (_, digit) => addresses[Number(digit)] ?? "");
+  const directory = mkdtempSync(join(tmpdir(), "titan-tutorial-"));
+  const stopNodes = "trap 'kill -9 $(jobs -pr) 2>/dev/null || :' EXIT";
+  const shell = spawn("bash", ["-euo", "pipefail", "-c", `${stopNodes}\n${script}`], {
+    cwd: ROOT,
+    env: {
+      PATH: process.env["PATH"],
+      HOME: directory,
+      TMPDIR: directory,
+      npm_config_offline: "true",
+    },
+    stdio: ["ignore", "pipe", "pipe"],
+  });
+  onTestFinished(() => {
+    shell.kill();
+    rmSync(directory, { recursive: true, force: true, maxRetries: 5 });
+  });
+
+  const [stdout, stderr] = await Promise.all([
+    text(shell.stdout),
+    text(shell.stderr),
+    once(shell, "exit"),
+  ]);
+  expect(shell.exitCode, stdout + stderr).toBe(0);
+  expect(stdout.split(SEPARATOR)).toEqual(blocks.map(({ output }) => output ?? expect.any(String)));
+});
