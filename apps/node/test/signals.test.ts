@@ -1,6 +1,7 @@
+import { EventEmitter } from "node:events";
 import { FakeMachine, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { type ProcessIo, runCommand } from "../src/command.js";
+import { type ProcessIo, processIo, runCommand } from "../src/command.js";
 import { nodePorts } from "../src/store-ports.js";
 
 /** A node of the command, whose signals and clock the test gives. */
@@ -64,4 +65,19 @@ test("a second request ends at once", async () => {
   send("SIGINT");
   expect(exits).toEqual([130]);
   expect(await ended).toBe(0);
+});
+
+test.each([
+  { isTTY: true, env: {}, meaning: "stop" },
+  { isTTY: false, env: {}, meaning: "reload" },
+  { isTTY: true, env: { TITAN_CONTAINER_HOSTNAME: "box" }, meaning: "reload" },
+])("SIGHUP means $meaning with terminal $isTTY and variables $env", ({ isTTY, env, meaning }) => {
+  const stream = Object.assign(new EventEmitter(), { isTTY });
+  const fake = Object.assign(new EventEmitter(), { env, stdout: stream, stderr: stream });
+  const io = processIo(fake as unknown as NodeJS.Process);
+  const seen: string[] = [];
+  io.onSignal(() => seen.push("stop"));
+  io.onReload(() => seen.push("reload"));
+  fake.emit("SIGHUP");
+  expect(seen).toEqual([meaning]);
 });
