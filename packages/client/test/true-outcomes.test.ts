@@ -13,17 +13,17 @@ const spyOnWarnings = () => vi.spyOn(process, "emitWarning").mockReturnValue();
 
 test.each([new Error("bug"), refusal, Object.create(null) as Error])(
   "an interceptor that throws after a write changes no result (%#)",
-  async (error) => {
+  async (thrown) => {
     await using server = newServer();
     using warnings = spyOnWarnings();
     const attempts: number[] = [];
     const count: Interceptor = async (_call, next) => void attempts.push((await next()).attempts);
-    const broken: Interceptor = (_call, next) => next().then(() => Promise.reject(error));
+    const broken: Interceptor = (_call, next) => next().then(() => Promise.reject(thrown));
     const client = server.client({ interceptors: [openTelemetry(), count, count, broken] });
     expect(await client.increment("n")).toMatchObject({ value: 1 });
     expect(await client.take({ prefix: "n" })).toMatchObject([{ key: "n" }]);
     expect(attempts).toEqual([1, 1, 1, 1]);
-    await expect(client.get("n")).rejects.toBe(error);
+    await expect(client.get("n")).rejects.toBe(thrown);
     expect(warnings).toHaveBeenCalledOnce();
   },
 );
@@ -47,7 +47,10 @@ test("an interceptor can translate an error, but not hide an unknown outcome", a
 test("a write that an interceptor abandons is unknown if it was sent, and else never sent", async () => {
   await using server = newServer();
   const impatient: Interceptor = (_call, next) => Promise.race([next(), Promise.reject(refusal)]);
-  const slow: Interceptor = (_call, next) => server.advance(0).then(next);
+  const slow: Interceptor = async (_call, next) => {
+    await server.advance(0);
+    return next();
+  };
   const sent = server.client({ interceptors: [impatient] }).put("sent", "v");
   await expect(sent).rejects.toMatchObject({ ...UNKNOWN, cause: refusal });
   const held = server.client({ interceptors: [impatient, slow] }).put("held", "v");
@@ -88,6 +91,19 @@ test("a failed delete or revoke of a lease is unknown, because its keys still go
   await expect(lease.revoke()).rejects.toMatchObject(UNKNOWN);
   await server.advance(lease.ttlMs);
   expect(await client.getMany(["a", "b", "c"])).toEqual([undefined, undefined, undefined]);
+});
+
+test("putMany is not applied only if no put was", async () => {
+  await using server = newServer();
+  const client = server.client();
+  const entries = ["a", "b"].map((key) => ({ key, value: "v" }));
+  await expect(client.putMany([...entries, { key: "c", value: 1 as never }])).rejects.toThrow(
+    TypeError,
+  );
+  server.failNext({ method: "put", times: 3, ...REFUSED });
+  await expect(client.putMany(entries)).rejects.toMatchObject({ outcome: "not-applied" });
+  expect(await client.getMany(["a", "b"])).toEqual([undefined, undefined]);
+  await expect(client.putMany(entries)).rejects.toMatchObject(UNKNOWN);
 });
 
 test("deleting many keys is not applied only if no delete was", async () => {
