@@ -64,6 +64,8 @@ export interface RunningProcess {
 
 /** A file that has its name only once it is whole. Calls fail with OutputFailed. */
 export interface NewFile {
+  /** Whether committing it replaces a regular file. */
+  readonly replacesFile?: boolean;
   write(text: string): Promise<void>;
   /** Syncs the file and gives it its name. */
   commit(): Promise<void>;

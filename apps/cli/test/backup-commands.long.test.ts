@@ -95,3 +95,16 @@ test("encrypted streams are restored with a key file that Windows saved again", 
 test("a backup fails if its reader goes away", async () => {
   expect(await shell("titan backup - | head -c 100 >/dev/null")).toMatch(/^1: .*cannot write/);
 });
+
+test("a restore warns of open access, and no token replaces the administrator's", async () => {
+  const admin = "titan --token-file admin.token";
+  const setUp = `titan user create app && titan access enable -o admin.token && ${admin} backup closed`;
+  expect(await shell(`${setUp} && ${admin} token create app -o admin.token`)).toContain(
+    "could lock you out",
+  );
+  expect(await shell(`${admin} access disable`)).toMatch(/^0: /);
+  await client.deleteRange({ prefix: "key/" });
+  expect(await shell("titan restore closed --no-access")).toMatch(
+    /^0: .*access +off.*warning: access control was on/s,
+  );
+});

@@ -1,8 +1,10 @@
 /** Commands about who may do what: `access`, `user`, `role`, `token` and `whoami`. */
 
+import { createHash } from "node:crypto";
 import type { Permission, RoleInfo } from "@titan/client";
 import { Argument } from "commander";
 import { UsageError } from "../errors.js";
+import { readValue } from "../input/read.js";
 import { formatTime, table } from "../output/format.js";
 import { jsonBytes } from "../output/json.js";
 import { printable } from "../output/printable.js";
@@ -156,13 +158,15 @@ function printMode(mode: string, advice: string, print: Printer): Promise<void> 
 
 /** Prints the secret, unless it goes to a file, and returns it. */
 async function createToken(
-  { client, call, ports, print }: CommandContext,
+  context: CommandContext,
   user: string,
   { ttl, output }: Flags,
 ): Promise<string> {
+  const { client, call, ports, print } = context;
   const path = output === "-" ? undefined : output;
   const file = path === undefined ? undefined : await ports.createFile(path, { isSecret: true });
   try {
+    if (path !== undefined && file?.replacesFile) await checkReplaceable(context, path, user);
     const made = await client.access.createToken(user, { ...call, ttlMs: ttl });
     await file?.write(`${made.token}\n`);
     await file?.commit();
@@ -178,6 +182,28 @@ async function createToken(
   } finally {
     await file?.discard();
   }
+}
+
+/** The cluster cannot know that the only copy of a token is about to be overwritten. */
+async function checkReplaceable(
+  { client, call, ports }: CommandContext,
+  path: string,
+  user: string,
+): Promise<void> {
+  const old = await readValue(ports, path, call.signal).catch(() => undefined);
+  const hash = createHash("sha256").update(new TextDecoder().decode(old).trim()).digest("hex");
+  const { mode, users, roles } = await client.access.list(call);
+  const adminRoles = roles.filter(({ grants }) =>
+    grants.some(
+      (one) => one.permission === ADMIN && one.keyspace === "*" && one.prefix.length === 0,
+    ),
+  );
+  const admins = users.filter((one) => adminRoles.some(({ name }) => one.roles.includes(name)));
+  const owner = admins.find(({ tokens }) => tokens.some(({ id }) => hash.startsWith(id)));
+  if (mode !== "on" || owner === undefined || admins.some(({ name }) => name === user)) return;
+  throw new UsageError(
+    `${path} holds a token of the administrator ${owner.name}, and replacing it could lock you out: choose another file, or delete it first`,
+  );
 }
 
 function changeUser(method: "createUser" | "grantUser" | "revokeUser"): Action {

@@ -154,7 +154,7 @@ export function registerRestore(program: CliCommand): void {
     .argument("<path...>", "a full backup and its incremental ones; - for standard input")
     .option("--prefix <prefix>", "only keys that begin with this")
     .option("--encryption-key-file <path>", "the secret that the backup is encrypted with")
-    .option("--no-access", "leave out users and roles")
+    .option("--no-access", "leave out users, roles and the access mode, even if keys become public")
     .addOption(new Option("--ttl <mode>", ttl).choices(["deadline", "remaining"]))
     .option("--resume", "continue an interrupted restore")
     .examples(RESTORE_HELP);
@@ -164,6 +164,8 @@ export function registerRestore(program: CliCommand): void {
 const RESTORE_HELP = `
 It restores all keyspaces, unless --keyspace names some (a,b). It never overwrites: what it
 restores into must have no keys. --timeout is for each call, and 30s by default.
+If access control was on, call with the token of an administrator of the original cluster, or
+enable access control in the new one first.
 
 Examples:
   titan restore backups/mon backups/tue
@@ -187,10 +189,11 @@ async function runRestore(context: CommandContext, paths: string[], flags: Resto
       advice: "To continue, repeat the command with --resume.",
     });
   });
-  const { keys, expired, keptAccess, manifest } = result;
+  const { keys, expired, keptAccess, manifest, accessMode } = result;
+  const access = `\n  access     ${accessMode}`;
   const kept = keptAccess.map((name) => `\n  KEPT       ${name}, which differs from the backup`);
   const skipped = expired === 0 ? "" : `; skipped ${keyCount(expired)} that had expired`;
-  const text = `Restored ${keyCount(keys)}${skipped}${describe(manifest)}${kept.join("")}`;
+  const text = `Restored ${keyCount(keys)}${skipped}${describe(manifest)}${access}${kept.join("")}`;
   await context.print.done(text, result);
 }
 
@@ -202,6 +205,7 @@ async function transferOptions(flags: TransferFlags, context: CommandContext) {
     access: flags.access ? undefined : false,
     resume: flags.resume,
     timeoutMs: flags.timeout,
+    onWarning: (message: string) => context.print.warn(message),
     signal: context.call.signal,
   };
 }

@@ -37,7 +37,11 @@ export async function createFile(path: string, { isSecret = false } = {}): Promi
     // A new file is readable by its owner only. A replaced file keeps its mode, except that a
     // secret is never open to everybody.
     const mode = old === undefined ? 0o600 : old.mode & (isSecret ? 0o770 : 0o777);
-    return new OpenFile(await open(temporary, "wx", mode), { temporary, target });
+    return new OpenFile(
+      await open(temporary, "wx", mode),
+      { temporary, target },
+      old !== undefined,
+    );
   } catch (error) {
     throw new UsageError(`cannot write ${path}: ${messageOf(error)}`, { cause: error });
   }
@@ -50,13 +54,15 @@ interface Names {
 }
 
 class OpenFile implements NewFile {
+  readonly replacesFile: boolean;
   readonly #handle: FileHandle;
   readonly #names: Names | undefined;
   #pending: string[] = [];
   #length = 0;
   #isOver = false;
 
-  constructor(handle: FileHandle, names?: Names) {
+  constructor(handle: FileHandle, names?: Names, replacesFile = false) {
+    this.replacesFile = replacesFile;
     this.#handle = handle;
     this.#names = names;
   }

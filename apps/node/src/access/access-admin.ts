@@ -2,8 +2,16 @@
 
 import type { ClusterParts } from "../cluster/cluster.js";
 import { ADMIN_CHANGE } from "../cluster/cluster-admin.js";
-import { type AccessChange, accessChangeSchema } from "../cluster/map/access-state.js";
+import {
+  type AccessChange,
+  type AccessState,
+  accessChangeSchema,
+  NO_ACCESS_STATE,
+} from "../cluster/map/access-state.js";
+import { changeAccess } from "../cluster/map/change-access.js";
 import { type ClusterMap, presentNodes } from "../cluster/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../cluster/map/feature-level.js";
+import { MapRefusal } from "../cluster/map/map-command.js";
 import { requireOperationsLevel } from "../cluster/raise-feature-level.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
 import type { Authorizer } from "./authorizer.js";
@@ -41,9 +49,13 @@ export class AccessAdmin {
     });
   }
 
-  /** Resolves when the change holds on every node that answers. @throws KvError */
-  async change(change: AccessChange): Promise<void> {
-    await this.#commit(change);
+  /**
+   * Resolves when the change holds on every node that answers.
+   * @param presented the names in the caller's verified certificate
+   * @throws KvError
+   */
+  async change(change: AccessChange, presented: readonly string[] = []): Promise<void> {
+    await this.#commit(change, presented);
     await this.#syncAll(SPREAD_MS);
   }
 
@@ -52,7 +64,7 @@ export class AccessAdmin {
    * on its disk before this succeeds.
    * @throws KvError `CLUSTER_STATE`
    */
-  async switchOn(): Promise<void> {
+  async switchOn(presented: readonly string[]): Promise<void> {
     const away = await this.#syncAll(SWITCH_ON_MS);
     if (away.length > 0) {
       const message =
@@ -60,7 +72,7 @@ export class AccessAdmin {
         "those nodes first, or accept that with --force";
       throw new KvError({ code: "CLUSTER_STATE", message });
     }
-    await this.#commit({ kind: "set-mode", mode: "on" });
+    await this.#commit({ kind: "set-mode", mode: "on" }, presented);
     const late = await this.#syncAll(SWITCH_ON_MS);
     if (late.length === 0) return;
     const message =
@@ -69,11 +81,29 @@ export class AccessAdmin {
     throw new KvError({ code: "CLUSTER_STATE", message, outcome: "unknown" });
   }
 
-  async #commit(change: AccessChange): Promise<void> {
+  /** The users and roles that a change would leave. @throws KvError if it would be refused */
+  async preview(change: AccessChange, presented: readonly string[]): Promise<AccessState> {
+    const { cluster, hasRootToken } = this.#authorizer;
+    await cluster.meta.refresh(ADMIN_CHANGE);
+    const command = { change, nowMs: cluster.clusterClock.nowMs(), hasRootToken, presented };
+    try {
+      return changeAccess(cluster.map.current, command).map.access ?? NO_ACCESS_STATE;
+    } catch (error) {
+      throw error instanceof MapRefusal && error.result.type === "refused"
+        ? new KvError(error.result)
+        : error;
+    }
+  }
+
+  async #commit(change: AccessChange, presented: readonly string[]): Promise<void> {
     await this.requireLevel();
     const { cluster, hasRootToken } = this.#authorizer;
+    // Older nodes would ignore `presented`, so until all are upgraded only this node checks it.
+    const isReplicated = featureLevelOf(cluster.map.current) >= FEATURE_LEVELS.exactResults;
+    if (!isReplicated) await this.preview(change, presented);
     const nowMs = cluster.clusterClock.nowMs();
-    await cluster.meta.change({ type: "change-access", change, nowMs, hasRootToken }, ADMIN_CHANGE);
+    const command = { change, nowMs, hasRootToken, ...(isReplicated && { presented }) };
+    await cluster.meta.change({ type: "change-access", ...command }, ADMIN_CHANGE);
   }
 
   /** @throws KvError `CLUSTER_STATE` while a node may not know access control */

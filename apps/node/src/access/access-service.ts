@@ -6,6 +6,8 @@ import type {
   AccessRole,
   AccessServiceImplementation,
   AccessUser,
+  ImportAccessRequest,
+  ImportAccessResponse,
 } from "@titan/proto";
 import { z } from "zod";
 import {
@@ -16,10 +18,11 @@ import {
   tokenIdOf,
   type User,
 } from "../cluster/map/access-state.js";
+import { lockoutReason } from "../cluster/map/admin-lockout.js";
 import { decodeJson } from "../json.js";
 import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
 import { invalidField, KvError } from "../kv/kv-error.js";
-import type { Calls } from "../services/calls.js";
+import type { Calls, RequestContext } from "../services/calls.js";
 import { type AccessAdmin, toAccessChange } from "./access-admin.js";
 import type { Authorizer } from "./authorizer.js";
 import { CheckedCaller } from "./checked-caller.js";
@@ -32,14 +35,15 @@ export function createAccessService(
   admin: AccessAdmin,
   calls: Calls,
 ): AccessServiceImplementation {
-  const change = async (given: Parameters<typeof toAccessChange>[0]) => {
-    await admin.change(toAccessChange(given));
+  const callerOf = (context: RequestContext) => new CheckedCaller(authorizer, context);
+  const change = async (context: RequestContext, given: Parameters<typeof toAccessChange>[0]) => {
+    await admin.change(toAccessChange(given), callerOf(context).certificateNames);
     return {};
   };
   const state = (): AccessState => authorizer.cluster.map.current.access ?? authorizer.policy.state;
   return {
     whoAmI: calls.read((_request, context) => {
-      const identity = new CheckedCaller(authorizer, context).authenticate();
+      const identity = callerOf(context).authenticate();
       const { roles = [], isAdmin = false } = identity?.rights() ?? {};
       return { user: identity?.user, roles: roles.map(fromRole), isAdmin, mode: authorizer.mode };
     }),
@@ -50,18 +54,26 @@ export function createAccessService(
     })),
     setAccessMode: calls.write(async ({ mode, adminToken, force }, context) => {
       await admin.requireLevel();
-      if (mode === "on")
-        await requireAdmin(authorizer, new CheckedCaller(authorizer, context), adminToken);
-      await (mode === "on" && !force ? admin.switchOn() : change({ kind: "set-mode", mode }));
+      const caller = callerOf(context);
+      if (mode === "on") await requireAdmin(authorizer, caller, adminToken);
+      if (mode === "on" && !force) await admin.switchOn(caller.certificateNames);
+      else await change(context, { kind: "set-mode", mode });
       return {};
     }),
-    changeUser: calls.write((request) => change({ ...request, kind: "change-user" })),
-    deleteUser: calls.write(({ name }) => change({ kind: "delete-user", name })),
-    changeRole: calls.write(({ name, grant, revoke }) =>
-      change({ kind: "change-role", name, grant: grant.map(toGrant), revoke: revoke.map(toGrant) }),
+    changeUser: calls.write((request, context) =>
+      change(context, { ...request, kind: "change-user" }),
     ),
-    deleteRole: calls.write(({ name }) => change({ kind: "delete-role", name })),
-    addToken: calls.write(async ({ user, tokenHash, ttlMs }) => {
+    deleteUser: calls.write(({ name }, context) => change(context, { kind: "delete-user", name })),
+    changeRole: calls.write(({ name, grant, revoke }, context) =>
+      change(context, {
+        kind: "change-role",
+        name,
+        grant: grant.map(toGrant),
+        revoke: revoke.map(toGrant),
+      }),
+    ),
+    deleteRole: calls.write(({ name }, context) => change(context, { kind: "delete-role", name })),
+    addToken: calls.write(async ({ user, tokenHash, ttlMs }, context) => {
       const hash = Buffer.from(tokenHash).toString("hex");
       const createdAtMs = authorizer.cluster.clusterClock.nowMs();
       const token = {
@@ -69,23 +81,47 @@ export function createAccessService(
         createdAtMs,
         expiresAtMs: ttlMs === 0 ? undefined : createdAtMs + ttlMs,
       };
-      await change({ kind: "add-token", user, token });
+      await change(context, { kind: "add-token", user, token });
       // A repeated call keeps the end that the first one set.
       const { expiresAtMs } = authorizer.policy.byTokenHash(hash) ?? token;
       return { id: tokenIdOf(hash), expiresAtMs };
     }),
-    revokeToken: calls.write(({ id }) => change({ kind: "revoke-token", id })),
+    revokeToken: calls.write(({ id }, context) => change(context, { kind: "revoke-token", id })),
     exportAccess: calls.read(() => ({ rules: encodeRules(state()) })),
-    importAccess: calls.write(async ({ rules }) => {
-      if (rules.length === 0) return { kept: [] };
-      const { users, roles } = decodeRules(rules);
-      await change({ kind: "import", users, roles });
-      const now = state();
-      return {
-        kept: [...differing("user", users, now.users), ...differing("role", roles, now.roles)],
-      };
-    }),
+    importAccess: calls.write((request, context) =>
+      importRules(authorizer, admin, callerOf(context), request),
+    ),
   };
+}
+
+async function importRules(
+  authorizer: Authorizer,
+  admin: AccessAdmin,
+  caller: CheckedCaller,
+  { rules, checkRules }: ImportAccessRequest,
+): Promise<ImportAccessResponse> {
+  if (checkRules === undefined && rules.length === 0) return { kept: [] };
+  if (checkRules !== undefined && rules.length > 0) {
+    throw invalidField("check_rules", "cannot be combined with rules");
+  }
+  const { users, roles } = decodeRules(checkRules ?? rules);
+  const change = toAccessChange({ kind: "import", users, roles });
+  await admin.requireLevel();
+  const after = await admin.preview(change, caller.certificateNames);
+  const kept = [...differing("user", users, after.users), ...differing("role", roles, after.roles)];
+  if (checkRules !== undefined) return { kept, lockout: lockoutIn(after, authorizer, caller) };
+  await admin.change(change, caller.certificateNames);
+  return { kept };
+}
+
+/** Why the caller could not enable access control with these users and roles, or "". */
+function lockoutIn(state: AccessState, authorizer: Authorizer, caller: CheckedCaller): string {
+  if (caller.authenticate(authorizer.policyOf(state))?.rights().isAdmin !== true) {
+    return "that would lock you out, unless you call with a valid token of a restored administrator (--token-file)";
+  }
+  if (authorizer.hasRootToken) return "";
+  const nowMs = authorizer.cluster.clusterClock.nowMs();
+  return lockoutReason(state, { ...state, mode: "on" }, nowMs, caller.certificateNames) ?? "";
 }
 
 /** Whoever switches access control on must be able to get in afterwards. */

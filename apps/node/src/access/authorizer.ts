@@ -4,7 +4,7 @@
  */
 import type { Clock } from "@titan/bitcask";
 import type { ClusterParts } from "../cluster/cluster.js";
-import { type AccessMode, NO_ACCESS_STATE } from "../cluster/map/access-state.js";
+import { type AccessMode, type AccessState, NO_ACCESS_STATE } from "../cluster/map/access-state.js";
 import type { ClusterMap } from "../cluster/map/cluster-map.js";
 import { KvError, started, starting } from "../kv/kv-error.js";
 import { type Logger, loggerOf } from "../logger.js";
@@ -93,7 +93,7 @@ export class Authorizer {
     this.#cluster = cluster;
     this.#lease = new MapLease(cluster, this.#maxStalenessMs);
     const follow = ({ access = NO_ACCESS_STATE }: ClusterMap): void => {
-      if (access !== this.#policy.state) this.#policy = new Policy(access, this.#rootTokenHash);
+      if (access !== this.#policy.state) this.#policy = this.policyOf(access);
       this.#tick();
     };
     map.onChange(follow);
@@ -104,6 +104,10 @@ export class Authorizer {
     this.#isStopped = true;
     this.#cancelTick?.();
     this.audit.flush();
+  }
+
+  policyOf(state: AccessState): Policy {
+    return new Policy(state, this.#rootTokenHash);
   }
 
   hasExpired({ expiresAtMs }: Identity): boolean {

@@ -58,14 +58,18 @@ export class CheckedCaller implements Caller {
     return this.#identity?.user;
   }
 
+  /** The names in the caller's certificate, if it is verified. */
+  get certificateNames(): readonly string[] {
+    return this.#authorizer.tls?.clientCertificateOf(this.address)?.names ?? [];
+  }
+
   /** Whom the credentials stand for, if they are valid. Works in every mode. */
-  authenticate(): Identity | undefined {
-    const { policy, tls } = this.#authorizer;
+  authenticate(policy: Policy = this.#authorizer.policy): Identity | undefined {
     if (policy !== this.#policy) {
       this.#policy = policy;
       const header = this.metadata.get("authorization");
       if (header === undefined) {
-        this.#identity = policy.byCertificate(tls?.clientCertificateOf(this.address)?.names ?? []);
+        this.#identity = policy.byCertificate(this.certificateNames);
       } else {
         this.#tokenHash ??= hashToken(header.replace(/^bearer +/i, ""));
         this.#identity = policy.byTokenHash(this.#tokenHash);
@@ -144,7 +148,7 @@ export class CheckedCaller implements Caller {
       return { code: "UNAUTHENTICATED", message };
     }
     if (this.#tokenHash !== undefined) return UNKNOWN_TOKEN;
-    const [name] = this.#authorizer.tls?.clientCertificateOf(this.address)?.names ?? [];
+    const [name] = this.certificateNames;
     if (name === undefined) return NO_CREDENTIALS;
     const message =
       `no user has the certificate name ${JSON.stringify(name)}: send a token, or ask an ` +

@@ -35,11 +35,14 @@ export function createBackupService(
   const restore = async (request: RestoreEntriesRequest, limits: CallLimits) => {
     const { router } = parts();
     const keyspace = { ...router.keyspace(request.keyspace), defaultTtlMs: 0 };
+    const { revisionFloor } = request;
+    const revisionsRaised =
+      revisionFloor === undefined ? undefined : await router.raiseRevisions(revisionFloor, limits);
     const puts = request.entries.map(({ key, value, ttlMs = 0 }) => {
       return { type: "put", key, value, ttlMs } as const;
     });
     await router.batch(puts, true, { keyspace, writeId: undefined, limits });
-    return {};
+    return { revisionsRaised };
   };
   return {
     pinShards: read(0, async (request: PinShardsRequest, timeoutMs) => {

@@ -163,6 +163,9 @@ export class GrpcFrontEnd {
     return {
       nodeId: identity.nodeId,
       ...access.status(),
+      encrypted: settings.encryptionKeyFile !== undefined,
+      requiresClientCertificates:
+        access.status().verifiesPeers && settings.tlsClientAuth === "RequireAndVerifyClientCert",
       version: VERSION,
       uptimeMs: Math.floor(ports.clock.monotonicMs() - this.#startedMs),
       requestsInFlight: this.#admission.requests,

@@ -101,6 +101,11 @@ async function run(job: Job, isResumable: boolean): Promise<BackupManifest> {
       const level = base === undefined ? 0 : base.level + 1;
       plan = { id: backupId, ...wanted, level, startedAt, keyspaces };
       const settings = await readSettings(calls, plan, options.access ?? isEverything(selection));
+      if (settings.protection?.encrypted === true && options.encryptionKey === undefined) {
+        await options.onWarning?.(
+          "the cluster is encrypted at rest, but this backup is not: use --encryption-key-file",
+        );
+      }
       await writer.append({ type: "start", plan, settings });
     } else if (writer.tally.manifest === undefined) {
       pins.current = Math.max(0, writer.tally.shards.length - 1);

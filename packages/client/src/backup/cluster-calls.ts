@@ -1,5 +1,6 @@
 /** The calls of a backup or a restore, over the connections of the user's client. */
 
+import type { GetStatusResponse } from "@titan/proto";
 import type { CallOptions, TitanClient } from "../api.js";
 import { type Caller, READ, REPEATABLE_WRITE } from "../call/caller.js";
 import { isClientError } from "../errors.js";
@@ -81,6 +82,21 @@ export interface ClusterSettings {
   readonly quotas: readonly Quota[];
   /** What `ExportAccess` gave, in base64. Empty if there is nothing to restore. */
   readonly access: string;
+  /** Absent in backups of earlier releases. */
+  readonly protection?: Protection;
+}
+
+/** How a node protects its data. A field is undefined if the node's release does not report it. */
+interface Protection {
+  readonly accessMode: string | undefined;
+  readonly encrypted: boolean | undefined;
+  readonly requiresTls: boolean | undefined;
+  readonly requiresClientCertificates: boolean | undefined;
+}
+
+export function protectionOf(status: GetStatusResponse): Protection {
+  const { accessMode, encrypted, verifiesPeers, requiresClientCertificates } = status;
+  return { accessMode, encrypted, requiresTls: verifiesPeers, requiresClientCertificates };
 }
 
 export async function readSettings(
@@ -89,9 +105,10 @@ export async function readSettings(
   withAccess: boolean,
 ): Promise<ClusterSettings> {
   const quotas = quotasOf((await calls.read("listQuotas", {})).quotas, plan.keyspaces);
-  if (!withAccess) return { quotas, access: "" };
+  const protection = protectionOf(await calls.read("getStatus", {}));
+  if (!withAccess) return { quotas, access: "", protection };
   const { rules } = await calls.read("exportAccess", {});
-  return { quotas, access: Buffer.from(rules).toString("base64") };
+  return { quotas, access: Buffer.from(rules).toString("base64"), protection };
 }
 
 export async function restoreQuotas(
@@ -102,13 +119,7 @@ export async function restoreQuotas(
   for (const quota of quotasOf(quotas, keyspaces)) await calls.write("setQuota", quota);
 }
 
-/** @returns the users and roles that the cluster had already, with another definition */
-export async function restoreAccess(calls: ClusterCalls, { access }: ClusterSettings) {
-  if (access === "") return [];
-  return (await calls.write("importAccess", { rules: Buffer.from(access, "base64") })).kept;
-}
-
-function quotasOf(quotas: readonly Quota[], keyspaces: readonly BackupKeyspace[]): Quota[] {
+export function quotasOf(quotas: readonly Quota[], keyspaces: readonly BackupKeyspace[]): Quota[] {
   return quotas
     .filter(({ keyspace }) => keyspaces.some(({ name }) => name === keyspace))
     .map(({ keyspace, maxBytes, maxKeys, maxRate }) => ({ keyspace, maxBytes, maxKeys, maxRate }));

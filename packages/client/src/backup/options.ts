@@ -40,12 +40,17 @@ export interface TransferOptions extends VerifyOptions {
   readonly keyspaces?: readonly string[] | undefined;
   /** Only keys that begin with this. @default all */
   readonly prefix?: Key | undefined;
-  /** Includes users and roles. @default true, unless keyspaces or a prefix are chosen */
+  /**
+   * Includes users, roles and the access mode. `false` also allows restoring protected keys into a
+   * cluster without access control. @default true, unless keyspaces or a prefix are chosen
+   */
   readonly access?: boolean | undefined;
   /** Continues an interrupted run with the same options, if there was one. @default false */
   readonly resume?: boolean | undefined;
   /** The deadline of each call to the cluster, with its retries. @default 30_000 */
   readonly timeoutMs?: number | undefined;
+  /** Called, before any key is copied, for each thing that is left out or less protected. */
+  readonly onWarning?: ((message: string) => unknown) | undefined;
 }
 
 export interface BackupOptions extends TransferOptions {
@@ -74,6 +79,10 @@ export interface RestoreResult {
   readonly expired: number;
   /** Users and roles that the cluster already had with another definition, which it kept. */
   readonly keptAccess: readonly string[];
+  /** The cluster's access mode after the restore. */
+  readonly accessMode?: string | undefined;
+  /** What was not restored, or is less protected than in the original cluster. */
+  readonly warnings?: readonly string[];
 }
 
 /** A key as a backup shows it. Shard and revision are those of the original cluster. */
@@ -95,6 +104,7 @@ export const TRANSFER_OPTIONS = {
   access: true,
   resume: true,
   timeoutMs: true,
+  onWarning: true,
 } as const;
 
 /** The part of a cluster that a backup or a restore covers. */

@@ -1,22 +1,30 @@
 /** Restores a backup. It writes each key's final value only, so any write may be repeated. */
 
 import { checkOptions } from "@titan/platform";
-import type { KeyValue } from "@titan/proto";
-import { isClientError, withOutcome } from "../errors.js";
-import { ClusterCalls, hasReason, restoreAccess, restoreQuotas } from "./cluster-calls.js";
+import type { GetStatusResponse, KeyValue, RestoreEntriesRequest } from "@titan/proto";
+import { asUncertain } from "../call/outcomes.js";
+import { ClusterCalls, quotasOf, restoreQuotas } from "./cluster-calls.js";
 import { BackupError, isBackupError, mismatch } from "./errors.js";
-import { type BackupKeyspace, type BackupManifest, checksumOf } from "./manifest.js";
+import type { BackupManifest } from "./manifest.js";
 import {
   type BackupClient,
   type BackupSource,
   isEverything,
-  PROGRESS_KEYSPACE,
   type RestoreOptions,
   type RestoreResult,
   selectKeyspaces,
   TRANSFER_OPTIONS,
   toSelection,
 } from "./options.js";
+import { checkLimits } from "./restore-limits.js";
+import {
+  type AccessPlan,
+  planAccess,
+  protectionWarnings,
+  restoreAccess,
+} from "./restore-protection.js";
+import { raiseRevisions } from "./restore-revisions.js";
+import { type Checkpoint, NO_PROGRESS, type RestorePlan, RestoreTarget } from "./restore-target.js";
 import { type Chain, openChain } from "./verify.js";
 
 const OPTIONS = { ...TRANSFER_OPTIONS, ttl: true } as const;
@@ -31,12 +39,20 @@ interface Job {
   readonly plan: RestorePlan;
   readonly target: RestoreTarget;
   readonly options: RestoreOptions;
+  readonly status: GetStatusResponse;
+  readonly resumed: Readonly<Checkpoint> | undefined;
+}
+
+interface Prepared {
+  readonly access: AccessPlan;
+  readonly warnings: string[];
 }
 
 /**
  * Restores a full backup, with its incremental ones in any order, into a cluster of any shape.
  * Nothing is written until all of them are verified and the cluster is found to have no keys where
- * they belong. After an error with the outcome `"unknown"`, call it again with `resume`.
+ * they belong, room for them, and access control if the original had it.
+ * After an error with the outcome `"unknown"`, call it again with `resume`.
  * @throws BackupError, ClientError; TypeError or RangeError for a wrong argument
  */
 export async function restore(
@@ -55,8 +71,11 @@ export async function restore(
     const target = new RestoreTarget(calls, plan);
     // An empty write shows that the node can restore and that the caller may.
     await calls.read("restoreEntries", { keyspace: "", entries: [] });
-    await target.check(options.resume === true);
-    return await run({ calls, chain, plan, target, options }).catch((error: unknown) => {
+    const resumed = await target.check(options.resume === true);
+    const status = await calls.read("getStatus", {});
+    const job = { calls, chain, plan, target, options, status, resumed };
+    const prepared = await prepare(job);
+    return await run(job, prepared).catch((error: unknown) => {
       throw partlyRestored(error);
     });
   } finally {
@@ -79,21 +98,80 @@ function planOf(manifest: BackupManifest, options: RestoreOptions): RestorePlan 
   };
 }
 
-async function run(job: Job): Promise<RestoreResult> {
-  const { calls, chain, plan, target, options } = job;
-  const progress = await target.begin();
+/** Makes the checks that can refuse a restore. It writes nothing. */
+async function prepare(job: Job): Promise<Prepared> {
+  const { calls, chain, plan, target, options, status, resumed } = job;
+  const access = await planAccess(calls, chain.settings, status, {
+    access: options.access,
+    isWholeCluster: plan.isWholeCluster,
+    mayBeUnconfirmed: options.resume === true && resumed === undefined,
+  });
+  const { quotas } = await calls.read("listQuotas", {});
+  const mayExist = resumed === undefined ? 0 : BATCHES_PER_CHECKPOINT + BATCHES_IN_FLIGHT;
+  await checkLimits(previewBatches(job), mayExist, { status, quotas });
+  const warnings = [
+    ...access.warnings,
+    ...protectionWarnings(chain.settings, status),
+    ...target.warnings,
+    ...omissions(job),
+  ];
+  for (const warning of warnings) await options.onWarning?.(warning);
+  return { access, warnings };
+}
+
+async function* previewBatches(job: Job): AsyncGenerator<RestoreEntriesRequest> {
+  const progress = { ...(job.resumed ?? NO_PROGRESS) };
+  for await (const batch of batches(job, progress)) {
+    yield batch;
+    await report(job, "verify", progress);
+  }
+}
+
+async function report(
+  { chain, options }: Job,
+  phase: "verify" | "restore",
+  { keys, bytes, position }: Checkpoint,
+): Promise<void> {
+  await options.onProgress?.({ phase, keys, bytes, fraction: position / chain.manifest.keys });
+}
+
+function* omissions({ chain, plan }: Job): Generator<string> {
+  const left = chain.manifest.keyspaces.filter((one) => !plan.keyspaces.includes(one));
+  if (left.length > 0) {
+    yield `these keyspaces are not restored: ${left.map(({ name }) => name).join(", ")}`;
+  }
+  if (plan.prefix.length === 0) return;
+  for (const quota of quotasOf(chain.settings.quotas, plan.keyspaces)) {
+    if (quota.maxBytes + quota.maxKeys + quota.maxRate === 0) continue;
+    yield `the quota of keyspace "${quota.keyspace}" is not restored with a prefix`;
+  }
+}
+
+async function run(job: Job, { access, warnings }: Prepared): Promise<RestoreResult> {
+  const { calls, chain, plan, target, options, status, resumed } = job;
+  const { manifest } = chain;
+  // An open cluster is closed first. Otherwise users come last, which keeps applications out.
+  let keptAccess = access.mode && (await restoreAccess(calls, access));
+  const fencing = await raiseRevisions(calls, manifest);
+  if (fencing !== undefined) {
+    warnings.push(fencing);
+    await options.onWarning?.(fencing);
+  }
+  await target.createKeyspaces();
+  const progress = { ...(resumed ?? NO_PROGRESS) };
   await writeEntries(job, progress);
   await target.save(progress);
   // Quotas come after the keys, which they would slow down or refuse.
   if (plan.prefix.length === 0) await restoreQuotas(calls, chain.settings, plan.keyspaces);
-  const withAccess = options.access ?? plan.isWholeCluster;
-  const keptAccess = withAccess ? await restoreAccess(calls, chain.settings) : [];
+  keptAccess ??= await restoreAccess(calls, access);
   await target.finish();
-  return { manifest: chain.manifest, keys: progress.keys, expired: progress.expired, keptAccess };
+  const { keys, expired } = progress;
+  const accessMode = access.mode ?? status.accessMode;
+  return { manifest, keys, expired, keptAccess, accessMode, warnings };
 }
 
 async function writeEntries(job: Job, progress: Checkpoint): Promise<void> {
-  const { calls, chain, target, options } = job;
+  const { calls, target } = job;
   const inFlight: Promise<Checkpoint>[] = [];
   let written = 0;
   const settleOldest = async (): Promise<void> => {
@@ -101,9 +179,7 @@ async function writeEntries(job: Job, progress: Checkpoint): Promise<void> {
     if (reached === undefined) return;
     written += 1;
     if (written % BATCHES_PER_CHECKPOINT === 0) await target.save(reached);
-    const { keys, bytes, position } = reached;
-    const fraction = position / chain.manifest.keys;
-    await options.onProgress?.({ phase: "restore", keys, bytes, fraction });
+    await report(job, "restore", reached);
   };
   try {
     for await (const batch of batches(job, progress)) {
@@ -119,8 +195,8 @@ async function writeEntries(job: Job, progress: Checkpoint): Promise<void> {
 }
 
 /** The writes that are left. At each yield, `progress` covers that batch and those before it. */
-async function* batches({ calls, chain, plan }: Job, progress: Checkpoint) {
-  const { limits } = await calls.read("getStatus", {});
+async function* batches({ calls, chain, plan, status }: Job, progress: Checkpoint) {
+  const { limits } = status;
   const maxBytes = Math.min(BATCH_BYTES, limits?.batchBytes ?? BATCH_BYTES);
   const maxKeys = Math.min(BATCH_KEYS, limits?.batchOperations ?? BATCH_KEYS);
   const names = new Map(plan.keyspaces.map(({ id, name }) => [id, name]));
@@ -162,105 +238,5 @@ async function* batches({ calls, chain, plan }: Job, progress: Checkpoint) {
 function partlyRestored(cause: unknown): unknown {
   const outcome = "unknown";
   if (isBackupError(cause)) return new BackupError(cause.code, cause.message, { cause, outcome });
-  return isClientError(cause) ? withOutcome(cause, outcome, cause.message) : cause;
-}
-
-interface RestorePlan {
-  readonly backupId: string;
-  readonly keyspaces: readonly BackupKeyspace[];
-  readonly prefix: Buffer;
-  readonly isWholeCluster: boolean;
-  readonly ttl: "deadline" | "remaining";
-}
-
-interface Checkpoint {
-  /** Entries of the backup that are dealt with, whether they were selected or not. */
-  position: number;
-  keys: number;
-  bytes: number;
-  expired: number;
-}
-
-const CHECKPOINT_KEY = "checkpoint";
-
-/**
- * Prepares a cluster for a restore, and keeps the progress there, in a keyspace that is named
- * after the backup and the options. So a restore can be resumed from any machine, and only in the
- * cluster in which it began.
- */
-class RestoreTarget {
-  readonly #calls: ClusterCalls;
-  readonly #plan: RestorePlan;
-  readonly #name: string;
-
-  constructor(calls: ClusterCalls, plan: RestorePlan) {
-    this.#calls = calls;
-    this.#plan = plan;
-    this.#name = `titan-restore-${checksumOf(plan).slice(0, 16)}`;
-  }
-
-  /** Changes nothing. @throws BackupError `BACKUP_NOT_EMPTY`, `BACKUP_MISMATCH` */
-  async check(resume: boolean): Promise<void> {
-    const { keyspaces } = await this.#calls.read("listKeyspaces", {});
-    const unfinished = keyspaces.find(({ name }) => PROGRESS_KEYSPACE.test(name))?.name;
-    if (unfinished === this.#name && resume) return;
-    if (unfinished !== undefined) {
-      const message =
-        unfinished === this.#name
-          ? "this restore is running or was interrupted: continue it with --resume"
-          : "a restore of another backup or with other options is unfinished: resume it, or " +
-            `delete its keys and drop the keyspace ${unfinished}`;
-      throw new BackupError("BACKUP_NOT_EMPTY", message);
-    }
-    for (const { name, defaultTtlMs } of keyspaces) {
-      const saved = this.#plan.keyspaces.find((keyspace) => keyspace.name === name);
-      if (saved !== undefined || this.#plan.isWholeCluster) await this.#checkEmpty(name);
-      if (saved && saved.defaultTtlMs !== defaultTtlMs && this.#plan.prefix.length === 0) {
-        throw mismatch(`keyspace "${name}" has another default TTL than in the backup: drop it`);
-      }
-    }
-  }
-
-  /** Creates the keyspaces. @returns where to continue */
-  async begin(): Promise<Checkpoint> {
-    const { client, options } = this.#calls;
-    const own = { name: this.#name, defaultTtlMs: 0 };
-    for (const { name, defaultTtlMs } of [own, ...this.#plan.keyspaces]) {
-      if (name === "default") continue;
-      const keyspace = { name, defaultTtlMs };
-      await this.#calls.write("createKeyspace", { keyspace }).catch(unless("KEYSPACE_EXISTS"));
-    }
-    const progress = client.view<Checkpoint>({ keyspace: this.#name, values: "json" });
-    const saved = await this.#calls.onNewKeyspace(() => progress.get(CHECKPOINT_KEY, options));
-    return saved ?? { position: 0, keys: 0, bytes: 0, expired: 0 };
-  }
-
-  async save(checkpoint: Checkpoint): Promise<void> {
-    const value = Buffer.from(JSON.stringify(checkpoint));
-    const entries = [{ key: Buffer.from(CHECKPOINT_KEY), value, revision: 0, ttlMs: undefined }];
-    await this.#calls.write("restoreEntries", { keyspace: this.#name, entries });
-  }
-
-  async finish(): Promise<void> {
-    const { client, options } = this.#calls;
-    await client.admin.dropKeyspace(this.#name, options).catch(unless("KEYSPACE_UNKNOWN"));
-  }
-
-  async #checkEmpty(keyspace: string): Promise<void> {
-    const { client, options } = this.#calls;
-    const { prefix } = this.#plan;
-    const view = client.view({ keyspace, keys: "bytes" });
-    for await (const _key of view.keys({ ...options, prefix, limit: 1 })) {
-      const message =
-        `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}: ` +
-        "restore into a new cluster, or only a keyspace or prefix that is empty";
-      throw new BackupError("BACKUP_NOT_EMPTY", message);
-    }
-  }
-}
-
-function unless(reason: string): (error: unknown) => void {
-  return (error) => {
-    if (!hasReason(error, reason)) throw error;
-  };
+  return asUncertain(cause, "the restore is incomplete");
 }

@@ -5,12 +5,12 @@ import {
   allRoles,
   BUILT_IN_ROLES,
   type Grant,
-  isAdminRole,
   NO_ACCESS_STATE,
   ROOT_USER,
   tokenIdOf,
   type User,
 } from "./access-state.js";
+import { adminsOf, lockoutReason } from "./admin-lockout.js";
 import type { ClusterMap } from "./cluster-map.js";
 import {
   changed,
@@ -28,7 +28,7 @@ type Change<Kind> = Extract<AccessChange, { kind: Kind }>;
 
 export function changeAccess(
   map: ClusterMap,
-  { change, nowMs, hasRootToken }: PartOf<MapCommand, "change-access">,
+  { change, nowMs, hasRootToken, presented }: PartOf<MapCommand, "change-access">,
 ): MapChange {
   const before = map.access ?? NO_ACCESS_STATE;
   const access = apply(before, change, nowMs);
@@ -39,6 +39,10 @@ export function changeAccess(
     throw refuse("CLUSTER_STATE", message);
   }
   checkNames(access);
+  const lockout = hasRootToken
+    ? undefined
+    : presented && lockoutReason(before, access, nowMs, presented);
+  if (lockout !== undefined) throw refuse("CLUSTER_STATE", lockout);
   if (access.mode === "on" && !hasRootToken && !hasAdmin(access, nowMs)) {
     const message =
       "no administrator could get in after this change: first give another user the role admin " +
@@ -164,11 +168,8 @@ function checkNames(state: AccessState): void {
 }
 
 function hasAdmin(state: AccessState, nowMs: number): boolean {
-  const adminRoles = allRoles(state).filter(isAdminRole);
-  return state.users.some(
-    (user) =>
-      adminRoles.some(({ name }) => user.roles.includes(name)) &&
-      user.certificateNames.length + validTokens(user, nowMs).length > 0,
+  return adminsOf(state).some(
+    (user) => user.certificateNames.length + validTokens(user, nowMs).length > 0,
   );
 }
 

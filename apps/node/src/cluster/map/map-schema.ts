@@ -105,6 +105,9 @@ export const mapCommandSchema = z.discriminatedUnion("type", [
     change: accessChangeSchema,
     nowMs: z.int(),
     hasRootToken: z.boolean(),
+    // The names in the caller's verified certificate. From feature level 4, it selects the stricter
+    // check of admin-lockout.ts.
+    presented: z.array(z.string()).readonly().optional(),
   }),
   // From now on `move.add` may keep a replica.
   command("begin-move", { ...ofShard, move: moveSchema }),

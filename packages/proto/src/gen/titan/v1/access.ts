@@ -196,12 +196,16 @@ export interface ExportAccessResponse {
 export interface ImportAccessRequest {
   /** From ExportAccess. */
   rules: Uint8Array;
+  /** In place of `rules`: checks that these could be imported, and changes nothing. */
+  checkRules?: Uint8Array | undefined;
 }
 
 /** Answer to an ImportAccessRequest. */
 export interface ImportAccessResponse {
   /** What existed already in another form and was left alone, as "user NAME" or "role NAME". */
   kept: string[];
+  /** For `check_rules`: why the caller could not enable access control afterwards, or empty. */
+  lockout?: string | undefined;
 }
 
 export interface AccessServiceImplementation<CallContextExt = {}> {

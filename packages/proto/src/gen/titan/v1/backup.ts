@@ -109,10 +109,14 @@ export interface RestoreEntriesRequest {
   keyspace: string;
   /** Their revisions are ignored. An entry without a time to live never expires. */
   entries: KeyValue[];
+  /** First raises the revision of every shard to at least this. At most 8 * 10^15. */
+  revisionFloor?: number | undefined;
 }
 
 /** All entries were written. */
 export interface RestoreEntriesResponse {
+  /** Whether `revision_floor` took effect, which needs feature level 4. */
+  revisionsRaised?: boolean | undefined;
 }
 
 export interface BackupServiceImplementation<CallContextExt = {}> {

@@ -95,7 +95,15 @@ export interface GetStatusResponse {
     | boolean
     | undefined;
   /** Whether it requires TLS, and so a certificate of every other node. */
-  verifiesPeers?: boolean | undefined;
+  verifiesPeers?:
+    | boolean
+    | undefined;
+  /** Whether it encrypts its data on disk. */
+  encrypted?:
+    | boolean
+    | undefined;
+  /** Whether every client must present a verified certificate. */
+  requiresClientCertificates?: boolean | undefined;
 }
 
 /** A cluster, as one of its nodes sees it. */

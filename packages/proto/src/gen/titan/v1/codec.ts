@@ -940,27 +940,33 @@ export const ExportAccessResponse = /* @__PURE__ */ messageType<access.ExportAcc
 
 function writeImportAccessRequest($w: WireWriter, $m: access.DeepPartial<access.ImportAccessRequest>): void {
   if ($m.rules != null && !($m.rules.length === 0)) $w.bytes(10, $m.rules);
+  if ($m.checkRules != null) { $w.bytes(18, $m.checkRules); }
 }
 
 function readImportAccessRequest($r: WireReader, $end: number): access.ImportAccessRequest {
   let rules: access.ImportAccessRequest["rules"] = EMPTY_BYTES;
+  let checkRules: access.ImportAccessRequest["checkRules"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
         rules = $r.bytes();
         break;
+      case 18:
+        checkRules = $r.bytes();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { rules };
+  return { rules, checkRules };
 }
 
 function completeImportAccessRequest($m: access.DeepPartial<access.ImportAccessRequest>): access.ImportAccessRequest {
   return {
     rules: $m.rules ?? EMPTY_BYTES,
+    checkRules: $m.checkRules ?? undefined,
   };
 }
 
@@ -976,27 +982,33 @@ function writeImportAccessResponse($w: WireWriter, $m: access.DeepPartial<access
     checkCount($m.kept);
     for (const $element of $m.kept) { $w.string(10, $element); }
   }
+  if ($m.lockout != null) { $w.string(18, $m.lockout); }
 }
 
 function readImportAccessResponse($r: WireReader, $end: number): access.ImportAccessResponse {
   let kept: access.ImportAccessResponse["kept"] = [];
+  let lockout: access.ImportAccessResponse["lockout"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
       case 10:
         append(kept, $r.stringVerify());
         break;
+      case 18:
+        lockout = $r.stringVerify();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { kept };
+  return { kept, lockout };
 }
 
 function completeImportAccessResponse($m: access.DeepPartial<access.ImportAccessResponse>): access.ImportAccessResponse {
   return {
     kept: $m.kept?.slice() ?? [],
+    lockout: $m.lockout ?? undefined,
   };
 }
 
@@ -3538,11 +3550,13 @@ function writeRestoreEntriesRequest($w: WireWriter, $m: backup.DeepPartial<backu
     checkCount($m.entries);
     for (const $element of $m.entries) { $w.open(18); writeKeyValue($w, $element); $w.close(); }
   }
+  if ($m.revisionFloor != null) { $w.uint64(24, $m.revisionFloor); }
 }
 
 function readRestoreEntriesRequest($r: WireReader, $end: number): backup.RestoreEntriesRequest {
   let keyspace: backup.RestoreEntriesRequest["keyspace"] = "";
   let entries: backup.RestoreEntriesRequest["entries"] = [];
+  let revisionFloor: backup.RestoreEntriesRequest["revisionFloor"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3552,18 +3566,22 @@ function readRestoreEntriesRequest($r: WireReader, $end: number): backup.Restore
       case 18:
         append(entries, readKeyValue($r, $r.nestedEnd()));
         break;
+      case 24:
+        revisionFloor = $r.safeUint64();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { keyspace, entries };
+  return { keyspace, entries, revisionFloor };
 }
 
 function completeRestoreEntriesRequest($m: backup.DeepPartial<backup.RestoreEntriesRequest>): backup.RestoreEntriesRequest {
   return {
     keyspace: $m.keyspace ?? "",
     entries: $m.entries?.map(completeKeyValue) ?? [],
+    revisionFloor: $m.revisionFloor ?? undefined,
   };
 }
 
@@ -3574,23 +3592,29 @@ export const RestoreEntriesRequest = /* @__PURE__ */ messageType<backup.RestoreE
   readRestoreEntriesRequest,
 );
 
-function writeRestoreEntriesResponse(_$w: WireWriter, _$m: backup.DeepPartial<backup.RestoreEntriesResponse>): void {
+function writeRestoreEntriesResponse($w: WireWriter, $m: backup.DeepPartial<backup.RestoreEntriesResponse>): void {
+  if ($m.revisionsRaised != null) { $w.bool(8, $m.revisionsRaised); }
 }
 
 function readRestoreEntriesResponse($r: WireReader, $end: number): backup.RestoreEntriesResponse {
+  let revisionsRaised: backup.RestoreEntriesResponse["revisionsRaised"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
+      case 8:
+        revisionsRaised = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return {  };
+  return { revisionsRaised };
 }
 
-function completeRestoreEntriesResponse(_$m: backup.DeepPartial<backup.RestoreEntriesResponse>): backup.RestoreEntriesResponse {
+function completeRestoreEntriesResponse($m: backup.DeepPartial<backup.RestoreEntriesResponse>): backup.RestoreEntriesResponse {
   return {
+    revisionsRaised: $m.revisionsRaised ?? undefined,
   };
 }
 
@@ -3765,6 +3789,8 @@ function writeGetStatusResponse($w: WireWriter, $m: cluster.DeepPartial<cluster.
   if ($m.accessMode != null) { $w.string(66, $m.accessMode); }
   if ($m.exposed != null) { $w.bool(72, $m.exposed); }
   if ($m.verifiesPeers != null) { $w.bool(80, $m.verifiesPeers); }
+  if ($m.encrypted != null) { $w.bool(88, $m.encrypted); }
+  if ($m.requiresClientCertificates != null) { $w.bool(96, $m.requiresClientCertificates); }
 }
 
 function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusResponse {
@@ -3778,6 +3804,8 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
   let accessMode: cluster.GetStatusResponse["accessMode"] = undefined;
   let exposed: cluster.GetStatusResponse["exposed"] = undefined;
   let verifiesPeers: cluster.GetStatusResponse["verifiesPeers"] = undefined;
+  let encrypted: cluster.GetStatusResponse["encrypted"] = undefined;
+  let requiresClientCertificates: cluster.GetStatusResponse["requiresClientCertificates"] = undefined;
   while ($r.pos < $end) {
     const $tag = $r.tag();
     switch ($tag) {
@@ -3811,12 +3839,18 @@ function readGetStatusResponse($r: WireReader, $end: number): cluster.GetStatusR
       case 80:
         verifiesPeers = $r.bool();
         break;
+      case 88:
+        encrypted = $r.bool();
+        break;
+      case 96:
+        requiresClientCertificates = $r.bool();
+        break;
       default:
         $r.skipType($tag & 7, 0, $tag >>> 3);
     }
   }
   $r.expectEnd($end);
-  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers };
+  return { nodeId, version, uptimeMs, requestsInFlight, limits, store, cluster, accessMode, exposed, verifiesPeers, encrypted, requiresClientCertificates };
 }
 
 function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResponse>): cluster.GetStatusResponse {
@@ -3831,6 +3865,8 @@ function completeGetStatusResponse($m: cluster.DeepPartial<cluster.GetStatusResp
     accessMode: $m.accessMode ?? undefined,
     exposed: $m.exposed ?? undefined,
     verifiesPeers: $m.verifiesPeers ?? undefined,
+    encrypted: $m.encrypted ?? undefined,
+    requiresClientCertificates: $m.requiresClientCertificates ?? undefined,
   };
 }
 

@@ -1,0 +1,256 @@
+import { writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+import type { TitanClient } from "@titan/client";
+import { type BackupProgress, backup, restore } from "@titan/client/backup";
+import { ProcessCluster, TestAuthority } from "@titan/testkit";
+import { afterEach, beforeEach, expect, test, vi } from "vitest";
+import { TestCluster } from "../../src/testing/test-cluster.js";
+import { installRelease } from "../releases/install-release.mjs";
+import { TlsRig } from "../tls/rig.js";
+
+vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });
+
+let rig: TlsRig;
+beforeEach(() => {
+  rig = new TlsRig();
+});
+afterEach(() => rig.close());
+
+const at = (name: string) => join(rig.directory, name);
+const DENIED = { reason: "UNAUTHENTICATED" };
+const interrupt = ({ phase }: BackupProgress) => {
+  if (phase === "restore") throw new Error("interrupted");
+};
+
+async function start(options: Parameters<TlsRig["node"]>[0] = {}) {
+  const endpoints = [(await rig.node(options)).address];
+  const as = (token: string) => rig.client({ endpoints, token });
+  return { endpoints, client: rig.client({ endpoints }), as };
+}
+
+async function enableAccess({ access }: TitanClient): Promise<string> {
+  await access.createUser("admin", { roles: ["admin"] });
+  const { token } = await access.createToken("admin");
+  await access.setMode("on", { adminToken: token });
+  return token;
+}
+
+async function protectedBackup(): Promise<string> {
+  const { client, as } = await start();
+  await client.put("secret", "s");
+  const token = await enableAccess(client);
+  await backup(as(token), at("b"));
+  return token;
+}
+
+async function fencingToken(client: TitanClient): Promise<number> {
+  await using lock = await client.lock("lock");
+  return lock.token;
+}
+
+async function expectRefusal(work: Promise<unknown>, pattern: RegExp): Promise<void> {
+  await expect(work).rejects.toThrow(pattern);
+  await expect(work).rejects.toMatchObject({ outcome: "not-applied" });
+}
+
+test("every node is closed while a restore is unfinished, and tokens survive a failover", async () => {
+  const token = await protectedBackup();
+  await using cluster = await TestCluster.start({ shards: 2, waitTimeoutMs: 120_000 });
+  const endpoints = cluster.nodes.map((id) => cluster.endpoint(id));
+  const [stranger, admin] = [rig.client({ endpoints }), rig.client({ endpoints, token })];
+  await expectRefusal(restore(stranger, at("b")), /lock you out/);
+  expect(await stranger.access.list()).toMatchObject({ mode: "off", users: [] });
+
+  await expect(restore(admin, at("b"), { onProgress: interrupt })).rejects.toMatchObject({
+    outcome: "unknown",
+  });
+  for (const endpoint of endpoints) {
+    await expect(rig.client({ endpoints: [endpoint] }).get("secret")).rejects.toMatchObject(DENIED);
+  }
+  expect(await restore(admin, at("b"), { resume: true })).toMatchObject({
+    keys: 1,
+    accessMode: "on",
+  });
+  const before = await fencingToken(admin);
+  await cluster.crash(await cluster.leaderOf("lock"));
+  expect(await fencingToken(admin)).toBeGreaterThan(before);
+  await admin.close();
+});
+
+test("a partial restore closes an unused cluster, and exposes keys only on request", async () => {
+  const token = await protectedBackup();
+  const [unused, used] = [await start(), await start()];
+  await restore(unused.as(token), at("b"), { prefix: "s" });
+  await expect(unused.client.get("secret")).rejects.toMatchObject(DENIED);
+
+  await used.client.put("mine", "");
+  await expectRefusal(restore(used.as(token), at("b"), { prefix: "s" }), /--no-access/);
+  const { warnings } = await restore(used.client, at("b"), { prefix: "s", access: false });
+  expect(warnings?.join()).toMatch(/users and roles .* not restored.*anybody can read/);
+});
+
+test("an administrator of the new cluster keeps access", async () => {
+  const oldToken = await protectedBackup();
+  const { client, as } = await start();
+  const admin = as(await enableAccess(client));
+  await admin.access.setMode("off");
+  await expectRefusal(restore(as(oldToken), at("b")), /lock you out/);
+  expect(await restore(admin, at("b"))).toMatchObject({
+    accessMode: "on",
+    keptAccess: ["user admin"],
+  });
+  expect(await admin.get("secret")).toBe("s");
+});
+
+test("fencing tokens exceed all earlier ones, whichever backup is restored", async () => {
+  let { client } = await start();
+  await client.put("k", "v");
+  await client.access.setMode("permissive");
+  await backup(client, at("0"));
+  for (const [round, name] of ["0", "0", "1"].entries()) {
+    let highest = 0;
+    for (let count = 0; count < 10; count += 1) highest = await fencingToken(client);
+    ({ client } = await start({ shards: 3 - round }));
+    expect(await restore(client, at(name))).toMatchObject({ accessMode: "permissive" });
+    expect(await fencingToken(client)).toBeGreaterThan(highest);
+    await backup(client, at(`${round + 1}`));
+  }
+  await client.update("n", () => "1");
+  await client.update("n", (value) => `${value}2`);
+  expect(await backup(client, at("next"), { base: at("3") })).toMatchObject({
+    keys: 2,
+    changed: 1,
+  });
+
+  const behind = (await start()).client;
+  const clock = vi.spyOn(Date, "now").mockReturnValue(Date.now() - 3_600_000);
+  const { warnings } = await restore(behind, at("3")).finally(() => clock.mockRestore());
+  expect(warnings?.join()).toContain("clock is behind");
+  expect(await fencingToken(behind)).toBeGreaterThan(await fencingToken(client));
+});
+
+test("a mirror follows a live cluster through a partial restore", async () => {
+  const { client } = await start({ shards: 2 });
+  await client.put("a/1", "v");
+  await backup(client, at("b"));
+  await client.delete("a/1");
+  await using mirror = await client.mirror({ prefix: "a/" });
+  await restore(client, at("b"), { prefix: "a/" });
+  await using later = await client.mirror({ prefix: "a/" });
+  await client.put("a/2", "w");
+  const seen = () => [mirror, later].flatMap((one) => [one.get("a/1"), one.get("a/2")]);
+  await expect.poll(seen, { timeout: 60_000 }).toEqual(["v", "w", "v", "w"]);
+});
+
+test("all limits that are too low are named before anything is written", async () => {
+  const source = (await start()).client;
+  await source.putMany(
+    Array.from({ length: 30 }, (_, n) => ({ key: `${n}`.padEnd(50_000), value: "v".repeat(2000) })),
+  );
+  await source.putMany(["s1", "s2"].map((key) => ({ key, value: "" })));
+  await backup(source, at("b"));
+  const { client } = await start({
+    maxKeyBytes: 100,
+    maxValueBytes: 1000,
+    maxBatchBytes: 2000,
+    maxKeyMemory: 1024 ** 2,
+  });
+  await client.quotas.set("default", { maxKeys: 5, maxBytes: 1000 });
+  await expectRefusal(
+    restore(client, at("b")),
+    /max-key-bytes.*max-value-bytes.*max-batch-bytes.*32 keys.*quota from 1000.*max-key-memory/,
+  );
+  expect(await client.admin.listKeyspaces()).toHaveLength(1);
+
+  const part = { prefix: "s", resume: true };
+  await expect(restore(client, at("b"), { ...part, onProgress: interrupt })).rejects.toThrow(
+    "interrupted",
+  );
+  await client.quotas.set("default", { maxKeys: 1 });
+  await expectRefusal(restore(client, at("b"), part), /quota from 1 /);
+  await client.quotas.set("default", { maxKeys: 2 });
+  expect(await restore(client, at("b"), part)).toMatchObject({ keys: 2 });
+});
+
+test("lost encryption and TLS are named, and only a presented certificate replaces a token", async () => {
+  const authority = await TestAuthority.create(rig.directory);
+  writeFileSync(at("key"), "ab".repeat(32), { mode: 0o600 });
+  const { endpoints } = await start({ ...(await authority.node()), encryptionKeyFile: at("key") });
+  const ops = rig.client({ endpoints, tls: await authority.client("ops") });
+  const token = await enableAccess(ops);
+  const admin = rig.client({ endpoints, token, tls: { caFile: authority.caFile } });
+  await admin.access.grantUser("admin", { certificateNames: ["ops"] });
+  const { id } = (await admin.access.list()).users[0]!.tokens[0]!;
+  await expectRefusal(admin.access.revokeToken(id), /no administrator/);
+  await ops.access.revokeToken(id);
+
+  const warnings: string[] = [];
+  const onWarning = (message: string) => warnings.push(message);
+  await backup(ops, at("b"), { onWarning });
+  const { client, as } = await start();
+  await expectRefusal(restore(as(token), at("b")), /lock you out/);
+  await restore(client, at("b"), { access: false, onWarning });
+  expect(warnings.join()).toMatch(/this backup is not.*had encryption at rest.*had mandatory TLS/);
+});
+
+test("backups of release 2b353c36 restore whole, and that release takes today's", async () => {
+  const { directory } = rig;
+  const release = installRelease("2b353c36", directory);
+  const sdk = (await import(release.sdk)) as { TitanClient: typeof TitanClient };
+  const old = (await import(join(dirname(release.sdk), "backup/index.js"))) as {
+    backup: typeof backup;
+    restore: typeof restore;
+  };
+  const cluster = await ProcessCluster.start({
+    script: release.server,
+    directory,
+    nodes: 1,
+    args: ["--shards", "2"],
+  });
+  try {
+    await cluster.listening();
+    const endpoints = cluster.nodes.map(({ address }) => address);
+    const token = await enableAccess(rig.client({ endpoints }));
+    await using source = new sdk.TitanClient({ endpoints, token, timeoutMs: 60_000 });
+    await source.admin.createKeyspace("shop", { defaultTtlMs: 3_600_000 });
+    await source.keyspace("shop").put("order", "1");
+    await source.quotas.set("shop", { maxKeys: 7 });
+    await source.access.grantRole("reader", [{ permission: "read", keyspace: "shop" }]);
+    await source.access.createUser("ada", { roles: ["reader"] });
+    for (const [name, encryptionKey] of [
+      ["plain"],
+      ["sealed", "a secret of enough length"],
+    ] as const) {
+      const base = await old.backup(source, at(name), { encryptionKey });
+      await source.put("k", name);
+      await old.backup(source, at(`${name}+`), { encryptionKey, base });
+      const target = (await start()).as(token);
+      expect(await restore(target, [at(name), at(`${name}+`)], { encryptionKey })).toMatchObject({
+        keys: 2,
+      });
+      expect([await target.get("k"), await target.keyspace("shop").get("order")]).toEqual([
+        name,
+        "1",
+      ]);
+      expect(await target.access.list()).toEqual(await source.access.list());
+      expect(await target.admin.listKeyspaces()).toEqual(await source.admin.listKeyspaces());
+      expect(await target.quotas.list()).toContainEqual(
+        expect.objectContaining({ keyspace: "shop", maxKeys: 7 }),
+      );
+      expect(await fencingToken(target)).toBeGreaterThan(await fencingToken(source));
+    }
+    const { client } = await start();
+    expect((await restore(client, at("plain"))).warnings?.join()).toContain("anybody can read");
+
+    await client.putMany(["x", "y"].map((key) => ({ key, value: key })));
+    await backup(client, at("today"));
+    await old.restore(source, at("today"), { prefix: "x" });
+    const { warnings } = await restore(rig.client({ endpoints, token }), at("today"), {
+      prefix: "y",
+    });
+    expect(warnings?.join()).toContain("fencing tokens may be lower");
+    expect(await source.getMany(["x", "y"])).toEqual(["x", "y"]);
+  } finally {
+    await cluster.close();
+  }
+});

@@ -1,0 +1,128 @@
+/** Checks that what a restore is about to write fits the limits of the cluster. */
+
+import type { GetStatusResponse, KeyspaceQuota, RestoreEntriesRequest } from "@titan/proto";
+import { mismatch } from "./errors.js";
+
+/** A key takes a slot in a node's index. One that does not fit into it is stored separately. */
+const INDEX = { slotBytes: 64, inlineBytes: 14 };
+/** A key with a time to live has a second entry in the index, which is this much longer. */
+const EXPIRY_KEY_BYTES = 11;
+
+type Usage = Record<"keys" | "bytes", { all: number; added: number }>;
+
+interface Demand {
+  readonly largest: { keyBytes: number; valueBytes: number; batchBytes: number };
+  readonly keyspaces: Map<string, Usage>;
+  indexBytes: number;
+  bytes: number;
+}
+
+interface Capacity {
+  readonly status: GetStatusResponse;
+  readonly quotas: readonly KeyspaceQuota[];
+}
+
+/**
+ * @param batches all that remains to be written
+ * @param mayExist how many of the first batches an interrupted run may have written already
+ * @throws BackupError `BACKUP_MISMATCH`, which names every limit that is too low
+ */
+export async function checkLimits(
+  batches: AsyncIterable<RestoreEntriesRequest>,
+  mayExist: number,
+  { status, quotas }: Capacity,
+): Promise<void> {
+  const demand = await measure(batches, mayExist);
+  const problems = [
+    ...sizeProblems(demand, status),
+    ...quotaProblems(demand, quotas),
+    ...spaceProblems(demand, status),
+  ];
+  if (problems.length === 0) return;
+  throw mismatch(`the backup does not fit this cluster: ${problems.join("; ")}`);
+}
+
+async function measure(
+  batches: AsyncIterable<RestoreEntriesRequest>,
+  mayExist: number,
+): Promise<Demand> {
+  const largest = { keyBytes: 0, valueBytes: 0, batchBytes: 0 };
+  const demand: Demand = { largest, keyspaces: new Map(), indexBytes: 0, bytes: 0 };
+  let count = 0;
+  for await (const { keyspace, entries } of batches) {
+    count += 1;
+    const usage = demand.keyspaces.get(keyspace) ?? {
+      keys: { all: 0, added: 0 },
+      bytes: { all: 0, added: 0 },
+    };
+    demand.keyspaces.set(keyspace, usage);
+    for (const { key, value, ttlMs } of entries) {
+      const bytes = key.length + value.length;
+      largest.keyBytes = Math.max(largest.keyBytes, key.length);
+      largest.valueBytes = Math.max(largest.valueBytes, value.length);
+      largest.batchBytes = Math.max(largest.batchBytes, bytes);
+      usage.keys.all += 1;
+      usage.bytes.all += bytes;
+      if (count <= mayExist) continue;
+      usage.keys.added += 1;
+      usage.bytes.added += bytes;
+      demand.bytes += bytes;
+      demand.indexBytes += indexBytes(key.length);
+      if (ttlMs !== undefined) demand.indexBytes += indexBytes(key.length + EXPIRY_KEY_BYTES);
+    }
+  }
+  return demand;
+}
+
+function indexBytes(keyBytes: number): number {
+  return INDEX.slotBytes + (keyBytes > INDEX.inlineBytes ? keyBytes : 0);
+}
+
+const SIZE_LIMITS = [
+  ["keyBytes", "key", "--max-key-bytes"],
+  ["valueBytes", "value", "--max-value-bytes"],
+  ["batchBytes", "key with its value", "--max-batch-bytes"],
+] as const;
+
+function* sizeProblems({ largest }: Demand, { limits }: GetStatusResponse): Generator<string> {
+  for (const [field, what, flag] of SIZE_LIMITS) {
+    if (limits === undefined || largest[field] <= limits[field]) continue;
+    yield `the largest ${what} has ${largest[field]} bytes, so raise ${flag} from ${limits[field]} on every node`;
+  }
+}
+
+function* quotaProblems(demand: Demand, quotas: readonly KeyspaceQuota[]): Generator<string> {
+  for (const { keyspace, maxKeys, maxBytes, usedKeys, usedBytes } of quotas) {
+    const usage = demand.keyspaces.get(keyspace);
+    if (usage === undefined) continue;
+    const totals = [
+      ["keys", usedKeys, maxKeys],
+      ["bytes", usedBytes, maxBytes],
+    ] as const;
+    for (const [unit, used, max] of totals) {
+      const total = Math.max(usage[unit].all, used + usage[unit].added);
+      if (max === 0 || total <= max) continue;
+      yield `keyspace "${keyspace}" would have ${total} ${unit}, so raise its quota from ${max} (titan quota)`;
+    }
+  }
+}
+
+/** Assumes that keys spread evenly over the shards. */
+function* spaceProblems(
+  demand: Demand,
+  { store, cluster, nodeId }: GetStatusResponse,
+): Generator<string> {
+  if (store === undefined || cluster === undefined || demand.bytes === 0) return;
+  const own = cluster.shards.filter(({ replicas }) =>
+    replicas.some(({ nodeNumber }) => nodeNumber === cluster.nodeNumber),
+  );
+  const share = own.length / cluster.shards.length;
+  const memory = store.keyMemoryBytes + Math.ceil(demand.indexBytes * share);
+  if (memory > store.maxKeyMemoryBytes) {
+    yield `keys would take about ${memory} bytes of memory on node ${nodeId}, so raise --max-key-memory from ${store.maxKeyMemoryBytes} or add nodes`;
+  }
+  const disk = Math.ceil(demand.bytes * share);
+  if (disk > store.diskFreeBytes) {
+    yield `node ${nodeId} needs at least ${disk} bytes of disk space and has ${store.diskFreeBytes}`;
+  }
+}

@@ -1,0 +1,125 @@
+/** The keyspaces that a restore fills, and its progress. */
+
+import { type ClusterCalls, hasReason } from "./cluster-calls.js";
+import { BackupError, mismatch } from "./errors.js";
+import { type BackupKeyspace, checksumOf } from "./manifest.js";
+import { PROGRESS_KEYSPACE } from "./options.js";
+
+export interface RestorePlan {
+  readonly backupId: string;
+  readonly keyspaces: readonly BackupKeyspace[];
+  readonly prefix: Buffer;
+  readonly isWholeCluster: boolean;
+  readonly ttl: "deadline" | "remaining";
+}
+
+export interface Checkpoint {
+  /** Entries of the backup that are dealt with, whether they were selected or not. */
+  position: number;
+  keys: number;
+  bytes: number;
+  expired: number;
+}
+
+export const NO_PROGRESS: Readonly<Checkpoint> = { position: 0, keys: 0, bytes: 0, expired: 0 };
+const CHECKPOINT_KEY = "checkpoint";
+const MAX_KEYSPACES = 1024;
+
+/**
+ * Prepares a cluster for a restore, and keeps the progress there, in a keyspace that is named
+ * after the backup and the options. So a restore can be resumed from any machine, and only in the
+ * cluster in which it began.
+ */
+export class RestoreTarget {
+  /** The keyspace settings that stay different from the backup, as `check` found them. */
+  readonly warnings: string[] = [];
+  readonly #calls: ClusterCalls;
+  readonly #plan: RestorePlan;
+  readonly #name: string;
+
+  constructor(calls: ClusterCalls, plan: RestorePlan) {
+    this.#calls = calls;
+    this.#plan = plan;
+    this.#name = `titan-restore-${checksumOf(plan).slice(0, 16)}`;
+  }
+
+  /**
+   * Changes nothing.
+   * @returns where an interrupted run has stopped, if there was one
+   * @throws BackupError `BACKUP_NOT_EMPTY`, `BACKUP_MISMATCH`
+   */
+  async check(resume: boolean): Promise<Checkpoint | undefined> {
+    const { keyspaces } = await this.#calls.read("listKeyspaces", {});
+    const unfinished = keyspaces.find(({ name }) => PROGRESS_KEYSPACE.test(name))?.name;
+    const isResumed = unfinished === this.#name && resume;
+    if (unfinished !== undefined && !isResumed) {
+      const message =
+        unfinished === this.#name
+          ? "this restore is running or was interrupted: continue it with --resume"
+          : "a restore of another backup or with other options is unfinished: resume it, or " +
+            `delete its keys and drop the keyspace ${unfinished}`;
+      throw new BackupError("BACKUP_NOT_EMPTY", message);
+    }
+    for (const { name, defaultTtlMs } of keyspaces) {
+      const saved = this.#plan.keyspaces.find((keyspace) => keyspace.name === name);
+      if (!isResumed && (saved || this.#plan.isWholeCluster)) await this.#checkEmpty(name);
+      if (saved === undefined || saved.defaultTtlMs === defaultTtlMs) continue;
+      const difference = `keyspace "${name}" has another default TTL than in the backup`;
+      if (!isResumed && this.#plan.prefix.length === 0) throw mismatch(`${difference}: drop it`);
+      this.warnings.push(`${difference}, and keeps it`);
+    }
+    const names = [...keyspaces, ...this.#plan.keyspaces].map(({ name }) => name);
+    const { size } = new Set([this.#name, ...names]);
+    if (size > MAX_KEYSPACES) {
+      throw mismatch(
+        `the restore needs ${size} keyspaces, including one for its progress, and the maximum is ${MAX_KEYSPACES}: choose fewer with --keyspace`,
+      );
+    }
+    return isResumed ? this.#load() : undefined;
+  }
+
+  async createKeyspaces(): Promise<void> {
+    const own = { name: this.#name, defaultTtlMs: 0 };
+    for (const { name, defaultTtlMs } of [own, ...this.#plan.keyspaces]) {
+      if (name === "default") continue;
+      const keyspace = { name, defaultTtlMs };
+      await this.#calls.write("createKeyspace", { keyspace }).catch(unless("KEYSPACE_EXISTS"));
+    }
+  }
+
+  async #load(): Promise<Checkpoint> {
+    const { client, options } = this.#calls;
+    const progress = client.view<Checkpoint>({ keyspace: this.#name, values: "json" });
+    const saved = await this.#calls.onNewKeyspace(() => progress.get(CHECKPOINT_KEY, options));
+    return saved ?? NO_PROGRESS;
+  }
+
+  async save(checkpoint: Checkpoint): Promise<void> {
+    const value = Buffer.from(JSON.stringify(checkpoint));
+    const entries = [{ key: Buffer.from(CHECKPOINT_KEY), value, revision: 0, ttlMs: undefined }];
+    await this.#calls.write("restoreEntries", { keyspace: this.#name, entries });
+  }
+
+  async finish(): Promise<void> {
+    const { client, options } = this.#calls;
+    await client.admin.dropKeyspace(this.#name, options).catch(unless("KEYSPACE_UNKNOWN"));
+  }
+
+  async #checkEmpty(keyspace: string): Promise<void> {
+    const { client, options } = this.#calls;
+    const { prefix } = this.#plan;
+    const view = client.view({ keyspace, keys: "bytes" });
+    for await (const _key of view.keys({ ...options, prefix, limit: 1 })) {
+      const message =
+        `keyspace "${keyspace}" already has keys${prefix.length > 0 ? " with this prefix" : ""}: ` +
+        "restore into a new cluster, or only a keyspace or prefix that is empty";
+      throw new BackupError("BACKUP_NOT_EMPTY", message);
+    }
+  }
+}
+
+function unless(reason: string): (error: unknown) => void {
+  return (error) => {
+    if (!hasReason(error, reason)) throw error;
+  };
+}
