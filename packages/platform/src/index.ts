@@ -12,6 +12,7 @@ export {
 } from "./conditions.js";
 export { DirectoryInUse, DirectoryLock } from "./directory/directory-lock.js";
 export { HeldDirectory } from "./directory/held-directory.js";
+export { HoldIndex } from "./hold-index.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
 export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
 export {
@@ -38,10 +39,12 @@ export type {
   Uptime,
 } from "./ports.js";
 export { isAbortSignal, onAbort } from "./shared-abort.js";
+export { AFTER_ALL_KEYS, SortedMap, type TextSpan } from "./sorted-map.js";
 export type { StandardSchema } from "./standard-schema.js";
 export { SystemClock, SystemRandom } from "./system/clock-and-random.js";
 export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";
 export { AddressPool, freeAddress, freeAddresses } from "./system/free-addresses.js";
+export { memoryLimit } from "./system/memory-limit.js";
 export { NodeFileSystem } from "./system/node-file-system.js";
 export { bootId } from "./system/process-identity.js";
 export { NodeProcessTable } from "./system/process-table.js";
