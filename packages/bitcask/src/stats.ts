@@ -107,6 +107,8 @@ export interface BitcaskStats {
   readonly keys: number;
   /** Memory that the index of keys has taken; what `maxKeydirBytes` bounds. */
   readonly keydirBytes: number;
+  /** Memory that the present keys use: 64 bytes each, and the rest of those over 16 bytes. */
+  readonly keydirUsedBytes: number;
   readonly liveBytes: number;
   readonly deadBytes: number;
   readonly files: readonly DataFileStats[];

@@ -65,6 +65,7 @@ export class Store {
     this.queue = new WriteQueue(parts, applier);
     this.merger = new Merger({ ...parts, queue: this.queue });
     applier.onExpiring = (expiresAt) => this.merger.sweep.expect(expiresAt);
+    this.queue.onIndexFull = () => this.merger.sweep.hurry();
     if (options.autoMerge) applier.onDisplaced = () => this.merger.garbage.note();
     this.#firstSequence = log.upcomingSequence;
     time.onClaimCorrected = (byMs) => this.#correctExpiries(byMs);
@@ -94,6 +95,7 @@ export class Store {
     return {
       keys: this.keydir.size,
       keydirBytes: this.keydir.stats().bytes,
+      keydirUsedBytes: this.keydir.usedBytes,
       liveBytes: files.reduce((sum, { liveBytes }) => sum + liveBytes, 0),
       deadBytes: files.reduce((sum, { deadBytes }) => sum + deadBytes, 0),
       files,

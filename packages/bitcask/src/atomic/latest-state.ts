@@ -7,7 +7,7 @@
  * everything behind a refused write, and a crash leaves a prefix of the log. A step that writes
  * nothing waits in the queue too, so its answer never rests on a write that did not happen.
  */
-import { ChurnMap, turnOfEventLoop } from "@titan/platform";
+import { ChurnMap, SortedMap, turnOfEventLoop } from "@titan/platform";
 import { asBuffer } from "../bytes.js";
 import type { ValueUnpacker } from "../compression/value-packer.js";
 import { BitcaskError, isBitcaskError, notApplied } from "../errors.js";
@@ -30,11 +30,6 @@ export interface Version {
   readonly expiresAt: number;
   /** Returns a copy of the value, blocking if it has to read the disk. */
   read(): Uint8Array;
-}
-
-export interface FoundVersion extends Version {
-  /** The write that made it: its sequence number, or the write itself while it is queued. */
-  readonly origin: number | QueuedWrite;
 }
 
 /** What a step has decided. */
@@ -101,7 +96,7 @@ export class LatestState {
   }
 
   /** The latest version of `key`, or `undefined` if it is absent, deleted or expired. */
-  find(key: Uint8Array, keyText = toKeyText(key)): FoundVersion | undefined {
+  find(key: Uint8Array, keyText = toKeyText(key)): Version | undefined {
     const { keydir, time, reader, files } = this.store;
     const write = this.queued.newest.get(keyText);
     if (write !== undefined) {
@@ -109,14 +104,13 @@ export class LatestState {
       return {
         key,
         expiresAt: write.expiresAt,
-        origin: write,
         read: () => this.queued.read(write),
       };
     }
     const location = createLocation();
     if (!keydir.get(key, location) || time.hasExpired(location.expiresAt)) return undefined;
     const read = () => reader.readSync(key, location, files.get(location.fileId));
-    return { key, expiresAt: location.expiresAt, origin: location.sequence, read };
+    return { key, expiresAt: location.expiresAt, read };
   }
 
   entryOf(version: Version): ByteEntry {
@@ -146,7 +140,17 @@ export function fromKeyText(text: string): Uint8Array {
   return new Uint8Array(Buffer.from(text, "latin1"));
 }
 
-export interface QueuedWrite {
+/** Follows the writes of a store. Unless it is active, it may miss some. */
+export interface WriteObserver {
+  readonly isActive: boolean;
+  /** Called for each write in order, before any later step. */
+  onWrite?(keyText: string, cohort: WriteCohort): void;
+  onPutApplied?(keyText: string): void;
+  /** Called for every cohort that is applied or refused. */
+  onLeft(cohort: WriteCohort, isApplied: boolean): void;
+}
+
+interface QueuedWrite {
   readonly keyText: string;
   readonly isDelete: boolean;
   readonly expiresAt: number;
@@ -169,17 +173,14 @@ class QueuedWrites {
   readonly #indexed = new ChurnMap<WriteCohort, { end: number; writes: QueuedWrite[] }>();
   /** The newest queued write of each key, as of the last {@link QueuedWrites.catchUp}. */
   readonly newest = new ChurnMap<string, QueuedWrite>();
-  /** Changes whenever a key may have appeared: a put was indexed, or a cohort left the backlog. */
-  generation = 0;
-  /** Called with the sequence number of each indexed write that has become visible. */
-  onApplied: ((write: QueuedWrite, sequence: number) => void) | undefined;
-  /** Called for every put that becomes visible. While it is set, all writes are indexed. */
-  onPut: ((keyText: string) => void) | undefined;
+  readonly observers: WriteObserver[] = [];
+  /** Kept from the first walk of a range until the queue is empty. */
+  #sortedPuts: SortedMap<string, string> | undefined;
 
   constructor(backlog: WriteBacklog, unpacker: ValueUnpacker) {
     this.#backlog = backlog;
     this.#unpacker = unpacker;
-    backlog.onLeaving = (cohort, isApplied) => this.#forget(cohort, isApplied);
+    backlog.onLeaving = (cohort, applied) => this.#forget(cohort, applied);
   }
 
   /** Indexes the records that were queued since the last call. */
@@ -190,6 +191,16 @@ class QueuedWrites {
       if (this.#indexed.has(queued.cohort)) break;
     }
     for (const { cohort, records } of unread.reverse()) this.#index(cohort, records);
+  }
+
+  /** The keys whose newest queued write is a put. */
+  sortedPuts(): SortedMap<string, string> {
+    if (this.#sortedPuts !== undefined) return this.#sortedPuts;
+    this.#sortedPuts = new SortedMap();
+    for (const { keyText, isDelete } of this.newest.values()) {
+      if (!isDelete) this.#sortedPuts.set(keyText, keyText);
+    }
+    return this.#sortedPuts;
   }
 
   /** A copy of the value of a put that is still queued. */
@@ -204,7 +215,8 @@ class QueuedWrites {
     throw notApplied("BITCASK_READ_FAILED", `cannot read a queued write: ${value}`);
   }
 
-  #index(cohort: WriteCohort, records: RecordBuffer): void {
+  /** @param isApplied whether the writes are visible already, so that only observers need them */
+  #index(cohort: WriteCohort, records: RecordBuffer, isApplied = false): void {
     const header = this.#header;
     const known = this.#indexed.get(cohort) ?? { end: cohort.start, writes: [] };
     for (let offset = known.end; offset < cohort.end; offset += header.recordSize) {
@@ -215,25 +227,29 @@ class QueuedWrites {
       const isDelete = (header.flags & TOMBSTONE) !== 0;
       const write = { keyText, isDelete, expiresAt: header.expiresAt, cohort, records, offset };
       known.writes.push(write);
+      for (const observer of this.observers) observer.onWrite?.(keyText, cohort);
+      if (isApplied) continue;
       this.newest.set(keyText, write);
-      if (!isDelete) this.generation += 1;
+      if (isDelete) this.#sortedPuts?.delete(keyText);
+      else this.#sortedPuts?.set(keyText, keyText);
     }
     known.end = cohort.end;
     this.#indexed.set(cohort, known);
   }
 
-  #forget(cohort: WriteCohort, isApplied: boolean): void {
-    if (isApplied && this.onPut !== undefined) this.catchUp();
-    this.generation += 1;
-    const known = this.#indexed.get(cohort);
-    if (known === undefined) return;
-    this.#indexed.delete(cohort);
-    for (const write of known.writes) {
-      if (this.newest.get(write.keyText) === write) this.newest.delete(write.keyText);
-      if (!isApplied) continue;
-      write.records.readHeader(write.offset, this.#header);
-      this.onApplied?.(write, this.#header.sequence);
-      if (!write.isDelete) this.onPut?.(write.keyText);
+  #forget(cohort: WriteCohort, applied: RecordBuffer | undefined): void {
+    const { observers } = this;
+    if (applied && observers.some(({ isActive }) => isActive)) this.#index(cohort, applied, true);
+    for (const write of this.#indexed.get(cohort)?.writes ?? []) {
+      if (this.newest.get(write.keyText) === write) {
+        this.newest.delete(write.keyText);
+        this.#sortedPuts?.delete(write.keyText);
+      }
+      if (applied === undefined || write.isDelete) continue;
+      for (const observer of observers) observer.onPutApplied?.(write.keyText);
     }
+    this.#indexed.delete(cohort);
+    if (this.newest.size === 0) this.#sortedPuts = undefined;
+    for (const observer of observers) observer.onLeft(cohort, applied !== undefined);
   }
 }

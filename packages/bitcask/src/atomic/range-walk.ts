@@ -1,32 +1,31 @@
 /** Walks a range of the latest state in order, merging the index with the queued puts. */
 
-import { checkOptions, type OptionNames } from "@titan/platform";
+import { AFTER_ALL_KEYS, checkOptions, type OptionNames, type TextSpan } from "@titan/platform";
 import { toBytes } from "../bytes.js";
 import { toSyncMode } from "../call-arguments.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { RECORD_HEADER_BYTES } from "../format/record-format.js";
-import type { CursorOptions } from "../keydir/key-cursor.js";
 import { BOUND_NAMES, toRange } from "../read/scan.js";
 import { WorkSlices } from "../work-slices.js";
 import type { QueuedRecord } from "../write/write-backlog.js";
+import { Holds } from "./holds.js";
 import {
   type Decision,
   deletionOf,
-  type FoundVersion,
   fromKeyText,
   type LatestState,
   toKeyText,
+  type Version,
 } from "./latest-state.js";
 import type { DeleteRangeOptions, TakeOptions } from "./requests.js";
 
 /** Size of a batch of `deleteRange`: about a thousand short keys, a few milliseconds of work. */
 const BATCH_BYTES = 32 * 1024;
 
-export interface BoundedRange {
-  readonly cursor: CursorOptions;
-  /** Equal for ranges with the same bounds and direction. */
-  readonly name: string;
-  includes(keyText: string): boolean;
+export interface BoundedRange extends TextSpan {
+  /** All keys of the range begin with it. */
+  readonly prefix: string;
+  readonly reverse: boolean;
 }
 
 /** @throws TypeError when no bound is given: a forgotten one would empty the store */
@@ -39,78 +38,64 @@ export function toBoundedRange(options: TakeOptions | undefined, call: string): 
     const bound = cursor[name];
     return bound === undefined ? undefined : toKeyText(toBytes(bound, name));
   });
-  const [gt = "", gte = "", lt, lte, prefix = ""] = bounds;
-  return {
-    cursor,
-    name: JSON.stringify([bounds, cursor.reverse]),
-    includes: (key) =>
-      key.startsWith(prefix) &&
-      key > gt &&
-      key >= gte &&
-      (lt === undefined || key < lt) &&
-      (lte === undefined || key <= lte),
-  };
+  const [gt, gte = "", lt = AFTER_ALL_KEYS, lte, prefix = ""] = bounds;
+  const lower = [gt === undefined ? "" : `${gt}\0`, gte, prefix];
+  const upper = [lte === undefined ? lt : `${lte}\0`, lt, afterPrefix(prefix)];
+  const from = lower.reduce((a, b) => (a > b ? a : b));
+  const to = upper.reduce((a, b) => (a < b ? a : b));
+  let shared = 0;
+  while (shared < from.length && from[shared] === to[shared]) shared++;
+  const common = shared > prefix.length ? from.slice(0, shared) : prefix;
+  return { from, to, prefix: common, reverse: cursor.reverse === true };
 }
 
-/** A position in a range, from which later steps can go on. */
-export class RangeWalk {
-  readonly #state: LatestState;
-  readonly range: BoundedRange;
-  /** The last key that was passed. */
-  #passed: string | undefined;
-  /** Keys of queued puts that lie ahead, the nearest one last. */
-  #queuedKeys: string[] = [];
-  #generation = -1;
+/** The first key after all that begin with `prefix`. */
+function afterPrefix(prefix: string): string {
+  let last = prefix.length - 1;
+  while (prefix[last] === "\xff") last--;
+  if (last < 0) return AFTER_ALL_KEYS;
+  return prefix.slice(0, last) + String.fromCharCode(prefix.charCodeAt(last) + 1);
+}
 
-  constructor(state: LatestState, range: BoundedRange) {
-    this.#state = state;
-    this.range = range;
-  }
+/** The versions in a range that are not held, in order, for use within one step. */
+export function* freeVersions(
+  state: LatestState,
+  range: BoundedRange,
+  holds: Holds,
+): Generator<Version> {
+  state.store.keydir.assertOrdered();
+  let version: Version | undefined;
+  const keys = holds.current().freeKeys(range, range.reverse, {
+    keysIn: (span) => keysIn(state, span, range.reverse),
+    isAbsent(key) {
+      version = state.find(fromKeyText(key), key);
+      return version === undefined;
+    },
+  });
+  for (const _ of keys) yield version as Version;
+}
 
-  /** Whether no key can have appeared since the walk last moved. */
-  get isCurrent(): boolean {
-    return this.#generation === this.#state.queued.generation;
-  }
-
-  /**
-   * The versions ahead, for use within one step. The version at which the loop is left does not
-   * count as passed, so the next loop begins with it.
-   */
-  *ahead(): Generator<FoundVersion> {
-    if (!this.isCurrent) this.#collectQueuedKeys();
-    const cursor = this.#state.store.keydir.cursor(this.range.cursor);
-    const nextStored = () => (cursor.next() ? toKeyText(cursor.key()) : undefined);
-    try {
-      if (this.#passed !== undefined) cursor.seek(fromKeyText(this.#passed));
-      let stored = nextStored();
-      for (;;) {
-        const queued = this.#queuedKeys.at(-1);
-        const key = queued !== undefined && !this.#precedes(stored, queued) ? queued : stored;
-        if (key === undefined) return;
-        const version = key === this.#passed ? undefined : this.#state.find(fromKeyText(key), key);
-        if (version !== undefined) yield version;
-        this.#passed = key;
-        if (key === queued) this.#queuedKeys.pop();
-        if (key === stored) stored = nextStored();
+/** The keys of the index and those of queued puts, each once. */
+function* keysIn(state: LatestState, { from, to }: TextSpan, reverse: boolean): Generator<string> {
+  const { keydir, time } = state.store;
+  const lt = to === AFTER_ALL_KEYS ? undefined : fromKeyText(to);
+  const range = toRange({ gte: fromKeyText(from), lt, reverse });
+  const cursor = keydir.cursor({ ...range, time });
+  try {
+    const puts = state.queued.sortedPuts().within(from, to, reverse);
+    let queued = puts.next().value;
+    while (cursor.next()) {
+      const stored = toKeyText(cursor.key());
+      while (queued !== undefined && (reverse ? queued >= stored : queued <= stored)) {
+        if (queued !== stored) yield queued;
+        queued = puts.next().value;
       }
-    } finally {
-      cursor.close();
+      yield stored;
     }
-  }
-
-  #collectQueuedKeys(): void {
-    const { newest, generation } = this.#state.queued;
-    const keys: string[] = [];
-    for (const { keyText, isDelete } of newest.values()) {
-      if (isDelete || !this.range.includes(keyText)) continue;
-      if (this.#passed === undefined || this.#precedes(this.#passed, keyText)) keys.push(keyText);
-    }
-    this.#queuedKeys = keys.sort((a, b) => (this.#precedes(a, b) ? 1 : -1));
-    this.#generation = generation;
-  }
-
-  #precedes(key: string | undefined, other: string): boolean {
-    return key !== undefined && (this.range.cursor.reverse ? key > other : key < other);
+    if (queued !== undefined) yield queued;
+    yield* puts;
+  } finally {
+    cursor.close();
   }
 }
 
@@ -123,6 +108,9 @@ export const RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = {
   sync: true,
 };
 
+/** `deleteRange` ignores holds, but an empty table of them lets it seek past queued deletions. */
+const emptyHolds = new WeakMap<LatestState, Holds>();
+
 /** `deleteRange`: one pass over a range, in batches of bounded size. */
 export async function deleteRange(
   state: LatestState,
@@ -130,16 +118,20 @@ export async function deleteRange(
 ): Promise<number> {
   const settings = state.store.options;
   checkOptions(options, RANGE_OPTIONS, "deleteRange()");
-  const walk = new RangeWalk(state, toBoundedRange(options, "deleteRange()"));
+  let range = toBoundedRange(options, "deleteRange()");
+  const holds = emptyHolds.get(state) ?? new Holds(state);
+  emptyHolds.set(state, holds);
   const sync = toSyncMode(options, settings.sync);
   const maxBytes = Math.min(BATCH_BYTES, settings.maxBatchBytes);
   const slices = new WorkSlices(settings.clock);
   let deleted = 0;
   try {
     for (;;) {
-      const batch = await state.change(0, sync, () => nextBatch(walk, maxBytes));
+      const versions = freeVersions(state, range, holds);
+      const batch = await state.change(0, sync, () => nextBatch(versions, maxBytes));
       deleted += batch.count;
-      if (batch.isLast) return deleted;
+      if (batch.next === undefined) return deleted;
+      range = { ...range, from: batch.next };
       await slices.pause();
     }
   } catch (cause) {
@@ -151,17 +143,17 @@ export async function deleteRange(
 }
 
 function nextBatch(
-  walk: RangeWalk,
+  versions: Iterable<Version>,
   maxBytes: number,
-): Decision<{ count: number; isLast: boolean }> {
+): Decision<{ count: number; next?: string }> {
   const records: QueuedRecord[] = [];
   let bytes = 0;
-  for (const { key } of walk.ahead()) {
+  for (const { key } of versions) {
     bytes += RECORD_HEADER_BYTES + key.length;
     if (bytes > maxBytes && records.length > 0) {
-      return { records, result: { count: records.length, isLast: false } };
+      return { records, result: { count: records.length, next: toKeyText(key) } };
     }
     records.push(deletionOf(key));
   }
-  return { records, result: { count: records.length, isLast: true } };
+  return { records, result: { count: records.length } };
 }

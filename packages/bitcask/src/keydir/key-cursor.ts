@@ -1,4 +1,6 @@
 import type { ScanOptions } from "../options.js";
+import type { StoreTime } from "../time/store-time.js";
+import { BLOCK_RECORDS } from "./hidden-blocks.js";
 import type { KeyOrder } from "./key-order.js";
 import type { KeyProbe } from "./key-probe.js";
 import { compareKeyWords, type KeyWords, prefixOf } from "./key-words.js";
@@ -21,6 +23,8 @@ export interface CursorOptions extends KeyRangeOptions {
   readonly onPrefetch?: ((ids: Int32Array, range: IdRange) => void) | undefined;
   /** The view to read. Without one, the cursor opens its own and releases it on `close`. */
   readonly snapshot?: KeydirSnapshot;
+  /** Leaves out the keys that have expired by this time. */
+  readonly time?: Pick<StoreTime, "now" | "noteExpired">;
 }
 
 /** Rows that are prefetched at once. */
@@ -54,6 +58,9 @@ export class KeyCursor {
   #ahead = 0;
   #expected: number;
   readonly #onPrefetch: CursorOptions["onPrefetch"];
+  readonly #time: CursorOptions["time"];
+  /** The time when it was last read. A key with a later expiry needs no new reading. */
+  #nowMs = Number.POSITIVE_INFINITY;
   #isDone = false;
 
   /** @param openSnapshot called unless `options` has a snapshot, once all arguments are checked */
@@ -78,6 +85,7 @@ export class KeyCursor {
     this.#remaining = limit;
     this.#expected = options.expected ?? limit;
     this.#onPrefetch = options.onPrefetch;
+    this.#time = options.time;
   }
 
   /**
@@ -89,10 +97,8 @@ export class KeyCursor {
     if (this.#isDone) return false;
     this.#checkSnapshot();
     if (this.#remaining < 1) return this.#finish();
-    const { records, history } = this.#tables;
     const order = this.#order;
-    const sequence = this.#snapshot.sequence;
-    for (;;) {
+    for (let skipped = 0; ; ) {
       if (this.#orderVersion !== order.version || this.#leaf?.version !== this.#leafVersion) {
         this.#findPlace();
       }
@@ -102,10 +108,13 @@ export class KeyCursor {
         if (!this.#enterLeaf(this.#leafIndex + this.#step)) return this.#finish();
         continue;
       }
-      if (--this.#ahead < 0) this.#prefetch(leaf);
+      if (skipped < ROWS_AHEAD && --this.#ahead < 0) this.#prefetch(leaf);
       const id = leaf.ids[this.#index] as number;
-      if (records.hasState(id, DEAD) || history.visibleAt(id, sequence) === 0) continue;
       if (this.#last !== undefined && this.#isBeyond(id, this.#last)) return this.#finish();
+      if (this.#isHidden(id, skipped)) {
+        skipped += 1 + this.#skipBlock(leaf);
+        continue;
+      }
       this.#current = id;
       this.#remaining--;
       return true;
@@ -148,6 +157,34 @@ export class KeyCursor {
     this.#current = 0;
     this.#leaf = undefined;
     if (this.#ownsSnapshot) this.#snapshot.release();
+  }
+
+  /** Whether a record is deleted, expired or newer than the snapshot. */
+  #isHidden(id: number, skipped: number): boolean {
+    const { records, history } = this.#tables;
+    const version = records.hasState(id, DEAD) ? 0 : history.visibleAt(id, this.#snapshot.sequence);
+    const expiresAt = version === 0 ? -1 : records.expiryOf(version);
+    if (expiresAt === 0 || expiresAt > this.#nowMs) return false;
+    if (skipped === 0) {
+      this.#nowMs = this.#time?.now() ?? 0;
+      // Reading the time may have corrected the expiry.
+      return this.#isHidden(id, 1);
+    }
+    this.#time?.noteExpired(expiresAt);
+    return true;
+  }
+
+  /** From the first record of a hidden block, goes to its last. @returns how far it went */
+  #skipBlock(leaf: Leaf): number {
+    const start = this.#index - (this.#index % BLOCK_RECORDS);
+    const last = Math.min(leaf.sorted, start + BLOCK_RECORDS) - 1;
+    if (this.#index !== (this.#step > 0 ? start : last)) return 0;
+    const block = this.#tables.hidden.find(leaf, start, this.#snapshot.sequence, this.#nowMs);
+    if (block === undefined) return 0;
+    this.#time?.noteExpired(block.expiresAt);
+    this.#index = this.#step > 0 ? last : start;
+    this.#ahead = 0;
+    return last - start;
   }
 
   #finish(): false {

@@ -60,6 +60,7 @@ export class KeyExpiries {
       const corrected = correctedExpiry([correction], records.sequenceOf(id), expiresAt);
       if (corrected === expiresAt) return;
       records.setExpiry(id, corrected);
+      this.#tables.hidden.clear();
       if (this.#isHead(id)) onChanged(this.#removal.probe);
     });
   }

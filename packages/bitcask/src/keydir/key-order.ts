@@ -16,7 +16,7 @@ import { createLeaf, LEAF_RECORDS, type Leaf, LeafDivision, PARTS } from "./leaf
 import { LeafSort } from "./leaf-sort.js";
 import type { MemoryBudget } from "./memory-budget.js";
 import { type IdRange, sweepDead } from "./record-batch.js";
-import { DEAD, type RecordTable } from "./record-table.js";
+import type { RecordTable } from "./record-table.js";
 import { Separators } from "./separators.js";
 import { bytesOf, type TableReader, type TableWriter } from "./table-image.js";
 
@@ -42,6 +42,7 @@ export class KeyOrder {
   readonly #fresh = new Int32Array(FRESH_RECORDS);
   readonly #places = new Int32Array(FRESH_RECORDS);
   #freshCount = 0;
+  #lastSwept = 0;
 
   /** @throws BitcaskError `BITCASK_INDEX_FULL` */
   constructor(records: RecordTable, budget: MemoryBudget) {
@@ -80,7 +81,7 @@ export class KeyOrder {
   retire(id: number, key: KeyWords): void {
     // This comes first: settling may sweep the leaf, and free a dead record before it is counted.
     this.settle();
-    this.#records.setState(id, DEAD);
+    this.#records.retire(id);
     const index = this.separators.find(key);
     const leaf = this.#leaves[index] as Leaf;
     leaf.dead++;
@@ -88,6 +89,16 @@ export class KeyOrder {
     if (!due && leaf.dead < leaf.count) return;
     this.#sweep(leaf);
     if (leaf.count < LEAF_RECORDS / 8) this.#join(index);
+  }
+
+  /** Frees the dead records of one leaf; successive calls go round all leaves. */
+  sweepNext(): void {
+    this.#lastSwept = (this.#lastSwept + 1) % this.#leaves.length;
+    this.#sweep(this.#leaves[this.#lastSwept] as Leaf);
+  }
+
+  leafOf(key: KeyWords): Leaf {
+    return this.#leaves[this.separators.find(key)] as Leaf;
   }
 
   sortedLeaf(index: number): Leaf {

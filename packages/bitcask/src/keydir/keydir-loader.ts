@@ -4,7 +4,7 @@ import type { KeydirTables } from "./keydir-tables.js";
 import { LEAF_RECORDS, Leaf } from "./leaf.js";
 import { checkLocation, createLocation, type Location } from "./location.js";
 import type { IdRange } from "./record-batch.js";
-import { type RecordTable, TOMBSTONE } from "./record-table.js";
+import { BYTES_PER_KEY, type RecordTable, TOMBSTONE } from "./record-table.js";
 
 /** Entries are collected in batches of this size, whose hash slots fit the first-level cache. */
 const BATCH = 256;
@@ -164,6 +164,10 @@ export class KeydirLoader {
     location.flags = fields[at + 5] as number;
     const state = this.#states[index] as number;
     if (location.sequence > this.#lastSequence) this.#lastSequence = location.sequence;
+    // Files hold the keys that came and went since the last merge, however few lived at once.
+    if (state !== 0 || location.expiresAt !== 0) {
+      this.#tables.budget.transientBytes += BYTES_PER_KEY + slice.length;
+    }
     let id = hash.find(probe);
     if (id === 0) id = this.#addKey();
     else if (!this.#wins(id, state)) return;

@@ -1,5 +1,6 @@
 import type { HashSeed } from "./half-siphash.js";
 import { HashIndex } from "./hash-index.js";
+import { HiddenBlocks } from "./hidden-blocks.js";
 import { KeyOrder } from "./key-order.js";
 import { KeyProbe } from "./key-probe.js";
 import type { ResolvedKeydirOptions } from "./keydir-options.js";
@@ -21,6 +22,7 @@ export class KeydirTables {
   readonly order: KeyOrder | undefined;
   readonly snapshots: SnapshotRegistry;
   readonly history: VersionHistory;
+  readonly hidden: HiddenBlocks = new HiddenBlocks(this);
   /** Holds the key of the call under way. */
   readonly probe: KeyProbe;
 

@@ -29,18 +29,26 @@ import { KeydirTables } from "./keydir-tables.js";
 import { checkLocation, checkPlace, type Location, type RecordPlace } from "./location.js";
 import type { MemoryBudget } from "./memory-budget.js";
 import { Prefetcher } from "./record-batch.js";
-import { HAS_HISTORY, type RecordTable, TOMBSTONE } from "./record-table.js";
+import {
+  BYTES_PER_KEY,
+  HAS_EXPIRY,
+  HAS_HISTORY,
+  type RecordTable,
+  TOMBSTONE,
+} from "./record-table.js";
 import { type KeydirSnapshot, type SnapshotRegistry, snapshotGone } from "./snapshot-registry.js";
+import { suffixBytes } from "./suffix-arena.js";
 import type { TableReader, TableWriter } from "./table-image.js";
 import type { VersionHistory } from "./version-history.js";
 
 /** What a write replaced: `"none"` for a key that was not there. */
 export type Displaced = "none" | "location";
 
-/** Memory per key, including room to grow. The key's own bytes come on top. */
-const BYTES_PER_KEY = 64;
+/** At the memory limit, dead records are swept once they exceed this share of the live ones. */
+const MAX_DEAD_SHARE = 1 / 32;
 /** Old versions freed per write; keeps up with one kept per write. */
 const TRIM_PER_WRITE = 4;
+const TRIM_PER_READING = 16_384;
 
 export class Keydir {
   readonly #budget: MemoryBudget;
@@ -60,6 +68,8 @@ export class Keydir {
   /** Removes expired keys and corrects expiries. */
   readonly expiries: KeyExpiries;
   #highest = 0;
+  /** The most memory that writes have filled. What was freed of it may be filled again. */
+  #peakBytes = 0;
   /** Deleted keys that stay in the hash for a snapshot. */
   #tombstones = 0;
   #loader: KeydirLoader | undefined;
@@ -97,6 +107,13 @@ export class Keydir {
     return this.#hash.size - this.#tombstones;
   }
 
+  /** The memory that is in use, without what is allocated and free for further keys. */
+  get usedBytes(): number {
+    // Writes free old versions, but a caller that finds the memory full makes no more of them.
+    this.#history.trim(TRIM_PER_READING);
+    return this.#records.usedBytes;
+  }
+
   /** The highest sequence number of any write so far; 0 before the first. */
   get highestSequence(): number {
     return this.#highest;
@@ -126,14 +143,21 @@ export class Keydir {
   /**
    * Whether there is room for this many fresh keys. Ask before they are written to disk, because
    * `set` never refuses. A growing hash table may pass the limit by a sixth for a moment.
-   * @param keyBytes the bytes of all these keys together
+   * @param keyBytes the sum of their {@link Keydir.extraBytes}, or more
    */
   hasRoomFor(keys: number, keyBytes: number): boolean {
+    const bytes = keys * BYTES_PER_KEY + keyBytes;
     return (
-      this.#budget.allows(keys * BYTES_PER_KEY + keyBytes) &&
+      (this.#budget.allows(bytes) || this.#canReuse(keys, bytes)) &&
       this.#hash.canHold(keys) &&
       this.#records.canHold(keys, keyBytes)
     );
+  }
+
+  /** The memory that a key takes beyond that of a short one. It is less than the key's length. */
+  extraBytes(key: KeyInput): number {
+    this.probe.load(key);
+    return suffixBytes(this.probe.length);
   }
 
   has(key: KeyInput): boolean {
@@ -160,6 +184,9 @@ export class Keydir {
       return "none";
     }
     const was: Displaced = this.#records.hasState(id, TOMBSTONE) ? "none" : "location";
+    if (this.#records.hasState(id, TOMBSTONE | HAS_EXPIRY)) {
+      this.tables.hidden.noteOverwrite(id, this.probe);
+    }
     this.#keepIfSeen(id);
     if (was === "none") this.#tombstones--;
     else if (displaced !== undefined) this.#records.readLocation(id, displaced);
@@ -306,6 +333,17 @@ export class Keydir {
     };
   }
 
+  /** Whether keys fit into memory that others have left: the tables keep what they allocate. */
+  #canReuse(keys: number, bytes: number): boolean {
+    const records = this.#records;
+    if (records.deadBytes > records.usedBytes * MAX_DEAD_SHARE) this.#order?.sweepNext();
+    const fits = (): boolean =>
+      records.usedBytes + bytes <=
+      Math.max(this.#peakBytes, keys <= records.vacantCount ? this.#budget.maxBytes : 0);
+    while (!fits() && this.#history.trim(TRIM_PER_WRITE));
+    return fits();
+  }
+
   #insertFresh(location: Location): void {
     const { probe } = this;
     const records = this.#records;
@@ -317,6 +355,7 @@ export class Keydir {
     records.writeLocation(id, location);
     this.#hash.insert(probe.hash, id);
     this.#order?.insert(id);
+    this.#peakBytes = Math.max(this.#peakBytes, records.usedBytes);
   }
 
   #removeNewest(id: number, sequence: number, probe = this.probe): void {

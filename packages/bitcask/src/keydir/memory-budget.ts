@@ -11,12 +11,14 @@ const SLACK_BYTES = 4 * 1024 * 1024;
  * it must go in; whether there is room is asked before, through {@link MemoryBudget.allows}.
  */
 export class MemoryBudget {
-  readonly #maxBytes: number;
+  readonly maxBytes: number;
   #taken = 0;
   isEnforced = false;
+  /** What a load may take on top, for keys that are deleted or may have expired. */
+  transientBytes = 0;
 
   constructor(maxBytes: number) {
-    this.#maxBytes = maxBytes;
+    this.maxBytes = maxBytes;
   }
 
   /**
@@ -25,17 +27,18 @@ export class MemoryBudget {
    * @throws BitcaskError `BITCASK_INDEX_FULL` when the budget is enforced and even that is exceeded
    */
   take(bytes: number): void {
-    if (this.isEnforced && this.#taken + bytes > this.#maxBytes * 1.25 + SLACK_BYTES) {
+    const limit = (this.maxBytes + this.transientBytes) * 1.25 + SLACK_BYTES;
+    if (this.isEnforced && this.#taken + bytes > limit) {
       throw indexFull(
         `the index of keys takes ${this.#taken} bytes, needs ${bytes} more and may take ` +
-          `${this.#maxBytes}; raise maxKeydirBytes`,
+          `${this.maxBytes}; raise maxKeydirBytes`,
       );
     }
     this.#taken += bytes;
   }
 
   allows(bytes: number): boolean {
-    return this.#taken + bytes <= this.#maxBytes;
+    return this.#taken + bytes <= this.maxBytes;
   }
 
   give(bytes: number): void {

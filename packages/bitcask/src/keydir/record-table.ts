@@ -25,10 +25,12 @@ import type { Location } from "./location.js";
 import { indexFull, type MemoryBudget } from "./memory-budget.js";
 import { CHUNK_MASK, moveRecords, RECORD_WORDS, RecordChunks } from "./record-chunks.js";
 import { SparseColumn } from "./sparse-column.js";
-import { SuffixArena } from "./suffix-arena.js";
+import { SuffixArena, suffixBytes } from "./suffix-arena.js";
 import type { TableReader, TableWriter } from "./table-image.js";
 
 const MAX_RECORDS = 0x7fff_ffff;
+/** A record with its average share of the hash table and the order. A key's suffix comes on top. */
+export const BYTES_PER_KEY = 64;
 
 /** The record has an expiry time in the column. */
 export const HAS_EXPIRY = 1 << 22;
@@ -49,6 +51,7 @@ export class RecordTable {
   readonly #suffixes: SuffixArena;
   #freeHead = 0;
   #freeCount = 0;
+  #deadBytes = 0;
   /** The next number never handed out. */
   #next = 1;
 
@@ -58,6 +61,21 @@ export class RecordTable {
     this.#suffixes = new SuffixArena(budget, (owner, at) => {
       this.chunkOf(owner)[this.baseOf(owner) + 9] = at;
     });
+  }
+
+  /** Records that were used and are free again. */
+  get vacantCount(): number {
+    return this.#freeCount;
+  }
+
+  get deadBytes(): number {
+    return this.#deadBytes;
+  }
+
+  /** Memory of the keys and of the old versions that are kept. */
+  get usedBytes(): number {
+    const count = this.#next - 1 - this.#freeCount;
+    return count * BYTES_PER_KEY + this.#suffixes.liveBytes - this.#deadBytes;
   }
 
   /** The chunk that holds a record, whose words begin at {@link baseOf}. */
@@ -92,10 +110,21 @@ export class RecordTable {
     return id;
   }
 
+  /** Marks the record dead. */
+  retire(id: number): void {
+    this.setState(id, DEAD);
+    this.#countDead(id, 1);
+  }
+
+  #countDead(id: number, change: number): void {
+    this.#deadBytes += change * (BYTES_PER_KEY + suffixBytes(this.keyLength(id)));
+  }
+
   /** Gives back the record; its key suffix too when `ownsKey`. */
   free(id: number, ownsKey: boolean): void {
     const chunk = this.chunkOf(id);
     const base = this.baseOf(id);
+    if ((chunk[base + 1] as number) & DEAD) this.#countDead(id, -1);
     if (ownsKey) {
       const length = this.keyLength(id);
       if (length > 16) this.#suffixes.free(chunk[base + 9] as number, suffixWords(length));
@@ -183,6 +212,11 @@ export class RecordTable {
    */
   expiries(visitor: (id: number, expiresAt: number) => void): Generator<void> {
     return this.#expiry.visit(visitor);
+  }
+
+  /** 0 for none. */
+  expiryOf(id: number): number {
+    return this.hasState(id, HAS_EXPIRY) ? this.#expiry.get(id) : 0;
   }
 
   /** Changes the expiry of a record that has one. */

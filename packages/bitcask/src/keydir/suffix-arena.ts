@@ -30,6 +30,11 @@ const FREE = -1;
 /** Words looked at per call while a chunk is emptied: about 3 µs. */
 const STEP_WORDS = 512;
 
+/** Bytes of the block of a key of this length. */
+export function suffixBytes(keyBytes: number): number {
+  return keyBytes > 16 ? 4 * (((keyBytes + 3) >>> 2) - 3 + HEADER_WORDS) : 0;
+}
+
 export class SuffixArena {
   readonly #chunks: (Int32Array | undefined)[] = [];
   /** Words up to which a chunk is filled. */
@@ -50,6 +55,12 @@ export class SuffixArena {
   constructor(budget: MemoryBudget, moved: (owner: number, at: number) => void) {
     this.#budget = budget;
     this.#moved = moved;
+  }
+
+  get liveBytes(): number {
+    if (this.#current < 0) return 0;
+    const fullWords = (this.#chunks.length - this.#vacant.length - 1) * CHUNK_WORDS;
+    return 4 * (fullWords + (this.#filled[this.#current] as number) - this.#freeWords);
   }
 
   /** Whether `count` more blocks with so many bytes in all fit, wasted ends of chunks included. */

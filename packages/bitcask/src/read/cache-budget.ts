@@ -1,6 +1,7 @@
 /** The memory of one or more value caches, handed out in segments as they fill. */
-import { totalmem } from "node:os";
+
 import { isMainThread } from "node:worker_threads";
+import { memoryLimit } from "@titan/platform";
 import { ByteView } from "../format/byte-view.js";
 import { MAX_CACHED_VALUE_BYTES } from "./cache-entries.js";
 
@@ -101,9 +102,8 @@ export function budgetOf(maxBytes: number, group: object | undefined): CacheBudg
 /** The budget of all stores that were given no `valueCacheBytes`. */
 export function sharedCacheBudget(): CacheBudget {
   const holder = process as { [SHARED]?: CacheBudget };
-  // Without a limit, Node reports 0, `undefined` or a huge number, depending on its version.
   holder[SHARED] ??= createDefaultBudget({
-    memoryBytes: Math.min(totalmem(), process.constrainedMemory() || Number.POSITIVE_INFINITY),
+    memoryBytes: memoryLimit(),
     isMainThread,
     residentBytes: () => process.memoryUsage.rss(),
   });

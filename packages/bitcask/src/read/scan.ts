@@ -187,14 +187,11 @@ class Walk {
     if (this.#remaining === 0 || this.#range === undefined) return this.end();
     this.#view ??= this.#freeze();
     const cursor = this.#cursor ?? this.#open(this.#range, this.#view);
-    while (cursor.next()) {
-      cursor.location(this.location);
-      if (this.#view.hasExpired(this.location.expiresAt)) continue;
-      this.key = cursor.key();
-      this.#remaining -= 1;
-      return true;
-    }
-    return this.end();
+    if (!cursor.next()) return this.end();
+    cursor.location(this.location);
+    this.key = cursor.key();
+    this.#remaining -= 1;
+    return true;
   }
 
   /**
@@ -237,10 +234,16 @@ class Walk {
     return view;
   }
 
-  #open(range: CursorOptions, { snapshot }: FrozenView): KeyCursor {
+  #open(range: CursorOptions, view: FrozenView): KeyCursor {
     const { keydir, reader } = this.#store;
     const onPrefetch = this.#hasValues ? reader.prefetchValues : undefined;
-    this.#cursor = keydir.cursor({ ...range, snapshot, expected: this.#remaining, onPrefetch });
+    this.#cursor = keydir.cursor({
+      ...range,
+      snapshot: view.snapshot,
+      time: view,
+      expected: this.#remaining,
+      onPrefetch,
+    });
     return this.#cursor;
   }
 }
@@ -297,6 +300,15 @@ export class FrozenView {
 
   file(fileId: number): DataFile {
     return this.#files.get(fileId);
+  }
+
+  /** The time of the view. It goes back with the store's when a wrong clock is corrected. */
+  now(): number {
+    return Math.min(this.#now, this.#time.now());
+  }
+
+  noteExpired(expiresAt: number): void {
+    this.#time.noteExpired(expiresAt);
   }
 
   /** Whether a key of this expiry was absent when the view was taken. */

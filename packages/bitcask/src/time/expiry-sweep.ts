@@ -10,6 +10,8 @@ import type { StoreParts } from "../store.js";
 const LEAST_REST_MS = 1000;
 /** The pause after a sweep is at least this multiple of its duration. */
 const REST_SHARE = 200;
+/** For `LEAST_REST_MS` after the index was found full, pauses are shorter by this factor. */
+const HURRY_FACTOR = 50;
 /**
  * The time is read this often, to notice sleep and to record a wall clock that was set. After a
  * crash, the next opening would take an unrecorded jump for time that passed.
@@ -23,7 +25,9 @@ export class ExpirySweep {
   readonly #onSwept: () => void;
   /** No key expires before that, as far as is known. */
   #earliest = Number.POSITIVE_INFINITY;
-  #restsUntilMs = 0;
+  #sweptAtMs = 0;
+  #restMs = 0;
+  #hurriesUntilMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
@@ -39,6 +43,14 @@ export class ExpirySweep {
     if (expiresAt >= this.#earliest) return;
     this.#earliest = expiresAt;
     this.#schedule();
+  }
+
+  /** Sweeps sooner, because writes need the memory of expired keys. */
+  hurry(): void {
+    const nowMs = this.#clock.monotonicMs();
+    const wasHurrying = nowMs < this.#hurriesUntilMs;
+    this.#hurriesUntilMs = nowMs + LEAST_REST_MS;
+    if (!wasHurrying && this.#running === undefined) this.#schedule();
   }
 
   /** Resolves when everything has gone that had expired at the call. */
@@ -76,7 +88,8 @@ export class ExpirySweep {
     }
     this.#earliest = Math.min(this.#earliest, step?.value ?? Number.POSITIVE_INFINITY);
     const now = this.#clock.monotonicMs();
-    this.#restsUntilMs = now + Math.max(LEAST_REST_MS, (now - startedAt) * REST_SHARE);
+    this.#sweptAtMs = now;
+    this.#restMs = Math.max(LEAST_REST_MS, (now - startedAt) * REST_SHARE);
     if (count > 0 && !this.#isStopped) this.#onSwept();
   }
 
@@ -85,7 +98,9 @@ export class ExpirySweep {
     this.#cancelTimer = undefined;
     if (this.#isStopped || this.#earliest === Number.POSITIVE_INFINITY) return;
     const untilExpiry = this.#earliest - this.#parts.time.certainNow();
-    const untilRested = this.#restsUntilMs - this.#clock.monotonicMs();
+    const nowMs = this.#clock.monotonicMs();
+    const restMs = nowMs < this.#hurriesUntilMs ? this.#restMs / HURRY_FACTOR : this.#restMs;
+    const untilRested = this.#sweptAtMs + restMs - nowMs;
     const untilSweep = Math.max(1, untilExpiry, untilRested);
     const isLook = untilSweep > LOOK_MS;
     this.#cancelTimer = this.#clock.schedule(Math.ceil(isLook ? LOOK_MS : untilSweep), () => {

@@ -98,6 +98,12 @@ export class StoreTime {
     return Math.floor(monotonic + this.#certainOffset);
   }
 
+  /** The part of the store's time that is only claimed. */
+  get claimMs(): number {
+    if (this.#claimMs !== 0) this.#compareClocks(this.#clock.monotonicMs());
+    return this.#claimMs;
+  }
+
   /** The store's time when the wall clock will show `wallMs`, if it goes on as it does. */
   fromWall(wallMs: number): number {
     return wallMs + this.#aheadMs;
@@ -120,6 +126,11 @@ export class StoreTime {
     if (expiresAt > certain) return expiresAt <= certain + this.#claimMs;
     this.judge(expiresAt);
     return true;
+  }
+
+  /** Notes that keys with expiries up to this one were treated as absent. */
+  noteExpired(expiresAt: number): void {
+    if (expiresAt > this.#judgedFloor) this.judge(Math.min(expiresAt, this.certainNow()));
   }
 
   /** Raises the floor to an expiry that has certainly passed and was acted on. */

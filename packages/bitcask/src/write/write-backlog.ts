@@ -27,8 +27,8 @@ export class WriteBacklog {
   /** The unanswered calls and the bytes of their records, including the group under way. */
   calls = 0;
   bytes = 0;
-  /** Called for each cohort that leaves, while its records can still be read. */
-  onLeaving: ((cohort: WriteCohort, isApplied: boolean) => void) | undefined;
+  /** Called for each cohort that leaves, with its records if they were applied. */
+  onLeaving: ((cohort: WriteCohort, applied: RecordBuffer | undefined) => void) | undefined;
 
   constructor(log: ActiveLog, options: ResolvedOptions) {
     this.#log = log;
@@ -129,8 +129,8 @@ export class WriteBacklog {
   /** Removes the first cohort, which is being answered, and its segment if that is then empty. */
   answered(cohort: WriteCohort): void {
     this.#discount(cohort);
-    this.onLeaving?.(cohort, !cohort.isRefused);
     const segment = this.#segments[0] as WriteSegment;
+    this.onLeaving?.(cohort, cohort.isRefused ? undefined : segment.records);
     segment.answered += 1;
     if (segment.answered < segment.cohorts.length) return;
     this.#segments.shift();
@@ -144,7 +144,7 @@ export class WriteBacklog {
     this.#segments = [];
     for (const cohort of left) {
       this.#discount(cohort);
-      this.onLeaving?.(cohort, false);
+      this.onLeaving?.(cohort, undefined);
     }
     return left;
   }

@@ -66,6 +66,8 @@ export class WriteQueue {
   #idleWaiters: (() => void)[] = [];
 
   throttle: WriteThrottle | undefined;
+  /** Called when a write is refused because the index is full. */
+  onIndexFull: (() => void) | undefined;
 
   constructor(parts: StoreParts, applier: WriteApplier) {
     const { log, keydir, time, health, options } = parts;
@@ -248,7 +250,10 @@ export class WriteQueue {
   #indexRefusal(records: readonly QueuedRecord[], size: WriteSize): BitcaskError | undefined {
     if (this.#hasIndexRoom(size.keys, size.keyBytes)) return undefined;
     const isFresh = ({ key, value }: QueuedRecord) => value !== undefined && !this.#keydir.has(key);
-    if (!records.some(isFresh)) return undefined;
+    const fresh = records.filter(isFresh);
+    const extraBytes = fresh.reduce((sum, { key }) => sum + this.#keydir.extraBytes(key), 0);
+    if (fresh.length === 0 || this.#hasIndexRoom(fresh.length, extraBytes)) return undefined;
+    this.onIndexFull?.();
     const message = "the index has no room for another key; delete some or raise maxKeydirBytes";
     return notApplied("BITCASK_INDEX_FULL", message);
   }
