@@ -21,7 +21,7 @@ import type { View } from "./kv-client.js";
 import { partlyDone } from "./many.js";
 import { freshness } from "./messages.js";
 import { CALL_OPTIONS, checkInteger, checkOptional } from "./options.js";
-import { EventWatch } from "./watch/watch.js";
+import { takeWithin } from "./waiting-takes.js";
 
 /** Which keys are read, in byte order. Without bounds: all of them. */
 export interface RangeOptions
@@ -100,8 +100,6 @@ const DELETE_RANGE_OPTIONS: OptionNames<DeleteRangeOptions> = { ...BOUNDS, ...CA
 
 /** The contract's limit on the keys of one take (kv.proto). */
 const MOST_TAKEN = 1_000;
-/** No watch reports the end of a hold, so a waiting take also polls this often. */
-const RETAKE_MS = 1_000;
 
 export async function* scanRange<Row>(
   view: View,
@@ -153,7 +151,7 @@ export async function take<V, K extends Key>(
     async take(isFirst) {
       const entries = await takeNow(view, options);
       const waits = isFirst && entries.length === 0 && waitMs > 0;
-      return waits ? takeWithin(view, waitMs, options) : entries;
+      return waits ? takeWithin(view, waitMs, options, () => takeNow(view, options)) : entries;
     },
     decode: (entry: KeyValue) => view.codec.entry(entry),
     failure: (error, taken) =>
@@ -162,47 +160,6 @@ export async function take<V, K extends Key>(
         taken,
       }),
   });
-}
-
-/** Tries again whenever a key was written. The end of the wait never cuts a try off. */
-async function takeWithin(view: View, waitMs: number, options: TakeOptions): Promise<KeyValue[]> {
-  const { clock } = view.caller.context;
-  const { prefix, gt, gte, lt, lte, signal } = options;
-  const endMs = clock.monotonicMs() + waitMs;
-  const watch = new EventWatch(view, {
-    prefix,
-    gt,
-    gte,
-    lt,
-    lte,
-    signal,
-    keysOnly: true,
-    onError: () => wake(),
-  });
-  let wake: () => void;
-  const nextWake = () =>
-    new Promise<void>((resolve) => {
-      wake = resolve;
-    });
-  let woken = nextWake();
-  const listen = async (): Promise<void> => {
-    for await (const { type } of watch) if (type === "put" || type === "progress") wake();
-  };
-  // If the watch fails, polling goes on, and the next try reports an abort or a closed client.
-  listen().catch(() => wake());
-  try {
-    for (let leftMs = waitMs; leftMs > 0; leftMs = endMs - clock.monotonicMs()) {
-      const cancel = clock.schedule(Math.min(Math.ceil(leftMs), RETAKE_MS), () => wake());
-      await woken;
-      cancel();
-      woken = nextWake();
-      const entries = await takeNow(view, options);
-      if (entries.length > 0) return entries;
-    }
-    return [];
-  } finally {
-    await watch.return();
-  }
 }
 
 async function takeNow(view: View, options: TakeOptions): Promise<KeyValue[]> {

@@ -1,4 +1,5 @@
 /** The entries of one keyspace, the ranges that select them, and their form in answers. */
+import { AFTER_ALL_KEYS, HoldIndex, SortedMap, type TextSpan } from "@titan/platform";
 import type { GetResponse, KeyRange, KeyValue } from "@titan/proto";
 import { NO_BYTES, toLatin1 } from "../keys.js";
 
@@ -10,8 +11,6 @@ export interface StoredEntry {
   readonly revision: number;
   /** When the entry expires by the server's clock, if ever. */
   readonly expiresAtMs: number | undefined;
-  /** Takes pass over the key until this time. A write replaces the entry, and so ends the hold. */
-  readonly heldUntilMs?: number;
 }
 
 /** Keys `from <= key`, and `key < to` unless `to` is empty. */
@@ -22,8 +21,8 @@ export interface KeySpan {
 
 export class KeyTable {
   readonly #entries = new Map<string, StoredEntry>();
-  /** All keys in order. It is made when a range is read, and dropped when a key comes or goes. */
-  #order: readonly string[] | undefined;
+  readonly #order = new SortedMap<string, string>();
+  readonly #holds = new HoldIndex();
 
   get(key: Uint8Array): StoredEntry | undefined {
     return this.#entries.get(toLatin1(key));
@@ -31,42 +30,39 @@ export class KeyTable {
 
   set(entry: StoredEntry): void {
     const name = toLatin1(entry.key);
-    if (!this.#entries.has(name)) this.#order = undefined;
+    if (!this.#entries.has(name)) this.#order.set(name, name);
+    this.#holds.release(name);
     this.#entries.set(name, entry);
   }
 
   delete(key: Uint8Array): void {
-    this.#entries.delete(toLatin1(key));
-    this.#order = undefined;
+    const name = toLatin1(key);
+    this.#entries.delete(name);
+    this.#order.delete(name);
+    this.#holds.release(name);
+  }
+
+  /** Has takes pass over a key until this time, or until it is written. */
+  hold(key: Uint8Array, untilMs: number): void {
+    this.#holds.hold(toLatin1(key), untilMs);
   }
 
   all(): readonly StoredEntry[] {
     return [...this.#entries.values()];
   }
 
-  /** The entries of a range in byte order. The table must not change meanwhile. */
-  *within({ from, to }: KeySpan, isReverse: boolean): Generator<StoredEntry, void> {
-    this.#order ??= [...this.#entries.keys()].sort();
-    const first = firstFrom(this.#order, toLatin1(from));
-    const end = to.length === 0 ? this.#order.length : firstFrom(this.#order, toLatin1(to));
-    for (let step = 0; step < end - first; step += 1) {
-      const name = this.#order[isReverse ? end - 1 - step : first + step] ?? "";
-      const entry = this.#entries.get(name);
-      if (entry !== undefined) yield entry;
-    }
+  /**
+   * The entries of a range in byte order. The table must not change meanwhile.
+   * @param freeAtMs leaves out the entries that are held at this time
+   */
+  *within({ from, to }: KeySpan, isReverse: boolean, freeAtMs?: number): Generator<StoredEntry> {
+    const span = { from: toLatin1(from), to: toLatin1(to) || AFTER_ALL_KEYS };
+    const keysIn = (part: TextSpan) => this.#order.within(part.from, part.to, isReverse);
+    if (freeAtMs !== undefined) this.#holds.expire(freeAtMs);
+    const names =
+      freeAtMs === undefined ? keysIn(span) : this.#holds.freeKeys(span, isReverse, { keysIn });
+    for (const name of names) yield this.#entries.get(name) as StoredEntry;
   }
-}
-
-/** Index of the first name that is not less than `name`. */
-function firstFrom(order: readonly string[], name: string): number {
-  let low = 0;
-  let high = order.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((order[middle] ?? "") < name) low = middle + 1;
-    else high = middle;
-  }
-  return low;
 }
 
 /** Resolves a prefix and bounds to one span, or to `undefined` if they leave no key. */

@@ -35,14 +35,13 @@ export function take(state: MemoryState, request: TakeRequest): TakeResponse {
   const run = (): readonly StoredEntry[] => {
     const entries: StoredEntry[] = [];
     let roomBytes = Math.min(MAX_TAKE_BYTES, limits.maxResponseBytes);
-    for (const entry of table.within(span, request.reverse)) {
-      if (entry.heldUntilMs !== undefined && entry.heldUntilMs > nowMs) continue;
+    for (const entry of table.within(span, request.reverse, nowMs)) {
       roomBytes -= entry.key.length + entry.value.length + ENTRY_OVERHEAD_BYTES;
       if (entries.length > 0 && (roomBytes < 0 || entries.length >= limit)) break;
       entries.push(entry);
     }
     if (holdMs === 0) store.removeAll(number, entries);
-    else for (const entry of entries) table.set({ ...entry, heldUntilMs: nowMs + holdMs });
+    else for (const entry of entries) table.hold(entry.key, nowMs + holdMs);
     return entries;
   };
   // All shards change in the same turn here, so one of them can remember the whole answer.

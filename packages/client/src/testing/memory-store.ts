@@ -3,6 +3,7 @@
  *
  * Keys are sharded as in a cluster, so the same requests are refused with `CROSS_SHARD`.
  */
+import { SortedMap } from "@titan/platform";
 import { ChangeKind, type WriteId } from "@titan/proto";
 import { TokenRanges } from "@titan/ring";
 import { NO_BYTES } from "../keys.js";
@@ -49,14 +50,23 @@ export class MemoryShard {
   }
 }
 
+interface PlacedEntry {
+  readonly keyspace: number;
+  readonly entry: StoredEntry;
+}
+
+function expiresBefore(a: PlacedEntry, b: PlacedEntry): boolean {
+  const byTime = (a.entry.expiresAtMs ?? 0) - (b.entry.expiresAtMs ?? 0);
+  return (byTime || a.keyspace - b.keyspace || Buffer.compare(a.entry.key, b.entry.key)) < 0;
+}
+
 export class MemoryStore {
   readonly shards: readonly MemoryShard[];
   readonly #ranges: TokenRanges;
   /** The table of each keyspace, by its number. */
   readonly #tables = new Map<number, KeyTable>();
   readonly #listeners = new Set<() => void>();
-  /** No key expires before this time. */
-  earliestExpiryMs = Number.POSITIVE_INFINITY;
+  readonly #expiring = new SortedMap<PlacedEntry, number>(expiresBefore);
 
   constructor(
     { shards, historyChanges }: { readonly shards: number; readonly historyChanges: number },
@@ -68,6 +78,10 @@ export class MemoryStore {
       { length: shards },
       (_, number) => new MemoryShard(number, historyChanges, nowMs),
     );
+  }
+
+  get earliestExpiryMs(): number {
+    return this.#expiring.first()?.[1] ?? Number.POSITIVE_INFINITY;
   }
 
   shardOf(key: Uint8Array): MemoryShard {
@@ -94,11 +108,11 @@ export class MemoryStore {
     expiresAtMs: number | undefined,
   ): void {
     const { number: shard, revision, log } = this.shardOf(key);
-    this.table(keyspace).set({ key, value, shard, revision, expiresAtMs });
-    this.earliestExpiryMs = Math.min(
-      this.earliestExpiryMs,
-      expiresAtMs ?? Number.POSITIVE_INFINITY,
-    );
+    const before = this.table(keyspace).get(key);
+    if (before !== undefined) this.#expiring.delete({ keyspace, entry: before });
+    const entry = { key, value, shard, revision, expiresAtMs };
+    this.table(keyspace).set(entry);
+    if (expiresAtMs !== undefined) this.#expiring.set({ keyspace, entry }, expiresAtMs);
     log.add({ kind: ChangeKind.PUT, keyspace, key, value, revision, expiresAtMs });
     this.#notify();
   }
@@ -109,7 +123,9 @@ export class MemoryStore {
     key: Uint8Array,
     kind: ChangeKind.DELETE | ChangeKind.EXPIRE = ChangeKind.DELETE,
   ): boolean {
-    if (this.table(keyspace).get(key) === undefined) return false;
+    const entry = this.table(keyspace).get(key);
+    if (entry === undefined) return false;
+    this.#expiring.delete({ keyspace, entry });
     const { revision, log } = this.shardOf(key);
     this.table(keyspace).delete(key);
     log.add({ kind, keyspace, key, value: NO_BYTES, revision, expiresAtMs: undefined });
@@ -120,16 +136,15 @@ export class MemoryStore {
   /** Removes what has expired. It must be called before anything is read or written. */
   expire(): void {
     const nowMs = this.nowMs();
-    if (this.earliestExpiryMs > nowMs) return;
-    const expiring = [...this.#tables].flatMap(([keyspace, table]) =>
-      table.all().flatMap((entry) => {
-        const { expiresAtMs } = entry;
-        return expiresAtMs === undefined ? [] : [{ keyspace, entry, expiresAtMs }];
-      }),
-    );
-    const byTime = expiring.sort((a, b) => a.expiresAtMs - b.expiresAtMs);
-    const due = byTime.filter(({ expiresAtMs }) => expiresAtMs <= nowMs);
-    this.earliestExpiryMs = byTime[due.length]?.expiresAtMs ?? Number.POSITIVE_INFINITY;
+    const due: PlacedEntry[] = [];
+    for (
+      let next = this.#expiring.first();
+      next && next[1] <= nowMs;
+      next = this.#expiring.first()
+    ) {
+      due.push(next[0]);
+      this.#expiring.delete(next[0]);
+    }
     this.#removeTogether(due, ChangeKind.EXPIRE);
   }
 
@@ -152,10 +167,7 @@ export class MemoryStore {
   }
 
   /** Removes entries so that those of one shard share a revision. */
-  #removeTogether(
-    some: readonly { readonly keyspace: number; readonly entry: StoredEntry }[],
-    kind: ChangeKind.DELETE | ChangeKind.EXPIRE,
-  ): void {
+  #removeTogether(some: readonly PlacedEntry[], kind: ChangeKind.DELETE | ChangeKind.EXPIRE): void {
     const shards = new Set(some.map(({ entry }) => this.shardOf(entry.key)));
     for (const shard of shards) shard.revision += 1;
     for (const { keyspace, entry } of some) this.remove(keyspace, entry.key, kind);
