@@ -3,11 +3,15 @@
 import type { QuotaServiceImplementation, SetQuotaRequest } from "@titan/proto";
 import type { ClusterParts } from "../cluster/cluster.js";
 import { ADMIN_CHANGE } from "../cluster/cluster-admin.js";
+import { presentNodes } from "../cluster/map/cluster-map.js";
 import { setQuotaSchema } from "../cluster/map/map-schema.js";
 import { requireOperationsLevel } from "../cluster/raise-feature-level.js";
 import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
 import { invalidField } from "../kv/kv-error.js";
 import type { Calls } from "../services/calls.js";
+
+/** How long a change waits for a node to learn of it. */
+const SYNC_LIMITS = { timeoutMs: 1_000 };
 
 export function createQuotaService(
   cluster: () => ClusterParts,
@@ -37,4 +41,13 @@ async function changeQuota(cluster: ClusterParts, request: SetQuotaRequest): Pro
   }
   await requireOperationsLevel(cluster, "quotas need");
   await cluster.meta.change(command.data, ADMIN_CHANGE);
+  // A node that has not heard of the quota would admit a whole burst.
+  const { map, meta, calls, self } = cluster;
+  await Promise.allSettled(
+    presentNodes(map.current).map(async ({ number }) =>
+      number === self
+        ? meta.refresh(SYNC_LIMITS)
+        : calls.call(number, "syncMap", new Uint8Array(0), SYNC_LIMITS),
+    ),
+  );
 }

@@ -1,17 +1,20 @@
 /**
  * Enforces the quotas of the cluster map. A shard's leader checks sizes before it proposes, so that
- * replicas never disagree; the node that a client calls checks rates. While there are quotas, nodes
- * ask each other every second for what they cannot see themselves.
+ * replicas never disagree (`quota-gate.ts`); the node that a client calls checks rates.
+ * While there are quotas, nodes ask each other every second for what they cannot see themselves.
  */
 
 import { z } from "zod";
+import type { CallLimits } from "../call-limits.js";
 import type { WorkerDeps } from "../cluster/cluster.js";
 import type { Quota } from "../cluster/map/cluster-map.js";
 import { decodeJson, encodeJson } from "../json.js";
 import { DEFAULT_KEYSPACE, toStoreKey } from "../kv/keyspace.js";
 import { KvError } from "../kv/kv-error.js";
-import { decodeCommand } from "../shard/commands/command-codec.js";
+import { type CommandBody, decodeCommand } from "../shard/commands/command-codec.js";
+import { growthBy } from "../shard/commands/definition.js";
 import { isKeyWrite, keyWriteOf } from "../shard/commands/key-writes.js";
+import { type GatedWrite, NO_USAGE, QuotaGate } from "./quota-gate.js";
 import { KeyspaceRate } from "./rates.js";
 import type { ShardUsage, Usage } from "./shard-usage.js";
 
@@ -22,8 +25,15 @@ interface QuotasDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "replic
 
 /** A replica's complete count as of an index of its log. */
 const sampleSchema = z.object({ shard: z.int(), index: z.int(), keys: z.int(), bytes: z.int() });
+const usageSchema = z.object({ keys: z.int(), bytes: z.int() });
 const reportSchema = z.array(
-  z.object({ keyspace: z.int(), demand: z.number().min(0), samples: z.array(sampleSchema) }),
+  z.object({
+    keyspace: z.int(),
+    demand: z.number().min(0),
+    samples: z.array(sampleSchema),
+    /** Older releases send none. */
+    claims: z.object({ reserved: usageSchema, intent: usageSchema }).optional(),
+  }),
 );
 type Sample = z.output<typeof sampleSchema>;
 type Report = z.output<typeof reportSchema>;
@@ -31,7 +41,8 @@ type Report = z.output<typeof reportSchema>;
 interface Limited {
   readonly name: string;
   readonly number: number;
-  readonly quota: Quota;
+  quota: Quota;
+  readonly gate: QuotaGate;
   readonly rate: KeyspaceRate;
   /** The newest count that peers have reported for each shard. */
   readonly samples: Map<number, Sample>;
@@ -46,6 +57,8 @@ export class Quotas {
   readonly #deps: QuotasDeps;
   #byNumber = new Map<number, Limited>();
   #byName = new Map<string, Limited>();
+  /** The peers whose last answer failed. Writes do not wait for them. */
+  readonly #silent = new Set<number>();
   #cancel: (() => void) | undefined;
   #cancelCount: (() => void) | undefined;
   #isRunning = false;
@@ -85,24 +98,22 @@ export class Quotas {
     });
   }
 
-  /** Refuses a command that would grow its keyspace beyond the quota. */
-  refusalOf(shard: number, command: Uint8Array): KvError | undefined {
-    if (this.#byNumber.size === 0) return undefined;
+  get isEmpty(): boolean {
+    return this.#byNumber.size === 0;
+  }
+
+  /** Sends a command when its keyspace has room for it; see {@link QuotaGate.admit}. */
+  admitWrite(
+    shard: number,
+    command: Uint8Array,
+    limits: CallLimits,
+    send: GatedWrite["send"],
+  ): Promise<Uint8Array> {
     const { body } = decodeCommand(command);
-    if (!isKeyWrite(body)) return undefined;
-    const limited = this.#byNumber.get(body.keyspace);
-    if (limited === undefined) return undefined;
-    const used = this.#usageOf(limited);
-    // Far from the limit there is no need to read what the write replaces.
-    const atMost = keyWriteOf(body).growth(body, () => 0);
-    if (exceededUnit(limited.quota, used, atMost) === undefined) return undefined;
-    const usage = this.#deps.replicas.replica(shard)?.usage;
-    const growth = keyWriteOf(body).growth(
-      body,
-      (key) => usage?.sizeOf(toStoreKey(limited.number, key)) ?? 0,
-    );
-    const unit = exceededUnit(limited.quota, used, growth);
-    return unit && quotaExceeded(limited, unit, used[unit]);
+    const keyspace = "range" in body ? body.range.keyspace : isKeyWrite(body) ? body.keyspace : -1;
+    const limited = this.#byNumber.get(keyspace);
+    if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return send(limits);
+    return limited.gate.admit({ shard, limits, send, growth: growthOf(body) });
   }
 
   /** Every quota with its usage, as far as this node knows it. */
@@ -136,15 +147,34 @@ export class Quotas {
   #followMap(): void {
     const all = this.#deps.map.current.keyspaces.flatMap(({ name, number, quota }): Limited[] => {
       if (quota === undefined) return [];
-      const known = this.#byNumber.get(number);
-      if (known !== undefined) return [{ ...known, quota }];
-      const rate = new KeyspaceRate();
-      return [{ name, number, quota, rate, samples: new Map(), demands: new Map() }];
+      const limited = this.#byNumber.get(number) ?? this.#createLimited(name, number, quota);
+      limited.quota = quota;
+      return [limited];
     });
     this.#byNumber = new Map(all.map((one) => [one.number, one]));
     this.#byName = new Map(all.map((one) => [one.name, one]));
     this.#track();
     if (this.#cancel === undefined) this.#round();
+  }
+
+  #createLimited(name: string, number: number, quota: Quota): Limited {
+    const { self, clock, map, replicas } = this.#deps;
+    const gate = new QuotaGate({
+      self,
+      clock,
+      nodeCount: () => map.current.nodes.length,
+      limit: () => {
+        const { maxKeys = 0, maxBytes = 0 } = this.#byNumber.get(number)?.quota ?? {};
+        return { keys: maxKeys || Infinity, bytes: maxBytes || Infinity };
+      },
+      used: () => this.#usageOf(limited),
+      sizeOf: (shard, key) => sizeIn(replicas.replica(shard)?.usage, toStoreKey(number, key)),
+      exchange: () => this.refresh(this.#silent),
+      refusal: (unit) => quotaExceeded(limited, unit, this.#usageOf(limited)[unit]),
+    });
+    const counts = { rate: new KeyspaceRate(), samples: new Map(), demands: new Map() };
+    const limited: Limited = { name, number, quota, gate, ...counts };
+    return limited;
   }
 
   #track(): void {
@@ -176,10 +206,10 @@ export class Quotas {
   }
 
   /** Asks the peers for their usage. Never rejects. */
-  async refresh(): Promise<void> {
+  async refresh(except?: ReadonlySet<number>): Promise<void> {
     if (this.#byNumber.size === 0) return;
     const { map, self } = this.#deps;
-    const peers = map.current.nodes.filter(({ number }) => number !== self);
+    const peers = map.current.nodes.filter(({ number }) => number !== self && !except?.has(number));
     await Promise.all(
       peers.map(async ({ number, state }) => {
         this.#learn(number, state === "left" ? [] : await this.#ask(number));
@@ -191,19 +221,25 @@ export class Quotas {
     const { calls, askMs } = this.#deps;
     try {
       const answer = await calls.call(peer, "usage", new Uint8Array(0), { timeoutMs: askMs });
+      this.#silent.delete(peer);
       return decodeJson(reportSchema, answer);
     } catch {
+      this.#silent.add(peer);
       // The peer's last samples stand until another replica reports newer ones.
       return [];
     }
   }
 
   #learn(peer: number, report: Report): void {
-    for (const { demands } of this.#byNumber.values()) demands.delete(peer);
-    for (const { keyspace, demand, samples } of report) {
+    for (const { demands, gate } of this.#byNumber.values()) {
+      demands.delete(peer);
+      gate.peers.delete(peer);
+    }
+    for (const { keyspace, demand, samples, claims } of report) {
       const limited = this.#byNumber.get(keyspace);
       if (limited === undefined) continue;
       limited.demands.set(peer, demand);
+      if (claims !== undefined) limited.gate.peers.set(peer, claims);
       for (const sample of samples) {
         const knownIndex = limited.samples.get(sample.shard)?.index ?? 0;
         if (sample.index >= knownIndex) limited.samples.set(sample.shard, sample);
@@ -213,9 +249,10 @@ export class Quotas {
 
   #report(): Report {
     const replicas = this.#deps.replicas.replicas();
-    return [...this.#byNumber.values()].map(({ number, rate }) => ({
+    return [...this.#byNumber.values()].map(({ number, rate, gate }) => ({
       keyspace: number,
       demand: rate.demand,
+      claims: gate.claims,
       samples: replicas.flatMap(({ shard, usage, appliedIndex }) => {
         const count = usage?.of(number);
         if (count === undefined || count.cursor !== undefined) return [];
@@ -234,11 +271,18 @@ function countSlice(usage: ShardUsage | undefined): boolean {
   }
 }
 
-function exceededUnit(quota: Quota, used: Usage, growth: Usage): keyof Usage | undefined {
-  const { maxKeys, maxBytes } = quota;
-  if (maxKeys > 0 && growth.keys > 0 && used.keys + growth.keys > maxKeys) return "keys";
-  if (maxBytes > 0 && growth.bytes > 0 && used.bytes + growth.bytes > maxBytes) return "bytes";
-  return undefined;
+function sizeIn(usage: ShardUsage | undefined, storeKey: Uint8Array): number {
+  try {
+    return usage?.sizeOf(storeKey) ?? 0;
+  } catch {
+    // The store is closing or has failed, so the write fails when it is sent.
+    return 0;
+  }
+}
+
+function growthOf(body: CommandBody): GatedWrite["growth"] {
+  if (body.type === "delete") return (sizeOf) => growthBy([body], sizeOf);
+  return (sizeOf) => (isKeyWrite(body) ? keyWriteOf(body).growth(body, sizeOf) : NO_USAGE);
 }
 
 function quotaExceeded({ name, quota }: Limited, unit: keyof Usage, used: number): KvError {

@@ -13,6 +13,7 @@ import { groupOfShard } from "../cluster/map/cluster-map.js";
 import type { ClusterTime } from "../cluster/time/cluster-clock.js";
 import { keyspacePrefix } from "../kv/keyspace.js";
 import type { KvError } from "../kv/kv-error.js";
+import type { Quotas } from "../limits/quotas.js";
 import type { ShardUsage } from "../limits/shard-usage.js";
 import { traced } from "../monitoring/call-trace.js";
 import { sleep, waitFor } from "../waiting.js";
@@ -64,8 +65,9 @@ interface ShardReplicaInit extends Omit<ShardMachineDeps, "options" | "lostBy"> 
   readonly group?: GroupOptions;
   /** Whether keys take all the memory that they may on this node. @default never */
   readonly isMemoryFull?: () => boolean;
-  /** Why the leader must not propose a command, such as a quota. @default nothing */
+  /** Why the leader must not propose a command, such as full disks. @default nothing */
   readonly refusalOf?: (command: Uint8Array) => KvError | undefined;
+  readonly quotas?: Pick<Quotas, "isEmpty" | "admitWrite">;
 }
 
 /** A checkpoint costs a sync of the store, and bounds the entries that a start reads again. */
@@ -172,8 +174,8 @@ export class OpenShardReplica implements ShardReplica {
     return this.#machine.loss ?? this.#damage ?? damageOf(this.group);
   }
 
-  get keydirBytes(): number {
-    return this.#machine.stats()?.keydirBytes ?? 0;
+  get keyMemoryBytes(): number {
+    return this.#machine.stats()?.keydirUsedBytes ?? 0;
   }
 
   /** What keyspaces hold as of `appliedIndex`; undefined while the store is not open. */
@@ -198,15 +200,16 @@ export class OpenShardReplica implements ShardReplica {
     if (refusal !== undefined) return Promise.reject(refusal);
     if (command.length < COMMAND_HEADER_BYTES) return Promise.reject(tooShort());
     if (waitsForTime(this.#init.time, command)) return this.#proposeOnceAgreed(command, limits);
-    stampCommand(command, this.#clock.nowMs());
     if (this.#init.isMemoryFull?.() === true && this.#addsKeys(command)) {
       return Promise.reject(memoryFull());
     }
     const overLimit = this.#init.refusalOf?.(command);
     if (overLimit !== undefined) return Promise.reject(overLimit);
-    const { timeoutMs } = limits;
-    const inTimeMs = timeoutMs - Math.min(TICK_MS, timeoutMs * MOST_TICK_SHARE);
-    const result = this.#send(command, inTimeMs, hasTrait(command, "freesSpace"));
+    const { quotas } = this.#init;
+    const result =
+      quotas === undefined || quotas.isEmpty
+        ? this.#submit(command, limits)
+        : quotas.admitWrite(this.shard, command, limits, (left) => this.#submit(command, left));
     return unlessCancelled(traced(limits, "raft.propose", this.shard, result), limits, "unknown");
   }
 
@@ -389,6 +392,14 @@ export class OpenShardReplica implements ShardReplica {
     } catch (error) {
       throw this.#noted(error);
     }
+  }
+
+  #submit(command: Uint8Array, { timeoutMs }: CallLimits): Promise<Uint8Array> {
+    // The lead may have passed while the command waited for its quota.
+    if (!this.isLeader) return Promise.reject(notLeader(this.leader));
+    stampCommand(command, this.#clock.nowMs());
+    const inTimeMs = timeoutMs - Math.min(TICK_MS, timeoutMs * MOST_TICK_SHARE);
+    return this.#send(command, inTimeMs, hasTrait(command, "freesSpace"));
   }
 
   #send(command: Uint8Array, timeoutMs: number, freesSpace: boolean): Promise<Uint8Array> {

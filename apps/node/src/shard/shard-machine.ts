@@ -119,8 +119,14 @@ export class ShardMachine implements OnDiskStateMachine {
     if (this.#opened === undefined) return undefined;
     try {
       const stats = this.#opened.db.stats();
-      const { keys, bytes } = this.#opened.store.growth();
-      return { ...stats, keys: stats.keys + keys, liveBytes: stats.liveBytes + bytes };
+      const { keys, bytes, indexBytes } = this.#opened.store.growth();
+      const keydirUsedBytes = Math.max(0, stats.keydirUsedBytes + indexBytes);
+      return {
+        ...stats,
+        keys: stats.keys + keys,
+        liveBytes: stats.liveBytes + bytes,
+        keydirUsedBytes,
+      };
     } catch (error) {
       if (!isBitcaskError(error)) throw error;
       return undefined;

@@ -92,7 +92,7 @@ export async function readPage(
 
 /** The records that are not held. Each is read when it is reached, so they are not of one state. */
 function* freeRecords(machine: ShardMachine, range: ShardRange, atMs: number) {
-  for (const key of machine.holds.freeKeys(range, Math.max(machine.nowMs, atMs), "read")) {
+  for (const key of machine.holds.freeKeys(range, Math.max(machine.nowMs, atMs))) {
     const value = storedUnder(machine.db, key);
     if (value !== undefined) yield { key, value };
   }

@@ -180,7 +180,7 @@ function select(state: ShardState, { range, limit, maxBytes, phase }: ShardTake)
   const removals: Removal[] = [];
   let roomBytes = Math.min(maxBytes, MAX_TAKE_BYTES);
   let expiredBytes = 0;
-  for (const storeKey of limit > 0 ? state.holds.freeKeys(range, state.nowMs(), "command") : []) {
+  for (const storeKey of limit > 0 ? state.holds.freeKeys(range, state.nowMs()) : []) {
     if (isStepFull(removals.length, expiredBytes)) {
       return { entries, removals, isUnfinished: entries.length === 0 };
     }

@@ -21,6 +21,12 @@ import { encodeHead, HEAD_KEY, type ShardHead } from "./system-keys.js";
 const RETRY_MS = 500;
 /** Approximate bytes that a record takes beside its key and value. */
 const RECORD_OVERHEAD_BYTES = 32;
+/**
+ * A walk compares every buffered key with its range, and seeks in the store for each one inside.
+ * Once walks have cost this many comparisons, the buffer is written early.
+ */
+const MAX_WALK_COST = 32_768;
+const SEEK_COST = 64;
 
 export interface KeyRange {
   readonly gt?: Uint8Array | undefined;
@@ -52,6 +58,7 @@ export class BufferedStore {
   /** The last change of each key, by the key's name. */
   readonly #buffer = new ChurnMap<string, Change>();
   #bytes = 0;
+  #walkCost = 0;
   /** The head that goes with the buffer; undefined when the store is up to date. */
   #head: ShardHead | undefined;
   #writing: Promise<void> | undefined;
@@ -105,17 +112,19 @@ export class BufferedStore {
   }
 
   /** What the buffer adds to the store's figures. Only new keys count towards the bytes. */
-  growth(): { readonly keys: number; readonly bytes: number } {
+  growth(): Readonly<Record<"keys" | "bytes" | "indexBytes", number>> {
     let keys = this.#head === undefined || this.#db.has(HEAD_KEY) ? 0 : 1;
     let bytes = 0;
+    let indexBytes = 0;
     for (const { key, value } of this.#buffer.values()) {
       const isStored = this.#db.has(key);
-      if (value === undefined && isStored) keys -= 1;
-      if (value === undefined || isStored) continue;
-      keys += 1;
-      bytes += key.length + value.length + RECORD_OVERHEAD_BYTES;
+      if (isStored === (value !== undefined)) continue;
+      const change = isStored ? -1 : 1;
+      keys += change;
+      indexBytes += change * indexBytesOf(key);
+      if (value !== undefined) bytes += key.length + value.length + RECORD_OVERHEAD_BYTES;
     }
-    return { keys, bytes };
+    return { keys, bytes, indexBytes };
   }
 
   /** Buffers a value or a removal. Neither key nor value may change any more. */
@@ -132,10 +141,14 @@ export class BufferedStore {
   /** Notes that all commands up to `head` are buffered. It must follow `set` without a wait. */
   advance(head: ShardHead): void {
     this.#head = head;
-    if (this.#isFull) this.#disarm();
+    this.#scheduleWrite(this.#isFull);
+  }
+
+  #scheduleWrite(isUrgent: boolean): void {
+    if (isUrgent) this.#disarm();
     const { clock, options } = this.#deps;
     // Even a full buffer waits for a timer, so that the answers leave first.
-    this.#cancelTimer ??= clock.schedule(this.#isFull ? 0 : options.bufferMs, () => {
+    this.#cancelTimer ??= clock.schedule(isUrgent ? 0 : options.bufferMs, () => {
       this.write().catch(() => undefined); // `onFailed` has been told.
     });
   }
@@ -174,6 +187,7 @@ export class BufferedStore {
     while (!(await this.#tryBatch(operations))) this.#assertSound();
     this.#buffer.clear();
     this.#bytes = 0;
+    this.#walkCost = 0;
     this.#head = undefined;
   }
 
@@ -226,6 +240,10 @@ export class BufferedStore {
   ): Generator<Row, void, undefined> {
     this.#assertSound();
     const names = namesIn(range, this.#buffer.keys());
+    if (this.#walkCost < MAX_WALK_COST && this.#writing === undefined) {
+      this.#walkCost += this.#buffer.size + names.length * SEEK_COST;
+      if (this.#walkCost >= MAX_WALK_COST) this.#scheduleWrite(true);
+    }
     if (names.length === 0) {
       yield* scan(this.#db, range);
       return;
@@ -245,6 +263,11 @@ export class BufferedStore {
       view.release();
     }
   }
+}
+
+/** About what a key adds to the store's `keydirUsedBytes`. */
+function indexBytesOf({ length }: Uint8Array): number {
+  return 64 + (length > 16 ? length - 4 : 0);
 }
 
 /** The names that are in a range, in its order. Names compare like their keys. */

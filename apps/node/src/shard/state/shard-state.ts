@@ -128,7 +128,7 @@ export class ShardState {
   /** Stores a user's value. `expiresAtMs` 0: never. */
   put(storeKey: Uint8Array, value: Uint8Array, expiresAtMs: number): void {
     if (this.#expiring > 0) this.#dropExpiry(storeKey);
-    this.holds.noteWrite(storeKey);
+    this.holds.release(storeKey);
     const stored = encodeStoredRecord(this.revision, expiresAtMs, value);
     this.putRecord(storeKey, stored);
     if (expiresAtMs > 0) {

@@ -1,0 +1,38 @@
+import { Bitcask } from "@titan/bitcask";
+import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
+import { expect, test, vi } from "vitest";
+import { toStoreKey } from "../../src/kv/keyspace.js";
+import { BufferedStore } from "../../src/shard/state/buffered-store.js";
+import { HoldTable } from "../../src/shard/state/hold-table.js";
+
+const NOTHING = Buffer.alloc(0);
+const ALL = { keyspace: 1, from: NOTHING, afterFrom: false, to: NOTHING, reverse: false };
+const keyOf = (at: number) => Buffer.from(toStoreKey(1, Buffer.from(`${1000 + at}`)));
+
+async function buffered(count: number) {
+  const clock = new ManualClock();
+  const machine = { processes: new FakeMachine().start(1), random: new SeededRandom(1) };
+  const ports = { ...machine, clock, fileSystem: new MemoryFileSystem() };
+  const db = await Bitcask.open("/store", { ports });
+  const options = { bufferBytes: 1 << 20, bufferMs: 1000 };
+  const store = new BufferedStore(db, { clock, options, onStalled: vi.fn(), onFailed: vi.fn() });
+  for (let at = 0; at < count; at++) store.set(keyOf(at), NOTHING);
+  store.advance({ index: 1, nowMs: 0, expiring: 0 });
+  return { clock, store, [Symbol.asyncDispose]: () => db.close() };
+}
+
+test("a buffer that makes scans costly is written early", async () => {
+  await using shard = await buffered(600);
+  const [first] = shard.store.keysSync({});
+  expect(first).toEqual(keyOf(0));
+  shard.clock.advance(0);
+  await expect.poll(() => shard.store.bytes).toBe(0);
+});
+
+test("a read that sees the end of a hold does not end it for an earlier command", async () => {
+  await using shard = await buffered(3);
+  const holds = new HoldTable(shard.store, { putRecord: vi.fn(), removeRecord: vi.fn() });
+  for (const at of [0, 1, 2]) holds.hold(keyOf(at), at === 1 ? 10 : 99);
+  const free = [5, 10, 9, 10].map((nowMs) => [...holds.freeKeys(ALL, nowMs)]);
+  expect(free).toEqual([[], [keyOf(1)], [], [keyOf(1)]]);
+});
