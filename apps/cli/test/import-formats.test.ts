@@ -88,15 +88,15 @@ test.each(["import", "batch"])(
   },
 );
 
-test("slow output does not extend expiry times", async () => {
+test("a slow scan or output does not extend expiry times", async () => {
   const clock = new VirtualClock();
   const expiresAtMs = clock.wallMs() + 60_000;
   const client = Object.assign(new FakeClient(), {
     async *scan({ start = Buffer.of() }) {
       const ttlMs = expiresAtMs - clock.wallMs();
       for (const key of ["a", "b", "c"].filter((one) => one >= text(start))) {
-        yield { key: Buffer.from(key), value: Buffer.of(), ttlMs };
         clock.stall(700);
+        yield { key: Buffer.from(key), value: Buffer.of(), ttlMs };
       }
     },
   });

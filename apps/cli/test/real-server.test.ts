@@ -135,7 +135,10 @@ test("status and doctor tell nodes of other clusters, and of none yet, from thos
     const isUp = async () => (await runTitan(["status"], waiting)).code;
     await expect.poll(isUp).toBe(0);
     const named = ["--endpoint", [server, other, waiting].map((one) => one.endpoint).join(",")];
-    expect(await titan(["status", ...named])).toMatchObject({ code: 0, stderr: "" });
+    expect(await titan(["status", ...named])).toMatchObject({
+      code: 0,
+      stderr: "titan: warning: --endpoints overrides TITAN_ENDPOINTS\n",
+    });
     const { code, stdout } = await titan(["doctor", ...named]);
     expect(code).toBe(7);
     expect(stdout.toString()).toContain("The endpoints are of 2 clusters");
@@ -185,7 +188,7 @@ test("an export that is imported into another keyspace is the same, byte for byt
   expect([imported.stderr, imported.code]).toEqual(["", 0]);
   await titan(["export", "--keyspace", "copy", "-o", again]);
   const withoutTtl = (path: string): string =>
-    readFileSync(path, "utf8").replaceAll(/,"ttlMs":\d+/g, "");
+    readFileSync(path, "utf8").replaceAll(/(?<="expiresAtMs":)\d+/g, "");
   expect(withoutTtl(again)).toBe(withoutTtl(exported));
   expect(withoutTtl(exported).split("\n").length).toBeGreaterThan(3_001);
 });

@@ -15,7 +15,7 @@ interface ExportFlags extends RangeFlags {
   readonly ttl?: "deadline" | "remaining";
 }
 
-/** An exported expiry time is at most this much too early. */
+/** An exported expiry time is too early by at most this plus the latency of the scan. */
 const MAX_SCAN_AGE_MS = 1_000;
 
 export function registerExport(program: CliCommand): void {
@@ -91,14 +91,15 @@ async function* scanWithDeadlines(
 ): AsyncGenerator<ExportedEntry> {
   let start = range.start;
   do {
+    const startedAtMs = ports.clock.wallMs();
     const entries = client.scan({ ...call, ...range, start, keysOnly: false });
-    let startedAtMs: number | undefined;
+    let answeredAtMs: number | undefined;
     start = undefined;
     for await (const entry of entries) {
       const nowMs = ports.clock.wallMs();
-      startedAtMs ??= nowMs;
+      answeredAtMs ??= nowMs;
       if (entry.ttlMs === undefined) yield entry;
-      else if (Math.abs(nowMs - startedAtMs) <= MAX_SCAN_AGE_MS) {
+      else if (Math.abs(nowMs - answeredAtMs) <= MAX_SCAN_AGE_MS) {
         yield { ...entry, ttlMs: undefined, expiresAtMs: Math.floor(startedAtMs + entry.ttlMs) };
       } else {
         start = entry.key;

@@ -91,17 +91,16 @@ async function run(context: CommandContext, file: string, flags: ImportFlags): E
   const dryRun = flags.dryRun === true;
   const reader = createReader(flags, context);
   const meter = new ProgressMeter(ports.clock, await ports.sizeOf(file));
-  const window = new PutWindow(client, call);
+  const window = new PutWindow(client, call, ports.clock);
   let lastLine = 0;
   let expired = 0;
   try {
     for await (const entry of reader.read(meter.counted(readChunks(ports, file, call.signal)))) {
       call.signal.throwIfAborted();
       checkEntry(entry);
-      const { key, value, expiresAtMs } = entry;
-      const ttlMs = expiresAtMs ? Math.ceil(expiresAtMs - ports.clock.wallMs()) : entry.ttlMs;
-      if (ttlMs !== undefined && ttlMs <= 0) expired += 1;
-      else if (!dryRun) await window.add(entry, { key, value, ttlMs });
+      const { expiresAtMs } = entry;
+      if (expiresAtMs !== undefined && expiresAtMs <= ports.clock.wallMs()) expired += 1;
+      else if (!dryRun) await window.add(entry);
       meter.entries += 1;
       if (window.hasFailed) break;
       lastLine = lastCompleteLine(entry);

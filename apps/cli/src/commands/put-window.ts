@@ -7,16 +7,13 @@
  */
 
 import { Buffer } from "node:buffer";
-import type { PutEntry } from "@titan/client";
-import type { Position } from "@titan/platform/import";
+import type { ImportEntry, Position } from "@titan/platform/import";
 import type { CommandContext } from "../parse/command.js";
-import type { ByteClient } from "../ports.js";
+import type { ByteClient, Clock } from "../ports.js";
 
 const MAX_PUTS = 512;
 /** Most bytes of keys and values under way. A larger entry is sent alone. */
 const MAX_BYTES = 8 * 1024 * 1024;
-
-type Put = PutEntry<Uint8Array>;
 
 export class PutWindow {
   /** The number of puts that were acknowledged. */
@@ -29,14 +26,16 @@ export class PutWindow {
   #wake: () => void = () => {};
   readonly #client: ByteClient;
   readonly #call: CommandContext["call"];
+  readonly #clock: Clock;
 
-  constructor(client: ByteClient, call: CommandContext["call"]) {
+  constructor(client: ByteClient, call: CommandContext["call"], clock: Clock) {
+    this.#clock = clock;
     this.#client = client;
     this.#call = call;
   }
 
   /** Begins the put as soon as there is room. Await each call before the next. */
-  async add(at: Position, put: Put): Promise<void> {
+  async add(put: ImportEntry): Promise<void> {
     const key = Buffer.from(put.key);
     const name = key.toString("latin1");
     const bytes = key.length + put.value.length;
@@ -44,7 +43,7 @@ export class PutWindow {
     if (this.hasFailed) return;
     this.#underWay.add(name);
     this.#bytes += bytes;
-    void this.#send(at, put).then(() => {
+    void this.#send(put).then(() => {
       this.#underWay.delete(name);
       this.#bytes -= bytes;
       this.#wake();
@@ -71,13 +70,18 @@ export class PutWindow {
   }
 
   /** Never rejects. */
-  async #send(at: Position, { key, value, ttlMs }: Put): Promise<void> {
+  async #send(put: ImportEntry): Promise<void> {
+    const { key, value, expiresAtMs } = put;
+    // Computed here, so that waiting for room does not extend it.
+    const ttlMs = expiresAtMs
+      ? Math.max(1, Math.ceil(expiresAtMs - this.#clock.wallMs()))
+      : put.ttlMs;
     try {
       // Writing the same value twice does no harm, so an unknown outcome is retried.
       await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
       this.applied += 1;
     } catch (error) {
-      this.failures.push({ at, error });
+      this.failures.push({ at: put, error });
     }
   }
 }
