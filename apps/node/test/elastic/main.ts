@@ -128,8 +128,15 @@ class Trial {
 }
 
 await runSuite({ success: "No call failed, nothing lost." }, () =>
-  withCluster({ nodes: FOUNDERS, shards: flags.shards, verbose: flags.verbose }, (cluster) => {
-    const trial = new Trial(cluster);
-    return trial.run().finally(() => trial.close());
-  }),
+  withCluster(
+    { nodes: FOUNDERS, shards: flags.shards, verbose: flags.verbose },
+    async (cluster) => {
+      const trial = new Trial(cluster);
+      try {
+        return await trial.run();
+      } finally {
+        await trial.close();
+      }
+    },
+  ),
 );
