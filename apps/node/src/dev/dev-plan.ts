@@ -89,8 +89,8 @@ Usage: titan-node dev [--nodes COUNT] [--data-dir DIR] [--grpc-addr HOST:PORT] [
   --plan
       Print the arguments of each node as JSON, and exit.
 
-All other flags are passed to every node; see titan-node --help. The default log
-format is pretty. A node that is killed is restarted after 5 seconds. SIGINT or
+All other flags are passed to every node; see titan-node --help. --log-format
+defaults to pretty. A node that is killed is restarted after 5 seconds. SIGINT or
 SIGTERM stops all nodes. Without a terminal, SIGHUP reloads their settings.
 `;
 
