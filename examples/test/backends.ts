@@ -1,12 +1,13 @@
 /** The embedded store, the test server and a real node behind one interface. */
 import { Bitcask } from "@titan/bitcask";
 import { MemoryFileSystem } from "@titan/bitcask/testing";
-import { TitanClient, type ValuesOption } from "@titan/client";
+import { TitanClient } from "@titan/client";
 import { createTestServer } from "@titan/client/testing";
 import { TestCluster } from "@titan/node/testing";
 
 /** The store has the same calls as far as these tests use them, without revisions. */
 export type Db = TitanClient<unknown>;
+export type ValuesOption = Parameters<Db["withValues"]>[0];
 export type ViewOf = (values: ValuesOption) => Db;
 
 interface Backend {

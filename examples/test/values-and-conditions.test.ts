@@ -1,10 +1,10 @@
 /** One table of behaviour for values and conditions, run on the store, the test server and a node. */
-import { jsonValues, type ValueCodec, type ValuesOption } from "@titan/client";
+import { jsonValues, type ValueCodec } from "@titan/client";
 import { type } from "arktype";
 import * as v from "valibot";
 import { afterEach, beforeAll, beforeEach, describe, expect, test, vi } from "vitest";
 import { z } from "zod";
-import { BACKENDS, type ViewOf } from "./backends.js";
+import { BACKENDS, type ValuesOption, type ViewOf } from "./backends.js";
 
 const PATIENT = { timeoutMs: 120_000 };
 const DECODE_FAILED = { code: expect.stringMatching(/_DECODE_FAILED$/) };
@@ -186,7 +186,7 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     ["a zod codec", z.object({ at: epoch, n: z.number() }), 7],
     [
       "valibot",
-      v.object({ at: v.pipe(v.string(), v.transform(toDate)), n: v.number() }),
+      v.object({ at: v.pipe(v.string(), v.transform<string, Date>(toDate)), n: v.number() }),
       toDate(7).toJSON(),
     ],
     ["arktype", type({ at: "string.date.iso.parse", n: "number" }), toDate(7).toJSON()],

@@ -171,7 +171,7 @@ describe("transactions, keyspaces and stale reads", () => {
       const bad: readonly [object, RegExp][] = [
         [{ if: [{ key: "", exists: true }] }, /if\[0\]: a key has at least one byte/],
         [{ if: [{ key: "k" }] }, /if\[0\]: a condition has/],
-        [{ if: [{ key: "k", value: "v", is: "like" }] }, /if\[0\]: is: one of equal/],
+        [{ if: [{ key: "k", value: "v", is: "like" }] }, /if\[0\]: is must be one of equal/],
         [{ then: [good, { type: "no", key: "k" }] }, /then\[1\]/],
         [{ then: "all" }, /then is a list/],
       ];

@@ -92,7 +92,7 @@ test(`any value reads back or is refused (TITAN_SEED=${seed})`, () => {
 
 test("holes, undefined items and cycles are refused, but shared parts are not", () => {
   expect(() => json.encode({ "a b": [1, undefined] })).toThrow('["a b"][1]: ');
-  expect(() => json.encode(new Array(1))).toThrow("[0]: ");
+  expect(() => json.encode(Object.assign([], { length: 1 }))).toThrow("[0]: ");
   const list: unknown[] = [];
   expect(roundTrip([list, list])).toEqual([[], []]);
   list.push({ list });
