@@ -13,5 +13,16 @@ export default defineConfig({
   format: ["esm", "cjs"],
   sourcemap: true,
   clean: true,
-  plugins: [keepConstants],
+  publicDir: "static",
+  plugins: [
+    keepConstants,
+    {
+      name: "preload-grpc",
+      renderChunk(code) {
+        if (this.format !== "esm" || !code.includes('from "nice-grpc"')) return undefined;
+        // Without a line break, so that source maps stay valid.
+        return { code: `import "./preload-grpc.cjs"; ${code}` };
+      },
+    },
+  ],
 });
