@@ -1,1 +1,7 @@
-export { type TitanDriver, type TitanDriverOptions, titanDriver } from "./titan-driver.js";
+// oxlint-disable import/no-default-export -- Nitro loads a driver by its default export.
+export {
+  type TitanDriver,
+  type TitanDriverOptions,
+  titanDriver,
+  titanDriver as default,
+} from "./titan-driver.js";

@@ -1,5 +1,6 @@
 /** A driver for unstorage 1. It fits the `Driver` interface by shape, without importing it. */
-import { isError } from "@titan/platform";
+import { isAnyArrayBuffer } from "node:util/types";
+import { guardListener, isError, unknownOption, utf8ToBytes } from "@titan/platform";
 import type { TitanClient as Api } from "../api.js";
 import { isClientError } from "../errors.js";
 import { deleteEach, keysOf } from "../many.js";
@@ -8,7 +9,7 @@ import { TitanClient } from "../titan-client.js";
 import type { KeyWatchEvent } from "../watch/watch.js";
 
 interface CallSettings {
-  /** Seconds that the value lives, as with unstorage's other drivers. */
+  /** Seconds that the value lives; 0 is no expiry, as with unstorage's other drivers. */
   readonly ttl?: number | undefined;
 }
 
@@ -50,7 +51,7 @@ export interface TitanDriver {
   getMeta(key: string): Promise<{ readonly ttl?: number } | null>;
   getKeys(base?: string): Promise<string[]>;
   clear(base?: string): Promise<void>;
-  /** Closes the client when it is the driver's own. */
+  /** Stops the watches, and closes the client when it is the driver's own. */
   dispose(): Promise<void>;
   /** Runs until it is stopped or the client closes. A lasting failure is a process warning. */
   watch(callback: WatchCallback): Promise<() => void>;
@@ -58,11 +59,15 @@ export interface TitanDriver {
 
 type WatchCallback = (event: "update" | "remove", key: string) => unknown;
 
+const OPTIONS = { client: true, base: true, ttl: true };
+const WARNING = "TitanUnstorageWarning";
+
 /**
  * Makes the driver for `createStorage({ driver: titanDriver({ base: "app" }) })`.
  * @throws TypeError, RangeError for a wrong option
  */
 export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
+  warnOfUnknown(options);
   const { client = {}, base = "" } = options;
   const text: Api =
     "withValues" in client
@@ -70,11 +75,14 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
       : new TitanClient({ ...client, keys: "string", values: "string" });
   const bytes = text.withValues("bytes");
   const prefix = base === "" || base.endsWith(":") ? base : `${base}:`;
+  const stringKeys = text.view({ keys: "string" });
+  const watches = new Set<AbortController>();
   const keysBelow = (below: string) =>
-    keysOf(text.scan({ prefix: prefix + below, keysOnly: true }));
+    keysOf(stringKeys.scan({ prefix: prefix + below, keysOnly: true }));
   const ttlMsOf = (settings: CallSettings | undefined): number | undefined => {
-    const seconds = settings?.ttl ?? options.ttl;
-    return seconds === undefined ? undefined : Math.ceil(seconds * 1_000);
+    const seconds = settings?.ttl ?? options.ttl ?? 0;
+    const ttlMs = seconds * 1_000;
+    return ttlMs === 0 || ttlMs === Number.POSITIVE_INFINITY ? undefined : Math.ceil(ttlMs);
   };
   return {
     name: "titan",
@@ -92,14 +100,14 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
       await text.put(prefix + key, value, { ttlMs: ttlMsOf(settings) });
     },
     async setItems(items, settings) {
-      const entries = items.map(({ key, value, options: own }) => {
+      const latest = new Map(items.map((item) => [item.key, item]));
+      const entries = Array.from(latest.values(), ({ key, value, options: own }) => {
         return { key: prefix + key, value, ttlMs: ttlMsOf({ ...settings, ...own }) };
       });
       await text.putMany(entries);
     },
     async setItemRaw(key, value, settings) {
-      const raw = typeof value === "string" ? Buffer.from(value) : value;
-      await bytes.put(prefix + key, raw, { ttlMs: ttlMsOf(settings) });
+      await bytes.put(prefix + key, toBytes(value), { ttlMs: ttlMsOf(settings) });
     },
     async removeItem(key) {
       await text.delete(prefix + key);
@@ -118,27 +126,64 @@ export function titanDriver(options: TitanDriverOptions = {}): TitanDriver {
       await deleteEach(keysBelow(below), (key) => text.delete(key));
     },
     async dispose() {
+      for (const stop of watches) stop.abort();
       if (!("withValues" in client)) await text.close();
     },
-    watch: (callback) => watchKeys(text, prefix, callback),
+    watch: (callback) => watchKeys(stringKeys, prefix, callback, watches),
   };
 }
 
+/** Not an error, because hosts pass on settings of their own, as Nitro does with `driver`. */
+function warnOfUnknown(options: TitanDriverOptions): void {
+  for (const [name, value] of Object.entries(options)) {
+    if (name in OPTIONS || name === "driver" || value === undefined) continue;
+    process.emitWarning(unknownOption(name, OPTIONS, "titanDriver()").message, WARNING);
+  }
+}
+
+function toBytes(value: unknown): Uint8Array {
+  if (typeof value === "string") return utf8ToBytes(value);
+  if (isAnyArrayBuffer(value)) return new Uint8Array(value);
+  if (ArrayBuffer.isView(value))
+    return new Uint8Array(value.buffer, value.byteOffset, value.byteLength);
+  throw new TypeError("a raw value is a string, an ArrayBuffer or a view of one");
+}
+
 /** Resolves once the watch has begun, with a function that stops it. */
-async function watchKeys(client: Api, prefix: string, callback: WatchCallback) {
+async function watchKeys(
+  client: Api,
+  prefix: string,
+  callback: WatchCallback,
+  watches: Set<AbortController>,
+) {
   const stop = new AbortController();
   const { signal } = stop;
+  const notify = guardListener("a watch callback of unstorage", callback);
+  // A key that is not UTF-8 cannot be one of unstorage's.
+  const onError = (): void => {};
   const begin = () =>
-    client.watch({ prefix, keysOnly: true, signal, giveUpAfterMs: Number.POSITIVE_INFINITY });
+    client.watch({
+      prefix,
+      keysOnly: true,
+      signal,
+      onError,
+      giveUpAfterMs: Number.POSITIVE_INFINITY,
+    });
   const report = (event: KeyWatchEvent): void => {
     if (event.type === "progress") return;
-    callback(event.type === "put" ? "update" : "remove", event.key.slice(prefix.length));
+    notify(event.type === "put" ? "update" : "remove", event.key.slice(prefix.length));
   };
   const first = begin();
-  for (let isBegun = false; !isBegun; ) {
-    const { value } = await first.next();
-    isBegun = value === undefined || value.type === "progress";
-    if (value !== undefined) report(value);
+  watches.add(stop);
+  try {
+    for (let isBegun = false; !isBegun; ) {
+      const { value } = await first.next();
+      isBegun = value === undefined || value.type === "progress";
+      if (value !== undefined) report(value);
+    }
+  } catch (error) {
+    watches.delete(stop);
+    throw error;
   }
   const follow = async (): Promise<void> => {
     for (let watch = first; ; watch = begin()) {
@@ -149,12 +194,15 @@ async function watchKeys(client: Api, prefix: string, callback: WatchCallback) {
         const code = isClientError(error) ? error.code : undefined;
         if (signal.aborted || code === "CLIENT_CLOSED") return;
         // unstorage has no way to report missed changes, so the watch begins again from now.
-        if (code === "CLIENT_COMPACTED") continue;
+        if (code === "CLIENT_COMPACTED") {
+          process.emitWarning("a watch of unstorage fell behind and missed changes", WARNING);
+          continue;
+        }
         process.emitWarning(isError(error) ? error : String(error));
         return;
       }
     }
   };
-  void follow();
+  void follow().finally(() => watches.delete(stop));
   return () => stop.abort();
 }

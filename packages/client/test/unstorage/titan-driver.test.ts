@@ -1,7 +1,8 @@
 /** Through unstorage itself. Watching, which the fake node does not, is tested against real nodes (apps/node). */
 import { createStorage } from "unstorage";
-import { expect, test } from "vitest";
-import { titanDriver } from "../../src/unstorage/index.js";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { createTestServer } from "../../src/testing/index.js";
+import defaultDriver, { titanDriver } from "../../src/unstorage/index.js";
 import { clientOf, failureOf, startNode } from "../fakes/harness.js";
 
 test("a storage keeps values of all kinds, by keys with or without a base", async () => {
@@ -71,4 +72,61 @@ test("a client of its own is closed with the driver, another is not", async () =
   expect((await other.getInstance().increment("n")).value).toBe(1);
   await other.dispose();
   expect(await client.get("k")).toBe("v");
+});
+
+function inMemory(options: object = {}) {
+  const server = createTestServer();
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => server.close().finally(() => warn.mockRestore()));
+  const client = server.client({ keys: "bytes", maxConcurrentWatches: 1 });
+  const driver = defaultDriver({ client: client as never, ...options });
+  return { client, warn, storage: createStorage({ driver }) };
+}
+
+test.each([0, Infinity])("a ttl of %d overrides the driver's with none", async (ttl) => {
+  const { client, storage } = inMemory({ ttl: 100 });
+  await storage.setItem("a", 1, { ttl });
+  await storage.setItemRaw("b", "1", { ttl });
+  await storage.setItems([
+    { key: "c", value: 0 },
+    { key: "c", value: 1, options: { ttl } },
+  ]);
+  expect(await storage.getKeys()).toEqual(["a", "b", "c"]);
+  for (const key of ["a", "b", "c"]) {
+    const entry = await client.getEntry(key);
+    expect([entry?.value, entry?.ttlMs]).toEqual(["1", undefined]);
+  }
+});
+
+test("raw values are stored exactly or refused", async () => {
+  const { storage } = inMemory();
+  for (const value of [
+    Uint8Array.of(1, 2).buffer,
+    new DataView(Uint8Array.of(0, 1, 2).buffer, 1),
+  ]) {
+    await storage.setItemRaw("raw", value);
+    expect([...(await storage.getItemRaw("raw"))]).toEqual([1, 2]);
+  }
+  await expect(storage.setItemRaw("raw", {})).rejects.toThrow(TypeError);
+  await expect(storage.setItemRaw("raw", "\ud800")).rejects.toThrow("lone surrogate");
+});
+
+test("a watch survives a throwing callback and a binary key, and ends on dispose", async () => {
+  const { client, storage, warn } = inMemory();
+  const seen: string[] = [];
+  await storage.watch((_, key) => {
+    if (seen.push(key) === 1) throw new Error("mistake");
+  });
+  for (const key of ["{x}a", Buffer.from("{x}\xff", "latin1"), "{x}b"]) await client.put(key, "1");
+  await expect.poll(() => seen).toEqual(["{x}a", "{x}b"]);
+  expect(warn).toHaveBeenCalledOnce();
+  await storage.dispose();
+  await expect.poll(async () => (await client.watch().next()).value?.type).toBe("progress");
+});
+
+test("an option that the driver ignores causes a warning", () => {
+  const { warn } = inMemory({ driver: "titan", endpoints: [] });
+  expect(warn.mock.calls).toEqual([
+    [expect.stringContaining("endpoints"), "TitanUnstorageWarning"],
+  ]);
 });
