@@ -4,12 +4,15 @@
  * there.
  */
 import { EventEmitter } from "node:events";
-import { Bitcask } from "../bitcask.js";
+import { reasonOf } from "@titan/platform";
+import { KeyvNamespaces } from "@titan/platform/keyv";
+import type { Bitcask } from "../bitcask.js";
 import { asBuffer } from "../bytes.js";
-import { notApplied } from "../errors.js";
-import { deleteRange } from "../level/delete-range.js";
+import { isBitcaskError, notApplied } from "../errors.js";
+import { deleteRange, partlyDeleted } from "../level/delete-range.js";
 import type { BatchOperation, BitcaskOptions } from "../options.js";
 import type { ViewOptions } from "../typed/coding.js";
+import { acquireStore, releaseStore, type SharedStore } from "./shared-stores.js";
 
 /** One entry of {@link KeyvBitcask.setMany}. */
 export interface KeyvBitcaskEntry {
@@ -32,15 +35,22 @@ export interface KeyvBitcaskOpts {
  *
  * Keys are stored as Keyv gives them, its namespace prefix included; values are strings, which is
  * what Keyv's serializers make. Use one adapter per Keyv instance, since Keyv writes its namespace
- * into the adapter; several adapters may share one open store.
+ * into the adapter; several adapters may share one open store or one directory.
  */
 export class KeyvBitcask extends EventEmitter {
   /** The dialect is "sqlite", since Keyv 5 offers `iterator()` only for a fixed list of them. */
   readonly opts: KeyvBitcaskOpts;
   /** Set by Keyv 5. Bounds {@link KeyvBitcask.clear} and {@link KeyvBitcask.iterator}. */
   declare namespace?: string | undefined;
+  /**
+   * With `useKeyPrefix: false`, earlier releases stored keys without their namespace. Whether such
+   * keys are read, and removed by a write. @default only if the value looks like Keyv's JSON
+   */
+  declare legacyKeys?: boolean | undefined;
+  readonly #namespaces = new KeyvNamespaces(this);
   readonly #options: BitcaskOptions | undefined;
-  readonly #ownsStore: boolean;
+  #shared: SharedStore | undefined;
+  #released: Promise<void> | undefined;
   #store: Promise<Bitcask> | undefined;
   #isDisconnected = false;
 
@@ -64,7 +74,6 @@ export class KeyvBitcask extends EventEmitter {
     if (isTyped || values !== undefined || keys !== undefined) {
       throw new TypeError("Keyv needs a store of bytes: leave out values and keys, or give db.raw");
     }
-    this.#ownsStore = typeof store === "string";
     this.#options = options;
     if (typeof store !== "string") this.#store = Promise.resolve(store);
     this.opts = { url: typeof store === "string" ? store : store.directory, dialect: "sqlite" };
@@ -76,9 +85,9 @@ export class KeyvBitcask extends EventEmitter {
    */
   async get(key: string): Promise<string | undefined> {
     try {
-      return text(await (await this.#opened()).get(key));
+      return await this.#read(await this.#opened(), key);
     } catch (error) {
-      if (this.listenerCount("error") > 0) this.emit("error", error);
+      this.#namespaces.report(error);
       throw error;
     }
   }
@@ -86,7 +95,7 @@ export class KeyvBitcask extends EventEmitter {
   /** Reads all keys as of one moment. */
   async getMany(keys: readonly string[]): Promise<Array<string | undefined>> {
     const store = await this.#opened();
-    return (await Promise.all(keys.map((key) => store.get(key)))).map(text);
+    return Promise.all(keys.map((key) => this.#read(store, key)));
   }
 
   /**
@@ -96,10 +105,14 @@ export class KeyvBitcask extends EventEmitter {
    * @throws TypeError when `value` is not a string
    */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    const operation = toOperation({ key, value, ttl });
+    if (this.#namespaces.mayBeLegacy(key)) {
+      await this.setMany([{ key, value, ttl }]);
+      return true;
+    }
+    const operation = toOperation({ key: this.#namespaces.storedKey(key), value, ttl });
     const store = await this.#opened();
-    if (operation.type === "delete") await store.delete(key);
-    else await store.put(key, operation.value, { ttlMs: operation.ttlMs });
+    if (operation.type === "delete") await store.delete(operation.key);
+    else await store.put(operation.key, operation.value, { ttlMs: operation.ttlMs });
     return true;
   }
 
@@ -108,55 +121,94 @@ export class KeyvBitcask extends EventEmitter {
    * @returns true for each entry
    */
   async setMany(entries: readonly KeyvBitcaskEntry[]): Promise<boolean[]> {
-    const operations = entries.map(toOperation);
-    await (await this.#opened()).batch(operations);
+    const operations = entries.map((entry) =>
+      toOperation({ ...entry, key: this.#namespaces.storedKey(entry.key) }),
+    );
+    const store = await this.#opened();
+    for (const { key } of entries) {
+      if (this.#legacyValue(store, key) !== undefined) operations.push({ type: "delete", key });
+    }
+    await store.batch(operations);
     return entries.map(() => true);
   }
 
   /** @returns whether the key was there */
-  async delete(key: string): Promise<boolean> {
-    return (await this.#opened()).delete(key);
+  delete(key: string): Promise<boolean> {
+    return this.deleteMany([key]);
   }
 
   /** @returns whether any of the keys was there */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
+    const stored = keys.map((key) => this.#namespaces.storedKey(key));
     const store = await this.#opened();
-    const deleted = await Promise.all(keys.map((key) => store.delete(key)));
-    return deleted.includes(true);
+    const legacy = keys.filter((key) => this.#legacyValue(store, key) !== undefined);
+    const results = await Promise.allSettled(
+      [...legacy, ...stored].map((key) => store.delete(key)),
+    );
+    const hasDeleted = results.some((result) => result.status === "fulfilled" && result.value);
+    const errors = results.flatMap((result) =>
+      result.status === "rejected" ? [result.reason as unknown] : [],
+    );
+    if (errors.length === 0) return hasDeleted;
+    const uncertain = errors.find((error) => isBitcaskError(error) && error.outcome === "unknown");
+    throw uncertain ?? (hasDeleted ? partlyDeleted(errors[0]) : errors[0]);
   }
 
   async has(key: string): Promise<boolean> {
-    return (await this.#opened()).has(key);
+    return (await this.hasMany([key])).includes(true);
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
     const store = await this.#opened();
-    return keys.map((key) => store.has(key));
-  }
-
-  /** Removes the keys that the namespace has at the call; without a namespace, all keys. */
-  async clear(): Promise<void> {
-    const prefix = prefixOf(this.namespace);
-    const store = await this.#opened();
-    const { maxBatchBytes } = this.#options ?? {};
-    await deleteRange(store, store.keys({ prefix }), { maxBatchBytes });
+    return keys.map(
+      (key) =>
+        store.has(this.#namespaces.storedKey(key)) || this.#legacyValue(store, key) !== undefined,
+    );
   }
 
   /**
-   * Keys as stored, with their values, in byte order, as of the first step.
+   * Removes the keys that the namespace has at the call; without a namespace, all keys.
+   * @throws TypeError if Keyv instances with different namespaces share this adapter
+   */
+  async clear(): Promise<void> {
+    const scope = this.#namespaces.scopeToClear();
+    const store = await this.#opened();
+    const { maxBatchBytes } = this.#options ?? {};
+    await deleteRange(store, scope.filter(store.keys({ prefix: scope.prefix })), { maxBatchBytes });
+  }
+
+  /**
+   * Keys as Keyv gave them, with their values, in byte order, as of the first step.
    * @param namespace only its keys. @default all keys
    */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
+    const scope = this.#namespaces.scopeToIterate(namespace);
     const store = await this.#opened();
-    for await (const { key, value } of store.entries({ prefix: prefixOf(namespace) })) {
-      yield [asBuffer(key).toString("utf8"), asBuffer(value).toString("utf8")];
+    for await (const entry of store.entries({ prefix: scope.prefix })) {
+      const key = scope.keyOf(asBuffer(entry.key).toString("utf8"));
+      if (key !== undefined) yield [key, asBuffer(entry.value).toString("utf8")];
     }
   }
 
-  /** Closes the store if the adapter opened it. Later calls fail with `BITCASK_CLOSED`. */
+  /** The last adapter of a directory closes its store. Later calls fail with `BITCASK_CLOSED`. */
   async disconnect(): Promise<void> {
     this.#isDisconnected = true;
-    if (this.#ownsStore) await (await this.#store)?.close();
+    // Calls that are waiting for the store go first.
+    await this.#store;
+    if (this.#shared !== undefined) this.#released ??= releaseStore(this.#shared);
+    await this.#released;
+  }
+
+  async #read(store: Bitcask, key: string): Promise<string | undefined> {
+    const stored = this.#namespaces.storedKey(key);
+    const legacy = this.#legacyValue(store, key);
+    return text(await store.get(stored)) ?? legacy;
+  }
+
+  /** Synchronous, so that calls reach the store in their order. */
+  #legacyValue(store: Bitcask, key: string): string | undefined {
+    if (!this.#namespaces.mayBeLegacy(key)) return undefined;
+    return this.#namespaces.acceptLegacy(text(store.getSync(key)));
   }
 
   #opened(): Promise<Bitcask> {
@@ -169,10 +221,17 @@ export class KeyvBitcask extends EventEmitter {
 
   async #open(): Promise<Bitcask> {
     try {
-      return await Bitcask.open(this.opts.url, this.#options);
+      this.#shared = acquireStore(this.opts.url, this.#options);
+      return await this.#shared.store;
     } catch (error) {
       // The next call tries again, since a lock may be gone by then.
       this.#store = undefined;
+      this.#shared = undefined;
+      const isLocked = isBitcaskError(error) && error.code === "BITCASK_LOCKED";
+      const advice = isLocked
+        ? ". Adapters in this process share a store if their paths and options are equal"
+        : "";
+      this.#namespaces.warn("the Keyv adapter cannot open its store: ", reasonOf(error) + advice);
       throw error;
     }
   }
@@ -190,11 +249,6 @@ function isStore(candidate: unknown): candidate is Bitcask {
 
 function text(value: Uint8Array | undefined): string | undefined {
   return value && asBuffer(value).toString("utf8");
-}
-
-/** Keyv 5 joins namespace and key by one colon, Keyv 6 by two. */
-function prefixOf(namespace: string | undefined): string | undefined {
-  return namespace ? `${namespace}:` : undefined;
 }
 
 /** @throws TypeError for a value that is no string or a ttl that is no number */

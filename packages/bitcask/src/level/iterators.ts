@@ -78,7 +78,7 @@ export class SnapshotScan {
 
   close(): void {
     this.#isOutside = true;
-    if (this.request.snapshot === undefined) this.#snapshot.release();
+    if (!this.request.snapshot) this.#snapshot.release();
   }
 
   /** A walk over a snapshot holds nothing itself, so it can be dropped without being ended. */
@@ -185,10 +185,10 @@ export class BitcaskLevelSnapshot extends ResourceSnapshot {
 
 /** The explicit snapshot among a read's options, or else the store. */
 export function sourceOf(store: Bitcask, { snapshot }: SnapshotRequest): Bitcask | Snapshot {
-  return snapshot === undefined ? store : snapshot.source;
+  return snapshot?.source ?? store;
 }
 
 /** Options of a read, as abstract-level hands them over. */
 export interface SnapshotRequest {
-  readonly snapshot?: BitcaskLevelSnapshot | undefined;
+  readonly snapshot?: BitcaskLevelSnapshot | null | undefined;
 }

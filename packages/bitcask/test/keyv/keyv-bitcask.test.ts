@@ -1,6 +1,6 @@
 /** What Keyv's suite cannot know of: directories, durability, expiry by the store, atomic setMany. */
 import { Keyv } from "keyv";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
 import { Bitcask, type BitcaskOptions } from "../../src/index.js";
 import { KeyvBitcask } from "../../src/keyv/index.js";
 import { FakeMachine, ManualClock, MemoryFileSystem } from "../../src/testing/index.js";
@@ -140,4 +140,49 @@ test("a directory that is locked is tried again by the next call", async () => {
   await expect(adapter.has("a")).rejects.toMatchObject({ code: "BITCASK_LOCKED" });
   await holder.close();
   expect(await adapter.has("a")).toBe(false);
+});
+
+test("adapters of one directory share a store until the last disconnects", async () => {
+  const bench = new Bench();
+  const options = bench.options();
+  const open = (path = DIRECTORY) => new KeyvBitcask(path, { ...options });
+  const [first, second, third] = [open(), open(`${DIRECTORY}/`), open()];
+  await Promise.all([first.set("a", "1"), second.set("b", "2")]);
+  await Promise.all([first.disconnect(), first.disconnect()]);
+  const closing = [second.set("c", "3"), second.disconnect()];
+  await closing[0];
+  expect(await third.getMany(["a", "b", "c"])).toEqual(["1", "2", "3"]);
+  await Promise.all([...closing, third.disconnect()]);
+  expect(bench.fileSystem.openHandleCount).toBe(0);
+});
+
+test("an adapter with other options does not share, and says why once", async () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  const options = new Bench().options();
+  await new KeyvBitcask(DIRECTORY, { ...options, sync: "never" }).set("a", "1");
+  const keyv = new Keyv({ store: new KeyvBitcask(DIRECTORY, options) });
+  expect([await keyv.set("a", 1), await keyv.set("a", 1)]).toEqual([false, false]);
+  expect(warn.mock.calls).toEqual([
+    [expect.stringContaining("options are equal"), "TitanKeyvWarning"],
+  ]);
+});
+
+test("clear fits the batch size of an open store, and reports a partial deletion", async () => {
+  const store = await Bitcask.open(DIRECTORY, new Bench().options({ maxBatchBytes: 4096 }));
+  const adapter = new KeyvBitcask(store);
+  const fill = () =>
+    Promise.all(Array.from({ length: 40 }, (_, at) => adapter.set(`${at}`.padEnd(500), "")));
+  await fill();
+  await adapter.clear();
+  expect(store.stats().keys).toBe(0);
+  await fill();
+  await expect(adapter.deleteMany(["0".padEnd(500), ""])).rejects.toMatchObject({
+    outcome: "unknown",
+  });
+  const batch = store.batch.bind(store);
+  vi.spyOn(store, "batch").mockImplementation((operations) =>
+    batch(store.stats().keys < 39 ? [{ type: "delete", key: "" }] : operations),
+  );
+  await expect(adapter.clear()).rejects.toMatchObject({ outcome: "unknown" });
 });

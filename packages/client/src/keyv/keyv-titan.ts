@@ -1,7 +1,9 @@
 /** An adapter for Keyv 5, which Keyv 6 takes too. It imports neither, so that it fits both. */
 import { EventEmitter } from "node:events";
+import { KeyvNamespaces } from "@titan/platform/keyv";
 import type { TitanClient as Api, PutEntry } from "../api.js";
-import { deleteEach, keysOf } from "../many.js";
+import { isClientError } from "../errors.js";
+import { deleteEach, partlyDone } from "../many.js";
 import type { ClientOptions } from "../options.js";
 import { TitanClient } from "../titan-client.js";
 
@@ -18,6 +20,8 @@ export interface KeyvTitanOpts {
   dialect: string;
   [name: string]: unknown;
 }
+
+const MAX_LEGACY_READS = 256;
 
 type AnyClient = Pick<Api<never>, "withValues">;
 
@@ -37,6 +41,12 @@ export class KeyvTitan extends EventEmitter {
   readonly opts: KeyvTitanOpts;
   /** Keyv 5 sets this. It limits what {@link KeyvTitan.clear} removes. */
   declare namespace?: string | undefined;
+  /**
+   * With `useKeyPrefix: false`, earlier releases stored keys without their namespace. Whether such
+   * keys are read, and removed by a write. @default only if the value looks like Keyv's JSON
+   */
+  declare legacyKeys?: boolean | undefined;
+  private readonly namespaces = new KeyvNamespaces(this);
   private readonly ownsClient: boolean;
 
   /**
@@ -45,6 +55,9 @@ export class KeyvTitan extends EventEmitter {
    */
   constructor(client: AnyClient | KeyvTitanOptions = {}) {
     super();
+    if (typeof client !== "object" || client === null) {
+      throw new TypeError('give a client or its options, such as { endpoints: ["host:7420"] }');
+    }
     this.ownsClient = !isClient(client);
     this.client = isClient(client)
       ? client.withValues("string")
@@ -56,16 +69,20 @@ export class KeyvTitan extends EventEmitter {
   /** A failure is also emitted as `"error"`, since Keyv 5 takes it for a missing key. */
   async get(key: string): Promise<string | undefined> {
     try {
-      return await this.client.get(key);
+      return await this.read(key);
     } catch (error) {
-      if (this.listenerCount("error") > 0) this.emit("error", error);
+      this.namespaces.report(error);
       throw error;
     }
   }
 
   /** Reads each key separately, so the values are not of one moment. */
-  getMany(keys: readonly string[]): Promise<(string | undefined)[]> {
-    return this.client.getMany(keys);
+  async getMany(keys: readonly string[]): Promise<(string | undefined)[]> {
+    const stored = keys.map((key) => this.namespaces.storedKey(key));
+    // A write adds the new entry before it removes the old one, so this order cannot miss both.
+    const legacy = await this.readLegacy(keys);
+    const values = await this.client.getMany(stored);
+    return keys.map((key, at) => values[at] ?? legacy.get(key));
   }
 
   /**
@@ -73,59 +90,98 @@ export class KeyvTitan extends EventEmitter {
    * @throws TypeError if `value` is not a string; ClientError
    */
   async set(key: string, value: unknown, ttl?: number): Promise<boolean> {
-    const entry = toEntry({ key, value, ttl });
-    if (entry === undefined) await this.client.delete(key);
-    else await this.client.put(key, entry.value, { ttlMs: entry.ttlMs });
+    const entry = toEntry({ key: this.namespaces.storedKey(key), value, ttl });
+    if (entry === undefined) await this.delete(key);
+    else if (this.namespaces.mayBeLegacy(key)) await this.setMany([{ key, value, ttl }]);
+    else await this.client.put(entry.key, entry.value, { ttlMs: entry.ttlMs });
     return true;
   }
 
-  /** Sets each entry separately, so they may be many and on any shards. */
+  /** Sets each entry separately, on any shards. The last entry for a key wins. */
   async setMany(entries: readonly KeyvTitanEntry[]): Promise<boolean[]> {
+    const latest = new Map(entries.map((entry) => [entry.key, entry]));
     const puts: PutEntry<string>[] = [];
-    const gone: string[] = [];
-    for (const entry of entries) {
-      const put = toEntry(entry);
-      if (put === undefined) gone.push(entry.key);
+    const expired: string[] = [];
+    for (const entry of latest.values()) {
+      const key = this.namespaces.storedKey(entry.key);
+      const put = toEntry({ ...entry, key });
+      if (put === undefined) expired.push(key);
       else puts.push(put);
     }
-    await Promise.all([this.client.putMany(puts), this.deleteMany(gone)]);
+    await this.client.putMany(puts);
+    try {
+      await this.remove(expired, [...latest.keys()]);
+    } catch (error) {
+      throw puts.length > 0 ? partlyDone(error) : error;
+    }
     return entries.map(() => true);
   }
 
   /** @returns whether the key was there */
-  delete(key: string): Promise<boolean> {
-    return this.client.delete(key);
+  async delete(key: string): Promise<boolean> {
+    if (this.namespaces.mayBeLegacy(key)) return this.deleteMany([key]);
+    return this.client.delete(this.namespaces.storedKey(key));
   }
 
   /** @returns whether any of the keys was there */
   async deleteMany(keys: readonly string[]): Promise<boolean> {
-    return deleteEach(keys, (key) => this.client.delete(key));
+    const stored = keys.map((key) => this.namespaces.storedKey(key));
+    return this.remove(stored, keys);
   }
 
   async has(key: string): Promise<boolean> {
-    return (await this.client.get(key)) !== undefined;
+    return (await this.read(key)) !== undefined;
   }
 
   async hasMany(keys: readonly string[]): Promise<boolean[]> {
-    return (await this.client.getMany(keys)).map((value) => value !== undefined);
+    return (await this.getMany(keys)).map((value) => value !== undefined);
   }
 
-  /** Removes the keys that a scan finds in the namespace, or all keys if there is none. */
+  /**
+   * Removes the keys that a scan finds in the namespace, or all keys if there is none.
+   * @throws TypeError if Keyv instances with different namespaces share this adapter
+   */
   async clear(): Promise<void> {
-    const entries = this.client.scan({ prefix: prefixOf(this.namespace), keysOnly: true });
-    await deleteEach(keysOf(entries), (key) => this.client.delete(key));
+    const scope = this.namespaces.scopeToClear();
+    const keys = this.client.view({ keys: "bytes" }).keys({ prefix: scope.prefix });
+    await deleteEach(scope.filter(keys), (key) => this.client.delete(key));
   }
 
-  /** Yields the stored keys of a namespace, or all keys, with their values in byte order. */
+  /** Yields the keys of a namespace, or all keys, with their values in byte order. */
   async *iterator(namespace?: string): AsyncGenerator<[string, string], void, undefined> {
-    for await (const { key, value } of this.client.scan({ prefix: prefixOf(namespace) })) {
-      yield [key, value];
+    const scope = this.namespaces.scopeToIterate(namespace);
+    const entries = this.client.view({ keys: "string" }).entries({ prefix: scope.prefix });
+    for await (const entry of entries) {
+      const key = scope.keyOf(entry.key);
+      if (key !== undefined) yield [key, entry.value];
     }
   }
 
   /** Closes the client when it is the adapter's own. Idempotent. */
   async disconnect(): Promise<void> {
     if (this.ownsClient) await this.client.close();
+  }
+
+  private async read(key: string): Promise<string | undefined> {
+    if (this.namespaces.mayBeLegacy(key)) return (await this.getMany([key]))[0];
+    return this.client.get(this.namespaces.storedKey(key));
+  }
+
+  /** Deletes the `stored` keys, and the legacy entries of `keys`. */
+  private async remove(stored: readonly string[], keys: readonly string[]): Promise<boolean> {
+    const legacy = await this.readLegacy(keys);
+    return deleteEach([...legacy.keys(), ...stored], (key) => this.client.delete(key));
+  }
+
+  private async readLegacy(keys: readonly string[]): Promise<Map<string, string>> {
+    const found = new Map<string, string>();
+    const read = async (key: string): Promise<void> => {
+      const value = this.namespaces.acceptLegacy(await getIfReadable(this.client, key));
+      if (value !== undefined) found.set(key, value);
+    };
+    const candidates = keys.filter((key) => this.namespaces.mayBeLegacy(key));
+    while (candidates.length > 0) await Promise.all(candidates.splice(-MAX_LEGACY_READS).map(read));
+    return found;
   }
 }
 
@@ -134,9 +190,14 @@ function isClient(candidate: AnyClient | KeyvTitanOptions): candidate is AnyClie
   return "withValues" in candidate;
 }
 
-/** Keyv 5 joins namespace and key by one colon, Keyv 6 by two. */
-function prefixOf(namespace: string | undefined): string | undefined {
-  return namespace === undefined || namespace === "" ? undefined : `${namespace}:`;
+async function getIfReadable(client: Api, key: string): Promise<string | undefined> {
+  try {
+    return await client.get(key);
+  } catch (error) {
+    const code = isClientError(error) ? error.code : undefined;
+    if (code === "CLIENT_DECODE_FAILED" || code === "CLIENT_PERMISSION_DENIED") return undefined;
+    throw error;
+  }
 }
 
 /** @returns undefined for an entry that has expired already */

@@ -1,0 +1,132 @@
+/** Keyv's options and ways of sharing, on both adapters. */
+import { mkdtemp, rm } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { gunzipSync, gzipSync } from "node:zlib";
+import { Bitcask } from "@titan/bitcask";
+import { KeyvBitcask } from "@titan/bitcask/keyv";
+import { KeyvTitan } from "@titan/client/keyv";
+import { createTestServer } from "@titan/client/testing";
+import { Keyv } from "keyv";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+
+const BACKENDS = {
+  async KeyvBitcask() {
+    const directory = await mkdtemp(join(tmpdir(), "titan-keyv-"));
+    const db = await Bitcask.open(directory, { sync: "never" });
+    onTestFinished(() => db.close().then(() => rm(directory, { recursive: true })));
+    return () => new KeyvBitcask(db);
+  },
+  async KeyvTitan() {
+    const server = createTestServer();
+    onTestFinished(() => server.close());
+    return () => new KeyvTitan(server.client());
+  },
+};
+const BARE = { useKeyPrefix: false };
+
+async function entriesOf(keyv: Keyv): Promise<Map<unknown, unknown>> {
+  const entries = new Map();
+  for await (const [key, value] of keyv.iterator!(undefined)) entries.set(key, value);
+  return entries;
+}
+
+describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
+  let adapter: () => KeyvBitcask | KeyvTitan;
+  let warnings: unknown[];
+  const open = (namespace: string, options: object = {}) =>
+    new Keyv({ store: adapter(), namespace, throwOnErrors: true, ...options });
+  beforeEach(async () => {
+    adapter = await start();
+    warnings = [];
+    const spy = vi
+      .spyOn(process, "emitWarning")
+      .mockImplementation((text) => void warnings.push(text));
+    return () => spy.mockRestore();
+  });
+
+  test.each([
+    {},
+    BARE,
+    { ttl: 3_600_000.5 },
+    { serialize: JSON.stringify, deserialize: JSON.parse },
+    { compression: { compress: gzipSync, decompress: (data: Buffer) => String(gunzipSync(data)) } },
+  ])("namespaces are independent with %o", async (options) => {
+    const [a, ab] = [open("a", options), open("ab", options)];
+    const keys = ["", "::1", "__proto__", "x:y", "é 😀", "{*}"];
+    await a.setMany(["old", "a"].flatMap((value) => keys.map((key) => ({ key, value }))));
+    expect(await ab.hasMany(keys)).not.toContain(true);
+    await Promise.all(keys.map((key) => ab.set(key, "ab")));
+    expect(await entriesOf(open("a", options))).toEqual(new Map(keys.map((key) => [key, "a"])));
+    expect([await a.delete("x:y"), await a.has("x:y"), await a.get("")]).toEqual([
+      true,
+      false,
+      "a",
+    ]);
+    await open("a", options).clear();
+    expect(await a.hasMany(keys)).not.toContain(true);
+    expect(await ab.getMany(keys)).toEqual(keys.map(() => "ab"));
+    expect(warnings).toEqual([]);
+  });
+
+  test("unprefixed keys that resemble namespaces stay apart", async () => {
+    const [outer, inner] = [open("a", BARE), open("a:b", BARE)];
+    await inner.set("k", "inner");
+    const keys = ["k", "a:k", "b:k"];
+    for (const key of keys) await outer.set(key, key);
+    expect(await entriesOf(outer)).toEqual(new Map(keys.map((key) => [key, key])));
+    await outer.clear();
+    expect(await inner.get("k")).toBe("inner");
+  });
+
+  test("bare keys of earlier releases are read and replaced, and other data is left alone", async () => {
+    const [raw, keyv] = [adapter(), open("a", BARE)];
+    for (const key of ["x", "y"]) await raw.set(key, '{"value":1}');
+    await raw.set("foreign", "text");
+    const store = Object.assign(adapter(), { legacyKeys: false });
+    expect(await open("a", { ...BARE, store }).get("x")).toBeUndefined();
+    expect([await keyv.get("x"), await keyv.has("y"), await keyv.has("foreign")]).toEqual([
+      1,
+      true,
+      false,
+    ]);
+    await Promise.all([keyv.set("x", 2), keyv.delete("y"), keyv.set("foreign", 3)]);
+    expect(await keyv.getMany(["x", "y", "foreign"])).toEqual([2, undefined, 3]);
+    expect(await raw.getMany(["x", "y", "foreign"])).toEqual([undefined, undefined, "text"]);
+    expect(warnings).toEqual([expect.stringContaining("legacyKeys")]);
+  });
+
+  test("with the default namespace, unprefixed keys stay bare and clear is refused", async () => {
+    const keyv = open("keyv", BARE);
+    await keyv.set("k", 1);
+    expect(await adapter().get("k")).toBe('{"value":1}');
+    await expect(keyv.clear()).rejects.toThrow("give Keyv a namespace");
+  });
+
+  test("an adapter with several namespaces refuses what is ambiguous", async () => {
+    const store = adapter();
+    const [a, b, c] = [open("a", { store }), open("b", { store }), open("c", { store, ...BARE })];
+    await Promise.all([a.set("k", 1), b.set("k", 2)]);
+    await expect(a.clear()).rejects.toThrow("share one adapter");
+    await expect(c.set("k", 3)).rejects.toThrow("share one adapter");
+    expect([await open("a").get("k"), await b.get("k"), warnings.length]).toEqual([1, 2, 1]);
+    const onError = vi.fn();
+    a.on("error", onError);
+    await entriesOf(a);
+    expect(onError).toHaveBeenCalledOnce();
+  });
+
+  test("a second instance of the same namespace and a rename are not ambiguous", async () => {
+    const store = adapter();
+    const [first, second] = [open("a", { store }), open("a", { store })];
+    await first.set("k", 1);
+    second.namespace = "b";
+    await second.set("k", 2);
+    await second.clear();
+    expect([await open("a").get("k"), await second.get("k"), warnings]).toEqual([1, undefined, []]);
+  });
+
+  test("a new adapter has no namespace property, which would change Keyv 6's stored keys", () => {
+    expect("namespace" in adapter()).toBe(false);
+  });
+});

@@ -1,0 +1,45 @@
+/** Adapters with the same directory and options share one store, which the last of them closes. */
+import { resolve } from "node:path";
+import { isDeepStrictEqual } from "node:util";
+import { Bitcask } from "../bitcask.js";
+import type { BitcaskOptions } from "../options.js";
+
+export interface SharedStore {
+  readonly path: string;
+  readonly options: BitcaskOptions;
+  readonly store: Promise<Bitcask>;
+  users: number;
+  closed?: Promise<void>;
+}
+
+const stores = new Set<SharedStore>();
+
+/** Each call needs one {@link releaseStore}, unless the store fails to open. */
+export function acquireStore(directory: string, options: BitcaskOptions = {}): SharedStore {
+  const path = resolve(directory);
+  const samePath = [...stores].filter((other) => other.path === path);
+  const existing = samePath.find((other) => other.users > 0 && canShare(other.options, options));
+  if (existing !== undefined) {
+    existing.users += 1;
+    return existing;
+  }
+  const closing = samePath.flatMap(({ closed }) => closed ?? []);
+  const open = (): Promise<Bitcask> => Bitcask.open(directory, options);
+  const store = closing.length === 0 ? open() : Promise.allSettled(closing).then(open);
+  const shared: SharedStore = { path, options, store, users: 1 };
+  stores.add(shared);
+  store.catch(() => stores.delete(shared));
+  return shared;
+}
+
+export async function releaseStore(shared: SharedStore): Promise<void> {
+  shared.users -= 1;
+  if (shared.users > 0) return;
+  shared.closed = shared.store.then((store) => store.close()).finally(() => stores.delete(shared));
+  await shared.closed;
+}
+
+/** A read-only store shows the moment of its opening, so each adapter opens its own. */
+function canShare(a: BitcaskOptions, b: BitcaskOptions): boolean {
+  return a.readOnly !== true && a.ports === b.ports && isDeepStrictEqual(a, b);
+}

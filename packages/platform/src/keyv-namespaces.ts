@@ -1,0 +1,148 @@
+/**
+ * Namespaces for both Keyv adapters.
+ *
+ * Keyv 5 assigns `adapter.namespace` and prefixes each key, unless `useKeyPrefix` is false. Keyv 6
+ * prefixes keys only if the adapter has no `namespace` property, so adapters must not define one.
+ */
+import type { EventEmitter } from "node:events";
+
+/** Follows the namespace in keys that Keyv did not prefix, so that iteration can restore them. */
+const MARK = ":~keyv~:";
+/** What Keyv 5 assigns if the program names no namespace. */
+const DEFAULT_NAMESPACE = "keyv";
+const MAX_SHARED_NAMESPACES = 10_000;
+
+const SHARED =
+  "Keyv instances with different namespaces share one adapter, which cannot tell them apart; " +
+  "give each its own adapter (adapters can share a client, store or directory)";
+const UNSCOPED =
+  "with useKeyPrefix: false and the default namespace, clear() and iterator() cannot find " +
+  "the entries; give Keyv a namespace";
+const LEGACY =
+  "a Keyv with useKeyPrefix: false found an entry outside its namespace, where earlier releases " +
+  "stored them; clear() and iterator() miss such entries until they are set again. " +
+  "Set adapter.legacyKeys = false to ignore them";
+
+interface Adapter extends EventEmitter {
+  readonly namespace?: string | undefined;
+  readonly legacyKeys?: boolean | undefined;
+}
+
+export class KeyvNamespaces {
+  readonly #adapter: Adapter;
+  /** Empty unless instances with different namespaces use the adapter. "" is no namespace. */
+  readonly #shared = new Set<string>();
+  readonly #warnings = new Set<string>();
+  #beforeAttach: string | undefined;
+
+  constructor(adapter: Adapter) {
+    this.#adapter = adapter;
+    // A new Keyv adds an error listener just before it assigns its namespace. A rename does not.
+    adapter.on("newListener", (event) => {
+      if (event !== "error" || adapter.listenerCount("error") === 0) return;
+      if (!("namespace" in adapter)) return;
+      this.#beforeAttach = this.#current();
+      void Promise.resolve().then(() => this.#current());
+    });
+  }
+
+  /** @throws TypeError if the key could belong to several namespaces */
+  storedKey(key: string): string {
+    const namespace = this.#current();
+    if (namespace === "" || key.startsWith(`${namespace}:`)) return key;
+    if (this.#shared.size > 0) {
+      for (const other of this.#shared) if (other === "" || key.startsWith(`${other}:`)) return key;
+      throw new TypeError(SHARED);
+    }
+    if (namespace !== DEFAULT_NAMESPACE) return namespace + MARK + key;
+    this.warn(UNSCOPED);
+    return key;
+  }
+
+  /** Whether an earlier release could have stored `key` as it is, outside the namespace. */
+  mayBeLegacy(key: string): boolean {
+    if (this.#adapter.legacyKeys === false || this.storedKey(key) === key) return false;
+    return key !== "" && !key.includes(MARK);
+  }
+
+  /**
+   * Returns the value under a legacy key if it counts as Keyv's. A write must then remove that key,
+   * or its value would reappear when the new entry expires.
+   */
+  acceptLegacy(value: string | undefined): string | undefined {
+    if (value === undefined) return undefined;
+    // Keyv serializes { value, expires }. Anything else belongs to another program.
+    if (this.#adapter.legacyKeys !== true && !value.includes('"value":')) return undefined;
+    this.warn(LEGACY);
+    return value;
+  }
+
+  /** The entries that `clear()` removes. @throws TypeError if they cannot be determined */
+  scopeToClear(): Scope {
+    const problem = this.#scopeProblem();
+    if (problem !== undefined) throw new TypeError(problem);
+    return new Scope(this.#current());
+  }
+
+  /** Emits a problem instead of throwing it: Keyv's test suite iterates over a shared adapter. */
+  scopeToIterate(namespace: string | undefined): Scope {
+    const problem = this.#scopeProblem();
+    if (problem !== undefined) this.report(new TypeError(problem));
+    return new Scope(namespace ?? "");
+  }
+
+  /** Emits `error` if there is a listener. */
+  report(error: unknown): void {
+    if (this.#adapter.listenerCount("error") > 0) this.#adapter.emit("error", error);
+  }
+
+  /** Warns once per `problem`. Keyv 5 discards errors unless the program listens for them. */
+  warn(problem: string, detail = ""): void {
+    if (this.#warnings.has(problem)) return;
+    this.#warnings.add(problem);
+    process.emitWarning(problem + detail, "TitanKeyvWarning");
+  }
+
+  #scopeProblem(): string | undefined {
+    const namespace = this.#current();
+    if (this.#shared.size > 0) return SHARED;
+    return namespace === DEFAULT_NAMESPACE && this.#warnings.has(UNSCOPED) ? UNSCOPED : undefined;
+  }
+
+  /** The adapter's namespace. Also records whether a newly attached Keyv has replaced another. */
+  #current(): string {
+    const namespace = this.#adapter.namespace ?? "";
+    const before = this.#beforeAttach ?? namespace;
+    this.#beforeAttach = undefined;
+    if (before !== namespace) {
+      if (this.#shared.size < MAX_SHARED_NAMESPACES) this.#shared.add(before).add(namespace);
+      else this.#shared.add("");
+      this.warn(SHARED);
+    }
+    return namespace;
+  }
+}
+
+/** The stored keys of one namespace, or all keys. */
+export class Scope {
+  /** Keyv 5 joins namespace and key by one colon, Keyv 6 by two. */
+  readonly prefix: string | undefined;
+
+  constructor(namespace: string) {
+    this.prefix = namespace === "" ? undefined : `${namespace}:`;
+  }
+
+  /** Keyv's name for a key with the prefix; undefined if it belongs to a nested namespace. */
+  keyOf(stored: string): string | undefined {
+    const at = stored.indexOf(MARK);
+    if (this.prefix === undefined || at < 0) return stored;
+    return at === this.prefix.length - 1 ? stored.slice(at + MARK.length) : undefined;
+  }
+
+  /** Leaves out the keys of nested namespaces. */
+  async *filter(keys: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+    for await (const key of keys) {
+      if (this.keyOf(Buffer.from(key).toString("utf8")) !== undefined) yield key;
+    }
+  }
+}
