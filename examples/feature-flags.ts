@@ -13,7 +13,9 @@ export async function featureFlags(client: TitanClient) {
   return {
     isOn(name: string, user: string): boolean {
       const { percent, users } = flags.get(`flags:${name}`) ?? OFF;
-      const bucket = createHash("sha256").update(`${name}:${user}`).digest().readUInt32BE() % 100;
+      const hash = createHash("sha256").update(`${name}:${user}`).digest();
+      // The fraction makes a rollout to 0.1 percent possible.
+      const bucket = (hash.readUInt32BE(0) % 100) + hash.readUInt32BE(4) / 2 ** 32;
       return bucket < percent || users.includes(user);
     },
     set: (name: string, change: Partial<typeof OFF>) =>

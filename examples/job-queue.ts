@@ -1,27 +1,188 @@
-/** A job queue with delays, retries and dead letters. Each job is run at least once. */
+/**
+ * A job queue with delays, retries and dead letters. Jobs start in the order of their due times,
+ * and each runs at least once. The hash tag keeps all keys of a queue on one shard:
+ *
+ *   {name}:jobs:asap:DUE:ID   a job that is due     running:{name}:jobs:ID   its worker's lock
+ *   {name}:jobs:later:DUE:ID  a delayed job         tries:{name}:jobs:ID     how often it started
+ *   dead:{name}:jobs:ID       a dead letter
+ */
 import { randomUUID } from "node:crypto";
-import type { TitanClient } from "@titan/client";
+import type { Entry, Lock, TitanClient, WriteResult } from "@titan/client";
 
-/** A job that fails, or whose worker dies, is run again after `holdMs`, `tries` times in all. */
-export function jobQueue<Job>(client: TitanClient, name: string, holdMs = 30_000, tries = 3) {
-  const jobs = client.view<Job>({ values: "json" });
-  // Keys are sorted, like a sorted set: first the jobs without a delay, then the others by time.
-  const prefix = `{${name}}:jobs:`;
-  const due = (inMs: number) => `${prefix}${inMs > 0 ? "later" : "asap"}:${Date.now() + inMs}`;
-  return {
-    add: (job: Job, delayMs = 0) => jobs.put(`${due(delayMs)}:${randomUUID()}`, job),
-    deadLetters: () => jobs.values({ prefix: `dead:${prefix}` }),
-    /** Waits up to `waitMs` for a job and runs it; rejects when the job does. Call it in a loop. */
-    async runNext(run: (job: Job) => unknown, waitMs = 1_000): Promise<void> {
-      // Like BLPOP, but the job comes back unless it is deleted within `holdMs`.
-      // `lt` (less than) leaves out the keys of jobs that are not due yet.
-      for (const { key, value } of await jobs.take({ prefix, lt: due(1), holdMs, waitMs })) {
-        const tried = await jobs.increment(`tries:${key}`);
-        if (tried.value > tries) await jobs.put(`dead:${key}`, value);
-        else await run(value);
-        // Like MULTI with two DELs. It is not reached when the job throws.
-        await jobs.batch([key, `tries:${key}`].map((key) => ({ type: "delete", key })));
+/** `signal` fires when the worker has lost the job or `maxRunMs` is over. Stop working then. */
+type Run<Job> = (job: Job, context: { signal: AbortSignal; attempt: number }) => unknown;
+
+interface Settings {
+  /** The delay before a retry, and the lifetime of a hold that is no longer extended. */
+  readonly holdMs: number;
+  /** How often a job starts before it becomes a dead letter. */
+  readonly tries: number;
+  /** A job that runs for longer has failed. */
+  readonly maxRunMs: number;
+}
+
+const DAY_MS = 86_400_000;
+const MIN_LOCK_MS = 1_000;
+/** How often a waiting worker checks for newly delayed jobs. */
+const CHECK_MS = 1_000;
+
+/** Orders the jobs that this process adds within one millisecond. */
+let sequence = 0;
+
+export function jobQueue<Job>(
+  client: TitanClient,
+  name: string,
+  holdMs = 30_000,
+  tries = 3,
+  maxRunMs = 3_600_000,
+): JobQueue<Job> {
+  if (name === "") throw new RangeError("a queue needs a name");
+  checkRange("holdMs", holdMs, 1, DAY_MS);
+  checkRange("tries", tries, 1, Infinity);
+  checkRange("maxRunMs", maxRunMs, 1, 24 * DAY_MS);
+  return new JobQueue(client, name, { holdMs: Math.ceil(holdMs), tries, maxRunMs });
+}
+
+class JobQueue<Job> {
+  readonly #json: TitanClient<Job>;
+  /** Jobs are moved as bytes, so one that does not decode fails like any other. */
+  readonly #bytes: TitanClient<Uint8Array>;
+  readonly #prefix: string;
+  readonly #settings: Settings;
+  #lastAddedMs = 0;
+
+  constructor(client: TitanClient, name: string, settings: Settings) {
+    this.#json = client.view<Job>({ values: "json" });
+    this.#bytes = client.view({ values: "bytes" });
+    this.#prefix = `{${name.replaceAll(/[%{}]/g, encodeURIComponent)}}:jobs:`;
+    this.#settings = settings;
+  }
+
+  /** A delay of zero or less means now. */
+  async add(job: Job, delayMs = 0): Promise<WriteResult> {
+    checkRange("delayMs", delayMs, -Infinity, 36_500 * DAY_MS);
+    // A clock that is set back must not let a job overtake earlier ones.
+    this.#lastAddedMs = Math.max(this.#lastAddedMs, Date.now());
+    const now = sortable(this.#lastAddedMs);
+    const id = `${now}-${sortable(sequence++)}-${randomUUID()}`;
+    const key = delayMs > 0 ? this.#laterKey(id, delayMs) : `${this.#prefix}asap:${now}:${id}`;
+    return this.#json.put(key, job);
+  }
+
+  deadLetters(): AsyncIterableIterator<Job> {
+    return this.#json.values({ prefix: `dead:${this.#prefix}` });
+  }
+
+  /** Waits up to `waitMs` for a job and runs it; rejects when the job does. Call it in a loop. */
+  async runNext(run: Run<Job>, waitMs = 1_000): Promise<void> {
+    checkRange("waitMs", waitMs, 0, Infinity);
+    const endMs = performance.now() + waitMs;
+    const { holdMs } = this.#settings;
+    const ttlMs = Math.max(holdMs, MIN_LOCK_MS);
+    const prefix = `${this.#prefix}asap:`;
+    for (;;) {
+      const leftMs = Math.max(0, endMs - performance.now());
+      const pauseMs = Math.ceil(Math.min(await this.#promote(), leftMs, CHECK_MS));
+      let [entry] = await this.#bytes.take({ prefix, holdMs: ttlMs, waitMs: pauseMs });
+      while (entry !== undefined) {
+        // The lock renews itself, which extends the hold for as long as the job runs.
+        const lock = await this.#bytes.tryLock(this.#keyFor("running", entry), { ttlMs });
+        try {
+          if (lock !== undefined && (await this.#attempt(entry, lock, run))) return;
+        } finally {
+          // A lock that cannot be released expires. The job's outcome stands.
+          await lock?.release().catch(() => {});
+        }
+        [entry] = await this.#bytes.take({ prefix, gt: entry.key, holdMs: ttlMs });
       }
-    },
-  };
+      if (leftMs === 0) return;
+    }
+  }
+
+  /** Makes the earliest delayed job available if it is due. @returns milliseconds until it is */
+  async #promote(): Promise<number> {
+    const prefix = `${this.#prefix}later:`;
+    for await (const entry of this.#bytes.entries({ prefix, pageSize: 4 })) {
+      const dueAndId = entry.key.slice(prefix.length);
+      const dueInMs = Number.parseInt(dueAndId, 10) - Date.now();
+      if (dueInMs > 0) return dueInMs;
+      if (await this.#move(entry, `${this.#prefix}asap:${dueAndId}`)) return 0;
+    }
+    return Infinity;
+  }
+
+  /** @returns false if another worker finished the job between the take and the lock */
+  async #attempt(entry: Entry<Uint8Array>, lock: Lock, run: Run<Job>): Promise<boolean> {
+    if (!(await this.#bytes.has(entry.key))) return false;
+    const { holdMs, tries, maxRunMs } = this.#settings;
+    const [counter, dead] = [this.#keyFor("tries", entry), this.#keyFor("dead", entry)];
+    // Counted in advance, so that a job that crashes its workers also runs out of tries.
+    const { value: attempt } = await this.#bytes.increment(counter);
+    if (attempt > tries) return this.#move(entry, dead, counter);
+    try {
+      const job = JSON.parse(Buffer.from(entry.value).toString("utf8")) as Job;
+      await withDeadline(maxRunMs, lock.signal, (signal) => run(job, { signal, attempt }));
+    } catch (error) {
+      if (lock.signal.aborted) throw error; // The job may be another worker's by now.
+      if (attempt < tries) await this.#move(entry, this.#laterKey(idOf(entry), holdMs));
+      else await this.#move(entry, dead, counter);
+      throw error;
+    }
+    // If this worker was paused, another may have declared the job dead.
+    await this.#bytes.batch([entry.key, counter, dead].map((key) => ({ type: "delete", key })));
+    return true;
+  }
+
+  /** @returns false if another worker has moved or finished the job */
+  async #move(entry: Entry<Uint8Array>, to: string, ...alsoDelete: string[]): Promise<boolean> {
+    const deletes = [entry.key, ...alsoDelete].map((key) => ({ type: "delete" as const, key }));
+    const { succeeded } = await this.#bytes.txn({
+      if: [{ key: entry.key, exists: true }],
+      then: [...deletes, { type: "put", key: to, value: entry.value }],
+    });
+    return succeeded;
+  }
+
+  #laterKey(id: string, delayMs: number): string {
+    return `${this.#prefix}later:${sortable(Date.now() + delayMs)}:${id}`;
+  }
+
+  #keyFor(kind: "running" | "tries" | "dead", entry: Entry<Uint8Array>): string {
+    return `${kind}:${this.#prefix}${idOf(entry)}`;
+  }
+}
+
+/** Rejects after `ms` even if `work` ignores its signal. */
+async function withDeadline(
+  ms: number,
+  lost: AbortSignal,
+  work: (signal: AbortSignal) => unknown,
+): Promise<void> {
+  const timeout = new AbortController();
+  let timer: NodeJS.Timeout | undefined;
+  const expired = new Promise((_, reject) => {
+    timer = setTimeout(() => {
+      const error = new Error(`the job ran for more than ${ms} ms`);
+      reject(error);
+      timeout.abort(error);
+    }, ms).unref();
+  });
+  try {
+    await Promise.race([expired, work(AbortSignal.any([lost, timeout.signal]))]);
+  } finally {
+    clearTimeout(timer);
+  }
+}
+
+function idOf({ key }: Entry<Uint8Array>): string {
+  return key.slice(key.lastIndexOf(":") + 1);
+}
+
+function sortable(value: number): string {
+  return String(Math.ceil(value)).padStart(13, "0");
+}
+
+function checkRange(name: string, value: number, min: number, max: number): void {
+  if (typeof value === "number" && value >= min && value <= max) return;
+  throw new RangeError(`${name} must be a number from ${min} to ${max}, not ${value}`);
 }

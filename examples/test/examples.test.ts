@@ -99,18 +99,23 @@ describe.each(Object.entries(SERVERS))("on the %s", (server, start) => {
     test("a waiting worker gets a job that is added", async () => {
       const queue = jobQueue<string>(connect(), `${api}-waiting`);
       const run = vi.fn();
-      await Promise.all([queue.runNext(run, 600_000), queue.add("job")]);
+      await Promise.all([queue.runNext((job) => run(job), 600_000), queue.add("job")]);
       expect(run.mock.calls).toEqual([["job"]]);
     });
 
-    test("a job that hangs its worker, then fails, becomes a dead letter", async () => {
+    test("a job that loses its worker, then fails, becomes a dead letter", async () => {
       const queue = jobQueue<string>(connect(), `${api}-failing`, 20, 2);
       await queue.add("poison");
-      await new Promise((taken) => void queue.runNext(() => new Promise(taken)));
+      const worker = connect();
+      const doomed = jobQueue<string>(worker, `${api}-failing`, 20, 2);
+      await new Promise((taken) => void doomed.runNext(() => new Promise(taken)));
+      await worker.close();
       const fail = vi.fn().mockRejectedValue(new Error("failed"));
       const dead = [];
       while (dead.length === 0) {
-        await queue.runNext(fail, 20).catch((error) => expect(error.message).toBe("failed"));
+        await queue
+          .runNext((job) => fail(job), 20)
+          .catch((error) => expect(error.message).toBe("failed"));
         for await (const job of queue.deadLetters()) dead.push(job);
       }
       expect([dead, fail.mock.calls]).toEqual([["poison"], [["poison"]]]);

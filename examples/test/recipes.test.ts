@@ -1,0 +1,323 @@
+/** The recipes and examples under concurrency, with failures and with awkward values. */
+import { readFileSync, writeFileSync } from "node:fs";
+import { setImmediate as nextTurn } from "node:timers/promises";
+import { createTestServer, type TestServer } from "@titan/client/testing";
+import { beforeEach, describe, expect, onTestFinished, test, vi } from "vitest";
+import { featureFlags } from "../feature-flags.js";
+import { jobQueue } from "../job-queue.js";
+import { writeDocPrograms } from "../scripts/doc-programs.mjs";
+import { shopper } from "../shop.js";
+
+const NAMES = ["a", "a:b", "a}", "}", "{a}", "%7D", "__proto__", "é 😀", "a\0"];
+const programs = writeDocPrograms("functions", ["docs/recipes.md"]).map(({ file }) => ({
+  file,
+  code: readFileSync(file, "utf8"),
+}));
+
+let server: TestServer;
+beforeEach(() => {
+  server = createTestServer();
+  return () => server.close();
+});
+
+/** Loads a recipe up to the end of its function `name`, as one process with the client `db`. */
+async function recipe<Result>(name: string, db: unknown = server.client()) {
+  const { file, code } = programs.find(({ code }) => code.includes(`function ${name}(`))!;
+  const end = code.indexOf("\n}\n", code.indexOf(`function ${name}(`)) + 3;
+  const body = code.slice(0, end).replace(/^await using db.*/m, "export async function make(db) {");
+  writeFileSync(`${file}.${name}.ts`, `${body}return ${name};\n}`);
+  const { make } = await import(`${file}.${name}.ts`);
+  return (await make(db)) as (...args: unknown[]) => Promise<Result>;
+}
+
+const json = () => server.client({ values: "json" });
+const range = (length: number) => Array.from({ length }, (_, at) => at);
+const times = <T>(count: number, call: (at: number) => Promise<T>) =>
+  Promise.all(range(count).map(call));
+
+async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
+  const list: T[] = [];
+  for await (const item of items) list.push(item);
+  return list;
+}
+
+/** A callback that stays pending until `finish` is called. */
+function blocker() {
+  let finish!: (result: unknown) => void;
+  let start!: () => void;
+  const result = new Promise((resolve) => (finish = resolve));
+  const started = new Promise<void>((resolve) => (start = resolve));
+  const run = vi.fn(() => {
+    start();
+    return result;
+  });
+  return { run, started, finish };
+}
+
+async function settle(): Promise<void> {
+  for (const _ of range(50)) await nextTurn();
+}
+
+describe("job queue", () => {
+  const connect = (tries = 3, maxRunMs?: number) =>
+    jobQueue<unknown>(server.client(), "q", 5_000, tries, maxRunMs);
+  const skip = (ms: number) => vi.setSystemTime(Date.now() + ms);
+  const fail = () => Promise.reject(new Error("failed"));
+  async function drain(queue = connect()): Promise<unknown[]> {
+    const jobs: unknown[] = [];
+    for (let turn = 0; turn === jobs.length; turn++)
+      await queue.runNext((job) => jobs.push(job), 0);
+    return jobs;
+  }
+  beforeEach(() => {
+    vi.useFakeTimers({ toFake: ["Date"] });
+    return () => vi.useRealTimers();
+  });
+
+  test("jobs of one millisecond keep their order, as do jobs after the clock is set back", async () => {
+    const queue = connect();
+    await times(30, (job) => queue.add(job));
+    skip(-60_000);
+    await queue.add(30);
+    expect(await drain()).toEqual(range(31));
+  });
+
+  test("immediate, delayed and retried jobs run by due time", async () => {
+    const queue = connect();
+    await queue.add("retried");
+    await expect(queue.runNext(fail)).rejects.toThrow("failed");
+    for (const delayMs of [6_000, 1e12, 0.5, 900, -1]) await queue.add(delayMs, delayMs);
+    skip(5_500);
+    await queue.add("late");
+    skip(500);
+    expect(await drain()).toEqual([-1, 0.5, 900, "retried", "late", 6_000]);
+  });
+
+  test("concurrent workers run each job once and leave no keys", async () => {
+    const queue = connect();
+    await times(60, (job) => queue.add(job, job % 3));
+    skip(2);
+    const done = (await times(6, () => drain())).flat() as number[];
+    expect(done.toSorted((a, b) => a - b)).toEqual(range(60));
+    expect(await all(server.client().keys())).toEqual([]);
+  });
+
+  test("a long job keeps its hold and does not block later jobs", async () => {
+    const [queue, job] = [connect(1), blocker()];
+    await queue.add("long");
+    const running = queue.runNext(job.run);
+    await job.started;
+    for (const other of range(4)) {
+      await server.advance(6_000);
+      await queue.add(other);
+      expect(await drain(connect(1))).toEqual([other]);
+    }
+    job.finish(undefined);
+    await running;
+    expect(await all(server.client().keys())).toEqual([]);
+  });
+
+  test("a worker that is cut off is told, and its late success removes the dead letter", async () => {
+    const [queue, job] = [connect(1), blocker()];
+    await queue.add("job");
+    const running = queue.runNext(job.run);
+    await job.started;
+    server.stop();
+    await server.advance(6_000);
+    server.start();
+    await server.advance(60_000);
+    expect(job.run.mock.calls).toMatchObject([["job", { attempt: 1, signal: { aborted: true } }]]);
+    expect([await drain(connect(1)), await all(queue.deadLetters())]).toEqual([[], ["job"]]);
+    job.finish(undefined);
+    await running;
+    expect(await all(server.client().keys())).toEqual([]);
+  });
+
+  test("a job that hangs fails after maxRunMs", async () => {
+    const queue = connect(1, 1);
+    await queue.add("hangs");
+    await expect(queue.runNext(blocker().run)).rejects.toThrow("more than 1 ms");
+    expect(await all(queue.deadLetters())).toEqual(["hangs"]);
+  });
+
+  test("awkward names and jobs work, and invalid ones are refused", async () => {
+    const queues = NAMES.map((name) => jobQueue<unknown>(server.client(), name));
+    const jobs = [null, 0, "", false, { a: ["😀"] }];
+    for (const queue of queues) for (const job of jobs) await queue.add(job);
+    for (const queue of queues) expect(await drain(queue)).toEqual(jobs);
+    for (const delayMs of [NaN, Infinity, 1e21, "5" as never])
+      await expect(connect().add(1, delayMs)).rejects.toThrow("delayMs");
+    await expect(connect().add(undefined)).rejects.toThrow(TypeError);
+    expect(() => connect(NaN)).toThrow("tries");
+  });
+});
+
+describe("cache", () => {
+  test("waiters of many processes make no calls until the value is there", async () => {
+    let calls = 0;
+    const compute = blocker();
+    const first = (await recipe("cached"))("k", compute.run);
+    await compute.started;
+    const waiting = [];
+    for (const _ of range(10)) {
+      const db = server.client({
+        interceptors: [
+          async (_, next) => {
+            calls += 1;
+            await next();
+          },
+        ],
+      });
+      const cached = await recipe("cached", db);
+      waiting.push(...range(20).map(() => cached("k", compute.run)));
+    }
+    await settle();
+    calls = 0;
+    await server.advance(30_000);
+    expect(calls).toBe(0);
+    compute.finish("");
+    expect(new Set(await Promise.all([first, ...waiting]))).toEqual(new Set([""]));
+    expect([compute.run.mock.calls.length, calls]).toEqual([1, 10]);
+  });
+
+  test("another process takes over after a failure, which is not cached", async () => {
+    const [here, there, compute] = [await recipe("cached"), await recipe("cached"), blocker()];
+    const failing = here("k", compute.run);
+    await compute.started;
+    const waiting = there("k", async () => "second");
+    await settle();
+    compute.finish(Promise.reject(new Error("failed")));
+    await expect(failing).rejects.toThrow("failed");
+    expect([await waiting, await here("k", compute.run)]).toEqual(["second", "second"]);
+  });
+
+  test("requests are answered after a crash, even beyond the limit on watches", async () => {
+    const db = server.client({ maxConcurrentWatches: 4 });
+    const cached = await recipe("cached", db);
+    for (const name of NAMES) await db.put(`computing:${name}`, "dead", { ttlMs: 10_000 });
+    const answers = Promise.all(NAMES.map((name) => cached(name, async () => name)));
+    await settle();
+    await server.advance(11_000);
+    expect(await answers).toEqual(NAMES);
+  });
+});
+
+test("the rate limiter admits exactly the limit per user and window", async () => {
+  const allow = await recipe("allow");
+  for (const [skipMs, expected] of [
+    [0, 2],
+    [30_000, 0],
+    [30_001, 2],
+  ] as const) {
+    await server.advance(skipMs);
+    for (const name of NAMES)
+      expect((await times(6, () => allow(name))).filter(Boolean)).toHaveLength(expected);
+  }
+});
+
+test("sessions slide, are not revived by concurrent use, and reject malformed tokens", async () => {
+  const [logIn, resume] = [await recipe("logIn", json()), await recipe("resume", json())];
+  const [token, other] = [await logIn(7), await logIn(77)];
+  await server.advance(1_000_000);
+  await Promise.all([
+    resume(token),
+    json().deleteRange({ prefix: "session:{7}" }),
+    resume(token),
+    resume(other),
+  ]);
+  await server.advance(1_000_000);
+  expect(await resume(other)).toEqual({ userId: 77 });
+  for (const bad of [token, undefined, "", "\ud800", "x".repeat(70_000)])
+    expect(await resume(bad)).toBeUndefined();
+});
+
+test("the leaderboard sorts any score and loses no concurrent points", async () => {
+  const addPoints = await recipe("addPoints", json());
+  const scores = [2 ** 53 - 1, 40, 9, 1.5, 1e-7, 0, -0.25, -8, -1e15];
+  await Promise.all(NAMES.map((name, at) => addPoints(name, scores[at])));
+  const elsewhere = await recipe("addPoints", json());
+  await times(20, () => Promise.all([addPoints("a:b", -50), elsewhere("a:b", 50)]));
+  for (const bad of [NaN, Infinity, "1", null, 1])
+    await expect(addPoints("a", bad)).rejects.toThrow(RangeError);
+  expect(await all(json().values({ prefix: "{board}:rank:", reverse: true }))).toEqual(
+    NAMES.map((player, at) => ({ player, score: scores[at] })),
+  );
+});
+
+test("one user gets a name, however it is spelled", async () => {
+  const claim = await recipe("claim");
+  for (const spellings of [
+    ["ada", " ADA ", "a\u200bda", "ａｄａ"],
+    ["Maß", "MASS", "MAẞ"],
+    ["é", "E\u0301"],
+    ["ΟΣ", "οσ"],
+  ]) {
+    const granted = await Promise.all(spellings.map((name, id) => claim(name, `${id}`)));
+    expect(granted.filter(Boolean)).toHaveLength(1);
+  }
+  for (const bad of ["", " \u200b", "a\0", "\ud800"])
+    await expect(claim(bad, "1")).rejects.toThrow("invalid name");
+});
+
+test("relays lose neither a failed message nor one that is rewritten", async () => {
+  const db = json();
+  const relay = await recipe("relay", db);
+  await times(150, (at) => db.put(`outbox:{${at}}`, at));
+  const publish = vi.fn(async (key: string, message: number) => {
+    if (message === 0) throw new Error("refused");
+    if (message === 1) await db.put(key, null);
+  });
+  const results = await Promise.allSettled([relay(publish), relay(publish)]);
+  expect(results.map(({ status }) => status).toSorted()).toEqual(["fulfilled", "rejected"]);
+  expect(publish).toHaveBeenCalledTimes(150);
+  await server.advance(30_001);
+  const retried: unknown[] = [];
+  await relay((_: string, message: unknown) => retried.push(message));
+  expect([retried, await all(db.keys())]).toEqual([[0, null], []]);
+});
+
+test("only the latest of many leaders can report", async () => {
+  const report = await recipe("report", json());
+  const tokens: number[] = [];
+  await times(5, async (at) => {
+    await using leadership = await json().election("e").campaign(NAMES[at]!);
+    tokens.push(leadership.token);
+    expect(await report("leading", leadership.token)).toBe(true);
+  });
+  expect(await Promise.all(tokens.map((token) => report("", token)))).toEqual([
+    false,
+    false,
+    false,
+    false,
+    true,
+  ]);
+});
+
+test("one guest gets the seat, and not the banned one", async () => {
+  const log = vi.spyOn(console, "log").mockImplementation(() => {});
+  onTestFinished(() => log.mockRestore());
+  const book = await recipe("book");
+  await server.client().put("{show}:banned", "a");
+  await Promise.all(NAMES.map((name) => book(name)));
+  expect(log.mock.calls.filter(([text]) => text === "booked for")).toEqual([["booked for", "a:b"]]);
+});
+
+test("a flag can be rolled out to a fraction of a percent", async () => {
+  const flags = await featureFlags(server.client());
+  await flags.set("__proto__", { percent: 0.1, users: [""] });
+  await expect.poll(() => flags.isOn("__proto__", "")).toBe(true);
+  const { length } = range(10_000).filter((user) => flags.isOn("__proto__", `${user}`));
+  expect(length).toBeGreaterThan(2);
+  expect(length).toBeLessThan(25);
+});
+
+test("shoppers with awkward ids are independent", async () => {
+  const shoppers = NAMES.map((id) => shopper(server.client(), id));
+  await Promise.all(
+    shoppers.map((one) => times(3, () => Promise.all([one.add(1), one.notify("")]))),
+  );
+  for (const one of shoppers) {
+    const inbox = (await times(2, () => one.readInbox())).flat();
+    expect([await one.cart(), inbox.length, await one.forget()]).toEqual([{ 1: 3 }, 3, 2]);
+  }
+});
