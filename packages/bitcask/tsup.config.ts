@@ -5,7 +5,7 @@ const entry = ["src/index.ts", "src/level/index.ts", "src/keyv/index.ts", "src/t
 
 /** The inner classes of the index, of writing and of reading. */
 const INNER =
-  /\b(keydir|write)[\\/][\w-]+\.ts$|\bread[\\/](cache-entries|read-slab|record-reader|scan|value-cache)\.ts$/;
+  /\b(keydir|tables|write)[\\/][\w-]+\.ts$|\bread[\\/](cache-entries|read-slab|record-reader|scan|value-cache)\.ts$/;
 const steps = { plugins: [keepConstants], esbuildPlugins: [plainMembers(INNER)] };
 
 // The package has a size budget (scripts/pack-check.mjs), so it ships readable code without maps.

@@ -8,13 +8,13 @@
  */
 import { performance } from "node:perf_hooks";
 import { KeyOrder } from "../src/keydir/key-order.js";
-import { KeyProbe } from "../src/keydir/key-probe.js";
-import type { KeyWords } from "../src/keydir/key-words.js";
 import { LeafSort } from "../src/keydir/leaf-sort.js";
 import { createLocation } from "../src/keydir/location.js";
-import { MemoryBudget } from "../src/keydir/memory-budget.js";
 import { RecordTable } from "../src/keydir/record-table.js";
 import { Separators } from "../src/keydir/separators.js";
+import { KeyProbe } from "../src/tables/key-probe.js";
+import type { KeyWords } from "../src/tables/key-words.js";
+import { MemoryBudget } from "../src/tables/memory-budget.js";
 
 interface Order {
   insert(id: number, key: KeyWords): void;

@@ -3,7 +3,7 @@
  * version 3; described byte by byte in docs/formats/index-image.md.
  */
 import type { DataFile } from "../files/data-file.js";
-import { bytesOf } from "../keydir/table-image.js";
+import { bytesOf } from "../tables/table-image.js";
 import { fileHeaderFault, sealHeader } from "./file-header.js";
 import { readUint64, writeUint64 } from "./record-format.js";
 

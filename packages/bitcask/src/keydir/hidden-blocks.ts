@@ -3,7 +3,7 @@
  * one step. Their keys are expired and not yet swept, deleted but kept for an older snapshot, or
  * newer than the cursor's snapshot.
  */
-import type { KeyWords } from "./key-words.js";
+import type { KeyWords } from "../tables/key-words.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import type { Leaf } from "./leaf.js";
 import { DEAD } from "./record-table.js";

@@ -1,9 +1,9 @@
 import type { ScanOptions } from "../options.js";
+import type { KeyProbe } from "../tables/key-probe.js";
+import { compareKeyWords, type KeyWords, prefixOf } from "../tables/key-words.js";
 import type { StoreTime } from "../time/store-time.js";
 import { BLOCK_RECORDS } from "./hidden-blocks.js";
 import type { KeyOrder } from "./key-order.js";
-import type { KeyProbe } from "./key-probe.js";
-import { compareKeyWords, type KeyWords, prefixOf } from "./key-words.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import type { Leaf } from "./leaf.js";
 import type { Location } from "./location.js";

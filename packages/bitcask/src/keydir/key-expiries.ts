@@ -1,6 +1,7 @@
 /** Removes expired keys from the keydir, and corrects expiries. */
+
+import type { KeyProbe } from "../tables/key-probe.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
-import type { KeyProbe } from "./key-probe.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import { createLocation, type Location } from "./location.js";
 import { DEAD, HAS_EXPIRY, TOMBSTONE } from "./record-table.js";

@@ -10,15 +10,15 @@
  * Deleted records are marked dead and swept out when they are a third of their leaf. Leaves that
  * have become small join a neighbour.
  */
-import { MAX_KEY_BYTES } from "./key-probe.js";
-import { compareKeyWords, type KeyWords, prefixOf, shortestBetween } from "./key-words.js";
+import { MAX_KEY_BYTES } from "../tables/key-probe.js";
+import { compareKeyWords, type KeyWords, prefixOf, shortestBetween } from "../tables/key-words.js";
+import type { MemoryBudget } from "../tables/memory-budget.js";
+import { bytesOf, type TableReader, type TableWriter } from "../tables/table-image.js";
 import { createLeaf, LEAF_RECORDS, type Leaf, LeafDivision, PARTS } from "./leaf.js";
 import { LeafSort } from "./leaf-sort.js";
-import type { MemoryBudget } from "./memory-budget.js";
 import { type IdRange, sweepDead } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
 import { Separators } from "./separators.js";
-import { bytesOf, type TableReader, type TableWriter } from "./table-image.js";
 
 /** Records sampled to find quartiles. The parts then nearly always hold 11 to 39 % each. */
 const SAMPLE_RECORDS = 63;

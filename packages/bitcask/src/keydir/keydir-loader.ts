@@ -1,5 +1,5 @@
-import { KeySlice } from "./key-probe.js";
-import { compareKeyWords, type KeyWords, shortestBetween } from "./key-words.js";
+import { KeySlice } from "../tables/key-probe.js";
+import { compareKeyWords, type KeyWords, shortestBetween } from "../tables/key-words.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import { LEAF_RECORDS, Leaf } from "./leaf.js";
 import { checkLocation, createLocation, type Location } from "./location.js";

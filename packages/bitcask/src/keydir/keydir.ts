@@ -18,16 +18,17 @@
 
 import { BitcaskError } from "../errors.js";
 import type { Random } from "../ports.js";
-import type { HashIndex } from "./hash-index.js";
+import type { HashIndex } from "../tables/hash-index.js";
+import { type KeyInput, KeyProbe } from "../tables/key-probe.js";
+import type { MemoryBudget } from "../tables/memory-budget.js";
+import type { TableReader, TableWriter } from "../tables/table-image.js";
 import { type CursorOptions, KeyCursor } from "./key-cursor.js";
 import { KeyExpiries } from "./key-expiries.js";
 import type { KeyOrder } from "./key-order.js";
-import { type KeyInput, KeyProbe } from "./key-probe.js";
 import { KeydirLoader } from "./keydir-loader.js";
 import { type KeydirOptions, resolveKeydirOptions } from "./keydir-options.js";
 import { KeydirTables } from "./keydir-tables.js";
 import { checkLocation, checkPlace, type Location, type RecordPlace } from "./location.js";
-import type { MemoryBudget } from "./memory-budget.js";
 import { Prefetcher } from "./record-batch.js";
 import {
   BYTES_PER_KEY,
@@ -38,7 +39,6 @@ import {
 } from "./record-table.js";
 import { type KeydirSnapshot, type SnapshotRegistry, snapshotGone } from "./snapshot-registry.js";
 import { suffixBytes } from "./suffix-arena.js";
-import type { TableReader, TableWriter } from "./table-image.js";
 import type { VersionHistory } from "./version-history.js";
 
 /** What a write replaced: `"none"` for a key that was not there. */

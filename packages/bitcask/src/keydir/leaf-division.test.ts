@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
+import { KeyProbe } from "../tables/key-probe.js";
+import { MemoryBudget } from "../tables/memory-budget.js";
 import { SeededRandom } from "../testing/index.js";
-import { KeyProbe } from "./key-probe.js";
 import { createLeaf, LEAF_RECORDS, LeafDivision, PARTS } from "./leaf.js";
-import { MemoryBudget } from "./memory-budget.js";
 import { RecordTable } from "./record-table.js";
 
 test.each([

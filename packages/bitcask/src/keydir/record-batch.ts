@@ -1,7 +1,7 @@
 /** Work on many records at once, in tight loops whose cache misses overlap. */
 
-import type { KeyInput } from "./key-probe.js";
-import { headOf } from "./key-words.js";
+import type { KeyInput } from "../tables/key-probe.js";
+import { headOf } from "../tables/key-words.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import type { RecordTable } from "./record-table.js";
 

@@ -3,8 +3,8 @@
  * an image are made, and read, when one of their records is first needed.
  */
 
-import type { MemoryBudget } from "./memory-budget.js";
-import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
+import type { MemoryBudget } from "../tables/memory-budget.js";
+import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "../tables/table-image.js";
 
 export const RECORD_WORDS = 10;
 export const CHUNK_BITS = 15;

@@ -4,7 +4,13 @@
  * Beside each bound lies its head: the first 52 bits behind the words that all bounds share, as a
  * double. A search is a binary search over heads and looks at whole bounds only where heads tie.
  */
-import { compareKeyWords, compareWords, headOf, type KeyWords, wordAt } from "./key-words.js";
+import {
+  compareKeyWords,
+  compareWords,
+  headOf,
+  type KeyWords,
+  wordAt,
+} from "../tables/key-words.js";
 import type { IdRange } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
 

@@ -13,8 +13,8 @@
  * about to give back.
  */
 
-import { indexFull, type MemoryBudget } from "./memory-budget.js";
-import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "./table-image.js";
+import { indexFull, type MemoryBudget } from "../tables/memory-budget.js";
+import { bytesOf, ImageBlocks, type TableReader, type TableWriter } from "../tables/table-image.js";
 
 const ARENA_BITS = 18;
 const CHUNK_WORDS = 1 << ARENA_BITS;

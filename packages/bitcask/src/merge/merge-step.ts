@@ -30,10 +30,10 @@ import {
   TOMBSTONE,
 } from "../format/record-format.js";
 import type { RecordVisitor, ScanPauses } from "../format/record-scanner.js";
-import { KeySlice } from "../keydir/key-probe.js";
 import { createLocation } from "../keydir/location.js";
 import type { StoreParts } from "../store.js";
 import { isOutOfSpace } from "../system/io-errors.js";
+import { KeySlice } from "../tables/key-probe.js";
 import type { WriteQueue } from "../write/write-queue.js";
 import { MergeOutput } from "./merge-output.js";
 import type { MergePace } from "./merge-pace.js";

@@ -31,8 +31,8 @@ import {
   type ScanSource,
   scanRecords,
 } from "../format/record-scanner.js";
-import { KeySlice } from "../keydir/key-probe.js";
 import type { FileHandle } from "../ports.js";
+import { KeySlice } from "../tables/key-probe.js";
 import type { WorkSlices } from "../work-slices.js";
 import { BatchAssembler } from "./batch-assembler.js";
 import type { IndexLoader } from "./index-loader.js";

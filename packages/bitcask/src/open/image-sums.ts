@@ -3,7 +3,7 @@
 import { crc32 } from "node:zlib";
 import type { ReadableFile } from "../encryption/sealed-file.js";
 import { crc32Joiner } from "../format/crc32.js";
-import { bytesOf } from "../keydir/table-image.js";
+import { bytesOf } from "../tables/table-image.js";
 
 /** Small pieces are read together in runs of this size. */
 const RUN_BYTES = 1024 * 1024;

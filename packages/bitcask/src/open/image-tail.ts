@@ -6,9 +6,9 @@ import type { DataFile } from "../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import type { ImagedFile } from "../format/image-format.js";
 import { CONTROL, TOMBSTONE } from "../format/record-format.js";
-import { copyKey, type KeySlice } from "../keydir/key-probe.js";
 import type { Keydir } from "../keydir/keydir.js";
 import { createLocation } from "../keydir/location.js";
+import { copyKey, type KeySlice } from "../tables/key-probe.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
 import type { LoadedRecord } from "./index-loader.js";
 

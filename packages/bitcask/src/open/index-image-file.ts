@@ -15,9 +15,9 @@ import {
   IMAGE_NAME,
 } from "../format/image-format.js";
 import type { Keydir } from "../keydir/keydir.js";
-import { type SavedBlock, TableWriter } from "../keydir/table-image.js";
 import type { FileHandle, FileSystem } from "../ports.js";
 import type { StoreParts } from "../store.js";
+import { type SavedBlock, TableWriter } from "../tables/table-image.js";
 import { type TailSize, tailBytes } from "./image-tail.js";
 import { IndexImage, openIndexImage } from "./index-image.js";
 

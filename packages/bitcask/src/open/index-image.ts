@@ -28,10 +28,10 @@ import {
 import type { Manifest } from "../format/manifest.js";
 import type { Health } from "../health.js";
 import type { Keydir } from "../keydir/keydir.js";
-import { bytesOf, type PieceSource, TableReader } from "../keydir/table-image.js";
 import type { ResolvedOptions } from "../options.js";
 import type { FileSystem } from "../ports.js";
 import { readFault } from "../system/io-errors.js";
+import { bytesOf, type PieceSource, TableReader } from "../tables/table-image.js";
 import { checkPieces } from "./image-sums.js";
 
 /** A bound far above what the tables of two billion keys need. */

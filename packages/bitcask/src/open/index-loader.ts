@@ -4,10 +4,10 @@
  */
 import type { DataFile } from "../files/data-file.js";
 import { CONTROL, TOMBSTONE } from "../format/record-format.js";
-import { copyKey, KeySlice } from "../keydir/key-probe.js";
 import type { Keydir } from "../keydir/keydir.js";
 import type { KeydirLoader } from "../keydir/keydir-loader.js";
 import { createLocation } from "../keydir/location.js";
+import { copyKey, KeySlice } from "../tables/key-probe.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
 
 /** A record, seen in a data file or in a hint. */

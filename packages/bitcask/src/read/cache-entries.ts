@@ -11,7 +11,7 @@
  * at the keydir's record.
  */
 import type { ByteView } from "../format/byte-view.js";
-import type { KeyProbe } from "../keydir/key-probe.js";
+import type { KeyProbe } from "../tables/key-probe.js";
 import type { ReadSlab } from "./read-slab.js";
 
 /** An entry's first word, counted through all segments, plus 1; 0 for none. */

@@ -7,11 +7,11 @@ import { rejection } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
 import type { FileView } from "../files/file-set.js";
 import type { CursorOptions, KeyCursor } from "../keydir/key-cursor.js";
-import { MAX_KEY_BYTES } from "../keydir/key-probe.js";
 import { createLocation } from "../keydir/location.js";
 import type { KeydirSnapshot } from "../keydir/snapshot-registry.js";
 import { checkOnDamage, type ScanOptions } from "../options.js";
 import type { Store } from "../store.js";
+import { MAX_KEY_BYTES } from "../tables/key-probe.js";
 import type { StoreTime } from "../time/store-time.js";
 import { isLostValue } from "./record-reader.js";
 

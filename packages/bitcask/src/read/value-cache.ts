@@ -20,10 +20,10 @@
  * - All caches of a budget together hold no more than it allows.
  */
 
-import { HashIndex } from "../keydir/hash-index.js";
-import { KeyProbe } from "../keydir/key-probe.js";
-import { MemoryBudget } from "../keydir/memory-budget.js";
 import { PREFETCH_KEYS } from "../keydir/record-batch.js";
+import { HashIndex } from "../tables/hash-index.js";
+import { KeyProbe } from "../tables/key-probe.js";
+import { MemoryBudget } from "../tables/memory-budget.js";
 import type { BudgetMember, CacheBudget } from "./cache-budget.js";
 import {
   type Address,

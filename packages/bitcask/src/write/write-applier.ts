@@ -10,12 +10,12 @@ import {
   readUint64,
   TOMBSTONE,
 } from "../format/record-format.js";
-import { KeySlice } from "../keydir/key-probe.js";
 import type { Keydir } from "../keydir/keydir.js";
 import { createLocation } from "../keydir/location.js";
 import { PREFETCH_KEYS } from "../keydir/record-batch.js";
 import type { ValueCache } from "../read/value-cache.js";
 import type { StoreParts } from "../store.js";
+import { KeySlice } from "../tables/key-probe.js";
 import type { StoreTime } from "../time/store-time.js";
 import { correctedExpiry, type ExpiryCorrection, withCorrection } from "../time/time-record.js";
 import type { RecordBuffer } from "./record-buffer.js";
