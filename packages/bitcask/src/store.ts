@@ -4,7 +4,7 @@ import { storeClosed } from "./errors.js";
 import type { FileSet } from "./files/file-set.js";
 import { withFiles, withProgress, withTime } from "./files/manifest-store.js";
 import type { Health } from "./health.js";
-import type { Keydir } from "./keydir/keydir.js";
+import type { KeyIndex } from "./keydir/key-index.js";
 import { Merger } from "./merge/merge.js";
 import type { IndexImageFile } from "./open/index-image-file.js";
 import type { StoreLock } from "./open/lock-file.js";
@@ -24,7 +24,7 @@ import { WriteQueue } from "./write/write-queue.js";
 
 /** What opening has recovered. */
 export interface StoreParts extends LogParts {
-  readonly keydir: Keydir;
+  readonly keydir: KeyIndex;
   readonly log: ActiveLog;
   /** `undefined` if the store is open for reading only. */
   readonly lock: StoreLock | undefined;
@@ -36,7 +36,7 @@ export class Store {
   readonly parts: StoreParts;
   // Every call needs these parts, so they are fields of the store itself.
   readonly options: ResolvedOptions;
-  readonly keydir: Keydir;
+  readonly keydir: KeyIndex;
   readonly files: FileSet;
   readonly health: Health;
   readonly time: StoreTime;
@@ -94,7 +94,7 @@ export class Store {
     const { recordCount, groupCount, writtenBytes } = this.queue.written;
     return {
       keys: this.keydir.size,
-      keydirBytes: this.keydir.stats().bytes,
+      keydirBytes: this.keydir.allocatedBytes,
       keydirUsedBytes: this.keydir.usedBytes,
       liveBytes: files.reduce((sum, { liveBytes }) => sum + liveBytes, 0),
       deadBytes: files.reduce((sum, { deadBytes }) => sum + deadBytes, 0),
@@ -191,7 +191,7 @@ export class Store {
   }
 }
 
-function createCache(options: ResolvedOptions, { probe }: Keydir): ValueCache | undefined {
+function createCache(options: ResolvedOptions, { probe }: KeyIndex): ValueCache | undefined {
   const { valueCacheBytes: bytes, cacheGroup } = options;
   if (bytes === 0) return undefined;
   return new ValueCache(

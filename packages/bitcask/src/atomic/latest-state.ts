@@ -12,7 +12,7 @@ import { asBuffer } from "../bytes.js";
 import type { ValueUnpacker } from "../compression/value-packer.js";
 import { BitcaskError, isBitcaskError, notApplied } from "../errors.js";
 import { COMPRESSED, CONTROL, createRecordHeader, TOMBSTONE } from "../format/record-format.js";
-import { createLocation } from "../keydir/location.js";
+import { createLocation } from "../keydir/key-index.js";
 import type { SyncMode } from "../options.js";
 import type { Store } from "../store.js";
 import type { RecordBuffer } from "../write/record-buffer.js";

@@ -1,45 +1,22 @@
-import type { ScanOptions } from "../options.js";
 import type { KeyProbe } from "../tables/key-probe.js";
 import { compareKeyWords, type KeyWords, prefixOf } from "../tables/key-words.js";
-import type { StoreTime } from "../time/store-time.js";
 import { BLOCK_RECORDS } from "./hidden-blocks.js";
+import type { CursorOptions, IndexCursor, IndexSnapshot } from "./key-index.js";
 import type { KeyOrder } from "./key-order.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import type { Leaf } from "./leaf.js";
 import type { Location } from "./location.js";
-import { type IdRange, touchRecords } from "./record-batch.js";
+import { touchRecords } from "./record-batch.js";
 import { DEAD } from "./record-table.js";
-import { type KeydirSnapshot, snapshotGone } from "./snapshot-registry.js";
-
-/** What a cursor walks over. */
-export interface CursorOptions extends KeyRangeOptions {
-  /** From the last key of the range to the first. @default false */
-  readonly reverse?: boolean;
-  /** Most keys to return. @default Infinity */
-  readonly limit?: number;
-  /** How many keys the caller expects to read; no more are prefetched. @default Infinity */
-  readonly expected?: number;
-  /** Called with the records that come next, so that their values can be prefetched too. */
-  readonly onPrefetch?: ((ids: Int32Array, range: IdRange) => void) | undefined;
-  /** The view to read. Without one, the cursor opens its own and releases it on `close`. */
-  readonly snapshot?: KeydirSnapshot;
-  /** Leaves out the keys that have expired by this time. */
-  readonly time?: Pick<StoreTime, "now" | "noteExpired">;
-}
+import { snapshotGone } from "./snapshot-registry.js";
 
 /** Rows that are prefetched at once. */
 const ROWS_AHEAD = 32;
 
-/**
- * Walks the keys of a range as a snapshot saw them. Writes, merges and other cursors may go on
- * meanwhile; the cursor finds its place again when the tables have changed under it.
- *
- * A cursor that runs to its end closes itself; one that is left early must be closed.
- */
-export class KeyCursor {
+export class KeyCursor implements IndexCursor {
   readonly #tables: KeydirTables;
   readonly #order: KeyOrder;
-  readonly #snapshot: KeydirSnapshot;
+  readonly #snapshot: IndexSnapshot;
   readonly #ownsSnapshot: boolean;
   readonly #first: RangeEnd | undefined;
   readonly #last: RangeEnd | undefined;
@@ -68,7 +45,7 @@ export class KeyCursor {
     tables: KeydirTables,
     order: KeyOrder,
     options: CursorOptions,
-    openSnapshot: () => KeydirSnapshot,
+    openSnapshot: () => IndexSnapshot,
   ) {
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
     if (!(limit >= 0)) throw new RangeError(`limit is a number from 0, not ${limit}`);
@@ -88,11 +65,6 @@ export class KeyCursor {
     this.#time = options.time;
   }
 
-  /**
-   * Goes to the next key.
-   * @returns false when the range or the limit is used up, or the cursor is closed
-   * @throws BitcaskError `BITCASK_SNAPSHOT_GONE`
-   */
   next(): boolean {
     if (this.#isDone) return false;
     this.#checkSnapshot();
@@ -136,14 +108,12 @@ export class KeyCursor {
     this.#orderVersion = -1;
   }
 
-  /** A copy of the key that {@link next} went to. @throws BitcaskError, RangeError */
   key(): Uint8Array {
     const bytes = new Uint8Array(this.#tables.records.keyLength(this.#currentRecord()));
     this.#tables.records.readKey(this.#current, bytes, 0);
     return bytes;
   }
 
-  /** Where that key's record lay when the snapshot was taken, or where a merge has put it since. */
   location(out: Location): void {
     const newest = this.#currentRecord();
     const id = this.#tables.history.visibleAt(newest, this.#snapshot.sequence);
@@ -151,7 +121,6 @@ export class KeyCursor {
     out.isNewest = id === newest;
   }
 
-  /** Ends the walk and releases the cursor's own snapshot. Idempotent. */
   close(): void {
     this.#isDone = true;
     this.#current = 0;
@@ -252,9 +221,6 @@ export class KeyCursor {
   }
 }
 
-/** The bounds of a range. All must hold, so a contradiction is an empty range. */
-type KeyRangeOptions = Pick<ScanOptions, "gt" | "gte" | "lt" | "lte" | "prefix">;
-
 interface RangeEnd {
   readonly key: KeyWords;
   /** Whether the key itself belongs to the range. */
@@ -262,7 +228,7 @@ interface RangeEnd {
 }
 
 /** The ends of the range; one that is `undefined` is open. It overwrites `probe`. */
-function toKeyRange(options: KeyRangeOptions, probe: KeyProbe) {
+function toKeyRange(options: CursorOptions, probe: KeyProbe) {
   const end = (key: string | Uint8Array | undefined, inclusive: boolean): RangeEnd | undefined =>
     key === undefined ? undefined : { key: toKeyWords(key, probe), inclusive };
   let lower = tighter(end(options.gt, false), end(options.gte, true), 1);

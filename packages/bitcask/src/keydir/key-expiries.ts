@@ -2,6 +2,7 @@
 
 import type { KeyProbe } from "../tables/key-probe.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
+import type { IndexExpiries } from "./key-index.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import { createLocation, type Location } from "./location.js";
 import { DEAD, HAS_EXPIRY, TOMBSTONE } from "./record-table.js";
@@ -19,7 +20,7 @@ interface KeyRemoval {
 /** Keys taken out in one step: some tenths of a millisecond. */
 const KEYS_PER_STEP = 256;
 
-export class KeyExpiries {
+export class KeyExpiries implements IndexExpiries {
   readonly #tables: KeydirTables;
   readonly #removal: KeyRemoval;
   readonly #location = createLocation();
@@ -29,12 +30,6 @@ export class KeyExpiries {
     this.#tables = tables;
   }
 
-  /**
-   * Removes, as `Keydir.forget` does, every key that expired at or before `time`. The keydir may be
-   * used between two steps.
-   * @param onForgotten called with each key's location; the object is reused
-   * @returns the earliest expiry that is left, Infinity for none
-   */
   *forget(time: number, onForgotten: (from: Location) => void): Generator<void, number> {
     let expired: number[] = [];
     let earliest = Number.POSITIVE_INFINITY;
@@ -53,7 +48,6 @@ export class KeyExpiries {
     return earliest;
   }
 
-  /** Corrects expiries, in steps. @param onChanged called with each key */
   *correct(correction: ExpiryCorrection, onChanged: (probe: KeyProbe) => void): Generator<void> {
     const { records } = this.#tables;
     yield* records.expiries((id, expiresAt) => {

@@ -14,9 +14,10 @@ import { MAX_KEY_BYTES } from "../tables/key-probe.js";
 import { compareKeyWords, type KeyWords, prefixOf, shortestBetween } from "../tables/key-words.js";
 import type { MemoryBudget } from "../tables/memory-budget.js";
 import { bytesOf, type TableReader, type TableWriter } from "../tables/table-image.js";
+import type { IdRange } from "./key-index.js";
 import { createLeaf, LEAF_RECORDS, type Leaf, LeafDivision, PARTS } from "./leaf.js";
 import { LeafSort } from "./leaf-sort.js";
-import { type IdRange, sweepDead } from "./record-batch.js";
+import { sweepDead } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
 import { Separators } from "./separators.js";
 

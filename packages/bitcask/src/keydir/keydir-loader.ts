@@ -1,9 +1,9 @@
 import { KeySlice } from "../tables/key-probe.js";
 import { compareKeyWords, type KeyWords, shortestBetween } from "../tables/key-words.js";
+import type { BulkLoad, IdRange } from "./key-index.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import { LEAF_RECORDS, Leaf } from "./leaf.js";
 import { checkLocation, createLocation, type Location } from "./location.js";
-import type { IdRange } from "./record-batch.js";
 import { BYTES_PER_KEY, type RecordTable, TOMBSTONE } from "./record-table.js";
 
 /** Entries are collected in batches of this size, whose hash slots fit the first-level cache. */
@@ -30,7 +30,7 @@ const SAMPLES = 8;
  * Entries are worked on in batches, because the cache misses of a batch overlap. After a
  * `BITCASK_INDEX_FULL` it is unknown which of them went in: the keydir is to be thrown away.
  */
-export class KeydirLoader {
+export class KeydirLoader implements BulkLoad {
   readonly #tables: KeydirTables;
   readonly #onDead: ((location: Location) => void) | undefined;
   readonly #onFinish: (lastSequence: number) => void;
@@ -63,27 +63,19 @@ export class KeydirLoader {
     this.#onFinish = onFinish;
   }
 
-  /** Makes room for about that many more keys, in steps, if the budget allows. */
   *expecting(keys: number): Generator<void> {
     const { hash, budget } = this.#tables;
     if (budget.allows((hash.size + keys) * SLOT_BYTES)) yield* hash.reserving(hash.size + keys);
   }
 
-  /**
-   * Adds a record. Its key's bytes must stay as they are until {@link flush} or {@link finishing}.
-   * @throws BitcaskError `BITCASK_INDEX_FULL`
-   * @throws RangeError on a field out of range or a key too long
-   */
   add(key: KeySlice, location: Location): void {
     this.#take(key, location, 0);
   }
 
-  /** As {@link KeydirLoader.add}, for a deletion; of the location only `sequence` counts. */
   addTombstone(key: KeySlice, location: Location): void {
     this.#take(key, location, TOMBSTONE);
   }
 
-  /** Inserts what was added, which frees its buffers. @throws BitcaskError `BITCASK_INDEX_FULL` */
   flush(): void {
     const { hash } = this.#tables;
     const count = this.#pending;
@@ -92,7 +84,6 @@ export class KeydirLoader {
     for (let index = 0; index < count; index++) this.#put(index);
   }
 
-  /** Puts the keys into order, in steps. The keydir is ready after the last one. */
   *finishing(): Generator<void> {
     if (this.#isFinished) return;
     this.flush();

@@ -9,11 +9,6 @@
  * Everything is synchronous, and only tables restored from an image do I/O. Point reads are one
  * hash lookup and allocate nothing. No call does work in proportion to the number of keys, except
  * `load`.
- *
- * Keys are bytes, strings their UTF-8 form. The caller's buffers are never kept. Sequence numbers
- * are the store's write order, from 1. While snapshots are open every write's number must be above
- * all that the newest of them has seen; without any, numbers may come in any order (`set` always
- * wins; it is `load` that compares).
  */
 
 import { BitcaskError } from "../errors.js";
@@ -22,8 +17,15 @@ import type { HashIndex } from "../tables/hash-index.js";
 import { type KeyInput, KeyProbe } from "../tables/key-probe.js";
 import type { MemoryBudget } from "../tables/memory-budget.js";
 import type { TableReader, TableWriter } from "../tables/table-image.js";
-import { type CursorOptions, KeyCursor } from "./key-cursor.js";
+import { KeyCursor } from "./key-cursor.js";
 import { KeyExpiries } from "./key-expiries.js";
+import type {
+  CursorOptions,
+  Displaced,
+  ImagedIndex,
+  IndexSnapshot,
+  KeyIndex,
+} from "./key-index.js";
 import type { KeyOrder } from "./key-order.js";
 import { KeydirLoader } from "./keydir-loader.js";
 import { type KeydirOptions, resolveKeydirOptions } from "./keydir-options.js";
@@ -41,32 +43,32 @@ import { type KeydirSnapshot, type SnapshotRegistry, snapshotGone } from "./snap
 import { suffixBytes } from "./suffix-arena.js";
 import type { VersionHistory } from "./version-history.js";
 
-/** What a write replaced: `"none"` for a key that was not there. */
-export type Displaced = "none" | "location";
-
 /** At the memory limit, dead records are swept once they exceed this share of the live ones. */
 const MAX_DEAD_SHARE = 1 / 32;
 /** Old versions freed per write; keeps up with one kept per write. */
 const TRIM_PER_WRITE = 4;
 const TRIM_PER_READING = 16_384;
 
-export class Keydir {
+export class Keydir implements KeyIndex {
   readonly #budget: MemoryBudget;
   readonly #records: RecordTable;
   readonly #hash: HashIndex;
   readonly #order: KeyOrder | undefined;
   readonly #snapshots: SnapshotRegistry;
   readonly #history: VersionHistory;
-  /** Holds the key of the last call. A caller may load a key and use {@link Keydir.find}. */
   readonly probe: KeyProbe;
   /** For keys that the keydir itself looks up while a caller's key is in `probe`. */
   readonly #ownProbe: KeyProbe;
-  /** Speeds up the lookups of many keys. */
   readonly prefetcher: Prefetcher;
-  /** The tables, for preparing and reading an image. */
   readonly tables: KeydirTables;
-  /** Removes expired keys and corrects expiries. */
   readonly expiries: KeyExpiries;
+  readonly image: ImagedIndex = {
+    prepare: () => this.tables.prepare(),
+    save: (writer) => this.save(writer),
+    restore: (reader) => this.restore(reader),
+    readRest: () => this.tables.readRest(),
+    settle: () => this.#order?.settle(),
+  };
   #highest = 0;
   /** The most memory that writes have filled. What was freed of it may be filled again. */
   #peakBytes = 0;
@@ -107,7 +109,10 @@ export class Keydir {
     return this.#hash.size - this.#tombstones;
   }
 
-  /** The memory that is in use, without what is allocated and free for further keys. */
+  get allocatedBytes(): number {
+    return this.#budget.bytes + (this.#order?.separators.bytes ?? 0);
+  }
+
   get usedBytes(): number {
     // Writes free old versions, but a caller that finds the memory full makes no more of them.
     this.#history.trim(TRIM_PER_READING);
@@ -119,17 +124,12 @@ export class Keydir {
     return this.#highest;
   }
 
-  /**
-   * Looks a key up, as of now or of a snapshot. @throws BitcaskError `BITCASK_SNAPSHOT_GONE`
-   * @returns whether the key is there; only then `out` has its location
-   */
-  get(key: KeyInput, out: Location, snapshot?: KeydirSnapshot): boolean {
+  get(key: KeyInput, out: Location, snapshot?: IndexSnapshot): boolean {
     this.probe.load(key);
     return this.find(out, snapshot);
   }
 
-  /** As {@link Keydir.get}, for the key that is in {@link Keydir.probe}. */
-  find(out: Location, snapshot?: KeydirSnapshot): boolean {
+  find(out: Location, snapshot?: IndexSnapshot): boolean {
     if (snapshot !== undefined && !snapshot.isOpen) throw snapshotGone();
     const newest = this.#hash.find(this.probe);
     if (newest === 0) return false;
@@ -140,11 +140,6 @@ export class Keydir {
     return true;
   }
 
-  /**
-   * Whether there is room for this many fresh keys. Ask before they are written to disk, because
-   * `set` never refuses. A growing hash table may pass the limit by a sixth for a moment.
-   * @param keyBytes the sum of their {@link Keydir.extraBytes}, or more
-   */
   hasRoomFor(keys: number, keyBytes: number): boolean {
     const bytes = keys * BYTES_PER_KEY + keyBytes;
     return (
@@ -154,7 +149,6 @@ export class Keydir {
     );
   }
 
-  /** The memory that a key takes beyond that of a short one. It is less than the key's length. */
   extraBytes(key: KeyInput): number {
     this.probe.load(key);
     return suffixBytes(this.probe.length);
@@ -166,12 +160,6 @@ export class Keydir {
     return id !== 0 && !this.#records.hasState(id, TOMBSTONE);
   }
 
-  /**
-   * Makes `location` the newest of the key.
-   * @param displaced receives the location that was the newest until now, if there was one
-   * @throws RangeError on a field out of range, a key too long, or a sequence that a snapshot has
-   *   seen
-   */
   set(key: KeyInput, location: Location, displaced?: Location): Displaced {
     checkLocation(location);
     this.probe.load(key);
@@ -195,11 +183,6 @@ export class Keydir {
     return was;
   }
 
-  /**
-   * Removes a key.
-   * @param sequence of the deletion, under the same rule as for {@link Keydir.set}
-   * @param displaced receives the location that was the newest until now, if there was one
-   */
   delete(key: KeyInput, sequence: number, displaced?: Location): Displaced {
     this.probe.load(key);
     this.#checkSequence(sequence);
@@ -215,13 +198,6 @@ export class Keydir {
     return "location";
   }
 
-  /**
-   * Takes out a key whose newest version lies at `place` although nobody has deleted it: it has
-   * expired, and its record is about to go. Open snapshots go on seeing it; later ones may or may
-   * not.
-   * @param displaced receives its location
-   * @returns false when the newest version lies elsewhere; nothing is changed then
-   */
   forget(key: KeyInput, place: RecordPlace, displaced: Location): boolean {
     this.probe.load(key);
     this.#trimSome();
@@ -234,13 +210,6 @@ export class Keydir {
     return true;
   }
 
-  /**
-   * Tells the keydir that a merge has copied a record: if `from` is where the key's newest version
-   * or one kept for a snapshot lies, it lies at `to` from now on. Sequence, expiry, size and flags
-   * stay.
-   * @returns false when no version lies at `from`: the copy is dead
-   * @throws RangeError when `to` is out of range
-   */
   relocate(key: KeyInput, from: RecordPlace, to: RecordPlace & { readonly size: number }): boolean {
     checkPlace(to.fileId, to.position);
     this.probe.load(key);
@@ -252,27 +221,17 @@ export class Keydir {
     return true;
   }
 
-  /**
-   * Opens a view of everything up to the last `set` or `delete`. A key overwritten or deleted while
-   * it is open keeps its old version, about 50 bytes. @throws BitcaskError
-   * `BITCASK_TOO_MANY_SNAPSHOTS`
-   */
   snapshot(): KeydirSnapshot {
     this.#refuseWhileLoading();
     return this.#snapshots.open(this.#highest);
   }
 
-  /** @throws BitcaskError `BITCASK_UNORDERED` when cursors would be refused */
   assertOrdered(): KeyOrder {
     if (this.#order !== undefined) return this.#order;
     const message = "the store was opened with `ordered: false`: it has no order to scan in";
     throw new BitcaskError({ code: "BITCASK_UNORDERED", message });
   }
 
-  /**
-   * Walks the keys of a range in order, over a snapshot given or its own; see {@link KeyCursor}.
-   * @throws BitcaskError `BITCASK_UNORDERED`, `BITCASK_SNAPSHOT_GONE`, `BITCASK_TOO_MANY_SNAPSHOTS`
-   */
   cursor(options: CursorOptions = {}): KeyCursor {
     const order = this.assertOrdered();
     this.#refuseWhileLoading();
@@ -280,13 +239,6 @@ export class Keydir {
     return new KeyCursor(this.tables, order, options, () => this.snapshot());
   }
 
-  /**
-   * Begins to fill a fresh keydir, from records in any order. Writes and snapshots throw until the
-   * loader has finished.
-   * @param onDead called with the location of each record that lost against a newer one of its key,
-   *   for the count of dead bytes; the object is reused
-   * @throws BitcaskError `BITCASK_INDEX_FULL`
-   */
   load(onDead?: (location: Location) => void): KeydirLoader {
     this.#refuseWhileLoading();
     if (this.#highest > 0) throw new RangeError("only a fresh keydir can be loaded");
@@ -300,18 +252,12 @@ export class Keydir {
     return this.#loader;
   }
 
-  /** Puts the tables into an image. They must have been prepared. */
   save(image: TableWriter): void {
     const { k0, k1 } = this.probe.seed;
     image.number(k0, k1, this.#highest, this.#order === undefined ? 0 : 1);
     this.tables.save(image);
   }
 
-  /**
-   * Makes a fresh keydir the one that was saved; it reads the image's blocks when it needs them.
-   * @returns false when one of them has an order and the other has none
-   * @throws BitcaskError `BITCASK_INDEX_FULL`; RangeError when the image makes no sense
-   */
   restore(image: TableReader): boolean {
     this.probe.seed = { k0: image.number(), k1: image.number() };
     this.#ownProbe.seed = this.probe.seed;
@@ -323,11 +269,10 @@ export class Keydir {
     return true;
   }
 
-  /** `bytes` includes pages that were allocated and never touched. */
   stats(): Readonly<Record<"keys" | "bytes" | "openSnapshots" | "keptVersions", number>> {
     return {
       keys: this.size,
-      bytes: this.#budget.bytes + (this.#order?.separators.bytes ?? 0),
+      bytes: this.allocatedBytes,
       openSnapshots: this.#snapshots.size,
       keptVersions: this.#history.versionCount,
     };

@@ -1,7 +1,8 @@
 import { headOf, type KeyWords, wordAt } from "../tables/key-words.js";
 import type { MemoryBudget } from "../tables/memory-budget.js";
 import type { ImageBlock } from "../tables/table-image.js";
-import { gatherHeads, type IdRange } from "./record-batch.js";
+import type { IdRange } from "./key-index.js";
+import { gatherHeads } from "./record-batch.js";
 import type { RecordTable } from "./record-table.js";
 
 /** Most records per leaf. The first scan of a leaf sorts them, which takes about 1 ms. */

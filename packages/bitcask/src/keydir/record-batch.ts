@@ -2,14 +2,9 @@
 
 import type { KeyInput } from "../tables/key-probe.js";
 import { headOf } from "../tables/key-words.js";
+import { type IdRange, type KeyPrefetcher, PREFETCH_KEYS } from "./key-index.js";
 import type { KeydirTables } from "./keydir-tables.js";
 import type { RecordTable } from "./record-table.js";
-
-/** Indexes `[from, to)` of an array of record numbers. */
-export interface IdRange {
-  readonly from: number;
-  readonly to: number;
-}
 
 /** Records freed at once: their numbers stay in the first-level cache. */
 const SWEEP_RECORDS = 1024;
@@ -91,14 +86,11 @@ function freeSwept(records: RecordTable, count: number): void {
   for (let index = 0; index < count; index++) records.free(swept[index] as number, true);
 }
 
-/** Keys that are prefetched at once; two cache lines for each fit the first-level cache. */
-export const PREFETCH_KEYS = 64;
-
 /**
  * Loads into the processor's cache what the lookups of some keys will need. A single lookup waits
  * for two or three cache misses in a row, while the misses of different keys overlap.
  */
-export class Prefetcher {
+export class Prefetcher implements KeyPrefetcher {
   readonly #hashes = new Int32Array(PREFETCH_KEYS);
   readonly #guesses = new Int32Array(PREFETCH_KEYS);
   readonly #tables: KeydirTables;
@@ -107,24 +99,18 @@ export class Prefetcher {
     this.#tables = tables;
   }
 
-  /**
-   * @param count how many keys from `from` on, at most {@link PREFETCH_KEYS}
-   * @returns their hashes, valid until the next call
-   */
   fetch(keys: readonly KeyInput[], from: number, count: number): Int32Array {
     const hashes = this.hashesOf(keys, from, count);
     this.fetchHashed(hashes, count);
     return hashes;
   }
 
-  /** As {@link Prefetcher.fetch}, for the keys of these hashes. */
   fetchHashed(hashes: Int32Array, count: number): void {
     const { records, hash } = this.#tables;
     hash.guess(hashes, count, this.#guesses);
     touchRecords(records, this.#guesses, { from: 0, to: count });
   }
 
-  /** The hashes of keys as in {@link Prefetcher.fetch}, valid until the next call. */
   hashesOf(keys: readonly KeyInput[], from: number, count: number): Int32Array {
     const { probe } = this.#tables;
     for (let index = 0; index < count; index++) {
@@ -134,7 +120,6 @@ export class Prefetcher {
     return this.#hashes;
   }
 
-  /** The hashes of the keys of up to {@link PREFETCH_KEYS} records, valid until the next call. */
   hashesOfRecords(ids: Int32Array, { from, to }: IdRange): Int32Array {
     const { records, probe } = this.#tables;
     for (let at = from; at < to; at++) {

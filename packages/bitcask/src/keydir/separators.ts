@@ -11,7 +11,7 @@ import {
   type KeyWords,
   wordAt,
 } from "../tables/key-words.js";
-import type { IdRange } from "./record-batch.js";
+import type { IdRange } from "./key-index.js";
 import type { RecordTable } from "./record-table.js";
 
 /** A coarse head is the first 31 bits of a head. */

@@ -1,4 +1,5 @@
 import { BitcaskError } from "../errors.js";
+import type { IndexSnapshot } from "./key-index.js";
 
 interface Releasable {
   release(): void;
@@ -101,8 +102,7 @@ export function snapshotGone(): BitcaskError {
   return new BitcaskError({ code: "BITCASK_SNAPSHOT_GONE", message });
 }
 
-/** A view of the keydir as it was; see `Keydir.snapshot`. */
-export class KeydirSnapshot {
+export class KeydirSnapshot implements IndexSnapshot {
   readonly #entry: Entry;
   readonly #registry: SnapshotRegistry;
 
@@ -111,7 +111,6 @@ export class KeydirSnapshot {
     this.#registry = registry;
   }
 
-  /** The last sequence number that the view includes. */
   get sequence(): number {
     return this.#entry.sequence;
   }
@@ -120,17 +119,14 @@ export class KeydirSnapshot {
     return this.#entry.isOpen;
   }
 
-  /** Lets the registry end the view when it needs room, because scans may be abandoned half-way. */
   markAsScan(): void {
     this.#entry.isOfScan = true;
   }
 
-  /** Releases `companion` when the view ends, whoever ends it. It must not refer to the view. */
   releaseWith(companion: Releasable): void {
     this.#entry.companion = companion;
   }
 
-  /** Notes that the view is being read. The scan that has been idle longest is ended first. */
   touch(): void {
     this.#registry.touch(this.#entry);
   }

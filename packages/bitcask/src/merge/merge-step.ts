@@ -30,7 +30,7 @@ import {
   TOMBSTONE,
 } from "../format/record-format.js";
 import type { RecordVisitor, ScanPauses } from "../format/record-scanner.js";
-import { createLocation } from "../keydir/location.js";
+import { createLocation } from "../keydir/key-index.js";
 import type { StoreParts } from "../store.js";
 import { isOutOfSpace } from "../system/io-errors.js";
 import { KeySlice } from "../tables/key-probe.js";

@@ -6,8 +6,7 @@ import type { DataFile } from "../files/data-file.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import type { ImagedFile } from "../format/image-format.js";
 import { CONTROL, TOMBSTONE } from "../format/record-format.js";
-import type { Keydir } from "../keydir/keydir.js";
-import { createLocation } from "../keydir/location.js";
+import { createLocation, type KeyIndex } from "../keydir/key-index.js";
 import { copyKey, type KeySlice } from "../tables/key-probe.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
 import type { LoadedRecord } from "./index-loader.js";
@@ -73,7 +72,7 @@ export class ImageTail {
 
   /** Updates the keydir and the files' live bytes, one record per step. */
   *applying(
-    keydir: Keydir,
+    keydir: KeyIndex,
     fileOf: (id: number) => DataFile,
     corrections: readonly ExpiryCorrection[] = [],
   ): Generator<void> {
@@ -101,7 +100,7 @@ export class ImageTail {
       if (isPut) file.liveBytes += record.recordSize;
       if (was === "location") fileOf(displaced.fileId).liveBytes -= displaced.size;
       // Placing thousands of keys at once would read as many leaves in a single step.
-      keydir.tables.order?.settle();
+      keydir.image?.settle();
       yield;
     }
   }

@@ -14,7 +14,7 @@ import {
   IMAGE_HEADER_BYTES,
   IMAGE_NAME,
 } from "../format/image-format.js";
-import type { Keydir } from "../keydir/keydir.js";
+import type { KeyIndex } from "../keydir/key-index.js";
 import type { FileHandle, FileSystem } from "../ports.js";
 import type { StoreParts } from "../store.js";
 import { type SavedBlock, TableWriter } from "../tables/table-image.js";
@@ -36,7 +36,7 @@ export interface OpenedImage {
 export class IndexImageFile {
   readonly #fileSystem: FileSystem;
   readonly #path: string;
-  readonly #keydir: Keydir;
+  readonly #keydir: KeyIndex;
   /** What the keydir was filled from. */
   readonly #source: IndexImage | undefined;
   /** `undefined` once the image is outdated. */
@@ -49,7 +49,7 @@ export class IndexImageFile {
   constructor(
     fileSystem: FileSystem,
     directory: string,
-    keydir: Keydir,
+    keydir: KeyIndex,
     opened: OpenedImage | undefined,
   ) {
     this.#fileSystem = fileSystem;
@@ -107,15 +107,17 @@ export class IndexImageFile {
    * makes the next opening slower.
    */
   async write(parts: StoreParts): Promise<void> {
+    const { image } = this.#keydir;
+    if (image === undefined) return;
     const subject = subjectOf(parts);
     // A failure to read the old image must not poison a store that is closing.
     this.#source?.reportTo(undefined);
     await this.#removal;
     await this.#reading;
     try {
-      await inTurns(this.#keydir.tables.prepare());
+      await inTurns(image.prepare());
       const tables = new TableWriter();
-      this.#keydir.save(tables);
+      image.save(tables);
       // All of it has been read. Not every file system replaces a file that is open.
       await this.#source?.close();
       await writeIndexImage(this.#fileSystem, this.#path, subject, tables);
@@ -137,9 +139,10 @@ export class IndexImageFile {
 
   /** A failure poisons the store, so the next call reports it. */
   async #readRest(): Promise<void> {
-    if (this.#source === undefined) return;
+    const { image } = this.#keydir;
+    if (this.#source === undefined || image === undefined) return;
     try {
-      await inTurns(this.#keydir.tables.readRest(), () => this.#isStopped);
+      await inTurns(image.readRest(), () => this.#isStopped);
     } catch {
       return;
     }

@@ -27,7 +27,7 @@ import {
 } from "../format/image-format.js";
 import type { Manifest } from "../format/manifest.js";
 import type { Health } from "../health.js";
-import type { Keydir } from "../keydir/keydir.js";
+import type { KeyIndex } from "../keydir/key-index.js";
 import type { ResolvedOptions } from "../options.js";
 import type { FileSystem } from "../ports.js";
 import { readFault } from "../system/io-errors.js";
@@ -77,13 +77,13 @@ export class IndexImage implements PieceSource {
    * Fills a fresh keydir, which goes on reading from the image, so the image must stay open.
    * @returns a string saying why the image is of no use; the keydir must then be thrown away
    */
-  async load(keydir: Keydir, options: ResolvedOptions): Promise<string | undefined> {
+  async load(keydir: KeyIndex, options: ResolvedOptions): Promise<string | undefined> {
     const handle = this.#handle;
     const blockBytes = this.#blockBytes;
     const { sums, tablesFrom } = this.#contents;
     const reader = new TableReader(this.#numbers, tablesFrom, this);
     try {
-      if (!keydir.restore(reader)) return "made with another value of `ordered`";
+      if (keydir.image?.restore(reader) !== true) return "made with another value of `ordered`";
     } catch (error) {
       if (isRangeError(error) || isBitcaskError(error)) return error.message;
       throw error;

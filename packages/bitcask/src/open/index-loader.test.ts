@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
 import { DataFile } from "../files/data-file.js";
 import { TOMBSTONE } from "../format/record-format.js";
-import { Keydir } from "../keydir/keydir.js";
-import { createLocation } from "../keydir/location.js";
+import { createKeyIndex } from "../keydir/create-key-index.js";
+import { createLocation } from "../keydir/key-index.js";
 import { SeededRandom } from "../testing/index.js";
 import { IndexLoader } from "./index-loader.js";
 
@@ -17,7 +17,11 @@ function loaderOf(count: number) {
       size: 10_000,
     });
   });
-  const keydir = new Keydir({ random: new SeededRandom(1) });
+  const keydir = createKeyIndex({
+    random: new SeededRandom(1),
+    ordered: true,
+    maxKeydirBytes: Infinity,
+  });
   const loader = new IndexLoader(keydir, (fileId) => files[fileId] as DataFile);
   return { files, keydir, loader };
 }

@@ -4,9 +4,7 @@
  */
 import type { DataFile } from "../files/data-file.js";
 import { CONTROL, TOMBSTONE } from "../format/record-format.js";
-import type { Keydir } from "../keydir/keydir.js";
-import type { KeydirLoader } from "../keydir/keydir-loader.js";
-import { createLocation } from "../keydir/location.js";
+import { type BulkLoad, createLocation, type KeyIndex } from "../keydir/key-index.js";
 import { copyKey, KeySlice } from "../tables/key-probe.js";
 import { correctedExpiry, type ExpiryCorrection } from "../time/time-record.js";
 
@@ -24,7 +22,7 @@ export interface LoadedRecord {
 const KEY_COPIES_BYTES = 64 * 1024;
 
 export class IndexLoader {
-  readonly keys: KeydirLoader;
+  readonly keys: BulkLoad;
   readonly #location = createLocation();
   readonly #slice = new KeySlice();
   #copies = new Uint8Array(KEY_COPIES_BYTES);
@@ -35,7 +33,7 @@ export class IndexLoader {
 
   /** @throws BitcaskError `BITCASK_INDEX_FULL`, as do all methods */
   constructor(
-    keydir: Keydir,
+    keydir: KeyIndex,
     fileOf: (fileId: number) => DataFile,
     corrections: readonly ExpiryCorrection[] = [],
   ) {

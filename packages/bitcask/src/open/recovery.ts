@@ -18,7 +18,8 @@ import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-hea
 import { IMAGE_NAME } from "../format/image-format.js";
 import type { Manifest, ManifestFile } from "../format/manifest.js";
 import { endOfContent } from "../format/record-scanner.js";
-import { Keydir } from "../keydir/keydir.js";
+import { createKeyIndex } from "../keydir/create-key-index.js";
+import type { KeyIndex } from "../keydir/key-index.js";
 import type { ResolvedOptions } from "../options.js";
 import type { FileHandle, FileSystem } from "../ports.js";
 import type { IgnoredFile, OpenReport } from "../stats.js";
@@ -33,7 +34,7 @@ import { IndexLoader } from "./index-loader.js";
 const REWRITE_CHUNK_BYTES = 1024 * 1024;
 
 export interface RecoveredState {
-  readonly keydir: Keydir;
+  readonly keydir: KeyIndex;
   readonly nextSequence: number;
   readonly timeFloorMs: number;
   /** The file that takes writes; `undefined` in a store that has none yet. */
@@ -48,7 +49,7 @@ export type RecoveryTarget = Pick<StoreParts, "directory" | "options" | "files" 
 
 /** A filled index, and what was learnt on the way. */
 interface Loaded {
-  readonly keydir: Keydir;
+  readonly keydir: KeyIndex;
   /** The scan of the active file; `undefined` when an image covers all of it. */
   readonly scan: FileScan | undefined;
   readonly highestSequence: number;
@@ -169,7 +170,7 @@ export class Recovery {
     const bytes = tailBytes(image.files, files);
     // A crash may leave an outdated image behind, which is no damage.
     if (bytes === Number.POSITIVE_INFINITY) return undefined;
-    const keydir = this.#createKeydir();
+    const keydir = createKeyIndex(this.#options);
     const fault = await image.load(keydir, this.#options);
     if (fault !== undefined) return this.#ignoreHint(path, fault);
     const keys = keydir.size;
@@ -205,7 +206,7 @@ export class Recovery {
   async #applyTail(
     image: IndexImage,
     tail: ImageTail,
-    keydir: Keydir,
+    keydir: KeyIndex,
   ): Promise<string | undefined> {
     const fileOf = (id: number) => this.#files.get(id);
     for (const { id, liveBytes, minSequence, hintedBytes } of image.files) {
@@ -227,7 +228,7 @@ export class Recovery {
   }
 
   async #loadFiles(files: readonly DataFile[]): Promise<Loaded> {
-    const keydir = this.#createKeydir();
+    const keydir = createKeyIndex(this.#options);
     const { expiryCorrections } = this.#manifest;
     const loader = new IndexLoader(keydir, (id) => this.#files.get(id), expiryCorrections);
     const totalBytes = files.reduce((sum, { size }) => sum + size, 0);
@@ -296,11 +297,6 @@ export class Recovery {
     const cut = { file: file.path, offset: scan.end };
     if (scan.fault !== undefined) return { tornTail: { ...cut, bytes, reason: scan.fault } };
     return scan.end < before ? { cutZeros: { ...cut, bytes: before - scan.end } } : {};
-  }
-
-  #createKeydir(): Keydir {
-    const { random, ordered, maxKeydirBytes } = this.#options;
-    return new Keydir({ random }, { ordered, maxBytes: maxKeydirBytes });
   }
 }
 

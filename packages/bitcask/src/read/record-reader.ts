@@ -17,9 +17,13 @@ import {
   headerFault,
   TOMBSTONE,
 } from "../format/record-format.js";
-import type { Keydir } from "../keydir/keydir.js";
-import { createLocation, type Location } from "../keydir/location.js";
-import { type IdRange, PREFETCH_KEYS } from "../keydir/record-batch.js";
+import {
+  createLocation,
+  type IdRange,
+  type KeyIndex,
+  type Location,
+  PREFETCH_KEYS,
+} from "../keydir/key-index.js";
 import type { ReadOptions } from "../options.js";
 import type { StoreParts } from "../store.js";
 import { toBitcaskError } from "../system/io-errors.js";
@@ -33,7 +37,7 @@ import type { ValueCache } from "./value-cache.js";
 const BLOCKING_READ_BYTES = 64 * 1024;
 
 export class RecordReader {
-  readonly #keydir: Keydir;
+  readonly #keydir: KeyIndex;
   readonly #files: FileSet;
   readonly #time: StoreTime;
   readonly #cache: ValueCache | undefined;

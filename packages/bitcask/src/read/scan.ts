@@ -6,9 +6,12 @@ import { SCAN_OPTIONS } from "../call-arguments.js";
 import { rejection } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
 import type { FileView } from "../files/file-set.js";
-import type { CursorOptions, KeyCursor } from "../keydir/key-cursor.js";
-import { createLocation } from "../keydir/location.js";
-import type { KeydirSnapshot } from "../keydir/snapshot-registry.js";
+import {
+  type CursorOptions,
+  createLocation,
+  type IndexCursor,
+  type IndexSnapshot,
+} from "../keydir/key-index.js";
 import { checkOnDamage, type ScanOptions } from "../options.js";
 import type { Store } from "../store.js";
 import { MAX_KEY_BYTES } from "../tables/key-probe.js";
@@ -140,7 +143,7 @@ class Walk {
   readonly #range: CursorOptions | undefined;
   readonly #hasValues: boolean;
   #remaining: number;
-  #cursor: KeyCursor | undefined;
+  #cursor: IndexCursor | undefined;
   /** The caller's view, or the walk's own from its first step on. */
   #view: FrozenView | undefined;
   readonly #ownsView: boolean;
@@ -234,7 +237,7 @@ class Walk {
     return view;
   }
 
-  #open(range: CursorOptions, view: FrozenView): KeyCursor {
+  #open(range: CursorOptions, view: FrozenView): IndexCursor {
     const { keydir, reader } = this.#store;
     const onPrefetch = this.#hasValues ? reader.prefetchValues : undefined;
     this.#cursor = keydir.cursor({
@@ -282,7 +285,7 @@ function toLimit({ limit }: ScanOptions): number {
 
 /** The store at one moment: a snapshot of the keydir, and the files that it points into. */
 export class FrozenView {
-  readonly snapshot: KeydirSnapshot;
+  readonly snapshot: IndexSnapshot;
   readonly #files: FileView;
   readonly #time: StoreTime;
   /** Expiry is judged as of one time, so that no key vanishes while the view is open. */

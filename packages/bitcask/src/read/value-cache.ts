@@ -20,7 +20,7 @@
  * - All caches of a budget together hold no more than it allows.
  */
 
-import { PREFETCH_KEYS } from "../keydir/record-batch.js";
+import { PREFETCH_KEYS } from "../keydir/key-index.js";
 import { HashIndex } from "../tables/hash-index.js";
 import { KeyProbe } from "../tables/key-probe.js";
 import { MemoryBudget } from "../tables/memory-budget.js";

@@ -10,9 +10,7 @@ import {
   readUint64,
   TOMBSTONE,
 } from "../format/record-format.js";
-import type { Keydir } from "../keydir/keydir.js";
-import { createLocation } from "../keydir/location.js";
-import { PREFETCH_KEYS } from "../keydir/record-batch.js";
+import { createLocation, type KeyIndex, PREFETCH_KEYS } from "../keydir/key-index.js";
 import type { ValueCache } from "../read/value-cache.js";
 import type { StoreParts } from "../store.js";
 import { KeySlice } from "../tables/key-probe.js";
@@ -24,7 +22,7 @@ import type { RecordBuffer } from "./record-buffer.js";
 const LEAST_AHEAD = 8;
 
 export class WriteApplier {
-  readonly #keydir: Keydir;
+  readonly #keydir: KeyIndex;
   readonly #files: FileSet;
   readonly #time: StoreTime;
   readonly #cache: ValueCache | undefined;

@@ -11,7 +11,7 @@
 
 import { type BitcaskError, notApplied, rejection, storeClosed } from "../errors.js";
 import type { Health } from "../health.js";
-import type { Keydir } from "../keydir/keydir.js";
+import type { KeyIndex } from "../keydir/key-index.js";
 import type { WriteThrottle } from "../merge/write-throttle.js";
 import type { ResolvedOptions, SyncMode } from "../options.js";
 import type { StoreParts } from "../store.js";
@@ -41,7 +41,7 @@ const SETTLED = Promise.resolve();
 export class WriteQueue {
   readonly #log: ActiveLog;
   readonly #committer: GroupCommitter;
-  readonly #keydir: Keydir;
+  readonly #keydir: KeyIndex;
   readonly #time: StoreTime;
   readonly #health: Health;
   readonly #options: ResolvedOptions;
