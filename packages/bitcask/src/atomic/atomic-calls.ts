@@ -191,6 +191,7 @@ interface Parts {
 
 /** What a store and all its views share for atomic changes. */
 export class Changes {
+  /** @internal */
   readonly store: Store;
   /** Calls of several steps that are under way. Closing the store waits for them. */
   readonly #running = new ChurnSet<Promise<unknown>>();
@@ -203,7 +204,7 @@ export class Changes {
     this.#assertWritable = assertWritable;
   }
 
-  /** Admits a call. @throws BitcaskError `BITCASK_CLOSED`, `BITCASK_READ_ONLY` */
+  /** @internal Admits a call. @throws BitcaskError `BITCASK_CLOSED`, `BITCASK_READ_ONLY` */
   begin(): Parts {
     this.#assertWritable();
     if (this.#parts === undefined) {
@@ -220,7 +221,7 @@ export class Changes {
     return this.#running.values();
   }
 
-  /** Admits and runs a call of several steps. */
+  /** @internal Admits and runs a call of several steps. */
   async run<T>(call: (parts: Parts) => Promise<T>): Promise<T> {
     const parts = this.begin();
     const { size } = this.#running;
