@@ -102,6 +102,16 @@ test("an administrator of the new cluster keeps access", async () => {
   expect(await admin.get("secret")).toBe("s");
 });
 
+test("an administrator with a short-lived token enables access control and restores", async () => {
+  const [source, target] = [await start(), await start()];
+  const { access } = source.client;
+  await access.createUser("admin", { roles: ["admin"] });
+  const { token } = await access.createToken("admin", { ttlMs: 3_600_000 });
+  await access.setMode("on", { adminToken: token });
+  await backup(source.as(token), at("b"));
+  expect(await restore(target.as(token), at("b"))).toMatchObject({ accessMode: "on" });
+});
+
 test("fencing tokens exceed all earlier ones, whichever backup is restored", async () => {
   let { client } = await start();
   await client.put("k", "v");

@@ -57,10 +57,21 @@ test.each<AccessChange>([
   expect(attempt(change, users(1))).not.toThrow();
 });
 
-test("short-lived tokens can be rotated, but do not suffice to enable access control", () => {
+test("short-lived tokens can be rotated", () => {
   const users = [{ ...user, tokens: [token("a", 1), token("b", 2)] }];
   expect(attempt(REVOKE, users, [])).not.toThrow();
-  expect(attempt({ kind: "set-mode", mode: "on" }, users, [], "off")).toThrow("no administrator");
+});
+
+test("enabling access control needs a token that leaves time to renew it", () => {
+  const enable = (minutes: number) =>
+    attempt(
+      { kind: "set-mode", mode: "on" },
+      [{ ...user, tokens: [token("a", minutes / 60)] }],
+      [],
+      "off",
+    );
+  expect(enable(5)).toThrow(/no administrator.*more than 5 minutes/);
+  expect(enable(6)).not.toThrow();
 });
 
 test("the last administrator's certificate is neither renamed nor given to another user", () => {

@@ -1,8 +1,10 @@
 /** Detects changes after which no administrator could authenticate. Pure, as the map requires. */
 import { type AccessState, allRoles, isAdminRole, type User } from "./access-state.js";
 
-/** A token that expires sooner only postpones a lockout. */
-const MIN_VALID_HOURS = 24;
+/** A token that expires sooner only postpones the lockout that a removal causes. */
+const MIN_AFTER_REMOVAL = { ms: 86_400_000, text: "24 hours" };
+/** A cluster may use only short-lived tokens, so enabling needs just the time to renew one. */
+const MIN_AFTER_ENABLING = { ms: 300_000, text: "5 minutes" };
 
 export function adminsOf(state: AccessState): User[] {
   const roles = allRoles(state).filter(isAdminRole);
@@ -24,7 +26,8 @@ export function lockoutReason(
   if (after.mode !== "on") return undefined;
   const left = credentialsOf(after, presented);
   const untilMs = Math.max(0, ...left.filter((one) => one.isUsable).map((one) => one.endMs));
-  if (untilMs > nowMs + MIN_VALID_HOURS * 3_600_000) return undefined;
+  const minimum = before.mode === "on" ? MIN_AFTER_REMOVAL : MIN_AFTER_ENABLING;
+  if (untilMs > nowMs + minimum.ms) return undefined;
   const ids = new Set(left.map(({ id }) => id));
   const shortensAccess = credentialsOf(before, presented).some(
     ({ id, endMs }) => !ids.has(id) && endMs > untilMs,
@@ -33,7 +36,7 @@ export function lockoutReason(
   const when = untilMs > nowMs ? new Date(untilMs).toISOString() : "this change";
   return (
     `no administrator could get in after ${when}: first create a token that is valid for more ` +
-    `than ${MIN_VALID_HOURS} hours for a user who keeps the role admin (titan token create), or ` +
+    `than ${minimum.text} for a user who keeps the role admin (titan token create), or ` +
     "make this call with such a user's client certificate"
   );
 }
