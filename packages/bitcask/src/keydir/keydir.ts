@@ -245,7 +245,7 @@ export class Keydir implements KeyIndex {
     this.#budget.isEnforced = true;
     const onFinish = (lastSequence: number): void => {
       this.#loader = undefined;
-      this.#budget.isEnforced = false;
+      this.#finishOpening();
       this.#highest = lastSequence;
     };
     this.#loader = new KeydirLoader(this.tables, onDead, onFinish);
@@ -265,7 +265,7 @@ export class Keydir implements KeyIndex {
     if (image.number() !== (this.#order === undefined ? 0 : 1)) return false;
     this.#budget.isEnforced = true;
     this.tables.restore(image);
-    this.#budget.isEnforced = false;
+    this.#finishOpening();
     return true;
   }
 
@@ -276,6 +276,14 @@ export class Keydir implements KeyIndex {
       openSnapshots: this.#snapshots.size,
       keptVersions: this.#history.versionCount,
     };
+  }
+
+  /** The memory of the loaded keys may be reused, unless expired ones took it past the limit. */
+  #finishOpening(): void {
+    const { maxBytes, transientBytes } = this.#budget;
+    const { usedBytes } = this.#records;
+    this.#budget.isEnforced = false;
+    this.#peakBytes = Math.min(usedBytes, Math.max(maxBytes, usedBytes - transientBytes));
   }
 
   /** Whether keys fit into memory that others have left: the tables keep what they allocate. */

@@ -152,6 +152,17 @@ test.each(["k", "k".repeat(90)])(
   },
 );
 
+test.each(["close", "crash"])("deletions make room in a full index after a %s", async (end) => {
+  const bench = new Bench();
+  const before = await bench.open(BOUNDED);
+  await fill(before, "a");
+  if (end === "close") await before.close();
+  else bench.kill();
+  await using db = await bench.open(BOUNDED);
+  await db.take({ prefix: "a", limit: 3 });
+  expect(await fill(db, "b")).toBeGreaterThanOrEqual(3);
+});
+
 test("expired keys make room at once, and do not keep the store from reopening", async () => {
   const bench = new Bench();
   const db = await bench.open(BOUNDED);
