@@ -96,6 +96,24 @@ describe.each(Object.entries(BACKENDS))("%s", (_, start) => {
     expect(warnings).toEqual([expect.stringContaining("legacyKeys")]);
   });
 
+  test("another namespace's entry or another program's JSON is no legacy entry", async () => {
+    const [raw, users, cache] = [adapter(), open("users"), open("cache", BARE)];
+    const price = '{"value":5,"unit":"EUR"}';
+    await Promise.all([users.set("1", "Ada"), raw.set("price", price)]);
+    expect(await cache.hasMany(["users:1", "price"])).toEqual([false, false]);
+    await Promise.all([cache.set("users:1", "page"), cache.delete("price")]);
+    expect([await users.get("1"), await raw.get("price")]).toEqual(["Ada", price]);
+  });
+
+  test("clear and iterator leave out a nested namespace that this process uses", async () => {
+    const [outer, inner] = [open("app"), open("app:sessions")];
+    await Promise.all([outer.set("page:1", 1), inner.set("k", 2)]);
+    expect(await entriesOf(outer)).toEqual(new Map([["page:1", 1]]));
+    await outer.clear();
+    expect([await outer.get("page:1"), await inner.get("k")]).toEqual([undefined, 2]);
+    expect(warnings).toEqual([expect.stringContaining("app:sessions")]);
+  });
+
   test("with the default namespace, unprefixed keys stay bare and clear is refused", async () => {
     const keyv = open("keyv", BARE);
     await keyv.set("k", 1);

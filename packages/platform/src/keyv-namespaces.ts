@@ -5,6 +5,8 @@
  * prefixes keys only if the adapter has no `namespace` property, so adapters must not define one.
  */
 import type { EventEmitter } from "node:events";
+import { isRecord } from "./json-values.js";
+import { attempt } from "./schema-values.js";
 
 /** Follows the namespace in keys that Keyv did not prefix, so that iteration can restore them. */
 const MARK = ":~keyv~:";
@@ -23,6 +25,14 @@ const LEGACY =
   "stored them; clear() and iterator() miss such entries until they are set again. " +
   "Set adapter.legacyKeys = false to ignore them";
 
+const FOREIGN =
+  "a Keyv with useKeyPrefix: false ignores an entry outside its namespace that seems to belong to " +
+  "another namespace or program. If an earlier release stored it, set adapter.legacyKeys = true";
+const NESTED = "clear() and iterator() leave out the keys of the nested Keyv namespace ";
+
+/** The namespaces of all adapters in this process. Stored keys alone do not reveal them. */
+const knownNamespaces = new Set<string>();
+
 interface Adapter extends EventEmitter {
   readonly namespace?: string | undefined;
   readonly legacyKeys?: boolean | undefined;
@@ -39,9 +49,9 @@ export class KeyvNamespaces {
     this.#adapter = adapter;
     // A new Keyv adds an error listener just before it assigns its namespace. A rename does not.
     adapter.on("newListener", (event) => {
-      if (event !== "error" || adapter.listenerCount("error") === 0) return;
-      if (!("namespace" in adapter)) return;
-      this.#beforeAttach = this.#current();
+      if (event !== "error") return;
+      const isAttached = adapter.listenerCount("error") > 0 && "namespace" in adapter;
+      if (isAttached) this.#beforeAttach = this.#current();
       void Promise.resolve().then(() => this.#current());
     });
   }
@@ -69,10 +79,12 @@ export class KeyvNamespaces {
    * Returns the value under a legacy key if it counts as Keyv's. A write must then remove that key,
    * or its value would reappear when the new entry expires.
    */
-  acceptLegacy(value: string | undefined): string | undefined {
+  acceptLegacy(key: string, value: string | undefined): string | undefined {
     if (value === undefined) return undefined;
-    // Keyv serializes { value, expires }. Anything else belongs to another program.
-    if (this.#adapter.legacyKeys !== true && !value.includes('"value":')) return undefined;
+    if (this.#adapter.legacyKeys !== true && (namespaceOf(key, 0) || !isKeyvJson(value))) {
+      if (value.includes('"value":')) this.warn(FOREIGN);
+      return undefined;
+    }
     this.warn(LEGACY);
     return value;
   }
@@ -81,14 +93,14 @@ export class KeyvNamespaces {
   scopeToClear(): Scope {
     const problem = this.#scopeProblem();
     if (problem !== undefined) throw new TypeError(problem);
-    return new Scope(this.#current());
+    return new Scope(this.#current(), this);
   }
 
   /** Emits a problem instead of throwing it: Keyv's test suite iterates over a shared adapter. */
   scopeToIterate(namespace: string | undefined): Scope {
     const problem = this.#scopeProblem();
     if (problem !== undefined) this.report(new TypeError(problem));
-    return new Scope(namespace ?? "");
+    return new Scope(namespace ?? "", this);
   }
 
   /** Emits `error` if there is a listener. */
@@ -112,6 +124,7 @@ export class KeyvNamespaces {
   /** The adapter's namespace. Also records whether a newly attached Keyv has replaced another. */
   #current(): string {
     const namespace = this.#adapter.namespace ?? "";
+    if (knownNamespaces.size < MAX_SHARED_NAMESPACES) knownNamespaces.add(namespace);
     const before = this.#beforeAttach ?? namespace;
     this.#beforeAttach = undefined;
     if (before !== namespace) {
@@ -127,16 +140,22 @@ export class KeyvNamespaces {
 export class Scope {
   /** Keyv 5 joins namespace and key by one colon, Keyv 6 by two. */
   readonly prefix: string | undefined;
+  readonly #owner: KeyvNamespaces;
 
-  constructor(namespace: string) {
+  constructor(namespace: string, owner: KeyvNamespaces) {
+    this.#owner = owner;
     this.prefix = namespace === "" ? undefined : `${namespace}:`;
   }
 
   /** Keyv's name for a key with the prefix; undefined if it belongs to a nested namespace. */
   keyOf(stored: string): string | undefined {
     const at = stored.indexOf(MARK);
-    if (this.prefix === undefined || at < 0) return stored;
-    return at === this.prefix.length - 1 ? stored.slice(at + MARK.length) : undefined;
+    if (this.prefix === undefined) return stored;
+    if (at >= 0) return at === this.prefix.length - 1 ? stored.slice(at + MARK.length) : undefined;
+    const nested = namespaceOf(stored, this.prefix.length);
+    if (nested === undefined) return stored;
+    this.#owner.warn(NESTED, JSON.stringify(nested));
+    return undefined;
   }
 
   /** Leaves out the keys of nested namespaces. */
@@ -145,4 +164,19 @@ export class Scope {
       if (this.keyOf(Buffer.from(key).toString("utf8")) !== undefined) yield key;
     }
   }
+}
+
+/** A known namespace, longer than `minLength`, that is a prefix of `key`. */
+function namespaceOf(key: string, minLength: number): string | undefined {
+  for (let at = key.indexOf(":", minLength + 1); at >= 0; at = key.indexOf(":", at + 1)) {
+    if (knownNamespaces.has(key.slice(0, at))) return key.slice(0, at);
+  }
+  return undefined;
+}
+
+/** Keyv serializes `{ value, expires }`. */
+function isKeyvJson(text: string): boolean {
+  const parsed = attempt((): unknown => JSON.parse(text));
+  if (!isRecord(parsed) || !("value" in parsed)) return false;
+  return Object.keys(parsed).every((field) => field === "value" || field === "expires");
 }

@@ -208,7 +208,7 @@ export class KeyvBitcask extends EventEmitter {
   /** Synchronous, so that calls reach the store in their order. */
   #legacyValue(store: Bitcask, key: string): string | undefined {
     if (!this.#namespaces.mayBeLegacy(key)) return undefined;
-    return this.#namespaces.acceptLegacy(text(store.getSync(key)));
+    return this.#namespaces.acceptLegacy(key, text(store.getSync(key)));
   }
 
   #opened(): Promise<Bitcask> {

@@ -176,7 +176,7 @@ export class KeyvTitan extends EventEmitter {
   private async readLegacy(keys: readonly string[]): Promise<Map<string, string>> {
     const found = new Map<string, string>();
     const read = async (key: string): Promise<void> => {
-      const value = this.namespaces.acceptLegacy(await getIfReadable(this.client, key));
+      const value = this.namespaces.acceptLegacy(key, await getIfReadable(this.client, key));
       if (value !== undefined) found.set(key, value);
     };
     const candidates = keys.filter((key) => this.namespaces.mayBeLegacy(key));
