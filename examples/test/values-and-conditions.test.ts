@@ -205,16 +205,23 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await db.get(key)).toEqual(output(4));
   });
 
-  test("update keeps the fields that its schema does not know, or refuses", async () => {
+  test("update keeps the fields that its schema does not know, or warns", async () => {
     const item = z.object({ n: z.number() });
     const db = view(z.object({ one: item, list: z.array(item), note: z.string().optional() }));
     await store('{"one":{"n":1,"x":1},"list":[{"n":1,"x":2},{"n":2,"x":3}],"note":"a","x":4}');
     const set = (...list: number[]) =>
       db.update(key, () => ({ one: { n: 5 }, list: list.map((n) => ({ n })) }), PATIENT);
     await set(2, 3, 1);
-    await expect(set(2, 3, 9)).rejects.toThrow("list[2]: update() would lose");
     expect(await stored()).toBe(
       '{"one":{"n":5,"x":1},"list":[{"n":2,"x":3},{"n":3},{"n":1,"x":2}],"x":4}',
+    );
+    const warn = warnings();
+    await set(2, 3, 9);
+    expect(warn.mock.calls).toEqual([
+      [expect.stringContaining("list[2]: update() drops"), "TitanValueWarning"],
+    ]);
+    expect(await stored()).toBe(
+      '{"one":{"n":5,"x":1},"list":[{"n":2,"x":3},{"n":3},{"n":9}],"x":4}',
     );
   });
 
@@ -258,6 +265,17 @@ describe.each(Object.entries(BACKENDS))("on the %s", (_, start) => {
     expect(await stored()).toBe("0");
     await store("1.5");
     await expect(db.increment(key)).rejects.toThrow("not a decimal integer");
+  });
+
+  test("a value that fits the schema only after toJSON is refused", async () => {
+    const put = view(z.object({ at: z.string() })).put(key, { at: new Date(0) });
+    await expect(put).rejects.toThrow("expected string");
+  });
+
+  test("an increment stays within a narrow range", async () => {
+    const db = view(z.number().min(2_000).max(2_100));
+    await db.put(key, 2_100);
+    await expect(db.increment(key)).rejects.toThrow(TypeError);
   });
 
   test("a view of records can still keep a counter", async () => {

@@ -131,7 +131,10 @@ class TxnCall {
   }
 }
 
-function sharedDeadline({ caller }: View, options: CallOptions | undefined): NextOptions {
+export function sharedDeadline(
+  { caller }: Pick<View, "caller">,
+  options: CallOptions | undefined,
+): NextOptions {
   const { clock } = caller.context;
   const timeoutMs = options?.timeoutMs ?? caller.options.timeoutMs;
   let startMs: number | undefined;

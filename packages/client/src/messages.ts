@@ -57,6 +57,32 @@ const OPERATION_FIELDS = { type: true, ...ENTRY_FIELDS } as const;
 const GET_FIELDS = { type: true, key: true } as const;
 const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = { if: true, then: true, otherwise: true };
 
+/** Results whose `value` need not encode to what is stored: callers change objects in place. */
+const ownResults = new WeakSet<object>();
+
+export function markAsResult<Result extends object>(result: Result): Result {
+  ownResults.add(result);
+  return result;
+}
+
+/** As a condition, a result or watch event of this client stands for its revision. */
+function asCondition(given: unknown): unknown {
+  if (typeof given !== "object" || given === null || !("revision" in given)) return given;
+  const {
+    type,
+    shard,
+    applied,
+    succeeded,
+    answers,
+    ttlMs: _,
+    ...rest
+  } = given as Record<string, unknown>;
+  const isResult =
+    (type && shard !== undefined) || applied === true || (answers && succeeded !== undefined);
+  if (isResult || ownResults.has(given)) return { ...rest, value: undefined };
+  return { ...given, ttlMs: undefined };
+}
+
 export type KeyCondition = Condition & { readonly key: Uint8Array };
 
 /** A checked and encoded `TxnRequest`. */
@@ -119,7 +145,10 @@ export class MessageCodec<V, K extends Key> {
 
   entry({ key, value, revision, ttlMs }: KeyValue): Entry<V, K> {
     const entry = { key: this.key(key), value: this.decode(value, key), revision };
-    return ttlMs === undefined ? entry : { ...entry, ttlMs };
+    const result = ttlMs === undefined ? entry : { ...entry, ttlMs };
+    return this.values.kind === "bytes" && typeof entry.value === "string"
+      ? result
+      : markAsResult(result);
   }
 
   keyEntry({ key, revision, ttlMs }: KeyValue): KeyEntry<K> {
@@ -152,7 +181,10 @@ export class MessageCodec<V, K extends Key> {
   ): { message: CompareAndSetRequest; conditions: KeyCondition[] } {
     const key = keyToBytes(givenKey);
     const context = this.#conditionContext;
-    const expectations = parseCondition(casCondition(request, context), context);
+    const checked = request?.expected
+      ? { ...request, expected: asCondition(request.expected) }
+      : request;
+    const expectations = parseCondition(casCondition(checked, context), context);
     const named = (request.expected as { readonly key?: Key }).key;
     if (named !== undefined && Buffer.compare(keyToBytes(named), key) !== 0) {
       throw new TypeError("expected is the entry of another key");
@@ -195,7 +227,7 @@ export class MessageCodec<V, K extends Key> {
     const operation = (one: TxnOperation<V>) => ({ operation: this.#txnOperation(one) });
     return {
       conditions: convertEach(conditions, "if", (given) =>
-        parseCondition(given, this.#conditionContext).map((one) => ({
+        parseCondition(asCondition(given), this.#conditionContext).map((one) => ({
           ...one,
           key: keyToBytes(given.key),
         })),

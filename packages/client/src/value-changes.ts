@@ -4,11 +4,13 @@ import {
   checkCounter,
   checkUntouched,
   completeUpdate,
+  constrainsCounters,
   counterSum,
   REMOVE,
 } from "@titan/platform";
 import type { IncrementOptions, IncrementResult, UpdateOptions } from "./api.js";
-import { notApplied } from "./errors.js";
+import { sharedDeadline } from "./conditional-writes.js";
+import { afterCall, notApplied } from "./errors.js";
 import { type Key, keyToBytes } from "./keys.js";
 import type { View } from "./kv-client.js";
 import { checkOptional } from "./options.js";
@@ -43,7 +45,7 @@ export async function update<V>(
   return result;
 }
 
-/** The server knows no schema or codec, so under one the increment is made as an update. */
+/** The server knows no schema or codec, so an increment that one may reject is an update. */
 export async function increment(
   { caller, codec, keyspace, updater }: View,
   key: Key,
@@ -51,12 +53,16 @@ export async function increment(
   options: IncrementOptions | undefined,
 ): Promise<IncrementResult> {
   const request = codec.increment(key, delta, options ?? {});
-  if (codec.values.kind === "bytes" || codec.values.kind === "json") {
+  if (!constrainsCounters(codec.values)) {
+    checkCounter(codec.values, undefined, delta);
     const { answer } = await caller.call("increment", request, options);
     return { value: answer.value, revision: answer.revision };
   }
   const result = { value: 0, revision: 0 };
+  const nextOptions = sharedDeadline({ caller }, options);
+  let isNew = false;
   const change = async (old: Uint8Array | undefined) => {
+    isNew = old === undefined;
     result.value = counterSum(old, delta, (message) =>
       notApplied("CLIENT_FAILED_PRECONDITION", message, { reason: "NOT_A_COUNTER" }),
     );
@@ -67,6 +73,19 @@ export async function increment(
     result.revision = revision;
   };
   const expiry = { ttlMs: options?.ttlMs ?? 0, initialTtlMs: options?.initialTtlMs };
-  await updater.update({ key: request.key, keyspace, ...expiry, change, onWritten }, options);
+  await updater.update({ key: request.key, keyspace, ...expiry, change, onWritten }, nextOptions());
+  if (!isNew || keyspace === "" || request.ttlMs > 0) return result;
+  // Unlike the server's increment, an update gives a new key the keyspace's default TTL.
+  try {
+    const place = { key: request.key, keyspace };
+    const { answer } = await caller.call("get", { ...place, read: undefined }, nextOptions());
+    if (answer.ttlMs === undefined) return result;
+    const persist = { ...place, ttlMs: 0, writeId: undefined };
+    const { revision } = (await caller.call("expire", persist, nextOptions())).answer;
+    if (answer.revision === result.revision) result.revision = revision;
+  } catch (error) {
+    const effect = "the counter was created, but may have the keyspace's default TTL";
+    throw afterCall(error, effect, { outcome: "unknown" });
+  }
   return result;
 }

@@ -111,3 +111,45 @@ test("an increment under a schema reports the revision of its write", async () =
   const result = await db.increment(key, 2);
   expect(await db.getEntry(key)).toEqual({ key, ...result });
 });
+
+test("a result of the client stands for its revision, even after its value was changed", async () => {
+  const { client } = start();
+  const db = client.view<{ n: number }>({ values: "json" });
+  await db.put(key, { n: 0 });
+  const entry = (await db.getEntry(key))!;
+  entry.value.n += 1;
+  expect((await db.txn({ if: [entry] })).succeeded).toBe(true);
+  const written = await db.cas(key, { expected: entry, value: entry.value });
+  assert.ok(written.applied);
+  expect((await db.cas(key, { expected: entry, value: entry.value })).applied).toBe(false);
+  expect((await db.cas(key, { expected: written, remove: true })).applied).toBe(true);
+
+  const counted = await client.increment(key);
+  const replaced = await client.cas(key, { expected: counted, value: "a", ttlMs: 600_000 });
+  expect(replaced.applied).toBe(true);
+  const { value: listed } = await client.scan({ keysOnly: true })[Symbol.asyncIterator]().next();
+  const watch = client.watch({ key, initial: true });
+  const { value: event } = await watch.next();
+  assert.ok(event?.type === "put");
+  expect((await client.txn({ if: [listed, event] })).succeeded).toBe(true);
+  expect((await client.cas(key, { expected: event, remove: true })).applied).toBe(true);
+});
+
+test("a counter under a schema does not get the keyspace's default TTL", async () => {
+  const { client } = start();
+  await client.admin.createKeyspace("cache", { defaultTtlMs: 600_000 });
+  const db = client.view({ keyspace: "cache", values: coerced });
+  const result = await db.increment(key);
+  expect(await db.getEntry(key)).toEqual({ key, ...result });
+  await db.increment("window", 1, { initialTtlMs: 300_000 });
+  await db.increment("window");
+  expect((await db.getEntry("window"))?.ttlMs).toBeLessThanOrEqual(300_000);
+});
+
+test("under a schema for records, each increment is one write of its own", async () => {
+  const validate = () => ({ issues: [{ message: "expected an object" }] });
+  const values: StandardSchema = { "~standard": { version: 1, vendor: "test", validate } };
+  const db = start().client.view({ values });
+  const results = await Promise.all([db.increment(key), db.increment(key)]);
+  expect(new Set(results.map(({ revision }) => revision)).size).toBe(2);
+});

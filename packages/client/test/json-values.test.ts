@@ -119,3 +119,25 @@ test("an instance with public fields is stored, with one warning about its metho
   expect(roundTrip([new Point(), new Point()])).toStrictEqual([{ x: 1 }, { x: 1 }]);
   expect(warn).toHaveBeenCalledOnce();
 });
+
+test("an accessor is accepted only if it derives from the stored fields", () => {
+  const warn = vi.spyOn(process, "emitWarning").mockImplementation(() => {});
+  onTestFinished(() => warn.mockRestore());
+  class Square {
+    readonly side = 2;
+    get area(): number {
+      return this.side ** 2;
+    }
+  }
+  const colours = new WeakMap<object, string>();
+  class Painted extends Square {
+    get colour(): string | undefined {
+      return colours.get(this);
+    }
+  }
+  expect(roundTrip(new Square())).toStrictEqual({ side: 2 });
+  expect(warn).toHaveBeenCalledOnce();
+  expect(() => roundTrip(new Painted())).toThrow('the accessor "colour"');
+  const hidden = Object.defineProperty(new Square(), "side", { enumerable: false });
+  expect(() => roundTrip(Object.assign(hidden, { id: 1 }))).toThrow("non-enumerable");
+});

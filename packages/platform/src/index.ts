@@ -56,7 +56,7 @@ export {
 } from "./system/small-file.js";
 export { monotonicMs, nextTick, pause, schedule, turnOfEventLoop } from "./system/timers.js";
 export { type RawEntry, SKIPPED, skippingErrors, takeDecodable } from "./undecodable.js";
-export { checkCounter, completeUpdate, counterSum } from "./value-changes.js";
+export { checkCounter, completeUpdate, constrainsCounters, counterSum } from "./value-changes.js";
 export {
   bytesValues,
   type Change,

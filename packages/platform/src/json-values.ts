@@ -7,11 +7,14 @@ interface ClassInfo {
   /** What keeps every instance from being stored. */
   hiddenState?: string;
   hasMethods: boolean;
+  hasAccessors?: true;
   hasWarned: boolean;
 }
 
 const decoder = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 const PRIVATE_FIELD = /\bthis\.#[\w$]+(?![\w$(])/;
+const OTHER_USE_OF_THIS = /\bthis\b(?!\.[\w$])/;
+const MAX_PLAIN_DEPTH = 32;
 const classes = new WeakMap<object, ClassInfo>();
 
 export function decodeJson(bytes: Uint8Array): unknown {
@@ -23,6 +26,7 @@ export function decodeJson(bytes: Uint8Array): unknown {
  * @throws TypeError with the path of the first part that would not read back
  */
 export function encodeJson(value: unknown): Uint8Array {
+  if (isPlain(value, 0)) return Buffer.from(JSON.stringify(value), "utf8");
   const check = new JsonCheck();
   check.visit(value, "", false);
   const text = JSON.stringify(value);
@@ -39,6 +43,23 @@ export function formatPath(path: JsonPath): string {
 
 export function isRecord(value: unknown): value is Record<string, unknown> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
+}
+
+/** The fast path: whether `value` is plain JSON data. Anything else needs a {@link JsonCheck}. */
+function isPlain(value: unknown, depth: number): boolean {
+  if (typeof value === "string" || typeof value === "boolean" || value === null) return true;
+  if (typeof value === "number") return Number.isFinite(value) && !Object.is(value, -0);
+  if (typeof value !== "object" || depth > MAX_PLAIN_DEPTH || "toJSON" in value) return false;
+  if (Array.isArray(value)) {
+    for (const item of value) if (!isPlain(item, depth + 1)) return false;
+    return arrayProblem(value) === "";
+  }
+  if (Object.getPrototypeOf(value) !== Object.prototype) return false;
+  for (const field in value) {
+    const part = (value as Record<string, unknown>)[field];
+    if (part !== undefined && !isPlain(part, depth + 1)) return false;
+  }
+  return true;
 }
 
 /** A separate pass, because a replacer would take `JSON.stringify` off its fast path. */
@@ -115,7 +136,10 @@ function objectProblem(value: object): string {
   return "";
 }
 
-function fieldsProblem(instance: object, { hasMethods }: ClassInfo): string {
+function fieldsProblem(instance: object, { hasMethods, hasAccessors }: ClassInfo): string {
+  if (hasAccessors && Reflect.ownKeys(instance).length > Object.keys(instance).length) {
+    return "accessors and non-enumerable fields";
+  }
   for (const field in instance) {
     if (Object.hasOwn(instance, field)) continue;
     if (typeof Reflect.get(instance, field) !== "function") return `the inherited field "${field}"`;
@@ -128,7 +152,13 @@ function inspectClass(prototype: object): ClassInfo {
   // The last prototype of the chain is the `Object.prototype` of some realm.
   for (let at = prototype; Object.getPrototypeOf(at) !== null; at = Object.getPrototypeOf(at)) {
     for (const [field, member] of Object.entries(Object.getOwnPropertyDescriptors(at))) {
-      if ("get" in member) info.hiddenState ??= `the accessor "${field}"`;
+      if ("get" in member) {
+        // A getter that reads only public fields holds no data of its own.
+        const source = String(Reflect.get(member, "get") ?? Reflect.get(member, "set"));
+        const isDerived = source.includes("this.") && !OTHER_USE_OF_THIS.test(source);
+        if (!isDerived) info.hiddenState ??= `the accessor "${field}"`;
+        info.hasMethods = info.hasAccessors = true;
+      }
       if (typeof member.value !== "function") continue;
       // Reflection does not show private fields; only the source text does.
       if (PRIVATE_FIELD.test(String(member.value))) info.hiddenState ??= "private fields";

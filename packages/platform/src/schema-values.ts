@@ -26,6 +26,8 @@ export function encodeWithSchema(schema: StandardSchema, value: unknown): Uint8A
       attempt(() => encodeReversed(schema, value)) ??
       attempt(() => encodeReversed(schema, conform(schema, value)));
     if (bytes === undefined) throw error;
+    // If reading converts nothing, the value was no output of a transform, but an invalid input.
+    if (isDeepStrictEqual(decodeWithSchema(schema, bytes), decodeJson(bytes))) throw error;
     return bytes;
   }
 }

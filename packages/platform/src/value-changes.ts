@@ -5,21 +5,26 @@ import { decodeJson, encodeJson, formatPath, isRecord, type JsonPath } from "./j
 import { attempt } from "./schema-values.js";
 import type { ResolvedCodec } from "./values.js";
 
+type OnLoss = (path: JsonPath) => void;
+
 const LONG_INTEGER = /(?:^|[:,[\s])-?\d{16}/;
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 const DECIMAL = /^-?(?:0|[1-9][0-9]*)$/;
 const MAX_COUNTER_BYTES = String(Number.MIN_SAFE_INTEGER).length;
 /** A codec that reads one of these as a number is taken to be meant for counters. */
 const SAMPLE_COUNTERS = [0, 1, -1, 10, 50, 100, 1000, 1_000_000];
-const LOSES_FIELDS =
-  "update() would lose stored fields that the schema does not know; " +
-  "use a schema that keeps unknown fields, or put()";
+const DROPS_FIELDS =
+  "update() drops stored fields that the schema does not know; " +
+  "to preserve them, use a schema that keeps unknown fields";
+const warnedOfFields = new WeakSet<object>();
+const rejectsNumbers = new WeakMap<object, boolean>();
 const warnedKinds = new Set<string>();
 
 /**
  * The bytes that an `update` from `old` to `next` stores. Fields that a schema hid from the
- * caller's function, such as those of a newer program, are kept.
- * @throws TypeError if the update would lose data that the function could not see
+ * caller's function, such as those of a newer program, are kept, or dropped with a warning if
+ * their place in `next` is unknown.
+ * @throws TypeError if the update would round a stored integer
  */
 export function completeUpdate(
   codec: ResolvedCodec<unknown>,
@@ -80,6 +85,24 @@ export function checkCounter(
   process.emitWarning(`${message}; use a view with values: "json"`, "TitanValueWarning");
 }
 
+/** Whether {@link checkCounter} needs the sum. A schema for records rejects all numbers alike. */
+export function constrainsCounters(codec: ResolvedCodec<unknown>): boolean {
+  if (codec.kind !== "schema") return codec.kind === "custom";
+  if (!rejectsNumbers.has(codec)) {
+    const samples = [...SAMPLE_COUNTERS, Number.MIN_SAFE_INTEGER, Number.MAX_SAFE_INTEGER];
+    const problems = samples.map((sample) => {
+      try {
+        codec.decode(Buffer.from(String(sample)));
+        return "";
+      } catch (error) {
+        return reasonOf(error).replaceAll(/-?\d+/g, "N");
+      }
+    });
+    rejectsNumbers.set(codec, problems[0] !== "" && new Set(problems).size === 1);
+  }
+  return rejectsNumbers.get(codec) === false;
+}
+
 function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }
@@ -122,10 +145,16 @@ function withHiddenFields(
   if (!isDeepStrictEqual(without, before) && isDeepStrictEqual(codec.decode(old), before))
     return next;
   const merged = decodeJson(next);
-  restoreHidden(stored, seen, merged, []);
+  const onLoss = (path: JsonPath): void => {
+    if (warnedOfFields.has(codec)) return;
+    warnedOfFields.add(codec);
+    process.emitWarning(`${formatPath(path) || "the value"}: ${DROPS_FIELDS}`, "TitanValueWarning");
+  };
+  restoreHidden(stored, seen, merged, onLoss);
   const bytes = encodeJson(merged);
   if (attempt(() => isDeepStrictEqual(codec.decode(bytes), codec.decode(next)))) return bytes;
-  throw new TypeError(LOSES_FIELDS);
+  onLoss([]);
+  return next;
 }
 
 /** `stored` without the fields that are missing in `seen`. */
@@ -141,13 +170,14 @@ function visiblePart(stored: unknown, seen: unknown): unknown {
 }
 
 /** Adds to `next` the fields of `stored` that are missing in `seen`. */
-function restoreHidden(stored: unknown, seen: unknown, next: unknown, path: JsonPath): void {
+function restoreHidden(stored: unknown, seen: unknown, next: unknown, onLoss: OnLoss): void {
   if (Array.isArray(stored) && Array.isArray(seen) && Array.isArray(next)) {
-    restoreInItems(stored, seen, next, path);
+    restoreInItems(stored, seen, next, onLoss);
   } else if (isRecord(stored) && isRecord(seen) && isRecord(next)) {
     for (const [field, value] of Object.entries(stored)) {
       const [wasSeen, isWritten] = [Object.hasOwn(seen, field), Object.hasOwn(next, field)];
-      if (wasSeen && isWritten) restoreHidden(value, seen[field], next[field], [...path, field]);
+      if (wasSeen && isWritten)
+        restoreHidden(value, seen[field], next[field], (path) => onLoss([field, ...path]));
       // An assignment would treat "__proto__" specially.
       if (!wasSeen && !isWritten) Object.defineProperty(next, field, { value, enumerable: true });
     }
@@ -155,7 +185,7 @@ function restoreHidden(stored: unknown, seen: unknown, next: unknown, path: Json
 }
 
 /** Items may have moved, so they are recognised by their content. */
-function restoreInItems(stored: unknown[], seen: unknown[], next: unknown[], path: JsonPath): void {
+function restoreInItems(stored: unknown[], seen: unknown[], next: unknown[], onLoss: OnLoss): void {
   const unmatched = new Map<string, number[]>();
   for (let index = seen.length - 1; index >= 0; index--) {
     const text = JSON.stringify(seen[index]);
@@ -176,6 +206,5 @@ function restoreInItems(stored: unknown[], seen: unknown[], next: unknown[], pat
   const lost = [...unmatched.values()]
     .flat()
     .find((index) => !isDeepStrictEqual(visiblePart(stored[index], seen[index]), stored[index]));
-  if (!hasNewItems || lost === undefined) return;
-  throw new TypeError(`${formatPath([...path, lost])}: ${LOSES_FIELDS}`);
+  if (hasNewItems && lost !== undefined) onLoss([lost]);
 }
