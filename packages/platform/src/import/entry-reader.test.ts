@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { Buffer } from "node:buffer";
 import { gzipSync } from "node:zlib";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { SeededRandom, seedFrom } from "../testing/seeded-random.js";
 import { EntryReader, type ImportOptions, InputError } from "./index.js";
+import { JsonScanner } from "./json-scanner.js";
 
 const seed = seedFrom(process.env, 1);
 const RUNS = Number(process.env["TITAN_RUNS"] ?? 200);
@@ -154,4 +155,27 @@ test(`any bytes give the same entries or InputError at any chunk size (seed ${se
       });
     assert.deepEqual(await outcome(1 + random.nextInt(20)), await outcome());
   }
+});
+
+test.each([
+  String.raw`{"key":"a\"\u00e9","value":"\\\n","revision":3,"ttlMs":5}`,
+  '{"key": {"base64":"/w=="}, "value": "", "expiresAtMs": 1800000000}',
+  '{"key":"a","value":"b","ttlMs":1,"expiresAtMs":2}',
+  '{"key":"a","value":"b","ttlMs":01}',
+  '{"key":"a","value":"b","ttlMs":99999999999999999999}',
+  '{"key":"a","value":{"base64":"?"}}',
+  '{"key":"a","value":"\t"}',
+  String.raw`{"key":"a","value":"\x41"}`,
+  String.raw`{"key":"\ud800","value":"b"}`,
+])("%s has the same result whole and split across chunks", async (line) => {
+  const input = `{"key":"k","value":"v"}\n${line}\r\n${line}\n\n{"key":"k","value":null}`;
+  expect(await read(input).catch(String)).toEqual(await read(input, {}, 1).catch(String));
+});
+
+test("exported lines after the first skip the general scanner", async () => {
+  const scan = vi.spyOn(JsonScanner.prototype, "value");
+  const input = '{"key":"k","value":"{\\"a\\":1}","expiresAtMs":1800000000000}\n'.repeat(100);
+  const { pairs } = await read(input, { format: "jsonl" });
+  expect([pairs.length, scan.mock.calls.length]).toEqual([100, 1]);
+  scan.mockRestore();
 });

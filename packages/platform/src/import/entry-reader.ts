@@ -1,5 +1,4 @@
 /** The streaming reader of `titan import` and `bitcask load`. */
-import { Buffer } from "node:buffer";
 import { InputError, type Position } from "./input-error.js";
 import { jsonEntries } from "./json-entries.js";
 import { type ImportEntry, type ImportOptions, RecordDecoder } from "./records.js";
@@ -93,8 +92,8 @@ export class EntryReader {
   }
 
   #remember(entry: ImportEntry): void {
-    const { buffer, byteOffset, length } = entry.key;
-    const key = Buffer.from(buffer, byteOffset, length).toString("latin1");
+    const { length } = entry.key;
+    const key = entry.key.toString("latin1");
     if (this.#seen.has(key)) {
       this.#decoder.warn("the key occurs earlier in the input; the last value is kept", entry);
     } else if ((this.#seenBytes += length + SEEN_OVERHEAD_BYTES) <= SEEN_BYTES) this.#seen.add(key);

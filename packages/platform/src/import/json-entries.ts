@@ -11,6 +11,18 @@ const LOOKAHEAD_LENGTH = 1024 * 1024;
 const ETCD_MEMBERS = ["header", "kvs", "count", "more"];
 const OBJECT_ADVICE = "; if each member of the object is a key, use --format object";
 
+const UNESCAPED = String.raw`[^"\\\x00-\x1f]*`;
+/** A valid JSON string. The limit on escapes protects the stack of the regular expression engine. */
+const STRING = String.raw`"${UNESCAPED}(?:\\(?:["\\/bfnrt]|u[\da-fA-F]{4})${UNESCAPED}){0,20000}"`;
+const BYTES = String.raw`(${STRING}|\{"base64":"${UNESCAPED}"\})`;
+const optionalNumber = (name: string): string => String.raw`(?:, ?"${name}": ?([1-9]\d*))?`;
+/** A line of an export or dump. Such lines skip the general scanner, which takes twice as long. */
+const PLAIN_LINE = new RegExp(
+  String.raw`\r?\n\{"key": ?${BYTES}, ?"value": ?${BYTES}` +
+    String.raw`${["revision", "ttlMs", "expiresAtMs"].map(optionalNumber).join("")}\}`,
+  "y",
+);
+
 /** @throws InputError */
 export async function* jsonEntries(text: AsyncIterable<string>, decoder: RecordDecoder): Entries {
   const json = new JsonScanner(text);
@@ -22,6 +34,11 @@ export async function* jsonEntries(text: AsyncIterable<string>, decoder: RecordD
     if (layout === "records") {
       yield decoder.fromJson(await json.value(), { line });
       decoder.formatAdvice = "";
+      if (decoder.selectsFields || decoder.origin !== undefined) continue;
+      for (let match = json.matchLine(PLAIN_LINE); match; match = json.matchLine(PLAIN_LINE)) {
+        const [, key, value, , ttlMs, expiresAtMs] = match;
+        yield decoder.fromRecord({ key, value, ttlMs, expiresAtMs }, { line: json.line });
+      }
     } else if (layout === "array") yield* arrayEntries(json, decoder);
     else if (layout === "etcd") yield* etcdEntries(json, decoder);
     else yield* objectEntries(json, decoder);

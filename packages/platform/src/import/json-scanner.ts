@@ -133,6 +133,17 @@ export class JsonScanner {
     return json;
   }
 
+  /** Consumes a match of a sticky `pattern` with one line break, if it lies within the current chunk. */
+  matchLine(pattern: RegExp): RegExpExecArray | null {
+    pattern.lastIndex = this.#at;
+    const match = pattern.exec(this.#text);
+    if (match === null) return null;
+    this.#at += match[0].length;
+    this.offset += match[0].length;
+    this.line += 1;
+    return match;
+  }
+
   /** Stops before each item of an array or object and yields its number. The caller consumes it. */
   async *items(open: "[" | "{"): AsyncGenerator<number> {
     const close = open === "[" ? "]" : "}";

@@ -30,7 +30,7 @@ export interface ImportOptions {
 }
 
 export interface ImportEntry extends Position {
-  readonly key: Uint8Array;
+  readonly key: Buffer;
   readonly value: Uint8Array;
   readonly ttlMs?: number | undefined;
   readonly expiresAtMs?: number | undefined;
@@ -39,6 +39,8 @@ export interface ImportEntry extends Position {
 /** A name, and the JSON text of its value. */
 export type Field = readonly [name: string, json: string];
 type Fields = ReadonlyMap<string, string>;
+/** The JSON text of the fields that make an entry. */
+type RecordFields = Readonly<Record<"key" | "value" | "ttlMs" | "expiresAtMs", string | undefined>>;
 
 const OWN_FIELDS = ["type", "ttlms", "expiresatms", "revision"];
 const FOREIGN_FIELDS = {
@@ -57,7 +59,7 @@ export function normalizeName(name: string): string {
 }
 
 /** Returns `undefined` for invalid text, parts of which `Buffer.from` would skip or replace. */
-export function decodeBytes(text: string, encoding: ByteEncoding): Uint8Array | undefined {
+export function decodeBytes(text: string, encoding: ByteEncoding): Buffer | undefined {
   const bytes = Buffer.from(text, encoding);
   if (encoding === "utf8") return /\p{Surrogate}/u.test(text) ? undefined : bytes;
   if (encoding === "hex") return bytes.toString("hex") === text.toLowerCase() ? bytes : undefined;
@@ -139,15 +141,26 @@ export class RecordDecoder {
     if (this.#isFirst && format === "json" && !this.selectsFields) this.origin ??= originOf(fields);
     this.#isFirst = false;
     if (this.origin !== undefined) return this.#fromExport(this.origin, fields, at);
-    const key = this.#field(fields, "key", at);
+    const keyJson = fields.get(this.keyName);
     if (wholeRecord) {
+      const key = this.#field(keyJson, "key", at);
       const members = list.map(([name, json]) => `${JSON.stringify(name)}:${json}`);
       return { ...at, key, value: this.#bytes(`{${members.join(",")}}`, "value", at) };
     }
-    if (valueField === undefined) this.#checkFields(list, at);
-    const value = this.#field(fields, "value", at);
-    const ttlMs = milliseconds(fields.get("ttlms"), "ttlMs", at);
-    const expiresAtMs = milliseconds(fields.get("expiresatms"), "expiresAtMs", at);
+    // A missing key is the more useful error.
+    if (valueField === undefined && keyJson !== undefined) this.#checkFields(list, at);
+    const value = fields.get(this.valueName);
+    return this.fromRecord(
+      { key: keyJson, value, ttlMs: fields.get("ttlms"), expiresAtMs: fields.get("expiresatms") },
+      at,
+    );
+  }
+
+  fromRecord(record: RecordFields, at: Position): ImportEntry {
+    const key = this.#field(record.key, "key", at);
+    const value = this.#field(record.value, "value", at);
+    const ttlMs = milliseconds(record.ttlMs, "ttlMs", at);
+    const expiresAtMs = milliseconds(record.expiresAtMs, "expiresAtMs", at);
     if (ttlMs !== undefined) {
       if (expiresAtMs) throw new InputError('give "ttlMs" or "expiresAtMs", not both', at);
       this.warn('"ttlMs" counts from now, not from when the file was written', at);
@@ -201,19 +214,19 @@ export class RecordDecoder {
   }
 
   /** Reads the key or the value of a record, where `{"base64":…}` and `{"hex":…}` are bytes. */
-  #field(fields: Fields, role: "key" | "value", at: Position): Uint8Array {
-    const json = fields.get(role === "key" ? this.keyName : this.valueName);
+  #field(json: string | undefined, role: "key" | "value", at: Position): Buffer {
     if (json === undefined) {
       const name = excerpt(this.options[`${role}Field`] ?? role);
       throw new InputError(`${name} is missing; ${FIELD_ADVICE}${this.formatAdvice}`, at);
     }
-    const [name, text, more] = json[0] === "{" ? partsOf(json) : [];
+    if (json[0] !== "{") return this.#bytes(json, role, at);
+    const [name, text, more] = partsOf(json);
     const tag = name === undefined || more !== undefined ? undefined : unquote(name);
     if (tag === "base64" || tag === "hex") return this.#bytes(text ?? "", role, at, tag);
     return this.#bytes(json, role, at);
   }
 
-  #bytes(json: string, role: "key" | "value", at: Position, tag?: ByteEncoding): Uint8Array {
+  #bytes(json: string, role: "key" | "value", at: Position, tag?: ByteEncoding): Buffer {
     const { keyEncoding, valueEncoding } = this.options;
     const encoding = tag ?? (role === "key" ? keyEncoding : valueEncoding) ?? "utf8";
     const isString = json[0] === '"';
