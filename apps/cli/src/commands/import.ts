@@ -115,6 +115,11 @@ async function run(context: CommandContext, file: string, flags: ImportFlags): E
     throw stopped(call.signal.aborted ? call.signal.reason : error, window, lastLine);
   } finally {
     if (!print.isJson) for (const warning of reader.warnings) await print.warn(warning);
+    if (window.late > 0) {
+      await print.warn(
+        `${keyCount(window.late)} may expire late; repeat the import to correct this`,
+      );
+    }
   }
   if (window.hasFailed) throw stopped(call.signal.reason, window, lastLine);
   const { entries: checked, bytes } = meter;

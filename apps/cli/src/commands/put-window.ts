@@ -6,7 +6,6 @@
  * one turn together.
  */
 
-import { Buffer } from "node:buffer";
 import type { ImportEntry, Position } from "@titan/platform/import";
 import type { CommandContext } from "../parse/command.js";
 import type { ByteClient, Clock } from "../ports.js";
@@ -14,10 +13,14 @@ import type { ByteClient, Clock } from "../ports.js";
 const MAX_PUTS = 512;
 /** Most bytes of keys and values under way. A larger entry is sent alone. */
 const MAX_BYTES = 8 * 1024 * 1024;
+/** A deadline that may be later than this is corrected. */
+const MAX_LATENESS_MS = 1_000;
 
 export class PutWindow {
   /** The number of puts that were acknowledged. */
   applied = 0;
+  /** The number of those whose late deadline could not be corrected. */
+  late = 0;
   /** Stays short, because no put is begun after the first failure. */
   readonly failures: { readonly at: Position; readonly error: unknown }[] = [];
   // Invariant: `bytes` is the sum of the entries whose keys are in `underWay`.
@@ -36,9 +39,8 @@ export class PutWindow {
 
   /** Begins the put as soon as there is room. Await each call before the next. */
   async add(put: ImportEntry): Promise<void> {
-    const key = Buffer.from(put.key);
-    const name = key.toString("latin1");
-    const bytes = key.length + put.value.length;
+    const name = put.key.toString("latin1");
+    const bytes = put.key.length + put.value.length;
     while (!this.hasFailed && !this.#hasRoomFor(name, bytes)) await this.#untilNext();
     if (this.hasFailed) return;
     this.#underWay.add(name);
@@ -72,13 +74,18 @@ export class PutWindow {
   /** Never rejects. */
   async #send(put: ImportEntry): Promise<void> {
     const { key, value, expiresAtMs } = put;
-    // Computed here, so that waiting for room does not extend it.
-    const ttlMs = expiresAtMs
-      ? Math.max(1, Math.ceil(expiresAtMs - this.#clock.wallMs()))
-      : put.ttlMs;
+    const ttlMs = (): number | undefined =>
+      expiresAtMs ? Math.max(1, Math.ceil(expiresAtMs - this.#clock.wallMs())) : put.ttlMs;
+    const sentAtMs = this.#clock.monotonicMs();
     try {
       // Writing the same value twice does no harm, so an unknown outcome is retried.
-      await this.#client.put(key, value, { ...this.#call, ttlMs, retryUnknown: true });
+      const options = { ...this.#call, ttlMs: ttlMs(), retryUnknown: true };
+      const { revision } = await this.#client.put(key, value, options);
+      // The server counts from when the put arrives, which queues and retries can delay.
+      if (expiresAtMs && this.#clock.monotonicMs() - sentAtMs > MAX_LATENESS_MS) {
+        const correction = { expected: { revision }, value, ttlMs: ttlMs() };
+        await this.#client.cas(key, correction, this.#call).catch(() => (this.late += 1));
+      }
       this.applied += 1;
     } catch (error) {
       this.failures.push({ at: put, error });
