@@ -2,6 +2,7 @@
  * The public face of the store: it checks arguments, then hands over to `write-queue.ts`,
  * `record-reader.ts`, `scan.ts` and `merge.ts`, which `store.ts` wires together.
  */
+
 import { checkOptions } from "@titan/platform";
 import { AtomicCalls, Changes } from "./atomic/atomic-calls.js";
 import { checkKey, checkValue } from "./bytes.js";
@@ -14,11 +15,14 @@ import {
   toSyncMode,
   WRITE_OPTIONS,
 } from "./call-arguments.js";
+import { createCoding, RAW_CODING, type ViewOptions } from "./coding.js";
+import type { Entry, KeyedEntry } from "./entries.js";
 import { notApplied, rejection, storeClosed } from "./errors.js";
 import { streamBackup } from "./maintenance/backup.js";
 import { type CheckpointReport, makeCheckpoint } from "./maintenance/checkpoint.js";
-import type { MergeOptions, MergeResult } from "./merge/merge.js";
+import type { MergeResult } from "./merge/merge.js";
 import { openStore } from "./open/open-store.js";
+import type { MergeOptions } from "./options.js";
 import {
   type BatchOperation,
   type BitcaskOptions,
@@ -30,24 +34,10 @@ import {
 } from "./options.js";
 import type { RecordReader } from "./read/record-reader.js";
 import { Snapshot } from "./read/snapshot.js";
+import type { CreateView, OpenBitcask } from "./signatures.js";
 import type { BitcaskStats } from "./stats.js";
 import type { Store } from "./store.js";
-import { createCoding, RAW_CODING, type ViewOptions } from "./typed/coding.js";
-import type { CreateView, OpenBitcask } from "./typed/signatures.js";
-import { TypedBitcask, viewsOf } from "./typed/typed-bitcask.js";
-
-/** A value with its expiry. */
-export interface Entry {
-  /** The caller may keep and change these bytes. */
-  readonly value: Uint8Array;
-  /** When the key counts as absent, in ms since the Unix epoch; `undefined`: never. */
-  readonly expiresAtMs: number | undefined;
-}
-
-/** {@link Entry} with its key, as scans yield it. */
-export interface KeyedEntry extends Entry {
-  readonly key: Uint8Array;
-}
+import { TypedBitcask, viewsOf } from "./typed-bitcask.js";
 
 /**
  * An embedded key-value store. Keys and values are bytes; strings stand for their UTF-8 form.

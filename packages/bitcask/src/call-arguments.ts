@@ -3,7 +3,7 @@ import { checkOptions, type OptionNames } from "@titan/platform";
 import { checkKey, checkValue } from "./bytes.js";
 import { notApplied } from "./errors.js";
 import { EXPIRY_BYTES, RECORD_HEADER_BYTES } from "./format/record-format.js";
-import type { MergeOptions } from "./merge/merge.js";
+import type { MergeOptions } from "./options.js";
 import {
   type BatchOperation,
   checkOnDamage,
@@ -14,7 +14,7 @@ import {
   type SyncMode,
   type WriteOptions,
 } from "./options.js";
-import type { Store } from "./store.js";
+import type { StoreParts } from "./store-parts.js";
 import type { StoreTime } from "./time/store-time.js";
 import { mostBytes, plainBytes } from "./write/record-buffer.js";
 import type { QueuedRecord } from "./write/write-backlog.js";
@@ -78,7 +78,7 @@ export function toExpiry(
 
 /** Checks the operations of a batch against the store's limits and turns them into records. */
 export function batchRecords(
-  { time, options }: Store,
+  { time, options }: Pick<StoreParts, "time" | "options">,
   operations: readonly BatchOperation[],
 ): QueuedRecord[] {
   const { maxKeyBytes, maxValueBytes, maxBatchBytes } = options;

@@ -5,7 +5,7 @@
  * A wrong type (a number for a key, an unknown option) is a plain `TypeError` or `RangeError`.
  */
 import { isError } from "@titan/platform";
-import type { TxnResult } from "./atomic/requests.js";
+import type { TxnResult } from "./entries.js";
 
 /** The closed set of codes of {@link BitcaskError}. */
 export type BitcaskErrorCode =

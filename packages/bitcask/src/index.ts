@@ -26,22 +26,20 @@ export type {
   Expected,
   IncrementOptions,
   IncrementResult,
-  Key,
   PutEntry,
-  StoredEntry,
   TakeOptions,
-  TxnAnswer,
   TxnCompare,
   TxnOperation,
   TxnRequest,
-  TxnResult,
   UpdateOptions,
   WriteOperation,
 } from "./atomic/requests.js";
 export { Bitcask } from "./bitcask.js";
+export type { KeysOption, ViewOptions } from "./coding.js";
 export { brotliCodec, type Codec, deflateCodec } from "./compression/codec.js";
 export type { CompressionOptions } from "./compression/value-packer.js";
 export type { EncryptionKeySource, EncryptionOptions } from "./encryption/key-ring.js";
+export type { Key, StoredEntry, TxnAnswer, TxnResult } from "./entries.js";
 export {
   BitcaskError,
   type BitcaskErrorCode,
@@ -61,11 +59,12 @@ export {
   type VerifyReport,
   verify,
 } from "./maintenance/verify.js";
-export type { MergeOptions, MergeResult } from "./merge/merge.js";
+export type { MergeResult } from "./merge/merge.js";
 export type {
   BatchOperation,
   BitcaskOptions,
   BitcaskPorts,
+  MergeOptions,
   PutOptions,
   ReadOptions,
   ScanOptions,
@@ -95,5 +94,4 @@ export type {
   TornTail,
   WriteStats,
 } from "./stats.js";
-export type { KeysOption, ViewOptions } from "./typed/coding.js";
-export type { TypedBitcask, TypedSnapshot } from "./typed/typed-bitcask.js";
+export type { TypedBitcask, TypedSnapshot } from "./typed-bitcask.js";

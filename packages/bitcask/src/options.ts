@@ -23,7 +23,6 @@ import type { BitcaskError } from "./errors.js";
 import type { BitcaskObserver } from "./events.js";
 import type { Clock, FileSystem, ProcessTable, Random } from "./ports.js";
 import type { OpenProgress } from "./stats.js";
-import type { RecordEncoding } from "./write/record-buffer.js";
 
 /**
  * When a write is acknowledged.
@@ -164,6 +163,17 @@ export interface ScanOptions {
   /** Called for each entry whose value cannot be read; the scan leaves it out. @default such an
    *  entry ends the scan with an error that names its `key` */
   readonly onDamage?: ((error: BitcaskError) => void) | undefined;
+}
+
+export interface MergeOptions {
+  /** Rewrites every file, whatever it holds. @default false */
+  readonly all?: boolean | undefined;
+}
+
+/** What is done to records on their way to disk. */
+export interface RecordEncoding {
+  readonly packer: ValuePacker | undefined;
+  readonly isEncrypted: boolean;
 }
 
 /** Options of reads of many keys. */

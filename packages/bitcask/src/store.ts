@@ -15,17 +15,15 @@ import { RecordReader } from "./read/record-reader.js";
 import { Scans } from "./read/scan.js";
 import { ValueCache } from "./read/value-cache.js";
 import type { BitcaskStats, OpenReport } from "./stats.js";
+import type { StoreParts } from "./store-parts.js";
 import { unlessFull } from "./system/io-errors.js";
 import type { StoreTime } from "./time/store-time.js";
 import { withCorrection } from "./time/time-record.js";
-import type { ActiveLog, LogParts } from "./write/active-log.js";
 import { WriteApplier } from "./write/write-applier.js";
 import { WriteQueue } from "./write/write-queue.js";
 
 /** What opening has recovered. */
-export interface StoreParts extends LogParts {
-  readonly keydir: KeyIndex;
-  readonly log: ActiveLog;
+export interface OpenedParts extends StoreParts {
   /** `undefined` if the store is open for reading only. */
   readonly lock: StoreLock | undefined;
   readonly image: IndexImageFile;
@@ -33,7 +31,7 @@ export interface StoreParts extends LogParts {
 }
 
 export class Store {
-  readonly parts: StoreParts;
+  readonly parts: OpenedParts;
   // Every call needs these parts, so they are fields of the store itself.
   readonly options: ResolvedOptions;
   readonly keydir: KeyIndex;
@@ -50,7 +48,7 @@ export class Store {
   readonly #firstSequence: number;
   #isClosing = false;
 
-  constructor(parts: StoreParts) {
+  constructor(parts: OpenedParts) {
     const { options, keydir, files, health, time, log } = parts;
     this.parts = parts;
     this.options = options;

@@ -7,10 +7,11 @@ import {
   takeDecodable,
 } from "@titan/platform";
 import { PUT_OPTIONS, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
+import { type Coding, decodeEntry } from "../coding.js";
+import type { Key, StoredEntry, TxnResult } from "../entries.js";
 import { notApplied } from "../errors.js";
 import type { PutOptions, WriteOptions } from "../options.js";
 import type { Store } from "../store.js";
-import { type Coding, decodeEntry } from "../typed/coding.js";
 import { type ByteEntry, LatestState } from "./latest-state.js";
 import { deleteRange } from "./range-walk.js";
 import type {
@@ -19,12 +20,9 @@ import type {
   DeleteRangeOptions,
   IncrementOptions,
   IncrementResult,
-  Key,
   PutEntry,
-  StoredEntry,
   TakeOptions,
   TxnRequest,
-  TxnResult,
   UpdateOptions,
   WriteOperation,
 } from "./requests.js";

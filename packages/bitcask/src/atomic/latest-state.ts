@@ -10,6 +10,7 @@
 import { ChurnMap, SortedMap, turnOfEventLoop } from "@titan/platform";
 import { asBuffer } from "../bytes.js";
 import type { ValueUnpacker } from "../compression/value-packer.js";
+import type { StoredEntry } from "../entries.js";
 import { BitcaskError, isBitcaskError, notApplied } from "../errors.js";
 import { COMPRESSED, CONTROL, createRecordHeader, TOMBSTONE } from "../format/record-format.js";
 import { createLocation } from "../keydir/key-index.js";
@@ -17,7 +18,6 @@ import type { SyncMode } from "../options.js";
 import type { Store } from "../store.js";
 import type { RecordBuffer } from "../write/record-buffer.js";
 import type { QueuedRecord, WriteBacklog, WriteCohort } from "../write/write-backlog.js";
-import type { StoredEntry } from "./requests.js";
 
 const IDLE_ANSWERS_PER_TURN = 256;
 

@@ -1,18 +1,9 @@
 /** Arguments and results of atomic changes. They are those of `@titan/client` without revisions. */
+
 import type { RawEntry } from "@titan/platform";
+import type { Key, StoredEntry } from "../entries.js";
 import type { BitcaskError } from "../errors.js";
 import type { PutOptions, ScanOptions, WriteOptions } from "../options.js";
-
-/** A key as calls take it: bytes, or text that stands for its UTF-8 form. */
-export type Key = string | Uint8Array;
-
-/** A key with what is stored under it. */
-export interface StoredEntry<V, K extends Key = string> {
-  readonly key: K;
-  readonly value: V;
-  /** Milliseconds left to live; absent when the key does not expire. */
-  readonly ttlMs?: number;
-}
 
 /** One entry of `putMany`. */
 export interface PutEntry<W> extends Pick<PutOptions, "ttlMs" | "expiresAtMs"> {
@@ -68,19 +59,6 @@ export interface TxnRequest<W> {
   readonly then?: readonly TxnOperation<W>[] | undefined;
   /** Done in order when a condition does not hold. */
   readonly otherwise?: readonly TxnOperation<W>[] | undefined;
-}
-
-/** The result of one operation of a transaction. */
-export type TxnAnswer<V, K extends Key = string> =
-  | { readonly type: "put" }
-  | { readonly type: "delete"; readonly existed: boolean }
-  | { readonly type: "get"; readonly entry: StoredEntry<V, K> | undefined };
-
-export interface TxnResult<V, K extends Key = string> {
-  /** Whether all conditions held. */
-  readonly succeeded: boolean;
-  /** One for each operation of the list that was done. */
-  readonly answers: readonly TxnAnswer<V, K>[];
 }
 
 export interface DecodeOptions {

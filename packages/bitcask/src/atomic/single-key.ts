@@ -8,10 +8,11 @@ import {
 } from "@titan/platform";
 import { keyBytes, valueBytes } from "../bytes.js";
 import { checkDuration, toExpiry, toSyncMode, WRITE_OPTIONS } from "../call-arguments.js";
+import type { Key } from "../entries.js";
 import { notApplied } from "../errors.js";
 import type { WriteOptions } from "../options.js";
 import type { LatestState } from "./latest-state.js";
-import type { IncrementOptions, IncrementResult, Key } from "./requests.js";
+import type { IncrementOptions, IncrementResult } from "./requests.js";
 
 const OPTIONS: OptionNames<IncrementOptions> = { ttlMs: true, initialTtlMs: true, sync: true };
 

@@ -10,19 +10,12 @@ import {
 } from "@titan/platform";
 import { keyBytes, toBytes } from "../bytes.js";
 import { batchRecords, toList } from "../call-arguments.js";
+import type { Key, TxnAnswer, TxnResult } from "../entries.js";
 import type { SyncMode } from "../options.js";
 import type { Store } from "../store.js";
 import type { QueuedRecord } from "../write/write-backlog.js";
 import { type Decision, type LatestState, toKeyText, type Version } from "./latest-state.js";
-import type {
-  CasRequest,
-  Key,
-  TxnAnswer,
-  TxnCompare,
-  TxnOperation,
-  TxnRequest,
-  TxnResult,
-} from "./requests.js";
+import type { CasRequest, TxnCompare, TxnOperation, TxnRequest } from "./requests.js";
 
 const TXN_FIELDS: OptionNames<TxnRequest<unknown>> = { if: true, then: true, otherwise: true };
 

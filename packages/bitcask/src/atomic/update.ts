@@ -17,12 +17,13 @@ import {
 } from "@titan/platform";
 import { keyBytes, valueBytes } from "../bytes.js";
 import { checkDuration, checkSignal, toExpiry, toSyncMode } from "../call-arguments.js";
+import type { Coding } from "../coding.js";
+import type { Key } from "../entries.js";
 import { type BitcaskError, notApplied } from "../errors.js";
 import type { SyncMode } from "../options.js";
 import type { Clock } from "../ports.js";
-import type { Coding } from "../typed/coding.js";
 import { deletionOf, type LatestState, toKeyText } from "./latest-state.js";
-import type { Key, UpdateOptions } from "./requests.js";
+import type { UpdateOptions } from "./requests.js";
 
 const OPTIONS: OptionNames<UpdateOptions> = {
   ttlMs: true,

@@ -8,15 +8,15 @@
 import { posixCode } from "@titan/platform";
 import { storeClosed } from "../errors.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
+import type { FileHandle, FileSystem } from "../ports.js";
+import { isOutOfDescriptors, toBitcaskError } from "../system/io-errors.js";
+import type { DataFile } from "./data-file.js";
 import {
   type RecordVisitor,
   type ScanEnd,
   type ScanPauses,
   scanRecords,
-} from "../format/record-scanner.js";
-import type { FileHandle, FileSystem } from "../ports.js";
-import { isOutOfDescriptors, toBitcaskError } from "../system/io-errors.js";
-import type { DataFile } from "./data-file.js";
+} from "./record-scanner.js";
 
 export class FileSet {
   readonly #fileSystem: FileSystem;

@@ -18,12 +18,12 @@ import {
   unpackBlock,
 } from "../format/hint-packing.js";
 import { CONTROL, expiryOrFloor, HAS_EXPIRY, keyOf } from "../format/record-format.js";
-import type { RecordVisitor, ScanPauses } from "../format/record-scanner.js";
 import type { FileHandle, FileSystem } from "../ports.js";
-import type { StoreParts } from "../store.js";
 import { readFault } from "../system/io-errors.js";
 import type { WorkSlices } from "../work-slices.js";
 import { type DataFile, hintFileName } from "./data-file.js";
+import type { LogParts } from "./log-parts.js";
+import type { RecordVisitor, ScanPauses } from "./record-scanner.js";
 
 /** Entries that are packed in one go, which holds up the event loop for half a millisecond. */
 const BLOCK_BYTES = 64 * 1024;
@@ -197,7 +197,7 @@ async function readContents(
  * gets none, so that opening reports the damage. A failure only makes the next opening slower.
  */
 export async function writeHintOf(
-  { options: { fileSystem }, directory, files, manifest }: StoreParts,
+  { options: { fileSystem }, directory, files, manifest }: LogParts,
   file: DataFile,
   pauses?: ScanPauses,
 ): Promise<void> {

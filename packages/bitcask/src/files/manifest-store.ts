@@ -8,12 +8,12 @@ import {
 } from "../format/manifest.js";
 import type { Health } from "../health.js";
 import type { FileHandle, FileSystem } from "../ports.js";
-import { isOutOfDescriptors, isOutOfSpace, isShortage } from "../system/io-errors.js";
+import { isOutOfDescriptors, isOutOfSpace, isShortage, writeFailure } from "../system/io-errors.js";
 import type { StoreTime } from "../time/store-time.js";
-import type { ActiveLog } from "../write/active-log.js";
 import type { DataFile } from "./data-file.js";
-import { writeFailure } from "./io-failures.js";
 import { SpareSpace } from "./spare-space.js";
+
+type LogProgress = Readonly<Record<"upcomingFileId" | "upcomingSequence", number>>;
 
 /** Turns of the event loop to wait for a descriptor. */
 const MAX_SYNC_ATTEMPTS = 64;
@@ -183,7 +183,7 @@ export class ManifestStore {
 // merge overlap, and what one has not finished must not undo the other.
 
 /** `manifest` with the store's time and the next file id and sequence number. */
-export function withProgress(manifest: Manifest, time: StoreTime, log: ActiveLog): Manifest {
+export function withProgress(manifest: Manifest, time: StoreTime, log: LogProgress): Manifest {
   const nextFileId = Math.max(log.upcomingFileId, manifest.nextFileId);
   return { ...withTime(manifest, time), nextFileId, nextSequence: log.upcomingSequence };
 }

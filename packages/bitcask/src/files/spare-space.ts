@@ -11,7 +11,7 @@ import { BitcaskError, isBitcaskError } from "../errors.js";
 import { IMAGE_NAME } from "../format/image-format.js";
 import type { FileHandle, FileSystem } from "../ports.js";
 import { isOutOfSpace } from "../system/io-errors.js";
-import type { LogParts } from "../write/active-log.js";
+import type { LogParts } from "./log-parts.js";
 
 export const SPARE_NAME = "spare";
 

@@ -2,7 +2,6 @@
  * The image of the index as bytes: header, and contents up to the numbers of the tables. Format
  * version 3; described byte by byte in docs/formats/index-image.md.
  */
-import type { DataFile } from "../files/data-file.js";
 import { bytesOf } from "../tables/table-image.js";
 import { fileHeaderFault, sealHeader } from "./file-header.js";
 import { readUint64, writeUint64 } from "./record-format.js";
@@ -28,7 +27,7 @@ export interface ImageHeader {
 
 /** What an image says of a data file. */
 export type ImagedFile = Readonly<
-  Pick<DataFile, "id" | "size" | "salt" | "liveBytes" | "minSequence" | "hintedBytes">
+  Record<"id" | "size" | "salt" | "liveBytes" | "minSequence" | "hintedBytes", number>
 >;
 
 export interface ImageContents {
@@ -41,7 +40,7 @@ export interface ImageContents {
 
 /** Encodes the {@link ImageContents}, followed by the `numbers` of the keydir's tables. */
 export function encodeContents(
-  files: readonly DataFile[],
+  files: readonly ImagedFile[],
   sums: readonly number[],
   numbers: readonly number[],
 ): Uint8Array {

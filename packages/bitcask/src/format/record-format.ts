@@ -27,7 +27,6 @@
  * A control record has CONTROL, no key, and a value that starts with its kind.
  */
 import { crc32 } from "node:zlib";
-import type { FileCipher } from "../encryption/file-cipher.js";
 import { ByteView } from "./byte-view.js";
 
 export const RECORD_HEADER_BYTES = 24;
@@ -141,7 +140,9 @@ export function sealRecord(
     readonly unsyncedBytes: number;
     readonly salt: number;
     /** Required when the record has ENCRYPTED. */
-    readonly cipher?: FileCipher | undefined;
+    readonly cipher?:
+      | { seal(bytes: Buffer, at: number, end: number, flags: number): void }
+      | undefined;
   },
 ): void {
   buffer.writeUInt32LE(Math.min(seal.unsyncedBytes, MAX_UINT32), at + 12);

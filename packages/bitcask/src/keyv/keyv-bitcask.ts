@@ -8,10 +8,10 @@ import { reasonOf } from "@titan/platform";
 import { KeyvNamespaces } from "@titan/platform/keyv";
 import type { Bitcask } from "../bitcask.js";
 import { asBuffer } from "../bytes.js";
+import type { ViewOptions } from "../coding.js";
 import { isBitcaskError, notApplied } from "../errors.js";
 import { deleteRange, partlyDeleted } from "../level/delete-range.js";
 import type { BatchOperation, BitcaskOptions } from "../options.js";
-import type { ViewOptions } from "../typed/coding.js";
 import { acquireStore, releaseStore, type SharedStore } from "./shared-stores.js";
 
 /** One entry of {@link KeyvBitcask.setMany}. */

@@ -1,11 +1,10 @@
 /** Streams a store, every record checked on the way. */
 
 import { corruption } from "../errors.js";
-import { type FrozenFile, freezeFiles } from "../files/frozen-files.js";
+import { FileWindow } from "../files/record-scanner.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-header.js";
 import type { Manifest, ManifestTime } from "../format/manifest.js";
 import { createRecordHeader } from "../format/record-format.js";
-import { FileWindow } from "../format/record-scanner.js";
 import type { Store } from "../store.js";
 import type { StoreTime } from "../time/store-time.js";
 import {
@@ -20,6 +19,7 @@ import {
   FRAME_HEADER_BYTES,
   MAX_PAYLOAD_BYTES,
 } from "./backup-format.js";
+import { type FrozenFile, freezeFiles } from "./frozen-files.js";
 
 /**
  * The backup, in chunks of at most about 1 MiB, which the caller may keep. The store is frozen at

@@ -6,11 +6,11 @@
 
 import { createSyncedFile, posixCode } from "@titan/platform";
 import { dataFileName, hintFileName } from "../files/data-file.js";
-import { type FrozenFile, type FrozenFiles, freezeFiles } from "../files/frozen-files.js";
-import { writeFailure } from "../files/io-failures.js";
 import type { Store } from "../store.js";
 import { linkOrCopy } from "../system/file-system-limits.js";
+import { writeFailure } from "../system/io-errors.js";
 import { CopyTarget } from "./copy-target.js";
+import { type FrozenFile, type FrozenFiles, freezeFiles } from "./frozen-files.js";
 
 /** Up to so many bytes are copied; beyond, the active file is sealed and linked. */
 const MAX_COPIED_BYTES = 1024 * 1024;

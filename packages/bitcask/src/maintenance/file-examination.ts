@@ -2,6 +2,18 @@
  * Checks one data file from end to end in bounded memory: every checksum, the rules of batches, and
  * that its hint agrees with its records.
  */
+
+import {
+  type ByteRange,
+  endOfContent,
+  everyMegabyte,
+  findNextRecord,
+  findWitness,
+  isZeroed,
+  type RecordVisitor,
+  type ScanSource,
+  scanRecords,
+} from "../files/record-scanner.js";
 import type { ManifestFile } from "../format/manifest.js";
 import {
   BATCH_END,
@@ -17,17 +29,6 @@ import {
   syncedBefore,
   TOMBSTONE,
 } from "../format/record-format.js";
-import {
-  type ByteRange,
-  endOfContent,
-  everyMegabyte,
-  findNextRecord,
-  findWitness,
-  isZeroed,
-  type RecordVisitor,
-  type ScanSource,
-  scanRecords,
-} from "../format/record-scanner.js";
 import { unsupported } from "../open/file-loader.js";
 import type { FileHandle } from "../ports.js";
 import type { TornTail } from "../stats.js";

@@ -9,6 +9,7 @@ import type { FileCipher } from "../encryption/file-cipher.js";
 import type { KeyRing } from "../encryption/key-ring.js";
 import { decodeSealedHeader } from "../encryption/sealed-file.js";
 import { hintFileName } from "../files/data-file.js";
+import { findNextRecord } from "../files/record-scanner.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { decodeHintHeader, HINT_HEADER_BYTES } from "../format/hint-format.js";
 import {
@@ -18,7 +19,6 @@ import {
   RECORD_HEADER_BYTES,
   readRecordHeader,
 } from "../format/record-format.js";
-import { findNextRecord } from "../format/record-scanner.js";
 import type { DirectoryContext } from "../open/directory.js";
 import type { FileHandle } from "../ports.js";
 import type { MemberFile } from "./store-survey.js";

@@ -12,17 +12,16 @@ import { syncNames } from "@titan/platform";
 import { KeyRing } from "../encryption/key-ring.js";
 import { BitcaskError } from "../errors.js";
 import { type DataFile, hintFileName } from "../files/data-file.js";
-import { readFailure } from "../files/io-failures.js";
 import { ManifestStore, withFiles } from "../files/manifest-store.js";
-import { IMAGE_NAME } from "../format/image-format.js";
-import { MANIFEST_NAME, type Manifest } from "../format/manifest.js";
-import { CONTROL, keyOf, storedValueOf, TOMBSTONE } from "../format/record-format.js";
 import {
   type ByteRange,
   everyMegabyte,
   type RecordVisitor,
   scanRecords,
-} from "../format/record-scanner.js";
+} from "../files/record-scanner.js";
+import { IMAGE_NAME } from "../format/image-format.js";
+import { MANIFEST_NAME, type Manifest } from "../format/manifest.js";
+import { CONTROL, keyOf, storedValueOf, TOMBSTONE } from "../format/record-format.js";
 import { Health } from "../health.js";
 import { MergeOutput, type MergeOutputIdentity } from "../merge/merge-output.js";
 import { absolutePath, type DirectoryContext, dataFileId } from "../open/directory.js";
@@ -30,6 +29,7 @@ import { lockStore } from "../open/lock-file.js";
 import { type ResolvedOptions, resolveOptions } from "../options.js";
 import type { FileSystem } from "../ports.js";
 import { linkOrCopy } from "../system/file-system-limits.js";
+import { readFailure } from "../system/io-errors.js";
 import { type ExaminedFile, examineStore, type StoreExamination } from "./store-examination.js";
 import { surveyStore } from "./store-survey.js";
 import { withoutBadBlocks } from "./unreadable-blocks.js";

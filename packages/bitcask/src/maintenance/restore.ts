@@ -3,11 +3,11 @@
 import { isBytes } from "@titan/platform";
 import type { BitcaskError } from "../errors.js";
 import { dataFileName } from "../files/data-file.js";
-import { readFailure, writeFailure } from "../files/io-failures.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader } from "../format/data-file-header.js";
 import type { ManifestFile } from "../format/manifest.js";
 import { absolutePath } from "../open/directory.js";
 import { type OptionalPorts, resolveOptions } from "../options.js";
+import { readFailure, writeFailure } from "../system/io-errors.js";
 import { recordOf } from "../time/time-record.js";
 import {
   BACKUP_HEADER_BYTES,

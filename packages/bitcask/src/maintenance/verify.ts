@@ -1,11 +1,11 @@
 /** Reads all files of a store and reports damage. It changes nothing. */
 import { checkOptions, readSmallFile } from "@titan/platform";
 import { type EncryptionOptions, KeyRing } from "../encryption/key-ring.js";
-import { readFailure } from "../files/io-failures.js";
 import { decodeManifest, MANIFEST_NAME, type ManifestFile } from "../format/manifest.js";
 import { absolutePath, type DirectoryContext } from "../open/directory.js";
 import { type OptionalPorts, resolveOptions, STORE_OPTIONS } from "../options.js";
 import type { TornTail } from "../stats.js";
+import { readFailure } from "../system/io-errors.js";
 import type { Damage } from "./damage.js";
 import { type CareProgress, examineStore, type StoreExamination } from "./store-examination.js";
 

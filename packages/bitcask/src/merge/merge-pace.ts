@@ -4,7 +4,7 @@
  * garbage piles up, the limit ends and slices grow: a full disk is worse than latency.
  */
 import { turnOfEventLoop } from "@titan/platform";
-import type { ScanPauses } from "../format/record-scanner.js";
+import type { ScanPauses } from "../files/record-scanner.js";
 import type { Clock } from "../ports.js";
 
 /** 16 KiB are about a hundred small records, a tenth of a millisecond. */

@@ -16,6 +16,7 @@ import { corruption } from "../errors.js";
 import { notify } from "../events.js";
 import type { DataFile } from "../files/data-file.js";
 import { withFiles, withProgress } from "../files/manifest-store.js";
+import type { RecordVisitor, ScanPauses } from "../files/record-scanner.js";
 import {
   createHintEntry,
   type HintEntry,
@@ -29,15 +30,14 @@ import {
   storedValueOf,
   TOMBSTONE,
 } from "../format/record-format.js";
-import type { RecordVisitor, ScanPauses } from "../format/record-scanner.js";
 import { createLocation } from "../keydir/key-index.js";
-import type { StoreParts } from "../store.js";
+import type { StoreParts } from "../store-parts.js";
 import { isOutOfSpace } from "../system/io-errors.js";
 import { KeySlice } from "../tables/key-probe.js";
 import type { WriteQueue } from "../write/write-queue.js";
+import type { WriteThrottle } from "../write/write-throttle.js";
 import { MergeOutput } from "./merge-output.js";
 import type { MergePace } from "./merge-pace.js";
-import type { WriteThrottle } from "./write-throttle.js";
 
 export interface MergeParts extends StoreParts {
   readonly queue: WriteQueue;

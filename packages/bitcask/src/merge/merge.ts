@@ -11,12 +11,12 @@ import { type BitcaskError, isBitcaskError } from "../errors.js";
 import { notify } from "../events.js";
 import { type DataFile, hintFileName } from "../files/data-file.js";
 import { writeHintOf } from "../files/hint-file.js";
-import { writeFailure } from "../files/io-failures.js";
-import type { ScanPauses } from "../format/record-scanner.js";
+import type { ScanPauses } from "../files/record-scanner.js";
 import type { ResolvedOptions } from "../options.js";
 import type { MergeStats } from "../stats.js";
-import { isDamage, isShortage } from "../system/io-errors.js";
-import { ExpirySweep } from "../time/expiry-sweep.js";
+import { isDamage, isShortage, writeFailure } from "../system/io-errors.js";
+import { BOUND_PRESSURE, WriteThrottle } from "../write/write-throttle.js";
+import { ExpirySweep } from "./expiry-sweep.js";
 import { MergePace } from "./merge-pace.js";
 import {
   activeGarbageLimit,
@@ -29,7 +29,6 @@ import {
 } from "./merge-policy.js";
 import { type MergeParts, MergeSpace, MergeStep } from "./merge-step.js";
 import { FullDiskWatch, GarbageWatch } from "./merge-triggers.js";
-import { BOUND_PRESSURE, WriteThrottle } from "./write-throttle.js";
 
 /** Fewer bytes are scanned so fast that a hint is not worth writing. */
 const MIN_HINTED_BYTES = 4 * 1024 * 1024;
@@ -39,11 +38,6 @@ const RETRY_MS = 10_000;
 /** Closing merges due files up to this size, which takes some hundredths of a second. */
 const MERGED_ON_CLOSING_BYTES = 64 * 1024 * 1024;
 const PASSING: ReadonlySet<string> = new Set(["BITCASK_DISK_FULL", "BITCASK_TOO_MANY_FILES"]);
-
-export interface MergeOptions {
-  /** Rewrites every file, whatever it holds. @default false */
-  readonly all?: boolean | undefined;
-}
 
 export interface MergeResult {
   readonly filesMerged: number;

@@ -12,7 +12,6 @@ import {
   unlinkIfPresent,
 } from "@titan/platform";
 import { BitcaskError, corruption } from "../errors.js";
-import { writeFailure } from "../files/io-failures.js";
 import type { ManifestStore } from "../files/manifest-store.js";
 import { SPARE_NAME } from "../files/spare-space.js";
 import { DATA_HEADER_BYTES, decodeDataFileHeader, isDataFile } from "../format/data-file-header.js";
@@ -24,6 +23,7 @@ import {
   type Manifest,
 } from "../format/manifest.js";
 import type { FileSystem, Random } from "../ports.js";
+import { writeFailure } from "../system/io-errors.js";
 import type { StoreLock } from "./lock-file.js";
 
 export interface DirectoryContext {

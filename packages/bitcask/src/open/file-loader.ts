@@ -11,6 +11,16 @@
 import { BitcaskError, corruption } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
 import type { LoadedHint } from "../files/hint-file.js";
+import {
+  type ByteRange,
+  findWitness,
+  isZeroed,
+  type RecordVisitor,
+  type ScanEnd,
+  type ScanPauses,
+  type ScanSource,
+  scanRecords,
+} from "../files/record-scanner.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { createHintEntry, hintedRecordSize, readHintEntry } from "../format/hint-format.js";
 import {
@@ -21,16 +31,6 @@ import {
   syncedBefore,
   TIME_FLOOR_BYTES,
 } from "../format/record-format.js";
-import {
-  type ByteRange,
-  findWitness,
-  isZeroed,
-  type RecordVisitor,
-  type ScanEnd,
-  type ScanPauses,
-  type ScanSource,
-  scanRecords,
-} from "../format/record-scanner.js";
 import type { FileHandle } from "../ports.js";
 import { KeySlice } from "../tables/key-probe.js";
 import type { WorkSlices } from "../work-slices.js";

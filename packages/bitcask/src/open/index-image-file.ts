@@ -16,7 +16,7 @@ import {
 } from "../format/image-format.js";
 import type { KeyIndex } from "../keydir/key-index.js";
 import type { FileHandle, FileSystem } from "../ports.js";
-import type { StoreParts } from "../store.js";
+import type { StoreParts } from "../store-parts.js";
 import { type SavedBlock, TableWriter } from "../tables/table-image.js";
 import { type TailSize, tailBytes } from "./image-tail.js";
 import { IndexImage, openIndexImage } from "./index-image.js";

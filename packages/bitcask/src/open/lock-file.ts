@@ -1,9 +1,9 @@
 /** The directory of a store, held and locked for the one process that writes there. */
 import { DirectoryInUse, DirectoryLock, HeldDirectory } from "@titan/platform";
 import { BitcaskError } from "../errors.js";
-import { writeFailure } from "../files/io-failures.js";
 import type { BitcaskPorts } from "../options.js";
 import type { FileSystem } from "../ports.js";
+import { writeFailure } from "../system/io-errors.js";
 
 export interface StoreLock {
   /** Its paths below the directory lead to this very directory, wherever it is moved. */

@@ -5,7 +5,6 @@ import { KeyRing } from "../encryption/key-ring.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import { notify } from "../events.js";
 import { FileSet } from "../files/file-set.js";
-import { readFailure } from "../files/io-failures.js";
 import { ManifestStore, withFiles, withTime } from "../files/manifest-store.js";
 import { SpareSpace } from "../files/spare-space.js";
 import { decodeManifest, MANIFEST_NAME, type Manifest } from "../format/manifest.js";
@@ -13,8 +12,8 @@ import { Health } from "../health.js";
 import type { ResolvedOptions } from "../options.js";
 import type { Clock, FileSystem } from "../ports.js";
 import type { OpenReport } from "../stats.js";
-import { Store, type StoreParts } from "../store.js";
-import { isOutOfSpace, unlessFull } from "../system/io-errors.js";
+import { type OpenedParts, Store } from "../store.js";
+import { isOutOfSpace, readFailure, unlessFull } from "../system/io-errors.js";
 import { StoreTime } from "../time/store-time.js";
 import { correctionOfFrozen, withCorrection } from "../time/time-record.js";
 import { ActiveLog } from "../write/active-log.js";
@@ -153,7 +152,7 @@ function createParts(
   state: RecoveredState,
   time: StoreTime,
   leastFileId = 0,
-): Omit<StoreParts, "lock" | "report"> {
+): Omit<OpenedParts, "lock" | "report"> {
   const { directory, options } = target;
   const { keydir, active, nextSequence } = state;
   const health = new Health();

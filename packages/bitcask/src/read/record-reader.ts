@@ -1,9 +1,8 @@
 /** Point reads: from the value cache, or else by the keydir and one checked read of the disk. */
 
-import type { Key } from "../atomic/requests.js";
-import type { Entry } from "../bitcask.js";
 import { toBytes } from "../bytes.js";
 import type { ValueUnpacker } from "../compression/value-packer.js";
+import type { Entry, Key } from "../entries.js";
 import { BitcaskError, isBitcaskError } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
 import type { FileSet } from "../files/file-set.js";
@@ -25,7 +24,7 @@ import {
   PREFETCH_KEYS,
 } from "../keydir/key-index.js";
 import type { ReadOptions } from "../options.js";
-import type { StoreParts } from "../store.js";
+import type { StoreParts } from "../store-parts.js";
 import { toBitcaskError } from "../system/io-errors.js";
 import type { StoreTime } from "../time/store-time.js";
 import type { Address, CachedVersion } from "./cache-entries.js";

@@ -1,8 +1,9 @@
 /** Ordered walks over a frozen view of the store. */
+
 import { checkOptions } from "@titan/platform";
-import type { KeyedEntry } from "../bitcask.js";
 import { toBytes } from "../bytes.js";
 import { SCAN_OPTIONS } from "../call-arguments.js";
+import type { KeyedEntry } from "../entries.js";
 import { rejection } from "../errors.js";
 import type { DataFile } from "../files/data-file.js";
 import type { FileView } from "../files/file-set.js";
@@ -13,9 +14,10 @@ import {
   type IndexSnapshot,
 } from "../keydir/key-index.js";
 import { checkOnDamage, type ScanOptions } from "../options.js";
-import type { Store } from "../store.js";
+import type { StoreParts } from "../store-parts.js";
 import { MAX_KEY_BYTES } from "../tables/key-probe.js";
 import type { StoreTime } from "../time/store-time.js";
+import type { RecordReader } from "./record-reader.js";
 import { isLostValue } from "./record-reader.js";
 
 const NO_KEY = new Uint8Array(0);
@@ -23,16 +25,21 @@ const END = Symbol("end of the scan");
 export const BOUND_NAMES = ["gt", "gte", "lt", "lte", "prefix"] as const;
 type BoundName = (typeof BOUND_NAMES)[number];
 
+interface ScannedStore extends Pick<StoreParts, "keydir" | "files" | "time"> {
+  readonly reader: RecordReader;
+  assertReadable(): void;
+}
+
 /**
  * The scans of a store or of a snapshot; `Bitcask` documents them. Bad options and
  * `BITCASK_UNORDERED` are thrown at the call, not at the first step.
  */
 export class Scans {
-  readonly #store: Store;
+  readonly #store: ScannedStore;
   /** Without one, each scan freezes the store at its first step. */
   readonly #view: FrozenView | undefined;
 
-  constructor(store: Store, view?: FrozenView) {
+  constructor(store: ScannedStore, view?: FrozenView) {
     this.#store = store;
     this.#view = view;
   }
@@ -139,7 +146,7 @@ function walkSync<T>(walk: Walk, toResult: (walk: Walk) => T): IterableIterator<
 
 /** A cursor over a frozen view, which is taken at the first step unless the caller brings one. */
 class Walk {
-  readonly #store: Store;
+  readonly #store: ScannedStore;
   readonly #range: CursorOptions | undefined;
   readonly #hasValues: boolean;
   #remaining: number;
@@ -152,7 +159,7 @@ class Walk {
   readonly location = createLocation();
   key: Uint8Array = NO_KEY;
 
-  constructor(store: Store, options: ScanOptions, hasValues: boolean, view?: FrozenView) {
+  constructor(store: ScannedStore, options: ScanOptions, hasValues: boolean, view?: FrozenView) {
     this.#store = store;
     this.#hasValues = hasValues;
     this.#view = view;
@@ -292,7 +299,7 @@ export class FrozenView {
   readonly #now: number;
 
   /** @throws BitcaskError `BITCASK_TOO_MANY_SNAPSHOTS` */
-  constructor(parts: Store) {
+  constructor(parts: ScannedStore) {
     this.snapshot = parts.keydir.snapshot();
     this.#files = parts.files.openView();
     // The files are released too if the snapshot is given up or garbage collected.

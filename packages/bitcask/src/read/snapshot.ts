@@ -1,6 +1,6 @@
-import type { KeyedEntry } from "../bitcask.js";
 import { checkKey } from "../bytes.js";
 import { toOnDamage } from "../call-arguments.js";
+import type { KeyedEntry } from "../entries.js";
 import { rejection } from "../errors.js";
 import type { ReadOptions, ScanOptions } from "../options.js";
 import type { Store } from "../store.js";

@@ -99,3 +99,17 @@ export async function unlessFull(work: Promise<void>, instead: () => Promise<voi
     await instead();
   }
 }
+
+export function readFailure(error: unknown, action: string, file: string): BitcaskError {
+  return toBitcaskError(error, { action, file, otherwise: "BITCASK_READ_FAILED" });
+}
+
+export function writeFailure(
+  error: unknown,
+  action: string,
+  file: string,
+  outcome?: "not-applied",
+): BitcaskError {
+  const context = { action, file, otherwise: "BITCASK_WRITE_FAILED" } as const;
+  return toBitcaskError(error, outcome === undefined ? context : { ...context, outcome });
+}

@@ -5,33 +5,19 @@
  * A rotation syncs the old file, creates the new one, and takes effect when the manifest names it:
  * records only ever go to a file that a durable manifest names.
  */
-import type { KeyRing } from "../encryption/key-ring.js";
+
 import type { BitcaskError } from "../errors.js";
 import { DataFile, dataFileName } from "../files/data-file.js";
-import type { FileSet } from "../files/file-set.js";
-import { writeFailure } from "../files/io-failures.js";
-import { type ManifestStore, withFiles, withProgress } from "../files/manifest-store.js";
+import type { LogParts } from "../files/log-parts.js";
+import { withFiles, withProgress } from "../files/manifest-store.js";
 import { DiskRoom } from "../files/spare-space.js";
 import { DATA_HEADER_BYTES, encodeDataFileHeader } from "../format/data-file-header.js";
-import type { Health } from "../health.js";
-import type { ResolvedOptions } from "../options.js";
 import type { FileHandle } from "../ports.js";
-import { isOutOfSpace, isShortage } from "../system/io-errors.js";
-import type { StoreTime } from "../time/store-time.js";
+import { isOutOfSpace, isShortage, writeFailure } from "../system/io-errors.js";
 import type { RecordBuffer } from "./record-buffer.js";
 
 /** The least growth of the active file between two checks of the free space. */
 const MIN_REFRESH_BYTES = 256 * 1024;
-
-export interface LogParts {
-  readonly directory: string;
-  readonly options: ResolvedOptions;
-  readonly files: FileSet;
-  readonly manifest: ManifestStore;
-  readonly health: Health;
-  readonly time: StoreTime;
-  readonly keys: KeyRing;
-}
 
 export type NextSync = "none" | "blocking" | "pooled";
 

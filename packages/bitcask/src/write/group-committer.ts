@@ -7,7 +7,7 @@ import { turnOfEventLoop } from "@titan/platform";
 import { isBitcaskError, type WriteOutcome } from "../errors.js";
 import { CONTROL, createRecordHeader, TOMBSTONE } from "../format/record-format.js";
 import type { Health } from "../health.js";
-import type { StoreParts } from "../store.js";
+import type { StoreParts } from "../store-parts.js";
 import { isFileTooLarge, isOutOfSpace } from "../system/io-errors.js";
 import type { ActiveLog, NextSync } from "./active-log.js";
 import type { WriteApplier } from "./write-applier.js";

@@ -23,17 +23,12 @@ import {
   TAG_BYTES,
   TOMBSTONE,
 } from "../format/record-format.js";
+import type { RecordEncoding } from "../options.js";
 import type { QueuedRecord } from "./write-backlog.js";
 
 const TWO_32 = 2 ** 32;
 /** Longer strings are left to the platform's encoder, which is slow to start and then fast. */
 const SHORT_STRING = 48;
-
-/** What is done to records on their way to disk. */
-export interface RecordEncoding {
-  readonly packer: ValuePacker | undefined;
-  readonly isEncrypted: boolean;
-}
 
 export class RecordBuffer {
   #memory: ByteView;

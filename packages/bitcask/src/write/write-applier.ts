@@ -12,7 +12,7 @@ import {
 } from "../format/record-format.js";
 import { createLocation, type KeyIndex, PREFETCH_KEYS } from "../keydir/key-index.js";
 import type { ValueCache } from "../read/value-cache.js";
-import type { StoreParts } from "../store.js";
+import type { StoreParts } from "../store-parts.js";
 import { KeySlice } from "../tables/key-probe.js";
 import type { StoreTime } from "../time/store-time.js";
 import { correctedExpiry, type ExpiryCorrection, withCorrection } from "../time/time-record.js";

@@ -2,8 +2,9 @@
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import { BATCH_END, BATCH_PART, CONTROL, encodeTimeFloor } from "../format/record-format.js";
 import type { ResolvedOptions, SyncMode } from "../options.js";
+import { type RecordEncoding } from "../options.js";
 import type { ActiveLog } from "./active-log.js";
-import { RecordBuffer, type RecordEncoding } from "./record-buffer.js";
+import { RecordBuffer } from "./record-buffer.js";
 import type { WriteSize } from "./waiting-calls.js";
 
 const NO_KEY = new Uint8Array(0);

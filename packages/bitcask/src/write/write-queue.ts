@@ -12,9 +12,8 @@
 import { type BitcaskError, notApplied, rejection, storeClosed } from "../errors.js";
 import type { Health } from "../health.js";
 import type { KeyIndex } from "../keydir/key-index.js";
-import type { WriteThrottle } from "../merge/write-throttle.js";
 import type { ResolvedOptions, SyncMode } from "../options.js";
-import type { StoreParts } from "../store.js";
+import type { StoreParts } from "../store-parts.js";
 import { FLOOR_DELAY_MS, type StoreTime } from "../time/store-time.js";
 import type { ActiveLog } from "./active-log.js";
 import { GroupCommitter } from "./group-committer.js";
@@ -34,6 +33,7 @@ import {
   type WriteCohort,
   type WriteSegment,
 } from "./write-backlog.js";
+import type { WriteThrottle } from "./write-throttle.js";
 
 const NO_RECORDS: readonly QueuedRecord[] = [];
 const SETTLED = Promise.resolve();

@@ -5,8 +5,8 @@ import { expect, test, vi } from "vitest";
 import { LatestState } from "../../src/atomic/latest-state.js";
 import type { Bitcask } from "../../src/index.js";
 import { VersionHistory } from "../../src/keydir/version-history.js";
+import { ExpirySweep } from "../../src/merge/expiry-sweep.js";
 import { SeededRandom } from "../../src/testing/index.js";
-import { ExpirySweep } from "../../src/time/expiry-sweep.js";
 import { Bench, text } from "./bench-store.js";
 
 const { TITAN_SEED = "1" } = process.env;

@@ -5,19 +5,26 @@ import {
   SKIPPED,
   skippingErrors,
 } from "@titan/platform";
-import { AtomicCalls, type Changes } from "../atomic/atomic-calls.js";
-import type { DecodeOptions, Key, StoredEntry, WriteOperation } from "../atomic/requests.js";
-import type { Bitcask, Entry, KeyedEntry } from "../bitcask.js";
-import { toBytes } from "../bytes.js";
-import { rejection } from "../errors.js";
-import type { CheckpointReport } from "../maintenance/checkpoint.js";
-import type { MergeOptions, MergeResult } from "../merge/merge.js";
-import type { PutOptions, ReadOptions, ScanOptions, WriteOptions } from "../options.js";
-import type { Snapshot } from "../read/snapshot.js";
-import type { BitcaskStats } from "../stats.js";
-import type { StoreTime } from "../time/store-time.js";
+import { AtomicCalls, type Changes } from "./atomic/atomic-calls.js";
+import type { DecodeOptions, WriteOperation } from "./atomic/requests.js";
+import type { Bitcask } from "./bitcask.js";
+import { toBytes } from "./bytes.js";
 import { type Coding, createCoding, type ViewOptions } from "./coding.js";
+import type { Entry, Key, KeyedEntry, StoredEntry } from "./entries.js";
+import { rejection } from "./errors.js";
+import type { CheckpointReport } from "./maintenance/checkpoint.js";
+import type { MergeResult } from "./merge/merge.js";
+import type {
+  MergeOptions,
+  PutOptions,
+  ReadOptions,
+  ScanOptions,
+  WriteOptions,
+} from "./options.js";
+import type { Snapshot } from "./read/snapshot.js";
 import type { CreateView } from "./signatures.js";
+import type { BitcaskStats } from "./stats.js";
+import type { StoreTime } from "./time/store-time.js";
 
 const NO_VALUE = new Uint8Array(0);
 const VIEW_OPTIONS: OptionNames<ViewOptions> = { values: true, keys: true };

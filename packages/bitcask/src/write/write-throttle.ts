@@ -2,16 +2,16 @@
  * Slows writers down once merging does not keep up with them, so that garbage stays within its
  * bound. For each byte written, some have to be merged before the next group of writes; the closer
  * the bound, the more. What the latest slice merged beyond that counts for the next writes. A merge
- * that cannot run holds nobody up.
+ * that cannot run delays no writes.
  */
 import { turnOfEventLoop } from "@titan/platform";
 
 /** The pressure above which writers wait. From 1 on, the merge's rate is not limited. */
-const FIRST_PRESSURE = 1.1;
+const MIN_PRESSURE = 1.1;
 /** Pressure at which the bound is reached. */
 export const BOUND_PRESSURE = 4 / 3;
 /** Bytes that must be merged for each one written, at the bound. */
-const MOST_OWED = 16;
+const MAX_OWED_PER_BYTE = 16;
 
 /** What the merge is doing. "finishing" ends by itself; "waiting" needs writes to go on. */
 export type MergePhase = "idle" | "reading" | "finishing" | "waiting";
@@ -54,24 +54,24 @@ export class WriteThrottle {
     return Math.max(0, this.#owed);
   }
 
-  /** Whether a merge, or the writing of a hint, is under way. */
+  /** Whether a merge, or the writing of a hint, is in progress. */
   get isMerging(): boolean {
     return this.#phase !== "idle";
   }
 
   get isOn(): boolean {
-    return this.isMerging && this.#pressure() > FIRST_PRESSURE;
+    return this.isMerging && this.#pressure() > MIN_PRESSURE;
   }
 
   /** Notes a write of `bytes`. @returns a promise when the next write has to wait for it */
   wrote(bytes: number): Promise<void> | undefined {
     if (this.#phase === "idle" || bytes === 0) return undefined;
-    const excess = (this.#pressure() - FIRST_PRESSURE) / (BOUND_PRESSURE - FIRST_PRESSURE);
+    const excess = (this.#pressure() - MIN_PRESSURE) / (BOUND_PRESSURE - MIN_PRESSURE);
     if (excess <= 0) return undefined;
     const isNear = excess < 1;
     if (this.#phase === "waiting" || (this.#phase === "finishing" && isNear))
       return turnOfEventLoop();
-    this.#owed += bytes * MOST_OWED * Math.min(1, excess);
+    this.#owed += bytes * MAX_OWED_PER_BYTE * Math.min(1, excess);
     if (this.#owed <= 0) return undefined;
     this.#onWait();
     return new Promise((resolve) => {

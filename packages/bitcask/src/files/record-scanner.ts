@@ -2,10 +2,8 @@
 
 import { turnOfEventLoop } from "@titan/platform";
 import type { FileCipher } from "../encryption/file-cipher.js";
-import { readFailure } from "../files/io-failures.js";
-import type { FileHandle } from "../ports.js";
-import { ByteView } from "./byte-view.js";
-import { crc32Of } from "./crc32.js";
+import { ByteView } from "../format/byte-view.js";
+import { crc32Of } from "../format/crc32.js";
 import {
   createRecordHeader,
   decodeRecordHeader,
@@ -16,7 +14,9 @@ import {
   RECORD_HEADER_BYTES,
   type RecordHeader,
   syncedBefore,
-} from "./record-format.js";
+} from "../format/record-format.js";
+import type { FileHandle } from "../ports.js";
+import { readFailure } from "../system/io-errors.js";
 
 const WINDOW_BYTES = 1024 * 1024;
 /** Offsets that a search tries before it lets the event loop turn. */
@@ -73,7 +73,7 @@ export function everyMegabyte(pause: () => Promise<void>): ScanPauses {
   return { sliceBytes: WINDOW_BYTES, pause };
 }
 
-/** Where a scan stopped: at `to` without a fault, or at the first bytes that are no record. */
+/** Where a scan stopped: at `to` without a fault, or at the first bytes that are not a record. */
 export interface ScanEnd {
   readonly offset: number;
   readonly fault: string | undefined;
@@ -111,7 +111,7 @@ export async function scanRecords(
   return { offset: position, fault: undefined };
 }
 
-/** @returns why a record with a right checksum cannot be decrypted, which means tampering */
+/** @returns why a record with a valid checksum cannot be decrypted, which means tampering */
 function decryptInPlace(
   cipher: FileCipher | undefined,
   buffer: Buffer,
@@ -128,7 +128,7 @@ function decryptInPlace(
 }
 
 /**
- * Looks behind damage at `damagedAt` for a record which proves that those bytes had been synced.
+ * Searches past the damage at `damagedAt` for a record which proves that those bytes had been synced.
  * Such a record was written later than `lastSequence` (0: none before it is known) and says that
  * less than the way back to the damage was unsynced.
  * @returns the position of the witness, or `undefined`: the damage may be a torn, unsynced end
@@ -149,7 +149,7 @@ export function findWitness(
   return searchRecords(source, damagedAt + 1, to, [lastSequence + 1, highest], isWitness);
 }
 
-/** @returns the first offset in `[from, to)` where a sound record begins, or `to` */
+/** @returns the first offset in `[from, to)` where a valid record begins, or `to` */
 export async function findNextRecord(
   source: SaltedFile,
   from: number,
@@ -158,7 +158,7 @@ export async function findNextRecord(
   return (await searchRecords(source, from, to, [1, MAX_LIKELY_SEQUENCE], () => true)) ?? to;
 }
 
-/** Tries every offset for a record with a sequence number in the range and a fitting checksum. */
+/** Tries every offset for a record with a sequence number in the range and a matching checksum. */
 async function searchRecords(
   source: SaltedFile,
   from: number,
@@ -294,7 +294,7 @@ export class FileWindow {
     const count = await this.#file.handle.read(wanted, position).catch((error: unknown) => {
       throw readFailure(error, "read", this.#file.path);
     });
-    // A file that shrinks under us reads as zeros, which are no record.
+    // A file that shrinks under us reads as zeros, which are not a record.
     if (count < wanted.length) wanted.fill(0, count);
     this.#start = position;
     this.#length = wanted.length;

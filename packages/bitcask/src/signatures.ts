@@ -1,9 +1,9 @@
 /** The overloads that work out the types of keys and values from the options. */
 import type { InputOf, ValueOf, ValuesOption } from "@titan/platform";
-import type { Key } from "../atomic/requests.js";
-import type { Bitcask } from "../bitcask.js";
-import type { BitcaskOptions } from "../options.js";
+import type { Bitcask } from "./bitcask.js";
 import type { KeyOf, KeysOption } from "./coding.js";
+import type { Key } from "./entries.js";
+import type { BitcaskOptions } from "./options.js";
 import type { TypedBitcask } from "./typed-bitcask.js";
 
 /** The signatures of `Bitcask.open` and `Bitcask.openReadOnly`. */

@@ -3,12 +3,12 @@
  * the bytes within the sizes given never change.
  */
 import { turnOfEventLoop } from "@titan/platform";
+import type { DataFile } from "../files/data-file.js";
+import type { FileSet } from "../files/file-set.js";
+import { withProgress, withTime } from "../files/manifest-store.js";
 import { DATA_HEADER_BYTES } from "../format/data-file-header.js";
 import type { Manifest } from "../format/manifest.js";
 import type { Store } from "../store.js";
-import type { DataFile } from "./data-file.js";
-import type { FileSet } from "./file-set.js";
-import { withProgress, withTime } from "./manifest-store.js";
 
 export interface FrozenFile {
   readonly file: DataFile;

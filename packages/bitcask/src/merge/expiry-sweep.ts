@@ -4,19 +4,19 @@
  */
 import { turnOfEventLoop } from "@titan/platform";
 import type { Clock } from "../ports.js";
-import type { StoreParts } from "../store.js";
+import type { StoreParts } from "../store-parts.js";
 
-/** The least pause between two sweeps, since each one visits every expiry. */
-const LEAST_REST_MS = 1000;
+/** The minimum pause between two sweeps, since each one visits every expiry. */
+const MIN_PAUSE_MS = 1000;
 /** The pause after a sweep is at least this multiple of its duration. */
-const REST_SHARE = 200;
-/** For `LEAST_REST_MS` after the index was found full, pauses are shorter by this factor. */
+const PAUSE_FACTOR = 200;
+/** For `MIN_PAUSE_MS` after the index was found full, pauses are shorter by this factor. */
 const HURRY_FACTOR = 50;
 /**
  * The time is read this often, to notice sleep and to record a wall clock that was set. After a
  * crash, the next opening would take an unrecorded jump for time that passed.
  */
-const LOOK_MS = 5000;
+const CLOCK_POLL_MS = 5000;
 
 export class ExpirySweep {
   readonly #parts: StoreParts;
@@ -26,7 +26,7 @@ export class ExpirySweep {
   /** No key expires before that, as far as is known. */
   #earliest = Number.POSITIVE_INFINITY;
   #sweptAtMs = 0;
-  #restMs = 0;
+  #pauseMs = 0;
   #hurriesUntilMs = Number.NEGATIVE_INFINITY;
   #cancelTimer: (() => void) | undefined;
   #running: Promise<void> | undefined;
@@ -49,11 +49,11 @@ export class ExpirySweep {
   hurry(): void {
     const nowMs = this.#clock.monotonicMs();
     const wasHurrying = nowMs < this.#hurriesUntilMs;
-    this.#hurriesUntilMs = nowMs + LEAST_REST_MS;
+    this.#hurriesUntilMs = nowMs + MIN_PAUSE_MS;
     if (!wasHurrying && this.#running === undefined) this.#schedule();
   }
 
-  /** Resolves when everything has gone that had expired at the call. */
+  /** Resolves when all keys that had expired at the time of the call are removed. */
   async run(): Promise<void> {
     await this.#running;
     this.#running ??= this.#sweep().finally(() => {
@@ -89,7 +89,7 @@ export class ExpirySweep {
     this.#earliest = Math.min(this.#earliest, step?.value ?? Number.POSITIVE_INFINITY);
     const now = this.#clock.monotonicMs();
     this.#sweptAtMs = now;
-    this.#restMs = Math.max(LEAST_REST_MS, (now - startedAt) * REST_SHARE);
+    this.#pauseMs = Math.max(MIN_PAUSE_MS, (now - startedAt) * PAUSE_FACTOR);
     if (count > 0 && !this.#isStopped) this.#onSwept();
   }
 
@@ -99,13 +99,13 @@ export class ExpirySweep {
     if (this.#isStopped || this.#earliest === Number.POSITIVE_INFINITY) return;
     const untilExpiry = this.#earliest - this.#parts.time.certainNow();
     const nowMs = this.#clock.monotonicMs();
-    const restMs = nowMs < this.#hurriesUntilMs ? this.#restMs / HURRY_FACTOR : this.#restMs;
-    const untilRested = this.#sweptAtMs + restMs - nowMs;
-    const untilSweep = Math.max(1, untilExpiry, untilRested);
-    const isLook = untilSweep > LOOK_MS;
-    this.#cancelTimer = this.#clock.schedule(Math.ceil(isLook ? LOOK_MS : untilSweep), () => {
+    const pauseMs = nowMs < this.#hurriesUntilMs ? this.#pauseMs / HURRY_FACTOR : this.#pauseMs;
+    const untilResume = this.#sweptAtMs + pauseMs - nowMs;
+    const untilSweep = Math.max(1, untilExpiry, untilResume);
+    const isPoll = untilSweep > CLOCK_POLL_MS;
+    this.#cancelTimer = this.#clock.schedule(Math.ceil(isPoll ? CLOCK_POLL_MS : untilSweep), () => {
       this.#cancelTimer = undefined;
-      if (isLook) return this.#schedule();
+      if (isPoll) return this.#schedule();
       // A failure to read the index has poisoned the store, so every call reports it.
       this.run().catch(() => undefined);
     });

@@ -6,9 +6,9 @@ import {
   stringValues,
   type ValuesOption,
 } from "@titan/platform";
-import type { Key, StoredEntry } from "../atomic/requests.js";
-import { asBuffer, toBytes } from "../bytes.js";
-import { BitcaskError, type BitcaskErrorInit } from "../errors.js";
+import { asBuffer, toBytes } from "./bytes.js";
+import type { Key, StoredEntry } from "./entries.js";
+import { BitcaskError, type BitcaskErrorInit } from "./errors.js";
 
 /** How keys come back from calls: as text, or as bytes for keys that are not UTF-8. */
 export type KeysOption = "string" | "bytes";

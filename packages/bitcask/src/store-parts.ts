@@ -1,0 +1,9 @@
+import type { LogParts } from "./files/log-parts.js";
+import type { KeyIndex } from "./keydir/key-index.js";
+import type { ActiveLog } from "./write/active-log.js";
+
+/** The state that reads, writes and merges share. */
+export interface StoreParts extends LogParts {
+  readonly keydir: KeyIndex;
+  readonly log: ActiveLog;
+}
