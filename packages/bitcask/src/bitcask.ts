@@ -342,7 +342,7 @@ export class Bitcask extends AtomicCalls<Uint8Array, Uint8Array, Uint8Array | st
   #writable(): Store {
     if (this.#closing !== undefined) throw storeClosed("not-applied");
     if (this.#store.isReadOnly) {
-      throw notApplied("BITCASK_READ_ONLY", "the store is open for reading only");
+      throw notApplied("BITCASK_READ_ONLY", "the store is open in read-only mode");
     }
     this.#store.health.assertSound();
     return this.#store;

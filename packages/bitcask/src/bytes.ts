@@ -9,9 +9,10 @@ import { notApplied } from "./errors.js";
  */
 export function keyBytes(key: Uint8Array | string, maxKeyBytes: number): Uint8Array {
   const bytes = toBytes(key, "key");
-  if (bytes.length === 0) throw notApplied("BITCASK_KEY_EMPTY", "a key has at least one byte");
+  if (bytes.length === 0)
+    throw notApplied("BITCASK_KEY_EMPTY", "a key must have at least one byte");
   if (bytes.length > maxKeyBytes) {
-    const message = `a key has at most ${maxKeyBytes} bytes, this one has ${bytes.length}`;
+    const message = `a key must have at most ${maxKeyBytes} bytes, this one has ${bytes.length}`;
     throw notApplied("BITCASK_KEY_TOO_LARGE", message);
   }
   return bytes;
@@ -57,14 +58,14 @@ export function checkValue(value: Uint8Array | string, maxValueBytes: number): v
 export function toBytes(input: Uint8Array | string, what: string): Uint8Array {
   if (typeof input === "string") {
     if (!isWellFormed(input)) {
-      const message = `the ${what} is a string with a lone surrogate, which UTF-8 cannot express`;
+      const message = `the ${what} is a string with a lone surrogate, which UTF-8 cannot encode`;
       throw notApplied("BITCASK_INVALID_STRING", message);
     }
     return Buffer.from(input, "utf8");
   }
   if (isBytes(input)) return input;
   const kind = input === null ? "null" : typeof input;
-  throw new TypeError(`a ${what} is a Uint8Array or a string, not ${kind}`);
+  throw new TypeError(`a ${what} must be a Uint8Array or a string, not ${kind}`);
 }
 
 /** A `Buffer` over the same memory. */

@@ -63,7 +63,7 @@ export function toExpiry(
 ): number {
   if (ttlMs === undefined && expiresAtMs === undefined) return 0;
   if (ttlMs !== undefined && expiresAtMs !== undefined) {
-    throw new TypeError("give ttlMs or expiresAtMs, not both");
+    throw new TypeError("specify ttlMs or expiresAtMs, not both");
   }
   if (ttlMs !== undefined && !(Number.isSafeInteger(ttlMs) && ttlMs > 0)) {
     throw new RangeError(`ttlMs must be a positive integer: ${ttlMs}`);
@@ -97,7 +97,7 @@ export function batchRecords(
     } else if (operation.type === "delete") {
       record = { key, value: undefined, expiresAt: 0 };
     } else {
-      throw new TypeError(`a batch operation is a "put" or a "delete"`);
+      throw new TypeError(`a batch operation must be a "put" or a "delete"`);
     }
     records.push(record);
     bytes += mostBytes(record.key) + mostBytes(record.value);

@@ -85,7 +85,7 @@ export type BitcaskErrorCode =
  */
 export type WriteOutcome = "applied" | "not-applied" | "unknown";
 
-const ADVICE = "Once the store is closed, repairing it keeps all that is sound";
+const ADVICE = "Close the store and repair it to recover all intact records";
 
 /** An entry that `take` has taken, as it was stored. */
 export interface TakenBytes {

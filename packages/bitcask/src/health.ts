@@ -33,7 +33,7 @@ export class Health {
   /** Stops the store after an unexpected error, since nothing is known of its state. */
   poisonUnexpected(error: unknown): BitcaskError {
     const reason = reasonOf(error);
-    const message = `a write failed for a reason that should not exist: ${reason}`;
+    const message = `a write failed with an unexpected error: ${reason}`;
     const code = "BITCASK_WRITE_FAILED";
     return this.poison(new BitcaskError({ code, message, cause: error, outcome: "unknown" }));
   }
@@ -46,10 +46,10 @@ export class Health {
   /** The error for a call that meets a poisoned store. */
   refusal(outcome: WriteOutcome): BitcaskError {
     const failure = this.#failure;
-    if (failure === undefined) throw new Error("assertion: a sound store refuses nothing");
+    if (failure === undefined) throw new Error("assertion: the store has not failed");
     return new BitcaskError({
       code: failure.code,
-      message: `the store has stopped until it is reopened, because: ${failure.message}`,
+      message: `the store has stopped and must be reopened: ${failure.message}`,
       outcome,
       file: failure.file,
       cause: failure,

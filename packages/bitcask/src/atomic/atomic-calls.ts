@@ -141,7 +141,8 @@ export abstract class AtomicCalls<V, K extends Key, W> {
    * @returns whether the key exists
    */
   async expire(key: Key, ttlMs: number, options?: WriteOptions): Promise<boolean> {
-    if (typeof ttlMs !== "number") throw new TypeError("expire() takes a number of milliseconds");
+    if (typeof ttlMs !== "number")
+      throw new TypeError("expire() requires a number of milliseconds");
     return setExpiry(this.#changes.begin().state, key, ttlMs, options);
   }
 
@@ -224,7 +225,7 @@ export class Changes {
     const parts = this.begin();
     const { size } = this.#running;
     if (size >= this.store.options.maxQueuedWrites) {
-      const message = `${size} changes are under way (maxQueuedWrites); await earlier ones`;
+      const message = `${size} changes are in flight (maxQueuedWrites); await earlier ones`;
       throw notApplied("BITCASK_OVERLOADED", message);
     }
     const work = call(parts);

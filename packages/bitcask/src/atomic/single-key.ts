@@ -30,7 +30,7 @@ export function increment(
   checkOptions(options, OPTIONS, "increment()");
   const { ttlMs, initialTtlMs } = options;
   if (ttlMs !== undefined && initialTtlMs !== undefined) {
-    throw new TypeError("give ttlMs or initialTtlMs, not both");
+    throw new TypeError("specify ttlMs or initialTtlMs, not both");
   }
   checkDuration(initialTtlMs, "initialTtlMs");
   const newExpiry = toExpiry({ ttlMs: ttlMs ?? initialTtlMs }, time);

@@ -59,7 +59,8 @@ export class Update<V, W> {
     options: UpdateOptions = {},
   ) {
     const settings = state.store.options;
-    if (typeof change !== "function") throw new TypeError("update() takes a function: old => next");
+    if (typeof change !== "function")
+      throw new TypeError("update() requires a function: old => next");
     checkOptions(options, OPTIONS, "update()");
     const { ttlMs, timeoutMs = DEFAULT_TIMEOUT_MS, signal } = options;
     checkDuration(ttlMs, "ttlMs");

@@ -42,7 +42,7 @@ export async function runCli(argv: readonly string[], ports: CliPorts): Promise<
 /** Names the flag to type instead of the library's option. */
 function withAdvice(error: unknown): unknown {
   if (!isBitcaskError(error) || error.code !== "BITCASK_NOT_FOUND") return error;
-  const message = `there is no store in ${error.file}; --create makes one`;
+  const message = `there is no store in ${error.file}; use --create to create one`;
   return new BitcaskError({ code: error.code, message, file: error.file, cause: error });
 }
 
@@ -91,7 +91,7 @@ const COMMANDS: Readonly<Record<string, Command>> = {
   async merge(line, ports) {
     const result = await withStore(line, ports, "write", (db) => db.merge({ all: line.mergesAll }));
     const { filesMerged, filesCreated, bytesReclaimed } = result;
-    const text = `${filesMerged} files became ${filesCreated}, ${bytesReclaimed} bytes less\n`;
+    const text = `${filesMerged} files merged into ${filesCreated}, ${bytesReclaimed} bytes reclaimed\n`;
     return print(line, ports, result, text);
   },
 

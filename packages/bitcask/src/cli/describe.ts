@@ -18,7 +18,7 @@ export function describeStats(stats: BitcaskStats): string {
     `files       ${files.length}`,
     ...files.map(({ id, bytes, deadBytes, isActive, encryptionKeyId }) => {
       const key = encryptionKeyId === undefined ? "" : `, encrypted with key ${encryptionKeyId}`;
-      return `  ${id}: ${bytes} bytes, ${deadBytes} dead${key}${isActive ? ", takes writes" : ""}`;
+      return `  ${id}: ${bytes} bytes, ${deadBytes} dead${key}${isActive ? ", active" : ""}`;
     }),
     ...open.ignoredHints.map(({ file, reason }) => `unusable hint ${file}: ${reason}`),
   ];
@@ -27,16 +27,16 @@ export function describeStats(stats: BitcaskStats): string {
 
 export function describeVerification(report: VerifyReport): string {
   const { files, records, hints, damages, moreDamages, tornTail } = report;
-  const lines = [`${files.length} files, ${records} sound records, ${hints} sound hints`];
+  const lines = [`${files.length} files, ${records} valid records, ${hints} valid hints`];
   if (tornTail !== undefined) {
     lines.push(
-      `${tornTail.file}: an unfinished end of ${tornTail.bytes} bytes, never acknowledged`,
+      `${tornTail.file}: an incomplete tail of ${tornTail.bytes} bytes, never acknowledged`,
     );
   }
   lines.push(...damages.slice(0, MAX_LISTED).flatMap(describeDamage));
   const more = damages.length + moreDamages - Math.min(damages.length, MAX_LISTED);
   if (more > 0) lines.push(`and ${more} more`);
-  lines.push(report.ok ? "nothing is damaged" : `${damages.length + moreDamages} damages`);
+  lines.push(report.ok ? "no damage found" : `${damages.length + moreDamages} problem(s) found`);
   return `${lines.join("\n")}\n`;
 }
 

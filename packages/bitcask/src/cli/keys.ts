@@ -50,7 +50,7 @@ function withId(entry: string, where: string): { readonly id: number; readonly r
   if (match === null) return { id: 1, rest: entry };
   const id = Number(match[1]);
   if (id >= 1 && id < 2 ** 32) return { id, rest: entry.slice(match[0].length) };
-  throw new UsageError(`a key id in ${where} is not from 1 to 2^32 - 1`);
+  throw new UsageError(`a key id in ${where} must be from 1 to 2^32 - 1`);
 }
 
 async function readKeyFile(path: string, ports: CliPorts): Promise<Buffer> {
@@ -77,5 +77,7 @@ function decoded(bytes: Buffer, where: string): Buffer {
   if (/^[0-9a-fA-F]{64}$/.test(text)) return Buffer.from(text, "hex");
   const key = Buffer.from(text, "base64");
   if (key.length === ENCRYPTION_KEY_BYTES && key.toString("base64") === text) return key;
-  throw new UsageError(`${where}: a key is 32 bytes, 64 hexadecimal digits, or 44 of base64`);
+  throw new UsageError(
+    `${where}: a key must be 32 bytes, 64 hexadecimal digits, or 44 base64 characters`,
+  );
 }

@@ -92,8 +92,11 @@ function checkKey(entry: ImportEntry): void {
   if (length > 0 && length <= MAX_KEY_BYTES) return;
   const cause = new BitcaskError(
     length === 0
-      ? { code: "BITCASK_KEY_EMPTY", message: "a key has at least one byte" }
-      : { code: "BITCASK_KEY_TOO_LARGE", message: `a key has at most ${MAX_KEY_BYTES} bytes` },
+      ? { code: "BITCASK_KEY_EMPTY", message: "a key must have at least one byte" }
+      : {
+          code: "BITCASK_KEY_TOO_LARGE",
+          message: `a key must have at most ${MAX_KEY_BYTES} bytes`,
+        },
   );
   throw new InputError(cause.message, entry, { cause });
 }

@@ -17,7 +17,7 @@ export async function writeNewFile(path: string, chunks: AsyncIterable<Uint8Arra
     }
     await nameAnew(aside, path).catch((error: NodeJS.ErrnoException) => {
       if (error.code !== "EEXIST") throw error;
-      throw new Error(`${path} is there already and was left as it is`, { cause: error });
+      throw new Error(`${path} already exists and was not changed`, { cause: error });
     });
   } finally {
     await rm(aside, { force: true });

@@ -5,17 +5,17 @@ import { checkImportOptions, type ImportOptions, JSON_FORMATS } from "@titan/pla
 
 export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [--json]
 
-  stat DIR                 what the store consists of
-  verify DIR               read everything, report damage; changes nothing
-  repair DIR               keep all that is intact, move damaged files aside
-  merge DIR                rewrite files with dead bytes, and those of other encryption keys
+  stat DIR                 show key, byte and file statistics
+  verify DIR               check all files for damage without changing them
+  repair DIR               recover intact records and move damaged files aside
+  merge DIR                rewrite files with dead bytes or a different encryption key
       --all                rewrite all files
-  dump DIR                 entries as lines of JSON on standard output
-      --prefix TEXT        only keys that begin so
+  dump DIR                 write entries as JSON lines to standard output
+      --prefix TEXT        only keys with this prefix
       --limit N            at most N entries
-  load DIR [FILE]          entries from FILE or standard input: JSON lines, an array, an object, or
+  load DIR [FILE]          load FILE or standard input: JSON lines, an array, an object, or
                            an export of etcd or Consul; gzip and UTF-16 are detected
-      --create             make the store when there is none
+      --create             create the store if it does not exist
       --batch N            entries per atomic batch, 1 to 100000 (default 1000)
       --dry-run            check the input, write nothing
       --format NAME        ${JSON_FORMATS.join(", ")} (default: detected)
@@ -25,22 +25,22 @@ export const HELP: string = `Usage: bitcask <command> <directory> [arguments] [-
       --whole-record       store each record as a JSON object
       --base64, --hex      keys and values are strings in this encoding
       --key-encoding NAME, --value-encoding NAME
-                           the same for one side: utf8, hex or base64
-  checkpoint DIR TARGET    copy by hard links into a new or empty directory
-  backup DIR [FILE]        the store as one file, or to standard output
-  restore FILE DIR         a new store from a backup; FILE "-" is standard input
+                           the encoding of only keys or only values: utf8, hex or base64
+  checkpoint DIR TARGET    copy the store to a new or empty directory, using hard links
+  backup DIR [FILE]        write a backup to FILE or to standard output
+  restore FILE DIR         create a store from a backup; FILE "-" is standard input
 
-  --key-file [ID=]PATH     an encryption key, as 32 bytes, hexadecimal or base64; ID is 1 when left
-                           out; may be repeated, the last one is written with. The variable
-                           BITCASK_KEYS holds keys as well: [ID=]KEY, separated by commas
-  --json                   results as JSON
-  --help, --version        this text, the version of the package
+  --key-file [ID=]PATH     an encryption key, as 32 bytes, hexadecimal or base64; ID defaults to 1.
+                           May be repeated; the last key encrypts new files. The variable
+                           BITCASK_KEYS also supplies keys: [ID=]KEY, separated by commas
+  --json                   print results as JSON
+  --help, --version        show this help or the package version
 
-A line of JSON is {"key": …, "value": …, "expiresAtMs": …}; keys and values are strings,
-or {"base64": "…"} for bytes that are not UTF-8; expiresAtMs may be left out, or be "ttlMs",
+Each JSON line is {"key": …, "value": …, "expiresAtMs": …}; keys and values are strings,
+or {"base64": "…"} for bytes that are not UTF-8; expiresAtMs may be omitted or replaced by "ttlMs",
 which counts from the load. "titan import" reads a dump, and load reads a "titan export".
 
-Exit codes: 0 done, 1 failed, 2 wrong command line, 3 damage found, 4 store in use.
+Exit codes: 0 success, 1 failure, 2 usage error, 3 damage found, 4 store in use.
 `;
 
 export class UsageError extends Error {
@@ -136,7 +136,7 @@ export function parseCommandLine(argv: readonly string[]): CommandLine {
 }
 
 function importOptions({ values }: ReturnType<typeof parse>): ImportOptions {
-  if (values.hex && values.base64) throw new UsageError("give --hex or --base64, not both");
+  if (values.hex && values.base64) throw new UsageError("specify --hex or --base64, not both");
   const both = values.hex ? "hex" : values.base64 ? "base64" : undefined;
   const encodings = ["utf8", "hex", "base64"] as const;
   const options: ImportOptions = {
@@ -201,10 +201,11 @@ function parse(argv: readonly string[]) {
 function check(command: string, rest: readonly string[], options: readonly string[]): void {
   if (command === "") throw new UsageError("a command is missing");
   const rule = Object.hasOwn(COMMANDS, command) ? COMMANDS[command] : undefined;
-  if (rule === undefined) throw new UsageError(`there is no command "${command}"`);
+  if (rule === undefined) throw new UsageError(`unknown command "${command}"`);
   const [fewest, most, allowed] = rule;
   if (rest.length < fewest) throw new UsageError(`${command} needs ${fewest} argument(s)`);
-  if (rest.length > most) throw new UsageError(`${command} takes no "${rest[most]}"`);
+  if (rest.length > most)
+    throw new UsageError(`${command} does not accept the argument "${rest[most]}"`);
   if (rest.includes("")) throw new UsageError(`an argument of ${command} is empty`);
   for (const option of options) {
     if (COMMON.includes(option) || allowed.includes(option)) continue;
@@ -215,7 +216,7 @@ function check(command: string, rest: readonly string[], options: readonly strin
 function count(option: string, text: string, lowest: number, highest: number): number {
   const value = /^\d{1,16}$/.test(text) ? Number(text) : Number.NaN;
   if (value >= lowest && value <= highest) return value;
-  throw new UsageError(`--${option} must be a whole number of at least ${lowest}: ${text}`);
+  throw new UsageError(`--${option} must be an integer of at least ${lowest}: ${text}`);
 }
 
 /** The exit codes. The numbers are API: scripts test them. */

@@ -87,10 +87,10 @@ export class ValueUnpacker {
     if (codec === undefined) {
       const message =
         `the value at ${place.offset} of ${place.file} was compressed with codec ${id}, which is ` +
-        "not known; name it in options.codecs";
+        "unknown; add it to options.codecs";
       throw new BitcaskError({ code: "BITCASK_UNKNOWN_CODEC", message, ...place });
     }
-    if (size === 0 || size > MAX_VALUE_BYTES) return "the size of its value is impossible";
+    if (size === 0 || size > MAX_VALUE_BYTES) return "its value size is invalid";
     try {
       const value = codec.decompress(bytes.subarray(COMPRESSED_PREFIX_BYTES), size);
       if (value.length === size) return value;
@@ -106,8 +106,8 @@ export function checkCodec(codec: unknown, what: string): asserts codec is Codec
   const { id, name, compress, decompress } = (codec ?? {}) as Partial<Record<keyof Codec, unknown>>;
   const isCodec =
     typeof name === "string" && typeof compress === "function" && typeof decompress === "function";
-  if (!isCodec) throw new TypeError(`${what} is no codec`);
+  if (!isCodec) throw new TypeError(`${what} is not a codec`);
   if (!Number.isInteger(id) || (id as number) < 1 || (id as number) > 255) {
-    throw new RangeError(`the id of a codec is an integer from 1 to 255: ${String(id)}`);
+    throw new RangeError(`a codec id must be an integer from 1 to 255: ${String(id)}`);
   }
 }

@@ -92,7 +92,7 @@ export class KeyRing {
     if (keyId === 0) return undefined;
     const cipher = new FileCipher(await this.load(keyId, file), header, this.#random);
     if (timingSafeEqual(cipher.keyCheck, keyCheck)) return cipher;
-    throw wrong(keyId, `${file} was encrypted with another key of that id`, file);
+    throw wrong(keyId, `${file} was encrypted with a different key with the same id`, file);
   }
 
   /**
@@ -111,7 +111,7 @@ export class KeyRing {
       throw missing(keyId, file, error);
     }
     if (bytes === undefined) throw missing(keyId, file, undefined);
-    if (!isBytes(bytes)) throw wrong(keyId, "it is no Uint8Array", file);
+    if (!isBytes(bytes)) throw wrong(keyId, "it is not a Uint8Array", file);
     if (bytes.length !== ENCRYPTION_KEY_BYTES) {
       const what = `it has ${bytes.length} bytes and needs ${ENCRYPTION_KEY_BYTES}`;
       throw wrong(keyId, what, file);
@@ -132,11 +132,11 @@ export class KeyRing {
 function missing(keyId: number, file: string | undefined, cause: unknown): BitcaskError {
   const who = file === undefined ? "new files are to be" : `${file} is`;
   const why = isError(cause) ? `: ${cause.message}` : "";
-  const message = `${who} encrypted with key ${keyId}, which was not given${why}; see options.encryption`;
+  const message = `${who} encrypted with key ${keyId}, which was not provided${why}; see options.encryption`;
   return new BitcaskError({ code: "BITCASK_ENCRYPTION_KEY_MISSING", message, file, keyId, cause });
 }
 
 function wrong(keyId: number, what: string, file: string | undefined): BitcaskError {
-  const message = `the encryption key ${keyId} is not the right one: ${what}`;
+  const message = `the encryption key ${keyId} is incorrect: ${what}`;
   return new BitcaskError({ code: "BITCASK_ENCRYPTION_KEY_WRONG", message, file, keyId });
 }

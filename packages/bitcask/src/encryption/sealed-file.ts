@@ -93,11 +93,12 @@ export async function openContents(
   const head = Buffer.alloc(SEALED_HEADER_BYTES);
   const count = await handle.read(head, 0);
   const isSealed = head.subarray(0, MAGIC.length).equals(MAGIC);
-  if (cipher === undefined) return isSealed ? "encrypted, unlike what it is about" : handle;
-  if (!isSealed) return "not encrypted, unlike what it is about";
+  if (cipher === undefined)
+    return isSealed ? "encrypted, unlike the data that it describes" : handle;
+  if (!isSealed) return "not encrypted, unlike the data that it describes";
   const header = decodeSealedHeader(head.subarray(0, count));
   if (typeof header === "string") return header;
-  if (header.keyId !== cipher.keyId) return "about another data file";
+  if (header.keyId !== cipher.keyId) return "belongs to another data file";
   return new SealedFile(handle, cipher.sidecarKey(header.keySalt), head, header.contentBytes);
 }
 

@@ -129,12 +129,12 @@ export async function readHintFile(
   if (typeof header === "string") return header;
   const { fileId, salt, coveredBytes, entryCount, entriesCrc, isPacked } = header;
   const isAbout = fileId === file.id && header.storeId === storeId && salt === file.salt;
-  if (!isAbout) return "about another data file";
+  if (!isAbout) return "belongs to another data file";
   if (coveredBytes > file.size) return "covers more than the data file holds";
   const entries = bytes.subarray(HINT_HEADER_BYTES);
-  if ((await slices.run(crcOf(entries))) !== entriesCrc) return "entries checksum";
+  if ((await slices.run(crcOf(entries))) !== entriesCrc) return "entries checksum mismatch";
   const chunks = isPacked ? await slices.run(unpackAll(entries)) : [entries];
-  return chunks === undefined ? "a block makes no sense" : { coveredBytes, entryCount, chunks };
+  return chunks === undefined ? "a block is malformed" : { coveredBytes, entryCount, chunks };
 }
 
 function* crcOf(bytes: Buffer): Generator<void, number> {
@@ -183,7 +183,7 @@ async function readContents(
     const step = cipher === undefined ? size : CHUNK_BYTES;
     for (let at = 0; at < size; at += step) {
       const piece = bytes.subarray(at, at + step);
-      if ((await contents.read(piece, at)) !== piece.length) return "cut short or changed";
+      if ((await contents.read(piece, at)) !== piece.length) return "truncated or modified";
       await slices.pause();
     }
     return bytes;

@@ -47,7 +47,7 @@ test("a scan stops at the first bytes that are no record", async () => {
   });
   expect([count, stop.offset]).toEqual([1, starts[1]]);
   const short = await scanRecords(source, 0, (starts[1] as number) + 5, () => undefined);
-  expect(short).toEqual({ offset: starts[1], fault: "header is cut short" });
+  expect(short).toEqual({ offset: starts[1], fault: "header is truncated" });
 });
 
 test("a later record is a witness only when it says that the damage had been synced", async () => {

@@ -119,8 +119,8 @@ function decryptInPlace(
   header: Readonly<RecordHeader>,
 ): string | undefined {
   const isEncrypted = (header.flags & ENCRYPTED) !== 0;
-  if (cipher === undefined) return "an encrypted record in a file that is not";
-  if (!isEncrypted) return "a record that is not encrypted in a file that is";
+  if (cipher === undefined) return "an encrypted record in an unencrypted file";
+  if (!isEncrypted) return "an unencrypted record in an encrypted file";
   const body = cipher.open(buffer, at, header);
   if (body === undefined) return "it was not encrypted with the key of its file";
   body.copy(buffer, at + header.keyStart);
@@ -252,7 +252,7 @@ export class FileWindow {
     salt: number,
   ): number | string | Promise<number | string> {
     const available = this.#to - position;
-    if (available < RECORD_HEADER_BYTES) return "header is cut short";
+    if (available < RECORD_HEADER_BYTES) return "header is truncated";
     const at = this.show(position, Math.min(LONGEST_HEADER_BYTES, available));
     if (typeof at !== "number") return this.#showRecordAfter(at, position, header, salt);
     decodeRecordHeader(this.source, at, header);

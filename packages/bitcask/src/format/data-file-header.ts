@@ -64,8 +64,8 @@ export function isDataFile(bytes: Buffer): boolean {
 
 /** @throws BitcaskError `BITCASK_CORRUPT`; `BITCASK_NEWER_FORMAT` for a sound later header */
 export function decodeDataFileHeader(bytes: Buffer, file: string): DataFileHeader {
-  if (bytes.length < DATA_HEADER_BYTES) throw corrupt(file, "its header is cut short");
-  if (!isDataFile(bytes)) throw corrupt(file, "it does not begin as a data file");
+  if (bytes.length < DATA_HEADER_BYTES) throw corrupt(file, "its header is truncated");
+  if (!isDataFile(bytes)) throw corrupt(file, "it has no data file signature");
   // Every version keeps magic, version and CRC where they are.
   if (bytes.readUInt32LE(60) !== crc32(bytes.subarray(0, 60))) {
     throw corrupt(file, "the checksum of its header does not match");

@@ -16,9 +16,9 @@ export function fileHeaderFault(
   what: string,
   versions: readonly number[],
 ): string | undefined {
-  if (bytes.length < 64) return "header is cut short";
+  if (bytes.length < 64) return "header is truncated";
   if (!bytes.subarray(0, 8).equals(magic)) return `not ${what}`;
-  if (bytes.readUInt32LE(60) !== crc32(bytes.subarray(0, 60))) return "header checksum";
-  if (!versions.includes(bytes.readUInt16LE(8))) return "another format version";
+  if (bytes.readUInt32LE(60) !== crc32(bytes.subarray(0, 60))) return "header checksum mismatch";
+  if (!versions.includes(bytes.readUInt16LE(8))) return "unsupported format version";
   return bytes.readUInt16LE(10) === 0 ? undefined : "unknown flags";
 }

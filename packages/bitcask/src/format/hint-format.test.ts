@@ -22,7 +22,7 @@ const header = {
 test("a header reads back; damage is told in words, never thrown", () => {
   const bytes = encodeHintHeader(header);
   expect(decodeHintHeader(bytes)).toEqual({ ...header, isPacked: true });
-  expect(decodeHintHeader(bytes.subarray(0, 10))).toMatch(/short/);
+  expect(decodeHintHeader(bytes.subarray(0, 10))).toMatch(/truncated/);
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     const flipped = Buffer.from(bytes);
     flipped[bit >> 3] = (flipped[bit >> 3] as number) ^ (1 << (bit & 7));

@@ -56,7 +56,7 @@ export class EntryPacker {
     let keyBytes = 0;
     let count = 0;
     for (let at = 0; at < entries.length; at = entry.end) {
-      if (!readHintEntry(entries, at, entry)) throw new Error("assertion: half an entry");
+      if (!readHintEntry(entries, at, entry)) throw new Error("assertion: incomplete entry");
       fields.write(entry);
       copyShort(entries, entry.keyStart, keys, keyBytes, entry.keySize);
       keyBytes += entry.keySize;

@@ -74,7 +74,7 @@ export function decodeContents(contents: Float64Array): ImageContents {
 function countAt(contents: Float64Array, at: number): number {
   const count = contents[at] ?? -1;
   if (Number.isInteger(count) && count >= 0 && at + count < contents.length) return count;
-  throw new RangeError("its contents make no sense");
+  throw new RangeError("its contents are malformed");
 }
 
 export function encodeImageHeader(header: ImageHeader): Buffer {
@@ -90,10 +90,10 @@ export function encodeImageHeader(header: ImageHeader): Buffer {
 
 /** @returns the header, or in words why it cannot be used */
 export function decodeImageHeader(bytes: Buffer): ImageHeader | string {
-  const fault = fileHeaderFault(bytes, MAGIC, "an image of an index", [IMAGE_VERSION]);
+  const fault = fileHeaderFault(bytes, MAGIC, "an index image", [IMAGE_VERSION]);
   if (fault !== undefined) return fault;
   if (!bytes.subarray(12, 16).equals(bytesOf(Int32Array.of(WORD_ORDER)))) {
-    return "made on a machine with another order of bytes";
+    return "created on a machine with a different byte order";
   }
   return {
     storeId: bytes.toString("hex", 16, 32),

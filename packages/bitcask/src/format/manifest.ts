@@ -57,7 +57,7 @@ export function encodeManifest(manifest: Manifest): Buffer {
 export function decodeManifest(bytes: Buffer, file: string): Manifest {
   const text = bytes.toString("latin1");
   const match = /^TITAN-BITCASK (\d{1,9}) ([0-9a-f]{8})\n/.exec(text);
-  if (match === null) throw corrupt(file, "its first line is not that of a manifest");
+  if (match === null) throw corrupt(file, "its first line is not a manifest header");
   const [line, digits, checksum] = match as unknown as [string, string, string];
   const version = Number(digits);
   const isIntact = crc32(bytes.subarray(line.length)) === Number.parseInt(checksum, 16);

@@ -107,7 +107,7 @@ test("a size that no record can have is garbage, however large the file is", () 
   const header = { ...createRecordHeader(), keySize: 1, sequence: 1 };
   header.valueSize = 3 * 2 ** 30;
   header.recordSize = RECORD_HEADER_BYTES + 1 + header.valueSize;
-  expect(headerFault(header, 2 ** 40)).toBe("record is larger than any can be");
+  expect(headerFault(header, 2 ** 40)).toBe("record exceeds the maximum size");
   header.valueSize = 2 ** 30;
   header.recordSize = RECORD_HEADER_BYTES + 1 + header.valueSize;
   expect(headerFault(header, 2 ** 40)).toBeUndefined();

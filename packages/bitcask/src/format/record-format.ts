@@ -237,9 +237,9 @@ export function headerFault(header: RecordHeader, available: number): string | u
   if (flags & COMPRESSED && valueSize <= COMPRESSED_PREFIX_BYTES)
     return "compressed value too short";
   if (flags & BATCH_PART && flags & BATCH_END) return "contradictory batch flags";
-  if (!(sequence >= 1 && sequence <= Number.MAX_SAFE_INTEGER)) return "impossible sequence number";
+  if (!(sequence >= 1 && sequence <= Number.MAX_SAFE_INTEGER)) return "invalid sequence number";
   // Checked even if the file is that large: garbage must not make a reader allocate gigabytes.
-  if (header.recordSize > MAX_RECORD_BYTES) return "record is larger than any can be";
+  if (header.recordSize > MAX_RECORD_BYTES) return "record exceeds the maximum size";
   if (header.recordSize > available) return "record runs past the end of the file";
   return undefined;
 }

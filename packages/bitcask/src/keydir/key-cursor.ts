@@ -48,7 +48,7 @@ export class KeyCursor implements IndexCursor {
     openSnapshot: () => IndexSnapshot,
   ) {
     const { reverse = false, limit = Number.POSITIVE_INFINITY } = options;
-    if (!(limit >= 0)) throw new RangeError(`limit is a number from 0, not ${limit}`);
+    if (!(limit >= 0)) throw new RangeError(`limit must be 0 or more, not ${limit}`);
     this.#tables = tables;
     const range = toKeyRange(options, tables.probe);
     this.#order = order;
@@ -178,7 +178,7 @@ export class KeyCursor implements IndexCursor {
   }
 
   #currentRecord(): number {
-    if (this.#current === 0) throw new RangeError("the cursor is at no key");
+    if (this.#current === 0) throw new RangeError("the cursor is not positioned on a key");
     this.#checkSnapshot();
     return this.#current;
   }

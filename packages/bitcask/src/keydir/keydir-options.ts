@@ -39,13 +39,13 @@ export function resolveKeydirOptions(options: KeydirOptions): ResolvedKeydirOpti
   const resolved = { ...DEFAULTS, ...options };
   const { maxVersions } = options;
   if (!(resolved.maxBytes >= MIN_BYTES)) {
-    throw new RangeError(`maxBytes is at least ${MIN_BYTES}, not ${resolved.maxBytes}`);
+    throw new RangeError(`maxBytes must be at least ${MIN_BYTES}, not ${resolved.maxBytes}`);
   }
   if (maxVersions !== undefined && !(Number.isSafeInteger(maxVersions) && maxVersions > 0)) {
-    throw new RangeError(`maxVersions is a positive integer, not ${maxVersions}`);
+    throw new RangeError(`maxVersions must be a positive integer, not ${maxVersions}`);
   }
   if (!Number.isSafeInteger(resolved.maxSnapshots) || resolved.maxSnapshots < 1) {
-    throw new RangeError(`maxSnapshots is a positive integer, not ${resolved.maxSnapshots}`);
+    throw new RangeError(`maxSnapshots must be a positive integer, not ${resolved.maxSnapshots}`);
   }
   return {
     ...resolved,

@@ -228,7 +228,7 @@ export class Keydir implements KeyIndex {
 
   assertOrdered(): KeyOrder {
     if (this.#order !== undefined) return this.#order;
-    const message = "the store was opened with `ordered: false`: it has no order to scan in";
+    const message = "the store was opened with `ordered: false`: scans are not supported";
     throw new BitcaskError({ code: "BITCASK_UNORDERED", message });
   }
 
@@ -241,7 +241,7 @@ export class Keydir implements KeyIndex {
 
   load(onDead?: (location: Location) => void): KeydirLoader {
     this.#refuseWhileLoading();
-    if (this.#highest > 0) throw new RangeError("only a fresh keydir can be loaded");
+    if (this.#highest > 0) throw new RangeError("only a new keydir can be loaded");
     this.#budget.isEnforced = true;
     const onFinish = (lastSequence: number): void => {
       this.#loader = undefined;

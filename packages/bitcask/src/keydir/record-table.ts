@@ -95,7 +95,7 @@ export class RecordTable {
     if (keyBytes > 16) this.#suffixes.reserve(suffixWords(keyBytes));
     while (this.#freeCount + this.#chunks.capacity - this.#next < count) {
       if (this.#next + count > MAX_RECORDS) {
-        throw indexFull(`the keydir holds its limit of ${MAX_RECORDS} records`);
+        throw indexFull(`the keydir has reached its limit of ${MAX_RECORDS} records`);
       }
       this.#chunks.grow();
     }

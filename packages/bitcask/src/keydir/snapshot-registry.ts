@@ -98,7 +98,7 @@ export class SnapshotRegistry {
 }
 
 export function snapshotGone(): BitcaskError {
-  const message = "the snapshot was released or given up";
+  const message = "the snapshot was released or evicted";
   return new BitcaskError({ code: "BITCASK_SNAPSHOT_GONE", message });
 }
 

@@ -76,7 +76,7 @@ export class SuffixArena {
     if (this.#current >= 0 && (this.#filled[this.#current] as number) + words <= CHUNK_WORDS)
       return;
     if (this.#vacant.length === 0 && this.#chunks.length === MAX_CHUNKS) {
-      throw indexFull("the keys beyond 16 bytes take 16 GiB, their limit");
+      throw indexFull("keys longer than 16 bytes have reached their total limit of 16 GiB");
     }
     this.#budget.take(CHUNK_BYTES);
     const index = this.#vacant.pop() ?? this.#chunks.length;

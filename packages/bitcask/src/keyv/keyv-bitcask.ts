@@ -65,14 +65,14 @@ export class KeyvBitcask extends EventEmitter {
     if (typeof store === "string") {
       if (store === "") throw new TypeError("the directory must not be empty");
     } else if (!isStore(store)) {
-      throw new TypeError("give a directory or an open Bitcask");
+      throw new TypeError("expected a directory or an open Bitcask");
     } else if (options !== undefined) {
-      throw new TypeError("an open store has its options already");
+      throw new TypeError("options cannot be set for a store that is already open");
     }
     const { values, keys } = (options ?? {}) as ViewOptions;
     const isTyped = typeof store !== "string" && "raw" in store;
     if (isTyped || values !== undefined || keys !== undefined) {
-      throw new TypeError("Keyv needs a store of bytes: leave out values and keys, or give db.raw");
+      throw new TypeError("Keyv needs a store of bytes: omit values and keys, or pass db.raw");
     }
     this.#options = options;
     if (typeof store !== "string") this.#store = Promise.resolve(store);
@@ -255,7 +255,7 @@ function text(value: Uint8Array | undefined): string | undefined {
 function toOperation({ key, value, ttl }: KeyvBitcaskEntry): BatchOperation {
   if (typeof value !== "string") {
     throw new TypeError(
-      `the adapter stores strings, not ${typeof value}; give Keyv a serializer that makes them`,
+      `the adapter stores strings, not ${typeof value}; configure a Keyv serializer that returns strings`,
     );
   }
   if (ttl === undefined || ttl === null || ttl === Number.POSITIVE_INFINITY) {

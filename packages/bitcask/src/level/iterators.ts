@@ -152,7 +152,7 @@ function keyOf({ key }: Row, { keyEncoding }: IteratorRequest): string | Uint8Ar
 }
 
 function valueOf({ value }: Row, { valueEncoding }: IteratorRequest): string | Uint8Array {
-  if (value === undefined) throw new Error("assertion: a scan for values reads them");
+  if (value === undefined) throw new Error("assertion: the scan returned no value");
   return inFormat(value, valueEncoding);
 }
 

@@ -76,7 +76,7 @@ export function encodeBackupHeader(header: BackupHeader, hasTimes: boolean): Buf
 
 /** @throws BitcaskError `BITCASK_BACKUP_DAMAGED`, `BITCASK_NEWER_FORMAT` */
 export function decodeBackupHeader(bytes: Buffer): BackupHeader {
-  if (!bytes.subarray(0, 8).equals(MAGIC)) throw backupDamaged("it does not begin as one", 0);
+  if (!bytes.subarray(0, 8).equals(MAGIC)) throw backupDamaged("it has no backup signature", 0);
   // Every version keeps magic, version and CRC where they are.
   if (crc32(bytes.subarray(0, 44)) !== bytes.readUInt32LE(44)) {
     throw backupDamaged("the checksum of its header does not match", 0);
@@ -158,7 +158,7 @@ export function decodeBackupEnd(bytes: Buffer): BackupEnd | undefined {
 export function backupDamaged(what: string, offset: number): BitcaskError {
   return new BitcaskError({
     code: "BITCASK_BACKUP_DAMAGED",
-    message: `this is not a whole backup: ${what} (byte ${offset}); nothing was restored`,
+    message: `the backup is incomplete or damaged: ${what} (byte ${offset}); nothing was restored`,
     offset,
   });
 }

@@ -92,7 +92,7 @@ async function* checkedBytes(
     const at = typeof shown === "object" ? await shown : shown;
     if (typeof at === "string") {
       const message = `${file.path} is damaged at offset ${position}: ${at}`;
-      throw corruption(`${message}; there is no backup of what is damaged`, file.path, position);
+      throw corruption(`${message}; a damaged store cannot be backed up`, file.path, position);
     }
     let record = window.buffer.subarray(at, at + header.recordSize);
     if (used + record.length > chunk.length) {

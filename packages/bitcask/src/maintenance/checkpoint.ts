@@ -31,7 +31,7 @@ export async function makeCheckpoint(store: Store, directory: string): Promise<C
       return fill(store, frozen, target).finally(() => frozen.release());
     });
   } catch (error) {
-    throw writeFailure(error, "make a checkpoint in", directory);
+    throw writeFailure(error, "create a checkpoint in", directory);
   }
 }
 
@@ -73,6 +73,6 @@ async function copyTail(store: Store, frozen: FrozenFile, target: CopyTarget): P
   const { file } = frozen;
   const bytes = Buffer.allocUnsafe(frozen.bytes);
   const count = await store.files.readerOf(file).read(bytes, 0);
-  if (count < bytes.length) throw new Error(`${file.path} ends before its records do`);
+  if (count < bytes.length) throw new Error(`${file.path} is truncated`);
   await createSyncedFile(target.fileSystem, target.claim(dataFileName(file.id)), bytes);
 }

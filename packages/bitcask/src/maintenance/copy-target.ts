@@ -43,7 +43,7 @@ export class CopyTarget {
     const target = new CopyTarget(fileSystem, directory, isMissing);
     const found = (await fileSystem.list(directory)).find((name) => !isSystemName(name));
     if (found !== undefined) {
-      const message = `${directory} is not empty (${found}); copies are made in new or empty directories only`;
+      const message = `${directory} is not empty (${found}); the target must be a new or empty directory`;
       throw new BitcaskError({ code: "BITCASK_TARGET_NOT_EMPTY", message, file: directory });
     }
     try {

@@ -161,7 +161,7 @@ export class FileExamination {
     const { to } = this.#subject.range;
     const { openBatch } = this.#batches;
     if (openBatch === undefined || this.#isSynced(to, openBatch)) this.#batches.finish(to);
-    else await this.#cutAt(openBatch, "a batch without its end");
+    else await this.#cutAt(openBatch, "an incomplete batch");
   }
 
   #stepOver(range: ByteRange, what: string, hinted: HintedLoss | undefined): void {
@@ -230,7 +230,7 @@ class BatchCheck {
     const isLast = (flags & BATCH_END) !== 0;
     if (this.#state === "between batches") {
       if (isLast && this.openBatch === undefined) {
-        this.#onBroken({ from: position, to: end }, "a batch ends that never began");
+        this.#onBroken({ from: position, to: end }, "a batch has an end but no beginning");
       } else if (isLast) {
         this.openBatch = undefined;
       } else {
@@ -241,7 +241,7 @@ class BatchCheck {
     // The beginning of this batch may have been damaged: without proof that it is whole, it is not.
     const what =
       this.#state === "unknown"
-        ? "a batch whose beginning may lie in the damage before it"
+        ? "a batch whose beginning may be in the preceding damaged range"
         : "a batch whose beginning is damaged";
     this.#onBroken({ from: position, to: end }, what);
     if (isLast) this.#state = "between batches";
@@ -255,7 +255,7 @@ class BatchCheck {
 
   /** Notes that the scan has ended at `end`. */
   finish(end: number): void {
-    if (this.openBatch !== undefined) this.#breakOff(end, "a batch without its end");
+    if (this.openBatch !== undefined) this.#breakOff(end, "an incomplete batch");
   }
 
   #breakOff(end: number, what: string): void {

@@ -63,7 +63,7 @@ export class HintComparison {
       entry.expiresAt === expiresAt &&
       cursor.key.equals(key);
     if (isSame) cursor.next();
-    else this.#mismatch = `it does not say of the record at ${position} what the data file holds`;
+    else this.#mismatch = `its entry for the record at ${position} does not match the data file`;
   }
 
   /** What the hint knows of the damaged record at `position`, in a file that ends at `fileEnd`. */
@@ -72,7 +72,7 @@ export class HintComparison {
     if (cursor === undefined) return undefined;
     const { flags, sequence } = cursor.entry;
     if (cursor.isAtEnd || cursor.entry.position !== position) {
-      this.#mismatch = `it does not know of a record at ${position}`;
+      this.#mismatch = `it has no entry for the record at ${position}`;
       return undefined;
     }
     const { key } = cursor;
@@ -97,7 +97,7 @@ export class HintComparison {
     if (this.#cursor === undefined || this.#mismatch !== undefined) return this.#mismatch;
     return this.#cursor.isAtEnd
       ? this.#cursor.fault
-      : "it has entries for records that are not there";
+      : "it has entries for records that do not exist";
   }
 
   #usable(position: number): HintCursor | undefined {
@@ -153,9 +153,10 @@ export class HintCursor {
       if (typeof header === "string") return header;
       const { fileId, storeId, salt, coveredBytes } = header;
       const isAbout = fileId === about.fileId && storeId === about.storeId;
-      if (!isAbout || salt !== (about.salt ?? salt)) return "about another data file";
+      if (!isAbout || salt !== (about.salt ?? salt)) return "belongs to another data file";
       if (coveredBytes > dataFileBytes) return COVERS_MORE;
-      if ((await entriesCrc(handle, size)) !== header.entriesCrc) return "entries checksum";
+      if ((await entriesCrc(handle, size)) !== header.entriesCrc)
+        return "entries checksum mismatch";
       cursor = new HintCursor(handle, header, size);
       cursor.next();
       return cursor;
@@ -180,7 +181,7 @@ export class HintCursor {
       }
       this.entry.end = at;
       if (!this.#fill()) {
-        this.fault = "an entry is cut short";
+        this.fault = "an entry is truncated";
         return this.#end();
       }
     }
@@ -192,7 +193,7 @@ export class HintCursor {
 
   #end(): void {
     this.isAtEnd = true;
-    if (this.#count !== this.header.entryCount) this.fault ??= "number of entries";
+    if (this.#count !== this.header.entryCount) this.fault ??= "wrong number of entries";
   }
 
   #fill(): boolean {

@@ -139,10 +139,12 @@ async function mend(
 function warningsOf({ survey, damages }: StoreExamination): string[] {
   const warnings: string[] = [];
   if (survey.manifest === undefined) {
-    warnings.push("the manifest was lost: a key whose deletion had been merged away may be back");
+    warnings.push(
+      "the manifest was lost: a key whose deletion was removed by a merge may reappear",
+    );
     if (survey.salvagedTime === undefined) {
       warnings.push(
-        "the store's time was lost: expiries are off by as much as the clock was ever set",
+        "the store's time was lost: expiries are off by the sum of all past clock adjustments",
       );
     }
   }
@@ -151,7 +153,9 @@ function warningsOf({ survey, damages }: StoreExamination): string[] {
       (kind === "data" || kind === "name") && bytes > 0 && lost.length === 0,
   );
   if (hidesUnknown) {
-    warnings.push("not all lost records are known: keys that they deleted or replaced may be back");
+    warnings.push(
+      "not all lost records are known: keys that they deleted or replaced may reappear",
+    );
   }
   return warnings;
 }
@@ -285,7 +289,7 @@ function goodRanges(range: ByteRange, badRanges: readonly ByteRange[]): ByteRang
 function changed(file: string, offset: number): BitcaskError {
   return new BitcaskError({
     code: "BITCASK_READ_FAILED",
-    message: `${file} reads differently at offset ${offset} than a moment ago; is the disk failing?`,
+    message: `${file} returned different data at offset ${offset} on a second read; the disk may be failing`,
     file,
     offset,
   });

@@ -82,17 +82,17 @@ async function restoreFiles(
       file.id <= (files.at(-1)?.id ?? 0) ||
       file.bytes < DATA_HEADER_BYTES
     ) {
-      throw reader.damaged("it describes an impossible file");
+      throw reader.damaged("it describes an invalid file");
     }
     frame = await restoreFile(reader, target, file, header.storeId);
     const { id, bytes, isSealed, keptTombstoneBytes } = file;
     files.push({ id, durableBytes: bytes, isSealed, keptTombstoneBytes });
   }
-  if (frame.type === DATA_FRAME) throw reader.damaged("a file holds more than was announced");
+  if (frame.type === DATA_FRAME) throw reader.damaged("a file exceeds its declared size");
   const end = decodeBackupEnd(frame.payload);
   const totalBytes = files.reduce((sum, { durableBytes }) => sum + durableBytes, 0);
   if (end?.fileCount !== files.length || end.bytes !== totalBytes) {
-    throw reader.damaged("its end does not fit what came before");
+    throw reader.damaged("its trailer does not match its contents");
   }
   await reader.assertEnd();
   const { nextSequence, nextFileId, timeFloorMs } = end;
@@ -119,10 +119,10 @@ async function restoreFile(
     for (; frame.type === DATA_FRAME; frame = await reader.frame()) {
       const { payload } = frame;
       if (written + payload.length > file.bytes)
-        throw reader.damaged("a file holds more than was announced");
+        throw reader.damaged("a file exceeds its declared size");
       const header = written === 0 ? decodeDataFileHeader(payload, name) : undefined;
       if (header !== undefined && (header.fileId !== file.id || header.storeId !== storeId)) {
-        throw reader.damaged("a file is another than was announced");
+        throw reader.damaged("a file does not match its declaration");
       }
       await handle.write(payload, written);
       written += payload.length;
@@ -192,7 +192,7 @@ class BackupReader {
     while (this.#chunk.length === 0) {
       if (!(await this.#refill())) return;
     }
-    throw this.damaged("bytes follow its end");
+    throw this.damaged("it has trailing data");
   }
 
   /** Ends the iteration of the source. */
@@ -205,7 +205,7 @@ class BackupReader {
     let filled = 0;
     while (filled < count) {
       if (this.#chunk.length === 0) {
-        if (!(await this.#refill())) throw this.damaged("it ends too early");
+        if (!(await this.#refill())) throw this.damaged("it is truncated");
         continue;
       }
       const part = this.#chunk.subarray(0, count - filled);

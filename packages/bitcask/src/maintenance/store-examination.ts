@@ -83,7 +83,7 @@ async function reportNames(
     const path = pathOf(dataFileName(id));
     add(path, durableBytes, "it is missing, with all its records");
   }
-  for (const name of intruders) add(pathOf(name), 0, "another file lies under its name");
+  for (const name of intruders) add(pathOf(name), 0, "it was replaced by another file");
   for (const { id, path, name, listed, size } of members) {
     if (name !== dataFileName(id)) {
       add(path, size, `it is data file ${id} under another name`);
@@ -171,7 +171,7 @@ function rangeOf({ path, size, listed }: MemberFile, damages: DamageList): ByteR
   const { durableBytes, isSealed } = listed;
   if (size < durableBytes) {
     const bytes = durableBytes - size;
-    const what = `it was cut: ${durableBytes} bytes had been stored for good`;
+    const what = `it was truncated: ${durableBytes} bytes had been stored durably`;
     damages.add({ kind: "data", file: path, offset: size, bytes, what });
   }
   if (!isSealed || size <= durableBytes) return { from, to: Math.max(from, size) };
@@ -193,6 +193,6 @@ function reportHeader(
   damages.add({ kind: "data", file: path, offset: 0, bytes, what });
   if (salt !== undefined || size <= DATA_HEADER_BYTES) return;
   const rest = { file: path, offset: DATA_HEADER_BYTES, bytes: size - DATA_HEADER_BYTES };
-  const why = "without its header its records cannot be told from noise";
+  const why = "its records cannot be identified without its header";
   damages.add({ kind: "data", ...rest, what: why });
 }

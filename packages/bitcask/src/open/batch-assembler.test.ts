@@ -53,7 +53,7 @@ test("an interrupted batch, a gap in it, and an end without a beginning are faul
       [BATCH_END, 1],
       [0, 2],
     ]),
-  ).toMatchObject({ delivered: [], fault: expect.stringMatching(/never/) });
+  ).toMatchObject({ delivered: [], fault: expect.stringMatching(/no beginning/) });
 });
 
 test("keys of any length are delivered as they were, though their buffer is reused", () => {

@@ -45,7 +45,7 @@ export class BatchAssembler {
       return true;
     }
     if (!isOpen) {
-      this.fault = "a batch ends that never began";
+      this.fault = "a batch has an end but no beginning";
       return false;
     }
     this.#held.push(record, key);

@@ -247,7 +247,7 @@ export function assertComplete(directory: string, names: readonly string[]): voi
   throw new BitcaskError({
     code: "BITCASK_INCOMPLETE_COPY",
     message:
-      `${directory} holds a checkpoint or restore that was interrupted (${INCOMPLETE_NAME} lies in ` +
+      `${directory} holds a checkpoint or restore that was interrupted (${INCOMPLETE_NAME} exists in ` +
       "it); remove the directory and make the copy again",
     file: directory,
   });

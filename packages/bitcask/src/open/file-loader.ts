@@ -89,7 +89,7 @@ function* checkEntries(
   let count = 0;
   for (const entries of chunks) {
     for (let at = 0; at < entries.length; at = entry.end) {
-      if (!readHintEntry(entries, at, entry)) return "an entry is cut short";
+      if (!readHintEntry(entries, at, entry)) return "an entry is truncated";
       const end = entry.position + hintedRecordSize(entry);
       const isControl = (entry.flags & CONTROL) !== 0;
       if (entry.position < DATA_HEADER_BYTES || (end > coveredBytes && !isControl)) {
@@ -99,7 +99,7 @@ function* checkEntries(
       if (++count % ENTRIES_PER_STEP === 0) yield;
     }
   }
-  return count === entryCount ? undefined : "number of entries";
+  return count === entryCount ? undefined : "wrong number of entries";
 }
 
 /** Loads a range of records. @throws BitcaskError `BITCASK_CORRUPT`, `BITCASK_NEWER_FORMAT` */
@@ -151,14 +151,13 @@ export async function loadRecords(
   if (brokenAt !== undefined) {
     throw corrupt(file, brokenAt, to, batches.fault ?? "broken batch");
   }
-  const fault =
-    stop.fault ?? (batches.openSince === undefined ? undefined : "a batch without its end");
+  const fault = stop.fault ?? (batches.openSince === undefined ? undefined : "an incomplete batch");
   if (fault === undefined) return { end: stop.offset, fault, provenDurable, recordCount };
   const isSynced = file.isSealed || stop.offset < file.durableSize || whole < file.durableSize;
   if (isSynced || stop.offset < provenDurable) throw corrupt(file, stop.offset, to, fault);
   if (stop.fault !== undefined) {
     const witness = await findWitness(source, stop.offset, to, lastSequence);
-    const proof = `${fault}, yet the record at ${witness} proves it synced`;
+    const proof = `${fault}, but the record at ${witness} shows that it was synced`;
     if (witness !== undefined) throw corrupt(file, stop.offset, to, proof);
   }
   return { end: whole, fault, provenDurable: Math.min(provenDurable, whole), recordCount };
@@ -200,7 +199,7 @@ export function unsupported(
   return new BitcaskError({
     code: "BITCASK_NEWER_FORMAT",
     message:
-      `${file.path} has a record at ${position} of a kind that this release does not know; ` +
+      `${file.path} has a record at ${position} of a type that this release does not support; ` +
       "open the store with a newer release of @titan/bitcask",
     file: file.path,
     offset: position,
@@ -210,6 +209,6 @@ export function unsupported(
 function corrupt(file: DataFile, offset: number, to: number, fault: string): BitcaskError {
   const message =
     `${file.path} is damaged at offset ${offset}: ${fault}. The ${to - offset} bytes from there ` +
-    "on had been stored for good and cannot be trusted; nothing was changed. Restore the file from a copy";
+    "on had been stored durably and cannot be trusted; nothing was changed. Restore the file from a copy";
   return corruption(message, file.path, offset);
 }

@@ -12,7 +12,7 @@ test.each([3, 200])("a flipped bit is found in each of %i pieces of one size", a
   expect(await check()).toBeUndefined();
   for (let at = 0; at < image.length; at += 39) {
     image[at]! ^= 4;
-    expect(await check()).toBe("a block's checksum");
+    expect(await check()).toBe("block checksum mismatch");
     image[at]! ^= 4;
   }
 });
@@ -54,11 +54,11 @@ describe("an image of more runs than buffers", () => {
   test.each([0, 2, 4, 7, 9, 11, 20])("has a flipped bit found in piece %i", async (piece) => {
     const image = Buffer.from(sound);
     image[piece * size]! ^= 1;
-    expect(await check(image)).toBe("a block's checksum");
+    expect(await check(image)).toBe("block checksum mismatch");
   });
 
   test("is found to be cut short", async () => {
-    expect(await check(sound.subarray(0, 9 * size))).toBe("it is cut short");
+    expect(await check(sound.subarray(0, 9 * size))).toBe("it is truncated");
   });
 
   test("fails with a read that failed before its turn", async () => {

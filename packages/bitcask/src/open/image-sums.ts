@@ -64,9 +64,9 @@ export async function checkPieces(
     for (let count = 0; count < BUFFERS; count++) readNext();
     while (reads.length > 0) {
       const { piece, end, buffer, bytes } = await (reads.shift() as Promise<Run>);
-      if (bytes === undefined) return "it is cut short";
+      if (bytes === undefined) return "it is truncated";
       if (!isSound(bytes, sizes.subarray(piece, end), sums.subarray(piece, end)))
-        return "a block's checksum";
+        return "block checksum mismatch";
       readNext(buffer);
       checkedBytes += bytes.length;
       onProgress(checkedBytes);

@@ -83,14 +83,15 @@ export class IndexImage implements PieceSource {
     const { sums, tablesFrom } = this.#contents;
     const reader = new TableReader(this.#numbers, tablesFrom, this);
     try {
-      if (keydir.image?.restore(reader) !== true) return "made with another value of `ordered`";
+      if (keydir.image?.restore(reader) !== true)
+        return "created with a different value of `ordered`";
     } catch (error) {
       if (isRangeError(error) || isBitcaskError(error)) return error.message;
       throw error;
     }
     const sizes = reader.pieceSizes();
     const isWhole = sizes.length === sums.length && reader.blockBytes === blockBytes;
-    if (!reader.isAtEnd || !isWhole) return "its blocks are not those of its tables";
+    if (!reader.isAtEnd || !isWhole) return "its blocks do not match its tables";
     const pieces = { handle, position: IMAGE_HEADER_BYTES, sizes, sums };
     const onProgress = (loadedBytes: number) =>
       options.onOpenProgress({ loadedBytes, totalBytes: blockBytes });
@@ -109,8 +110,8 @@ export class IndexImage implements PieceSource {
   read(into: Uint8Array, position: number, piece: number): void {
     const reason = this.#faultOf(into, position, piece);
     if (reason === undefined) return;
-    const message = `${this.#path} was sound when the store was opened and is not any more: ${reason}`;
-    const failure = corruption(`${message}. Nothing is lost: open the store again`, this.#path);
+    const message = `${this.#path} was damaged after the store was opened: ${reason}`;
+    const failure = corruption(`${message}. No data is lost; reopen the store`, this.#path);
     throw this.#health?.poison(failure) ?? failure;
   }
 
@@ -121,8 +122,8 @@ export class IndexImage implements PieceSource {
   #faultOf(into: Uint8Array, position: number, piece: number): string | undefined {
     try {
       const count = this.#handle.readSync(into, IMAGE_HEADER_BYTES + position);
-      if (count < into.length) return "it is cut short";
-      return crc32(into) === this.#contents.sums[piece] ? undefined : "a block's checksum";
+      if (count < into.length) return "it is truncated";
+      return crc32(into) === this.#contents.sums[piece] ? undefined : "block checksum mismatch";
     } catch (error) {
       return readFault(error);
     }
@@ -141,7 +142,7 @@ export async function openIndexImage(
   about: Manifest,
   cipher: FileCipher | undefined,
 ): Promise<IndexImage | string | undefined> {
-  let image: IndexImage | string | undefined = "its contents make no sense";
+  let image: IndexImage | string | undefined = "its contents are malformed";
   try {
     if ((await fileSystem.stat(path)) === undefined) return undefined;
     const handle = await fileSystem.open(path, "read");
@@ -167,14 +168,14 @@ async function readContents(
   const count = await handle.read(bytes, 0);
   const header = decodeImageHeader(bytes.subarray(0, count));
   if (typeof header === "string") return header;
-  if (header.storeId !== about.storeId) return "of another store";
+  if (header.storeId !== about.storeId) return "belongs to another store";
   if (header.generation < about.generation && header.contentsCrc !== about.imageCrc)
     return undefined;
-  if (header.generation > about.generation) return "of another moment";
+  if (header.generation > about.generation) return "does not match the current state of the store";
   if (header.contentsBytes > MAX_CONTENTS_BYTES) return "its contents are too large";
   const numbers = new Float64Array(header.contentsBytes / 8);
   const view = bytesOf(numbers);
-  if ((await handle.read(view, header.contentsAt)) !== view.length) return "it is cut short";
-  if (crc32(view) !== header.contentsCrc) return "checksum of its contents";
+  if ((await handle.read(view, header.contentsAt)) !== view.length) return "it is truncated";
+  if (crc32(view) !== header.contentsCrc) return "contents checksum mismatch";
   return new IndexImage(path, handle, numbers, header);
 }

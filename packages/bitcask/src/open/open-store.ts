@@ -59,7 +59,7 @@ export async function openStore(path: string, options: ResolvedOptions): Promise
 function adviseIfFull(error: unknown): never {
   if (!isBitcaskError(error) || !isOutOfSpace(error)) throw error;
   const { code, file, cause } = error;
-  const advice = "64 KiB are enough to open the store; Bitcask.openReadOnly() needs no space";
+  const advice = "64 KiB is enough to open the store; Bitcask.openReadOnly() needs no space";
   throw new BitcaskError({ code, file, cause, message: `${error.message} (${advice})` });
 }
 

@@ -120,8 +120,8 @@ export class Recovery {
     if (stat === undefined) throw unusable(path, "it is missing, with all its records");
     if (stat.size < listed.durableBytes || (listed.isSealed && stat.size > listed.durableBytes)) {
       const message =
-        `${path} has ${stat.size} bytes where ${listed.durableBytes} had been stored for good; ` +
-        "it was cut or replaced. Restore it from a copy";
+        `${path} has ${stat.size} bytes where ${listed.durableBytes} had been stored durably; ` +
+        "it was truncated or replaced. Restore it from a copy";
       throw corruption(message, path, Math.min(stat.size, listed.durableBytes));
     }
     const mode = listed.isSealed || this.#options.readOnly ? "read" : "read-write";
@@ -166,7 +166,8 @@ export class Recovery {
     files: readonly DataFile[],
   ): Promise<Loaded | undefined> {
     const isCurrent = image.header.generation === this.#manifest.generation;
-    if (isCurrent && !image.fits(files)) return this.#ignoreHint(path, "made beside other files");
+    if (isCurrent && !image.fits(files))
+      return this.#ignoreHint(path, "created for a different set of files");
     const bytes = tailBytes(image.files, files);
     // A crash may leave an outdated image behind, which is no damage.
     if (bytes === Number.POSITIVE_INFINITY) return undefined;
@@ -290,7 +291,7 @@ export class Recovery {
         await handle.sync();
       }
     } catch (error) {
-      throw writeFailure(error, "mend the end of", file.path);
+      throw writeFailure(error, "repair the end of", file.path);
     }
     file.size = scan.end;
     file.durableSize = scan.end;

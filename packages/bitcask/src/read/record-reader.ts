@@ -316,7 +316,8 @@ export class RecordReader {
       source = new ByteView(body);
       keyStart = 0;
     }
-    if (!isKeyAt(source.bytes, keyStart, keySize, key)) return "another record lies there";
+    if (!isKeyAt(source.bytes, keyStart, keySize, key))
+      return "a different record is at that offset";
     const start = source.byteOffset + keyStart + keySize;
     const value = new Uint8Array(source.buffer, start, valueSize);
     if (!(flags & COMPRESSED)) return value;
@@ -334,12 +335,12 @@ export class RecordReader {
     decodeRecordHeader(source, at, header);
     const fault = headerFault(header, size);
     if (fault !== undefined) return fault;
-    if (header.recordSize !== size) return "its size is not the one in the index";
+    if (header.recordSize !== size) return "its size does not match the index";
     if (this.#verifyChecksums && crc32Of(source, at + 4, at + size, file.salt) !== header.crc) {
       return "checksum does not match";
     }
     const isOurs = header.sequence === location.sequence && (header.flags & TOMBSTONE) === 0;
-    return isOurs ? undefined : "another record lies there";
+    return isOurs ? undefined : "a different record is at that offset";
   }
 }
 

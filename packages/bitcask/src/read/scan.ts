@@ -173,7 +173,7 @@ class Walk {
 
   /** The file of the row at hand. */
   get file(): DataFile {
-    if (this.#view === undefined) throw new Error("assertion: the walk is at no row");
+    if (this.#view === undefined) throw new Error("assertion: the scan is not positioned on a row");
     return this.#view.file(this.location.fileId);
   }
 

@@ -9,10 +9,10 @@ import {
 
 const KNOWN: Readonly<Record<string, { code: BitcaskErrorCode; advice: string }>> = {
   ENOSPC: { code: "BITCASK_DISK_FULL", advice: "free some space" },
-  EDQUOT: { code: "BITCASK_DISK_FULL", advice: "the quota is used up" },
+  EDQUOT: { code: "BITCASK_DISK_FULL", advice: "the disk quota is exceeded" },
   EFBIG: {
     code: "BITCASK_DISK_FULL",
-    advice: "files may not grow so large here (FAT32, `ulimit -f`): lower dataFileMaxBytes",
+    advice: "the maximum file size is exceeded (FAT32, `ulimit -f`): lower dataFileMaxBytes",
   },
   EMFILE: { code: "BITCASK_TOO_MANY_FILES", advice: "raise `ulimit -n` or lower maxOpenFiles" },
   ENFILE: { code: "BITCASK_TOO_MANY_FILES", advice: "the machine is out of file descriptors" },

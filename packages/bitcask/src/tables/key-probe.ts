@@ -98,7 +98,7 @@ export class KeyProbe implements KeyWords {
 
   #start(length: number): void {
     if (length > MAX_KEY_BYTES) {
-      throw new RangeError(`a key is at most ${MAX_KEY_BYTES} bytes long, not ${length}`);
+      throw new RangeError(`a key must be at most ${MAX_KEY_BYTES} bytes long, not ${length}`);
     }
     this.length = length;
     this.wordCount = (length + 3) >>> 2;

@@ -30,7 +30,7 @@ export class MemoryBudget {
     const limit = (this.maxBytes + this.transientBytes) * 1.25 + SLACK_BYTES;
     if (this.isEnforced && this.#taken + bytes > limit) {
       throw indexFull(
-        `the index of keys takes ${this.#taken} bytes, needs ${bytes} more and may take ` +
+        `the key index uses ${this.#taken} bytes, needs ${bytes} more and is limited to ` +
           `${this.maxBytes}; raise maxKeydirBytes`,
       );
     }

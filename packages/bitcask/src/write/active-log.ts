@@ -59,7 +59,7 @@ export class ActiveLog {
 
   /** The file that takes writes. */
   get file(): DataFile {
-    if (this.#activeFile === undefined) throw new Error("assertion: the log has not been begun");
+    if (this.#activeFile === undefined) throw new Error("assertion: the log has not been started");
     return this.#activeFile;
   }
 

@@ -71,7 +71,7 @@ export class WaitingCalls {
   #push(call: Omit<WaitingCall, "answer" | "resolve" | "reject">): Promise<unknown> {
     const { bytes } = call.size;
     if (bytes > 0 && this.bytes > 0 && this.bytes + bytes > this.#maxBytes) {
-      const message = `${this.bytes} bytes of writes wait outside (maxWaitingBytes); await earlier ones`;
+      const message = `${this.bytes} bytes of writes are waiting to be queued (maxWaitingBytes); await earlier ones`;
       throw notApplied("BITCASK_OVERLOADED", message);
     }
     let resolve!: WaitingCall["resolve"];

@@ -81,7 +81,9 @@ test("an image beside other files is not used, whatever its generation says", as
   const bytes = await bench.read(path);
   await bench.write(path, Buffer.concat([bytes, Buffer.from("a torn tail")]));
   const db = await bench.open(options);
-  expect(db.stats().open.ignoredHints).toMatchObject([{ reason: "made beside other files" }]);
+  expect(db.stats().open.ignoredHints).toMatchObject([
+    { reason: "created for a different set of files" },
+  ]);
   expect(db.stats().open.tornTail).toMatchObject({ bytes: 11 });
   expect(shown(db)).toEqual(seen);
   await db.close();
@@ -95,7 +97,9 @@ test("an image that knows of bytes which the manifest does not is not used", asy
   const image = await bench.read(IMAGE);
   await bench.write(IMAGE, withFileSize(image, { from: bytes.length, to: bytes.length + 26 }));
   const db = await bench.open(options);
-  expect(db.stats().open.ignoredHints).toMatchObject([{ reason: "made beside other files" }]);
+  expect(db.stats().open.ignoredHints).toMatchObject([
+    { reason: "created for a different set of files" },
+  ]);
   expect(shown(db)).toEqual(seen);
   await db.close();
 });
@@ -219,7 +223,7 @@ test("an image whose next piece cannot be read either is given up for its first 
   faults.add({ ...read, skip: 3, fault: { type: "flip-read", offset: 0, bit: 0 } });
   faults.add({ ...read, skip: 3, fault: { type: "error", code: "EIO" } });
   const db = await bench.open(options);
-  expect(db.stats().open.ignoredHints).toMatchObject([{ reason: "a block's checksum" }]);
+  expect(db.stats().open.ignoredHints).toMatchObject([{ reason: "block checksum mismatch" }]);
   expect(db.stats().keys).toBe((seen as { keys: number }).keys);
   expect(text(db.getSync(keyOf(1)))).toBe("later 1");
   await db.close();

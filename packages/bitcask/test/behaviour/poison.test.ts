@@ -180,7 +180,7 @@ test("an exception inside of a commit stops the store instead of leaving writes 
   await expect(failed).rejects.toMatchObject({ code: "BITCASK_WRITE_FAILED" });
   await expect(follower).rejects.toMatchObject({ code: "BITCASK_WRITE_FAILED" });
   clock.monotonicMs = measured;
-  expect(() => db.getSync("a")).toThrow(/should not exist/);
+  expect(() => db.getSync("a")).toThrow(/with an unexpected error/);
   await expect(db.close()).rejects.toMatchObject({ code: "BITCASK_WRITE_FAILED" });
   const again = await bench.open();
   expect(text(again.getSync("a"))).toBe("1");

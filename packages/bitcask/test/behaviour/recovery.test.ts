@@ -65,7 +65,7 @@ test("damage ahead of records that prove it synced is refused, and nothing is ch
     file: bench.path(ACTIVE),
     offset: 64 + 24 + 5 + 7,
   });
-  await expect(refused).rejects.toThrow(/had been stored for good/);
+  await expect(refused).rejects.toThrow(/had been stored durably/);
   expect(bytesOf(bench, ACTIVE).equals(before)).toBe(true);
   expect(bench.names()).not.toContain("lock");
 });
@@ -105,7 +105,7 @@ test("a damaged hint costs a scan and nothing else", async () => {
   bench.fileSystem.flipBit(bench.path(hint), 90, 1);
   const db = await bench.open(tiny);
   expect(db.stats().open.ignoredHints).toEqual([
-    { file: bench.path(hint), reason: "entries checksum" },
+    { file: bench.path(hint), reason: "entries checksum mismatch" },
   ]);
   expect(db.stats().open.hintEntriesLoaded).toBeGreaterThan(0);
   expect(db.stats().keys).toBe(50);

@@ -102,7 +102,7 @@ describe("the bitcask command", () => {
     const ran = await run(machine, ["load", DIRECTORY, "--create"], notText);
     expect(ran.errors).toMatch(/line 2 is not UTF-8; .*; nothing was loaded/);
     const empty = await run(machine, ["load", DIRECTORY], '{"key":"","value":""}\n');
-    expect(empty.errors).toContain("line 1: a key has at least one byte");
+    expect(empty.errors).toContain("line 1: a key must have at least one byte");
     expect(empty.errors).toContain("BITCASK_KEY_EMPTY");
   });
 
@@ -124,7 +124,7 @@ describe("the bitcask command", () => {
     const machine = portsOver(await sampleStore());
     const sound = await run(machine, ["verify", DIRECTORY]);
     expect(sound).toMatchObject({ code: 0, errors: "" });
-    expect(sound.output).toContain("nothing is damaged");
+    expect(sound.output).toContain("no damage found");
     const { fileSystem } = machine;
     const path = fileSystem.paths().findLast((name) => name.endsWith(".data")) ?? "";
     fileSystem.flipBit(path, Buffer.from(fileSystem.contents(path)).indexOf("of all"), 0);
@@ -147,8 +147,8 @@ describe("the bitcask command", () => {
     const before = await read(machine.fileSystem.snapshot());
     const stats = JSON.parse((await run(machine, ["stat", DIRECTORY, "--json"])).output) as object;
     expect(stats).toMatchObject({ keys: before.size });
-    expect((await run(machine, ["stat", DIRECTORY])).output).toContain("takes writes");
-    expect((await run(machine, ["merge", DIRECTORY])).output).toMatch(/^\d+ files became \d+/);
+    expect((await run(machine, ["stat", DIRECTORY])).output).toContain(", active");
+    expect((await run(machine, ["merge", DIRECTORY])).output).toMatch(/^\d+ files merged into \d+/);
     expect((await run(machine, ["checkpoint", DIRECTORY, "/cp"])).code).toBe(0);
     const backup = await run(machine, ["backup", DIRECTORY]);
     expect((await run(machine, ["restore", "-", "/back"], backup.bytes)).errors).toBe("");
@@ -260,7 +260,7 @@ describe("the bitcask command", () => {
       expect((await withKeys(["dump", DIRECTORY, "--key-file", name])).code).toBe(0);
     }
     const fromEnvironment = await withKeys(["verify", DIRECTORY], one.toString("base64"));
-    expect(fromEnvironment.output).toContain("nothing is damaged");
+    expect(fromEnvironment.output).toContain("no damage found");
     const rotation = ["--key-file", "raw", "--key-file", "2=base64"];
     expect((await withKeys(["merge", DIRECTORY, ...rotation])).code).toBe(0);
     const stat = await withKeys(["stat", DIRECTORY], `2=${two.toString("hex")}`);
@@ -284,7 +284,7 @@ describe("the bitcask command", () => {
   test("merges what has dead bytes, and everything when asked to", async () => {
     const machine = portsOver(await sampleStore());
     await run(machine, ["merge", DIRECTORY]);
-    expect((await run(machine, ["merge", DIRECTORY])).output).toContain("0 files became 0");
+    expect((await run(machine, ["merge", DIRECTORY])).output).toContain("0 files merged into 0");
     const all = await run(machine, ["merge", DIRECTORY, "--all"]);
     expect(all.output).not.toContain("0 files became");
     expect((await run(machine, ["verify", DIRECTORY])).code).toBe(0);

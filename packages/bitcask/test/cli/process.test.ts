@@ -64,7 +64,7 @@ test("ends with code 2 for a wrong command line and 1 for a missing file", async
   const missing = await run(["load", "store", "no-such-file"]);
   expect(missing).toMatchObject({ code: 1, output: "" });
   expect(missing.errors).toMatch(/^bitcask: the input: ENOENT[^\n]*nothing was loaded[^\n]*\n$/);
-  expect((await run(["load", "nowhere"])).errors).toContain("--create makes one");
+  expect((await run(["load", "nowhere"])).errors).toContain("use --create to create one");
   expect((await run(["--version"])).output).toMatch(/^\d+\.\d+\.\d+\n$/);
   expect((await run(["--help"])).output).toContain("Usage: bitcask");
 });
