@@ -22,8 +22,6 @@ export class KeyCursor implements IndexCursor {
   readonly #last: RangeEnd | undefined;
   readonly #step: 1 | -1;
   #remaining: number;
-  /** Where to begin when nothing has been returned since the cursor was made or sought. */
-  #begin: RangeEnd | undefined;
   /** The record returned last, 0 for none. While the snapshot is open it cannot be freed. */
   #current = 0;
   #leaf: Leaf | undefined;
@@ -58,7 +56,6 @@ export class KeyCursor implements IndexCursor {
     this.#step = reverse ? -1 : 1;
     this.#first = reverse ? range.upper : range.lower;
     this.#last = reverse ? range.lower : range.upper;
-    this.#begin = this.#first;
     this.#remaining = limit;
     this.#expected = options.expected ?? limit;
     this.#onPrefetch = options.onPrefetch;
@@ -91,21 +88,6 @@ export class KeyCursor implements IndexCursor {
       this.#remaining--;
       return true;
     }
-  }
-
-  /**
-   * Makes the next call of {@link next} return the first key at or behind this one, in the cursor's
-   * direction and within its range. The limit goes on counting. No effect once the cursor is
-   * closed.
-   */
-  seek(target: string | Uint8Array): void {
-    const first = this.#first;
-    const key = toKeyWords(target, this.#tables.probe);
-    const order = first === undefined ? 1 : compareKeyWords(key, first.key) * this.#step;
-    this.#begin = order > 0 ? { key, inclusive: true } : first;
-    this.#current = 0;
-    this.#leaf = undefined;
-    this.#orderVersion = -1;
   }
 
   key(): Uint8Array {
@@ -188,7 +170,7 @@ export class KeyCursor implements IndexCursor {
     const order = this.#order;
     const begin =
       this.#current === 0
-        ? this.#begin
+        ? this.#first
         : { key: records.keyWords(this.#current), inclusive: false };
     if (begin === undefined) {
       this.#enterLeaf(this.#step > 0 ? 0 : order.leafCount - 1);

@@ -178,11 +178,6 @@ class Run {
       reverse,
       limit,
     });
-    if (random.nextInt(3) === 0) {
-      const target = this.pick();
-      cursor.seek(toBytes(target));
-      expected = expected.filter((key) => byBytes(key, target) * (reverse ? -1 : 1) >= 0);
-    }
     expected = expected.slice(0, limit);
     const seen: string[] = [];
     let writes = 0;
