@@ -1,6 +1,6 @@
 #!/bin/sh
 # Runs titan-node with the container defaults, forwards signals to it, and exits with its status.
-# The defaults are in apps/node/src/config/container-defaults.ts.
+# The defaults are in apps/node/src/wiring/config/container-defaults.ts.
 set -eu
 
 # The first process of a container ignores signals that it has no handler for, and Node.js has none

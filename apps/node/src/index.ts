@@ -1,7 +1,7 @@
 /** A Titan node inside your own process, for tests and tools. The command is `titan-node`. */
 
-export type { Logger } from "./logger.js";
-export { type NodeOptions, startNode } from "./node.js";
-export { NodeError, type NodeErrorCode } from "./node-error.js";
-export type { RunningNode } from "./running-node.js";
-export type { StorePorts } from "./store-ports.js";
+export type { Logger } from "./model/logger.js";
+export { NodeError, type NodeErrorCode } from "./model/node-error.js";
+export { type NodeOptions, startNode } from "./wiring/node.js";
+export type { RunningNode } from "./wiring/running-node.js";
+export type { StorePorts } from "./wiring/store-ports.js";

@@ -1,9 +1,9 @@
 /** The command `titan-node`. */
 import { setFlagsFromString } from "node:v8";
-import { processIo, runCommand } from "./command.js";
-import { runDev } from "./dev/run-dev.js";
-import { EXIT_CRASH } from "./exit-code.js";
-import { holdProcess } from "./waiting.js";
+import { EXIT_CRASH } from "./model/exit-code.js";
+import { holdProcess } from "./model/waiting.js";
+import { processIo, runCommand } from "./wiring/command.js";
+import { runDev } from "./wiring/dev/run-dev.js";
 
 // V8 leaves a small heap so little room that a busy node runs a full collection every few seconds,
 // and each one drops code that has not run lately. The first two trade some memory for that time.

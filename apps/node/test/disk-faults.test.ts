@@ -5,11 +5,11 @@ import { freeAddresses } from "@titan/testkit";
 import { createClient } from "nice-grpc";
 import { HealthDefinition } from "nice-grpc-server-health";
 import { expect, onTestFinished, test, vi } from "vitest";
-import { MetaMachine } from "../src/cluster/meta/meta-group.js";
-import { type ProcessIo, runCommand } from "../src/command.js";
 import { startNode } from "../src/index.js";
-import { partsOf } from "../src/running-node.js";
-import { nodePorts } from "../src/store-ports.js";
+import { MetaMachine } from "../src/services/cluster/meta-group.js";
+import { type ProcessIo, runCommand } from "../src/wiring/command.js";
+import { partsOf } from "../src/wiring/running-node.js";
+import { nodePorts } from "../src/wiring/store-ports.js";
 import { failureOf, refusalOf } from "./support/rich-error.js";
 import { bytes, connect, type TestClient } from "./support/test-node.js";
 

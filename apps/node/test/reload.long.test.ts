@@ -3,7 +3,7 @@ import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { freeAddresses } from "@titan/platform";
 import { expect, test } from "vitest";
-import { parseDevOptions, planDevCluster } from "../src/dev/dev-plan.js";
+import { parseDevOptions, planDevCluster } from "../src/wiring/dev/dev-plan.js";
 import { type SpawnedNode, withSpawnedNode } from "./support/spawned-node.js";
 import { bytes, connect, withDirectory } from "./support/test-node.js";
 

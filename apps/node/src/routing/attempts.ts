@@ -7,10 +7,10 @@
  */
 
 import type { Random } from "@titan/bitcask";
-import { type CallLimits, Deadline } from "../call-limits.js";
-import { KvError, type KvErrorCode } from "../kv/kv-error.js";
+import { type CallLimits, Deadline } from "../model/call-limits.js";
+import { KvError, type KvErrorCode } from "../model/kv/kv-error.js";
+import { backoffMs, type Timers } from "../model/waiting.js";
 import { isDamage } from "../shard/replica-errors.js";
-import { backoffMs, type Timers } from "../waiting.js";
 import type { ShardAccess } from "./shard-access.js";
 import type { ClusterView, ShardRoutes, Tried } from "./shard-routes.js";
 

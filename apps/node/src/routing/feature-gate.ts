@@ -1,9 +1,9 @@
 /** Keeps a command out of the shards' logs until every node of the cluster can apply it. */
 
-import { type CallLimits, Deadline } from "../call-limits.js";
-import { featureLevelOf } from "../cluster/map/feature-level.js";
-import { KvError } from "../kv/kv-error.js";
-import { type Timers, waitFor } from "../waiting.js";
+import { type CallLimits, Deadline } from "../model/call-limits.js";
+import { KvError } from "../model/kv/kv-error.js";
+import { featureLevelOf } from "../model/map/feature-level.js";
+import { type Timers, waitFor } from "../model/waiting.js";
 import type { ClusterView } from "./shard-routes.js";
 
 /** After an attempt to raise the level, calls go by its result for this long. */

@@ -3,8 +3,8 @@
  * confirmation of the leader and one call to a peer.
  */
 
-import type { CallLimits } from "../call-limits.js";
-import { SharedTrace } from "../monitoring/call-trace.js";
+import type { CallLimits } from "../model/call-limits.js";
+import { SharedTrace } from "../model/call-trace.js";
 import { isDamage } from "../shard/replica-errors.js";
 import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
 import type { ReadCall } from "./peer-bodies.js";

@@ -1,5 +1,5 @@
 /** Fetches the pages of a range from all shards in parallel, and merges them in key order. */
-import type { ScanEntry, ScanPage } from "../kv/requests.js";
+import type { ScanEntry, ScanPage } from "../model/kv/requests.js";
 import type { ShardPage, ShardRange } from "../shard/shard-replica.js";
 import { behind, encodeCursor } from "./scan-range.js";
 

@@ -3,7 +3,7 @@
  * no peer, and throws nothing but `MalformedBytes`.
  */
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
-import type { ScanEntry } from "../kv/requests.js";
+import type { ScanEntry } from "../model/kv/requests.js";
 import {
   readEntry,
   readList,

@@ -13,15 +13,15 @@
  * A take that removes keys succeeds only if its answer has every entry that it can have removed.
  */
 
-import { Deadline } from "../call-limits.js";
-import { FEATURE_LEVELS } from "../cluster/map/feature-level.js";
-import { KvError } from "../kv/kv-error.js";
-import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../kv/limits.js";
-import type { ScanEntry } from "../kv/requests.js";
+import { Deadline } from "../model/call-limits.js";
+import { KvError } from "../model/kv/kv-error.js";
+import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../model/kv/limits.js";
+import type { ScanEntry } from "../model/kv/requests.js";
+import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import type { Timers } from "../model/waiting.js";
 import type { WriteId } from "../shard/commands/definition.js";
 import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";
 import type { PageSize, ShardPage, ShardRange } from "../shard/shard-replica.js";
-import type { Timers } from "../waiting.js";
 import { withUnknownOutcome } from "./attempts.js";
 import type { FeatureGate } from "./feature-gate.js";
 import type { MergedEntry } from "./merged-scan.js";

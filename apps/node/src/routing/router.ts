@@ -4,11 +4,9 @@
  */
 
 import type { Random } from "@titan/bitcask";
-import type { CallLimits } from "../call-limits.js";
-import type { MapKeyspace } from "../cluster/map/cluster-map.js";
-import { FEATURE_LEVELS } from "../cluster/map/feature-level.js";
-import { invalidField, KvError } from "../kv/kv-error.js";
-import { checkBatch, checkKey, checkPut, checkTxn, type KvLimits } from "../kv/limits.js";
+import type { CallLimits } from "../model/call-limits.js";
+import { invalidField, KvError } from "../model/kv/kv-error.js";
+import { checkBatch, checkKey, checkPut, checkTxn, type KvLimits } from "../model/kv/limits.js";
 import type {
   CompareAndSet,
   Increment,
@@ -18,11 +16,13 @@ import type {
   Txn,
   TxnOperation,
   WriteOperation,
-} from "../kv/requests.js";
+} from "../model/kv/requests.js";
+import type { MapKeyspace } from "../model/map/cluster-map.js";
+import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import { endOf, type SharedEnd } from "../model/waiting.js";
 import type { AnswerTo, CommandBody } from "../shard/commands/command-codec.js";
 import { keyWriteOf, levelOf, type ShardWrite } from "../shard/commands/key-writes.js";
 import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
-import { endOf, type SharedEnd } from "../waiting.js";
 import type { RoutingDeps } from "./attempts.js";
 import { FeatureGate } from "./feature-gate.js";
 import { GetBatcher } from "./get-batcher.js";

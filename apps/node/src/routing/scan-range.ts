@@ -3,9 +3,9 @@
  * direction (0 forward, 1 reverse), and the last key of the page.
  */
 
-import { invalidField } from "../kv/kv-error.js";
-import { MAX_KEY_BYTES } from "../kv/limits.js";
-import type { ScanRequest } from "../kv/requests.js";
+import { invalidField } from "../model/kv/kv-error.js";
+import { MAX_KEY_BYTES } from "../model/kv/limits.js";
+import type { ScanRequest } from "../model/kv/requests.js";
 import type { ShardRange } from "../shard/shard-replica.js";
 
 const CURSOR_VERSION = 1;

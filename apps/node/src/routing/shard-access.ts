@@ -1,10 +1,10 @@
 /** Does the operations of a shard at a given node: at the replica here, or by a call to a peer. */
 
 import { MalformedBytes } from "@titan/platform";
-import type { CallLimits } from "../call-limits.js";
-import { KvError } from "../kv/kv-error.js";
-import type { PeerCalls } from "../peer/peer-calls.js";
+import type { CallLimits } from "../model/call-limits.js";
+import { KvError } from "../model/kv/kv-error.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
+import type { PeerCalls } from "./peer/peer-calls.js";
 import {
   type ChangesCall,
   decodeChangesCall,

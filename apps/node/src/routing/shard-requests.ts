@@ -1,8 +1,8 @@
 /** Takes writes to the leaders of their shards, and reads to whichever replica can answer. */
 
-import type { CallLimits } from "../call-limits.js";
-import type { MapKeyspace } from "../cluster/map/cluster-map.js";
-import { KvError } from "../kv/kv-error.js";
+import type { CallLimits } from "../model/call-limits.js";
+import { KvError } from "../model/kv/kv-error.js";
+import type { MapKeyspace } from "../model/map/cluster-map.js";
 import {
   type AnswerTo,
   type CommandBody,

@@ -1,7 +1,7 @@
 /** What routing sees of the cluster, and whom it asks about a shard in which order. */
-import type { ClusterMap } from "../cluster/map/cluster-map.js";
-import type { PeerCalls } from "../peer/peer-calls.js";
+import type { ClusterMap } from "../model/map/cluster-map.js";
 import type { ShardReplica } from "../shard/shard-replica.js";
+import type { PeerCalls } from "./peer/peer-calls.js";
 
 export interface ClusterView {
   /** The number of this node. */

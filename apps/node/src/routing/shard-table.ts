@@ -1,9 +1,9 @@
 /** Which shard a key belongs to, and which keyspaces there are, by the newest map. */
 
 import { hashTagOfRange, TokenRanges, toToken } from "@titan/ring";
-import type { ClusterMap, MapKeyspace } from "../cluster/map/cluster-map.js";
-import { DEFAULT_KEYSPACE } from "../kv/keyspace.js";
-import { KvError, shownName } from "../kv/kv-error.js";
+import { DEFAULT_KEYSPACE } from "../model/kv/keyspace.js";
+import { KvError, shownName } from "../model/kv/kv-error.js";
+import type { ClusterMap, MapKeyspace } from "../model/map/cluster-map.js";
 import type { KeyBounds } from "./scan-range.js";
 import type { ClusterView } from "./shard-routes.js";
 

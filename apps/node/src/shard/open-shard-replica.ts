@@ -8,15 +8,14 @@ import {
   limitsRefusal,
   timedOut,
   unlessCancelled,
-} from "../call-limits.js";
-import { groupOfShard } from "../cluster/map/cluster-map.js";
-import type { ClusterTime } from "../cluster/time/cluster-clock.js";
-import { keyspacePrefix } from "../kv/keyspace.js";
-import type { KvError } from "../kv/kv-error.js";
-import type { Quotas } from "../limits/quotas.js";
-import type { ShardUsage } from "../limits/shard-usage.js";
-import { traced } from "../monitoring/call-trace.js";
-import { sleep, waitFor } from "../waiting.js";
+} from "../model/call-limits.js";
+import { traced } from "../model/call-trace.js";
+import { keyspacePrefix } from "../model/kv/keyspace.js";
+import type { KvError } from "../model/kv/kv-error.js";
+import { groupOfShard } from "../model/map/cluster-map.js";
+import type { ClusterTime } from "../model/time/cluster-clock.js";
+import { sleep, waitFor } from "../model/waiting.js";
+import type { Quotas } from "../services/limits/quotas.js";
 import {
   COMMAND_HEADER_BYTES,
   hasTrait,
@@ -53,6 +52,7 @@ import {
   shardStatus,
 } from "./shard-replica.js";
 import { ShardUpkeeper } from "./shard-upkeep.js";
+import type { ShardUsage } from "./state/shard-usage.js";
 
 interface ShardReplicaInit extends Omit<ShardMachineDeps, "options" | "lostBy"> {
   readonly shard: number;

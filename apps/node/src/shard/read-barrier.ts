@@ -6,9 +6,9 @@
 
 import type { Clock } from "@titan/bitcask";
 import type { RaftGroup } from "@titan/raft";
-import { type CallLimits, checkLimits, unlessCancelled } from "../call-limits.js";
-import { KvError } from "../kv/kv-error.js";
-import { waitFor } from "../waiting.js";
+import { type CallLimits, checkLimits, unlessCancelled } from "../model/call-limits.js";
+import { KvError } from "../model/kv/kv-error.js";
+import { waitFor } from "../model/waiting.js";
 import { toShardError } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { Freshness } from "./shard-replica.js";

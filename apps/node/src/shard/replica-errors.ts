@@ -3,9 +3,9 @@
 import { isBitcaskError } from "@titan/bitcask";
 import { reasonOf } from "@titan/platform";
 import { isRaftError, isRaftHostError, type ProposalOutcome, type RaftGroup } from "@titan/raft";
-import { type Meaning, toKvError } from "../kv/engine-failure.js";
-import { fromStoreKey } from "../kv/keyspace.js";
-import { KvError, type KvErrorCode, type Outcome } from "../kv/kv-error.js";
+import { type Meaning, toKvError } from "../model/kv/engine-failure.js";
+import { fromStoreKey } from "../model/kv/keyspace.js";
+import { KvError, type KvErrorCode, type Outcome } from "../model/kv/kv-error.js";
 import { DamagedDirectory } from "./shard-directory.js";
 
 const NOT_LEADER: Meaning = ["NOT_LEADER", "another node leads the shard, or is about to"];

@@ -2,7 +2,7 @@
 
 import { createHash } from "node:crypto";
 import type { Clock, Snapshot } from "@titan/bitcask";
-import { sleep } from "../waiting.js";
+import { sleep } from "../model/waiting.js";
 
 export interface ShardChecksum extends ShardDigest {
   /** The index of the command, up to which the state counts. */

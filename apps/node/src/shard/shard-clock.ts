@@ -4,7 +4,7 @@
  * leader causes no jump, whatever its wall clock shows. The time in which a replica was closed is
  * taken from the cluster's clock, once nodes agree on that.
  */
-import type { ClusterTime } from "../cluster/time/cluster-clock.js";
+import type { ClusterTime } from "../model/time/cluster-clock.js";
 import { startsTimer } from "./commands/command-codec.js";
 
 export class ShardClock {

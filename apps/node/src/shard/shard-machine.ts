@@ -12,10 +12,10 @@ import {
   type Snapshot,
 } from "@titan/bitcask";
 import type { ApplyResults, Command, OnDiskStateMachine, TakenSnapshot } from "@titan/raft";
-import { KvError } from "../kv/kv-error.js";
+import { KvError } from "../model/kv/kv-error.js";
 import { hasTrait } from "./commands/command-codec.js";
 import { CommandRunner } from "./commands/command-runner.js";
-import { ChangeHistory } from "./history/change-history.js";
+import { SessionTable } from "./commands/session-table.js";
 import { loadEarlier, toHistoryFile } from "./history/earlier-history.js";
 import { isLoss, lostStore } from "./replica-errors.js";
 import { type ShardChecksum, ShardChecksums } from "./shard-checksums.js";
@@ -29,7 +29,7 @@ import {
 import type { ShardHistory } from "./shard-replica.js";
 import { readSnapshot, takeSnapshot } from "./shard-snapshot.js";
 import { BufferedStore, type StoreReader } from "./state/buffered-store.js";
-import { SessionTable } from "./state/session-table.js";
+import { ChangeHistory } from "./state/change-history.js";
 import { ShardState } from "./state/shard-state.js";
 import { encodeHead, HEAD_KEY, readShardHead } from "./state/system-keys.js";
 

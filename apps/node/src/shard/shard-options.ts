@@ -7,9 +7,9 @@ import {
   type EncryptionOptions,
   isBitcaskError,
 } from "@titan/bitcask";
-import { KEYSPACE_PREFIX_BYTES } from "../kv/keyspace.js";
-import { MAX_KEY_BYTES, MAX_TAKE_BYTES } from "../kv/limits.js";
-import { type HistoryLimits, RecentValues } from "./history/change-history.js";
+import { KEYSPACE_PREFIX_BYTES } from "../model/kv/keyspace.js";
+import { MAX_KEY_BYTES, MAX_TAKE_BYTES } from "../model/kv/limits.js";
+import { type HistoryLimits, RecentValues } from "./state/change-history.js";
 import { EXPIRY_KEY_OVERHEAD_BYTES } from "./state/system-keys.js";
 
 const MIB = 1024 * 1024;

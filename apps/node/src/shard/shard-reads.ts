@@ -1,9 +1,9 @@
 /** Reads keys and pages from the current state of a shard's replica. */
 
 import { isBitcaskError } from "@titan/bitcask";
-import { fromStoreKey, toStoreKey } from "../kv/keyspace.js";
-import { KvError } from "../kv/kv-error.js";
-import { type ScanEntry, toRevision } from "../kv/requests.js";
+import { fromStoreKey, toStoreKey } from "../model/kv/keyspace.js";
+import { KvError } from "../model/kv/kv-error.js";
+import { type ScanEntry, toRevision } from "../model/kv/requests.js";
 import { isDamage, isLoss, namingKey } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
 import type { PageSize, ReadEntry, ShardPage, ShardRange } from "./shard-replica.js";

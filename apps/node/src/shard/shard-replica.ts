@@ -1,8 +1,8 @@
 /** A shard's replica on this node, for those who route to it. */
 
 import type { NodeStatus } from "@titan/raft";
-import type { CallLimits } from "../call-limits.js";
-import type { Entry, Revision, ScanEntry } from "../kv/requests.js";
+import type { CallLimits } from "../model/call-limits.js";
+import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
 import type { ShardMachine } from "./shard-machine.js";
 
 export type Freshness =

@@ -1,7 +1,7 @@
 /** The conditions that a test cluster waits for, read from inside its nodes. */
-import { holdersOf } from "../cluster/map/cluster-map.js";
-import type { RunningNodeParts } from "../running-node.js";
+import { holdersOf } from "../model/map/cluster-map.js";
 import type { OpenShardReplica } from "../shard/open-shard-replica.js";
+import type { RunningNodeParts } from "../wiring/running-node.js";
 
 type Parts = readonly RunningNodeParts[];
 

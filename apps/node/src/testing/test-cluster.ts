@@ -6,11 +6,16 @@ import { SystemClock } from "@titan/bitcask";
 import { TitanClient, type TlsOptions } from "@titan/client";
 import { AddressPool } from "@titan/platform";
 import { z } from "zod";
-import { systemMachineTime } from "../cluster/time/cluster-clock.js";
-import { TLS_SETTINGS, usesTls } from "../config/tls-settings.js";
-import { type NodeOptions, startNode } from "../node.js";
+import { TLS_SETTINGS, usesTls } from "../model/settings/tls-settings.js";
+import { systemMachineTime } from "../model/time/cluster-clock.js";
 import { ShardTable } from "../routing/shard-table.js";
-import { abandon, partsOf, type RunningNode, type RunningNodeParts } from "../running-node.js";
+import { type NodeOptions, startNode } from "../wiring/node.js";
+import {
+  abandon,
+  partsOf,
+  type RunningNode,
+  type RunningNodeParts,
+} from "../wiring/running-node.js";
 import { isCaughtUp, isLed, isSettled, leaderOf } from "./cluster-conditions.js";
 import { memoryDisk, type NodeDisk, temporaryDisk } from "./node-disk.js";
 

@@ -6,12 +6,12 @@ import { join } from "node:path";
 import { TitanClient } from "@titan/client";
 import type { Channel } from "nice-grpc";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { hashToken } from "../../src/access/policy.js";
-import { openNodeChannel } from "../../src/cluster/join/cluster-dialer.js";
-import { createLogger } from "../../src/logger.js";
-import { type NodeOptions, startNode } from "../../src/node.js";
-import { partsOf } from "../../src/running-node.js";
+import { createLogger } from "../../src/model/logger.js";
+import { hashToken } from "../../src/services/access/policy.js";
+import { openNodeChannel } from "../../src/services/join/cluster-dialer.js";
 import { TestCluster } from "../../src/testing/index.js";
+import { type NodeOptions, startNode } from "../../src/wiring/node.js";
+import { partsOf } from "../../src/wiring/running-node.js";
 import { rawClient, statusOf } from "./raw-client.js";
 
 const ROOT = "r".repeat(32);

@@ -7,8 +7,8 @@ import { TitanClient } from "@titan/client";
 import { TestAuthority } from "@titan/testkit";
 import { type Channel, ChannelCredentials, createChannel, Status } from "nice-grpc";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { partsOf } from "../../src/running-node.js";
 import { TestCluster } from "../../src/testing/index.js";
+import { partsOf } from "../../src/wiring/running-node.js";
 import { CASES, type Case, ROLES, USERS } from "./matrix-cases.js";
 import { type RawClient, rawClient, statusOf } from "./raw-client.js";
 

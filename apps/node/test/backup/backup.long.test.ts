@@ -5,8 +5,8 @@ import { Readable, Writable } from "node:stream";
 import { TitanClient } from "@titan/client";
 import { type BackupProgress, backup, readBackup, restore } from "@titan/client/backup";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import { startNode } from "../../src/node.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
+import { startNode } from "../../src/wiring/node.js";
 import { Ledger } from "../backup-restore/ledger.js";
 
 vi.setConfig({ testTimeout: 180_000, hookTimeout: 180_000 });

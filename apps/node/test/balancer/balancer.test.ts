@@ -1,6 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { BALANCER_DEFAULTS, Balancer, type BalancerPort } from "../../src/balancer/balancer.js";
-import type { Step } from "../../src/balancer/facts.js";
+import {
+  BALANCER_DEFAULTS,
+  Balancer,
+  type BalancerPort,
+} from "../../src/services/balancer/balancer.js";
+import type { Step } from "../../src/services/balancer/facts.js";
 import { ToyCluster, toyNode } from "./support/toy-cluster.js";
 
 const OPTIONS = { ...BALANCER_DEFAULTS, idleMs: 1000, stepMs: 100, settleMs: 10_000 };

@@ -1,6 +1,6 @@
 /** What the command line says of a cluster, beside what a node's data says. */
 import { expect, test, vi } from "vitest";
-import type { Logger } from "../../src/logger.js";
+import type { Logger } from "../../src/model/logger.js";
 import { type TestNodes, withNodes } from "./support/nodes.js";
 
 vi.setConfig({ testTimeout: 120_000 });

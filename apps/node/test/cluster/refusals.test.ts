@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { NodeError } from "../../src/node-error.js";
+import type { NodeError } from "../../src/model/node-error.js";
 import { failureOf } from "../support/rich-error.js";
 import { connect } from "../support/test-node.js";
 import { withNodes } from "./support/nodes.js";

@@ -8,9 +8,9 @@ import {
 import { TitanClient } from "@titan/client";
 import { openTelemetry } from "@titan/client/opentelemetry";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
-import { FEATURE_LEVELS } from "../../src/cluster/map/feature-level.js";
-import { partsOf } from "../../src/running-node.js";
+import { FEATURE_LEVELS } from "../../src/model/map/feature-level.js";
 import { TestCluster } from "../../src/testing/test-cluster.js";
+import { partsOf } from "../../src/wiring/running-node.js";
 import { needPromtool, promtool } from "./support/deployed.js";
 import { recordedLog } from "./support/recorded-log.js";
 

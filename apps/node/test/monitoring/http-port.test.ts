@@ -3,13 +3,13 @@ import { connect } from "node:net";
 import { text } from "node:stream/consumers";
 import { VirtualClock } from "@titan/raft/testing";
 import { afterAll, expect, test } from "vitest";
-import { silentLogger } from "../../src/logger.js";
+import { silentLogger } from "../../src/model/logger.js";
 import {
   CONNECTION_MS,
   MAX_CONNECTIONS,
   openHttpPort,
   type Page,
-} from "../../src/monitoring/http-port.js";
+} from "../../src/services/monitoring/http-port.js";
 
 const clock = new VirtualClock();
 const pages = new Map<string, () => Promise<Page>>([

@@ -5,7 +5,7 @@ import { Bitcask, deflateCodec, restore, verify } from "@titan/bitcask";
 import { TitanClient } from "@titan/client";
 import { ProcessCluster, withTemporaryDirectory } from "@titan/testkit";
 import { expect, test } from "vitest";
-import { FEATURE_LEVEL } from "../../src/cluster/map/feature-level.js";
+import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { withNodes } from "../cluster/support/nodes.js";
 import { installRelease } from "./install-release.mjs";
 import { withUpgradedCluster } from "./upgraded-cluster.js";

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { KvError } from "../../src/kv/kv-error.js";
+import { KvError } from "../../src/model/kv/kv-error.js";
 import { FakeCluster } from "../support/fake-cluster.js";
 
 test("a replica that is cut off says at once that it is too stale, not that others are missing", async () => {

@@ -1,6 +1,6 @@
 /** What requests on keys mean, from the router down to the store, in one shard. */
 import { describe, expect, test } from "vitest";
-import type { TxnOperation } from "../../src/kv/requests.js";
+import type { TxnOperation } from "../../src/model/kv/requests.js";
 import { bytes, type RoutedShard, withRoutedShard } from "../support/routed-shard.js";
 
 describe("single keys", () => {

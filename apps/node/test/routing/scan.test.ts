@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { KvError } from "../../src/kv/kv-error.js";
-import type { ScanRequest } from "../../src/kv/requests.js";
+import { KvError } from "../../src/model/kv/kv-error.js";
+import type { ScanRequest } from "../../src/model/kv/requests.js";
 import type { MergedPage } from "../../src/routing/merged-scan.js";
 import { LINEARIZABLE, type Router } from "../../src/routing/router.js";
 import { FakeCluster } from "../support/fake-cluster.js";

@@ -1,6 +1,6 @@
 import { SeededRandom } from "@titan/raft/testing";
 import { expect, test } from "vitest";
-import { KvError } from "../../src/kv/kv-error.js";
+import { KvError } from "../../src/model/kv/kv-error.js";
 import type { WatchEvent, WatchRequest } from "../../src/routing/watch/watch.js";
 import { FakeCluster, nextTurn } from "../support/fake-cluster.js";
 

@@ -1,7 +1,7 @@
 /** Checkpoints keep starts short, and cost neither peers nor watches anything that they need. */
 import { MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { groupOfShard } from "../../src/cluster/map/cluster-map.js";
+import { groupOfShard } from "../../src/model/map/cluster-map.js";
 import { newWorld, nodeOf, others, putCommand } from "../support/shard-calls.js";
 import { LIMITS, type NodeRemains, type ShardWorld } from "../support/shard-world.js";
 

@@ -1,8 +1,8 @@
 import { MalformedBytes } from "@titan/platform";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { KvError } from "../../src/kv/kv-error.js";
-import { toRevision } from "../../src/kv/requests.js";
+import { KvError } from "../../src/model/kv/kv-error.js";
+import { toRevision } from "../../src/model/kv/requests.js";
 import {
   decodeCommand,
   decodeResult,

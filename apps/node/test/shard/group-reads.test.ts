@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import type { KvError } from "../../src/kv/kv-error.js";
+import type { KvError } from "../../src/model/kv/kv-error.js";
 import type { Freshness } from "../../src/shard/shard-replica.js";
 import { failure, newWorld, nodeOf, others, putCommand, read } from "../support/shard-calls.js";
 import { LIMITS, LINEARIZABLE } from "../support/shard-world.js";

@@ -1,8 +1,8 @@
 import type { Command } from "@titan/raft";
 import { beforeEach, describe, expect, test } from "vitest";
-import { RecentValues } from "../../src/shard/history/change-history.js";
 import { historyFromLog } from "../../src/shard/history/earlier-history.js";
 import type { ShardHistory } from "../../src/shard/shard-replica.js";
+import { RecentValues } from "../../src/shard/state/change-history.js";
 import { commandOfEverySort } from "../support/shard-commands.js";
 import { MachineBench } from "../support/shard-machine.js";
 

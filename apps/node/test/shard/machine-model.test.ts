@@ -1,7 +1,7 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { toStoreKey } from "../../src/kv/keyspace.js";
-import { KvError } from "../../src/kv/kv-error.js";
+import { toStoreKey } from "../../src/model/kv/keyspace.js";
+import { KvError } from "../../src/model/kv/kv-error.js";
 import { decodeResult, type ShardCommand } from "../../src/shard/commands/command-codec.js";
 import type { ShardWrite } from "../../src/shard/commands/key-writes.js";
 import { readKeys } from "../../src/shard/shard-reads.js";

@@ -1,8 +1,8 @@
 import { isChange, MemoryFileSystem } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { silentLogger } from "../../src/logger.js";
+import { silentLogger } from "../../src/model/logger.js";
+import { StoreFailure } from "../../src/services/cluster/store-failure.js";
 import { removeShardDirectory, ShardDirectory } from "../../src/shard/shard-directory.js";
-import { StoreFailure } from "../../src/store-failure.js";
 import { MachineBench } from "../support/shard-machine.js";
 
 async function filled(count: number, prefix: string): Promise<MachineBench> {

@@ -6,7 +6,7 @@ import {
   MAX_ANSWER_BYTES,
   MAX_SESSIONS,
   MAX_UNCONFIRMED,
-} from "../../src/shard/state/session-table.js";
+} from "../../src/shard/commands/session-table.js";
 import { MachineBench } from "../support/shard-machine.js";
 
 const SESSION = Buffer.from("s1");

@@ -1,7 +1,7 @@
 /** Times to live follow the time that has passed, whatever wall clocks show. */
 
 import { expect, test } from "vitest";
-import { ClusterClock } from "../../src/cluster/time/cluster-clock.js";
+import { ClusterClock } from "../../src/model/time/cluster-clock.js";
 import { encodeCommand } from "../../src/shard/commands/command-codec.js";
 import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
 import { newWorld, nodeOf, read } from "../support/shard-calls.js";

@@ -1,7 +1,7 @@
 import { Bitcask } from "@titan/bitcask";
 import { FakeMachine, ManualClock, MemoryFileSystem, SeededRandom } from "@titan/bitcask/testing";
 import { expect, test, vi } from "vitest";
-import { toStoreKey } from "../../src/kv/keyspace.js";
+import { toStoreKey } from "../../src/model/kv/keyspace.js";
 import { BufferedStore } from "../../src/shard/state/buffered-store.js";
 import { HoldTable } from "../../src/shard/state/hold-table.js";
 

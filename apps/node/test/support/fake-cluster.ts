@@ -5,11 +5,11 @@
 
 import { SeededRandom, VirtualClock } from "@titan/raft/testing";
 import { TokenRanges } from "@titan/ring";
-import type { CallLimits } from "../../src/call-limits.js";
-import type { ClusterMap } from "../../src/cluster/map/cluster-map.js";
-import { KvError } from "../../src/kv/kv-error.js";
-import { type Entry, toRevision } from "../../src/kv/requests.js";
-import type { PeerHandler, PeerMethod } from "../../src/peer/peer-calls.js";
+import type { CallLimits } from "../../src/model/call-limits.js";
+import { KvError } from "../../src/model/kv/kv-error.js";
+import { type Entry, toRevision } from "../../src/model/kv/requests.js";
+import type { ClusterMap } from "../../src/model/map/cluster-map.js";
+import type { PeerHandler, PeerMethod } from "../../src/routing/peer/peer-calls.js";
 import { Router } from "../../src/routing/router.js";
 import { servePeers } from "../../src/routing/shard-access.js";
 import type { ClusterView } from "../../src/routing/shard-routes.js";

@@ -1,4 +1,4 @@
-import type { KvLimits } from "../../src/kv/limits.js";
+import type { KvLimits } from "../../src/model/kv/limits.js";
 
 /** Small enough that a test reaches each. */
 export const SMALL_LIMITS: KvLimits = {

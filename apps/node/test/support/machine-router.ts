@@ -1,8 +1,8 @@
 /** A router over real shard states without Raft, whose proposals a test can count and fail. */
 
 import { SeededRandom } from "@titan/bitcask/testing";
-import { FEATURE_LEVEL } from "../../src/cluster/map/feature-level.js";
-import { KvError, type KvErrorCode } from "../../src/kv/kv-error.js";
+import { KvError, type KvErrorCode } from "../../src/model/kv/kv-error.js";
+import { FEATURE_LEVEL } from "../../src/model/map/feature-level.js";
 import { Router } from "../../src/routing/router.js";
 import type { WriteCall } from "../../src/routing/shard-requests.js";
 import { stampCommand } from "../../src/shard/commands/command-codec.js";

@@ -1,14 +1,14 @@
 /** A slow, obvious twin of a shard's state machine: a map, and no store. */
 
-import { toStoreKey } from "../../src/kv/keyspace.js";
-import { KvError } from "../../src/kv/kv-error.js";
+import { toStoreKey } from "../../src/model/kv/keyspace.js";
+import { KvError } from "../../src/model/kv/kv-error.js";
 import {
   type Compare,
   type Entry,
   type Expectation,
   type TxnOperation,
   toRevision,
-} from "../../src/kv/requests.js";
+} from "../../src/model/kv/requests.js";
 import type { ShardCommand } from "../../src/shard/commands/command-codec.js";
 import type { ShardWrite } from "../../src/shard/commands/key-writes.js";
 

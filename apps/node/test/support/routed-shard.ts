@@ -1,8 +1,8 @@
 /** A router over one real shard, on one node of this process: disk and log in memory, time virtual. */
 
 import { SeededRandom } from "@titan/bitcask/testing";
-import type { KvLimits } from "../../src/kv/limits.js";
-import type { Entry } from "../../src/kv/requests.js";
+import type { KvLimits } from "../../src/model/kv/limits.js";
+import type { Entry } from "../../src/model/kv/requests.js";
 import { LINEARIZABLE, Router } from "../../src/routing/router.js";
 import type { WriteCall } from "../../src/routing/shard-requests.js";
 import { FakeCluster } from "./fake-cluster.js";

@@ -1,7 +1,7 @@
 /** What tests do to a shard of several replicas. */
 
 import { onTestFinished } from "vitest";
-import { KvError } from "../../src/kv/kv-error.js";
+import { KvError } from "../../src/model/kv/kv-error.js";
 import { encodeCommand } from "../../src/shard/commands/command-codec.js";
 import type { OpenShardReplica } from "../../src/shard/open-shard-replica.js";
 import type { Freshness } from "../../src/shard/shard-replica.js";

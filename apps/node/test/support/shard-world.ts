@@ -10,8 +10,8 @@ import {
   toNodeId,
 } from "@titan/raft";
 import { LossyTransport, MemoryNetwork } from "@titan/raft/transport";
-import { groupOfShard } from "../../src/cluster/map/cluster-map.js";
-import { ClusterClock, type ClusterTime } from "../../src/cluster/time/cluster-clock.js";
+import { groupOfShard } from "../../src/model/map/cluster-map.js";
+import { ClusterClock, type ClusterTime } from "../../src/model/time/cluster-clock.js";
 import {
   decodeResult,
   encodeCommand,

@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
-import { partsOf } from "../../src/running-node.js";
 import { TestCluster } from "../../src/testing/index.js";
+import { partsOf } from "../../src/wiring/running-node.js";
 import { keysOf } from "./support/keys.js";
 
 /** More entries than stay behind a snapshot, and more bytes than call for one, which the last of the keys bring. */

@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { Consistency } from "@titan/proto";
 import { expect, test } from "vitest";
-import { partsOf } from "../../src/running-node.js";
 import { TestCluster } from "../../src/testing/index.js";
+import { partsOf } from "../../src/wiring/running-node.js";
 import { bytes, connect } from "../support/test-node.js";
 import { damage } from "./support/damage.js";
 

@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { type ClientOptions, TitanClient } from "@titan/client";
 import { vi } from "vitest";
-import { type Logger, silentLogger } from "../../src/logger.js";
-import { type NodeOptions, startNode } from "../../src/node.js";
-import { abandon, type RunningNode } from "../../src/running-node.js";
+import { type Logger, silentLogger } from "../../src/model/logger.js";
 import { memoryDisk } from "../../src/testing/node-disk.js";
+import { type NodeOptions, startNode } from "../../src/wiring/node.js";
+import { abandon, type RunningNode } from "../../src/wiring/running-node.js";
 
 export const PATIENCE_MS = 60_000;
 

@@ -6,8 +6,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import type { TitanClient } from "@titan/client";
 import { freeAddresses, TestAuthority } from "@titan/testkit";
 import { afterAll, expect, test } from "vitest";
-import type { NodeOptions } from "../../src/node.js";
 import { memoryDisk } from "../../src/testing/node-disk.js";
+import type { NodeOptions } from "../../src/wiring/node.js";
 import { TlsRig, until } from "./rig.js";
 
 const rig = new TlsRig();

@@ -5,7 +5,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "log-is-not-synced",
     part: "node",
-    file: "apps/node/src/cluster/open-log.ts",
+    file: "apps/node/src/wiring/open-log.ts",
     before: 'if (mode === "always") return',
     after: 'if (mode === "never") return',
     needs: ["ledger", "queue", "power cut", "all stop", "crash in a write"],
@@ -14,7 +14,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "unanswered-join-founds-a-cluster",
     part: "node",
-    file: "apps/node/src/cluster/join/membership.ts",
+    file: "apps/node/src/services/join/membership.ts",
     before: "reportWaiting(problems);",
     after: "return foundAlone(deps);",
     suits: ({ founding }) => founding === "join",
@@ -22,7 +22,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "join-at-a-leaving-nodes-address-is-refused",
     part: "node",
-    file: "apps/node/src/cluster/map/apply-map-command.ts",
+    file: "apps/node/src/model/map/apply-map-command.ts",
     before: 'if (node.state === "draining") {',
     after: "if (false) {",
     needs: ["lost machine"],
@@ -31,7 +31,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "moved-nodes-look-only-at-old-addresses",
     part: "node",
-    file: "apps/node/src/cluster/open-cluster.ts",
+    file: "apps/node/src/wiring/open-cluster.ts",
     before: "number: self, seeds }",
     after: "number: self, seeds: [] }",
     needs: ["new address"],
@@ -76,7 +76,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "replica-stays-down-after-a-disk-error",
     part: "node",
-    file: "apps/node/src/cluster/open-cluster.ts",
+    file: "apps/node/src/wiring/open-cluster.ts",
     before: "else replicas.reopen(shardOfGroup(group));",
     after: "",
     needs: ["failed read"],
@@ -86,7 +86,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "requests-are-admitted-without-limit",
     part: "node",
-    file: "apps/node/src/services/admission.ts",
+    file: "apps/node/src/services/rpc/admission.ts",
     before: 'checkShare(this.#requests, client, 1, "requests");',
     after: "",
     needs: ["overload"],
@@ -95,7 +95,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "replica-that-moved-away-is-kept",
     part: "node",
-    file: "apps/node/src/cluster/replica-reconciler.ts",
+    file: "apps/node/src/services/cluster/replica-reconciler.ts",
     before: "if (this.#isWanted(shard)) return true;",
     after: "if (this.#place(shard).founders.includes(self) || this.#isWanted(shard)) return false;",
     needs: ["join"],
@@ -114,7 +114,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "peer-is-not-told-of-a-move",
     part: "node",
-    file: "apps/node/src/cluster/join/peer-finder.ts",
+    file: "apps/node/src/services/join/peer-finder.ts",
     before: "&& !isAt(newer)",
     after: "&& false",
     needs: ["new address", "copied folder"],
@@ -124,7 +124,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "node-leaves-with-its-vote",
     part: "balancer",
-    file: "apps/node/src/balancer/plan.ts",
+    file: "apps/node/src/services/balancer/plan.ts",
     before: "!metaVoters.includes(number)",
     after: "true",
     needs: ["leave"],
@@ -134,7 +134,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "silent-node-is-replaced-at-once",
     part: "balancer",
-    file: "apps/node/src/balancer/plan.ts",
+    file: "apps/node/src/services/balancer/plan.ts",
     before: ">= options.replaceAfterMs",
     after: ">= 0",
     needs: ["kill", "stop", "power cut"],
@@ -143,7 +143,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "finished-move-keeps-the-old-replica",
     part: "balancer",
-    file: "apps/node/src/balancer/move-step.ts",
+    file: "apps/node/src/services/balancer/move-step.ts",
     before: "shard.replicas.filter((node) => voters.includes(node))",
     after: "shard.replicas",
     needs: ["leave"],
@@ -151,7 +151,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "dead-node-is-never-marked-as-left",
     part: "balancer",
-    file: "apps/node/src/balancer/plan.ts",
+    file: "apps/node/src/services/balancer/plan.ts",
     before: "nodeThatMayGo(facts) ??",
     after: "(facts.silentMs.size === 0 ? nodeThatMayGo(facts) : undefined) ??",
     needs: ["lost machine"],
@@ -159,7 +159,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "shard-settles-for-ever-after-a-transfer",
     part: "balancer",
-    file: "apps/node/src/balancer/balancer.ts",
+    file: "apps/node/src/services/balancer/balancer.ts",
     before: "if (atMs <= since)",
     after: "if (atMs === since)",
     needs: ["transfer leader"],
@@ -175,7 +175,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "repeated-write-is-applied-again",
     part: "state machine",
-    file: "apps/node/src/shard/state/session-table.ts",
+    file: "apps/node/src/shard/commands/session-table.ts",
     before: "session.slots.get(slot)?.sequence === sequence && sequence >=",
     after: "session.slots.get(slot)?.sequence === sequence && sequence >",
     needs: ["ledger", "slow links", "slow disk"],
@@ -278,7 +278,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   {
     name: "first-write-after-waking-misses-the-sleep",
     part: "leases",
-    file: "apps/node/src/cluster/time/cluster-clock.ts",
+    file: "apps/node/src/model/time/cluster-clock.ts",
     before: "> LEAP_MS) this.noticeSleep();",
     after: "> Infinity) this.noticeSleep();",
     needs: ["ttl", "sleep"],

@@ -1,9 +1,9 @@
 /** Reads a shard's history at whichever replica answers, until one does. */
 
-import type { CallLimits } from "../../call-limits.js";
-import { KvError } from "../../kv/kv-error.js";
+import type { CallLimits } from "../../model/call-limits.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { backoffMs, waitFor } from "../../model/waiting.js";
 import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
-import { backoffMs, waitFor } from "../../waiting.js";
 import type { RoutingDeps } from "../attempts.js";
 import type { ChangesCall } from "../peer-bodies.js";
 import type { Tried } from "../shard-routes.js";

@@ -4,7 +4,7 @@
  * binary tree, with the furthest end below each node.
  */
 
-import { nameOf } from "../../kv/keyspace.js";
+import { nameOf } from "../../model/kv/keyspace.js";
 import { isWithin, type KeySpan } from "../scan-range.js";
 
 interface Placed<Item> {

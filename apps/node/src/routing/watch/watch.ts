@@ -4,8 +4,8 @@
  * twice, whoever leads. If a slow reader needs history that is gone, it is told so.
  */
 
+import { endOf, type Timers, waitFor } from "../../model/waiting.js";
 import type { ShardChange } from "../../shard/shard-replica.js";
-import { endOf, type Timers, waitFor } from "../../waiting.js";
 import { isWithin, type KeyBounds, toKeySpan } from "../scan-range.js";
 import type { FeedSubscription, HistoryFeeds } from "./history-feed.js";
 import type { HistoryReader } from "./history-reader.js";

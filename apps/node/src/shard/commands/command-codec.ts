@@ -7,8 +7,8 @@
  */
 
 import { ByteReader, ByteWriter, MalformedBytes } from "@titan/platform";
-import { toStoreKey } from "../../kv/keyspace.js";
-import { KvError, type KvErrorCode } from "../../kv/kv-error.js";
+import { toStoreKey } from "../../model/kv/keyspace.js";
+import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import type { BodyIn, CommandDefinition, ResultIn, ShardRefusal, WriteId } from "./definition.js";
 import { readMetadata, writeMetadata } from "./fields.js";
 import { isKeyWrite, KEY_WRITES, keyWriteOf, PUT } from "./key-writes.js";

@@ -1,7 +1,6 @@
 /** Applies the commands of a shard's log to its state, one after the other. */
 
 import { ByteReader } from "@titan/platform";
-import type { SessionTable } from "../state/session-table.js";
 import type { ShardState } from "../state/shard-state.js";
 import {
   type CommandBody,
@@ -17,6 +16,7 @@ import { type ShardParts, type StoreCommand, toRefusal, type WriteId } from "./d
 import { readStoreKey } from "./fields.js";
 import { applyDelete, applyPut, applyWrite, DELETE, isKeyWrite, PUT } from "./key-writes.js";
 import { RANGE_COMMANDS, repeatTake, TAKE } from "./range-commands.js";
+import type { SessionTable } from "./session-table.js";
 import { UPKEEP_COMMANDS } from "./upkeep-commands.js";
 
 const STORE_COMMANDS = { ...RANGE_COMMANDS, ...UPKEEP_COMMANDS };

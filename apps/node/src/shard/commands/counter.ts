@@ -1,6 +1,6 @@
 /** A counter is a decimal integer as ASCII text, so that any client can read it. */
 import { counterSum } from "@titan/platform";
-import { KvError } from "../../kv/kv-error.js";
+import { KvError } from "../../model/kv/kv-error.js";
 
 /**
  * @param stored the counter's value; `undefined` counts as 0

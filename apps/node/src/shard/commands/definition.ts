@@ -1,14 +1,14 @@
 /** What has to be said about a kind of command in a shard's log, and what all commands share. */
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
-import type { FeatureLevel } from "../../cluster/map/feature-level.js";
-import { nameOf, SYSTEM_KEYSPACE } from "../../kv/keyspace.js";
-import { KvError, type KvErrorCode, type Outcome } from "../../kv/kv-error.js";
-import type { KvLimits } from "../../kv/limits.js";
-import type { TxnOperation } from "../../kv/requests.js";
-import type { Usage } from "../../limits/shard-usage.js";
+import { nameOf, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
+import { KvError, type KvErrorCode, type Outcome } from "../../model/kv/kv-error.js";
+import type { KvLimits } from "../../model/kv/limits.js";
+import type { TxnOperation } from "../../model/kv/requests.js";
+import type { FeatureLevel } from "../../model/map/feature-level.js";
 import type { StoreReader } from "../state/buffered-store.js";
-import type { SessionTable } from "../state/session-table.js";
 import type { ShardState } from "../state/shard-state.js";
+import type { Usage } from "../state/shard-usage.js";
+import type { SessionTable } from "./session-table.js";
 
 /**
  * Everything about one kind of command. A body carries all that its effect depends on beside the

@@ -1,8 +1,8 @@
 /** Encodes the fields that several commands, results and peer calls share. */
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
-import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf } from "../../kv/keyspace.js";
-import type { KvError } from "../../kv/kv-error.js";
+import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf } from "../../model/kv/keyspace.js";
+import type { KvError } from "../../model/kv/kv-error.js";
 import {
   type Compare,
   type CompareOperator,
@@ -13,7 +13,7 @@ import {
   type TxnOperation,
   type TxnStepResult,
   toRevision,
-} from "../../kv/requests.js";
+} from "../../model/kv/requests.js";
 import type { ShardRange } from "../shard-replica.js";
 
 const PUT_STEP = 1;

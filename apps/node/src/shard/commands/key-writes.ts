@@ -2,11 +2,11 @@
 
 import { type ByteWriter, conditionHolds, MalformedBytes } from "@titan/platform";
 import {
-  FEATURE_LEVELS,
-  type FeatureLevel,
-  WRITE_LEVELS,
-} from "../../cluster/map/feature-level.js";
-import { fromStoreKey, KEYSPACE_PREFIX_BYTES, keyspaceOf, toStoreKey } from "../../kv/keyspace.js";
+  fromStoreKey,
+  KEYSPACE_PREFIX_BYTES,
+  keyspaceOf,
+  toStoreKey,
+} from "../../model/kv/keyspace.js";
 import {
   checkBatch,
   checkKey,
@@ -15,7 +15,7 @@ import {
   checkValue,
   type KvLimits,
   MAX_KEY_BYTES,
-} from "../../kv/limits.js";
+} from "../../model/kv/limits.js";
 import type {
   CompareAndSet,
   CompareAndSetResult,
@@ -25,8 +25,9 @@ import type {
   PutOperation,
   Revision,
   WriteOperation,
-} from "../../kv/requests.js";
-import type { Usage } from "../../limits/shard-usage.js";
+} from "../../model/kv/requests.js";
+import { FEATURE_LEVELS, type FeatureLevel, WRITE_LEVELS } from "../../model/map/feature-level.js";
+import type { Usage } from "../state/shard-usage.js";
 import { addToCounter } from "./counter.js";
 import {
   type BodyIn,

@@ -1,10 +1,10 @@
 /** Takes and range deletions. Each does a bounded step, and reads all it needs before it writes. */
 
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
-import { fromStoreKey, toStoreKey } from "../../kv/keyspace.js";
-import { KvError } from "../../kv/kv-error.js";
-import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../../kv/limits.js";
-import type { ScanEntry } from "../../kv/requests.js";
+import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../../model/kv/limits.js";
+import type { ScanEntry } from "../../model/kv/requests.js";
 import type { ShardRange } from "../shard-replica.js";
 import { storeRange } from "../state/buffered-store.js";
 import { MAX_HOLDS } from "../state/hold-table.js";

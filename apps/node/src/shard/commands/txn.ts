@@ -1,11 +1,17 @@
 /** The command of a conditional transaction. */
 
 import { conditionHolds } from "@titan/platform";
-import { FEATURE_LEVELS } from "../../cluster/map/feature-level.js";
-import { toStoreKey } from "../../kv/keyspace.js";
-import { KvError } from "../../kv/kv-error.js";
-import { checkTxn } from "../../kv/limits.js";
-import type { Entry, Txn, TxnOperation, TxnResult, TxnStepResult } from "../../kv/requests.js";
+import { toStoreKey } from "../../model/kv/keyspace.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { checkTxn } from "../../model/kv/limits.js";
+import type {
+  Entry,
+  Txn,
+  TxnOperation,
+  TxnResult,
+  TxnStepResult,
+} from "../../model/kv/requests.js";
+import { FEATURE_LEVELS } from "../../model/map/feature-level.js";
 import {
   expiryAfter,
   growthBy,

@@ -1,8 +1,8 @@
 /** The commands that keep a shard in order: expiry, dropped keyspaces, sessions and checksums. */
 
-import { keyspacePrefix } from "../../kv/keyspace.js";
-import { invalidField } from "../../kv/kv-error.js";
-import type { Revision } from "../../kv/requests.js";
+import { keyspacePrefix } from "../../model/kv/keyspace.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import type { Revision } from "../../model/kv/requests.js";
 import type { StoreReader } from "../state/buffered-store.js";
 import type { ShardState } from "../state/shard-state.js";
 import { dueOf, EXPIRY_PREFIX } from "../state/system-keys.js";

@@ -6,17 +6,17 @@
 import type { Clock, Snapshot } from "@titan/bitcask";
 import { MalformedBytes } from "@titan/platform";
 import type { Command } from "@titan/raft";
-import { nameOf, toStoreKey } from "../../kv/keyspace.js";
-import { KvError } from "../../kv/kv-error.js";
-import { type Entry, toRevision } from "../../kv/requests.js";
-import { sleep } from "../../waiting.js";
+import { nameOf, toStoreKey } from "../../model/kv/keyspace.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { type Entry, toRevision } from "../../model/kv/requests.js";
+import { sleep } from "../../model/waiting.js";
 import { decodeCommand, hasTrait } from "../commands/command-codec.js";
 import type { WritableState } from "../commands/definition.js";
 import { applyWrite, isKeyWrite, type ShardWrite } from "../commands/key-writes.js";
+import type { ChangeHistory, ChangeKind, Lookup } from "../state/change-history.js";
 import { removalsAt } from "../state/removal-journal.js";
 import { encodeStoredRecord, liveEntry, revisionOf } from "../state/stored-record.js";
 import { readShardHead } from "../state/system-keys.js";
-import type { ChangeHistory, ChangeKind, Lookup } from "./change-history.js";
 
 const INDEX_BYTES = 8;
 

@@ -11,11 +11,11 @@
 
 import type { BatchOperation, Bitcask, Clock, ScanOptions, Snapshot } from "@titan/bitcask";
 import { ChurnMap } from "@titan/platform";
-import { MAX_KEYSPACE_NUMBER, nameOf, toStoreKey } from "../../kv/keyspace.js";
-import { ShardUsage } from "../../limits/shard-usage.js";
+import { MAX_KEYSPACE_NUMBER, nameOf, toStoreKey } from "../../model/kv/keyspace.js";
 import { isRetryableWrite } from "../replica-errors.js";
 import type { ResolvedShardOptions } from "../shard-options.js";
 import type { ShardRange } from "../shard-replica.js";
+import { ShardUsage } from "./shard-usage.js";
 import { encodeHead, HEAD_KEY, type ShardHead } from "./system-keys.js";
 
 const RETRY_MS = 500;

@@ -7,7 +7,7 @@
  */
 
 import { AFTER_ALL_KEYS, HoldIndex, type TextSpan } from "@titan/platform";
-import { nameOf } from "../../kv/keyspace.js";
+import { nameOf } from "../../model/kv/keyspace.js";
 import { isStepFull } from "../commands/definition.js";
 import type { ShardRange } from "../shard-replica.js";
 import { type StoreReader, storeRange } from "./buffered-store.js";

@@ -8,8 +8,8 @@
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
-import type { Lookup } from "../history/change-history.js";
 import type { StoreReader } from "./buffered-store.js";
+import type { Lookup } from "./change-history.js";
 import { REMOVALS_PREFIX, type RecordWriter, removalsKey } from "./system-keys.js";
 
 const VERSION = 1;

@@ -8,7 +8,7 @@
  *
  * Whether it has expired is for the shard's clock to say, so the store's own expiry is not used.
  */
-import { type Entry, type Revision, toRevision } from "../../kv/requests.js";
+import { type Entry, type Revision, toRevision } from "../../model/kv/requests.js";
 
 export const STORED_RECORD_HEADER_BYTES = 16;
 const VERSION = 2;

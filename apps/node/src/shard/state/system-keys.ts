@@ -10,7 +10,7 @@
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
-import { SYSTEM_KEYSPACE } from "../../kv/keyspace.js";
+import { SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
 import type { StoreReader } from "./buffered-store.js";
 
 const HEAD = 1;

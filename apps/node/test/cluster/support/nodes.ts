@@ -3,9 +3,9 @@
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { freeAddress, freeAddresses } from "@titan/testkit";
-import type { StaticPeer } from "../../../src/config/value-types.js";
-import { type NodeOptions, startNode } from "../../../src/node.js";
-import type { RunningNode } from "../../../src/running-node.js";
+import type { StaticPeer } from "../../../src/model/settings/value-types.js";
+import { type NodeOptions, startNode } from "../../../src/wiring/node.js";
+import type { RunningNode } from "../../../src/wiring/running-node.js";
 import { withDirectory } from "../../support/test-node.js";
 
 export class TestNodes {

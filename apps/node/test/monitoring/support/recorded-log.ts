@@ -1,5 +1,5 @@
 /** A logger that keeps its lines. */
-import type { Logger } from "../../../src/logger.js";
+import type { Logger } from "../../../src/model/logger.js";
 
 export function recordedLog(): { logger: Logger; lines: Record<string, unknown>[] } {
   const lines: Record<string, unknown>[] = [];

@@ -1,0 +1,90 @@
+/** The deadline and cancellation of a call. */
+
+import type { CallTrace } from "./call-trace.js";
+import { KvError, type Outcome } from "./kv/kv-error.js";
+import { type Timers, waitFor } from "./waiting.js";
+
+export function timedOut(outcome: Outcome): KvError {
+  const message = "the shard did not answer in the time that was given";
+  return new KvError({ code: "TIMED_OUT", message, outcome });
+}
+
+/** `TIMED_OUT` when no time was left at the call, or it was cancelled before. */
+export function limitsRefusal({ timeoutMs, signal }: CallLimits): KvError | undefined {
+  return timeoutMs > 0 && signal?.aborted !== true ? undefined : timedOut("not-applied");
+}
+
+export function checkLimits(limits: CallLimits): void {
+  const refusal = limitsRefusal(limits);
+  if (refusal !== undefined) throw refusal;
+}
+
+/** As `promise`, but rejects as soon as the call is cancelled: nobody waits for it any more. */
+export function unlessCancelled<Result>(
+  promise: Promise<Result>,
+  { signal }: CallLimits,
+  outcome: Outcome,
+): Promise<Result> {
+  if (signal === undefined) return promise;
+  return new Promise((resolve, reject) => {
+    const cancel = (): void => reject(timedOut(outcome));
+    signal.addEventListener("abort", cancel, { once: true });
+    promise.then(resolve, reject).finally(() => signal.removeEventListener("abort", cancel));
+  });
+}
+
+export interface CallLimits {
+  /** Milliseconds that the call may take from now on. */
+  readonly timeoutMs: number;
+  readonly signal?: AbortSignal;
+  readonly trace?: CallTrace | undefined;
+}
+
+/** The time that a request has for all its attempts together. */
+export class Deadline {
+  readonly #clock: Timers;
+  readonly #endMs: number;
+  readonly #limits: CallLimits;
+
+  /** @param startedMs monotonic, when the request began */
+  constructor(clock: Timers, limits: CallLimits, startedMs: number = clock.monotonicMs()) {
+    this.#clock = clock;
+    this.#limits = limits;
+    this.#endMs = startedMs + limits.timeoutMs;
+  }
+
+  get timeoutMs(): number {
+    return this.#limits.timeoutMs;
+  }
+
+  get leftMs(): number {
+    return this.#endMs - this.#clock.monotonicMs();
+  }
+
+  /** The limits of the next attempt, which may take at most `mostMs`. */
+  limits(mostMs: number = Infinity): CallLimits {
+    const { signal, trace } = this.#limits;
+    const timeoutMs = Math.min(mostMs, Math.max(0, this.leftMs));
+    return signal === undefined ? { timeoutMs, trace } : { timeoutMs, signal, trace };
+  }
+
+  throwIfAborted(): void {
+    this.#limits.signal?.throwIfAborted();
+  }
+
+  /** Waits, but not beyond the deadline or a cancellation. @returns false when the time is over */
+  async pause(pauseMs: number): Promise<boolean> {
+    const { signal } = this.#limits;
+    const leftMs = this.leftMs;
+    if (leftMs <= 0) return false;
+    await waitFor(this.#clock, Math.min(pauseMs, leftMs), signal);
+    signal?.throwIfAborted();
+    return this.leftMs > 0;
+  }
+
+  /** The error of a request whose time is over before anything came of it. */
+  timedOut(what: string): KvError {
+    const message = `${what} within ${Math.ceil(this.timeoutMs)} ms`;
+    return new KvError({ code: "TIMED_OUT", message });
+  }
+}

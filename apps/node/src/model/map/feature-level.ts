@@ -1,0 +1,53 @@
+/**
+ * During a rolling upgrade two releases work in one cluster, and a node cannot apply a command that
+ * it does not know. So a release that adds a command, or a field that changes what one does, adds a
+ * level here, and uses the command only once the map says that every node knows that level.
+ */
+
+import type { ShardWrite } from "../../shard/commands/key-writes.js";
+import { NodeError } from "../node-error.js";
+import type { ClusterMap } from "./cluster-map.js";
+
+export const FEATURE_LEVELS = {
+  /** The map has no level, and a field that a node does not know stops it. */
+  first: 0,
+  /** The map has a level, and unknown fields are kept as they are. */
+  openFields: 1,
+  /** Shards know set-ttl, take with its holds, delete-range, and writes that keep an expiry. */
+  expireAndTake: 2,
+  /** The map has users, roles and quotas, and peers know traced calls. */
+  operations: 3,
+  /** Shards know JSON comparisons and revision floors. */
+  exactResults: 4,
+} as const;
+
+export type FeatureLevel = (typeof FEATURE_LEVELS)[keyof typeof FEATURE_LEVELS];
+
+/** The level that brought each write. A new write needs a level that no release has had. */
+export const WRITE_LEVELS = {
+  put: FEATURE_LEVELS.first,
+  delete: FEATURE_LEVELS.first,
+  batch: FEATURE_LEVELS.first,
+  "compare-and-set": FEATURE_LEVELS.first,
+  increment: FEATURE_LEVELS.first,
+  txn: FEATURE_LEVELS.first,
+  "set-ttl": FEATURE_LEVELS.expireAndTake,
+} satisfies Record<ShardWrite["type"], FeatureLevel>;
+
+/** The highest level that this release knows. */
+export const FEATURE_LEVEL = Math.max(...Object.values(FEATURE_LEVELS));
+
+export function featureLevelOf({ featureLevel }: Pick<ClusterMap, "featureLevel">): number {
+  return featureLevel ?? 0;
+}
+
+/** @throws NodeError `NODE_DATA_NEWER` if the cluster uses a level beyond this release's */
+export function assertKnownLevel(map: ClusterMap): void {
+  const level = featureLevelOf(map);
+  if (level <= FEATURE_LEVEL) return;
+  throw new NodeError(
+    "NODE_DATA_NEWER",
+    `cluster ${map.clusterId} uses features of level ${level}, and this release knows level ${FEATURE_LEVEL}: ` +
+      "run the release that the other nodes run; nothing was changed",
+  );
+}

@@ -1,0 +1,69 @@
+/** The first map of a cluster, and the placement of replicas on the ring. */
+import { placeShards, Ring, TokenRanges } from "@titan/ring";
+import { DEFAULT_KEYSPACE, DEFAULT_KEYSPACE_NUMBER } from "../kv/keyspace.js";
+import type { ClusterMap, MapNode, MapShard } from "./cluster-map.js";
+import type { NodeFacts } from "./map-command.js";
+
+/** What is fixed when a cluster is founded. */
+export interface ClusterShape {
+  readonly shards: number;
+  readonly replicationFactor: number;
+  readonly virtualNodes: number;
+}
+
+/** A node as it describes itself, before it has a number in a map. */
+export interface Self extends NodeFacts {
+  readonly id: string;
+  readonly joinToken: string;
+}
+
+/** Founders are numbered in the order of their ids. */
+export function genesisMap(
+  clusterId: string,
+  shape: ClusterShape,
+  founders: readonly Self[],
+): ClusterMap {
+  const nodes = founders
+    .toSorted((a, b) => (a.id < b.id ? -1 : 1))
+    .map((founder, at): MapNode => ({ ...founder, number: at + 1, state: "active" }));
+  const { replicationFactor, virtualNodes } = shape;
+  const placement = placeReplicas(nodes, shape);
+  const shards = TokenRanges.even(shape.shards).starts.map((token, shard): MapShard => {
+    const replicas = placement[shard] ?? [];
+    const start = token.toString(16).padStart(16, "0");
+    return { shard, start, replicas, founders: replicas, move: undefined };
+  });
+  return {
+    clusterId,
+    epoch: 1,
+    replicationFactor,
+    virtualNodes,
+    nodes,
+    shards,
+    keyspaces: [{ name: DEFAULT_KEYSPACE, number: DEFAULT_KEYSPACE_NUMBER, defaultTtlMs: 0 }],
+    droppedKeyspaces: [],
+    nextNodeNumber: nodes.length + 1,
+    nextKeyspaceNumber: DEFAULT_KEYSPACE_NUMBER + 1,
+    isBalancerPaused: false,
+  };
+}
+
+/**
+ * Places the replicas of all shards on these nodes: for each shard their numbers, the preferred
+ * leader first. What can stay as in `previous` stays.
+ */
+export function placeReplicas(
+  nodes: readonly MapNode[],
+  { shards, replicationFactor, virtualNodes }: ClusterShape,
+  previous?: readonly MapShard[],
+): readonly (readonly number[])[] {
+  const ring = new Ring(
+    nodes.map(({ id, weight, zone }) => ({ id, weight, zone: zone === "" ? undefined : zone })),
+    { virtualNodes },
+  );
+  const idOf = new Map(nodes.map(({ number, id }) => [number, id]));
+  const numberOf = new Map(nodes.map(({ number, id }) => [id, number]));
+  const before = previous?.map(({ replicas }) => replicas.flatMap((node) => idOf.get(node) ?? []));
+  const wanted = { shards, replicas: replicationFactor, ...(before && { previous: before }) };
+  return placeShards(ring, wanted).map((ids) => ids.flatMap((id) => numberOf.get(id) ?? []));
+}

@@ -1,0 +1,132 @@
+/**
+ * The map and its commands as JSON, in the meta group's log and snapshots and in a node's
+ * directory. Fields of later releases are kept as they are.
+ */
+import { z } from "zod";
+import { decodeJson, encodeJson } from "../json.js";
+import { accessChangeSchema, accessSchema } from "./access-state.js";
+import type { ClusterMap, ShardMove } from "./cluster-map.js";
+import { assertKnownLevel } from "./feature-level.js";
+
+const count = z.int().min(1);
+const text = z.string().min(1).max(1024);
+
+const moveSchema = z
+  .looseObject({ add: count.optional(), remove: count.optional() })
+  .transform(({ add, remove }): ShardMove => ({ add, remove }));
+const nodeState = z.enum(["active", "draining", "left"]);
+
+const nodeFacts = {
+  grpcAddr: text,
+  raftAddr: text,
+  zone: z.string().max(255),
+  weight: z.number().min(0.01).max(1000),
+};
+const nodeSchema = z.looseObject({
+  number: count,
+  id: text,
+  ...nodeFacts,
+  state: nodeState,
+  joinToken: text,
+});
+
+const shardSchema = z
+  .looseObject({
+    shard: z.int().min(0),
+    start: z.string().regex(/^[0-9a-f]{16}$/),
+    replicas: z.array(count).min(1),
+    founders: z.array(count).min(1),
+    move: moveSchema.optional(),
+  })
+  .transform((shard) => ({ ...shard, move: shard.move }));
+
+/** 0 means no limit. */
+const limit = z.int().min(0);
+const quotaSchema = z.object({ maxBytes: limit, maxKeys: limit, maxRate: limit });
+
+const keyspaceSchema = z.looseObject({
+  name: text,
+  number: count,
+  defaultTtlMs: z.int().min(0),
+  quota: quotaSchema.loose().optional(),
+});
+
+const mapSchema: z.ZodType<ClusterMap> = z.looseObject({
+  clusterId: text,
+  epoch: count,
+  replicationFactor: count,
+  virtualNodes: count,
+  nodes: z.array(nodeSchema).min(1),
+  shards: z.array(shardSchema).min(1),
+  keyspaces: z.array(keyspaceSchema).min(1),
+  droppedKeyspaces: z.array(count),
+  nextNodeNumber: count,
+  nextKeyspaceNumber: count,
+  access: accessSchema.optional(),
+  isBalancerPaused: z.boolean(),
+  featureLevel: count.optional(),
+});
+
+/** Unknown fields pass at run time but not in the type, so that misspelt ones do not compile. */
+function command<Type extends string, Fields extends z.ZodRawShape>(type: Type, fields: Fields) {
+  const shape = { type: z.literal(type), ...fields };
+  return z.looseObject(shape) as unknown as z.ZodObject<{ type: z.ZodLiteral<Type> } & Fields>;
+}
+
+/** A command with `ifEpoch` is refused when the map has another epoch. */
+const ofShard = { shard: z.int().min(0), ifEpoch: count.optional() };
+const replicas = z.array(count).min(1).readonly();
+
+/** A limit that is left out stays as it is. */
+export const setQuotaSchema = quotaSchema
+  .partial()
+  .extend({ type: z.literal("set-quota"), keyspace: z.string().max(64) });
+
+export const mapCommandSchema = z.discriminatedUnion("type", [
+  // Brings in the first map, and does nothing once there is one of the same cluster.
+  command("found", { map: mapSchema }),
+  // Repeated by the same node, it only updates the facts. `featureLevel` is the highest that the
+  // node's release knows, and is given only where the map has a level.
+  command("add-node", {
+    id: text,
+    joinToken: text,
+    ...nodeFacts,
+    featureLevel: z.int().min(0).optional(),
+  }),
+  command("update-node", { node: count, ...nodeFacts }),
+  command("set-node-state", { node: count, state: nodeState, ifState: nodeState.optional() }),
+  command("create-keyspace", { name: text, defaultTtlMs: z.int().min(0) }),
+  setQuotaSchema,
+  command("drop-keyspace", { name: text }),
+  // All shards have removed the keyspace's keys.
+  command("finish-drop-keyspace", { keyspace: count }),
+  // `nowMs` tells which tokens have expired. A node with a root token needs no other administrator.
+  command("change-access", {
+    change: accessChangeSchema,
+    nowMs: z.int(),
+    hasRootToken: z.boolean(),
+    // The names in the caller's verified certificate. From feature level 4, it selects the stricter
+    // check of admin-lockout.ts.
+    presented: z.array(z.string()).readonly().optional(),
+  }),
+  // From now on `move.add` may keep a replica.
+  command("begin-move", { ...ofShard, move: moveSchema }),
+  // That very move is over, and `replicas` is what the configuration of the shard's group says.
+  command("finish-move", { ...ofShard, move: moveSchema, replicas }),
+  // The same replicas in another order; the first one should lead.
+  command("set-replica-order", { ...ofShard, replicas }),
+  command("pause-balancer", { isPaused: z.boolean() }),
+  // Every node in the map of that epoch knows this level.
+  command("raise-feature-level", { level: count, ifEpoch: count }),
+]);
+
+export function encodeMap(map: ClusterMap): Uint8Array {
+  return encodeJson(map);
+}
+
+/** @throws NodeError `NODE_DATA_NEWER` for an unknown feature level; Error for malformed bytes */
+export function decodeMap(bytes: Uint8Array): ClusterMap {
+  const map = decodeJson(mapSchema, bytes);
+  assertKnownLevel(map);
+  return map;
+}

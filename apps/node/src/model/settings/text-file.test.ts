@@ -1,0 +1,32 @@
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { afterAll, expect, test } from "vitest";
+import { readTokenFile } from "../../services/access/token-file.js";
+import { readKeyFile } from "../../services/encryption/key-file.js";
+
+const SECRET = "5a".repeat(32);
+const directory = mkdtempSync(join(tmpdir(), "titan-text-"));
+afterAll(() => rmSync(directory, { recursive: true }));
+
+function saved(content: string | Buffer): string {
+  writeFileSync(join(directory, "file"), content);
+  return join(directory, "file");
+}
+
+test("a token file may be big-endian UTF-16, and a token in place of a path is not shown", async () => {
+  const path = saved(Buffer.from(`${SECRET}\r\n`, "utf16le").swap16());
+  expect(await readTokenFile("--flag", path)).toBe(SECRET);
+  await expect(readTokenFile("--flag", SECRET)).rejects.toThrow(/^\D*not the token itself$/);
+  await expect(readTokenFile("--flag", directory)).rejects.toThrow("it is a directory");
+});
+
+test.each([
+  ["binary data", Buffer.alloc(32, 0x90)],
+  ["quotes", `"${SECRET}" \r\n`],
+  ["name or prefix", `KEY=${SECRET}`],
+  ["32 hexadecimal digits", SECRET.slice(32)],
+  ["larger than 1 MiB", Buffer.alloc(2 ** 20 + 1)],
+])("a key file is refused with its cause: %s", async (cause, content) => {
+  await expect(readKeyFile(saved(content))).rejects.toThrow(cause);
+});

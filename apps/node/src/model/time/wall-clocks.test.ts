@@ -1,0 +1,32 @@
+import { expect, test } from "vitest";
+import type { Logger } from "../logger.js";
+import { medianOffset, WallClocks } from "./wall-clocks.js";
+
+const HOUR = 3_600_000;
+
+test.each([
+  [[0], 0],
+  [[0, 100], 0],
+  [[0, 100, 120], 100],
+  [[0, -HOUR, 3], 0],
+  [[0, HOUR, HOUR + 1, HOUR - 1], HOUR - 1],
+])("the middle of %j is %i", (offsets, middle) => {
+  expect(medianOffset(offsets)).toBe(middle);
+});
+
+test("a machine whose clock is off from two others is named once, and one beside it is not", () => {
+  const told: string[] = [];
+  const note = (_fields: object, message: string): void => {
+    told.push(message);
+  };
+  const logger: Logger = { debug: note, info: note, warn: note, error: note };
+  const clocks = new WallClocks(logger);
+  clocks.take(2, HOUR);
+  expect(told).toEqual([]);
+  clocks.take(3, HOUR);
+  clocks.take(3, HOUR + 1);
+  expect(told).toEqual([expect.stringContaining("clock is off")]);
+  expect(clocks.offsetOf(2)).toBe(HOUR);
+  clocks.keepOnly(new Set([2]));
+  expect(told[1]).toContain("agrees");
+});

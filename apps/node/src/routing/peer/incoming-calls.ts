@@ -1,0 +1,176 @@
+/**
+ * Serves the calls of one peer, within bounds. A call counts until the stream has taken its answer,
+ * so a peer that calls without listening costs no more than any other.
+ */
+
+import { ChurnMap, MalformedBytes } from "@titan/platform";
+import type { CallLimits } from "../../model/call-limits.js";
+import { toKvError } from "../../model/kv/engine-failure.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { LinkDeps } from "./peer-calls.js";
+import { encodeError, type PeerRecord, RECORD } from "./peer-record.js";
+import type { QueuedRecord, SendQueue } from "./send-queue.js";
+
+/** A peer that leaves more refusals unread is broken, and its stream is ended. */
+const MAX_WAITING_REFUSALS = 65_536;
+
+/** The limits of an incoming call. Its signal is made only if somebody asks for it. */
+class IncomingCall implements CallLimits {
+  readonly timeoutMs: number;
+  #controller: AbortController | undefined;
+  isCancelled = false;
+
+  constructor(timeoutMs: number) {
+    this.timeoutMs = timeoutMs;
+  }
+
+  get signal(): AbortSignal {
+    if (this.#controller === undefined) {
+      this.#controller = new AbortController();
+      if (this.isCancelled) this.#controller.abort();
+    }
+    return this.#controller.signal;
+  }
+
+  cancel(): void {
+    this.isCancelled = true;
+    this.#controller?.abort();
+  }
+}
+
+/** There is one for each stream, since sequences mean nothing beyond a stream. */
+export class IncomingCalls {
+  readonly #deps: LinkDeps;
+  readonly #queue: SendQueue;
+  /** The calls under way, by sequence. */
+  readonly #running = new ChurnMap<number, IncomingCall>();
+  #epoch: number | undefined;
+  #bytes = 0;
+  #calls = 0;
+  #refusals = 0;
+  #onIdle: (() => void) | undefined;
+
+  constructor(deps: LinkDeps, queue: SendQueue) {
+    this.#deps = deps;
+    this.#queue = queue;
+  }
+
+  /** @throws MalformedBytes for a call that no correct node makes */
+  onRequest(record: PeerRecord): void {
+    const { limits, stats, handlers } = this.#deps;
+    const { method, body, timeoutMs, sequence } = record;
+    const size = body.length;
+    this.#epoch ??= record.epoch;
+    if (this.#epoch !== record.epoch) throw new MalformedBytes("calls of two lives in one stream");
+    const isTooMuch =
+      this.#calls >= limits.incomingCalls ||
+      (this.#bytes > 0 && this.#bytes + size > limits.incomingBytes);
+    if (isTooMuch) {
+      stats.callsRefused += 1;
+      this.#refuse(record, "OVERLOADED", "too many calls from this node are under way");
+      return;
+    }
+    const handler = handlers.get(method);
+    if (handler === undefined) {
+      this.#refuse(record, "NOT_IMPLEMENTED", `method ${method} is not served by this node`);
+      return;
+    }
+    if (this.#running.has(sequence)) throw new MalformedBytes("a call with a sequence in use");
+    const call = new IncomingCall(timeoutMs);
+    this.#running.set(sequence, call);
+    this.#calls += 1;
+    this.#bytes += size;
+    stats.callsServed += 1;
+    const answer = new Promise<Uint8Array>((resolve) => {
+      resolve(handler(this.#deps.peer, body, call));
+    });
+    answer.then(
+      (result) => this.#finish(record, call, size, RECORD.answer, result),
+      (error: unknown) =>
+        this.#finish(record, call, size, RECORD.failure, encodeError(this.#toError(error))),
+    );
+  }
+
+  onCancel(record: PeerRecord): void {
+    this.#running.get(record.sequence)?.cancel();
+  }
+
+  /** Resolves when the stream of this node has taken the answers to all calls. */
+  async idle(): Promise<void> {
+    if (this.#calls === 0) return;
+    await new Promise<void>((resolve) => {
+      this.#onIdle = resolve;
+    });
+  }
+
+  /** Cancels all calls, because nobody is left to read their answers. */
+  cancelAll(): void {
+    for (const call of this.#running.values()) call.cancel();
+  }
+
+  #finish(
+    record: PeerRecord,
+    call: IncomingCall,
+    size: number,
+    kind: typeof RECORD.answer | typeof RECORD.failure,
+    body: Uint8Array,
+  ): void {
+    this.#running.delete(record.sequence);
+    this.#bytes -= size;
+    if (call.isCancelled) {
+      this.#onGone();
+      return;
+    }
+    this.#bytes += body.length;
+    this.#send(record, kind, body, () => {
+      this.#bytes -= body.length;
+      this.#onGone();
+    });
+  }
+
+  #onGone(): void {
+    this.#calls -= 1;
+    if (this.#calls === 0) this.#onIdle?.();
+  }
+
+  #refuse(record: PeerRecord, code: "OVERLOADED" | "NOT_IMPLEMENTED", message: string): void {
+    if (this.#refusals >= MAX_WAITING_REFUSALS) throw new MalformedBytes("calls without end");
+    this.#refusals += 1;
+    const body = encodeError(new KvError({ code, message }));
+    this.#send(record, RECORD.failure, body, () => {
+      this.#refusals -= 1;
+    });
+  }
+
+  #send(
+    { epoch, sequence }: PeerRecord,
+    kind: QueuedRecord["kind"],
+    body: Uint8Array,
+    onGone: () => void,
+  ): void {
+    this.#queue.push({
+      kind,
+      epoch,
+      sequence,
+      method: 0,
+      timeoutMs: 0,
+      body,
+      onSent: onGone,
+      onLost: onGone,
+    });
+  }
+
+  #toError(error: unknown): KvError {
+    const known = toKvError(error);
+    if (known !== undefined) return known;
+    this.#deps.logger.error(
+      { error, peer: this.#deps.peer },
+      "a call of a peer failed unexpectedly",
+    );
+    return new KvError({
+      code: "INTERNAL",
+      message: "internal error on another node; its log has the details",
+      outcome: "unknown",
+    });
+  }
+}

@@ -1,0 +1,190 @@
+/**
+ * Sends records to one peer, over a stream that is opened on demand. What is queued in one turn
+ * leaves in one write. Each record gets either `onSent` or `onLost`, once.
+ */
+
+import { reasonOf } from "@titan/platform";
+import { toNodeId } from "@titan/raft";
+import type { OutgoingStream } from "@titan/raft/transport";
+import { backoffMs } from "../../model/waiting.js";
+import type { LinkDeps } from "./peer-calls.js";
+import { encodeRecords, PEER_STREAM_HEADER, type PeerRecord, recordBytes } from "./peer-record.js";
+
+/** A record that wants to be told what becomes of it. */
+export interface QueuedRecord extends PeerRecord {
+  /** Whether it need not be sent any more. */
+  readonly isDropped?: boolean;
+  /** Called before it is written to the stream. From then on it may arrive. */
+  onSending?(): void;
+  /** Called when the write has ended, well or not. */
+  onSent?(): void;
+  /** Called when it is given up without having been written. */
+  onLost?(why: string): void;
+}
+
+/** The most bytes of one write, unless a single record is larger. */
+const MAX_PIECE_BYTES = 1024 * 1024;
+
+export class SendQueue {
+  readonly #deps: LinkDeps;
+  readonly #onCut: (why: string) => void;
+  #queue: QueuedRecord[] = [];
+  #queuedBytes = 0;
+  #stream: OutgoingStream | undefined;
+  #isPumping = false;
+  #failures = 0;
+  #retryAtMs = -Infinity;
+  #isClosed = false;
+  /** Waits for all that is queued to be sent. */
+  #onEmpty: (() => void) | undefined;
+  /** It grows with each cut, so that a stream that is still being opened is given up too. */
+  #generation = 0;
+
+  /** @param onCut called when the stream is lost: what it had taken may or may not have arrived */
+  constructor(deps: LinkDeps, onCut: (why: string) => void) {
+    this.#deps = deps;
+    this.#onCut = onCut;
+  }
+
+  get queuedBytes(): number {
+    return this.#queuedBytes;
+  }
+
+  get isOpen(): boolean {
+    return this.#stream !== undefined;
+  }
+
+  /** Whether a stream could not be opened, and it is too early to try again. */
+  get isPausing(): boolean {
+    return this.#stream === undefined && this.#deps.clock.monotonicMs() < this.#retryAtMs;
+  }
+
+  /** The queue has no bound of its own: callers check `queuedBytes`. */
+  push(record: QueuedRecord): void {
+    if (this.#isClosed || this.isPausing) {
+      record.onLost?.("the node cannot be reached");
+      return;
+    }
+    this.#queue.push(record);
+    this.#queuedBytes += recordBytes(record);
+    if (this.#isPumping) return;
+    this.#isPumping = true;
+    process.nextTick(() => void this.#pump());
+  }
+
+  /** Ends the back-off, because the peer has come back. */
+  hurry(): void {
+    this.#failures = 0;
+    this.#retryAtMs = -Infinity;
+  }
+
+  /** Gives up the stream and what waits for it. */
+  cut(why: string): void {
+    this.#generation += 1;
+    const stream = this.#stream;
+    this.#stream = undefined;
+    stream?.abort();
+    this.#lose(why);
+  }
+
+  /** Sends what is queued and no more. Resolves when the peer has it or the stream is lost. */
+  async end(): Promise<void> {
+    if (this.#isPumping) {
+      await new Promise<void>((resolve) => {
+        this.#onEmpty = resolve;
+      });
+    }
+    this.#isClosed = true;
+    // A stream that is lost now is as good as ended.
+    await this.#stream?.end().catch(() => undefined);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.cut("the node is stopping");
+  }
+
+  async #pump(): Promise<void> {
+    try {
+      while (this.#queue.length > 0) {
+        const stream = this.#stream ?? (await this.#open());
+        if (stream === undefined) return;
+        const piece = this.#nextPiece();
+        if (piece.length === 0) continue;
+        let bytes = 0;
+        for (const record of piece) {
+          bytes += recordBytes(record);
+          record.onSending?.();
+        }
+        try {
+          await stream.write(encodeRecords(piece, bytes));
+        } catch (error) {
+          for (const record of piece) record.onSent?.();
+          if (this.#stream === stream) {
+            this.#stream = undefined;
+            stream.abort();
+            this.#onCut(reasonOf(error));
+          }
+          continue;
+        }
+        for (const record of piece) record.onSent?.();
+      }
+    } finally {
+      this.#isPumping = false;
+      // Records may have come after the last look, or after a cut while a stream was being opened.
+      if (this.#queue.length > 0) {
+        this.#isPumping = true;
+        process.nextTick(() => void this.#pump());
+      } else {
+        this.#onEmpty?.();
+      }
+    }
+  }
+
+  async #open(): Promise<OutgoingStream | undefined> {
+    const { peer, transport, clock, random, limits, stats } = this.#deps;
+    const generation = this.#generation;
+    try {
+      const stream = await transport.openStream(toNodeId(peer), PEER_STREAM_HEADER);
+      if (generation !== this.#generation || this.#isClosed) {
+        stream.abort();
+        return undefined;
+      }
+      stats.streamsOpened += 1;
+      this.#failures = 0;
+      this.#stream = stream;
+      return stream;
+    } catch (error) {
+      if (generation !== this.#generation) return undefined;
+      const pauseMs = backoffMs(random, this.#failures, limits.backoffMs, limits.maxBackoffMs);
+      this.#failures += 1;
+      this.#retryAtMs = clock.monotonicMs() + pauseMs;
+      this.#lose(reasonOf(error));
+      return undefined;
+    }
+  }
+
+  #nextPiece(): readonly QueuedRecord[] {
+    const piece: QueuedRecord[] = [];
+    let bytes = 0;
+    let taken = 0;
+    for (const record of this.#queue) {
+      const size = recordBytes(record);
+      if (piece.length > 0 && bytes + size > MAX_PIECE_BYTES) break;
+      taken += 1;
+      this.#queuedBytes -= size;
+      if (record.isDropped === true) continue;
+      bytes += size;
+      piece.push(record);
+    }
+    this.#queue = taken === this.#queue.length ? [] : this.#queue.slice(taken);
+    return piece;
+  }
+
+  #lose(why: string): void {
+    const lost = this.#queue;
+    this.#queue = [];
+    this.#queuedBytes = 0;
+    for (const record of lost) record.onLost?.(why);
+  }
+}

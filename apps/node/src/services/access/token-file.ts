@@ -1,0 +1,36 @@
+/** Reads `--root-token-file` and `--join-token-file`. */
+
+import { reasonOf } from "@titan/platform";
+import { NodeError } from "../../model/node-error.js";
+import { decodeText, looksLikeSecret, readSettingsFile } from "../../model/settings/text-file.js";
+
+/** @throws NodeError `NODE_CONFIG_INVALID`, which never quotes the token */
+export async function readTokenFile(
+  flag: string,
+  path: string | undefined,
+): Promise<string | undefined> {
+  if (path === undefined) return undefined;
+  let token: string;
+  try {
+    token = decodeText(readSettingsFile(path)).trim();
+  } catch (error) {
+    const message = looksLikeSecret(path)
+      ? `${flag}: cannot read the file; specify its path, not the token itself`
+      : `${flag}: cannot read ${path}: ${reasonOf(error)}`;
+    throw new NodeError("NODE_CONFIG_INVALID", message);
+  }
+  if (/^[!-~]{32,512}$/.test(token)) return token;
+  throw new NodeError(
+    "NODE_CONFIG_INVALID",
+    `${flag}: ${path} must hold one token of 32 to 512 ASCII characters, but ${problemOf(token)}; ` +
+      "generate one with: openssl rand -hex 32",
+  );
+}
+
+function problemOf(text: string): string {
+  if (text === "") return "it is empty";
+  if (/[^\t\n\r -~]/.test(text)) return "it contains binary data or non-ASCII characters";
+  const lines = text.split(/[\r\n]+/).length;
+  if (lines > 1) return `it has ${lines} lines`;
+  return /\s/.test(text) ? "it contains spaces" : `it has ${text.length} characters`;
+}

@@ -1,0 +1,155 @@
+/** What people and joining nodes ask of the cluster, on any node of it. */
+
+import type { CallLimits } from "../../model/call-limits.js";
+import { invalidField, KvError, shownName } from "../../model/kv/kv-error.js";
+import { holdersOf, type MapNode, nodeById, nodeOf } from "../../model/map/cluster-map.js";
+import { featureLevelOf } from "../../model/map/feature-level.js";
+import type { Self } from "../../model/map/genesis.js";
+import { factsOf } from "../../model/map/map-command.js";
+import { encodeMap } from "../../model/map/map-schema.js";
+import { encodeTransfer } from "../balancer/replica-change.js";
+import { type ClusterDialer, DialFailure, raftUnreachable } from "../join/cluster-dialer.js";
+import type { ClusterParts } from "./cluster.js";
+
+/**
+ * A change of the map takes one round of its group, so a longer wait means there is no majority.
+ */
+export const ADMIN_CHANGE: CallLimits = { timeoutMs: 10_000 };
+
+/**
+ * Marks a node as draining, so that it is emptied and removed, or cancels that.
+ * @param id "" for this node
+ * @returns how many replicas it keeps at the moment
+ * @throws KvError `NODE_UNKNOWN`, `CLUSTER_STATE`, and as `MetaGroup.change`
+ */
+export async function leave(
+  cluster: ClusterParts,
+  id: string,
+  isCancelled: boolean,
+): Promise<number> {
+  const { map, meta } = cluster;
+  // A call that is repeated for a lost answer may find its work done.
+  const hasLeft =
+    nodeById(map.current, id) === undefined && map.current.nodes.some((node) => node.id === id);
+  if (hasLeft && !isCancelled) return 0;
+  const { number } = requireNode(cluster, id);
+  const [state, ifState] = isCancelled
+    ? (["active", "draining"] as const)
+    : (["draining", "active"] as const);
+  await meta.change({ type: "set-node-state", node: number, state, ifState }, ADMIN_CHANGE);
+  return map.current.shards.filter((shard) => holdersOf(shard).includes(number)).length;
+}
+
+/**
+ * Asks a shard's leader to hand over, and does not wait for that.
+ * @throws KvError `FIELD_INVALID`, `NODE_UNKNOWN`, `CLUSTER_STATE`, `NO_LEADER`, `PEER_UNREACHABLE`
+ */
+export async function transferLeader(
+  cluster: ClusterParts,
+  shard: number,
+  id: string,
+): Promise<void> {
+  const { map, replicas, calls, self } = cluster;
+  const { number } = requireNode(cluster, id);
+  const place = map.current.shards[shard];
+  if (place === undefined) {
+    throw invalidField("shard", `there are shards 0 to ${map.current.shards.length - 1}`);
+  }
+  if (!place.replicas.includes(number)) {
+    const message = `node ${id} keeps no replica of shard ${shard}`;
+    throw new KvError({ code: "CLUSTER_STATE", message });
+  }
+  const here = replicas.replica(shard);
+  if (here !== undefined) {
+    if (here.leader === undefined) {
+      throw new KvError({ code: "NO_LEADER", message: `shard ${shard} has no leader` });
+    }
+    here.group.transferLeadership(number);
+    return;
+  }
+  const body = encodeTransfer(shard, number);
+  const holders = place.replicas.filter((node) => node !== self && calls.isReachable(node));
+  await calls.call(holders[0] ?? number, "transferLeader", body, ADMIN_CHANGE);
+}
+
+/**
+ * Adds a node to the map, or updates its facts, provided that it answers at its addresses.
+ * @param clusterId the cluster that it says it belongs to; "" for none
+ * @throws KvError `WRONG_CLUSTER`, `NODE_ID_IN_USE`, `CLUSTER_STATE`, `PEER_UNREACHABLE`
+ */
+export async function admitNode(
+  cluster: ClusterParts,
+  dialer: ClusterDialer,
+  node: Self,
+  clusterId: string,
+  featureLevel: number,
+) {
+  const { map, meta, addresses } = cluster;
+  const own = map.current.clusterId;
+  if (clusterId !== "" && clusterId !== own) {
+    throw new KvError({
+      code: "WRONG_CLUSTER",
+      message: `this node belongs to cluster ${own}, the joining one to ${clusterId}`,
+      metadata: { cluster_id: own, expected: clusterId },
+    });
+  }
+  await assertReachable(dialer, node);
+  const { id, joinToken } = node;
+  const facts = factsOf(node);
+  const known = map.current.nodes.find((one) => one.joinToken === joinToken);
+  // The new address is used at once, because electing a leader may depend on this node.
+  if (known !== undefined && clusterId === own) addresses.hear(known.number, facts);
+  // A member that has yet to fetch the map gets it without a leader, which may need its vote.
+  // Its facts stay as they are: once it runs, `AddressReconciler` reports new addresses.
+  const isFit = known?.id === id && featureLevel >= featureLevelOf(map.current);
+  if (isFit && known.state !== "left" && clusterId === "" && meta.leader === undefined) {
+    return { clusterId: own, number: known.number, map: encodeMap(map.current) };
+  }
+  // Nodes of level 0 do not know the field.
+  const level = featureLevelOf(map.current) > 0 ? { featureLevel } : {};
+  const add = { type: "add-node", id, joinToken, ...facts, ...level } as const;
+  const { epoch } = await meta.change(add, ADMIN_CHANGE);
+  const current = map.current;
+  const added = current.nodes.find((one) => one.joinToken === joinToken);
+  if (current.epoch < epoch || added === undefined) {
+    // The change is committed but not applied here yet. Asking again is harmless.
+    const message = "this node is behind: ask again";
+    throw new KvError({ code: "NO_LEADER", message, outcome: "unknown" });
+  }
+  return { clusterId: own, number: added.number, map: encodeMap(current) };
+}
+
+/** A node that others cannot reach would be given replicas that never answer. */
+async function assertReachable(
+  dialer: ClusterDialer,
+  { id, grpcAddr, raftAddr }: Self,
+): Promise<void> {
+  const claim = `node ${id} says that it is at ${grpcAddr}`;
+  const advice = "tell it with --grpc-addr or --advertise-grpc-addr where other nodes reach it";
+  let answer: { readonly nodeId: string };
+  try {
+    answer = await dialer.hello(grpcAddr, { nodeId: id });
+  } catch (error) {
+    if (!(error instanceof DialFailure)) throw error;
+    const message = `${claim}, where it does not answer this node: ${advice}`;
+    throw new KvError({ code: "PEER_UNREACHABLE", message }, { cause: error });
+  }
+  if (answer.nodeId !== id) {
+    const message = `${claim}, but node ${answer.nodeId} answers there: ${advice}`;
+    throw new KvError({ code: "CLUSTER_STATE", message });
+  }
+  if (await dialer.reaches(raftAddr)) return;
+  throw new KvError({ code: "PEER_UNREACHABLE", message: raftUnreachable(id, raftAddr) });
+}
+
+function requireNode(cluster: ClusterParts, id: string): MapNode {
+  const { map, self } = cluster;
+  const node = id === "" ? nodeOf(map.current, self) : nodeById(map.current, id);
+  if (node !== undefined) return node;
+  const shown = shownName(id);
+  throw new KvError({
+    code: "NODE_UNKNOWN",
+    message: `there is no node ${JSON.stringify(shown)}`,
+    metadata: { node_id: shown },
+  });
+}

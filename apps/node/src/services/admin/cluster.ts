@@ -1,0 +1,83 @@
+/** The running parts by which a node takes part in its cluster. */
+import type { Clock } from "@titan/bitcask";
+import type { RaftHost } from "@titan/raft";
+import type { Logger } from "../../model/logger.js";
+import { presentNodes } from "../../model/map/cluster-map.js";
+import type { MapView } from "../../model/map/map-source.js";
+import type { ClusterClock } from "../../model/time/cluster-clock.js";
+import type { WallClocks } from "../../model/time/wall-clocks.js";
+import type { PeerNetwork } from "../../routing/peer/peer-network.js";
+import type { Balancer } from "../balancer/balancer.js";
+import type { KeyMemory } from "../cluster/key-memory.js";
+import type { MetaGroup } from "../cluster/meta-group.js";
+import type { NodeReports } from "../cluster/node-reports.js";
+import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
+import type { Auditor } from "../integrity/auditor.js";
+import type { PeerAddresses } from "../join/peer-addresses.js";
+import type { Quotas } from "../limits/quotas.js";
+
+export interface ClusterParts {
+  /** The number of this node. */
+  readonly self: number;
+  readonly clock: Clock;
+  readonly map: MapView;
+  readonly meta: MetaGroup;
+  readonly replicas: ReplicaReconciler;
+  readonly reports: NodeReports;
+  readonly clusterClock: ClusterClock;
+  readonly wallClocks: WallClocks;
+  readonly keyMemory: KeyMemory;
+  readonly quotas: Quotas;
+  readonly addresses: PeerAddresses;
+  readonly calls: PeerNetwork;
+  readonly balancer: Balancer;
+  readonly auditor: Auditor;
+  readonly host: RaftHost;
+}
+
+export interface Cluster extends ClusterParts {
+  /** Stops the workers and hands over all leaderships, so that nobody waits for an election. */
+  resign(timeoutMs: number): Promise<void>;
+  /** Answers what other nodes have asked, and has them ask no more, so that no call is cut off. */
+  drain(timeoutMs: number): Promise<void>;
+  /** Ends the work, and closes the replicas and the host. Idempotent. */
+  close(): Promise<void>;
+}
+
+/** What the background workers of a node are given. */
+export interface WorkerDeps
+  extends Pick<ClusterParts, "self" | "clock" | "map" | "meta" | "reports" | "replicas" | "calls"> {
+  readonly logger: Logger;
+}
+
+export function runningCluster(
+  parts: ClusterParts,
+  workers: readonly { stop(): void | Promise<void> }[],
+  logger: Logger,
+): Cluster {
+  const { map, meta, calls, replicas, host } = parts;
+  let workEnded: Promise<unknown> | undefined;
+  let closing: Promise<void> | undefined;
+  const endWork = () => (workEnded ??= Promise.all(workers.map(async (worker) => worker.stop())));
+  const close = async (): Promise<void> => {
+    meta.close();
+    // A worker may wait for an answer that only the closing of the host brings.
+    void endWork();
+    await replicas.close();
+    await host.close();
+    await workEnded;
+  };
+  return {
+    ...parts,
+    resign: async (timeoutMs) => {
+      void endWork();
+      if (presentNodes(map.current).length < 2 || (await host.resign(timeoutMs))) return;
+      logger.warn({ timeoutMs }, "not all leaderships were handed over");
+    },
+    drain: async (timeoutMs) => {
+      const isDrained = await calls.drain(timeoutMs);
+      if (!isDrained) logger.warn({ timeoutMs }, "calls of other nodes were cut off");
+    },
+    close: () => (closing ??= close()),
+  };
+}

@@ -1,0 +1,64 @@
+/** Raises the cluster's feature level at once, rather than at the balancer's next look. */
+
+import type { Clock } from "@titan/bitcask";
+import { KvError } from "../../model/kv/kv-error.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
+import { sleep } from "../../model/waiting.js";
+import { commonLevel } from "../balancer/cluster-balancer.js";
+import type { ClusterParts } from "./cluster.js";
+
+const LIMITS = { timeoutMs: 2_000 };
+const ATTEMPTS = 3;
+const FOUNDING = { withinMs: 10_000, pauseMs: 100 };
+
+/**
+ * Raises the level to what all nodes know. It stays while the balancer is paused, a node is silent
+ * or the map cannot be changed, so callers read the result from the map.
+ */
+export async function raiseFeatureLevel({ map, meta, reports }: ClusterParts): Promise<void> {
+  for (let attempt = 0; attempt < ATTEMPTS; attempt += 1) {
+    try {
+      // Another node may have raised it already.
+      await meta.refresh(LIMITS);
+      const { current } = map;
+      if (current.isBalancerPaused) return;
+      const level = commonLevel(current, await reports.all());
+      if (level === undefined || level <= featureLevelOf(map.current)) return;
+      await meta.change({ type: "raise-feature-level", level, ifEpoch: current.epoch }, LIMITS);
+      return;
+    } catch (error) {
+      if (!(error instanceof KvError)) throw error;
+    }
+  }
+}
+
+/**
+ * For a node that has just founded its cluster. Shards may serve before the meta group has a leader
+ * or the last founder is connected, and a first call must not be refused for that.
+ * @returns `raise`, repeated during the first seconds until the map has changed
+ */
+export function whileFounding(
+  raise: () => Promise<void>,
+  map: { readonly current: { readonly epoch: number } },
+  clock: Clock,
+): () => Promise<void> {
+  const endMs = clock.monotonicMs() + FOUNDING.withinMs;
+  return async () => {
+    await raise();
+    while (map.current.epoch === 1 && clock.monotonicMs() < endMs) {
+      await sleep(clock, FOUNDING.pauseMs);
+      await raise();
+    }
+  };
+}
+
+/** @param need begins the error's message, as in "quotas need" @throws KvError `CLUSTER_STATE` */
+export async function requireOperationsLevel(cluster: ClusterParts, need: string): Promise<void> {
+  const isReached = () => featureLevelOf(cluster.map.current) >= FEATURE_LEVELS.operations;
+  if (!isReached()) await raiseFeatureLevel(cluster);
+  if (isReached()) return;
+  const message =
+    `${need} feature level ${FEATURE_LEVELS.operations}: upgrade and start every node, and resume ` +
+    "the balancer if it is paused";
+  throw new KvError({ code: "CLUSTER_STATE", message });
+}

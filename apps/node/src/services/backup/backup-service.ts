@@ -1,0 +1,77 @@
+/** BackupService. The format and the files are the client's business: `@titan/client/backup`. */
+
+import type {
+  BackupServiceImplementation,
+  PinShardsRequest,
+  ReadPinRequest,
+  RenewPinsRequest,
+  RestoreEntriesRequest,
+} from "@titan/proto";
+import type { CallLimits } from "../../model/call-limits.js";
+import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import type { Router } from "../../routing/router.js";
+import type { Cluster } from "../admin/cluster.js";
+import type { Calls } from "../rpc/calls.js";
+import type { ClusterPins } from "./cluster-pins.js";
+import { PAGE_BYTES } from "./local-pins.js";
+
+/** @param parts throws `NOT_SERVING` until the node is part of a cluster */
+export function createBackupService(
+  parts: () => Pick<Cluster, "map" | "meta"> & { router: Router; pins: ClusterPins },
+  calls: Calls,
+  requestTimeoutMs: number,
+): BackupServiceImplementation {
+  const read = <Request extends { readonly backupId: string }, Response>(
+    bytes: number,
+    answer: (request: Request, timeoutMs: number) => Promise<Response>,
+  ) => {
+    const serve = async (request: Request, { timeoutMs }: CallLimits) => {
+      if (/^[0-9a-f]{32}$/.test(request.backupId)) return answer(request, timeoutMs);
+      throw invalidField("backup_id", "it must be 32 hex digits");
+    };
+    return calls.unary({ kind: "read", weigh: () => bytes, serve }, requestTimeoutMs);
+  };
+  const restore = async (request: RestoreEntriesRequest, limits: CallLimits) => {
+    const { router } = parts();
+    const keyspace = { ...router.keyspace(request.keyspace), defaultTtlMs: 0 };
+    const { revisionFloor } = request;
+    const revisionsRaised =
+      revisionFloor === undefined ? undefined : await router.raiseRevisions(revisionFloor, limits);
+    const puts = request.entries.map(({ key, value, ttlMs = 0 }) => {
+      return { type: "put", key, value, ttlMs } as const;
+    });
+    await router.batch(puts, true, { keyspace, writeId: undefined, limits });
+    return { revisionsRaised };
+  };
+  return {
+    pinShards: read(0, async (request: PinShardsRequest, timeoutMs) => {
+      const { pins, map, meta } = parts();
+      const taken = await pins.pin(request, timeoutMs);
+      // The map is read after pinning, so that it lists every keyspace that the pins hold keys of.
+      if (!request.stale) await meta.refresh({ timeoutMs });
+      const keyspaces = map.current.keyspaces.map(({ name, number, defaultTtlMs }) => {
+        return { name, id: number, defaultTtlMs };
+      });
+      return { pins: taken, keyspaces };
+    }),
+    renewPins: read(0, async (request: RenewPinsRequest, timeoutMs) => ({
+      pins: await parts().pins.renew(request, timeoutMs),
+    })),
+    readPin: read(PAGE_BYTES, async (request: ReadPinRequest, timeoutMs) => {
+      const { keyspaceId } = request;
+      if (keyspaceId === SYSTEM_KEYSPACE || keyspaceId > MAX_KEYSPACE_NUMBER) {
+        throw invalidField("keyspace_id", `it must be 1 to ${MAX_KEYSPACE_NUMBER}`);
+      }
+      return parts().pins.read(request, timeoutMs);
+    }),
+    restoreEntries: calls.unary(
+      { kind: "write", weigh: bytesOf, serve: restore },
+      requestTimeoutMs,
+    ),
+  };
+}
+
+function bytesOf({ entries }: RestoreEntriesRequest): number {
+  return entries.reduce((bytes, { key, value }) => bytes + key.length + value.length, 0);
+}

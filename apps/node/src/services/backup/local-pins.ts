@@ -1,0 +1,166 @@
+/** The snapshots that this node holds for running backups. */
+import type { Clock, Snapshot } from "@titan/bitcask";
+import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin } from "@titan/proto";
+import type { CallLimits } from "../../model/call-limits.js";
+import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { sleep } from "../../model/waiting.js";
+import { noReplica } from "../../routing/shard-access.js";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { Freshness } from "../../shard/shard-replica.js";
+import { decodeStoredRecord } from "../../shard/state/stored-record.js";
+import { readShardHead } from "../../shard/state/system-keys.js";
+
+interface LocalPinsDeps {
+  readonly self: number;
+  readonly clock: Clock;
+  readonly replica: (shard: number) => Pick<OpenShardReplica, "pin" | "status"> | undefined;
+}
+
+interface Pinned {
+  readonly pin: ShardPin;
+  readonly view: Snapshot;
+  /** The shard's clock when it was pinned. */
+  readonly nowMs: number;
+  /** The time of the last command, which decides what has expired. */
+  readonly logMs: number;
+}
+
+interface Lease {
+  readonly shards: Map<number, Pinned>;
+  readonly cancel: () => void;
+}
+
+const LEASE_MS = 600_000;
+const MAX_BACKUPS = 16;
+const PAGE_KEYS = 4096;
+export const PAGE_BYTES = 1024 * 1024;
+/** Bounds the time of a page whose values are mostly left out. */
+const PAGE_SLICES = 64;
+/** Other work gets a turn after each slice. Every record is charged for its read as well. */
+const SLICE_BYTES = 512 * 1024;
+const READ_COST_BYTES = 1024;
+const NOTHING = new Uint8Array(0);
+const ANY_AGE: Freshness = { type: "stale", maxStalenessMs: 0, atLeast: 0 };
+
+export class LocalPins {
+  readonly #deps: LocalPinsDeps;
+  readonly #leases = new Map<string, Lease>();
+
+  constructor(deps: LocalPinsDeps) {
+    this.#deps = deps;
+  }
+
+  /** @throws KvError those of a read; `CLUSTER_STATE` if too many backups are running */
+  async pin(id: string, shard: number, stale: boolean, limits: CallLimits): Promise<ShardPin> {
+    const { self: node, clock } = this.#deps;
+    const replica = this.#deps.replica(shard);
+    if (replica === undefined) throw noReplica(shard);
+    const { view, nowMs } = await replica.pin(stale ? ANY_AGE : { type: "linearizable" }, limits);
+    try {
+      const shards = this.#extend(id);
+      const earlier = shards.get(shard);
+      if (earlier?.view.isOpen === true) {
+        view.release();
+        return earlier.pin;
+      }
+      const head = readShardHead(view);
+      const pinnedAtMs = Math.floor(clock.wallMs());
+      const revision = head.index + (head.revisionOffset ?? 0);
+      const pin = { shard, node, revision, pinnedAtMs, keys: replica.status().keys };
+      shards.set(shard, { pin, view, nowMs: Math.max(nowMs, head.nowMs), logMs: head.nowMs });
+      return pin;
+    } catch (error) {
+      view.release();
+      throw error;
+    }
+  }
+
+  /** Releases the pins below `fromShard`. @returns the others */
+  renew(id: string, fromShard: number): ShardPin[] {
+    if (!this.#leases.has(id)) return [];
+    const shards = this.#extend(id);
+    for (const [shard, { view }] of shards) {
+      if (shard < fromShard) view.release();
+      if (!view.isOpen) shards.delete(shard);
+    }
+    if (shards.size === 0) this.#release(id);
+    return [...shards.values()].map(({ pin }) => pin);
+  }
+
+  /** @throws what reading the store throws */
+  async read(request: ReadPinRequest): Promise<ReadPinResponse> {
+    const { backupId, pin } = request;
+    const held = pin && this.#leases.get(backupId)?.shards.get(pin.shard);
+    const isSame = held?.pin.revision === pin?.revision && held?.pin.pinnedAtMs === pin?.pinnedAtMs;
+    if (held === undefined || !isSame) return lostPin("the node no longer holds its snapshot");
+    this.#extend(backupId);
+    try {
+      return await readPage(held, request, this.#deps.clock);
+    } catch (error) {
+      if (held.view.isOpen) throw error;
+      return lostPin("the replica was closed or gave up its snapshot");
+    }
+  }
+
+  releaseAll(): void {
+    for (const id of this.#leases.keys()) this.#release(id);
+  }
+
+  #extend(id: string): Lease["shards"] {
+    const lease = this.#leases.get(id);
+    if (lease === undefined && this.#leases.size >= MAX_BACKUPS) {
+      const message =
+        `${MAX_BACKUPS} backups are running or were interrupted in the last ten minutes: ` +
+        "resume one of them, or wait";
+      throw new KvError({ code: "CLUSTER_STATE", message });
+    }
+    lease?.cancel();
+    const shards = lease?.shards ?? new Map<number, Pinned>();
+    const cancel = this.#deps.clock.schedule(LEASE_MS, () => this.#release(id));
+    this.#leases.set(id, { shards, cancel });
+    return shards;
+  }
+
+  #release(id: string): void {
+    const lease = this.#leases.get(id);
+    if (lease === undefined) return;
+    lease.cancel();
+    for (const { view } of lease.shards.values()) view.release();
+    this.#leases.delete(id);
+  }
+}
+
+export function lostPin(why: string): ReadPinResponse {
+  return { entries: [], more: false, lost: why };
+}
+
+async function readPage(
+  { view, nowMs, logMs }: Pinned,
+  { keyspaceId, prefix, after, sinceRevision }: ReadPinRequest,
+  clock: Clock,
+): Promise<ReadPinResponse> {
+  const range = { prefix: toStoreKey(keyspaceId, prefix), gt: toStoreKey(keyspaceId, after) };
+  const entries: KeyValue[] = [];
+  let bytes = 0;
+  let slices = 0;
+  let sliceBytes = 0;
+  for (const record of view.entriesSync(range)) {
+    const { value: stored, revision, expiresAtMs } = decodeStoredRecord(record.value);
+    if (expiresAtMs === undefined || expiresAtMs > logMs) {
+      const key = fromStoreKey(record.key);
+      const value = revision > sinceRevision ? stored : NOTHING;
+      bytes += key.length + value.length;
+      const isFull = bytes > PAGE_BYTES || entries.length >= PAGE_KEYS || slices >= PAGE_SLICES;
+      if (isFull && entries.length > 0) return { entries, more: true, lost: "" };
+      const ttlMs = expiresAtMs === undefined ? undefined : Math.max(1, expiresAtMs - nowMs);
+      entries.push({ key, value, revision, ttlMs });
+    }
+    sliceBytes += stored.length + READ_COST_BYTES;
+    if (sliceBytes < SLICE_BYTES) continue;
+    sliceBytes = 0;
+    slices += 1;
+    await sleep(clock, 0);
+  }
+  return { entries, more: false, lost: "" };
+}

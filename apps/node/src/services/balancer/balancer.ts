@@ -1,0 +1,151 @@
+/**
+ * Runs on the leader of the meta group: look, decide, do one step, look again. It keeps no state
+ * that a successor would need. Two balancers at once do no harm, since every step is idempotent and
+ * is checked by the group that it changes.
+ */
+
+import { reasonOf } from "@titan/platform";
+import { BackgroundLoop, type Timers } from "../../model/waiting.js";
+import type { ClusterFacts, Plan, Step } from "./facts.js";
+import { planNext } from "./plan.js";
+
+export interface BalancerPort extends Timers {
+  /** Whether this node leads the meta group. */
+  readonly isInCharge: boolean;
+  /** Gathers the facts within a bounded time, leaving out nodes that do not answer. */
+  look(): Promise<Omit<ClusterFacts, "settling">>;
+  /** Does one step. Rejects when it was refused, or when its outcome is not known. */
+  perform(step: Step): Promise<void>;
+  /** Whether an error of `perform` only says that the step came too early. @default none does */
+  isPassing?(error: unknown): boolean;
+  /** Called after each step, with the error if it failed. */
+  onStep?(step: Step, error: unknown): void;
+  /** Called when the balancer itself has a defect. It goes on afterwards. */
+  onDefect?(error: unknown): void;
+}
+
+export const BALANCER_DEFAULTS = {
+  caughtUpLag: 1000,
+  replaceAfterMs: 30 * 60_000,
+  /** The pause between looks when there is nothing to do. */
+  idleMs: 3_000,
+  /** The pause between steps, which throttles them. */
+  stepMs: 100,
+  /** The pause after a step that failed. */
+  failureMs: 300,
+  /** How long a shard whose leader was changed is left alone. */
+  settleMs: 10_000,
+};
+
+type BalancerOptions = Readonly<typeof BALANCER_DEFAULTS>;
+
+/** A step that comes too early this many times in a row is reported as a failure. */
+const MOST_EARLY_STEPS = 5;
+
+export interface BalancerStatus {
+  readonly isInCharge: boolean;
+  /** The last decision; undefined when none was made since the map has changed. */
+  readonly plan: Plan | undefined;
+  /** Steps done since this node began to be in charge. */
+  readonly steps: number;
+  /** Why the last step failed; undefined when it did not. */
+  readonly failure: string | undefined;
+}
+
+export class Balancer {
+  readonly #port: BalancerPort;
+  readonly #options: BalancerOptions;
+  /** When a shard's leader was last told to hand over. Invariant: at most one entry per shard. */
+  readonly #transfers = new Map<number, number>();
+  #plan: Plan | undefined;
+  /** The map has changed since the last look began. */
+  #isOutdated = false;
+  #steps = 0;
+  /** Steps in a row that came too early. */
+  #earlySteps = 0;
+  /** How many looks in a row ended in waiting. */
+  #waits = 0;
+  #failure: string | undefined;
+  readonly #loop: BackgroundLoop<number>;
+
+  constructor(port: BalancerPort, options: BalancerOptions) {
+    this.#port = port;
+    this.#options = options;
+    const run = () =>
+      this.#run().catch((error: unknown) => {
+        port.onDefect?.(error);
+        return options.idleMs;
+      });
+    // If the map changed during a run, the next one comes after `stepMs` at the latest.
+    this.#loop = new BackgroundLoop(port, run, (pauseMs) =>
+      this.#isOutdated ? Math.min(pauseMs, options.stepMs) : pauseMs,
+    );
+  }
+
+  start(): void {
+    this.#plan = undefined;
+    this.#loop.runIn(0);
+  }
+
+  stop(): Promise<void> {
+    return this.#loop.stop();
+  }
+
+  /** Looks again soon: something has changed. */
+  nudge(): void {
+    this.#isOutdated = true;
+    this.#loop.runIn(0);
+  }
+
+  status(): BalancerStatus {
+    const { isInCharge } = this.#port;
+    const plan = this.#isOutdated ? undefined : this.#plan;
+    return { isInCharge, plan, steps: this.#steps, failure: this.#failure };
+  }
+
+  /** @returns milliseconds until the next look */
+  async #run(): Promise<number> {
+    const { idleMs, stepMs, failureMs } = this.#options;
+    if (this.#isOutdated) this.#plan = undefined;
+    this.#isOutdated = false;
+    if (!this.#port.isInCharge) {
+      this.#plan = undefined;
+      this.#steps = 0;
+      this.#earlySteps = 0;
+      this.#failure = undefined;
+      this.#transfers.clear();
+      return idleMs;
+    }
+    const facts = await this.#port.look();
+    if (this.#loop.isStopped || !this.#port.isInCharge) return idleMs;
+    const plan = planNext({ ...facts, settling: this.#settling() }, this.#options);
+    this.#plan = plan;
+    this.#waits = plan.type === "wait" ? this.#waits + 1 : 0;
+    if (plan.type === "even") return idleMs;
+    // The pause grows, because each look asks every node and a wait may last for hours.
+    if (plan.type === "wait") return Math.min(idleMs, stepMs * Math.ceil(this.#waits / 2));
+    const { step } = plan;
+    if (step.type === "transfer-leader") this.#transfers.set(step.shard, this.#port.monotonicMs());
+    try {
+      await this.#port.perform(step);
+    } catch (error) {
+      const isEarly = this.#port.isPassing?.(error) === true;
+      this.#earlySteps = isEarly ? this.#earlySteps + 1 : 0;
+      const isFailure = !isEarly || this.#earlySteps >= MOST_EARLY_STEPS;
+      this.#failure = isFailure ? reasonOf(error) : undefined;
+      this.#port.onStep?.(step, error);
+      return failureMs;
+    }
+    this.#failure = undefined;
+    this.#earlySteps = 0;
+    this.#steps += 1;
+    this.#port.onStep?.(step, undefined);
+    return stepMs;
+  }
+
+  #settling(): ReadonlySet<number> {
+    const since = this.#port.monotonicMs() - this.#options.settleMs;
+    for (const [shard, atMs] of this.#transfers) if (atMs <= since) this.#transfers.delete(shard);
+    return new Set(this.#transfers.keys());
+  }
+}

@@ -1,0 +1,71 @@
+/** What the balancer decides on, and what it may decide. */
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+
+/** A shard's group, as its leader sees it. */
+export interface ShardFacts {
+  readonly leader: number;
+  /** The members in the applied configuration. `votersOutgoing` is empty unless it is joint. */
+  readonly voters: readonly number[];
+  readonly votersOutgoing: readonly number[];
+  readonly learners: readonly number[];
+  /** Entries that each member is behind, by node number. */
+  readonly lag: ReadonlyMap<number, number>;
+}
+
+/** The cluster at one moment, as the meta leader sees it. */
+export interface ClusterFacts {
+  /** Nodes whose votes the meta group counts. @default none */
+  readonly metaVoters?: readonly number[];
+  readonly map: ClusterMap;
+  /** A shard whose leader did not answer is missing. */
+  readonly shards: ReadonlyMap<number, ShardFacts>;
+  /** Numbers of the nodes that answer. */
+  readonly reachable: ReadonlySet<number>;
+  /** Milliseconds for which nodes have not answered a majority of all. */
+  readonly silentMs: ReadonlyMap<number, number>;
+  /** The highest feature level that all nodes know; undefined as long as one does not answer. */
+  readonly commonLevel: number | undefined;
+  /** The nodes that should not lead, because their disks are full or slow. @default none */
+  readonly unfit?: ReadonlySet<number>;
+  /** The shards whose leader was changed so recently that they are left alone. */
+  readonly settling: ReadonlySet<number>;
+}
+
+/** One action of the balancer. Each is idempotent. */
+export type Step =
+  /** These change the cluster map. */
+  | {
+      readonly type: "begin-move";
+      readonly shard: number;
+      readonly add: number | undefined;
+      readonly remove: number | undefined;
+    }
+  | { readonly type: "finish-move"; readonly shard: number; readonly replicas: readonly number[] }
+  | { readonly type: "prefer"; readonly shard: number; readonly replicas: readonly number[] }
+  | { readonly type: "drain"; readonly node: number }
+  | { readonly type: "mark-left"; readonly node: number }
+  /** Every node knows this level. */
+  | { readonly type: "raise-feature-level"; readonly level: number }
+  /** These change a shard's group. */
+  | { readonly type: "add-learner"; readonly shard: number; readonly node: number }
+  | {
+      readonly type: "change-voters";
+      readonly shard: number;
+      readonly add: number | undefined;
+      readonly remove: number | undefined;
+    }
+  | { readonly type: "transfer-leader"; readonly shard: number; readonly to: number };
+
+/** What is to be done next, or what is waited for. */
+export type Plan =
+  | { readonly type: "step"; readonly step: Step }
+  | { readonly type: "wait"; readonly reason: string }
+  /** Everything is where it should be. */
+  | { readonly type: "even" };
+
+export interface PlanOptions {
+  /** A learner that is at most this many entries behind counts as caught up. */
+  readonly caughtUpLag: number;
+  /** Milliseconds after which a node that does not answer is replaced. Infinity: never. */
+  readonly replaceAfterMs: number;
+}

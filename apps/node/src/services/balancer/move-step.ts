@@ -1,0 +1,112 @@
+/**
+ * A move goes: learner, caught up, one joint change, map. Its progress is read from the group's
+ * configuration and never remembered, so a new balancer goes on where the last one stopped.
+ */
+import type { MapShard, ShardMove } from "../../model/map/cluster-map.js";
+import type { ClusterFacts, Plan, PlanOptions, ShardFacts, Step } from "./facts.js";
+
+export function moveStep(
+  shard: MapShard,
+  move: ShardMove,
+  facts: ClusterFacts,
+  options: PlanOptions,
+): Plan {
+  const group = facts.shards.get(shard.shard);
+  if (group === undefined) return wait(shard, "no leader answers");
+  if (group.votersOutgoing.length > 0) return wait(shard, "its members change");
+  if (isAbandoned(move, group, facts)) return giveUp(shard, move, group);
+  const { add, remove } = move;
+  if (add !== undefined && !group.voters.includes(add)) {
+    if (!group.learners.includes(add))
+      return step({ type: "add-learner", shard: shard.shard, node: add });
+    const lag = group.lag.get(add);
+    if (lag === undefined || lag > options.caughtUpLag) {
+      return wait(shard, `node ${add} is ${lag ?? "far"} entries behind`);
+    }
+  }
+  const isThere = add === undefined || group.voters.includes(add);
+  const isGone = remove === undefined || !isMember(group, remove);
+  if (!isGone && group.leader === remove) {
+    const handOver = handOverStep(shard, remove, group, facts, options);
+    if (handOver !== undefined) return handOver;
+  }
+  if (!(isThere && isGone)) {
+    const change = { add: isThere ? undefined : add, remove: isGone ? undefined : remove };
+    // Dead members may show only after the move has begun, and other moves are waiting for it.
+    if (!keepsMajority(change, group, facts)) return giveUp(shard, move, group);
+    return step({ type: "change-voters", shard: shard.shard, ...change });
+  }
+  return finish(shard, group);
+}
+
+/**
+ * A removed leader would not learn the outcome of its last writes, so it hands over first.
+ * @returns undefined when no other voter could lead
+ */
+function handOverStep(
+  { shard }: MapShard,
+  leader: number,
+  { voters, lag }: ShardFacts,
+  { reachable, settling }: ClusterFacts,
+  { caughtUpLag }: PlanOptions,
+): Plan | undefined {
+  const behind = (node: number): number => lag.get(node) ?? Infinity;
+  const [to] = voters
+    .filter((node) => node !== leader && reachable.has(node) && behind(node) <= caughtUpLag)
+    .toSorted((a, b) => behind(a) - behind(b) || a - b);
+  if (to === undefined) return undefined;
+  return settling.has(shard)
+    ? { type: "wait", reason: `shard ${shard}: its leader hands over` }
+    : step({ type: "transfer-leader", shard, to });
+}
+
+/** Invariant: the balancer never takes a step after which a shard has no majority that answers. */
+export function keepsMajority(
+  { add, remove }: ShardMove,
+  { voters }: ShardFacts,
+  { reachable }: Pick<ClusterFacts, "reachable">,
+): boolean {
+  const after = new Set(voters);
+  if (remove !== undefined) after.delete(remove);
+  if (add !== undefined) after.add(add);
+  const alive = [...after].filter((node) => reachable.has(node)).length;
+  return alive * 2 > after.size;
+}
+
+/** Whether the node that is to get a replica went away, or was told to leave, before it voted. */
+function isAbandoned(
+  { add }: ShardMove,
+  group: ShardFacts,
+  { map, reachable }: ClusterFacts,
+): boolean {
+  if (add === undefined || group.voters.includes(add)) return false;
+  const node = map.nodes.find(({ number }) => number === add);
+  return node?.state !== "active" || !reachable.has(add);
+}
+
+function giveUp(shard: MapShard, { add }: ShardMove, group: ShardFacts): Plan {
+  if (add !== undefined && group.learners.includes(add)) {
+    // Taking a learner away changes no majority.
+    return step({ type: "change-voters", shard: shard.shard, add: undefined, remove: add });
+  }
+  return finish(shard, group);
+}
+
+/** Records the group's voters in the map. Their order stays, since it says who should lead. */
+function finish(shard: MapShard, { voters }: ShardFacts): Plan {
+  const kept = shard.replicas.filter((node) => voters.includes(node));
+  const replicas = [...kept, ...voters.filter((node) => !kept.includes(node))];
+  return step({ type: "finish-move", shard: shard.shard, replicas });
+}
+
+function isMember({ voters, learners }: ShardFacts, node: number): boolean {
+  return voters.includes(node) || learners.includes(node);
+}
+
+export function step(next: Step): Plan {
+  return { type: "step", step: next };
+}
+
+function wait({ shard }: MapShard, why: string): Plan {
+  return { type: "wait", reason: `shard ${shard}: ${why}` };
+}

@@ -1,0 +1,170 @@
+/**
+ * Decides the balancer's next step from the facts alone. In order of priority: raise the feature
+ * level; finish the move under way; replace nodes that are gone for too long; move replicas (off
+ * leaving nodes, then to shards that lack some, then to even the load); let empty leaving nodes go;
+ * even out the leaders.
+ */
+
+import { planReplicaMoves } from "@titan/ring";
+import { type ClusterMap, type MapNode, nodeOf } from "../../model/map/cluster-map.js";
+import { featureLevelOf } from "../../model/map/feature-level.js";
+import { placeReplicas } from "../../model/map/genesis.js";
+import type { ClusterFacts, Plan, PlanOptions, Step } from "./facts.js";
+import { keepsMajority, moveStep, step } from "./move-step.js";
+
+const EVEN: Plan = { type: "even" };
+/** How many entries the next leader may be behind; that many are in flight at any moment. */
+const TRANSFER_LAG = 1000;
+
+/** At most one shard is moved at a time. */
+export function planNext(facts: ClusterFacts, options: PlanOptions): Plan {
+  const { map, commonLevel } = facts;
+  if (map.isBalancerPaused) return { type: "wait", reason: "the balancer is paused" };
+  if (commonLevel !== undefined && commonLevel > featureLevelOf(map)) {
+    return step({ type: "raise-feature-level", level: commonLevel });
+  }
+  const moving = map.shards.find(({ move }) => move !== undefined);
+  if (moving?.move !== undefined) return moveStep(moving, moving.move, facts, options);
+  const gone = nodeToReplace(facts, options);
+  if (gone !== undefined) return step({ type: "drain", node: gone.number });
+  const target = targetReplicas(map);
+  if (target === undefined) return { type: "wait", reason: "no node is active" };
+  const moves = movesTo(target, facts);
+  const possible = moves.filter((move) => isPossible(move, facts));
+  return (
+    mostUrgent(possible, map) ??
+    nodeThatMayGo(facts) ??
+    nextPreference(map, target) ??
+    nextTransfer(facts) ??
+    heldUp(moves) ??
+    waitForVote(facts) ??
+    EVEN
+  );
+}
+
+/**
+ * A node that has been silent for too long, if enough others answer to take its replicas. Only one
+ * is replaced at a time, so that a partition does not empty half of the cluster.
+ */
+function nodeToReplace(
+  { map, reachable, silentMs }: ClusterFacts,
+  options: PlanOptions,
+): MapNode | undefined {
+  const draining = map.nodes.filter(({ state }) => state === "draining");
+  if (draining.some(({ number }) => !reachable.has(number))) return undefined;
+  const active = map.nodes.filter(({ state }) => state === "active");
+  const answering = active.filter(({ number }) => reachable.has(number)).length;
+  if (answering < map.replicationFactor) return undefined;
+  return active.find(
+    ({ number }) => !reachable.has(number) && (silentMs.get(number) ?? 0) >= options.replaceAfterMs,
+  );
+}
+
+type Move = Omit<Step & { readonly type: "begin-move" }, "type">;
+
+function movesTo(target: Target, { map, reachable }: ClusterFacts): readonly Move[] {
+  return (
+    planReplicaMoves(asPlacement(map.shards.map(({ replicas }) => replicas)), asPlacement(target))
+      .map(({ shard, to, from }) => ({ shard, add: toNumber(to), remove: toNumber(from) }))
+      // A replica is not moved to a node that does not answer.
+      .filter(({ add }) => add === undefined || reachable.has(add))
+  );
+}
+
+/** Other moves wait for the current one, so none begins that could not finish now. */
+function isPossible(move: Move, facts: ClusterFacts): boolean {
+  const group = facts.shards.get(move.shard);
+  return group !== undefined && keepsMajority(move, group, facts);
+}
+
+function mostUrgent(moves: readonly Move[], map: ClusterMap): Plan | undefined {
+  const [next] = moves.toSorted((a, b) => urgency(a, map) - urgency(b, map) || a.shard - b.shard);
+  return next === undefined ? undefined : step({ type: "begin-move", ...next });
+}
+
+function heldUp([move]: readonly Move[]): Plan | undefined {
+  if (move === undefined) return undefined;
+  return { type: "wait", reason: `shard ${move.shard}: too few of its replicas answer` };
+}
+
+/** A lower number is more urgent. */
+function urgency({ add, remove }: Move, map: ClusterMap): number {
+  if (remove !== undefined && stateOf(map, remove) !== "active") return add === undefined ? 1 : 0;
+  return remove === undefined ? 2 : 3;
+}
+
+function waitForVote({ map, metaVoters = [] }: ClusterFacts): Plan | undefined {
+  const node = metaVoters.find((number) => stateOf(map, number) === "draining");
+  if (node === undefined) return undefined;
+  return { type: "wait", reason: `node ${node} hands over its vote on the cluster map` };
+}
+
+/**
+ * A node that is to leave, and has neither a replica nor a vote any more. It ends as soon as it has
+ * left, and a meta group that still needed its vote would never have a leader again.
+ */
+function nodeThatMayGo({ map, metaVoters = [] }: ClusterFacts): Plan | undefined {
+  const node = map.nodes.find(
+    ({ state, number }) =>
+      state === "draining" &&
+      !metaVoters.includes(number) &&
+      map.shards.every(({ replicas }) => !replicas.includes(number)),
+  );
+  return node === undefined ? undefined : step({ type: "mark-left", node: node.number });
+}
+
+/** Writes into the map who should lead, where that changed. */
+function nextPreference(map: ClusterMap, target: Target): Plan | undefined {
+  for (const [shard, replicas] of target.entries()) {
+    const now = map.shards[shard]?.replicas ?? [];
+    if (now[0] !== replicas[0] && isSameSet(now, replicas))
+      return step({ type: "prefer", shard, replicas });
+  }
+  return undefined;
+}
+
+/** Hands a shard to the node that should lead it, once that node is well and has the whole log. */
+function nextTransfer({ map, shards, reachable, settling, unfit }: ClusterFacts): Plan | undefined {
+  for (const { shard, replicas } of map.shards) {
+    const [to] = replicas;
+    const group = shards.get(shard);
+    if (to === undefined || group === undefined || group.leader === to || settling.has(shard))
+      continue;
+    if (group.votersOutgoing.length > 0 || !group.voters.includes(to) || !reachable.has(to))
+      continue;
+    if (unfit?.has(to) === true) continue;
+    if ((group.lag.get(to) ?? Infinity) > TRANSFER_LAG) continue;
+    return step({ type: "transfer-leader", shard, to });
+  }
+  return undefined;
+}
+
+function stateOf(map: ClusterMap, number: number): MapNode["state"] {
+  return nodeOf(map, number)?.state ?? "left";
+}
+
+function isSameSet(a: readonly number[], b: readonly number[]): boolean {
+  return a.length === b.length && a.every((one) => b.includes(one));
+}
+
+function asPlacement(replicas: readonly (readonly number[])[]): readonly (readonly string[])[] {
+  return replicas.map((numbers) => numbers.map(String));
+}
+
+function toNumber(id: string | undefined): number | undefined {
+  return id === undefined ? undefined : Number(id);
+}
+
+type Target = readonly (readonly number[])[];
+
+/** Where the replicas should be, on active nodes only; undefined when there is none. */
+function targetReplicas(map: ClusterMap): Target | undefined {
+  // The result is cached per map, because computing it hashes every virtual node.
+  const active = map.nodes.filter(({ state }) => state === "active");
+  if (active.length > 0 && !targets.has(map)) {
+    targets.set(map, placeReplicas(active, { ...map, shards: map.shards.length }, map.shards));
+  }
+  return targets.get(map);
+}
+
+const targets = new WeakMap<ClusterMap, Target>();

@@ -1,0 +1,52 @@
+/**
+ * Shortens the first election of a group that has just been opened. Its preferred member campaigns
+ * as soon as it can reach a majority, instead of waiting for an election timeout. A campaign begins
+ * with a pre-vote, so it does not disturb a leader that exists.
+ */
+import type { Clock } from "@titan/bitcask";
+import type { RaftGroup } from "@titan/raft";
+import type { MapView } from "../../model/map/map-source.js";
+import type { PeerCalls } from "../../routing/peer/peer-calls.js";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+
+const LOOK_MS = 50;
+/** Peers may take this many looks to open their replicas. After that, election timeouts decide. */
+const LOOKS = 40;
+
+interface FirstLeaderDeps {
+  readonly self: number;
+  readonly calls: Pick<PeerCalls, "isReachable">;
+  readonly clock: Pick<Clock, "schedule">;
+}
+
+/** A shard prefers the first of its replicas in the map. */
+export function leadWhenPreferred(
+  replica: OpenShardReplica,
+  deps: FirstLeaderDeps & { readonly map: MapView },
+): void {
+  const voters = () => deps.map.current.shards[replica.shard]?.replicas ?? [];
+  campaignEarly(replica.group, () => (replica.hasState ? voters() : []), deps);
+}
+
+/** @param votersOf gives the group's voters, the preferred one first */
+export function campaignEarly(
+  group: Pick<RaftGroup, "role" | "leader" | "campaign">,
+  votersOf: () => readonly number[],
+  { self, calls, clock }: FirstLeaderDeps,
+): void {
+  let looks = 0;
+  const look = (): void => {
+    const voters = votersOf();
+    // A candidate waits for votes to reach the disks, and another campaign would discard them.
+    if (voters[0] !== self || group.leader !== undefined || group.role === "candidate") return;
+    const reachable = voters.filter((node) => node === self || calls.isReachable(node));
+    try {
+      if (reachable.length * 2 > voters.length) group.campaign();
+    } catch {
+      return; // The group has been closed.
+    }
+    looks += 1;
+    if (looks < LOOKS) clock.schedule(LOOK_MS, look);
+  };
+  look();
+}

@@ -1,0 +1,98 @@
+import type { Command } from "@titan/raft";
+import { expect, test } from "vitest";
+import { genesisMap } from "../../model/map/genesis.js";
+import { MetaGroup, type MetaGroupDeps, MetaMachine } from "./meta-group.js";
+
+test("a change that waits for a leader is given up when the node stops, and says that nothing was applied", async () => {
+  let looks = 0;
+  const deps = {
+    self: 1,
+    group: {
+      role: "follower",
+      get leader() {
+        looks += 1;
+        return undefined;
+      },
+    },
+    clock: {
+      monotonicMs: () => 0,
+      wallMs: () => 0,
+      schedule: (_delayMs: number, callback: () => void) => {
+        const soon = setImmediate(callback);
+        return () => clearImmediate(soon);
+      },
+    },
+    random: { nextInt: () => 0 },
+  } as unknown as MetaGroupDeps;
+  const meta = new MetaGroup(deps);
+  const change = meta.change({ type: "pause-balancer", isPaused: true }, { timeoutMs: 3_600_000 });
+  const refused = expect(change).rejects.toMatchObject({
+    code: "NO_LEADER",
+    outcome: "not-applied",
+  });
+  await expect.poll(() => looks).toBeGreaterThan(3);
+  meta.close();
+  await refused;
+});
+
+/** A group of one, which leads and applies at once. */
+function leadingMeta() {
+  const machine = new MetaMachine(() => undefined);
+  let index = 0;
+  const deps = {
+    self: 1,
+    machine,
+    group: {
+      role: "leader",
+      leader: 1,
+      propose: async (data: Uint8Array) => {
+        index += 1;
+        const [result] = machine.apply([{ index, term: 1, data } as unknown as Command]);
+        return { index, result };
+      },
+    },
+    map: { reach: async () => undefined },
+    clock: { monotonicMs: () => 0, wallMs: () => 0, schedule: () => () => undefined },
+    random: { nextInt: () => 0 },
+  } as unknown as MetaGroupDeps;
+  return { meta: new MetaGroup(deps), machine };
+}
+
+const LIMITS = { timeoutMs: 1_000 };
+const node = (id: string) => ({
+  id,
+  joinToken: `token-of-${id}-0123456789`,
+  zone: "",
+  weight: 1,
+  grpcAddr: `${id}:7420`,
+  raftAddr: `${id}:7421`,
+});
+
+async function foundedMeta() {
+  const { meta, machine } = leadingMeta();
+  const shape = { shards: 1, replicationFactor: 1, virtualNodes: 1 };
+  const map = genesisMap("c".repeat(32), shape, [node("ada")]);
+  await meta.change({ type: "found", map }, LIMITS);
+  return { meta, machine };
+}
+
+test("a node of a release without feature levels is refused, and the group goes on", async () => {
+  const { meta, machine } = await foundedMeta();
+  await meta.change({ type: "raise-feature-level", level: 1, ifEpoch: 1 }, LIMITS);
+  // Such a node does not say its level, which then reads as 0.
+  const join = meta.change({ type: "add-node", ...node("bob"), featureLevel: 0 }, LIMITS);
+  await expect(join).rejects.toMatchObject({
+    code: "CLUSTER_STATE",
+    message: expect.stringContaining("earlier release"),
+  });
+  await meta.change({ type: "add-node", ...node("cleo"), featureLevel: 1 }, LIMITS);
+  expect(machine.map?.nodes.map(({ id }) => id)).toEqual(["ada", "cleo"]);
+});
+
+test("what no member could read does not get into the log, also from this node", async () => {
+  const { meta, machine } = await foundedMeta();
+  const before = machine.map;
+  const change = meta.change({ type: "add-node", ...node("bob"), weight: -1 }, LIMITS);
+  await expect(change).rejects.toMatchObject({ code: "FIELD_INVALID" });
+  expect(machine.map).toBe(before);
+});

@@ -1,0 +1,233 @@
+/**
+ * Changes the cluster map from any node, by way of the meta group's leader. A call that certainly
+ * changed nothing is retried within its time; one with an unknown outcome is not.
+ */
+
+import type { Random } from "@titan/bitcask";
+import type { ApplyResults, Command, InMemoryStateMachine, RaftGroup } from "@titan/raft";
+import { z } from "zod";
+import type { CallLimits } from "../../model/call-limits.js";
+import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
+import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
+import { applyMapCommand } from "../../model/map/apply-map-command.js";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { assertKnownLevel } from "../../model/map/feature-level.js";
+import type { MapCommand, MapResult } from "../../model/map/map-command.js";
+import { decodeMap, encodeMap, mapCommandSchema } from "../../model/map/map-schema.js";
+import { sharedController, sleep } from "../../model/waiting.js";
+import { notLeader, toShardError } from "../../shard/replica-errors.js";
+import type { WorkerDeps } from "../admin/cluster.js";
+
+export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "clock"> {
+  readonly group: RaftGroup;
+  readonly machine: Pick<MetaMachine, "map">;
+  readonly random: Random;
+}
+
+/** `epoch` is that of the map which holds the change. */
+interface MapDone {
+  readonly epoch: number;
+  readonly number: number | undefined;
+}
+
+const RETRY_MS = { least: 25, spread: 75 };
+/** With these codes another node, or a later attempt, may succeed. */
+const PASSING: ReadonlySet<KvErrorCode> = new Set([
+  "NOT_LEADER",
+  "NO_LEADER",
+  "PEER_UNREACHABLE",
+  "NOT_SERVING",
+  "OVERLOADED",
+]);
+
+const resultSchema = z.union([
+  z.object({ type: z.literal("done"), epoch: z.int(), number: z.int().optional() }),
+  z.object({
+    type: z.literal("refused"),
+    code: z.string().transform((code) => code as KvErrorCode),
+    message: z.string(),
+    metadata: z.record(z.string(), z.string()),
+  }),
+]) satisfies z.ZodType<MapResult>;
+
+export class MetaGroup {
+  readonly #deps: MetaGroupDeps;
+  readonly #closing = sharedController();
+
+  constructor(deps: MetaGroupDeps) {
+    this.#deps = deps;
+  }
+
+  get isLeader(): boolean {
+    return this.#deps.group.role === "leader";
+  }
+
+  /** Whether this node has applied a map from the log, and not only been told one. */
+  get isFounded(): boolean {
+    return this.#deps.machine.map !== undefined;
+  }
+
+  get leader(): number | undefined {
+    return this.#deps.group.leader;
+  }
+
+  /** Nodes whose votes count, those on their way out included. */
+  get voters(): readonly number[] {
+    const { voters, votersOutgoing } = this.#deps.group.status().config;
+    return [...voters, ...votersOutgoing];
+  }
+
+  /** Ends all waits for a leader or a map. Idempotent. */
+  close(): void {
+    this.#closing.abort();
+  }
+
+  /**
+   * Resolves when this node has the map that holds the change.
+   * @throws KvError the command's refusal, or `NO_LEADER`, `TIMED_OUT`, `PEER_UNREACHABLE`, …
+   */
+  async change(command: MapCommand, limits: CallLimits): Promise<MapDone> {
+    const { clock, map } = this.#deps;
+    const endMs = clock.monotonicMs() + limits.timeoutMs;
+    const body = encodeJson(command);
+    const { epoch, number } = await this.#done(body, endMs, limits.signal);
+    // The change is done even if this node does not hear of it in time.
+    await map.reach(epoch, clock, Math.max(1, endMs - clock.monotonicMs()), this.#closing.signal);
+    return { epoch, number };
+  }
+
+  /** Proposes a command that a peer has sent. */
+  serve(command: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
+    return this.#proposeHere(command, limits);
+  }
+
+  /** Resolves when this node's map holds every change made before the call. @throws KvError */
+  async refresh(limits: CallLimits): Promise<void> {
+    try {
+      await this.#deps.group.readIndex({ timeoutMs: limits.timeoutMs });
+    } catch (error) {
+      throw ofMap(toShardError(error, this.leader));
+    }
+  }
+
+  /** Repeats a command that came before the first map. */
+  async #done(body: Uint8Array, endMs: number, signal: AbortSignal | undefined) {
+    for (;;) {
+      const answer = await this.#propose(body, endMs, signal);
+      const result = decodeJson(resultSchema, answer);
+      if (result.type === "done") return result;
+      const { code, message, metadata } = result;
+      const isTooEarly = code === "NO_LEADER" && this.#deps.clock.monotonicMs() < endMs;
+      if (!isTooEarly || this.#isGivenUp(signal)) throw new KvError({ code, message, metadata });
+      await this.#pause();
+    }
+  }
+
+  async #propose(body: Uint8Array, endMs: number, signal: AbortSignal | undefined) {
+    const { clock, calls, self } = this.#deps;
+    let hint: number | undefined;
+    for (;;) {
+      const timeoutMs = endMs - clock.monotonicMs();
+      const limits = { timeoutMs: Math.max(1, timeoutMs), ...(signal && { signal }) };
+      const to = this.isLeader ? self : (hint ?? this.leader);
+      try {
+        if (to === undefined) throw ofMap(notLeader(undefined));
+        return await (to === self
+          ? this.#proposeHere(body, limits)
+          : calls.call(to, "meta", body, limits));
+      } catch (error) {
+        if (!(error instanceof KvError) || !PASSING.has(error.code)) throw error;
+        const isLate = clock.monotonicMs() + RETRY_MS.least >= endMs;
+        if (error.outcome !== "not-applied" || isLate || this.#isGivenUp(signal)) throw error;
+        const named = Number(error.metadata["leader"] ?? "");
+        // A peer's hint is good for one try; after that our own group knows better.
+        hint = error.code === "NOT_LEADER" && named > 0 && named !== hint ? named : undefined;
+      }
+      await this.#pause();
+    }
+  }
+
+  #isGivenUp(signal: AbortSignal | undefined): boolean {
+    return signal?.aborted === true || this.#closing.signal.aborted;
+  }
+
+  /** A malformed command in the log would stop all members, so even our own are checked. */
+  async #proposeHere(command: Uint8Array, { timeoutMs }: CallLimits): Promise<Uint8Array> {
+    decodeCall(
+      mapCommandSchema,
+      command,
+      "not a change of the cluster map that this version knows",
+    );
+    const { group } = this.#deps;
+    if (!this.isLeader) throw ofMap(notLeader(this.leader));
+    try {
+      // Changes of the map are small, and moving replicas away is what helps a full disk.
+      const { result } = await group.propose(command, { timeoutMs, freesSpace: true });
+      return result;
+    } catch (error) {
+      throw ofMap(toShardError(error, this.leader));
+    }
+  }
+
+  #pause(): Promise<void> {
+    const { clock, random } = this.#deps;
+    return sleep(clock, RETRY_MS.least + random.nextInt(RETRY_MS.spread));
+  }
+}
+
+/** Rewords an error about a shard as one about the map. */
+function ofMap(error: unknown): unknown {
+  if (!(error instanceof KvError)) return error;
+  const { code, outcome, metadata } = error;
+  const message = `the cluster map could not be changed or read: ${error.message.replaceAll("the shard", "its group")}`;
+  return new KvError({ code, message, outcome, metadata }, { cause: error });
+}
+
+/** A real map has some hundred KiB as JSON. */
+const MAX_SNAPSHOT_BYTES = 64 * 1024 * 1024;
+
+/** The meta group's state machine. Commands, results and snapshots are JSON. */
+export class MetaMachine implements InMemoryStateMachine {
+  readonly kind = "in-memory";
+  readonly #onMap: (map: ClusterMap) => void;
+  #map: ClusterMap | undefined;
+
+  /** @param onMap called with each committed map; it must not throw */
+  constructor(onMap: (map: ClusterMap) => void) {
+    this.#onMap = onMap;
+  }
+
+  /** The map as applied here; undefined before the cluster's first command. */
+  get map(): ClusterMap | undefined {
+    return this.#map;
+  }
+
+  apply(commands: readonly Command[]): ApplyResults {
+    const before = this.#map;
+    const results = commands.map(({ data }) => {
+      const { map, result } = applyMapCommand(this.#map, decodeJson(mapCommandSchema, data));
+      if (map !== undefined) assertKnownLevel(map);
+      this.#map = map;
+      return encodeJson(result);
+    });
+    if (this.#map !== undefined && this.#map !== before) this.#onMap(this.#map);
+    return results;
+  }
+
+  snapshot(): readonly Uint8Array[] {
+    return this.#map === undefined ? [] : [encodeMap(this.#map)];
+  }
+
+  async restore(chunks: AsyncIterable<Uint8Array>): Promise<void> {
+    const parts: Uint8Array[] = [];
+    let bytes = 0;
+    for await (const chunk of chunks) {
+      bytes += chunk.length;
+      if (bytes > MAX_SNAPSHOT_BYTES)
+        throw new Error("the snapshot of the cluster map is too large");
+      parts.push(chunk);
+    }
+    this.#map = bytes === 0 ? undefined : decodeMap(Buffer.concat(parts));
+    if (this.#map !== undefined) this.#onMap(this.#map);
+  }
+}

@@ -1,0 +1,106 @@
+/** What nodes tell each other about themselves, in JSON, for clocks, status and balancing. */
+
+import { reasonOf } from "@titan/platform";
+import type { HostStatus } from "@titan/raft";
+import { z } from "zod";
+import { encodeJson } from "../../model/json.js";
+import type { ShardStatus } from "../../shard/shard-replica.js";
+import type { KeyMemory } from "./key-memory.js";
+import type { ReplicaReconciler } from "./replica-reconciler.js";
+
+/** A `clock` report leaves out what takes work: findings, silent nodes and shards. */
+export type ReportKind = "clock" | "all";
+
+const count = z.int().min(0);
+const countsByNode = z
+  .array(z.tuple([count, count]))
+  .transform((entries): ReadonlyMap<number, number> => new Map(entries));
+const shardSchema = z.object({
+  shard: count,
+  role: z.enum(["leader", "follower", "candidate", "learner"]),
+  leader: count.optional(),
+  term: count,
+  commitIndex: count,
+  appliedIndex: count,
+  keys: count,
+  liveBytes: count,
+  deadBytes: count,
+  dataFiles: count,
+  voters: z.array(count),
+  votersOutgoing: z.array(count),
+  learners: z.array(count),
+  lag: countsByNode,
+});
+/** A field that may be absent is one that older releases do not send. */
+export const reportSchema = z.object({
+  version: z.string(),
+  /** The node's wall clock when it answered. */
+  wallMs: z.number(),
+  /** The highest level that its release knows. */
+  featureLevel: count.default(0),
+  /** The cluster's time as it knows it. */
+  time: z.object({ nowMs: z.number(), isAgreed: z.boolean() }).optional(),
+  /** The epoch of its map. */
+  epoch: count,
+  /** Whether its map says that the asking node has left the cluster. */
+  hasAskerLeft: z.boolean(),
+  /** What its balancer does, for people; "" when it is not in charge. */
+  balancer: z.string(),
+  /** The replicas that its audits found to differ from the majority. */
+  divergent: z.array(z.object({ shard: count, node: count })).readonly(),
+  /** The dropped keyspaces of which shards that it leads still have keys. */
+  fullKeyspaces: z.array(count).readonly(),
+  /** What keeps it from doing all that it should, for people. */
+  troubles: z.array(z.string()).readonly().default([]),
+  /** Whether it may lead: its disk has room, answers in time and has lost no replica. */
+  isFit: z.boolean().default(true),
+  /** Whether its keys take all the memory that they may. */
+  isMemoryFull: z.boolean().optional(),
+  /** Whether its disk is down to `--min-free-bytes`. */
+  isDiskLow: z.boolean().optional(),
+  /** The id of the key that it encrypts its data with, if it does. */
+  keyId: count.optional(),
+  /** The nodes that do not answer it, with the milliseconds since it noticed. */
+  silent: countsByNode.prefault([]),
+  shards: z
+    .array(shardSchema.transform((shard): ShardStatus => ({ ...shard, leader: shard.leader })))
+    .readonly(),
+});
+
+export type NodeReport = Readonly<z.output<typeof reportSchema>>;
+
+export const reportRequestSchema = z.object({ kind: z.enum(["clock", "all"]) });
+
+export function encodeReport(report: NodeReport): Uint8Array {
+  const shards = report.shards.map((shard) => ({ ...shard, lag: [...shard.lag] }));
+  return encodeJson({ ...report, silent: [...report.silent], shards });
+}
+
+/** Only a replica's troubles begin with `shard N `, and `titan doctor --wait` relies on that. */
+export function troublesOf(
+  host: HostStatus | undefined,
+  replicas: Pick<ReplicaReconciler, "replicas" | "unopened">,
+  keyMemory: Pick<KeyMemory, "isFull">,
+): readonly string[] {
+  const troubles: string[] = [];
+  if (host?.isShortOfSpace === true) {
+    troubles.push(
+      "its disk is full to the reserve (--min-free-bytes): reads and deletes still work",
+    );
+  } else if (host?.isFit === false) {
+    troubles.push("its disk takes long to write, so it leads only where nobody else does");
+  }
+  if (keyMemory.isFull) {
+    troubles.push(
+      "its keys take all the memory that they may (--max-key-memory): no more are added",
+    );
+  }
+  for (const { shard, damage } of replicas.replicas()) {
+    if (damage !== undefined) troubles.push(`shard ${shard} is damaged here: ${damage.message}`);
+  }
+  for (const [shard, failure] of replicas.unopened()) {
+    const words = reasonOf(failure);
+    troubles.push(`shard ${shard} does not open here: ${words}`);
+  }
+  return troubles;
+}

@@ -1,0 +1,244 @@
+/** Asks the other nodes how they are, answers them, and keeps the cluster's clock by it. */
+
+import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { holdersOf, nodeOf, presentNodes } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
+import type { ClusterClock } from "../../model/time/cluster-clock.js";
+import type { WallClocks } from "../../model/time/wall-clocks.js";
+import { VERSION } from "../../model/version.js";
+import { sharedController } from "../../model/waiting.js";
+import { writesNothing } from "../../shard/commands/command-codec.js";
+import type { ShardStatus } from "../../shard/shard-replica.js";
+import type { WorkerDeps } from "../admin/cluster.js";
+import type { DataKeys } from "../encryption/data-keys.js";
+import {
+  encodeReport,
+  type NodeReport,
+  type ReportKind,
+  reportRequestSchema,
+  reportSchema,
+} from "./node-report.js";
+
+export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "map" | "clock"> {
+  readonly clusterClock: ClusterClock;
+  readonly wallClocks: WallClocks;
+  readonly shards: () => readonly ShardStatus[];
+  readonly isMemoryFull: () => boolean;
+  readonly isDiskLow?: () => boolean;
+  readonly keys?: DataKeys | undefined;
+  /** How long a peer may take to answer. @default 1_000 */
+  readonly askMs?: number;
+  /** The parts of a full report that come from the balancer, the auditor and the replicas. */
+  readonly findings: () => Pick<NodeReport, keyof typeof NOTHING>;
+  /** Called when a peer says that this node has left the cluster. */
+  readonly onLeft: () => void;
+  /**
+   * Called when this node or its peers may have moved, or it may have been removed: for two rounds
+   * no peer answered, or only some and with a newer map; or one is silent for long. Never rejects.
+   */
+  readonly onSilence: (signal: AbortSignal) => Promise<void>;
+}
+
+const NOTHING = {
+  balancer: "",
+  divergent: [],
+  fullKeyspaces: [],
+  troubles: [],
+  isFit: true,
+} satisfies Partial<NodeReport>;
+const ASK_MS = 1_000;
+/**
+ * The time between rounds of asking. It is short at the start, while writes wait for an agreed
+ * time, and while this node is alone or leaving, so that it soon hears that it has left.
+ */
+const ROUND_MS = { usual: 10_000, often: 1_000, untilAgreed: 100 };
+const FIRST_ROUNDS = 5;
+const LONG_SILENCE_MS = 25_000;
+
+export class NodeReports {
+  readonly #deps: NodeReportsDeps;
+  #cancel: () => void = () => undefined;
+  #rounds = 0;
+  /** Rounds in a row in which no peer answered, or only some and with a newer map. */
+  #silentRounds = 0;
+  /** When each silent peer first failed to answer, by the monotonic clock. */
+  readonly #silentSinceMs = new Map<number, number>();
+  /** The peers whose key memory is full. A silent peer is not listed, and holds up no writes. */
+  readonly #fullPeers = new Set<number>();
+  readonly #lowDiskPeers = new Set<number>();
+  readonly #keyIds = new Map<number, number | undefined>();
+  /** Set while peers are about to be asked for their memory. */
+  #cancelAsking: (() => void) | undefined;
+  readonly #stopping = sharedController();
+
+  constructor(deps: NodeReportsDeps) {
+    this.#deps = deps;
+    deps.calls.serve("nodeStatus", async (from, body) => {
+      const { kind } = decodeCall(reportRequestSchema, body, "not a request for a report");
+      return encodeReport(this.#own(kind, from));
+    });
+  }
+
+  start(): void {
+    this.#cancel = this.#deps.clock.schedule(0, () => void this.#round());
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#cancel();
+    this.#cancelAsking?.();
+  }
+
+  /**
+   * Whether a peer that keeps a shard has no memory for keys. While this is being called, peers are
+   * asked once a second.
+   */
+  hasFullPeer(shard: number): boolean {
+    if (this.#cancelAsking === undefined) this.#askSoon();
+    if (this.#fullPeers.size === 0) return false;
+    const place = this.#deps.map.current.shards[shard];
+    return place !== undefined && holdersOf(place).some((node) => this.#fullPeers.has(node));
+  }
+
+  /**
+   * Refuses a write that a majority could only commit out of its disks' reserves. Once those are
+   * used up, not even a delete could be committed.
+   */
+  diskRefusalOf(shard: number, command: Uint8Array): KvError | undefined {
+    if (this.#lowDiskPeers.size === 0) return undefined;
+    const replicas = this.#deps.map.current.shards[shard]?.replicas ?? [];
+    const low = replicas.filter((node) => this.#lowDiskPeers.has(node)).length;
+    if (2 * low < replicas.length || writesNothing(command)) return undefined;
+    const message =
+      `${low} of the ${replicas.length} nodes that keep shard ${shard} are short of disk space ` +
+      "(--min-free-bytes): delete keys, or make room there";
+    return new KvError({ code: "DISK_FULL", message });
+  }
+
+  /** Peers are asked after a delay, so that their answers include the writes under way. */
+  #askSoon(): void {
+    if (this.#stopping.signal.aborted) return;
+    this.#cancelAsking = this.#deps.clock.schedule(ROUND_MS.often, () => {
+      this.#cancelAsking = undefined;
+      for (const peer of this.#others()) void this.ask(peer, "clock");
+    });
+  }
+
+  /** Reports of this node and of all that answer in time, by number. */
+  async all(): Promise<ReadonlyMap<number, NodeReport>> {
+    const { self } = this.#deps;
+    const asked = this.#others().map(async (peer) => [peer, await this.ask(peer, "all")] as const);
+    const reports = new Map<number, NodeReport>([[self, this.#own("all", self)]]);
+    for (const [peer, report] of await Promise.all(asked)) {
+      if (report !== undefined) reports.set(peer, report);
+    }
+    return reports;
+  }
+
+  /** @returns undefined when the peer does not answer, or its answer is malformed */
+  async ask(peer: number, kind: ReportKind): Promise<NodeReport | undefined> {
+    const { calls, clock, clusterClock, wallClocks, onLeft } = this.#deps;
+    const timeoutMs = this.#deps.askMs ?? ASK_MS;
+    clusterClock.noticeSleep();
+    const askedMs = clusterClock.steadyMs();
+    try {
+      const answer = await calls.call(peer, "nodeStatus", encodeJson({ kind }), { timeoutMs });
+      const report = decodeJson(reportSchema, answer);
+      const { wallMs, time } = report;
+      clusterClock.observe(peer, time ?? { nowMs: wallMs, isAgreed: false }, askedMs);
+      wallClocks.take(peer, wallMs - clock.wallMs() + (clusterClock.steadyMs() - askedMs) / 2);
+      this.#silentSinceMs.delete(peer);
+      if (report.isMemoryFull === true) this.#fullPeers.add(peer);
+      else this.#fullPeers.delete(peer);
+      if (report.isDiskLow === true) this.#lowDiskPeers.add(peer);
+      else this.#lowDiskPeers.delete(peer);
+      this.#keyIds.set(peer, report.keyId);
+      if (report.hasAskerLeft) onLeft();
+      return report;
+    } catch {
+      this.#fullPeers.delete(peer);
+      this.#lowDiskPeers.delete(peer);
+      // Whatever the failure was, the peer counts as unreachable.
+      if (!this.#silentSinceMs.has(peer)) this.#silentSinceMs.set(peer, clock.monotonicMs());
+      return undefined;
+    }
+  }
+
+  #own(kind: ReportKind, asker: number): NodeReport {
+    const { clock, clusterClock, map, shards } = this.#deps;
+    return {
+      version: VERSION,
+      wallMs: clock.wallMs(),
+      featureLevel: FEATURE_LEVEL,
+      time: { nowMs: clusterClock.nowMs(), isAgreed: !clusterClock.isGuess },
+      epoch: map.current.epoch,
+      hasAskerLeft: nodeOf(map.current, asker)?.state === "left",
+      isMemoryFull: this.#deps.isMemoryFull(),
+      isDiskLow: this.#deps.isDiskLow?.(),
+      keyId: this.#deps.keys?.currentId,
+      ...(kind === "all" ? this.#findings() : NOTHING),
+      silent: new Map(kind === "all" ? this.#silent() : []),
+      shards: kind === "all" ? shards() : [],
+    };
+  }
+
+  #findings(): ReturnType<NodeReportsDeps["findings"]> {
+    const { findings, keys, map } = this.#deps;
+    const found = findings();
+    const missingKeys = this.#others().flatMap((peer) => {
+      const keyId = this.#keyIds.get(peer);
+      if (keyId === undefined || keys?.ids.includes(keyId) === true) return [];
+      return [
+        `it lacks the encryption key of node ${nodeOf(map.current, peer)?.id ?? peer}, and ` +
+          "cannot receive replicas from it: add that key to its --encryption-key-file",
+      ];
+    });
+    return { ...found, troubles: [...found.troubles, ...missingKeys] };
+  }
+
+  *#silent(): Generator<readonly [node: number, ms: number]> {
+    const nowMs = this.#deps.clock.monotonicMs();
+    for (const peer of this.#others()) {
+      const sinceMs = this.#silentSinceMs.get(peer);
+      if (sinceMs !== undefined) yield [peer, Math.max(0, Math.floor(nowMs - sinceMs))];
+    }
+  }
+
+  #others(): readonly number[] {
+    const { map, self } = this.#deps;
+    return presentNodes(map.current).flatMap(({ number }) => (number === self ? [] : number));
+  }
+
+  async #round(): Promise<void> {
+    const { map, self, clusterClock, wallClocks, clock, onSilence } = this.#deps;
+    const wasAgreed = clusterClock.isAgreed;
+    const peers = this.#others();
+    wallClocks.keepOnly(new Set(peers));
+    const reports = await Promise.all(peers.map((peer) => this.ask(peer, "clock")));
+    if (this.#stopping.signal.aborted) return;
+    clusterClock.agree(new Set(peers));
+    const isAlone = peers.length > 0 && reports.every((report) => report === undefined);
+    // The newer map may have the address of the silent peer, who may be the one to send that map.
+    const isBehind =
+      reports.includes(undefined) &&
+      reports.some((report) => report !== undefined && report.epoch > map.current.epoch);
+    const isLost = isAlone || isBehind;
+    // Rounds before the time is agreed follow each other too closely to tell anything.
+    this.#silentRounds = isLost && wasAgreed ? this.#silentRounds + 1 : 0;
+    const { signal } = this.#stopping;
+    // One silent round may only mean that the connections are being made anew.
+    const isLong = [...this.#silent()].some(([, ms]) => ms >= LONG_SILENCE_MS);
+    if ((this.#silentRounds >= 2 || isLong) && !signal.aborted) await onSilence(signal);
+    this.#rounds += 1;
+    if (signal.aborted) return;
+    const isOften =
+      isLost ||
+      clusterClock.isGuess ||
+      this.#rounds < FIRST_ROUNDS ||
+      nodeOf(map.current, self)?.state === "draining";
+    const delayMs = isOften ? ROUND_MS.often : ROUND_MS.usual;
+    const nextMs = clusterClock.isAgreed ? delayMs : ROUND_MS.untilAgreed;
+    this.#cancel = clock.schedule(nextMs, () => void this.#round());
+  }
+}

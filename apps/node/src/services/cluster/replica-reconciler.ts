@@ -1,0 +1,253 @@
+/**
+ * Opens the replicas that the map gives this node, and removes others once their group says that
+ * this node is no member. Work on one shard is serial, and failures are retried with back-off.
+ */
+
+import type { Random } from "@titan/bitcask";
+import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import type { WorkerDeps } from "../admin/cluster.js";
+import type { StoreFailure } from "./store-failure.js";
+
+interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock" | "logger"> {
+  readonly random: Random;
+  /** After a failed write or sync the node ends, and nothing is tried again. */
+  readonly storeFailure: Pick<StoreFailure, "failBy" | "hasFailed">;
+  /** @param founders the group's founders, if this node is one of them */
+  readonly open: (
+    shard: number,
+    founders: readonly number[] | undefined,
+  ) => Promise<OpenShardReplica>;
+  /** Whether the group's leader says that this node is no member; false when it cannot be asked. */
+  readonly isExpelled: (shard: number) => Promise<boolean>;
+  readonly onOpened: (replica: OpenShardReplica) => void;
+}
+
+class Slot {
+  replica: OpenShardReplica | undefined;
+  /** The work under way. */
+  turn: Promise<void> | undefined;
+  failures = 0;
+  /** Why the last attempt to open the replica failed. */
+  failure: unknown;
+  cancel: (() => void) | undefined;
+}
+
+const RETRY = { leastMs: 100, mostMs: 10_000 };
+/** Only so many replicas open or close at once, so that the first are not held up by the rest. */
+const AT_ONCE = 8;
+/** The pause doubles while replicas keep stopping, until there was no stop for `calmMs`. */
+const REOPEN = { leastMs: 5_000, mostMs: 40_000, calmMs: 60_000 };
+
+export class ReplicaReconciler {
+  readonly #deps: ReplicaReconcilerDeps;
+  readonly #slots = new Map<number, Slot>();
+  /** Shards of which this node has files, though the map may not give it a replica. */
+  readonly #leftOver = new Set<number>();
+  /** What cancels the timers of {@link ReplicaReconciler.reopen}, by shard. */
+  readonly #reopenings = new Map<number, () => void>();
+  readonly #semaphore = new Semaphore(AT_ONCE);
+  #endListening: () => void = () => undefined;
+  #isStopped = false;
+  #reopenMs = REOPEN.leastMs;
+  /** Until then, by the monotonic clock, the disk is not trusted. */
+  #suspectUntilMs = -Infinity;
+
+  constructor(deps: ReplicaReconcilerDeps) {
+    this.#deps = deps;
+  }
+
+  /** @param present the shards of which there is something on disk */
+  start(present: Iterable<number>): void {
+    for (const shard of present) this.#leftOver.add(shard);
+    this.#endListening = this.#deps.map.onChange((map) => this.#look(map));
+    this.#look(this.#deps.map.current);
+  }
+
+  /** The replica of a shard, if it is open here. */
+  replica(shard: number): OpenShardReplica | undefined {
+    return this.#slots.get(shard)?.replica;
+  }
+
+  replicas(): readonly OpenShardReplica[] {
+    return [...this.#slots.values()].flatMap(({ replica }) => replica ?? []);
+  }
+
+  /** Whether all that the map gives this node is open. */
+  get isSettled(): boolean {
+    const { map, self } = this.#deps;
+    return map.current.shards.every(
+      (shard) => !holdersOf(shard).includes(self) || this.replica(shard.shard) !== undefined,
+    );
+  }
+
+  /** A shard takes no writes while it is being handed to a replica that cannot serve them. */
+  get canAllLead(): boolean {
+    const works = (one: OpenShardReplica) => one.hasState && one.group.state === "running";
+    return !this.#isDiskSuspect && this.unopened().size === 0 && this.replicas().every(works);
+  }
+
+  /** Opens a replica that has stopped for a transient reason again, after a pause. */
+  reopen(shard: number): void {
+    this.#reopenMs = this.#isDiskSuspect
+      ? Math.min(REOPEN.mostMs, 2 * this.#reopenMs)
+      : REOPEN.leastMs;
+    this.#suspectUntilMs = this.#deps.clock.monotonicMs() + REOPEN.calmMs;
+    this.#reopenIn(this.#reopenMs, shard);
+  }
+
+  get #isDiskSuspect(): boolean {
+    return this.#deps.clock.monotonicMs() < this.#suspectUntilMs;
+  }
+
+  #reopenIn(delayMs: number, shard: number): void {
+    if (this.#isStopped) return;
+    this.#reopenings.get(shard)?.();
+    const cancel = this.#deps.clock.schedule(delayMs, () => {
+      const slot = this.#slots.get(shard);
+      if (slot?.turn !== undefined) return this.#reopenIn(RETRY.leastMs, shard);
+      if (slot?.replica?.group.state !== "failed") return;
+      slot.turn = this.#closeReplica(slot).then(() => {
+        slot.turn = undefined;
+        this.#wake(shard);
+      });
+    });
+    this.#reopenings.set(shard, cancel);
+  }
+
+  /** Shards whose replicas could not be opened the last time, and why. */
+  unopened(): ReadonlyMap<number, unknown> {
+    const failed = [...this.#slots].filter(([, { failure }]) => failure !== undefined);
+    return new Map(failed.map(([shard, { failure }]) => [shard, failure]));
+  }
+
+  async close(): Promise<void> {
+    this.#isStopped = true;
+    this.#endListening();
+    for (const cancel of this.#reopenings.values()) cancel();
+    for (const slot of this.#slots.values()) slot.cancel?.();
+    for (const slot of this.#slots.values()) await slot.turn;
+    // Each replica syncs its own files, which a disk does best several at a time.
+    const close = (slot: Slot) => this.#semaphore.run(() => this.#closeReplica(slot));
+    await Promise.all([...this.#slots.values()].map(close));
+  }
+
+  async #closeReplica(slot: Slot): Promise<void> {
+    const { replica } = slot;
+    slot.replica = undefined;
+    try {
+      await replica?.close();
+    } catch (error) {
+      // Nothing is lost, since the log has all of it.
+      this.#deps.logger.warn({ error, shard: replica?.shard }, "a replica closed uncleanly");
+    }
+  }
+
+  #look(map: ClusterMap): void {
+    for (const { shard } of map.shards) this.#wake(shard);
+  }
+
+  #wake(shard: number): void {
+    const slot = this.#slots.get(shard);
+    if (this.#isStopped || this.#deps.storeFailure.hasFailed || slot?.turn !== undefined) return;
+    if (slot === undefined && !this.#isWanted(shard) && !this.#leftOver.has(shard)) return;
+    const known = slot ?? new Slot();
+    this.#slots.set(shard, known);
+    known.cancel?.();
+    known.turn = this.#work(shard, known)
+      .then(
+        (isDone) => (isDone ? undefined : RETRY.mostMs / 10),
+        (error: unknown) => this.#onFailure(shard, known, error),
+      )
+      .then((pauseMs) => {
+        known.turn = undefined;
+        if (this.#isStopped) return;
+        if (pauseMs !== undefined) {
+          known.cancel = this.#deps.clock.schedule(pauseMs, () => this.#wake(shard));
+        } else if (this.#isWanted(shard) !== (known.replica !== undefined)) this.#wake(shard);
+        else if (known.replica === undefined) this.#slots.delete(shard);
+      });
+  }
+
+  /** @returns false to come back later */
+  async #work(shard: number, slot: Slot): Promise<boolean> {
+    const { self, map, open, isExpelled, onOpened, logger } = this.#deps;
+    if (slot.replica === undefined) {
+      const { founders, replicas } = this.#place(shard);
+      const isFounder = replicas.includes(self) && founders.includes(self);
+      const replica = await this.#semaphore.run(async () =>
+        this.#isStopped ? undefined : open(shard, isFounder ? founders : undefined),
+      );
+      if (replica === undefined) return false;
+      slot.replica = replica;
+      slot.failures = 0;
+      slot.failure = undefined;
+      this.#leftOver.add(shard);
+      onOpened(replica);
+      return true;
+    }
+    if (this.#isWanted(shard)) return true;
+    const { epoch } = map.current;
+    const { voters, votersOutgoing, learners } = slot.replica.status();
+    const isMember = [...voters, ...votersOutgoing, ...learners].includes(self);
+    if (isMember && !(await isExpelled(shard))) return false;
+    // What the leader said may be older than a map that has come meanwhile.
+    if (map.current.epoch !== epoch || this.#isStopped) return false;
+    const { replica } = slot;
+    slot.replica = undefined;
+    await replica.destroy();
+    this.#leftOver.delete(shard);
+    logger.info({ shard }, "a replica that moved away has been removed");
+    return true;
+  }
+
+  #onFailure(shard: number, slot: Slot, error: unknown): number | undefined {
+    slot.failures += 1;
+    slot.failure = error;
+    this.#deps.storeFailure.failBy(error);
+    if (this.#deps.storeFailure.hasFailed) return undefined;
+    const longestMs = Math.min(RETRY.mostMs, RETRY.leastMs * 2 ** Math.min(slot.failures, 10));
+    const { logger, random } = this.#deps;
+    logger.error(
+      { error, shard, failures: slot.failures },
+      "a replica cannot be kept; trying again",
+    );
+    return longestMs / 2 + random.nextInt(Math.max(1, Math.floor(longestMs / 2)));
+  }
+
+  #isWanted(shard: number): boolean {
+    return holdersOf(this.#place(shard)).includes(this.#deps.self);
+  }
+
+  #place(shard: number) {
+    const place = this.#deps.map.current.shards[shard];
+    if (place === undefined) throw new Error(`the map has no shard ${shard}`);
+    return place;
+  }
+}
+
+/** Limits how many tasks run at once. */
+class Semaphore {
+  #free: number;
+  readonly #waiting: (() => void)[] = [];
+
+  constructor(places: number) {
+    this.#free = places;
+  }
+
+  async run<Result>(work: () => Promise<Result>): Promise<Result> {
+    if (this.#free > 0) this.#free -= 1;
+    else
+      await new Promise<void>((resolve) => {
+        this.#waiting.push(resolve);
+      });
+    try {
+      return await work();
+    } finally {
+      // The permit goes straight to the next waiter, if there is one.
+      const next = this.#waiting.shift();
+      if (next === undefined) this.#free += 1;
+      else next();
+    }
+  }
+}

@@ -1,0 +1,60 @@
+/** A failed write or sync ends the node, and so does a disk error in the meta group. */
+import { isBitcaskError } from "@titan/bitcask";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { Logger } from "../../model/logger.js";
+import { NodeError } from "../../model/node-error.js";
+import type { Admission } from "../rpc/admission.js";
+import type { HealthState } from "../rpc/health-service.js";
+
+const POISONED: ReadonlySet<string> = new Set(["BITCASK_WRITE_FAILED", "BITCASK_SYNC_FAILED"]);
+
+export class StoreFailure {
+  /** Resolves when the disk has failed. Never rejects. */
+  readonly happened: Promise<NodeError>;
+  readonly #logger: Logger;
+  #resolve: (error: NodeError) => void = () => undefined;
+  #admissions: readonly Admission[] = [];
+  #health: HealthState | undefined;
+  #hasFailed = false;
+
+  constructor(logger: Logger) {
+    this.#logger = logger;
+    this.happened = new Promise((resolve) => {
+      this.#resolve = resolve;
+    });
+  }
+
+  get hasFailed(): boolean {
+    return this.#hasFailed;
+  }
+
+  /** Names what has to refuse calls after a failure. */
+  guard(health: HealthState, admissions: readonly Admission[]): void {
+    this.#health = health;
+    this.#admissions = admissions;
+  }
+
+  /** @param what says what has failed, to the operator and to clients */
+  fail(cause: unknown, what = "a write to the disk failed"): void {
+    if (this.#hasFailed) return;
+    this.#hasFailed = true;
+    const message =
+      `${what}. Nothing more is acknowledged; check the disk, then restart: ` +
+      "every acknowledged write is kept";
+    this.#logger.error({ error: cause }, message);
+    this.#health?.set("not-serving");
+    const refusal = new KvError({ code: "STORE_FAILED", message });
+    for (const admission of this.#admissions) admission.stop(refusal);
+    this.#resolve(new NodeError("NODE_STORE_FAILED", message, { cause }));
+  }
+
+  /** Fails the node if `error` goes back to a failed write or sync of a store. */
+  failBy(error: unknown): void {
+    for (let cause = error; cause instanceof Error; cause = cause.cause) {
+      if (isBitcaskError(cause) && POISONED.has(cause.code)) {
+        this.fail(error);
+        return;
+      }
+    }
+  }
+}

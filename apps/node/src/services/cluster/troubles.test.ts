@@ -1,0 +1,12 @@
+import { expect, test } from "vitest";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import { troublesOf } from "./node-report.js";
+
+test("troubles of a replica begin with its shard, by which doctor knows them", () => {
+  const replicas = {
+    replicas: () => [{ shard: 1, damage: new Error("a bad checksum") } as OpenShardReplica],
+    unopened: () => new Map([[2, new Error("EIO")]]),
+  };
+  const troubles = troublesOf(undefined, replicas, { isFull: true });
+  expect(troubles.map((one) => /^shard (\d+) /.exec(one)?.[1])).toEqual([undefined, "1", "2"]);
+});

@@ -1,0 +1,86 @@
+import { ManualClock } from "@titan/bitcask/testing";
+import { expect, test } from "vitest";
+import type { CallLimits } from "../../model/call-limits.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { toRevision } from "../../model/kv/requests.js";
+import type { MapCommand } from "../../model/map/map-command.js";
+import { encodeResult } from "../../shard/commands/command-codec.js";
+import type { WorkerDeps } from "../admin/cluster.js";
+import { Auditor } from "./auditor.js";
+
+const LEADER = 1;
+const DAMAGED = 2;
+
+/** What an audit does about the damaged replica of a shard. @param replicas the others are whole, if they answer */
+async function changesFor(
+  replicas: readonly number[],
+  reachable: readonly number[],
+  /** Each of these is thrown by one call before any is answered. */
+  failures: KvError[] = [],
+): Promise<readonly MapCommand[]> {
+  const changes: MapCommand[] = [];
+  const replica = {
+    shard: 0,
+    isLeader: true,
+    damage: undefined,
+    propose: async () => encodeResult({ type: "checksum", revision: toRevision(7) }),
+    status: () => ({ voters: replicas, learners: [] }),
+    checksum: async () => ({ sha256: "same" }),
+  };
+  const answerOf = (node: number) => (node === DAMAGED ? { isDamaged: true } : { sha256: "same" });
+  const auditor = new Auditor(
+    {
+      self: LEADER,
+      clock: new ManualClock(),
+      map: {
+        current: {
+          isBalancerPaused: false,
+          nodes: [1, 2, 3, 4].map((number) => ({ number, state: "active" })),
+          shards: [{ shard: 0, replicas }],
+        },
+      },
+      meta: { change: async (command: MapCommand) => void changes.push(command) },
+      replicas: { replica: () => replica, replicas: () => [replica] },
+      calls: {
+        isReachable: (node: number) => reachable.includes(node),
+        call: async (node: number, _method: string, _body: unknown, limits: CallLimits) => {
+          expect(limits.timeoutMs).toBe(10_000);
+          const failure = node === DAMAGED ? failures.shift() : undefined;
+          if (failure !== undefined) throw failure;
+          if (reachable.includes(node)) return Buffer.from(JSON.stringify(answerOf(node)));
+          throw new KvError({ code: "PEER_UNREACHABLE", message: "it does not answer" });
+        },
+      },
+      logger: { error: () => undefined },
+    } as unknown as WorkerDeps,
+    { everyMs: 0 },
+  );
+  await auditor.audit(0);
+  return changes;
+}
+
+const move = (add: number | undefined) => ({
+  type: "begin-move",
+  shard: 0,
+  move: { add, remove: DAMAGED },
+});
+
+test("a damaged replica goes once a node that has none has taken its place", async () => {
+  expect(await changesFor([1, 2], [1, 2, 4])).toEqual([move(4)]);
+  expect(await changesFor([1, 2, 3], [1, 2, 4])).toEqual([move(4)]);
+});
+
+test("a damaged replica goes first where no other node can take its place", async () => {
+  expect(await changesFor([1, 2, 3], [1, 2, 3])).toEqual([move(undefined)]);
+});
+
+test("a damaged replica stays while too few of the others answer", async () => {
+  expect(await changesFor([1, 2, 3], [1, 2])).toEqual([]);
+});
+
+test("a peer whose answer is lost, or that lags, is asked again within seconds", async () => {
+  const failures = (["TIMED_OUT", "TOO_STALE"] as const).map(
+    (code) => new KvError({ code, message: "" }),
+  );
+  expect(await changesFor([1, 2, 3], [1, 2, 3], failures)).toEqual([move(undefined)]);
+});

@@ -1,0 +1,285 @@
+/**
+ * Compares the replicas of the shards that this node leads, one shard at a time, by their digests
+ * as of the same command. A replica that differs from the majority is logged and replaced from a
+ * snapshot. Where no majority agrees, nothing is changed and a person has to look.
+ *
+ * A replica that cannot read all of its state is replaced too, but only once the leader has read
+ * all of its own, so the last good copy of a value is never given up.
+ */
+
+import { z } from "zod";
+import { type CallLimits, Deadline } from "../../model/call-limits.js";
+import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import { nodeOf } from "../../model/map/cluster-map.js";
+import { BackgroundLoop, sharedController } from "../../model/waiting.js";
+import type { PeerCalls } from "../../routing/peer/peer-calls.js";
+import { decodeResult, encodeCommand } from "../../shard/commands/command-codec.js";
+import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
+import { isDamage } from "../../shard/replica-errors.js";
+import type { WorkerDeps } from "../admin/cluster.js";
+import type { NodeReport } from "../cluster/node-report.js";
+import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
+
+/** Reading a large shard takes its time. */
+const LIMITS: CallLimits = { timeoutMs: 10 * 60_000 };
+/** A peer is asked again after this, since its answer may have been lost without a sign. */
+const ASK_MS = 10_000;
+/** The peer is still reading its state, or catching up with the log. */
+const AT_WORK: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
+const CHANGE: CallLimits = { timeoutMs: 5_000 };
+
+const NOT_A_QUESTION = "not a question about a shard's state";
+const askSchema = z.object({ shard: z.int().min(0), index: z.int().min(1) });
+const requestSchema = z.object({ shard: z.int().min(0) });
+const answerSchema = z.object({
+  sha256: z.string().optional(),
+  /** The replica cannot read all of its state. */
+  isDamaged: z.boolean().optional(),
+});
+type Answer = z.output<typeof answerSchema>;
+
+export class Auditor {
+  readonly #deps: WorkerDeps;
+  readonly #everyMs: number;
+  readonly #divergent = new Map<number, readonly number[]>();
+  readonly #stopped = sharedController();
+  /** These shards are audited next, out of turn. */
+  readonly #requested = new Set<number>();
+  /** Shard that was looked at last. */
+  #last = -1;
+  readonly #loop: BackgroundLoop<void>;
+
+  /** @param options `everyMs` is the time from one shard to the next; 0 means never */
+  constructor(deps: WorkerDeps, options: { readonly everyMs: number }) {
+    this.#deps = deps;
+    this.#everyMs = options.everyMs;
+    const audit = () =>
+      this.#auditNext().catch((error: unknown) => {
+        deps.logger.warn({ error }, "audit: a shard could not be compared");
+      });
+    this.#loop = new BackgroundLoop(deps.clock, audit, () => this.#pauseMs);
+  }
+
+  start(): void {
+    this.#loop.runIn(this.#pauseMs);
+  }
+
+  get #pauseMs(): number | undefined {
+    if (this.#requested.size > 0) return 0;
+    return this.#everyMs === 0 ? undefined : this.#everyMs;
+  }
+
+  /** Has a shard with a damaged replica audited next, if this node leads it. */
+  request(shard: number): void {
+    if (this.#deps.replicas.replica(shard)?.isLeader !== true) return;
+    this.#requested.add(shard);
+    this.start();
+  }
+
+  stop(): Promise<void> {
+    this.#stopped.abort(new KvError({ code: "NOT_SERVING", message: "the node is stopping" }));
+    return this.#loop.stop();
+  }
+
+  /** Replicas that differed when their shard was compared last. */
+  get divergent(): NodeReport["divergent"] {
+    return [...this.#divergent].flatMap(([shard, nodes]) => nodes.map((node) => ({ shard, node })));
+  }
+
+  /**
+   * Compares the replicas of a shard that this node leads, now.
+   * @throws KvError `NOT_LEADER`, and what keeps the leader's own digest from being known
+   */
+  async audit(shard: number): Promise<Verdict> {
+    const { self, replicas, logger } = this.#deps;
+    const replica = replicas.replica(shard);
+    if (replica === undefined)
+      throw new KvError({ code: "NOT_LEADER", message: "no replica here" });
+    const limits = { ...LIMITS, signal: this.#stopped.signal };
+    const command = encodeCommand({ body: { type: "checksum" }, atMs: 0, writeId: undefined });
+    const result = decodeResult(await replica.propose(command, limits));
+    if (result.type !== "checksum") throw new Error(`a checksum gave a ${result.type}`);
+    const { voters, learners } = replica.status();
+    const members = [...voters, ...learners];
+    const asked = members.map(async (node) => {
+      const answer =
+        node === self
+          ? await digestHere(replica, result.revision, limits)
+          : await this.#ask(node, shard, result.revision, limits);
+      return [node, answer] as const;
+    });
+    const digests = new Map<number, string>();
+    const damaged: number[] = [];
+    for (const [node, { sha256, isDamaged }] of await Promise.all(asked)) {
+      if (sha256 !== undefined) digests.set(node, sha256);
+      else if (isDamaged === true) damaged.push(node);
+    }
+    const verdict = compareDigests(digests, voters.length);
+    if (verdict.type === "same") {
+      this.#divergent.delete(shard);
+      if (damaged.length > 0) await this.#onDamage(replica, damaged, [...digests.keys()]);
+    } else if (verdict.type === "divergent")
+      await this.#onDivergence(shard, verdict.nodes, digests);
+    else {
+      this.#divergent.set(shard, verdict.groups.flat());
+      logger.error(
+        { shard, index: result.revision, digests: Object.fromEntries(digests) },
+        "audit: replicas of a shard hold different data and no majority agrees; nothing was changed. " +
+          "Keep copies of their directories, decide which is right, and replace the others",
+      );
+    }
+    return verdict;
+  }
+
+  async #auditNext(): Promise<void> {
+    const led = this.#deps.replicas
+      .replicas()
+      .filter(({ isLeader }) => isLeader)
+      .map(({ shard }) => shard)
+      .toSorted((a, b) => a - b);
+    const requested = led.find((shard) => this.#requested.has(shard));
+    this.#requested.clear();
+    const next = requested ?? led.find((shard) => shard > this.#last) ?? led[0];
+    if (next === undefined) return;
+    if (requested === undefined) this.#last = next;
+    await this.audit(next);
+  }
+
+  /** An empty answer leaves that replica to a later audit. */
+  async #ask(node: number, shard: number, index: number, limits: CallLimits): Promise<Answer> {
+    const { calls, clock } = this.#deps;
+    const deadline = new Deadline(clock, limits);
+    const body = encodeJson({ shard, index });
+    while (deadline.leftMs > 0) {
+      try {
+        const answer = await calls.call(node, "checksum", body, deadline.limits(ASK_MS));
+        return decodeJson(answerSchema, answer);
+      } catch (error) {
+        const isAtWork = error instanceof KvError && AT_WORK.has(error.code);
+        if (!isAtWork || !calls.isReachable(node)) break;
+      }
+    }
+    return {};
+  }
+
+  async #onDivergence(
+    shard: number,
+    nodes: readonly number[],
+    digests: ReadonlyMap<number, string>,
+  ): Promise<void> {
+    const { map, logger } = this.#deps;
+    this.#divergent.set(shard, nodes);
+    const names = nodes.map((number) => nodeOf(map.current, number)?.id);
+    logger.error(
+      { shard, nodes: names, digests: Object.fromEntries(digests) },
+      "audit: a replica holds other data than the majority: a disk or a defect changed it. It is replaced by " +
+        "a snapshot from the majority; check the disk of that node",
+    );
+    await this.#takeOut(shard, nodes[0]);
+  }
+
+  /** @param whole nodes whose replicas have been read to their end, and are the same */
+  async #onDamage(
+    replica: OpenShardReplica,
+    damaged: readonly number[],
+    whole: readonly number[],
+  ): Promise<void> {
+    const { self, logger } = this.#deps;
+    const { shard, group } = replica;
+    if (whole.includes(self)) {
+      logger.error({ shard, nodes: damaged }, "audit: a damaged replica is replaced by a snapshot");
+      await this.#takeOut(shard, damaged[0]);
+      return;
+    }
+    // Snapshots come from the leader, so a replica with everything has to lead.
+    const successor = whole.find((node) => replica.status().voters.includes(node));
+    if (successor !== undefined) group.transferLeadership(successor);
+  }
+
+  /** Moves the replica away, to a node without one of this shard if there is such a node. */
+  async #takeOut(shard: number, remove: number | undefined): Promise<void> {
+    const { map, meta, calls } = this.#deps;
+    const place = map.current.shards[shard];
+    // Only one move runs at a time, and the next audit finds what is left.
+    if (remove === undefined || place?.move !== undefined || !place?.replicas.includes(remove))
+      return;
+    if (map.current.isBalancerPaused) return;
+    const add = this.#spareFor(place.replicas);
+    const after = place.replicas.filter((node) => node !== remove);
+    if (add !== undefined) after.push(add);
+    // A move that waits for a node that is gone would keep the balancer from replacing that node.
+    if (2 * after.filter((node) => calls.isReachable(node)).length <= after.length) return;
+    await meta.change({ type: "begin-move", shard, move: { add, remove } }, CHANGE);
+  }
+
+  #spareFor(replicas: readonly number[]): number | undefined {
+    const { map, calls } = this.#deps;
+    const spare = map.current.nodes.find(
+      ({ number, state }) =>
+        state === "active" && !replicas.includes(number) && calls.isReachable(number),
+    );
+    return spare?.number;
+  }
+}
+
+async function digestHere(
+  replica: OpenShardReplica,
+  index: number,
+  limits: CallLimits,
+): Promise<Answer> {
+  try {
+    return { sha256: (await replica.checksum(index, limits))?.sha256 };
+  } catch (error) {
+    if (replica.damage === undefined) throw error;
+    // A replica whose group has stopped may have forgotten its votes, so a person has to look.
+    return isDamage(replica.damage) ? { isDamaged: true } : {};
+  }
+}
+
+/**
+ * Registers the peers' calls. It must be called before the transport starts.
+ * @param request see {@link Auditor.request}
+ */
+export function serveAudits(
+  calls: PeerCalls,
+  replicas: ReplicaReconciler,
+  request: (shard: number) => void,
+): void {
+  calls.serve("checksum", async (_from, body, limits) => {
+    const { shard, index } = decodeCall(askSchema, body, NOT_A_QUESTION);
+    const replica = replicas.replica(shard);
+    const answer = replica === undefined ? {} : await digestHere(replica, index, limits);
+    return encodeJson(answer);
+  });
+  calls.serve("audit", async (_from, body) => {
+    request(decodeCall(requestSchema, body, NOT_A_QUESTION).shard);
+    return Buffer.alloc(0);
+  });
+}
+
+type Verdict =
+  /** All that answered agree. */
+  | { readonly type: "same"; readonly compared: number }
+  /** More than half of all replicas agree, and these hold something else. */
+  | { readonly type: "divergent"; readonly nodes: readonly number[] }
+  /** They differ, and no majority says what is right. */
+  | { readonly type: "undecided"; readonly groups: readonly (readonly number[])[] };
+
+/**
+ * @param digests of the replicas that answered, by node number
+ * @param replicas how many there are
+ */
+export function compareDigests(digests: ReadonlyMap<number, string>, replicas: number): Verdict {
+  const holders = new Map<string, number[]>();
+  for (const [node, digest] of digests) {
+    const same = holders.get(digest);
+    if (same === undefined) holders.set(digest, [node]);
+    else same.push(node);
+  }
+  const groups = [...holders.values()].toSorted((a, b) => b.length - a.length);
+  const [largest = [], ...others] = groups;
+  if (others.length === 0) return { type: "same", compared: digests.size };
+  if (largest.length * 2 > replicas) return { type: "divergent", nodes: others.flat() };
+  return { type: "undecided", groups };
+}

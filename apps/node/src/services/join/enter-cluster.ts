@@ -1,0 +1,185 @@
+/** Makes a node part of a cluster. Once it is one, its directory wins over the command line. */
+
+import { TcpTransport } from "@titan/raft/transport";
+import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
+import type { Self } from "../../model/map/genesis.js";
+import { NodeError } from "../../model/node-error.js";
+import { randomHex } from "../../model/random-hex.js";
+import { splitAddress } from "../../model/settings/addresses.js";
+import type { Settings } from "../../model/settings/settings.js";
+import type { NodeTls } from "../tls/node-tls.js";
+import {
+  foundAlone,
+  foundWithPeers,
+  joinCluster,
+  type MembershipDeps,
+  unlessStopped,
+} from "./membership.js";
+import { type Membership, type NodeDirectory, type NodeIdentity } from "./node-identity.js";
+import type { ReservedPort } from "./reserved-port.js";
+
+const TOKEN_DIGITS = 32;
+const ID_DIGITS = 8;
+
+/**
+ * Returns the node's identity, which is drawn and stored at its first start.
+ * @throws NodeError `NODE_CONFIG_INVALID`, and as `NodeDirectory.read`
+ */
+export async function knowSelf(
+  directory: NodeDirectory,
+  found: NodeIdentity | undefined,
+  nodeId: string | undefined,
+  random: MembershipDeps["random"],
+): Promise<NodeIdentity> {
+  const isSame = found !== undefined && (nodeId === undefined || nodeId === found.nodeId);
+  if (isSame) return found;
+  if (found?.member !== undefined) {
+    throw new NodeError(
+      "NODE_CONFIG_INVALID",
+      `the data in ${directory.path} belongs to node "${found.nodeId}", not "${nodeId ?? ""}": ` +
+        "give that --node-id, none, or another --data-dir",
+    );
+  }
+  const drawn: NodeIdentity = {
+    nodeId: nodeId ?? `node-${randomHex(random, ID_DIGITS)}`,
+    joinToken: randomHex(random, TOKEN_DIGITS),
+    member: undefined,
+  };
+  await directory.write(drawn);
+  return drawn;
+}
+
+/**
+ * @returns the node's place in its cluster, durable, and the newest map that it knows
+ * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`, `NODE_DATA_DAMAGED`
+ */
+export async function enterCluster(
+  directory: NodeDirectory,
+  identity: NodeIdentity,
+  settings: Settings,
+  deps: MembershipDeps,
+): Promise<{ readonly member: Membership; readonly map: ClusterMap }> {
+  const { member } = identity;
+  if (member !== undefined) {
+    if (await directory.hasLeft()) throw hasLeft(identity.nodeId, member.clusterId);
+    const map = await directory.readMap();
+    if (map !== undefined) {
+      const own = map.nodes.find(({ number }) => number === member.number);
+      if (own?.state === "left") throw hasLeft(identity.nodeId, member.clusterId);
+      directory.assertMemberOf(map, identity);
+      tellOfUnknownPeers(map, settings, deps);
+      return { member, map };
+    }
+    throw new NodeError(
+      "NODE_DATA_DAMAGED",
+      `data directory ${directory.path}: cluster-map.json is missing; restore it from a copy, or replace the node: ` +
+        "take it out of the cluster (titan leave) and start it with an empty --data-dir and --join",
+    );
+  }
+  const map = await unlessStopped(firstMap(settings, deps), deps.signal);
+  const added = toMember(map, deps.self);
+  // The map is written first, so that every member has one.
+  await directory.writeMap(map);
+  await directory.write({ ...identity, member: added });
+  const { clusterId, number } = added;
+  const nodes = map.nodes.length;
+  deps.logger.info({ clusterId, number, nodes }, "the node belongs to a cluster from now on");
+  return { member: added, map };
+}
+
+/** Warns that `--peers` has no effect on an existing cluster. `PeerFinder` checks `--join`. */
+function tellOfUnknownPeers(
+  { clusterId, nodes }: ClusterMap,
+  { peers }: Settings,
+  { logger }: MembershipDeps,
+): void {
+  const unknown = peers.filter(({ id }) => !nodes.some((node) => node.id === id));
+  if (unknown.length === 0) return;
+  const fields = {
+    clusterId,
+    unknown: unknown.map(({ id }) => id),
+    nodes: nodes.map(({ id }) => id),
+  };
+  const message =
+    "--peers names nodes that the cluster of this data directory does not know. It founds clusters and changes none: start " +
+    "those nodes with an empty --data-dir and --join";
+  // A node alone has the only copy of what its user believes to be replicated.
+  if (presentNodes({ nodes }).length === 1) logger.error(fields, message);
+  else logger.warn(fields, message);
+}
+
+function firstMap({ peers, join }: Settings, deps: MembershipDeps): Promise<ClusterMap> {
+  if (join.length > 0) return joinCluster(join, deps);
+  return peers.length > 1 ? foundWithPeers(peers, deps) : foundAlone(deps);
+}
+
+function toMember({ clusterId, nodes }: ClusterMap, { joinToken, id }: Self): Membership {
+  const own = nodes.find((node) => node.joinToken === joinToken);
+  if (own === undefined) {
+    throw new NodeError("NODE_CLUSTER_REFUSED", `cluster ${clusterId} does not know node ${id}`);
+  }
+  if (own.state === "left") throw hasLeft(id, clusterId);
+  return { clusterId, number: own.number };
+}
+
+function hasLeft(id: string, clusterId: string): NodeError {
+  return new NodeError(
+    "NODE_CLUSTER_REFUSED",
+    `node ${id} was taken out of cluster ${clusterId}: to take part again, start it with an empty --data-dir, another ` +
+      "--node-id and --join",
+  );
+}
+
+/** Peers dial a lost node every two seconds, and may take three to notice that it is lost. */
+const LISTEN_MS = 5_000;
+const NO_CLUSTER = "none";
+const LOOPBACK = /^(127\.[\d.]+|localhost|\[::1\])$/;
+
+type FormerClusterDeps = Pick<MembershipDeps, "clock" | "random" | "logger" | "signal"> & {
+  readonly tls?: NodeTls | undefined;
+};
+
+/**
+ * Finds out whether this node was in a cluster before its disk was emptied: the other members go on
+ * dialling its address, so it listens there for a while.
+ * @returns the caller's IP address; undefined if nobody called, and at once on loopback
+ */
+export async function callerFromFormerCluster(
+  port: ReservedPort,
+  { clock, random, logger, signal, tls }: FormerClusterDeps,
+): Promise<string | undefined> {
+  const listen = port.address;
+  if (LOOPBACK.test(splitAddress(listen).host)) return undefined;
+  logger.info({ listen }, "listens for nodes of a cluster that exists before it founds one");
+  let end: (caller?: string) => void = () => undefined;
+  const heard = new Promise<string | undefined>((resolve) => {
+    end = resolve;
+  });
+  const observer = {
+    onFault: (fault: string, { address = "an unknown address" }: { readonly address?: string }) => {
+      if (fault === "wrong-cluster") end(address);
+    },
+  };
+  const ports = { clock, random };
+  // The port stays bound for the transport that follows this one.
+  const listener = { ...port, release: async () => port.accept(undefined) };
+  const transport = new TcpTransport(
+    { nodeId: 1, cluster: NO_CLUSTER, listen, ports },
+    { observer, listener, security: tls?.raftSecurity() },
+  );
+  const onStop = (): void => end();
+  signal.addEventListener("abort", onStop);
+  const cancel = clock.schedule(LISTEN_MS, onStop);
+  try {
+    await transport.start({
+      onFrame: () => undefined,
+      onPeerState: () => undefined,
+      onStream: () => Promise.reject(new Error("this node belongs to no cluster")),
+    });
+    return signal.aborted ? undefined : await heard;
+  } finally {
+    cancel();
+    signal.removeEventListener("abort", onStop);
+    await transport.close();
+  }
+}

@@ -1,0 +1,226 @@
+/**
+ * How a node enters a cluster, once in its life: it founds one alone or with peers, or joins one.
+ *
+ * Founders exchange tokens that they have drawn. Once all answer with the same list of peers, the
+ * one with the lowest id makes the map, which holds all tokens, and the others fetch it. A node
+ * whose directory was wiped has another token, and so is not taken for the one it was.
+ */
+
+import type { Clock, Random } from "@titan/bitcask";
+import type { HelloResponse } from "@titan/proto";
+import type { Logger } from "../../model/logger.js";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { FEATURE_LEVEL } from "../../model/map/feature-level.js";
+import { type ClusterShape, genesisMap, type Self } from "../../model/map/genesis.js";
+import { decodeMap } from "../../model/map/map-schema.js";
+import { NodeError } from "../../model/node-error.js";
+import { randomHex } from "../../model/random-hex.js";
+import type { StaticPeer } from "../../model/settings/value-types.js";
+import { sleep } from "../../model/waiting.js";
+import {
+  type ClusterDialer,
+  DialFailure,
+  digestOfPeers,
+  joinRequest,
+  raftUnreachable,
+} from "./cluster-dialer.js";
+
+export interface MembershipDeps {
+  readonly self: Self;
+  readonly shape: ClusterShape;
+  readonly dialer: ClusterDialer;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** Ends the waiting for others. */
+  readonly signal: AbortSignal;
+  /** The address of a node that takes this one for a member of its cluster, if any calls. */
+  readonly formerCaller: () => Promise<string | undefined>;
+}
+
+const CLUSTER_ID_DIGITS = 32;
+const RETRY_MS = { least: 100, spread: 100 };
+const MOST_PAUSES = 8;
+const REPORT_MS = 10_000;
+
+/**
+ * Founds a cluster of this node alone.
+ * @throws NodeError `NODE_CLUSTER_REFUSED` at the address of a member of another cluster
+ */
+export async function foundAlone(deps: MembershipDeps): Promise<ClusterMap> {
+  const { self, shape, random, formerCaller } = deps;
+  const caller = await formerCaller();
+  if (caller === undefined) {
+    const map = genesisMap(randomHex(random, CLUSTER_ID_DIGITS), shape, [self]);
+    return { ...map, featureLevel: FEATURE_LEVEL };
+  }
+  throw refused(
+    `a node at ${caller} calls this address, ${self.raftAddr}, as that of a member of its cluster: founding another one here ` +
+      "would hide the data of that one. If this node was the member and has lost its disk, take it out first (titan leave at " +
+      "another node), then start it with an empty --data-dir, another --node-id and --join. If it has nothing to do with that " +
+      "cluster, choose another --raft-addr",
+  );
+}
+
+/**
+ * Founds a cluster with peers.
+ * @param peers this node among them
+ * @returns the first map, or the present one of the cluster that was founded with this node
+ * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`
+ */
+export async function foundWithPeers(
+  peers: readonly StaticPeer[],
+  deps: MembershipDeps,
+): Promise<ClusterMap> {
+  const { self } = deps;
+  const others = peers.filter(({ id }) => id !== self.id);
+  const digest = digestOfPeers(peers);
+  const isFirst = others.every(({ id }) => self.id < id);
+  const reportWaiting = waitingLog(deps, "waiting for the other founders of the cluster");
+  for (;;) {
+    const answers = await Promise.all(others.map((peer) => greet(peer, digest, deps)));
+    const known = answers.find(({ answer }) => answer !== undefined && answer.clusterId !== "");
+    if (known?.answer !== undefined) return adopt(known.peer, known.answer, deps);
+    const missing = answers.filter(({ answer }) => answer?.peersDigest !== digest);
+    if (missing.length === 0 && isFirst) {
+      const founders = answers.map(({ peer, answer }) => toFounder(peer, answer));
+      const clusterId = randomHex(deps.random, CLUSTER_ID_DIGITS);
+      return genesisMap(clusterId, deps.shape, [self, ...founders]);
+    }
+    reportWaiting(
+      missing.map(({ peer, answer, problem }) => ({
+        node: peer.id,
+        address: peer.grpcAddr,
+        problem: answer === undefined ? problem : "it was started with another list of --peers",
+      })),
+    );
+    await pause(deps);
+  }
+}
+
+/**
+ * Joins the cluster of the nodes at these addresses; asks again until it is admitted.
+ * @returns the cluster's map, this node in it
+ * @throws NodeError `NODE_CLUSTER_REFUSED`, `NODE_STOPPED`
+ */
+export async function joinCluster(
+  addresses: readonly string[],
+  deps: MembershipDeps,
+): Promise<ClusterMap> {
+  const { self, dialer } = deps;
+  const reportWaiting = waitingLog(deps, "waiting to be admitted to the cluster");
+  for (let round = 1; ; round++) {
+    const problems: object[] = [];
+    for (const address of addresses) {
+      try {
+        const { map } = await dialer.join(address, joinRequest(self, ""), deps.signal);
+        return decodeMap(map);
+      } catch (error) {
+        if (!(error instanceof DialFailure)) throw error;
+        if (error.isFinal) {
+          const message = `the cluster at ${address} does not take this node: ${error.message}`;
+          throw refused(message, error);
+        }
+        problems.push({ address, problem: error.message });
+      }
+    }
+    reportWaiting(problems);
+    // Each refusal may be an entry in the meta group's log.
+    await pause(deps, Math.min(round, MOST_PAUSES));
+  }
+}
+
+interface Greeting {
+  readonly peer: StaticPeer;
+  readonly answer: HelloResponse | undefined;
+  readonly problem: string;
+}
+
+async function greet(peer: StaticPeer, digest: string, deps: MembershipDeps): Promise<Greeting> {
+  const { self, dialer } = deps;
+  let answer: HelloResponse;
+  try {
+    const request = { nodeId: self.id, joinToken: self.joinToken, peersDigest: digest };
+    answer = await dialer.hello(peer.grpcAddr, request, deps.signal);
+  } catch (error) {
+    if (!(error instanceof DialFailure)) throw error;
+    return { peer, answer: undefined, problem: error.message };
+  }
+  if (answer.nodeId !== peer.id) {
+    throw refused(
+      `--peers says that node ${peer.id} is at ${peer.grpcAddr}, but node ${answer.nodeId} answers there`,
+    );
+  }
+  const isRefusal = answer.clusterId !== "" && answer.map.length === 0;
+  const { raftAddr } = answer.self ?? peer;
+  if (isRefusal || (await dialer.reaches(raftAddr))) return { peer, answer, problem: "" };
+  return { peer, answer: undefined, problem: raftUnreachable(peer.id, raftAddr) };
+}
+
+function adopt(peer: StaticPeer, answer: HelloResponse, { self }: MembershipDeps): ClusterMap {
+  if (answer.map.length > 0) return decodeMap(answer.map);
+  throw refused(
+    `node ${peer.id} at ${peer.grpcAddr} belongs to cluster ${answer.clusterId} already, which does not know this ` +
+      `data directory. If it is that of a new node, start it with --join ${peer.grpcAddr} instead of --peers. If ` +
+      `node ${self.id} was part of that cluster and has lost its disk, it must not come back as it was: take it out ` +
+      `first (titan leave ${self.id} at another node), then start it with an empty --data-dir and --join`,
+  );
+}
+
+/** Describes a peer that has answered and belongs to no cluster. */
+function toFounder(peer: StaticPeer, answer: HelloResponse | undefined): Self {
+  return {
+    id: peer.id,
+    joinToken: answer?.joinToken ?? "",
+    grpcAddr: peer.grpcAddr,
+    raftAddr: peer.raftAddr,
+    zone: answer?.self?.zone ?? "",
+    weight: (answer?.self?.weightPercent ?? 100) / 100,
+  };
+}
+
+/** @throws NodeError `NODE_STOPPED`, which ends a loop that nobody waits for any more */
+async function pause({ clock, random, signal }: MembershipDeps, times = 1): Promise<void> {
+  const delayMs = times * (RETRY_MS.least + random.nextInt(RETRY_MS.spread));
+  await sleep(clock, delayMs);
+  if (signal.aborted) throw stopped();
+}
+
+/**
+ * As `work`, but a node that is told to stop does not wait for answers.
+ * @throws NodeError `NODE_STOPPED`
+ */
+export async function unlessStopped<Result>(
+  work: Promise<Result>,
+  signal: AbortSignal,
+): Promise<Result> {
+  let onAbort: () => void = () => undefined;
+  const aborted = new Promise<never>((_resolve, reject) => {
+    onAbort = () => reject(stopped());
+    if (signal.aborted) onAbort();
+    else signal.addEventListener("abort", onAbort, { once: true });
+  });
+  try {
+    return await Promise.race([work, aborted]);
+  } finally {
+    signal.removeEventListener("abort", onAbort);
+  }
+}
+
+function stopped(): NodeError {
+  return new NodeError("NODE_STOPPED", "the node was told to stop before it belonged to a cluster");
+}
+
+function refused(message: string, cause?: unknown): NodeError {
+  return new NodeError("NODE_CLUSTER_REFUSED", message, cause === undefined ? {} : { cause });
+}
+
+/** @returns a function that logs what the node is waiting for, at most once in `REPORT_MS` */
+function waitingLog({ clock, logger }: MembershipDeps, message: string) {
+  let lastMs = -Infinity;
+  return (missing: readonly object[]): void => {
+    if (clock.monotonicMs() - lastMs < REPORT_MS) return;
+    lastMs = clock.monotonicMs();
+    logger.info({ missing }, message);
+  };
+}

@@ -1,0 +1,258 @@
+/**
+ * The files of a data directory that say who the node is. `node.json` holds:
+ *
+ *     {"format":3,"nodeId":"…","joinToken":"…","member":{"clusterId":"…","number":n}}
+ *
+ * `joinToken` is drawn once per directory, so a node without it has lost its disk and its votes.
+ * `member` is absent until the node belongs to a cluster. Format 3 has the fields of format 2, and
+ * locks out release e77ed7d, which would take a map with a feature level for damaged.
+ * `cluster-map.json` is the newest known map, which says where to look for the others.
+ */
+
+import type { FileSystem } from "@titan/bitcask";
+import { readSmallFile, replaceFile } from "@titan/platform";
+import { z } from "zod";
+import { decodeJson, withChecksum, withoutChecksum } from "../../model/json.js";
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { decodeMap, encodeMap } from "../../model/map/map-schema.js";
+import { NodeError } from "../../model/node-error.js";
+import { type ClockReading, clockReadingSchema } from "../../model/time/cluster-clock.js";
+
+const OLDEST_FORMAT = 2;
+const FORMAT = 3;
+const IDENTITY_FILE = "node.json";
+const MAP_FILE = "cluster-map.json";
+/** Keeps a node that has left from being started again. Its text is for people. */
+const LEFT_FILE = "left-cluster";
+/** Holds a {@link ClockReading}, from which a restart works out how long it took. */
+const CLOCK_FILE = "clock.json";
+/** Only a version without clusters has this directory. */
+const OLD_STORE_DIRECTORY = "store";
+const LOG_DIRECTORIES = ["raft", "log"] as const;
+const SNAPSHOT_DIRECTORIES = ["raft", "snapshots"] as const;
+
+const identitySchema = z.strictObject({
+  format: z.int().min(OLDEST_FORMAT),
+  nodeId: z.string().min(1),
+  joinToken: z.string().min(16),
+  member: z.strictObject({ clusterId: z.string().min(1), number: z.int().min(1) }).optional(),
+});
+
+export interface Membership {
+  readonly clusterId: string;
+  readonly number: number;
+}
+
+export interface NodeIdentity {
+  readonly nodeId: string;
+  readonly joinToken: string;
+  readonly member: Membership | undefined;
+}
+
+/** All writes are durable when they resolve. */
+export class NodeDirectory {
+  readonly path: string;
+  readonly #fileSystem: FileSystem;
+  #format = OLDEST_FORMAT;
+  #isClosed = false;
+  /** Writes happen one after the other. */
+  #writing: Promise<void> = Promise.resolve();
+
+  constructor(fileSystem: FileSystem, path: string) {
+    this.path = path;
+    this.#fileSystem = fileSystem;
+  }
+
+  get logPath(): string {
+    return this.#fileSystem.join(this.path, ...LOG_DIRECTORIES);
+  }
+
+  get snapshotPath(): string {
+    return this.#fileSystem.join(this.path, ...SNAPSHOT_DIRECTORIES);
+  }
+
+  get shardsPath(): string {
+    return this.#fileSystem.join(this.path, "shards");
+  }
+
+  /**
+   * It must be called before the log is opened, which would make a missing log anew.
+   * @throws NodeError `NODE_DATA_OLDER`, `NODE_DATA_NEWER`, `NODE_DATA_DAMAGED`
+   */
+  async read(): Promise<NodeIdentity | undefined> {
+    const bytes = await readSmallFile(this.#fileSystem, this.#join(IDENTITY_FILE));
+    if (bytes === undefined) {
+      await this.#refuseOldStore();
+      return undefined;
+    }
+    const identity = this.#parse(bytes);
+    const hasLog = (await this.#fileSystem.stat(this.logPath)) !== undefined;
+    if (identity.member !== undefined && !hasLog) {
+      throw this.#damaged(
+        `the log of node ${identity.nodeId} is gone (${this.logPath}). It held votes and acknowledged writes`,
+      );
+    }
+    return identity;
+  }
+
+  /**
+   * A node without an identity cannot have written any group to its log.
+   * @throws NodeError `NODE_DATA_DAMAGED`
+   */
+  assertUnused(groups: readonly number[]): void {
+    if (groups.length === 0) return;
+    throw this.#damaged(`${IDENTITY_FILE} is missing, though the log of a node is there`);
+  }
+
+  write(identity: NodeIdentity): Promise<void> {
+    return this.#inTurn(() => this.#writeIdentity(identity, this.#format));
+  }
+
+  /** Keeps release e77ed7d from opening the directory, for good. */
+  raiseLayout(): Promise<void> {
+    return this.#inTurn(() => this.#raiseLayout());
+  }
+
+  /** The newest map that was saved. @throws NodeError `NODE_DATA_DAMAGED`, `NODE_DATA_NEWER` */
+  async readMap(): Promise<ClusterMap | undefined> {
+    const bytes = await readSmallFile(this.#fileSystem, this.#join(MAP_FILE));
+    if (bytes === undefined) return undefined;
+    try {
+      return decodeMap(withoutChecksum(bytes));
+    } catch (error) {
+      if (error instanceof NodeError) throw error;
+      throw this.#damaged(`${MAP_FILE} is not readable`, error);
+    }
+  }
+
+  /**
+   * With one changed digit in its identity, a node would vote in another's name.
+   * @throws NodeError `NODE_DATA_DAMAGED`
+   */
+  assertMemberOf(map: ClusterMap, { nodeId, joinToken, member }: NodeIdentity): void {
+    const own = map.nodes.find(({ number }) => number === member?.number);
+    const isSameNode = own?.id === nodeId && own.joinToken === joinToken;
+    if (isSameNode && map.clusterId === member?.clusterId) return;
+    throw this.#damaged(`${IDENTITY_FILE} and ${MAP_FILE} disagree on who this node is`);
+  }
+
+  /** Notes for good that the node has left its cluster. */
+  writeLeft(): Promise<void> {
+    const text =
+      "This node has left its cluster. The data beside this file is not needed any more.\n";
+    return this.#inTurn(() => this.#replace(LEFT_FILE, Buffer.from(text)));
+  }
+
+  async hasLeft(): Promise<boolean> {
+    return (await this.#fileSystem.stat(this.#join(LEFT_FILE))) !== undefined;
+  }
+
+  /** The gRPC addresses of the other nodes in the saved map. */
+  async addressesOfOthers({ member }: NodeIdentity): Promise<readonly string[]> {
+    if (member === undefined) return [];
+    const nodes = (await this.readMap())?.nodes ?? [];
+    return nodes
+      .filter(({ number, state }) => number !== member.number && state !== "left")
+      .map(({ grpcAddr }) => grpcAddr);
+  }
+
+  writeMap(map: ClusterMap): Promise<void> {
+    return this.#inTurn(async () => {
+      // Release e77ed7d, which may still come back, refuses fields that it does not know.
+      if (map.featureLevel === undefined) return this.#replace(MAP_FILE, encodeMap(map));
+      await this.#raiseLayout();
+      await this.#replace(MAP_FILE, withChecksum(encodeMap(map)));
+    });
+  }
+
+  /** @returns undefined when there is none that can be read: then the other nodes know the time */
+  async readClock(): Promise<ClockReading | undefined> {
+    const bytes = await readSmallFile(this.#fileSystem, this.#join(CLOCK_FILE));
+    try {
+      return bytes && decodeJson(clockReadingSchema, withoutChecksum(bytes));
+    } catch {
+      return undefined;
+    }
+  }
+
+  writeClock(reading: ClockReading): Promise<void> {
+    const content = withChecksum(Buffer.from(`${JSON.stringify(reading)}\n`));
+    return this.#inTurn(() => replaceFile(this.#fileSystem, this.path, CLOCK_FILE, content));
+  }
+
+  /** Waits for the writes under way and takes no more, as another process may get the lock. */
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#writing;
+  }
+
+  #inTurn(write: () => Promise<void>): Promise<void> {
+    if (this.#isClosed) return Promise.reject(new Error("the data directory is closed"));
+    const written = this.#writing.then(write);
+    this.#writing = written.catch(() => undefined);
+    return written;
+  }
+
+  async #raiseLayout(): Promise<void> {
+    if (this.#format === FORMAT) return;
+    const identity = await this.read();
+    if (identity !== undefined) await this.#writeIdentity(identity, FORMAT);
+    this.#format = FORMAT;
+  }
+
+  #writeIdentity({ nodeId, joinToken, member }: NodeIdentity, format: number): Promise<void> {
+    const content = { format, nodeId, joinToken, member };
+    return this.#replace(IDENTITY_FILE, Buffer.from(`${JSON.stringify(content)}\n`));
+  }
+
+  async #replace(name: string, content: Uint8Array): Promise<void> {
+    await this.#fileSystem.makeDirectory(this.path);
+    await replaceFile(this.#fileSystem, this.path, name, content);
+  }
+
+  #join(...names: readonly string[]): string {
+    return this.#fileSystem.join(this.path, ...names);
+  }
+
+  #parse(bytes: Uint8Array): NodeIdentity {
+    let content: unknown;
+    try {
+      content = JSON.parse(Buffer.from(bytes).toString("utf8"));
+    } catch (error) {
+      throw this.#damaged(`${IDENTITY_FILE} is not readable`, error);
+    }
+    const version = z.object({ format: z.int() }).safeParse(content);
+    if (version.success && version.data.format > FORMAT) {
+      throw new NodeError(
+        "NODE_DATA_NEWER",
+        `data directory ${this.path} has layout ${version.data.format}, this version reads up to ${FORMAT}: ` +
+          "run a newer titan-node; nothing was changed",
+      );
+    }
+    const result = identitySchema.safeParse(content);
+    if (!result.success) throw this.#damaged(`${IDENTITY_FILE} is not readable`, result.error);
+    const { format, nodeId, joinToken, member } = result.data;
+    this.#format = Math.max(this.#format, format);
+    return { nodeId, joinToken, member };
+  }
+
+  async #refuseOldStore(): Promise<void> {
+    if ((await this.#fileSystem.stat(this.#join(OLD_STORE_DIRECTORY))) === undefined) return;
+    throw new NodeError(
+      "NODE_DATA_OLDER",
+      `data directory ${this.path} was written by a version without clusters; its keys are in ` +
+        `${this.#join(OLD_STORE_DIRECTORY)}, a store of @titan/bitcask. Start with another --data-dir, and copy the ` +
+        "keys over with that version and this one running side by side; nothing was changed",
+    );
+  }
+
+  #damaged(problem: string, cause?: unknown): NodeError {
+    return new NodeError(
+      "NODE_DATA_DAMAGED",
+      `data directory ${this.path}: ${problem}. Never go on with part of a node's files: if the node belonged to a ` +
+        "cluster, remove it there (titan leave) and start it with an empty --data-dir and --join; if it was " +
+        "alone, restore the whole directory from a copy",
+      cause === undefined ? undefined : { cause },
+    );
+  }
+}

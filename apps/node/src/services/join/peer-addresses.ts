@@ -1,0 +1,63 @@
+/** Tells the transport where the peers are, by the map or by their own later word. */
+import { toNodeId } from "@titan/raft";
+import type { Transport } from "@titan/raft/transport";
+import type { Logger } from "../../model/logger.js";
+import type { ClusterMap, MapNode } from "../../model/map/cluster-map.js";
+
+/** What a node has said of its address while the map could not be changed. */
+interface Told {
+  readonly raftAddr: string;
+  /** The told address counts only as long as the map has this one. */
+  readonly insteadOf: string;
+}
+
+export class PeerAddresses {
+  /** The gRPC addresses that nodes have announced, which the map may lack. One for each node. */
+  readonly announced = new Map<number, string>();
+  readonly #self: number;
+  readonly #transport: Pick<Transport, "setPeer" | "removePeer">;
+  readonly #logger: Logger;
+  readonly #known = new Map<number, string>();
+  readonly #mapped = new Map<number, string>();
+  readonly #told = new Map<number, Told>();
+
+  constructor(self: number, transport: Pick<Transport, "setPeer" | "removePeer">, logger: Logger) {
+    this.#self = self;
+    this.#transport = transport;
+    this.#logger = logger;
+  }
+
+  take(map: ClusterMap): void {
+    for (const { number, raftAddr, state } of map.nodes) {
+      if (number === this.#self) continue;
+      if (state === "left") {
+        this.#mapped.delete(number);
+        this.announced.delete(number);
+        if (this.#known.delete(number)) this.#transport.removePeer(toNodeId(number));
+        continue;
+      }
+      this.#mapped.set(number, raftAddr);
+      const told = this.#told.get(number);
+      this.#use(number, told?.insteadOf === raftAddr ? told.raftAddr : raftAddr);
+    }
+  }
+
+  /** Records where a node of the cluster says that it is. */
+  hear(number: number, { grpcAddr, raftAddr }: Pick<MapNode, "grpcAddr" | "raftAddr">): void {
+    const insteadOf = this.#mapped.get(number);
+    if (insteadOf === undefined) return;
+    this.announced.set(number, grpcAddr);
+    this.#told.set(number, { raftAddr, insteadOf });
+    this.#use(number, raftAddr);
+  }
+
+  #use(number: number, raftAddr: string): void {
+    if (this.#known.get(number) === raftAddr) return;
+    try {
+      this.#transport.setPeer(toNodeId(number), raftAddr);
+      this.#known.set(number, raftAddr);
+    } catch (error) {
+      this.#logger.error({ error, number, raftAddr }, "a node's address is not usable");
+    }
+  }
+}

@@ -1,0 +1,138 @@
+/**
+ * Looks for the other nodes by gRPC when the Raft transport does not reach them: at their addresses
+ * in the map, and those of `--join` and `--peers`. That is how nodes with new addresses find each
+ * other, and how one that was removed while it was down learns of it.
+ */
+
+import type { Clock } from "@titan/bitcask";
+import type { HelloResponse } from "@titan/proto";
+import type { Logger } from "../../model/logger.js";
+import { type ClusterMap, nodeById, nodeOf, presentNodes } from "../../model/map/cluster-map.js";
+import type { Self } from "../../model/map/genesis.js";
+import { decodeMap } from "../../model/map/map-schema.js";
+import type { MapSource } from "../../model/map/map-source.js";
+import { sharedController } from "../../model/waiting.js";
+import { type ClusterDialer, DialFailure, joinRequest } from "./cluster-dialer.js";
+import type { PeerAddresses } from "./peer-addresses.js";
+
+export interface PeerFinderDeps {
+  readonly self: Self;
+  readonly number: number;
+  readonly map: MapSource;
+  readonly addresses: Pick<PeerAddresses, "hear" | "announced">;
+  /** gRPC addresses that the command line names. */
+  readonly seeds: readonly string[];
+  readonly dialer: ClusterDialer;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Nodes that start together know no cluster at first, so they are asked at doubling intervals. */
+const FIRST_LOOK_MS = 500;
+const LAST_LOOK_MS = 32_000;
+
+export class PeerFinder {
+  readonly #deps: PeerFinderDeps;
+  /** Addresses where another cluster was found. */
+  readonly #strange = new Set<string>();
+  readonly #stopping = sharedController();
+  #cancel: () => void = () => undefined;
+
+  constructor(deps: PeerFinderDeps) {
+    this.#deps = deps;
+  }
+
+  /** Asks the seeds, since nobody else would notice that they belong to another cluster. */
+  start(): void {
+    const { seeds, self } = this.#deps;
+    this.#askIn(
+      FIRST_LOOK_MS,
+      seeds.filter((address) => address !== self.grpcAddr),
+    );
+  }
+
+  stop(): void {
+    this.#stopping.abort();
+    this.#cancel();
+  }
+
+  /** gRPC addresses at which other nodes may be; not those where another cluster was found. */
+  get candidates(): readonly string[] {
+    const { seeds, map, number, self } = this.#deps;
+    const known = presentNodes(map.current).filter((node) => node.number !== number);
+    const all = new Set([...known.map(({ grpcAddr }) => grpcAddr), ...seeds]);
+    for (const address of this.#deps.addresses.announced.values()) all.add(address);
+    all.delete(self.grpcAddr);
+    return [...all].filter((address) => !this.#strange.has(address));
+  }
+
+  /** Asks all candidates where they are, and for a newer map. Never rejects. */
+  async look(): Promise<void> {
+    // An address of another cluster may belong to this one by now.
+    const strange = [...this.#strange];
+    await this.#ask([...this.candidates, ...strange]);
+  }
+
+  #askIn(delayMs: number, addresses: readonly string[]): void {
+    if (addresses.length === 0 || delayMs > LAST_LOOK_MS || this.#stopping.signal.aborted) return;
+    this.#cancel = this.#deps.clock.schedule(delayMs, () => {
+      void this.#ask(addresses).then((silent) => this.#askIn(2 * delayMs, silent));
+    });
+  }
+
+  /** @returns those that did not say what they belong to. Never rejects. */
+  async #ask(addresses: readonly string[]): Promise<readonly string[]> {
+    const { self, dialer, logger } = this.#deps;
+    const { id: nodeId, joinToken } = self;
+    const silent = new Set(addresses);
+    const asked = addresses.map(async (address) => {
+      try {
+        const { signal } = this.#stopping;
+        const request = { nodeId, joinToken, peersDigest: "" };
+        const answer = await dialer.hello(address, request, signal);
+        if (answer.clusterId === "" || signal.aborted) return;
+        silent.delete(address);
+        await this.#take(address, answer);
+      } catch (error) {
+        // Another candidate may answer.
+        if (error instanceof DialFailure) return;
+        logger.warn({ error, address }, "a node gave a cluster map that cannot be read");
+      }
+    });
+    await Promise.all(asked);
+    return [...silent];
+  }
+
+  async #take(address: string, answer: HelloResponse): Promise<void> {
+    const { clusterId, nodeId, map: bytes, self: there } = answer;
+    const { self, map, number, addresses, dialer, logger } = this.#deps;
+    const known = map.current;
+    if (clusterId !== known.clusterId) {
+      if (this.#strange.has(address)) return;
+      this.#strange.add(address);
+      logger.error(
+        { address, itsCluster: clusterId, clusterId: known.clusterId },
+        "a node of another cluster answers at an address of this one's, or of --join or --peers: this node stays with the " +
+          "cluster of its data directory. To join the other one, start with an empty --data-dir",
+      );
+      return;
+    }
+    this.#strange.delete(address);
+    const node = nodeById(known, nodeId);
+    if (node !== undefined && there !== undefined) addresses.hear(node.number, there);
+    if (bytes.length === 0) return;
+    const newer = decodeMap(bytes);
+    const isAt = (one: ClusterMap): boolean => nodeOf(one, number)?.raftAddr === self.raftAddr;
+    // The peer missed this node's move. It answers to the old address, so the log never reaches it.
+    if (newer.epoch < known.epoch && isAt(known) && !isAt(newer)) {
+      await dialer.join(address, joinRequest(self, clusterId), this.#stopping.signal);
+    }
+    if (newer.epoch <= known.epoch) return;
+    const hasLeft = nodeOf(newer, number)?.state === "left";
+    logger.info(
+      { from: nodeId, epoch: newer.epoch, hasLeft },
+      "no peer answers this node, but by gRPC it got a newer cluster map",
+    );
+    map.offer(newer);
+  }
+}

@@ -1,0 +1,227 @@
+/**
+ * Admits the writes that this node proposes to one keyspace with a limit on keys or bytes.
+ *
+ * A write reserves its growth until it is answered. It is refused only if applied data leaves no
+ * room for it. If reservations are in the way it waits, because those writes may add nothing.
+ *
+ * Other nodes admit writes at the same time. Between two exchanges of usage, each may admit a small
+ * allowance, and the allowances together bound the overshoot. For more, a node announces its intent
+ * and then asks the others, so of two nodes that want the same room, at least one sees the other.
+ * The node with the higher number gives way.
+ */
+import { type CallLimits, Deadline, limitsRefusal } from "../../model/call-limits.js";
+import { nameOf } from "../../model/kv/keyspace.js";
+import type { KvError } from "../../model/kv/kv-error.js";
+import { sleep, type Timers } from "../../model/waiting.js";
+import type { Usage } from "../../shard/state/shard-usage.js";
+
+/** The share of a quota that all nodes together may admit without asking each other. */
+const MAX_OVERSHOOT = 0.05;
+const MAX_PAUSE_MS = 50;
+const UNITS = ["keys", "bytes"] as const;
+export const NO_USAGE: Readonly<Usage> = { keys: 0, bytes: 0 };
+
+/** The room that a node needs beside applied data. */
+export interface Claims {
+  readonly reserved: Usage;
+  readonly intent: Usage;
+}
+
+export interface GatedWrite {
+  readonly shard: number;
+  readonly limits: CallLimits;
+  /** What it adds at most. It asks `sizeOf` for each key that it writes. */
+  growth(sizeOf: (key: Uint8Array) => number): Usage;
+  send(limits: CallLimits): Promise<Uint8Array>;
+}
+
+interface QuotaGateDeps {
+  readonly self: number;
+  readonly clock: Timers;
+  nodeCount(): number;
+  /** Infinity in a unit without a limit. */
+  limit(): Usage;
+  /** What is applied, as far as this node knows. */
+  used(): Usage;
+  sizeOf(shard: number, key: Uint8Array): number;
+  /** Updates `used` and {@link QuotaGate.peers} from the other nodes. Never rejects. */
+  exchange(): Promise<void>;
+  refusal(unit: keyof Usage): KvError;
+}
+
+interface Need extends Usage {
+  /** The keys whose room the write may free, or use for other keys. */
+  readonly freed: readonly string[];
+}
+
+interface Waiter {
+  readonly write: GatedWrite;
+  readonly deadline: Deadline;
+  /** The round during which it came. */
+  readonly round: number;
+  readonly resolve: (result: Promise<Uint8Array>) => void;
+  readonly reject: (error: unknown) => void;
+}
+
+export class QuotaGate {
+  /** The latest claims of the nodes that answer, by their number. */
+  readonly peers = new Map<number, Claims>();
+  readonly #deps: QuotaGateDeps;
+  #reserved = NO_USAGE;
+  #intent = NO_USAGE;
+  /** The growth that was admitted from the allowance since the last exchange began. */
+  #unannounced = NO_USAGE;
+  /** How many writes in flight may free each key. Others must not count on its room as well. */
+  readonly #freed = new Map<string, number>();
+  /** By shard, in order of arrival. The limits on concurrent calls bound them. */
+  readonly #waiting = new Map<number, Set<Waiter>>();
+  #round = 0;
+  #isServing = false;
+
+  constructor(deps: QuotaGateDeps) {
+    this.#deps = deps;
+  }
+
+  get claims(): Claims {
+    return { reserved: this.#reserved, intent: this.#intent };
+  }
+
+  /** Sends the writes of a shard in order. Rejects with `QUOTA_EXCEEDED` or `TIMED_OUT`. */
+  admit(write: GatedWrite): Promise<Uint8Array> {
+    if (!this.#waiting.has(write.shard)) {
+      const need = this.#needOf(write);
+      const room = subtract(this.#room(Infinity), this.#intent);
+      if (!excess(need, room) && !excess(need, this.#allowance())) {
+        this.#unannounced = add(this.#unannounced, need);
+        return this.#send(write, need, write.limits);
+      }
+    }
+    return new Promise((resolve, reject) => {
+      const deadline = new Deadline(this.#deps.clock, write.limits);
+      const line = this.#waiting.get(write.shard) ?? new Set();
+      line.add({ write, deadline, round: this.#round, resolve, reject });
+      this.#waiting.set(write.shard, line);
+      if (!this.#isServing) void this.#serve();
+    });
+  }
+
+  async #serve(): Promise<void> {
+    this.#isServing = true;
+    for (let pauseMs = 0; this.#waiting.size > 0; ) {
+      if (pauseMs > 0) await sleep(this.#deps.clock, pauseMs);
+      this.#round += 1;
+      this.#intent = this.#wanted();
+      const announced = this.#unannounced;
+      await this.#deps.exchange();
+      this.#unannounced = subtract(this.#unannounced, announced);
+      pauseMs = this.#decideAll() ? 0 : Math.min(MAX_PAUSE_MS, 2 * pauseMs + 1);
+    }
+    this.#intent = NO_USAGE;
+    this.#isServing = false;
+  }
+
+  /** The growth of the waiting writes that fit if the nodes with higher numbers give way. */
+  #wanted(): Usage {
+    const room = this.#room(this.#deps.self);
+    let wanted = NO_USAGE;
+    for (const line of this.#waiting.values()) {
+      for (const { write } of line) {
+        const need = this.#needOf(write);
+        if (excess(need, subtract(room, wanted))) break;
+        wanted = add(wanted, need);
+      }
+    }
+    return wanted;
+  }
+
+  /** @returns whether any write has stopped waiting */
+  #decideAll(): boolean {
+    let hasProgress = false;
+    for (const [shard, line] of this.#waiting) {
+      let isBlocked = false;
+      for (const waiter of line) {
+        const late = limitsRefusal(waiter.deadline.limits());
+        if (late !== undefined) waiter.reject(late);
+        else isBlocked ||= !this.#decide(waiter);
+        if (late !== undefined || !isBlocked) hasProgress = line.delete(waiter);
+      }
+      if (line.size === 0) this.#waiting.delete(shard);
+    }
+    return hasProgress;
+  }
+
+  /** @returns false if the write has to go on waiting */
+  #decide({ write, deadline, round, resolve, reject }: Waiter): boolean {
+    const deps = this.#deps;
+    const need = this.#needOf(write);
+    if (!excess(need, this.#intent) && !excess(need, this.#room(Infinity))) {
+      this.#intent = subtract(this.#intent, need);
+      resolve(this.#send(write, need, deadline.limits()));
+      return true;
+    }
+    // Only an exchange that began after the write came shows every deletion that preceded it.
+    if (round === this.#round) return false;
+    const growth = write.growth((key) => deps.sizeOf(write.shard, key));
+    const unit = excess(growth, subtract(deps.limit(), deps.used()));
+    if (unit !== undefined) reject(deps.refusal(unit));
+    return unit !== undefined;
+  }
+
+  #needOf(write: GatedWrite): Need {
+    const names: string[] = [];
+    const { keys, bytes } = write.growth((key) => {
+      const name = nameOf(key);
+      names.push(name);
+      return this.#freed.has(name) ? 0 : this.#deps.sizeOf(write.shard, key);
+    });
+    const freed = names.length > 1 || bytes < 0 ? names : [];
+    return { keys: Math.max(0, keys), bytes: Math.max(0, bytes), freed };
+  }
+
+  /** What is left beside all reservations, and the intents of the nodes below a number. */
+  #room(below: number): Usage {
+    let taken = add(this.#deps.used(), this.#reserved);
+    for (const [node, { reserved, intent }] of this.peers) {
+      taken = add(taken, node < below ? add(reserved, intent) : reserved);
+    }
+    return subtract(this.#deps.limit(), taken);
+  }
+
+  #allowance(): Usage {
+    const nodes = this.#deps.nodeCount();
+    const share = nodes > 1 ? MAX_OVERSHOOT / nodes : Infinity;
+    const { keys, bytes } = this.#deps.limit();
+    return subtract({ keys: keys * share, bytes: bytes * share }, this.#unannounced);
+  }
+
+  async #send(write: GatedWrite, need: Need, limits: CallLimits): Promise<Uint8Array> {
+    this.#reserve(need, 1);
+    try {
+      return await write.send(limits);
+    } finally {
+      this.#reserve(need, -1);
+    }
+  }
+
+  #reserve(need: Need, change: 1 | -1): void {
+    this.#reserved = (change > 0 ? add : subtract)(this.#reserved, need);
+    for (const name of need.freed) {
+      const count = (this.#freed.get(name) ?? 0) + change;
+      if (count === 0) this.#freed.delete(name);
+      else this.#freed.set(name, count);
+    }
+  }
+}
+
+/** A unit in which a write adds more than there is room for. */
+function excess(growth: Usage, room: Usage): keyof Usage | undefined {
+  return UNITS.find((unit) => growth[unit] > Math.max(0, room[unit]));
+}
+
+function add(a: Usage, b: Usage): Usage {
+  return { keys: a.keys + b.keys, bytes: a.bytes + b.bytes };
+}
+
+function subtract(a: Usage, b: Usage): Usage {
+  return { keys: a.keys - b.keys, bytes: a.bytes - b.bytes };
+}

@@ -1,0 +1,297 @@
+/**
+ * Enforces the quotas of the cluster map. A shard's leader checks sizes before it proposes, so that
+ * replicas never disagree (`quota-gate.ts`); the node that a client calls checks rates.
+ * While there are quotas, nodes ask each other every second for what they cannot see themselves.
+ */
+
+import { z } from "zod";
+import type { CallLimits } from "../../model/call-limits.js";
+import { decodeJson, encodeJson } from "../../model/json.js";
+import { DEFAULT_KEYSPACE, toStoreKey } from "../../model/kv/keyspace.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { Quota } from "../../model/map/cluster-map.js";
+import { type CommandBody, decodeCommand } from "../../shard/commands/command-codec.js";
+import { growthBy } from "../../shard/commands/definition.js";
+import { isKeyWrite, keyWriteOf } from "../../shard/commands/key-writes.js";
+import type { ShardUsage, Usage } from "../../shard/state/shard-usage.js";
+import type { WorkerDeps } from "../admin/cluster.js";
+import { type GatedWrite, NO_USAGE, QuotaGate } from "./quota-gate.js";
+import { KeyspaceRate } from "./rates.js";
+
+interface QuotasDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "replicas" | "clock"> {
+  /** How long a peer may take to answer. */
+  readonly askMs: number;
+}
+
+/** A replica's complete count as of an index of its log. */
+const sampleSchema = z.object({ shard: z.int(), index: z.int(), keys: z.int(), bytes: z.int() });
+const usageSchema = z.object({ keys: z.int(), bytes: z.int() });
+const reportSchema = z.array(
+  z.object({
+    keyspace: z.int(),
+    demand: z.number().min(0),
+    samples: z.array(sampleSchema),
+    /** Older releases send none. */
+    claims: z.object({ reserved: usageSchema, intent: usageSchema }).optional(),
+  }),
+);
+type Sample = z.output<typeof sampleSchema>;
+type Report = z.output<typeof reportSchema>;
+
+interface Limited {
+  readonly name: string;
+  readonly number: number;
+  quota: Quota;
+  readonly gate: QuotaGate;
+  readonly rate: KeyspaceRate;
+  /** The newest count that peers have reported for each shard. */
+  readonly samples: Map<number, Sample>;
+  /** The calls per second at each peer that answers. */
+  readonly demands: Map<number, number>;
+}
+
+const ROUND_MS = 1_000;
+const COUNT_PAUSE_MS = 4;
+
+export class Quotas {
+  readonly #deps: QuotasDeps;
+  #byNumber = new Map<number, Limited>();
+  #byName = new Map<string, Limited>();
+  /** The peers whose last answer failed. Writes do not wait for them. */
+  readonly #silent = new Set<number>();
+  #cancel: (() => void) | undefined;
+  #cancelCount: (() => void) | undefined;
+  #isRunning = false;
+
+  constructor(deps: QuotasDeps) {
+    this.#deps = deps;
+    deps.calls.serve("usage", async () => encodeJson(this.#report()));
+  }
+
+  start(): void {
+    this.#isRunning = true;
+    this.#deps.map.onChange(() => this.#followMap());
+    this.#followMap();
+  }
+
+  stop(): void {
+    this.#isRunning = false;
+    this.#cancel?.();
+    this.#cancelCount?.();
+  }
+
+  /** Counts a client's call on a keyspace. @throws KvError `RATE_LIMITED` */
+  admitCall(request: { readonly keyspace?: string }): void {
+    if (this.#byName.size === 0) return;
+    const { keyspace } = request;
+    if (keyspace === undefined) return;
+    const limited = this.#byName.get(keyspace === "" ? DEFAULT_KEYSPACE : keyspace);
+    if (limited === undefined) return;
+    const { name, quota, rate } = limited;
+    if (rate.admit(quota.maxRate, this.#deps.clock.monotonicMs())) return;
+    throw new KvError({
+      code: "RATE_LIMITED",
+      message:
+        `keyspace "${name}" takes ${quota.maxRate} calls per second: ` +
+        "slow down, or raise its quota (titan quota set)",
+      metadata: { keyspace: name, limit: String(quota.maxRate) },
+    });
+  }
+
+  get isEmpty(): boolean {
+    return this.#byNumber.size === 0;
+  }
+
+  /** Sends a command when its keyspace has room for it; see {@link QuotaGate.admit}. */
+  admitWrite(
+    shard: number,
+    command: Uint8Array,
+    limits: CallLimits,
+    send: GatedWrite["send"],
+  ): Promise<Uint8Array> {
+    const { body } = decodeCommand(command);
+    const keyspace = "range" in body ? body.range.keyspace : isKeyWrite(body) ? body.keyspace : -1;
+    const limited = this.#byNumber.get(keyspace);
+    if (!limited || limited.quota.maxKeys + limited.quota.maxBytes === 0) return send(limits);
+    return limited.gate.admit({ shard, limits, send, growth: growthOf(body) });
+  }
+
+  /** Every quota with its usage, as far as this node knows it. */
+  list() {
+    return [...this.#byNumber.values()].map((limited) => {
+      const { keys, bytes, isCounted } = this.#usageOf(limited);
+      const [usedKeys, usedBytes] = [Math.max(0, keys), Math.max(0, bytes)];
+      const demands = [...limited.demands.values()];
+      const usedRate = Math.round(demands.reduce((sum, one) => sum + one, limited.rate.demand));
+      return { keyspace: limited.name, ...limited.quota, usedBytes, usedKeys, usedRate, isCounted };
+    });
+  }
+
+  #usageOf({ number, samples }: Limited): Usage & { isCounted: boolean } {
+    const { map, replicas } = this.#deps;
+    const total = { keys: 0, bytes: 0, isCounted: true };
+    for (const { shard } of map.current.shards) {
+      const replica = replicas.replica(shard);
+      const own = replica?.usage?.of(number);
+      const told = samples.get(shard);
+      const isComplete = own !== undefined && own.cursor === undefined;
+      const isCurrent = isComplete && (replica?.appliedIndex ?? 0) >= (told?.index ?? 0);
+      const best = isCurrent ? own : (told ?? own);
+      total.keys += best?.keys ?? 0;
+      total.bytes += best?.bytes ?? 0;
+      total.isCounted &&= isComplete || told !== undefined;
+    }
+    return total;
+  }
+
+  #followMap(): void {
+    const all = this.#deps.map.current.keyspaces.flatMap(({ name, number, quota }): Limited[] => {
+      if (quota === undefined) return [];
+      const limited = this.#byNumber.get(number) ?? this.#createLimited(name, number, quota);
+      limited.quota = quota;
+      return [limited];
+    });
+    this.#byNumber = new Map(all.map((one) => [one.number, one]));
+    this.#byName = new Map(all.map((one) => [one.name, one]));
+    this.#track();
+    if (this.#cancel === undefined) this.#round();
+  }
+
+  #createLimited(name: string, number: number, quota: Quota): Limited {
+    const { self, clock, map, replicas } = this.#deps;
+    const gate = new QuotaGate({
+      self,
+      clock,
+      nodeCount: () => map.current.nodes.length,
+      limit: () => {
+        const { maxKeys = 0, maxBytes = 0 } = this.#byNumber.get(number)?.quota ?? {};
+        return { keys: maxKeys || Infinity, bytes: maxBytes || Infinity };
+      },
+      used: () => this.#usageOf(limited),
+      sizeOf: (shard, key) => sizeIn(replicas.replica(shard)?.usage, toStoreKey(number, key)),
+      exchange: () => this.refresh(this.#silent),
+      refusal: (unit) => quotaExceeded(limited, unit, this.#usageOf(limited)[unit]),
+    });
+    const counts = { rate: new KeyspaceRate(), samples: new Map(), demands: new Map() };
+    const limited: Limited = { name, number, quota, gate, ...counts };
+    return limited;
+  }
+
+  #track(): void {
+    const keyspaces = new Set(this.#byNumber.keys());
+    for (const { usage } of this.#deps.replicas.replicas()) usage?.track(keyspaces);
+    if (this.#cancelCount === undefined) this.#count();
+  }
+
+  /** Counts the data that exists already, one replica at a time. */
+  #count(): void {
+    const { replicas, clock } = this.#deps;
+    const hasMore = this.#isRunning && replicas.replicas().some(({ usage }) => countSlice(usage));
+    this.#cancelCount = hasMore ? clock.schedule(COUNT_PAUSE_MS, () => this.#count()) : undefined;
+  }
+
+  #round(): void {
+    this.#cancel = undefined;
+    if (!this.#isRunning || this.#byNumber.size === 0) return;
+    const { clock } = this.#deps;
+    const startedMs = clock.monotonicMs();
+    void this.refresh();
+    this.#cancel = clock.schedule(ROUND_MS, () => {
+      for (const { rate, demands } of this.#byNumber.values()) {
+        rate.endRound(clock.monotonicMs() - startedMs, [...demands.values()]);
+      }
+      this.#track();
+      this.#round();
+    });
+  }
+
+  /** Asks the peers for their usage. Never rejects. */
+  async refresh(except?: ReadonlySet<number>): Promise<void> {
+    if (this.#byNumber.size === 0) return;
+    const { map, self } = this.#deps;
+    const peers = map.current.nodes.filter(({ number }) => number !== self && !except?.has(number));
+    await Promise.all(
+      peers.map(async ({ number, state }) => {
+        this.#learn(number, state === "left" ? [] : await this.#ask(number));
+      }),
+    );
+  }
+
+  async #ask(peer: number): Promise<Report> {
+    const { calls, askMs } = this.#deps;
+    try {
+      const answer = await calls.call(peer, "usage", new Uint8Array(0), { timeoutMs: askMs });
+      this.#silent.delete(peer);
+      return decodeJson(reportSchema, answer);
+    } catch {
+      this.#silent.add(peer);
+      // The peer's last samples stand until another replica reports newer ones.
+      return [];
+    }
+  }
+
+  #learn(peer: number, report: Report): void {
+    for (const { demands, gate } of this.#byNumber.values()) {
+      demands.delete(peer);
+      gate.peers.delete(peer);
+    }
+    for (const { keyspace, demand, samples, claims } of report) {
+      const limited = this.#byNumber.get(keyspace);
+      if (limited === undefined) continue;
+      limited.demands.set(peer, demand);
+      if (claims !== undefined) limited.gate.peers.set(peer, claims);
+      for (const sample of samples) {
+        const knownIndex = limited.samples.get(sample.shard)?.index ?? 0;
+        if (sample.index >= knownIndex) limited.samples.set(sample.shard, sample);
+      }
+    }
+  }
+
+  #report(): Report {
+    const replicas = this.#deps.replicas.replicas();
+    return [...this.#byNumber.values()].map(({ number, rate, gate }) => ({
+      keyspace: number,
+      demand: rate.demand,
+      claims: gate.claims,
+      samples: replicas.flatMap(({ shard, usage, appliedIndex }) => {
+        const count = usage?.of(number);
+        if (count === undefined || count.cursor !== undefined) return [];
+        return [{ shard, index: appliedIndex, keys: count.keys, bytes: count.bytes }];
+      }),
+    }));
+  }
+}
+
+function countSlice(usage: ShardUsage | undefined): boolean {
+  try {
+    return usage?.countSlice() ?? false;
+  } catch {
+    // The store is closing or has failed, which the replica reports itself.
+    return false;
+  }
+}
+
+function sizeIn(usage: ShardUsage | undefined, storeKey: Uint8Array): number {
+  try {
+    return usage?.sizeOf(storeKey) ?? 0;
+  } catch {
+    // The store is closing or has failed, so the write fails when it is sent.
+    return 0;
+  }
+}
+
+function growthOf(body: CommandBody): GatedWrite["growth"] {
+  if (body.type === "delete") return (sizeOf) => growthBy([body], sizeOf);
+  return (sizeOf) => (isKeyWrite(body) ? keyWriteOf(body).growth(body, sizeOf) : NO_USAGE);
+}
+
+function quotaExceeded({ name, quota }: Limited, unit: keyof Usage, used: number): KvError {
+  const limit = String(unit === "keys" ? quota.maxKeys : quota.maxBytes);
+  return new KvError({
+    code: "QUOTA_EXCEEDED",
+    message:
+      `keyspace "${name}" holds ${used} of ${limit} ${unit} and has no room for this write: ` +
+      "delete keys, or raise its quota (titan quota set)",
+    metadata: { keyspace: name, limit, unit },
+  });
+}

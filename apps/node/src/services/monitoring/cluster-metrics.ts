@@ -1,0 +1,172 @@
+/** Metrics that are read from a node's replicas and its view of the cluster. No peer is asked. */
+import type { BitcaskStats } from "@titan/bitcask";
+import type { Registry } from "prom-client";
+import { featureLevelOf } from "../../model/map/feature-level.js";
+import type { ShardStatus } from "../../shard/shard-replica.js";
+import type { Cluster } from "../admin/cluster.js";
+import { Sampler } from "./sampler.js";
+
+/** @returns a function that samples all of them */
+export function clusterMetrics(registry: Registry): (cluster: Cluster | undefined) => void {
+  const whole = new Sampler<Cluster>(registry);
+  const shards = new Sampler<readonly ShardStatus[]>(registry);
+  const stores = new Sampler<Stores>(registry);
+  const quotas = new Sampler<readonly QuotaUse[]>(registry);
+  declareMembers(whole);
+  declareWork(whole);
+  declareShards(shards);
+  declareStores(stores);
+  declareQuotas(quotas);
+  return (cluster) => {
+    const replicas = cluster?.replicas.replicas();
+    whole.sample(cluster);
+    quotas.sample(cluster?.quotas.list());
+    shards.sample(replicas?.map((replica) => replica.status()));
+    stores.sample(replicas?.map((replica) => [replica, replica.storeStats()]));
+  };
+}
+
+function declareMembers(add: Sampler<Cluster>): void {
+  const peers = ({ map, self }: Cluster) =>
+    map.current.nodes.filter(({ number, state }) => number !== self && state !== "left");
+  add.by("state", "titan_cluster_nodes", "Nodes that are active or draining.", ({ map }) =>
+    ["active", "draining"].map((state) => [
+      state,
+      map.current.nodes.filter((node) => node.state === state).length,
+    ]),
+  );
+  add.one("titan_cluster_shards", "Shards of the cluster.", ({ map }) => map.current.shards.length);
+  add.one("titan_cluster_feature_level", "The feature level in force.", ({ map }) =>
+    featureLevelOf(map.current),
+  );
+  add.one(
+    "titan_meta_has_leader",
+    "1 if this node knows a leader of the meta group.",
+    ({ meta }) => meta.leader !== undefined,
+  );
+  add.by("peer", "titan_peer_up", "1 if this node is connected to the peer.", (cluster) =>
+    peers(cluster).map(({ id, number }) => [id, cluster.calls.isReachable(number)]),
+  );
+  add.by("peer", "titan_peer_clock_offset_seconds", "How far its clock is ahead.", (cluster) =>
+    peers(cluster).map(({ id, number }) => [id, (cluster.wallClocks.offsetOf(number) ?? 0) / 1000]),
+  );
+  add.by("event", "titan_peer_calls_total", "Calls sent, served or refused.", ({ calls }) => [
+    ["sent", calls.stats.callsSent],
+    ["served", calls.stats.callsServed],
+    ["refused", calls.stats.callsRefused],
+  ]);
+}
+
+function declareWork(add: Sampler<Cluster>): void {
+  add.one(
+    "titan_balancer_paused",
+    "1 if the balancer is paused.",
+    ({ map }) => map.current.isBalancerPaused,
+  );
+  add.one(
+    "titan_balancer_moves",
+    "Shards that are being moved.",
+    ({ map }) => map.current.shards.filter(({ move }) => move !== undefined).length,
+  );
+  add.one(
+    "titan_balancer_steps_total",
+    "Steps since this node took charge of balancing.",
+    ({ balancer }) => balancer.status().steps,
+  );
+  add.one("titan_balancer_failing", "1 if the latest step failed.", ({ balancer }) => {
+    const { isInCharge, failure } = balancer.status();
+    return isInCharge && failure !== undefined;
+  });
+  add.one(
+    "titan_replicas_damaged",
+    "Replicas here that are damaged or do not open.",
+    ({ replicas }) =>
+      replicas.replicas().filter(({ damage }) => damage !== undefined).length +
+      [...replicas.unopened()].length,
+  );
+  add.one(
+    "titan_replicas_divergent",
+    "Replicas that this node's audits found to differ from the majority.",
+    ({ auditor }) => auditor.divergent.length,
+  );
+  add.one(
+    "titan_raft_groups_failed",
+    "Groups that have stopped on this node.",
+    ({ host }) => host.status().failedGroups,
+  );
+  add.one(
+    "titan_key_memory_bytes",
+    "Memory that keys take.",
+    ({ keyMemory }) => keyMemory.usedBytes,
+  );
+  add.one(
+    "titan_key_memory_limit_bytes",
+    "The value of --max-key-memory.",
+    ({ keyMemory }) => keyMemory.maxBytes,
+  );
+}
+
+function declareShards(add: Sampler<readonly ShardStatus[]>): void {
+  const each = (name: string, help: string, read: (status: ShardStatus) => number | boolean) =>
+    add.by("shard", name, help, (all) => all.map((status) => [status.shard, read(status)]));
+  each("titan_shard_has_leader", "1 if a leader is known.", ({ leader }) => leader !== undefined);
+  each("titan_shard_is_leader", "1 if this node leads.", ({ role }) => role === "leader");
+  each("titan_shard_applied_index", "The last entry applied.", (shard) => shard.appliedIndex);
+  each(
+    "titan_shard_unapplied_entries",
+    "Entries that are committed and not yet applied.",
+    (shard) => Math.max(0, shard.commitIndex - shard.appliedIndex),
+  );
+  each("titan_shard_lag_entries", "On the leader, how far the slowest voter is behind.", (shard) =>
+    shard.role === "leader" ? Math.max(0, ...shard.voters.map((id) => shard.lag.get(id) ?? 0)) : 0,
+  );
+  each("titan_shard_keys", "Keys in this replica.", ({ keys }) => keys);
+}
+
+type QuotaUse = ReturnType<Cluster["quotas"]["list"]>[number];
+
+/** Only keyspaces with a quota are counted. A limit of 0 means none, and has no series. */
+function declareQuotas(add: Sampler<readonly QuotaUse[]>): void {
+  const each = (name: string, help: string, read: (quota: QuotaUse) => number | undefined) =>
+    add.by("keyspace", name, help, (all) => all.map((quota) => [quota.keyspace, read(quota)]));
+  each("titan_keyspace_used_bytes", "Size of a keyspace with a quota.", (one) => one.usedBytes);
+  each("titan_keyspace_used_keys", "Keys of a keyspace with a quota.", (one) => one.usedKeys);
+  each("titan_keyspace_quota_bytes", "The quota of bytes.", (one) => one.maxBytes || undefined);
+  each("titan_keyspace_quota_keys", "The quota of keys.", (one) => one.maxKeys || undefined);
+}
+
+type Stores = readonly (readonly [replica: object, stats: BitcaskStats | undefined])[];
+type StoreFigure = (stats: BitcaskStats) => number;
+
+function declareStores(add: Sampler<Stores>): void {
+  const sum = (name: string, help: string, read: StoreFigure) =>
+    add.one(name, help, (all) => all.reduce((so, [, stats]) => so + (stats ? read(stats) : 0), 0));
+  const count = (name: string, help: string, read: StoreFigure) =>
+    add.one(name, help, runningTotal(read));
+  sum("titan_store_live_bytes", "Current records on disk.", (stats) => stats.liveBytes);
+  sum("titan_store_dead_bytes", "Space that merges can reclaim.", (stats) => stats.deadBytes);
+  sum("titan_store_files", "Data files.", ({ files }) => files.length);
+  count("titan_store_written_bytes_total", "Records written.", ({ writes }) => writes.bytes);
+  sum("titan_store_cache_bytes", "Values in the cache.", ({ cache }) => cache.bytes);
+  count("titan_store_cache_hits_total", "Reads from the cache.", ({ cache }) => cache.hits);
+  count("titan_store_cache_misses_total", "Reads from disk.", ({ cache }) => cache.misses);
+  sum("titan_merges_running", "Stores that are merging.", ({ merge }) => Number(merge.isRunning));
+  count("titan_merge_steps_total", "Merge steps completed.", ({ merge }) => merge.completedSteps);
+  count("titan_merge_failures_total", "Merge steps given up.", ({ merge }) => merge.failedSteps);
+  count("titan_merge_reclaimed_bytes_total", "Space freed.", ({ merge }) => merge.bytesReclaimed);
+}
+
+/** A sum that does not fall when a replica moves away, or a snapshot replaces its store. */
+function runningTotal(read: StoreFigure): (stores: Stores) => number {
+  const seen = new WeakMap<object, number>();
+  let total = 0;
+  return (stores) => {
+    for (const [replica, stats] of stores) {
+      if (stats === undefined) continue;
+      const [before, now] = [seen.get(replica) ?? 0, read(stats)];
+      total += now >= before ? now - before : now;
+      seen.set(replica, now);
+    }
+    return total;
+  };
+}

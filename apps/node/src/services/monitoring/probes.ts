@@ -1,0 +1,40 @@
+/** What /livez and /readyz check. Both answer from memory, without a peer or the disk. */
+import type { RaftWal } from "@titan/raft/wal";
+import type { Cluster } from "../admin/cluster.js";
+import type { StoreFailure } from "../cluster/store-failure.js";
+import type { HealthState } from "../rpc/health-service.js";
+import type { NodeTls } from "../tls/node-tls.js";
+import type { Page } from "./http-port.js";
+
+/** The parts of a node that are open. The HTTP port answers before any of them is. */
+export interface WatchedParts {
+  readonly nodeId?: string;
+  readonly tls?: NodeTls | undefined;
+  readonly failure?: StoreFailure;
+  readonly health?: HealthState;
+  readonly freeBytes?: () => Promise<number>;
+  readonly log?: RaftWal;
+  readonly cluster?: Cluster;
+}
+
+/** Fails only where a restart helps, so neither while the node starts nor without a majority. */
+export function liveness({ failure }: WatchedParts): Page {
+  return pageOf([["disk", failure?.hasFailed !== true, "an I/O error; check the disk, restart"]]);
+}
+
+/** One shard without a leader must not take its nodes away from the clients of all others. */
+export function readiness({ health, cluster }: WatchedParts): Page {
+  const groups = cluster === undefined ? [] : [cluster.meta, ...cluster.replicas.replicas()];
+  const hasLeader = groups.some(({ leader }) => leader !== undefined);
+  return pageOf([
+    ["serving", health?.isServing === true, "the node is starting or stopping"],
+    ["leader", hasLeader, "the node knows no leader; check that it can reach most other nodes"],
+  ]);
+}
+
+function pageOf(checks: readonly [name: string, isOk: boolean, problem: string][]): Page {
+  const lines = checks.map(([name, isOk, problem]) =>
+    isOk ? `[+]${name} ok\n` : `[-]${name} failed: ${problem}\n`,
+  );
+  return { status: checks.every(([, isOk]) => isOk) ? 200 : 503, body: lines.join("") };
+}

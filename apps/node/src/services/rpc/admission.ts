@@ -1,0 +1,133 @@
+/** Bounds the work that is under way at once, and shares it fairly among clients. */
+
+import { setMaxListeners } from "node:events";
+import { KvError } from "../../model/kv/kv-error.js";
+import { FairShare } from "../limits/fair-share.js";
+import type { Quotas } from "../limits/quotas.js";
+import type { ClientRates } from "../limits/rates.js";
+import type { Caller } from "./calls.js";
+
+/** How much may be under way. {@link FairShare} adds a reserve to the limits of the node. */
+interface AdmissionLimits {
+  readonly concurrentRequests: number;
+  /** How many of the requests may be scans. */
+  readonly concurrentScans: number;
+  /** Watches mostly wait, so they are counted apart from requests. @default 4096 */
+  readonly concurrentWatches?: number;
+  /** Bytes of keys and values of all requests under way. One request alone may exceed it. */
+  readonly requestBytes: number;
+  /** Requests of one client. @default 0, no limit */
+  readonly clientRequests?: number;
+  /** Watches of one client. @default 0, no limit */
+  readonly clientWatches?: number;
+  readonly clientRates?: ClientRates | undefined;
+}
+
+const DEFAULT_WATCHES = 4096;
+
+/** A client is a user or, without access control, a connection. */
+export function clientOf(caller: Pick<Caller, "user" | "address">): string {
+  return caller.user ?? caller.address;
+}
+
+export class Admission {
+  /** Set once the node is part of a cluster. */
+  quotas: Pick<Quotas, "admitCall"> | undefined;
+  readonly #limits: AdmissionLimits;
+  readonly #requests: FairShare;
+  readonly #scans: FairShare;
+  readonly #watches: FairShare;
+  readonly #bytes: FairShare;
+  #refusal: KvError | undefined;
+  readonly #stopping = new AbortController();
+
+  constructor(limits: AdmissionLimits) {
+    this.#limits = limits;
+    this.#requests = new FairShare(limits.concurrentRequests);
+    this.#scans = new FairShare(limits.concurrentScans);
+    this.#watches = new FairShare(limits.concurrentWatches ?? DEFAULT_WATCHES);
+    this.#bytes = new FairShare(limits.requestBytes);
+    // Each stream listens, and there may be thousands.
+    setMaxListeners(0, this.#stopping.signal);
+  }
+
+  get requests(): number {
+    return this.#requests.total;
+  }
+
+  /** Aborts when {@link Admission.stop} is called, with its error. */
+  get stopping(): AbortSignal {
+    return this.#stopping.signal;
+  }
+
+  /** Refuses every later request with `error`. */
+  stop(error: KvError): void {
+    this.#refusal = error;
+    this.#stopping.abort(error);
+  }
+
+  /** Throws once the node has stopped taking requests. */
+  check(): void {
+    if (this.#refusal !== undefined) throw this.#refusal;
+  }
+
+  /**
+   * Counts a request in. Every `enter` that returns needs one `leave` with its bytes and client.
+   * @throws KvError `OVERLOADED`, `RATE_LIMITED`, or what {@link Admission.stop} was given
+   */
+  enter(bytes: number, client: string, request: unknown): void {
+    this.check();
+    checkClient(this.#requests, client, this.#limits.clientRequests, "requests");
+    checkShare(this.#requests, client, 1, "requests");
+    checkShare(this.#bytes, client, bytes, "bytes of requests");
+    this.#checkRates(client, request);
+    this.#requests.add(client, 1);
+    this.#bytes.add(client, bytes);
+  }
+
+  leave(bytes: number, client: string): void {
+    this.#requests.add(client, -1);
+    this.#bytes.add(client, -bytes);
+  }
+
+  /** As {@link Admission.enter}. A scan counts as a request, too; a watch does not. */
+  enterStream(kind: "scan" | "watch", client: string, request: unknown): void {
+    this.check();
+    if (kind === "scan") {
+      checkShare(this.#scans, client, 1, "scans");
+      this.enter(0, client, request);
+      this.#scans.add(client, 1);
+      return;
+    }
+    checkClient(this.#watches, client, this.#limits.clientWatches, "watches");
+    checkShare(this.#watches, client, 1, "watches");
+    this.#checkRates(client, request);
+    this.#watches.add(client, 1);
+  }
+
+  leaveStream(kind: "scan" | "watch", client: string): void {
+    if (kind === "scan") this.leave(0, client);
+    (kind === "scan" ? this.#scans : this.#watches).add(client, -1);
+  }
+
+  /** The client's own rate comes first, so that its excess takes nothing from the keyspace. */
+  #checkRates(client: string, request: unknown): void {
+    this.#limits.clientRates?.admit(client);
+    this.quotas?.admitCall(request as { readonly keyspace?: string });
+  }
+}
+
+function checkShare(share: FairShare, client: string, amount: number, what: string): void {
+  if (share.allows(client, amount)) return;
+  const message = `the node has its limit of ${share.limit} ${what} under way; nothing was done`;
+  throw new KvError({ code: "OVERLOADED", message });
+}
+
+function checkClient(share: FairShare, client: string, limit: number | undefined, what: string) {
+  if (limit === undefined || limit === 0 || share.heldBy(client) < limit) return;
+  throw new KvError({
+    code: "RATE_LIMITED",
+    message: `a client may have ${limit} ${what} under way (--max-client-${what}): use fewer`,
+    metadata: { limit: String(limit) },
+  });
+}

@@ -1,0 +1,237 @@
+/** Times each call once, for the metrics, the slow log and traces alike. */
+import type { Clock } from "@titan/bitcask";
+import type { HostObserver } from "@titan/raft";
+import type { CallContext } from "nice-grpc";
+import type { CallTrace, StepName, TraceStep } from "../../model/call-trace.js";
+import { toKvError } from "../../model/kv/engine-failure.js";
+import type { Logger } from "../../model/logger.js";
+import { groupOfShard } from "../../model/map/cluster-map.js";
+import type { Caller, MethodName } from "./calls.js";
+import type { OpenSpan, Spans } from "./spans.js";
+
+/**
+ * The client sets the pace of a scan, watch or long poll, so only the time that shards work on it
+ * can make it slow. A call from a peer is already counted in the metrics of that peer.
+ */
+type CallKind = "unary" | "scan" | "watch" | "poll" | "peer";
+
+interface CallMonitorDeps {
+  readonly clock: Pick<Clock, "monotonicMs">;
+  /** @param ms undefined for a stream */
+  readonly count: ((method: string, code: string, ms: number | undefined) => void) | undefined;
+  readonly slowLog: SlowLog | undefined;
+  readonly spans: Spans | undefined;
+}
+
+export class CallMonitor {
+  readonly deps: CallMonitorDeps;
+  nodeId = "";
+  /** Calls under way. */
+  readonly open: Record<CallKind, number> = { unary: 0, scan: 0, watch: 0, poll: 0, peer: 0 };
+  /** Milliseconds that this node has spent writing its log. */
+  logWriteMs = 0;
+  /** By group, how long the store took for the latest batch of commands. */
+  readonly applyMs = new Map<number, number>();
+
+  constructor(deps: CallMonitorDeps) {
+    this.deps = deps;
+  }
+
+  begin(method: string, kind: CallKind, traceparent: string | undefined): MonitoredCall {
+    this.open[kind] += 1;
+    return new MonitoredCall(this, method, kind, traceparent);
+  }
+
+  /** Learns from Raft how long the log and the store take, and passes everything on to `next`. */
+  observer(next: HostObserver = {}): HostObserver {
+    return {
+      ...next,
+      onWrite: (write) => {
+        this.logWriteMs += write.ms;
+        next.onWrite?.(write);
+      },
+      onCommands: (group, commands, ms) => {
+        this.applyMs.set(group, ms);
+        next.onCommands?.(group, commands, ms);
+      },
+    };
+  }
+}
+
+class MonitoredCall implements CallTrace {
+  readonly #monitor: CallMonitor;
+  readonly #method: string;
+  readonly #kind: CallKind;
+  readonly #startMs: number;
+  readonly #span: OpenSpan | undefined;
+  readonly #phases = { peerMs: 0, raftMs: 0, logWriteMs: 0, storeMs: 0 };
+  #shard: number | undefined;
+  #peer: number | undefined;
+  #openSteps = 0;
+  /** The time during which at least one step was open, up to `#markMs`. */
+  #busyMs = 0;
+  #markMs = 0;
+  keyspace: string | undefined;
+  caller: Pick<Caller, "user" | "address"> | undefined;
+
+  constructor(monitor: CallMonitor, method: string, kind: CallKind, traceparent?: string) {
+    const { clock, spans } = monitor.deps;
+    this.#monitor = monitor;
+    this.#method = method;
+    this.#kind = kind;
+    this.#startMs = clock.monotonicMs();
+    // The node that the client called has decided about sampling.
+    const isLeftOut = kind === "peer" && traceparent === undefined;
+    this.#span = isLeftOut ? undefined : spans?.serve(method, traceparent, this.#startMs);
+  }
+
+  /** Undefined if nobody needs the steps of this call. */
+  get trace(): CallTrace | undefined {
+    return this.#span === undefined && this.#monitor.deps.slowLog === undefined ? undefined : this;
+  }
+
+  begin(name: StepName, subject: number): TraceStep {
+    const startMs = this.#mark(1);
+    const span = this.#span?.child(name, startMs);
+    const logMs = this.#monitor.logWriteMs;
+    const isPeer = name === "peer.call";
+    if (isPeer) this.#peer = subject;
+    else this.#shard = subject;
+    const end = (error?: unknown): void => {
+      const endMs = this.#mark(-1);
+      const ms = endMs - startMs;
+      const phases = this.#phases;
+      if (isPeer) phases.peerMs += ms;
+      else if (name === "store.read") phases.storeMs += ms;
+      else if (name === "raft.read") phases.raftMs += ms;
+      else {
+        // A proposal is answered right after the batch that contains it has been applied.
+        const batchMs = this.#monitor.applyMs.get(groupOfShard(subject)) ?? 0;
+        const applyMs = error === undefined ? Math.min(ms, batchMs) : 0;
+        phases.storeMs += applyMs;
+        phases.raftMs += ms - applyMs;
+        phases.logWriteMs += Math.min(ms - applyMs, this.#monitor.logWriteMs - logMs);
+        if (error === undefined) span?.child("store.apply", endMs - applyMs).end(endMs, "OK", {});
+      }
+      span?.end(endMs, codeOf(error), { [isPeer ? "titan.peer" : "titan.shard"]: subject });
+    };
+    return { traceparent: span?.traceparent, end };
+  }
+
+  end(error?: unknown): void {
+    const { count, slowLog } = this.#monitor.deps;
+    const code = codeOf(error);
+    const endMs = this.#mark(0);
+    this.#monitor.open[this.#kind] -= 1;
+    const isStream = this.#kind !== "unary" && this.#kind !== "peer";
+    const ms = isStream ? this.#busyMs : endMs - this.#startMs;
+    if (this.#kind !== "peer") count?.(this.#method, code, isStream ? undefined : ms);
+    this.#span?.end(endMs, code, {
+      "titan.node": this.#monitor.nodeId,
+      "db.namespace": this.keyspace,
+    });
+    if (slowLog !== undefined && ms >= slowLog.thresholdMs) slowLog.add(this.#describe(code, ms));
+  }
+
+  #mark(opened: number): number {
+    const nowMs = this.#monitor.deps.clock.monotonicMs();
+    if (this.#openSteps > 0) this.#busyMs += nowMs - this.#markMs;
+    this.#markMs = nowMs;
+    this.#openSteps += opened;
+    return nowMs;
+  }
+
+  #describe(code: string, ms: number): object {
+    const times = Object.entries({ totalMs: ms, routingMs: ms - this.#busyMs, ...this.#phases });
+    return {
+      method: this.#method,
+      code,
+      ...Object.fromEntries(times.map(([name, time]) => [name, Math.round(time * 10) / 10])),
+      keyspace: this.keyspace,
+      user: this.caller?.user,
+      client: this.caller?.address,
+      shard: this.#shard,
+      peer: this.#peer,
+      traceId: this.#span?.traceId,
+    };
+  }
+}
+
+/** `OK`, `CANCELLED`, or the reason that the client is told. */
+function codeOf(error: unknown): string {
+  if (error === undefined) return "OK";
+  if (error instanceof Error && error.name === "AbortError") return "CANCELLED";
+  return toKvError(error)?.code ?? "INTERNAL";
+}
+
+const KINDS: Readonly<Partial<Record<MethodName, CallKind>>> = {
+  scan: "scan",
+  watch: "watch",
+  getClusterMap: "poll",
+};
+/** No keyspace has a longer name, but a request that is refused may. */
+const MAX_NAME_LENGTH = 64;
+
+/** @param given the limits or the context of the call; a pipelined call has its own traceparent */
+export function beginCall(
+  monitor: CallMonitor | undefined,
+  method: MethodName,
+  caller: Caller,
+  request: unknown,
+  given: unknown,
+): MonitoredCall | undefined {
+  if (monitor === undefined) return undefined;
+  const own = (given as { readonly traceparent?: string }).traceparent;
+  const traceparent = monitor.deps.spans && (own ?? caller.metadata.get("traceparent"));
+  const call = monitor.begin(method, KINDS[method] ?? "unary", traceparent);
+  const { keyspace } = request as { readonly keyspace?: unknown };
+  if (typeof keyspace === "string") call.keyspace = keyspace.slice(0, MAX_NAME_LENGTH) || "default";
+  call.caller = caller;
+  return call;
+}
+
+/** Puts the trace of a call into its limits or its context. */
+export function withTrace<Given>(given: Given, call: MonitoredCall | undefined): Given {
+  const trace = call?.trace;
+  return trace === undefined ? given : { ...given, trace };
+}
+
+export function traceOf(context: CallContext): CallTrace | undefined {
+  return (context as CallContext & { readonly trace?: CallTrace }).trace;
+}
+
+const WINDOW_MS = 1_000;
+const LINES_PER_WINDOW = 10;
+
+/** Logs slow calls. Under overload every call is slow, so the number of lines is bounded. */
+export class SlowLog {
+  readonly thresholdMs: number;
+  readonly #clock: Clock;
+  readonly #logger: Logger;
+  #inWindow = 0;
+  #total = 0;
+
+  constructor(thresholdMs: number, clock: Clock, logger: Logger) {
+    this.thresholdMs = thresholdMs;
+    this.#clock = clock;
+    this.#logger = logger;
+  }
+
+  /** Slow calls so far, logged or not. */
+  get total(): number {
+    return this.#total;
+  }
+
+  add(fields: object): void {
+    this.#total += 1;
+    this.#inWindow += 1;
+    if (this.#inWindow === 1) this.#clock.schedule(WINDOW_MS, () => this.#endWindow());
+    if (this.#inWindow <= LINES_PER_WINDOW) this.#logger.warn(fields, "slow call");
+  }
+
+  #endWindow(): void {
+    const omitted = this.#inWindow - LINES_PER_WINDOW;
+    this.#inWindow = 0;
+    if (omitted > 0) this.#logger.warn({ omitted }, "more slow calls in the last second");
+  }
+}

@@ -1,0 +1,64 @@
+/** ClusterService: the status of the node and its cluster, and their administration. */
+import type {
+  ClusterServiceImplementation,
+  GetStatusResponse,
+  HelloRequest,
+  HelloResponse,
+} from "@titan/proto";
+import { checkTtl } from "../../model/kv/limits.js";
+import type { MapCommand } from "../../model/map/map-command.js";
+import type { ClusterParts } from "../admin/cluster.js";
+import { ADMIN_CHANGE, admitNode, leave, transferLeader } from "../admin/cluster-admin.js";
+import type { ClusterDialer } from "../join/cluster-dialer.js";
+import type { Calls } from "./calls.js";
+import { fromClusterNode, toMapResponse } from "./cluster-codec.js";
+
+const MAX_WAIT_MS = 60_000;
+
+interface ClusterServiceDeps {
+  readonly status: () => Promise<GetStatusResponse>;
+  readonly hello: (request: HelloRequest) => HelloResponse;
+  /** @throws KvError `NOT_SERVING` as long as the node belongs to no cluster */
+  readonly cluster: () => ClusterParts;
+  readonly dialer: ClusterDialer;
+  /** Ends the calls that wait for a newer map. */
+  readonly stopping: AbortSignal;
+}
+
+export function createClusterService(
+  { status, hello, cluster, dialer, stopping }: ClusterServiceDeps,
+  calls: Calls,
+): ClusterServiceImplementation {
+  const change = async (command: MapCommand) => {
+    await cluster().meta.change(command, ADMIN_CHANGE);
+    return {};
+  };
+  return {
+    getStatus: calls.read(status),
+    listKeyspaces: calls.read(() => ({ keyspaces: toMapResponse(cluster()).keyspaces })),
+    createKeyspace: calls.write(({ keyspace }) => {
+      const { name = "", defaultTtlMs = 0 } = keyspace ?? {};
+      checkTtl(defaultTtlMs);
+      return change({ type: "create-keyspace", name, defaultTtlMs });
+    }),
+    dropKeyspace: calls.write(({ name }) => change({ type: "drop-keyspace", name })),
+    getClusterMap: calls.write(async ({ knownEpoch, waitMs }) => {
+      const { map, clock } = cluster();
+      if (waitMs > 0)
+        await map.reach(knownEpoch + 1, clock, Math.min(waitMs, MAX_WAIT_MS), stopping);
+      return toMapResponse(cluster());
+    }),
+    leave: calls.write(async ({ nodeId, cancel }) => ({
+      replicas: await leave(cluster(), nodeId, cancel),
+    })),
+    setBalancer: calls.write(({ paused }) => change({ type: "pause-balancer", isPaused: paused })),
+    transferLeader: calls.write(async ({ shard, nodeId }) => {
+      await transferLeader(cluster(), shard, nodeId);
+      return {};
+    }),
+    hello: calls.read(hello),
+    join: calls.write(({ joinToken, node, clusterId, featureLevel }) =>
+      admitNode(cluster(), dialer, fromClusterNode(node, joinToken), clusterId, featureLevel),
+    ),
+  };
+}

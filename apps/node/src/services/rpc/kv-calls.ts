@@ -1,0 +1,272 @@
+/** Serves the calls on keys that have one request and one answer, alone or in a pipeline. */
+
+import type {
+  CompareAndSetRequest,
+  KeyRange,
+  PipelineAnswer,
+  PutRequest,
+  SERVICES,
+  TxnRequest,
+} from "@titan/proto";
+import type { CallLimits } from "../../model/call-limits.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import type { ClusterTime } from "../../model/time/cluster-clock.js";
+import type { Router } from "../../routing/router.js";
+import type { WriteCall } from "../../routing/shard-requests.js";
+import type { RequestOf, ResponseOf } from "./calls.js";
+import {
+  checkSessionId,
+  fromEntry,
+  fromRead,
+  fromTxnResult,
+  toBounds,
+  toCompareAndSet,
+  toReadLevel,
+  toTxn,
+  toWriteId,
+  toWriteOperation,
+} from "./kv-codec.js";
+
+/** The way to the shards, once the node is part of a cluster. */
+export interface Shards {
+  readonly router: Router;
+  readonly clusterClock: Pick<ClusterTime, "nowMs">;
+}
+
+/** How a call is served. It fails with a `KvError`. */
+export interface KvCall<Request, Response> {
+  readonly kind: "read" | "write";
+  /** Bytes that the request holds while it is under way. */
+  weigh(request: Request): number;
+  serve(request: Request, limits: CallLimits): Promise<Response>;
+}
+
+/** A service that is added to the contract counts as one on keys until it is named here. */
+type KeyServices = Omit<
+  typeof SERVICES,
+  "access" | "backup" | "cluster" | "monitoring" | "pipeline" | "quota"
+>;
+type MethodsOf<Service> = Service extends { readonly methods: infer All } ? keyof All : never;
+export type KvMethod = Exclude<MethodsOf<KeyServices[keyof KeyServices]>, "scan" | "watch">;
+type Call<Name extends KvMethod> = KvCall<RequestOf<Name>, ResponseOf<Name>>;
+export type KvCallTable = { readonly [Name in KvMethod]: Call<Name> };
+
+const DEFAULT_SESSION_IDLE_MS = 60_000;
+const LEAST_SESSION_IDLE_MS = 1_000;
+const LONGEST_SESSION_IDLE_MS = 24 * 3_600_000;
+
+/** One field for each method of the contract: the compiler asks for a missing one. */
+export class KvCalls implements KvCallTable {
+  readonly #shards: () => Shards;
+
+  /** @param shards throws `NOT_SERVING` until the node is part of a cluster */
+  constructor(shards: () => Shards) {
+    this.#shards = shards;
+  }
+
+  readonly put: Call<"put"> = {
+    kind: "write",
+    weigh: ({ key, value }) => key.length + value.length,
+    serve: async (request, limits) => {
+      const { revision, shard } = await this.#router.put(request, this.#call(request, limits));
+      return { revision, shard };
+    },
+  };
+
+  readonly get: Call<"get"> = {
+    kind: "read",
+    weigh: () => 0,
+    serve: async (request, limits) => {
+      const router = this.#router;
+      const keyspace = router.keyspace(request.keyspace);
+      const level = toReadLevel(request.read, router);
+      const { entry, shard, shardRevision, nowMs } = await router.get(
+        keyspace,
+        request.key,
+        level,
+        limits,
+      );
+      return fromRead(entry, { shard, shardRevision, nowMs: this.#later(nowMs) });
+    },
+  };
+
+  readonly delete: Call<"delete"> = {
+    kind: "write",
+    weigh: bytesOfKey,
+    serve: async (request, limits) => {
+      const call = this.#call(request, limits);
+      const { existed, revision, shard } = await this.#router.delete(request.key, call);
+      return { existed, revision, shard };
+    },
+  };
+
+  readonly batch: Call<"batch"> = {
+    kind: "write",
+    weigh: ({ operations }) => bytesOfSteps(operations),
+    serve: async (request, limits) => {
+      const operations = request.operations.map(toWriteOperation);
+      const call = this.#call(request, limits);
+      const positions = await this.#router.batch(operations, request.allowNonAtomic, call);
+      return { revisions: [...positions] };
+    },
+  };
+
+  readonly compareAndSet: Call<"compareAndSet"> = {
+    kind: "write",
+    weigh: bytesOfCas,
+    serve: async (request, limits) => {
+      const call = this.#call(request, limits);
+      const result = await this.#router.compareAndSet(toCompareAndSet(request), call);
+      const { applied, shard, nowMs } = result;
+      if (applied) return { applied, revision: result.revision, current: undefined, shard };
+      const current = result.current && fromEntry(request.key, result.current, this.#later(nowMs));
+      return { applied, revision: 0, current, shard };
+    },
+  };
+
+  readonly increment: Call<"increment"> = {
+    kind: "write",
+    weigh: bytesOfKey,
+    serve: async (request, limits) => {
+      const call = this.#call(request, limits);
+      const { value, revision, shard } = await this.#router.increment(request, call);
+      return { value, revision, shard };
+    },
+  };
+
+  readonly expire: Call<"expire"> = {
+    kind: "write",
+    weigh: bytesOfKey,
+    serve: async (request, limits) => {
+      const call = this.#call(request, limits);
+      const { existed, revision, shard } = await this.#router.expire(request, call);
+      return { existed, revision, shard };
+    },
+  };
+
+  readonly txn: Call<"txn"> = {
+    kind: "write",
+    weigh: bytesOfTxn,
+    serve: async (request, limits) => {
+      const result = await this.#router.txn(toTxn(request), this.#call(request, limits));
+      return fromTxnResult(result, result.shard, this.#later(result.nowMs));
+    },
+  };
+
+  readonly take: Call<"take"> = {
+    kind: "write",
+    weigh: bytesOfRange,
+    serve: async (request, limits) => {
+      const { range, reverse, limit, holdMs } = request;
+      const take = { ...toBounds(range), reverse, limit, holdMs };
+      const taken = await this.#router.ranges.take(take, this.#call(request, limits));
+      return { entries: taken.map((one) => fromEntry(one.key, one, this.#later(one.nowMs))) };
+    },
+  };
+
+  readonly deleteRange: Call<"deleteRange"> = {
+    kind: "write",
+    weigh: bytesOfRange,
+    serve: ({ range, cursor, keyspace }, limits) => {
+      const call = this.#call({ keyspace, writeId: undefined }, limits);
+      return this.#router.ranges.deleteRange({ ...toBounds(range), cursor }, call);
+    },
+  };
+
+  readonly openSession: Call<"openSession"> = {
+    kind: "write",
+    weigh: () => 0,
+    serve: async (request, limits) => {
+      const idleTimeoutMs = toIdleTimeout(request.idleTimeoutMs);
+      return { sessionId: await this.#router.openSession(idleTimeoutMs, limits), idleTimeoutMs };
+    },
+  };
+
+  readonly closeSession: Call<"closeSession"> = {
+    kind: "write",
+    weigh: () => 0,
+    serve: async ({ sessionId }, limits) => {
+      checkSessionId("session_id", sessionId);
+      await this.#router.closeSession(sessionId, limits);
+      return {};
+    },
+  };
+
+  get #router(): Router {
+    return this.#shards().router;
+  }
+
+  /** A shard's clock stands still while nothing is written to it, but times to live run on. */
+  #later(shardMs: number): number {
+    return Math.max(shardMs, this.#shards().clusterClock.nowMs());
+  }
+
+  /** @throws KvError `KEYSPACE_UNKNOWN`, `FIELD_INVALID` (write_id) */
+  #call(request: Pick<PutRequest, "keyspace" | "writeId">, limits: CallLimits): WriteCall {
+    const keyspace = this.#router.keyspace(request.keyspace);
+    return { keyspace, writeId: toWriteId(request.writeId), limits };
+  }
+}
+
+/** The bytes of the values in an answer of a pipeline; everything else in it is small. */
+export function bytesOfAnswer(answer: PipelineAnswer["answer"]): number {
+  switch (answer?.$case) {
+    case "get":
+      return answer.value.value.length;
+    case "compareAndSet":
+      return answer.value.current?.value.length ?? 0;
+    case "txn":
+      return answer.value.results.reduce(
+        (bytes, { result }) => bytes + (result?.$case === "get" ? result.value.value.length : 0),
+        0,
+      );
+    case "put":
+    case "delete":
+    case "batch":
+    case "increment":
+    case "failure":
+    case "tooLarge":
+    case undefined:
+      return 0;
+  }
+}
+
+function toIdleTimeout(askedMs: number): number {
+  if (askedMs > LONGEST_SESSION_IDLE_MS) {
+    throw invalidField("idle_timeout_ms", `${askedMs} is more than ${LONGEST_SESSION_IDLE_MS}`);
+  }
+  return askedMs === 0 ? DEFAULT_SESSION_IDLE_MS : Math.max(LEAST_SESSION_IDLE_MS, askedMs);
+}
+
+function bytesOfKey(request: { readonly key: Uint8Array }): number {
+  return request.key.length;
+}
+
+function bytesOfRange({ range }: { readonly range: KeyRange | undefined }): number {
+  return range === undefined ? 0 : range.prefix.length + range.start.length + range.end.length;
+}
+
+function bytesOfCas({ key, expected, update }: CompareAndSetRequest): number {
+  const expectedBytes = expected?.$case === "value" ? expected.value.length : 0;
+  return key.length + expectedBytes + (update?.$case === "newValue" ? update.value.length : 0);
+}
+
+function bytesOfTxn({ compares, then, otherwise }: TxnRequest): number {
+  let bytes = bytesOfSteps(then) + bytesOfSteps(otherwise);
+  for (const { key, target, jsonValue } of compares) {
+    bytes +=
+      key.length + (target?.$case === "value" ? target.value.length : (jsonValue?.length ?? 0));
+  }
+  return bytes;
+}
+
+/** A step that is not set weighs nothing. */
+function bytesOfSteps(steps: readonly TxnRequest["then"][number][]): number {
+  let bytes = 0;
+  for (const { operation } of steps) {
+    if (operation === undefined) continue;
+    bytes += operation.value.key.length;
+    if (operation.$case === "put") bytes += operation.value.value.length;
+  }
+  return bytes;
+}

@@ -1,0 +1,147 @@
+/** The gRPC handlers of the calls on keys: those of `kv-calls.ts`, and the two streams. */
+
+import {
+  ChangeKind,
+  type ShardRevision,
+  type WatchRequest,
+  type WatchResponse,
+} from "@titan/proto";
+import type { CallLimits } from "../../model/call-limits.js";
+import { invalidField } from "../../model/kv/kv-error.js";
+import type { Settings } from "../../model/settings/settings.js";
+import type { WatchEvent } from "../../routing/watch/watch.js";
+import type { ShardChange } from "../../shard/shard-replica.js";
+import { traceOf } from "./call-monitor.js";
+import type { Calls, RequestOf, ResponseOf, Unary } from "./calls.js";
+import type { ContractHandlers } from "./grpc-server.js";
+import type { KvCall, KvCallTable, KvMethod, Shards } from "./kv-calls.js";
+import { fromEntry, toBounds, toPositions, toReadLevel } from "./kv-codec.js";
+
+const KINDS: Readonly<Record<ShardChange["kind"], ChangeKind>> = {
+  put: ChangeKind.PUT,
+  delete: ChangeKind.DELETE,
+  expire: ChangeKind.EXPIRE,
+};
+const LONGEST_PROGRESS_MS = 3_600_000;
+const NOTHING = new Uint8Array(0);
+
+type UnaryHandlers = { [Name in KvMethod]: Unary<RequestOf<Name>, ResponseOf<Name>> };
+
+export function kvHandlers(
+  shards: () => Shards,
+  kvCalls: KvCallTable,
+  calls: Calls,
+  { requestTimeout, scanPageBytes }: Settings,
+): Pick<ContractHandlers, KvMethod | "scan" | "watch"> {
+  const unary = Object.entries<KvCall<never, unknown>>(kvCalls).map(([name, call]) => [
+    name,
+    calls.unary(call, requestTimeout),
+  ]);
+  return {
+    ...(Object.fromEntries(unary) as UnaryHandlers),
+    scan: calls.pages((request: RequestOf<"scan">, context) => {
+      const limits = { timeoutMs: requestTimeout, signal: context.signal, trace: traceOf(context) };
+      return scanResponses(shards(), request, limits);
+    }),
+    watch: calls.watch((request: WatchRequest, signal) =>
+      watchResponses(shards(), request, signal, scanPageBytes),
+    ),
+  };
+}
+
+async function* scanResponses(
+  { router, clusterClock }: Shards,
+  request: RequestOf<"scan">,
+  limits: CallLimits,
+): AsyncGenerator<ResponseOf<"scan">, void, undefined> {
+  const keyspace = router.keyspace(request.keyspace).number;
+  const level = toReadLevel(request.read, router);
+  const scan = { ...request, ...toBounds(request.range), keyspace };
+  for await (const page of router.scan(scan, level, limits)) {
+    const entries = page.entries.map((entry) =>
+      fromEntry(entry.key, entry, Math.max(entry.nowMs, clusterClock.nowMs())),
+    );
+    yield { entries, cursor: page.cursor };
+  }
+}
+
+/**
+ * A watch ends when its keyspace is dropped, since a new one of that name has another history.
+ * @throws KvError `FIELD_INVALID`, `KEYSPACE_UNKNOWN`
+ */
+async function* watchResponses(
+  { router, clusterClock }: Shards,
+  request: WatchRequest,
+  signal: AbortSignal,
+  frameBytes: number,
+): AsyncGenerator<WatchResponse, void, undefined> {
+  const { progressIntervalMs, keysOnly } = request;
+  if (progressIntervalMs > LONGEST_PROGRESS_MS) {
+    throw invalidField("progress_interval_ms", `is more than ${LONGEST_PROGRESS_MS}`);
+  }
+  const { number } = router.keyspace(request.keyspace);
+  const { keyspaceNumber = number } = request;
+  let told = toPositions("from", request.from, router);
+  const watch = {
+    keyspace: number,
+    ...toBounds(request.range),
+    from: told,
+    progressIntervalMs,
+    keysOnly,
+  };
+  for await (const event of router.watch(watch, signal)) {
+    if (router.keyspace(request.keyspace).number !== keyspaceNumber) {
+      yield compactedTo(told);
+      return;
+    }
+    switch (event.type) {
+      case "progress":
+        told = event.progress;
+        yield {
+          changes: [],
+          progress: toRevisions(told),
+          compacted: undefined,
+          keyspaceNumber,
+          clusterId: router.clusterId,
+        };
+        break;
+      case "compacted":
+        yield compactedTo(event.oldest);
+        break;
+      case "changes":
+        yield* framesOf(event, keysOnly, frameBytes, clusterClock.nowMs());
+    }
+  }
+}
+
+function compactedTo(oldest: ReadonlyMap<number, number>): WatchResponse {
+  return { changes: [], progress: [], compacted: { oldest: toRevisions(oldest) } };
+}
+
+/** Only the last frame reports progress, since before it some changes are still unsent. */
+function* framesOf(
+  event: Extract<WatchEvent, { readonly type: "changes" }>,
+  keysOnly: boolean,
+  frameBytes: number,
+  nowMs: number,
+): Generator<WatchResponse, void, undefined> {
+  const { shard } = event;
+  let changes: WatchResponse["changes"] = [];
+  let bytes = 0;
+  for (const { kind, key, value, revision, expiresAtMs } of event.changes) {
+    if (bytes >= frameBytes) {
+      yield { changes, progress: [], compacted: undefined };
+      changes = [];
+      bytes = 0;
+    }
+    const shown = keysOnly ? NOTHING : value;
+    const entry = fromEntry(key, { value: shown, revision, expiresAtMs }, nowMs);
+    changes.push({ kind: KINDS[kind], entry, shard });
+    bytes += key.length + shown.length;
+  }
+  yield { changes, progress: [{ shard, revision: event.progress }], compacted: undefined };
+}
+
+function toRevisions(positions: ReadonlyMap<number, number>): ShardRevision[] {
+  return [...positions].map(([shard, revision]) => ({ shard, revision }));
+}

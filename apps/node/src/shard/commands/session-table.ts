@@ -1,0 +1,303 @@
+/**
+ * Sessions make a write that is proposed again apply once, and repeat its first answer.
+ *
+ * A write takes slot `sequence % MAX_UNCONFIRMED` of its session, over an answer that must be
+ * acknowledged by then. So nothing has to be removed, and a session's size is bounded. Beyond the
+ * bounds on all sessions, the least recently used go. The bounds are constants, since all replicas
+ * must judge alike. docs/formats/shard.md has the records.
+ *
+ * The answer to a take is kept whatever its size, since it may be the only copy of its entries.
+ */
+
+import { ByteReader, ByteWriter } from "@titan/platform";
+import { nameOf } from "../../model/kv/keyspace.js";
+import { KvError } from "../../model/kv/kv-error.js";
+import type { StoreReader } from "../state/buffered-store.js";
+import type { ShardState } from "../state/shard-state.js";
+import {
+  ANSWER_PREFIX,
+  answerKey,
+  answerOf,
+  SESSION_PREFIX,
+  sessionIdOf,
+  sessionKey,
+} from "../state/system-keys.js";
+import { refusal, type ShardRefusal, type WriteId } from "./definition.js";
+import { isTakeResult } from "./range-commands.js";
+
+export const MAX_SESSIONS = 4096;
+export const MAX_UNCONFIRMED = 256;
+export const MAX_ANSWER_BYTES = 65_536;
+const MAX_SESSION_ID_BYTES = 64;
+const MAX_ANSWERS = 65_536;
+const MAX_ANSWERS_BYTES = 64 * 1024 * 1024;
+const VERSION = 1;
+/** One command ends only this many idle sessions, since each may have 256 records. */
+const EXPIRED_AT_ONCE = 16;
+
+interface Session {
+  readonly id: Uint8Array;
+  readonly idleTimeoutMs: number;
+  usedIndex: number;
+  usedAtMs: number;
+  acknowledgedBelow: number;
+  readonly slots: Map<number, Answer>;
+}
+
+interface Answer {
+  readonly sequence: number;
+  /** The size of its record. */
+  readonly bytes: number;
+}
+
+type Verdict =
+  | { readonly kind: "fresh" }
+  | { readonly kind: "again"; readonly answer: Uint8Array }
+  | { readonly kind: "refused"; readonly refusal: ShardRefusal };
+
+const FRESH: Verdict = { kind: "fresh" };
+
+export class SessionTable {
+  /** By id. Their order here differs between replicas; {@link byUse} does not. */
+  #sessions = new Map<string, Session>();
+  #earliestIdleMs = Infinity;
+  #answers = 0;
+  #answerBytes = 0;
+
+  get size(): number {
+    return this.#sessions.size;
+  }
+
+  get records(): number {
+    return this.#sessions.size + this.#answers;
+  }
+
+  /** No session is idle for too long before this. */
+  get earliestIdleMs(): number {
+    return this.#earliestIdleMs;
+  }
+
+  /** Reads the sessions of a store in place of those here. @throws MalformedBytes */
+  load(db: StoreReader): void {
+    const loaded = new Map<string, Session>();
+    let answers = 0;
+    let answerBytes = 0;
+    for (const { key, value } of db.entriesSync({ prefix: SESSION_PREFIX })) {
+      const reader = readerOf(value);
+      const id = Uint8Array.from(sessionIdOf(key));
+      const idleTimeoutMs = reader.varint();
+      loaded.set(nameOf(id), { id, idleTimeoutMs, ...readUsage(reader), slots: new Map() });
+    }
+    for (const { key, value } of db.entriesSync({ prefix: ANSWER_PREFIX })) {
+      const { sessionId, slot } = answerOf(key);
+      const session = loaded.get(nameOf(sessionId));
+      if (session === undefined) continue;
+      const reader = readerOf(value);
+      const usage = readUsage(reader);
+      session.slots.set(slot, { sequence: reader.varint(), bytes: value.length });
+      answers += 1;
+      answerBytes += value.length;
+      if (usage.usedIndex > session.usedIndex) Object.assign(session, usage);
+    }
+    this.#sessions = loaded;
+    this.#answers = answers;
+    this.#answerBytes = answerBytes;
+    this.#earliestIdleMs = earliestIdle(loaded.values());
+  }
+
+  /** Opening a session that is open only refreshes it, since the call may be a repetition. */
+  open(state: ShardState, sessionId: Uint8Array, idleTimeoutMs: number): void {
+    if (sessionId.length === 0 || sessionId.length > MAX_SESSION_ID_BYTES) {
+      const message = `session_id: must have 1 to ${MAX_SESSION_ID_BYTES} bytes`;
+      throw new KvError({ code: "FIELD_INVALID", message });
+    }
+    const name = nameOf(sessionId);
+    const known = this.#sessions.get(name);
+    if (known === undefined && this.#sessions.size >= MAX_SESSIONS) this.#evict(state);
+    const session: Session = {
+      id: Uint8Array.from(sessionId),
+      idleTimeoutMs,
+      usedIndex: state.index,
+      usedAtMs: state.nowMs(),
+      acknowledgedBelow: known?.acknowledgedBelow ?? 0,
+      slots: known?.slots ?? new Map<number, Answer>(),
+    };
+    this.#sessions.set(name, session);
+    this.#earliestIdleMs = Math.min(this.#earliestIdleMs, idleAt(session));
+    putSession(state, session);
+  }
+
+  /** Closing a session that does not exist is no error. */
+  close(state: ShardState, sessionId: Uint8Array): void {
+    const session = this.#sessions.get(nameOf(sessionId));
+    if (session !== undefined) this.#end(state, session);
+  }
+
+  /** Judges a write; a fresh one is to be followed by {@link SessionTable.keep}. */
+  judge(state: ShardState, writeId: WriteId): Verdict {
+    const { sequence, acknowledgedBelow } = writeId;
+    if (sequence < 1 || acknowledgedBelow > sequence) {
+      const message = "write_id: sequence must be at least 1 and at least acknowledged_below";
+      return refused(refusal("FIELD_INVALID", message));
+    }
+    const session = this.#sessions.get(nameOf(writeId.sessionId));
+    if (session === undefined) return refused(expired());
+    if (idleAt(session) <= state.nowMs()) {
+      this.#end(state, session);
+      return refused(expired());
+    }
+    this.#use(state, session, acknowledgedBelow);
+    const slot = sequence % MAX_UNCONFIRMED;
+    if (session.slots.get(slot)?.sequence === sequence && sequence >= session.acknowledgedBelow) {
+      putSession(state, session);
+      return again(state, session, slot);
+    }
+    if (sequence >= Math.max(1, session.acknowledgedBelow) + MAX_UNCONFIRMED) {
+      putSession(state, session);
+      const message = `more than ${MAX_UNCONFIRMED} writes of the session wait to be acknowledged`;
+      return refused(refusal("OVERLOADED", message));
+    }
+    if (sequence >= session.acknowledgedBelow) return FRESH;
+    putSession(state, session);
+    const message = "the answer to this write has been acknowledged before, and is forgotten";
+    return refused(refusal("ALREADY_ANSWERED", message, "unknown"));
+  }
+
+  /** Keeps the answer to a fresh write. */
+  keep(state: ShardState, { sessionId, sequence }: WriteId, answer: Uint8Array): void {
+    const session = this.#sessions.get(nameOf(sessionId));
+    if (session === undefined) throw new Error("assertion: a fresh write has a session");
+    const slot = sequence % MAX_UNCONFIRMED;
+    const isLarge = answer.length > MAX_ANSWER_BYTES;
+    const isKept = !isLarge || isTakeResult(answer);
+    if (isLarge && isKept) this.#dropAcknowledged(state, session);
+    const writer = new ByteWriter(40 + (isKept ? answer.length : 0));
+    writer.u8(VERSION);
+    writeUsage(writer, session);
+    writer.varint(sequence);
+    writer.flag(isKept);
+    if (isKept) writer.bytes(answer);
+    const record = writer.finish();
+    this.#forget(session.slots.get(slot));
+    session.slots.set(slot, { sequence, bytes: record.length });
+    this.#answers += 1;
+    this.#answerBytes += record.length;
+    state.putRecord(answerKey(sessionId, slot), record);
+    // This session was used last, so it ends only if it exceeds the bounds by itself.
+    while (this.#answers > MAX_ANSWERS || this.#answerBytes > MAX_ANSWERS_BYTES) this.#evict(state);
+  }
+
+  /** Ends some of those that have been idle for too long. @returns whether there are more */
+  endIdle(state: ShardState): boolean {
+    if (this.#earliestIdleMs > state.nowMs()) return false;
+    const idle = [...this.#sessions.values()].filter((one) => idleAt(one) <= state.nowMs());
+    for (const session of idle.sort(byUse).slice(0, EXPIRED_AT_ONCE)) this.#end(state, session);
+    this.#earliestIdleMs = earliestIdle(this.#sessions.values());
+    return idle.length > EXPIRED_AT_ONCE;
+  }
+
+  #use(state: ShardState, session: Session, acknowledgedBelow: number): void {
+    session.usedIndex = state.index;
+    session.usedAtMs = state.nowMs();
+    session.acknowledgedBelow = Math.max(session.acknowledgedBelow, acknowledgedBelow);
+  }
+
+  /** Large answers would crowd out other sessions if they stayed until their slot is reused. */
+  #dropAcknowledged(state: ShardState, session: Session): void {
+    for (const [slot, answer] of session.slots) {
+      if (answer.sequence >= session.acknowledgedBelow) continue;
+      state.removeRecord(answerKey(session.id, slot));
+      session.slots.delete(slot);
+      this.#forget(answer);
+    }
+  }
+
+  /** Searching all sessions is rare, whereas keeping them in order would cost every write. */
+  #evict(state: ShardState): void {
+    let oldest: Session | undefined;
+    for (const one of this.#sessions.values()) {
+      if (oldest === undefined || byUse(one, oldest) < 0) oldest = one;
+    }
+    if (oldest !== undefined) this.#end(state, oldest);
+  }
+
+  #end(state: ShardState, session: Session): void {
+    this.#sessions.delete(nameOf(session.id));
+    state.removeRecord(sessionKey(session.id));
+    for (const [slot, answer] of session.slots) {
+      state.removeRecord(answerKey(session.id, slot));
+      this.#forget(answer);
+    }
+  }
+
+  #forget(answer: Answer | undefined): void {
+    if (answer === undefined) return;
+    this.#answers -= 1;
+    this.#answerBytes -= answer.bytes;
+  }
+}
+
+function again(state: ShardState, session: Session, slot: number): Verdict {
+  const stored = state.stored(answerKey(session.id, slot));
+  if (stored === undefined) throw new Error("assertion: a slot in use has a record");
+  const reader = readerOf(stored);
+  readUsage(reader);
+  reader.varint();
+  if (reader.flag()) return { kind: "again", answer: Uint8Array.from(reader.rest()) };
+  const message = "the write was done before; its answer was too large to be kept";
+  return refused(refusal("ALREADY_ANSWERED", message, "unknown"));
+}
+
+function refused(refusal: ShardRefusal): Verdict {
+  return { kind: "refused", refusal };
+}
+
+function expired(): ShardRefusal {
+  const message =
+    "the session was closed, or not used for too long: this write was not done; earlier ones of it may have been";
+  return refusal("SESSION_EXPIRED", message);
+}
+
+function putSession(state: ShardState, session: Session): void {
+  const writer = new ByteWriter(40);
+  writer.u8(VERSION);
+  writer.varint(session.idleTimeoutMs);
+  writeUsage(writer, session);
+  state.putRecord(sessionKey(session.id), writer.finish());
+}
+
+type Usage = Pick<Session, "usedIndex" | "usedAtMs" | "acknowledgedBelow">;
+
+function writeUsage(writer: ByteWriter, usage: Usage): void {
+  writer.varint(usage.usedIndex);
+  writer.varint(usage.usedAtMs);
+  writer.varint(usage.acknowledgedBelow);
+}
+
+function readUsage(reader: ByteReader): Usage {
+  const usedIndex = reader.varint();
+  const usedAtMs = reader.varint();
+  return { usedIndex, usedAtMs, acknowledgedBelow: reader.varint() };
+}
+
+function readerOf(record: Uint8Array): ByteReader {
+  const reader = new ByteReader(record);
+  const version = reader.u8();
+  if (version !== VERSION) throw new Error(`a session's record has unknown version ${version}`);
+  return reader;
+}
+
+/** The least recently used comes first. */
+function byUse(a: Session, b: Session): number {
+  return a.usedIndex - b.usedIndex || Buffer.compare(a.id, b.id);
+}
+
+function idleAt(session: Session): number {
+  return session.usedAtMs + session.idleTimeoutMs;
+}
+
+function earliestIdle(sessions: Iterable<Session>): number {
+  let earliest = Infinity;
+  for (const session of sessions) earliest = Math.min(earliest, idleAt(session));
+  return earliest;
+}

@@ -1,0 +1,379 @@
+/**
+ * The latest changes of a shard, for watches: in memory, bounded, the oldest dropped first. They
+ * are copied into segments of plain bytes, since as objects they would burden the garbage collector
+ * and keep whole network frames alive.
+ *
+ * Large values stay out of the segments. The newest are in memory, and the others are read from the
+ * store; if the key was written again since, the change remains but its value is gone.
+ *
+ * Invariant: every change with a revision above `floor` is here, in the order of the log.
+ */
+
+import { MalformedBytes } from "@titan/platform";
+import { nameOf } from "../../model/kv/keyspace.js";
+import type { ShardChange, ShardHistory } from "../shard-replica.js";
+import {
+  checkRecords,
+  headAt,
+  isApart,
+  RECORD_HEADER_BYTES,
+  type RecordHead,
+  recordEnd,
+  revisionAt,
+  toChange,
+  writeHead,
+} from "./history-record.js";
+import { revisionOf } from "./stored-record.js";
+
+export interface HistoryLimits {
+  readonly changes: number;
+  /** The bytes of keys, values and headers, without large values. */
+  readonly bytes: number;
+}
+
+export type ChangeKind = ShardChange["kind"];
+
+/** What the shard's store has under a key. */
+export type Lookup = (storeKey: Uint8Array) => Uint8Array | undefined;
+
+interface LargeValue extends RecentValue {
+  /** Whether the same command wrote the key again, so that the store has another value. */
+  isReplaced: boolean;
+}
+
+interface Segment {
+  readonly bytes: Buffer;
+  length: number;
+  changes: number;
+  lastRevision: number;
+  /** Where every `MARK_EVERY`th change begins, and its revision. */
+  readonly marks: { readonly at: number; readonly revision: number }[];
+  /** The large values, by the offset of their change. */
+  readonly large: Map<number, LargeValue>;
+}
+
+interface Place {
+  readonly segment: Segment;
+  readonly at: number;
+}
+
+const NOTHING = new Uint8Array(0);
+/** Stored records from this size on are kept apart. */
+const LARGE_BYTES = 8 * 1024;
+/** version (1 byte), floor (f64) */
+const ENCODED_HEADER_BYTES = 9;
+const VERSION = 2;
+/** This version leaves out large values that the store has. It is never sent to other nodes. */
+const VERSION_WITH_REFERENCES = 3;
+const MARK_EVERY = 32;
+/** A full history has about this many segments. */
+const SEGMENTS = 16;
+const LEAST_SEGMENT_BYTES = 256;
+
+export class ChangeHistory {
+  readonly #limits: HistoryLimits;
+  readonly #recent: RecentValues;
+  readonly #segmentBytes: number;
+  readonly #segmentChanges: number;
+  #segments: Segment[] = [];
+  #changes = 0;
+  #bytes = 0;
+  #floor = 0;
+  /** Large values of the last revision that has any, by store key. */
+  readonly #largeOfLast = new Map<string, LargeValue>();
+
+  constructor(limits: HistoryLimits, recent = new RecentValues()) {
+    this.#limits = limits;
+    this.#recent = recent;
+    this.#segmentBytes = Math.max(LEAST_SEGMENT_BYTES, Math.ceil(limits.bytes / SEGMENTS));
+    this.#segmentChanges = Math.max(1, Math.ceil(limits.changes / SEGMENTS));
+  }
+
+  /** All changes with a revision above this one are known. */
+  get floor(): number {
+    return this.#floor;
+  }
+
+  /** Revision of the last change; the floor when there is none. */
+  get latest(): number {
+    return this.#segments.at(-1)?.lastRevision ?? this.#floor;
+  }
+
+  /**
+   * Adds a change, in the order of revisions, and drops the oldest beyond the limits.
+   * @param stored a put's record, which must not change any more
+   */
+  add(
+    kind: ChangeKind,
+    revision: number,
+    storeKey: Uint8Array,
+    stored: Uint8Array = NOTHING,
+  ): void {
+    const head = { kind, revision, storeKey, storedBytes: stored.length };
+    if (stored.length >= LARGE_BYTES) this.#addLarge(head, stored);
+    else this.#append(head, stored);
+  }
+
+  /** Takes over the changes of a history that ends at `through`, unless that would leave a gap. */
+  prepend(earlier: ChangeHistory, through: number): void {
+    if (this.#floor !== through) {
+      earlier.reset(through);
+      return;
+    }
+    this.#segments.unshift(...earlier.#segments);
+    this.#changes += earlier.#changes;
+    this.#bytes += earlier.#bytes;
+    this.#floor = earlier.#floor;
+    this.#trim();
+  }
+
+  /** Forgets all changes, and goes on from `floor`. */
+  reset(floor: number): void {
+    while (this.#segments.length > 0) this.#dropOldest();
+    this.#largeOfLast.clear();
+    this.#floor = floor;
+  }
+
+  /**
+   * The changes with revisions in `(from, through]` that fit the page; a revision is never split.
+   * Keys and values are views, which keep whole segments alive.
+   * @param lookup reads the store as of `through`
+   */
+  read(
+    from: number,
+    through: number,
+    page: { readonly changes: number; readonly bytes: number },
+    lookup: Lookup,
+  ): ShardHistory {
+    if (from < this.#floor) return { type: "compacted", oldest: this.#floor };
+    const changes: ShardChange[] = [];
+    let bytes = 0;
+    for (const segment of this.#segments) {
+      if (segment.lastRevision <= from) continue;
+      for (let at = startIn(segment, from); at < segment.length; ) {
+        const revision = revisionAt(segment.bytes, at);
+        if (revision > through) break;
+        if (revision > from) {
+          const last = changes.at(-1);
+          const isFull = changes.length >= page.changes || bytes >= page.bytes;
+          if (isFull && last !== undefined && last.revision !== revision) {
+            return { type: "changes", changes, progress: last.revision };
+          }
+          const head = headAt(segment.bytes, at);
+          changes.push(toChange(head, storedAt({ segment, at }, lookup)));
+          bytes += RECORD_HEADER_BYTES + head.storeKey.length + head.storedBytes;
+        }
+        at = recordEnd(segment.bytes, at);
+      }
+    }
+    return { type: "changes", changes, progress: Math.max(from, through) };
+  }
+
+  /**
+   * Encodes the newest changes within the limits. All of them must have been applied.
+   * @param withReferences leaves out large values, for a reader that opens this very store
+   */
+  encode(lookup: Lookup, { withReferences }: { readonly withReferences: boolean }): Uint8Array {
+    const records: Uint8Array[] = [];
+    let bytes = 0;
+    let floor = this.#floor;
+    for (const place of this.#newestFirst()) {
+      const record = encodeRecord(place, lookup, withReferences);
+      const revision = revisionAt(place.segment.bytes, place.at);
+      bytes += record?.length ?? 0;
+      if (record === undefined || bytes > this.#limits.bytes) {
+        floor = revision;
+        break;
+      }
+      records.push(record);
+    }
+    // A revision is known as a whole or not at all.
+    while (records.length > 0 && revisionAt(records.at(-1) as Buffer, 0) <= floor) records.pop();
+    const header = Buffer.alloc(ENCODED_HEADER_BYTES);
+    header[0] = withReferences ? VERSION_WITH_REFERENCES : VERSION;
+    header.writeDoubleLE(floor, 1);
+    return Buffer.concat([header, ...records.reverse()]);
+  }
+
+  /** The inverse of `encode`, within this history's limits. @throws MalformedBytes */
+  load(encoded: Uint8Array): void {
+    const bytes = Buffer.from(encoded.buffer, encoded.byteOffset, encoded.length);
+    const isKnown = bytes[0] === VERSION || bytes[0] === VERSION_WITH_REFERENCES;
+    if (bytes.length < ENCODED_HEADER_BYTES || !isKnown) {
+      throw new MalformedBytes("no history of this version");
+    }
+    const floor = bytes.readDoubleLE(1);
+    checkRecords(bytes, ENCODED_HEADER_BYTES, floor);
+    this.reset(floor);
+    for (let at = ENCODED_HEADER_BYTES; at < bytes.length; ) {
+      const end = recordEnd(bytes, at);
+      const head = headAt(bytes, at);
+      const { kind, revision, storeKey, storedBytes } = head;
+      if (kind === "put-apart") this.#addLarge(head, undefined);
+      else {
+        const stored = bytes.subarray(end - storedBytes, end);
+        // A large value is kept as it is given, and a view would keep all of `bytes` alive.
+        const own = storedBytes < LARGE_BYTES ? stored : Buffer.from(stored);
+        this.add(kind, revision, storeKey, own);
+      }
+      at = end;
+    }
+  }
+
+  #addLarge({ revision, storeKey, storedBytes }: RecordHead, stored: Uint8Array | undefined): void {
+    const head = { kind: "put-apart" as const, revision, storeKey, storedBytes };
+    const value: LargeValue = { stored, isReplaced: false };
+    const { segment, at } = this.#append(head, NOTHING);
+    segment.large.set(at, value);
+    this.#largeOfLast.set(nameOf(storeKey), value);
+    if (stored !== undefined) this.#recent.add(value);
+  }
+
+  #append(head: RecordHead, stored: Uint8Array): Place {
+    if (this.#largeOfLast.size > 0) this.#noteReplaced(head);
+    const size = RECORD_HEADER_BYTES + head.storeKey.length + stored.length;
+    const segment = this.#segmentFor(size);
+    const { bytes, length: at } = segment;
+    bytes.set(stored, writeHead(bytes, at, head));
+    const { revision } = head;
+    if (segment.changes % MARK_EVERY === 0) segment.marks.push({ at, revision });
+    segment.length += size;
+    segment.changes += 1;
+    segment.lastRevision = revision;
+    this.#changes += 1;
+    this.#bytes += size;
+    this.#trim();
+    return { segment, at };
+  }
+
+  #trim(): void {
+    const { changes, bytes } = this.#limits;
+    while (this.#changes > changes || this.#bytes > bytes) this.#dropOldest();
+  }
+
+  #noteReplaced({ revision, storeKey }: RecordHead): void {
+    if (revision !== this.latest) {
+      this.#largeOfLast.clear();
+      return;
+    }
+    const earlier = this.#largeOfLast.get(nameOf(storeKey));
+    if (earlier !== undefined) earlier.isReplaced = true;
+  }
+
+  *#newestFirst(): Generator<Place, void, undefined> {
+    for (const segment of this.#segments.toReversed()) {
+      const places: Place[] = [];
+      for (let at = 0; at < segment.length; at = recordEnd(segment.bytes, at)) {
+        places.push({ segment, at });
+      }
+      yield* places.reverse();
+    }
+  }
+
+  #segmentFor(size: number): Segment {
+    const last = this.#segments.at(-1);
+    const hasRoom =
+      last !== undefined &&
+      last.length + size <= last.bytes.length &&
+      last.changes < this.#segmentChanges;
+    if (hasRoom) return last;
+    const segment: Segment = {
+      // A pooled buffer would keep the whole pool alive.
+      bytes: Buffer.allocUnsafeSlow(Math.max(size, this.#nextSegmentBytes())),
+      length: 0,
+      changes: 0,
+      lastRevision: 0,
+      marks: [],
+      large: new Map(),
+    };
+    this.#segments.push(segment);
+    return segment;
+  }
+
+  /** The segments of a shard with few changes are small. */
+  #nextSegmentBytes(): number {
+    return Math.min(this.#segmentBytes, Math.max(LEAST_SEGMENT_BYTES, this.#bytes));
+  }
+
+  #dropOldest(): void {
+    const oldest = this.#segments.shift();
+    if (oldest === undefined) return;
+    for (const value of oldest.large.values()) this.#recent.drop(value);
+    this.#changes -= oldest.changes;
+    this.#bytes -= oldest.length;
+    this.#floor = oldest.lastRevision;
+  }
+}
+
+/** Where to begin in a segment to find the first change behind `from`. */
+function startIn({ marks }: Segment, from: number): number {
+  let low = 0;
+  let high = marks.length;
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((marks[middle]?.revision ?? 0) > from) high = middle;
+    else low = middle + 1;
+  }
+  return marks[low - 1]?.at ?? 0;
+}
+
+/** The stored record of a put; undefined when it is gone. */
+function storedAt({ segment, at }: Place, lookup: Lookup): Uint8Array | undefined {
+  const { bytes } = segment;
+  if (!isApart(bytes, at)) {
+    const end = recordEnd(bytes, at);
+    return bytes.subarray(end - bytes.readUInt32LE(at + 5), end);
+  }
+  const large = segment.large.get(at);
+  if (large?.stored !== undefined || large?.isReplaced !== false) return large?.stored;
+  const { storeKey, revision } = headAt(bytes, at);
+  const stored = lookup(storeKey);
+  return stored !== undefined && revisionOf(stored) === revision ? stored : undefined;
+}
+
+function encodeRecord(place: Place, lookup: Lookup, withReferences: boolean): Buffer | undefined {
+  const { segment, at } = place;
+  const record = segment.bytes.subarray(at, recordEnd(segment.bytes, at));
+  const isWhole = !isApart(segment.bytes, at);
+  if (isWhole || (withReferences && segment.large.get(at)?.isReplaced === false)) return record;
+  const stored = storedAt(place, lookup);
+  if (stored === undefined) return undefined;
+  const whole = Buffer.allocUnsafe(record.length + stored.length);
+  whole.set(stored, writeHead(whole, 0, { ...headAt(segment.bytes, at), kind: "put" }));
+  return whole;
+}
+
+interface RecentValue {
+  /** The stored record; undefined once newer ones took its place. */
+  stored: Uint8Array | undefined;
+}
+
+const RECENT_BYTES = 64 * 1024 * 1024;
+
+/** Keeps the newest large values of all shards of a node, within one bound. */
+export class RecentValues {
+  readonly #maxBytes: number;
+  /** The oldest first. */
+  readonly #values = new Set<RecentValue>();
+  #bytes = 0;
+
+  constructor(maxBytes = RECENT_BYTES) {
+    this.#maxBytes = maxBytes;
+  }
+
+  /** Drops the oldest values to make room, but always keeps the new one. */
+  add(value: RecentValue): void {
+    this.#values.add(value);
+    this.#bytes += value.stored?.length ?? 0;
+    for (const oldest of this.#values) {
+      if (this.#bytes <= this.#maxBytes || oldest === value) return;
+      this.drop(oldest);
+    }
+  }
+
+  drop(value: RecentValue): void {
+    if (!this.#values.delete(value)) return;
+    this.#bytes -= value.stored?.length ?? 0;
+    value.stored = undefined;
+  }
+}

@@ -1,0 +1,239 @@
+/** The command line: settings, start, signals and exit code. */
+
+import type { Clock } from "@titan/bitcask";
+import {
+  EXIT_ADDRESS,
+  EXIT_CLUSTER_REFUSED,
+  EXIT_CRASH,
+  EXIT_DATA_DAMAGED,
+  EXIT_DATA_IN_USE,
+  EXIT_DATA_NEWER,
+  EXIT_DISK,
+  EXIT_OK,
+  EXIT_SIGNAL_BASE,
+  EXIT_STORE_FAILED,
+  EXIT_USAGE,
+} from "../model/exit-code.js";
+import { createLogger, type Logger, type LogSink, withLevels } from "../model/logger.js";
+import { NodeError, type NodeErrorCode } from "../model/node-error.js";
+import { VERSION } from "../model/version.js";
+import { sharedController } from "../model/waiting.js";
+import { logGrpcTo } from "../services/rpc/grpc-server.js";
+import { CONTAINER_VARIABLE, readVariable } from "./config/environment.js";
+import { helpText } from "./config/help.js";
+import { settingsFixedByCluster } from "./config/ineffective-settings.js";
+import {
+  type Command,
+  type Config,
+  type ConfigInput,
+  configInput,
+  describeSources,
+  loadConfig,
+  withSources,
+} from "./config/load-config.js";
+import { settingsReloader } from "./config/reload.js";
+import { ConfigError, type Environment } from "./config/sources.js";
+import { waitInContainer } from "./container-start.js";
+import { runNode } from "./node.js";
+import { partsOf, type RunningNode } from "./running-node.js";
+import { nodePorts, type StorePorts } from "./store-ports.js";
+
+/** SIGHUP stops only a process with a terminal, where it means that the terminal was closed. */
+const SIGNAL_NUMBERS = { SIGHUP: 1, SIGINT: 2, SIGTERM: 15 } as const;
+type StopSignal = keyof typeof SIGNAL_NUMBERS;
+
+export interface ProcessIo {
+  readonly environment: Environment;
+  readonly stdout: LogSink;
+  readonly stderr: LogSink;
+  /** Calls back for each signal that asks to stop. */
+  onSignal(callback: (name: StopSignal) => void): void;
+  /** Calls back for each SIGHUP that does not ask to stop. */
+  onReload(callback: () => void): void;
+  /** Calls back when a parent with an IPC channel is gone. */
+  onParentGone(callback: () => void): void;
+  tellParent(message: object): void;
+  exit(code: number): void;
+}
+
+const EXIT_BY_ERROR: Readonly<Record<NodeErrorCode, number>> = {
+  NODE_CONFIG_INVALID: EXIT_USAGE,
+  NODE_DATA_IN_USE: EXIT_DATA_IN_USE,
+  NODE_DATA_DAMAGED: EXIT_DATA_DAMAGED,
+  NODE_DATA_NEWER: EXIT_DATA_NEWER,
+  NODE_DATA_OLDER: EXIT_DATA_NEWER,
+  NODE_DISK: EXIT_DISK,
+  NODE_ADDRESS: EXIT_ADDRESS,
+  NODE_STORE_FAILED: EXIT_STORE_FAILED,
+  NODE_CLUSTER_REFUSED: EXIT_CLUSTER_REFUSED,
+  NODE_STOPPED: EXIT_OK,
+};
+/**
+ * Signals within this time count as one: a terminal and npm, or a supervisor that signals a process
+ * and then its group, deliver the same one twice.
+ */
+export const SAME_REQUEST_MS = 300;
+
+/**
+ * Runs `titan-node` with these arguments until it is told to stop.
+ * @returns the exit code
+ */
+export async function runCommand(
+  args: readonly string[],
+  io: ProcessIo,
+  ports: StorePorts = nodePorts(),
+): Promise<number> {
+  const input = configInput(args, io.environment);
+  let command: Command;
+  try {
+    command = loadConfig(input);
+  } catch (error) {
+    if (!(error instanceof ConfigError)) throw error;
+    io.stderr.write(`titan-node: ${error.message}\nSee titan-node --help.\n`);
+    return EXIT_USAGE;
+  }
+  switch (command.type) {
+    case "help":
+      io.stdout.write(helpText());
+      return EXIT_OK;
+    case "version":
+      io.stdout.write(`${VERSION}\n`);
+      return EXIT_OK;
+    case "print-config":
+      printConfig(command, io);
+      return EXIT_OK;
+    case "serve":
+      return serve(command, input, io, ports);
+  }
+}
+
+/** Standard output is a valid config file; everything else goes to standard error. */
+function printConfig({ settings, sources, warnings }: Config, io: ProcessIo): void {
+  io.stdout.write(`${JSON.stringify(settings, undefined, 2)}\n`);
+  for (const [name, origin] of Object.entries(describeSources(sources))) {
+    io.stderr.write(`${name} = ${origin}\n`);
+  }
+  if (sources.size > 0) io.stderr.write("All other settings have their default values.\n");
+  for (const warning of warnings) io.stderr.write(`titan-node: warning: ${warning}\n`);
+}
+
+function isContainer(environment: Environment): boolean {
+  return readVariable(environment, CONTAINER_VARIABLE) !== undefined;
+}
+
+async function serve(
+  config: Config,
+  input: ConfigInput,
+  io: ProcessIo,
+  ports: StorePorts,
+): Promise<number> {
+  const { settings, sources, warnings } = config;
+  const output = createLogger({ level: "debug", format: settings.logFormat }, io.stdout);
+  const logger = withLevels(output, settings);
+  for (const warning of warnings) logger.warn({}, warning);
+  logGrpcTo(logger.of("grpc"));
+  const stopAsked = whenAskedToStop(io, logger, ports.clock);
+  const stop = sharedController();
+  void stopAsked.then(() => stop.abort());
+  let node: RunningNode | undefined;
+  // The operator asked for the result of a reload, so only "silent" suppresses it.
+  const reloadLog = settings.logLevel === "silent" ? logger : output;
+  const reload = settingsReloader(input, settings, { levels: logger.levels, logger: reloadLog });
+  io.onReload(() => {
+    if (stop.signal.aborted) return;
+    reload();
+    if (node !== undefined) void partsOf(node).tls?.reload();
+  });
+  try {
+    const deps = { ports, logger, signal: stop.signal };
+    if (isContainer(io.environment)) {
+      const code = await waitInContainer(settings.dataDir, { ...io, ...deps });
+      if (code !== undefined) return code;
+    }
+    node = await runNode(settings, deps);
+  } catch (error) {
+    if (error instanceof NodeError && error.code === "NODE_STOPPED") {
+      logger.info({}, error.message);
+      return EXIT_OK;
+    }
+    return reportStartFailure(error, config, logger, io);
+  }
+  // Flags are visible on the command line, and would only repeat it.
+  if ([...sources.values()].some(({ kind }) => kind !== "flag")) {
+    logger.info({ settings: describeSources(sources) }, "configuration sources");
+  }
+  const map = partsOf(node).cluster.map.current;
+  for (const warning of settingsFixedByCluster(settings, (name) => sources.has(name), map)) {
+    logger.warn({}, withSources(warning, sources));
+  }
+  io.tellParent({ type: "listening", address: node.address, dataDir: settings.dataDir });
+  const why = await Promise.race([stopAsked, node.storeFailed, node.left]);
+  if (why === "left")
+    logger.info({}, "the node has left the cluster: its data is not needed any more");
+  try {
+    await node.close();
+  } catch (error) {
+    logger.error({ error }, "the store could not be closed cleanly");
+    return why instanceof NodeError ? EXIT_BY_ERROR[why.code] : EXIT_DISK;
+  }
+  return why instanceof NodeError ? EXIT_BY_ERROR[why.code] : EXIT_OK;
+}
+
+/** Resolves at the first signal, or when the parent is gone; a second request ends the process. */
+function whenAskedToStop(io: ProcessIo, logger: Logger, clock: Clock): Promise<"asked"> {
+  return new Promise((resolve) => {
+    let firstAtMs: number | undefined;
+    io.onSignal((name) => {
+      const nowMs = clock.monotonicMs();
+      firstAtMs ??= nowMs;
+      if (nowMs - firstAtMs >= SAME_REQUEST_MS) {
+        logger.warn({ signal: name }, "second signal: ending at once");
+        io.exit(EXIT_SIGNAL_BASE + SIGNAL_NUMBERS[name]);
+      }
+      resolve("asked");
+    });
+    io.onParentGone(() => resolve("asked"));
+  });
+}
+
+function reportStartFailure(error: unknown, config: Config, logger: Logger, io: ProcessIo): number {
+  // A person who reads the pretty log would see the error twice.
+  const log = config.settings.logFormat === "json" ? logger : undefined;
+  if (error instanceof NodeError) {
+    const reason = withSources(error.message, config.sources);
+    log?.error({ code: error.code, reason }, "titan-node cannot start");
+    io.stderr.write(`titan-node: ${reason}\n`);
+    return EXIT_BY_ERROR[error.code];
+  }
+  log?.error({ error }, "titan-node cannot start");
+  io.stderr.write(`titan-node: ${error instanceof Error ? error.stack : String(error)}\n`);
+  return EXIT_CRASH;
+}
+
+export function processIo(process: NodeJS.Process): ProcessIo {
+  // Whoever reads the log may go away, and its disk may be full: neither may take the store down.
+  for (const stream of [process.stdout, process.stderr]) stream.on("error", () => undefined);
+  // A container's terminal outlives its users, so SIGHUP there is always sent on purpose.
+  const stopsOnHangup = (process.stdout.isTTY || process.stderr.isTTY) && !isContainer(process.env);
+  return {
+    environment: process.env,
+    stdout: process.stdout,
+    stderr: process.stderr,
+    onSignal: (callback) => {
+      for (const name of Object.keys(SIGNAL_NUMBERS) as StopSignal[]) {
+        if (name !== "SIGHUP" || stopsOnHangup) process.on(name, () => callback(name));
+      }
+    },
+    onReload: (callback) => {
+      if (!stopsOnHangup) process.on("SIGHUP", callback);
+    },
+    onParentGone: (callback) => {
+      if (process.connected) process.once("disconnect", callback);
+      else if (process.send !== undefined) queueMicrotask(callback);
+    },
+    tellParent: (message) => {
+      if (process.connected) process.send?.(message);
+    },
+    exit: (code) => process.exit(code),
+  };
+}

@@ -1,0 +1,74 @@
+/** Warnings about settings that other settings, or the existing cluster, make ineffective. */
+
+import type { ClusterMap } from "../../model/map/cluster-map.js";
+import { isWildcard } from "../../model/settings/host-port.js";
+import {
+  flagOf,
+  isDefault,
+  type SettingName,
+  type Settings,
+} from "../../model/settings/settings.js";
+import { TLS_SETTINGS, usesTls } from "../../model/settings/tls-settings.js";
+
+type Rule = readonly [name: SettingName, applies: boolean, reason: string];
+
+/** A setting that has its default value is never reported. */
+export function ineffectiveSettings(settings: Settings): string[] {
+  const { sync, peers, join, mergeDeadBytes, dataFileBytes, maxConcurrentRequests } = settings;
+  const slowLevel = settings.logLevels?.slow ?? settings.logLevel;
+  const withoutTls =
+    settings.tlsEnabled === false ? "with --tls-enabled=false" : "without --tls-cert-file";
+  const rules: readonly Rule[] = [
+    ["syncInterval", sync !== "interval", `with --sync ${sync}; it requires --sync interval`],
+    ["bootstrap", peers.length > 1, "with --peers: the node waits for all listed nodes"],
+    [
+      "joinTokenFile",
+      join.length === 0,
+      "without --join; --root-token-file enables access control",
+    ],
+    [
+      "mergeDeadBytes",
+      mergeDeadBytes > dataFileBytes,
+      "on new files: it exceeds --data-file-bytes",
+    ],
+    [
+      "maxClientRequests",
+      settings.maxClientRequests > maxConcurrentRequests,
+      "because it exceeds --max-concurrent-requests",
+    ],
+    [
+      "slowCallThreshold",
+      settings.slowCallThreshold !== 0 && (slowLevel === "error" || slowLevel === "silent"),
+      `at log level ${slowLevel}; add --log-levels slow=warn`,
+    ],
+    ...(Object.keys(TLS_SETTINGS) as SettingName[])
+      .filter((name) => name !== "tlsEnabled")
+      .map((name): Rule => [name, !usesTls(settings), `${withoutTls}: all ports use plaintext`]),
+  ];
+  const ineffective = rules
+    .filter(([name, applies]) => applies && !isDefault(name, settings[name]))
+    .map(([name, , reason]) => `${flagOf(name)} has no effect ${reason}`);
+  const unreachable = (["advertiseGrpcAddr", "advertiseRaftAddr"] as const)
+    .filter((name) => isWildcard(settings[name] ?? ""))
+    .map(
+      (name) =>
+        `${flagOf(name)} ${settings[name]} is a wildcard address, which other machines cannot connect to`,
+    );
+  return [...ineffective, ...unreachable];
+}
+
+/** The given settings that are fixed when a cluster is created, and differ from the cluster's. */
+export function settingsFixedByCluster(
+  settings: Settings,
+  isGiven: (name: SettingName) => boolean,
+  map: ClusterMap,
+): string[] {
+  const actual = { ...map, shards: map.shards.length };
+  return (["shards", "replicationFactor", "virtualNodes"] as const)
+    .filter((name) => isGiven(name) && settings[name] !== actual[name])
+    .map(
+      (name) =>
+        `${flagOf(name)} ${settings[name]} has no effect: it applies only to a new cluster, and ` +
+        `this cluster was created with ${actual[name]}`,
+    );
+}

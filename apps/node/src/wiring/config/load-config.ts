@@ -1,0 +1,171 @@
+/** Merges flags, variables, the config file and container defaults, in this order of precedence. */
+
+import { quote } from "../../model/settings/quote.js";
+import {
+  DEFAULT_GRPC_ADDR,
+  flagOf,
+  type Settings,
+  settingsConflict,
+  settingsSchema,
+} from "../../model/settings/settings.js";
+import { decodeValidText, readSettingsFile } from "../../model/settings/text-file.js";
+import { readConfigFile } from "./config-file.js";
+import { containerDefaults, readShortVariables } from "./container-defaults.js";
+import {
+  CONFIG_VARIABLE,
+  CONTAINER_VARIABLE,
+  readVariable,
+  readVariables,
+  unknownVariableWarnings,
+} from "./environment.js";
+import { parseFlags } from "./flags.js";
+import { ineffectiveSettings } from "./ineffective-settings.js";
+import { dataDirWarnings, overrideWarnings, valueWarnings } from "./source-warnings.js";
+import {
+  ConfigError,
+  type Environment,
+  type Given,
+  quoteGiven,
+  type ReadFile,
+  type Sources,
+} from "./sources.js";
+
+export type Command =
+  | ({ readonly type: "serve" | "print-config" } & Config)
+  | { readonly type: "help" }
+  | { readonly type: "version" };
+
+export interface Config {
+  readonly settings: Settings;
+  readonly sources: Sources;
+  readonly warnings: readonly string[];
+}
+
+export interface ConfigInput {
+  /** Without the node executable and the script. */
+  readonly arguments: readonly string[];
+  readonly environment: Environment;
+  readonly readFile: ReadFile;
+}
+
+const MAX_LIST_ENTRIES = 1_000;
+
+/** An input that reads the files of this machine. */
+export function configInput(args: readonly string[], environment: Environment): ConfigInput {
+  return {
+    arguments: args,
+    environment,
+    readFile: (path) => decodeValidText(readSettingsFile(path)),
+  };
+}
+
+/** @throws ConfigError that names each invalid setting and its source */
+export function loadConfig({ arguments: args, environment, readFile }: ConfigInput): Command {
+  const flags = parseFlags(args);
+  if (flags.switches.has("help")) return { type: "help" };
+  if (flags.switches.has("version")) return { type: "version" };
+
+  const pathInVariable = readVariable(environment, CONFIG_VARIABLE);
+  const path = flags.configFile ?? pathInVariable;
+  const file = path === undefined || path === "" ? undefined : readConfigFile(path, readFile);
+  const host = readVariable(environment, CONTAINER_VARIABLE);
+  // Later entries take precedence.
+  const all = [
+    ...(file?.values ?? []),
+    ...(host === undefined ? [] : readShortVariables(environment)),
+    ...readVariables(environment),
+    ...[...flags.values].map(
+      ([name, value]): Given => ({ name, value, kind: "flag", source: flagOf(name) }),
+    ),
+  ];
+  all.forEach(checkLength);
+  const sources = new Map(all.map((given) => [given.name, given]));
+  if (host !== undefined) {
+    for (const given of containerDefaults(host, sources, readFile)) sources.set(given.name, given);
+  }
+  const settings = validate(sources);
+  const warnings = [
+    ...unreadFileWarnings(path, pathInVariable),
+    ...(file?.warnings ?? []),
+    ...unknownVariableWarnings(environment),
+    ...overrideWarnings(all, sources),
+    ...[...sources.values()].flatMap((given) => valueWarnings(given, path)),
+    ...dataDirWarnings(settings.dataDir, path, readFile),
+    ...ineffectiveSettings(settings).map((warning) => withSources(warning, sources)),
+  ];
+  return flags.switches.has("print-config")
+    ? { type: "print-config", settings: withDefaultAddress(settings), sources, warnings }
+    : { type: "serve", settings, sources, warnings };
+}
+
+/** Messages name settings by their flags. This adds where they were set, if that was elsewhere. */
+export function withSources(message: string, sources: Sources): string {
+  const named = new Set(message.match(/--[a-z-]+/g));
+  const notes = [...sources.values()]
+    .filter(({ name, kind }) => kind !== "flag" && named.has(flagOf(name)))
+    .map(({ name, source }) => `${flagOf(name)} is set by ${source}`);
+  return notes.length === 0 ? message : `${message} (${notes.join("; ")})`;
+}
+
+/** The value and source of each setting that has one, by name. */
+export function describeSources(sources: Sources): Record<string, string> {
+  return Object.fromEntries(
+    [...sources].map(([name, given]) => [name, `${quoteGiven(given)} from ${given.source}`]),
+  );
+}
+
+function unreadFileWarnings(path: string | undefined, inVariable: string | undefined): string[] {
+  if (path === "") return ["--config is empty, so no config file is read"];
+  if (inVariable === undefined || inVariable === path) return [];
+  return [
+    `--config (${quote(path)}) overrides ${CONFIG_VARIABLE} (${quote(inVariable)}), which is not read`,
+  ];
+}
+
+/** Only a standalone node has a fixed default address. Others choose theirs at startup. */
+function withDefaultAddress(settings: Settings): Settings {
+  const isAlone = settings.join.length === 0 && settings.peers.length <= 1;
+  return isAlone ? { grpcAddr: DEFAULT_GRPC_ADDR, ...settings } : settings;
+}
+
+/** Validation keeps an issue for each invalid entry, so lists are bounded first. */
+function checkLength({ value, source }: Given): void {
+  const entries = typeof value === "string" ? value.split(",") : Object.keys(value ?? {});
+  if (entries.length <= MAX_LIST_ENTRIES) return;
+  throw new ConfigError(`${source}: too many entries (${entries.length})`);
+}
+
+function validate(sources: Sources): Settings {
+  const values = Object.fromEntries([...sources].map(([name, { value }]) => [name, value]));
+  const result = settingsSchema.safeParse(values);
+  if (result.success) {
+    const conflict = settingsConflict(result.data);
+    if (conflict !== undefined) throw new ConfigError(withSources(conflict, sources));
+    return result.data;
+  }
+  const problems = [...sources.values()].flatMap(({ name, value, kind, source }) => {
+    const issue = result.error.issues.find(({ path }) => path[0] === name);
+    if (issue === undefined) return [];
+    // Only the invalid entry of a list is shown.
+    const at = issue.path[1];
+    const part: unknown = Array.isArray(value) && typeof at === "number" ? value[at] : value;
+    const subject = kind === "container" ? `${name} (${source})` : source;
+    return [`${subject}: ${quote(part)}: ${issue.message}${likelyCause(part)}`];
+  });
+  throw new ConfigError(problems.join("\n"));
+}
+
+const CAUSES: readonly (readonly [RegExp, string])[] = [
+  [/\r$/, "it ends with a carriage return, as in a file with Windows line endings"],
+  [/^\s|\s$/, "remove the surrounding white space"],
+  [/^["']/, "the quotes are part of the value"],
+  [/\$[{(A-Z]/, "variables are not expanded"],
+  [/:\/\//, "omit the URL scheme"],
+  [/^:\d+$/, "the host is missing (0.0.0.0 listens on all interfaces)"],
+];
+
+function likelyCause(value: unknown): string {
+  if (value === null) return "; omit the key to use the default";
+  const cause = CAUSES.find(([pattern]) => typeof value === "string" && pattern.test(value));
+  return cause === undefined ? "" : `; ${cause[1]}`;
+}

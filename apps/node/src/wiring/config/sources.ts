@@ -1,0 +1,34 @@
+/** Values as the operator gave them, and how messages show them. */
+
+import { quote } from "../../model/settings/quote.js";
+import type { SettingName } from "../../model/settings/settings.js";
+import { looksLikeSecret } from "../../model/settings/text-file.js";
+
+export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** Reads a text file. @throws when it cannot */
+export type ReadFile = (path: string) => string;
+
+/** A value that has not been validated, and its origin. */
+export interface Given {
+  readonly name: SettingName;
+  readonly value: unknown;
+  readonly kind: "container" | "file" | "variable" | "flag";
+  /** For messages: `--sync`, `TITAN_SYNC` or `sync in titan.json`. */
+  readonly source: string;
+}
+
+/** The source with the highest precedence of each setting that has one. */
+export type Sources = ReadonlyMap<SettingName, Given>;
+
+/** A flag, variable or file is invalid. The message is for the operator. */
+export class ConfigError extends Error {
+  override readonly name: string = "ConfigError";
+  readonly code = "NODE_CONFIG_INVALID";
+}
+
+/** As {@link quote}, but hides a key or token that was given in place of its file. */
+export function quoteGiven({ name, value }: Given): string {
+  const isSecret = name.endsWith("File") && typeof value === "string" && looksLikeSecret(value);
+  return isSecret ? "(hidden)" : quote(value);
+}

@@ -1,0 +1,165 @@
+/** Keeps the processes of a local cluster running until it is told to stop. */
+
+import { type ChildProcess, spawn } from "node:child_process";
+import { EXIT_OK } from "../../model/exit-code.js";
+import type { DevNode } from "./dev-plan.js";
+import type { DevScreen } from "./dev-screen.js";
+import { sharedEnvironment } from "./dev-settings.js";
+
+/** The pause is long enough to watch the other nodes go on. */
+const START_AGAIN_MS = 5_000;
+
+interface Member {
+  readonly node: DevNode;
+  readonly print: (chunk: string) => void;
+  process: DevProcess | undefined;
+  timer: NodeJS.Timeout | undefined;
+}
+
+export class DevCluster {
+  /** Resolves when no node runs any more and none will, with the exit code. */
+  readonly ended: Promise<number>;
+  readonly #members: readonly Member[];
+  readonly #bin: string;
+  readonly #screen: DevScreen;
+  #end: (code: number) => void = () => undefined;
+  #code = EXIT_OK;
+  #isStopping = false;
+  #hasServed = false;
+
+  constructor(nodes: readonly DevNode[], bin: string, screen: DevScreen) {
+    this.#bin = bin;
+    this.#screen = screen;
+    this.#members = nodes.map((node, at) => ({
+      node,
+      print: screen.log(node.id, at),
+      process: undefined,
+      timer: undefined,
+    }));
+    this.ended = new Promise((resolve) => {
+      this.#end = resolve;
+    });
+  }
+
+  /** Resolves when all nodes serve; never if the cluster ends before. */
+  async start(): Promise<void> {
+    await Promise.all(this.#members.map((member) => this.#start(member).serving));
+    this.#hasServed = true;
+  }
+
+  /** The process id of each node that runs. */
+  pids(): readonly (number | undefined)[] {
+    return this.#members.map(({ process }) => process?.pid);
+  }
+
+  /** A node that is still starting may have no handler yet, so it is signaled once it serves. */
+  reload(): void {
+    for (const { process } of this.#members)
+      void process?.serving.then(() => process.kill("SIGHUP"));
+  }
+
+  stop(): void {
+    this.#isStopping = true;
+    for (const { process } of this.#members) process?.kill("SIGTERM");
+    this.#endIfNoneRuns();
+  }
+
+  kill(): void {
+    this.#isStopping = true;
+    for (const { process } of this.#members) process?.kill("SIGKILL");
+    this.#endIfNoneRuns();
+  }
+
+  #start(member: Member): DevProcess {
+    const { node, print } = member;
+    const process = new DevProcess(node, this.#bin, print);
+    member.process = process;
+    void process.ended.then((ending) => {
+      member.process = undefined;
+      this.#onEnded(member, ending);
+    });
+    return process;
+  }
+
+  #onEnded(member: Member, { code, signal }: DevEnding): void {
+    const { id } = member.node;
+    if (!this.#isStopping) {
+      if (signal !== null && this.#hasServed) {
+        const seconds = START_AGAIN_MS / 1_000;
+        this.#screen.say(`\n${id} was killed by ${signal} and will restart in ${seconds} s.\n\n`);
+        member.timer = setTimeout(() => {
+          member.timer = undefined;
+          this.#start(member);
+        }, START_AGAIN_MS);
+      } else {
+        this.#screen.say(`\n${id} exited with ${signal ?? `code ${code}`}.\n\n`);
+        this.#code = code ?? 1;
+        // Without one of its founders there is no cluster to wait for.
+        if (!this.#hasServed) this.stop();
+      }
+    } else if (code !== EXIT_OK && this.#code === EXIT_OK) this.#code = code ?? 1;
+    this.#endIfNoneRuns();
+  }
+
+  #endIfNoneRuns(): void {
+    if (this.#isStopping) {
+      for (const { timer } of this.#members) clearTimeout(timer);
+    } else if (this.#members.some(({ timer }) => timer !== undefined)) return;
+    if (this.#members.every(({ process }) => process === undefined)) this.#end(this.#code);
+  }
+}
+
+interface DevEnding {
+  readonly code: number | null;
+  readonly signal: NodeJS.Signals | null;
+}
+
+/** A node of a local cluster as a process of its own, that ends when this one does. */
+class DevProcess {
+  /** Resolves when it serves; never if it ends before. */
+  readonly serving: Promise<void>;
+  readonly ended: Promise<DevEnding>;
+  readonly #child: ChildProcess;
+  #isEnded = false;
+
+  constructor(node: DevNode, bin: string, print: (chunk: string) => void) {
+    const env = sharedEnvironment(process.env);
+    // It is detached, so that Ctrl-C reaches it once, through us. The IPC channel tells it when we
+    // are gone.
+    const child = spawn(process.execPath, [bin, ...node.args], {
+      detached: true,
+      env,
+      stdio: ["ignore", "pipe", "pipe", "ipc"],
+    });
+    this.#child = child;
+    for (const stream of [child.stdout, child.stderr]) {
+      stream?.setEncoding("utf8");
+      stream?.on("data", print);
+    }
+    this.serving = new Promise((resolve) => {
+      child.on("message", (message: { readonly type?: unknown }) => {
+        if (message.type === "listening") resolve();
+      });
+    });
+    this.ended = new Promise((resolve) => {
+      const end = (ending: DevEnding): void => {
+        this.#isEnded = true;
+        resolve(ending);
+      };
+      child.once("error", (error) => {
+        print(`${error.message}\n`);
+        end({ code: 1, signal: null });
+      });
+      // At "exit" its last output would still be unread.
+      child.once("close", (code, signal) => end({ code, signal }));
+    });
+  }
+
+  get pid(): number | undefined {
+    return this.#child.pid;
+  }
+
+  kill(signal: NodeJS.Signals): void {
+    if (!this.#isEnded) this.#child.kill(signal);
+  }
+}

@@ -1,0 +1,180 @@
+/** The command `titan-node dev`. */
+
+import { existsSync } from "node:fs";
+import { createServer } from "node:net";
+import { join } from "node:path";
+import { SystemClock } from "@titan/bitcask";
+import { EXIT_ADDRESS, EXIT_OK, EXIT_SIGNAL_BASE, EXIT_USAGE } from "../../model/exit-code.js";
+import { silentLogger } from "../../model/logger.js";
+import { NodeError } from "../../model/node-error.js";
+import { hostOf, splitAddress } from "../../model/settings/addresses.js";
+import { DEFAULT_GRPC_ADDR } from "../../model/settings/settings.js";
+import { type NodeTls, openTls } from "../../services/tls/node-tls.js";
+import { type ProcessIo, SAME_REQUEST_MS } from "../command.js";
+import { ConfigError } from "../config/sources.js";
+import { DevCluster } from "./dev-cluster.js";
+import { DEV_HELP, type DevNode, parseDevOptions, planDevCluster } from "./dev-plan.js";
+import { DevScreen, type Terminal } from "./dev-screen.js";
+import { ignoredVariableWarnings } from "./dev-settings.js";
+import { watchStatus } from "./dev-status.js";
+
+interface DevIo extends ProcessIo {
+  readonly stdout: Terminal;
+  /** The script titan-node, for the nodes' processes. */
+  readonly bin: string;
+}
+
+const SIGINT = 2;
+
+/** Runs until it is told to stop. @returns the exit code */
+export async function runDev(args: readonly string[], io: DevIo): Promise<number> {
+  if (args.includes("--help") || args.includes("-h")) {
+    io.stdout.write(DEV_HELP);
+    return EXIT_OK;
+  }
+  try {
+    const options = parseDevOptions(args);
+    const plan = await planDevCluster(options, io.environment);
+    const nodes = plan.nodes.map(({ id, grpcAddr, raftAddr, args }) => ({
+      id,
+      grpcAddr,
+      raftAddr,
+      args,
+    }));
+    const settings = plan.nodes[0]?.settings;
+    const warnings = ignoredVariableWarnings(io.environment);
+    if (existsSync(join(options.dataDir, "node.json"))) {
+      warnings.push(
+        `${options.dataDir} holds the data of a single node, which titan-node dev does not use`,
+      );
+    }
+    for (const warning of warnings) io.stderr.write(`titan-node: warning: ${warning}\n`);
+    if (options.isPlanOnly) {
+      plan.save();
+      io.stdout.write(`${JSON.stringify(nodes, undefined, 2)}\n`);
+      return EXIT_OK;
+    }
+    const taken = await portInUse(nodes);
+    if (taken !== undefined) {
+      io.stderr.write(`titan-node: ${taken}\n`);
+      return EXIT_ADDRESS;
+    }
+    const deps = { clock: new SystemClock(), logger: silentLogger };
+    const tls = settings && (await openTls(settings, deps));
+    try {
+      plan.save();
+      return await run(nodes, options.dataDir, io, tls);
+    } finally {
+      tls?.close();
+    }
+  } catch (error) {
+    if (error instanceof ConfigError) {
+      io.stderr.write(`titan-node: ${error.message}\nSee titan-node dev --help.\n`);
+      return EXIT_USAGE;
+    }
+    if (!(error instanceof NodeError)) throw error;
+    io.stderr.write(`titan-node: ${error.message}\n`);
+    return error.code === "NODE_CONFIG_INVALID" ? EXIT_USAGE : EXIT_ADDRESS;
+  }
+}
+
+async function run(
+  nodes: readonly DevNode[],
+  dataDir: string,
+  io: DevIo,
+  tls?: NodeTls,
+): Promise<number> {
+  const { NO_COLOR = "" } = io.environment;
+  const screen = new DevScreen(io.stdout, io.stdout.isTTY === true && NO_COLOR === "");
+  const cluster = new DevCluster(nodes, io.bin, screen);
+  const addresses = nodes.map(({ grpcAddr }) => grpcAddr);
+  let endStatus = (): void => undefined;
+  let askedAtMs: number | undefined;
+  let isForced = false;
+  const stop = (): void => {
+    const nowMs = performance.now();
+    if (askedAtMs === undefined) {
+      askedAtMs = nowMs;
+      cluster.stop();
+    } else if (nowMs - askedAtMs >= SAME_REQUEST_MS) {
+      isForced = true;
+      cluster.kill();
+    }
+  };
+  io.onSignal(stop);
+  io.onParentGone(stop);
+  io.onReload(() => cluster.reload());
+  io.tellParent({ type: "starting" });
+  void cluster.start().then(() => {
+    screen.say(welcome(nodes, cluster.pids(), dataDir));
+    if (tls !== undefined) screen.say("TLS is enabled: add --tls-ca-file to these commands.\n\n");
+    if (screen.isLive) endStatus = watchStatus(addresses, (line) => screen.status(line), tls);
+  });
+  const code = await cluster.ended;
+  endStatus();
+  screen.endStatus();
+  return isForced ? EXIT_SIGNAL_BASE + SIGINT : code;
+}
+
+function welcome(
+  nodes: readonly DevNode[],
+  pids: readonly (number | undefined)[],
+  dataDir: string,
+): string {
+  const [first] = nodes;
+  const at = first?.grpcAddr === DEFAULT_GRPC_ADDR ? "" : ` --endpoint ${first?.grpcAddr}`;
+  const second = nodes[1];
+  const name =
+    nodes.length === 1 ? "One node is running" : `A cluster of ${nodes.length} nodes is running`;
+  const list = nodes.map((node, index) => {
+    const { port } = splitAddress(node.raftAddr);
+    return `  ${node.id}  ${node.grpcAddr}  (Raft port ${port}, PID ${pids[index]})\n`;
+  });
+  const kill =
+    second === undefined || first === undefined || nodes.length < 3
+      ? ""
+      : `
+The cluster tolerates the loss of a node. Kill one and read from another:
+  kill -9 ${pids[0]}
+  npx @titan/cli --endpoint ${second.grpcAddr} get greeting
+`;
+  return `
+${name}; its data is in ${dataDir}.
+${list.join("")}
+In another terminal, in this directory:
+  npx @titan/cli${at} put greeting "hello, world"
+  npx @titan/cli${at} get greeting
+  npx @titan/cli${at} scan
+  npx @titan/cli${at} status
+  npx @titan/cli${at}                 (interactive shell; try HELP)
+${kill}
+Ctrl-C stops ${nodes.length === 1 ? "the node" : "all nodes"}. The data is kept.
+
+`;
+}
+
+/** @returns what to tell the user; `undefined` when all ports are available */
+async function portInUse(nodes: readonly DevNode[]): Promise<string | undefined> {
+  for (const { id, grpcAddr, raftAddr } of nodes) {
+    for (const address of [grpcAddr, raftAddr]) {
+      const code = await refusalOf(address);
+      if (code === undefined) continue;
+      if (code !== "EADDRINUSE") return `cannot listen on ${address} for ${id}: ${code}`;
+      return (
+        `${address}, which ${id} needs, is in use. This cluster may already be running in another terminal. ` +
+        "Stop that process, or start a separate cluster, for example with --grpc-addr 127.0.0.1:7520 --data-dir .titan/other"
+      );
+    }
+  }
+  return undefined;
+}
+
+function refusalOf(address: string): Promise<string | undefined> {
+  const server = createServer();
+  return new Promise((resolve) => {
+    server.once("error", (error) => resolve("code" in error ? String(error.code) : error.message));
+    server.listen(splitAddress(address).port, hostOf(address), () => {
+      server.close(() => resolve(undefined));
+    });
+  });
+}

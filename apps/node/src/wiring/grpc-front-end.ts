@@ -1,0 +1,257 @@
+/** The gRPC side of a node: the server, and the handlers of all its services. */
+
+import { hostname } from "node:os";
+import type { GetStatusResponse, HelloRequest } from "@titan/proto";
+import { KvError, started } from "../model/kv/kv-error.js";
+import type { KvLimits } from "../model/kv/limits.js";
+import { type Logger, loggerOf } from "../model/logger.js";
+import type { Self } from "../model/map/genesis.js";
+import { randomHex } from "../model/random-hex.js";
+import { advertisedAddress } from "../model/settings/addresses.js";
+import type { PlacedSettings, Settings } from "../model/settings/settings.js";
+import { VERSION } from "../model/version.js";
+import { sharedController } from "../model/waiting.js";
+import { Router } from "../routing/router.js";
+import { servePeers } from "../routing/shard-access.js";
+import type { AccessControl } from "../services/access/access-control.js";
+import type { Cluster } from "../services/admin/cluster.js";
+import { raiseFeatureLevel, whileFounding } from "../services/admin/raise-feature-level.js";
+import { createBackupService } from "../services/backup/backup-service.js";
+import { ClusterPins, servePins } from "../services/backup/cluster-pins.js";
+import { LocalPins } from "../services/backup/local-pins.js";
+import { serveTransfers } from "../services/balancer/replica-change.js";
+import { usualKeyMemory } from "../services/cluster/key-memory.js";
+import type { StoreFailure } from "../services/cluster/store-failure.js";
+import { answerHello, type ClusterDialer } from "../services/join/cluster-dialer.js";
+import type { NodeIdentity } from "../services/join/node-identity.js";
+import type { ReservedPort } from "../services/join/reserved-port.js";
+import { ClientRates } from "../services/limits/rates.js";
+import { createMonitoringService } from "../services/monitoring/log-level-service.js";
+import { Admission } from "../services/rpc/admission.js";
+import type { CallMonitor } from "../services/rpc/call-monitor.js";
+import { Calls } from "../services/rpc/calls.js";
+import { toClusterStatus, toStoreStatus } from "../services/rpc/cluster-codec.js";
+import { createClusterService } from "../services/rpc/cluster-service.js";
+import { type ContractHandlers, type GrpcServer, listenGrpc } from "../services/rpc/grpc-server.js";
+import { HealthState } from "../services/rpc/health-service.js";
+import { KvCalls, type Shards } from "../services/rpc/kv-calls.js";
+import { kvHandlers } from "../services/rpc/kv-service.js";
+import { createPipelineService, type PipelinedShards } from "../services/rpc/pipeline-service.js";
+import { createQuotaService } from "../services/rpc/quota-service.js";
+import { SERVED_NAMES } from "../services/rpc/reflection-service.js";
+import { RpcErrors } from "../services/rpc/rpc-error.js";
+import type { NodeTls } from "../services/tls/node-tls.js";
+import type { ClusterFoundation } from "./open-cluster.js";
+import type { StorePorts } from "./store-ports.js";
+
+interface GrpcFrontEndDeps {
+  readonly access: AccessControl;
+  readonly ports: StorePorts;
+  readonly logger: Logger;
+  readonly failure: StoreFailure;
+  readonly monitor: CallMonitor | undefined;
+  readonly identity: NodeIdentity;
+  readonly dialer: ClusterDialer;
+  readonly tls: NodeTls | undefined;
+  readonly raftPort: ReservedPort;
+}
+
+const MAX_HEALTH_WATCHERS = 1024;
+/** Administrative calls are admitted apart from those on keys, so neither starves the other. */
+const CLUSTER_LIMITS = { concurrentRequests: 1024, concurrentScans: 1, requestBytes: 16_777_216 };
+const INCIDENT_DIGITS = 16;
+
+/** It listens from the start, and refuses calls on keys until {@link GrpcFrontEnd.open}. */
+export class GrpcFrontEnd {
+  readonly health = new HealthState(SERVED_NAMES, MAX_HEALTH_WATCHERS);
+  readonly #settings: PlacedSettings;
+  readonly #deps: GrpcFrontEndDeps;
+  readonly #admission: Admission;
+  readonly #adminAdmission = new Admission(CLUSTER_LIMITS);
+  readonly #stopping = sharedController();
+  readonly #startedMs: number;
+  #listening: { readonly server: GrpcServer; readonly self: Self } | undefined;
+  #routing: { readonly router: Router; readonly pins: ClusterPins } | undefined;
+  #open: (Cluster & Shards & { pins: ClusterPins }) | undefined;
+
+  constructor(settings: PlacedSettings, deps: GrpcFrontEndDeps) {
+    this.#settings = settings;
+    this.#deps = deps;
+    this.#admission = admissionOf(settings, deps.ports);
+    this.#startedMs = deps.ports.clock.monotonicMs();
+    deps.failure.guard(this.health, [this.#admission, this.#adminAdmission]);
+  }
+
+  get server(): GrpcServer {
+    return started(this.#listening).server;
+  }
+
+  /** This node, as others should know it. */
+  get self(): Self {
+    return started(this.#listening).self;
+  }
+
+  get router(): Router {
+    return started(this.#routing).router;
+  }
+
+  /** @throws NodeError `NODE_ADDRESS` */
+  async listen(): Promise<void> {
+    const settings = this.#settings;
+    const { identity, raftPort, tls } = this.#deps;
+    const server = await listenGrpc(
+      settings.grpcAddr,
+      this.#handlers(),
+      this.health,
+      settings,
+      tls,
+    );
+    const self = selfOf(settings, identity, { grpc: server.address, raft: raftPort.address });
+    this.#listening = { server, self };
+  }
+
+  /** Serves the calls of peers. It must be called once, before their transport starts. */
+  servePeers(parts: ClusterFoundation): void {
+    const { access, identity, ports } = this.#deps;
+    const { clock, random } = ports;
+    const raise = async () => raiseFeatureLevel(started(this.#open));
+    const view = {
+      nodeNumber: parts.self,
+      electionMs: this.#settings.electionTimeout,
+      get map() {
+        return parts.map.current;
+      },
+      replica: (shard: number) => parts.replicas.replica(shard),
+      peers: parts.calls,
+      raiseFeatureLevel: identity.member ? raise : whileFounding(raise, parts.map, clock),
+    };
+    const localPins = new LocalPins({ self: parts.self, clock, replica: view.replica });
+    this.#admission.stopping.addEventListener("abort", () => localPins.releaseAll(), {
+      once: true,
+    });
+    access.servePeers(parts);
+    serveTransfers(parts);
+    servePeers(parts.calls, view);
+    servePins(parts.calls, localPins);
+    const router = new Router({ view, clock, random }, toKvLimits(this.#settings));
+    this.#routing = { router, pins: new ClusterPins(view, localPins) };
+  }
+
+  open(cluster: Cluster): void {
+    const { access, raftPort } = this.#deps;
+    access.open(cluster, [this.server.address, raftPort.address]);
+    this.#admission.quotas = cluster.quotas;
+    this.#open = { ...cluster, ...started(this.#routing) };
+  }
+
+  /** Takes no new calls. */
+  stop(): void {
+    this.#deps.access.stop();
+    this.#stopping.abort();
+    const refusal = new KvError({ code: "NOT_SERVING", message: "the node is stopping" });
+    this.#admission.stop(refusal);
+    this.#adminAdmission.stop(refusal);
+  }
+
+  async status(): Promise<GetStatusResponse> {
+    const { identity, access, ports } = this.#deps;
+    const settings = this.#settings;
+    const cluster = this.#open;
+    const diskFree = await ports.fileSystem.freeBytes(settings.dataDir);
+    const { keyBytes, valueBytes, batchBytes, batchOperations } = toKvLimits(settings);
+    const concurrentRequests = settings.maxConcurrentRequests;
+    return {
+      nodeId: identity.nodeId,
+      ...access.status(),
+      encrypted: settings.encryptionKeyFile !== undefined,
+      requiresClientCertificates:
+        access.status().verifiesPeers && settings.tlsClientAuth === "RequireAndVerifyClientCert",
+      version: VERSION,
+      uptimeMs: Math.floor(ports.clock.monotonicMs() - this.#startedMs),
+      requestsInFlight: this.#admission.requests,
+      limits: { keyBytes, valueBytes, batchBytes, batchOperations, concurrentRequests },
+      store: {
+        ...toStoreStatus(cluster),
+        // A disk in memory has infinite room, which the contract cannot carry.
+        diskFreeBytes: Math.min(diskFree, Number.MAX_SAFE_INTEGER),
+        maxKeyMemoryBytes: settings.maxKeyMemory ?? usualKeyMemory(),
+      },
+      cluster: cluster && (await toClusterStatus(cluster)),
+    };
+  }
+
+  #handlers(): ContractHandlers {
+    const { access, dialer, identity, logger, monitor, ports } = this.#deps;
+    const { requestTimeout, peers } = this.#settings;
+    const errors = new RpcErrors({
+      logger: loggerOf(logger, "grpc"),
+      nextIncident: () => randomHex(ports.random, INCIDENT_DIGITS),
+      // This node's disk reports its own failures; the error may be that of another node.
+      onStoreFailed: () => undefined,
+    });
+    const calls = new Calls(this.#admission, errors, access.callerOf, monitor);
+    const adminCalls = new Calls(this.#adminAdmission, errors, access.callerOf, monitor);
+    const opened = () => started(this.#open);
+    const kvCalls = new KvCalls(opened);
+    let pipelined: PipelinedShards | undefined;
+    const shards = () => (pipelined ??= this.#open && { kvCalls, router: this.router });
+    const founders = identity.member === undefined && peers.length > 1 ? peers : [];
+    const hello = (request: HelloRequest) =>
+      answerHello(request, this.self, founders, this.#open?.map.current);
+    const own = { hello, status: () => this.status(), stopping: this.#stopping.signal };
+    return {
+      ...kvHandlers(opened, kvCalls, calls, this.#settings),
+      ...createPipelineService(shards, calls, requestTimeout),
+      ...createBackupService(opened, calls, requestTimeout),
+      ...createClusterService({ ...own, cluster: opened, dialer }, adminCalls),
+      ...createQuotaService(opened, adminCalls),
+      ...createMonitoringService(opened, adminCalls),
+      ...access.service(adminCalls),
+    };
+  }
+}
+
+function selfOf(
+  settings: Settings,
+  { nodeId, joinToken }: NodeIdentity,
+  bound: { readonly grpc: string; readonly raft: string },
+): Self {
+  // The other founders dial the addresses in `--peers`, so those are the ones to advertise.
+  const listed = settings.peers.find(({ id }) => id === nodeId);
+  const given = {
+    grpc: settings.advertiseGrpcAddr ?? listed?.grpcAddr,
+    raft: settings.advertiseRaftAddr ?? listed?.raftAddr,
+  };
+  return {
+    id: nodeId,
+    joinToken,
+    grpcAddr: advertisedAddress(bound.grpc, given.grpc, hostname()),
+    raftAddr: advertisedAddress(bound.raft, given.raft, hostname()),
+    zone: settings.zone,
+    weight: settings.weight,
+  };
+}
+
+function admissionOf(settings: Settings, { clock }: StorePorts): Admission {
+  const { maxClientRate } = settings;
+  return new Admission({
+    concurrentRequests: settings.maxConcurrentRequests,
+    concurrentScans: settings.maxConcurrentScans,
+    requestBytes: settings.maxRequestBytes,
+    clientRequests: settings.maxClientRequests,
+    clientWatches: settings.maxClientWatches,
+    clientRates: maxClientRate > 0 ? new ClientRates(maxClientRate, clock) : undefined,
+  });
+}
+
+function toKvLimits(settings: Settings): KvLimits {
+  return {
+    keyBytes: settings.maxKeyBytes,
+    valueBytes: settings.maxValueBytes,
+    batchBytes: settings.maxBatchBytes,
+    batchOperations: settings.maxBatchOperations,
+    responseBytes: settings.maxResponseBytes,
+    scanPageBytes: settings.scanPageBytes,
+    scanPageKeys: settings.scanPageKeys,
+  };
+}

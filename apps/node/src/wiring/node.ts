@@ -1,0 +1,263 @@
+/** The composition root: makes every part of a node, in order, and takes them down again. */
+
+import type { z } from "zod";
+import {
+  type ComponentLogger,
+  type Logger,
+  loggingAs,
+  silentLogger,
+  withLevels,
+} from "../model/logger.js";
+import { presentNodes } from "../model/map/cluster-map.js";
+import { NodeError, toNodeError } from "../model/node-error.js";
+import { raftListenAddress, withReachableAddress } from "../model/settings/addresses.js";
+import { type Settings, settingsConflict, settingsSchema } from "../model/settings/settings.js";
+import { VERSION } from "../model/version.js";
+import { holdProcess, sharedController, sleep } from "../model/waiting.js";
+import { AccessControl } from "../services/access/access-control.js";
+import type { Cluster } from "../services/admin/cluster.js";
+import { raiseFeatureLevel } from "../services/admin/raise-feature-level.js";
+import { StoreFailure } from "../services/cluster/store-failure.js";
+import { createDialer } from "../services/join/cluster-dialer.js";
+import { callerFromFormerCluster, enterCluster, knowSelf } from "../services/join/enter-cluster.js";
+import type { NodeDirectory } from "../services/join/node-identity.js";
+import { reservePort } from "../services/join/reserved-port.js";
+import { serveLogLevels } from "../services/monitoring/log-level-service.js";
+import { openMonitoring } from "../services/monitoring/monitoring.js";
+import { openTls } from "../services/tls/node-tls.js";
+import { ineffectiveSettings, settingsFixedByCluster } from "./config/ineffective-settings.js";
+import { GrpcFrontEnd } from "./grpc-front-end.js";
+import { openCluster } from "./open-cluster.js";
+import { openData } from "./open-data.js";
+import { withLogSync } from "./open-log.js";
+import { partsOf, RunningNode } from "./running-node.js";
+import { nodePorts, type StorePorts } from "./store-ports.js";
+
+/**
+ * The settings of `titan-node --help`, in camelCase; sizes in bytes or as `"64KiB"`, times in
+ * milliseconds or as `"10s"`. Beside them, what a node asks of the outside world.
+ */
+export type NodeOptions = z.input<typeof settingsSchema> & {
+  /** Disk, clock, randomness and processes. @default the real one of each */
+  readonly ports?: Partial<StorePorts>;
+  /** @default drops everything */
+  readonly logger?: Logger;
+  /** Ends a start that waits for other nodes, with `NODE_STOPPED`. @default never */
+  readonly signal?: AbortSignal;
+};
+
+/**
+ * Resolves once the node serves, which with `peers` or `join` is once it belongs to the cluster.
+ * With port 0 in `grpcAddr` the system chooses the port; read it from `address`.
+ * @throws NodeError
+ */
+export async function startNode(options: NodeOptions = {}): Promise<RunningNode> {
+  const { ports, logger, signal, ...settings } = options;
+  const result = settingsSchema.safeParse(settings);
+  if (!result.success) {
+    const problems = result.error.issues.map(
+      ({ path, message }) => `${path.join(".")}: ${message}`,
+    );
+    throw new NodeError("NODE_CONFIG_INVALID", problems.join("; "), { cause: result.error });
+  }
+  const conflict = settingsConflict(result.data);
+  if (conflict !== undefined) throw new NodeError("NODE_CONFIG_INVALID", conflict);
+  const deps: NodeDeps = {
+    ports: {
+      ...nodePorts(),
+      // The machine's uptime says nothing about a clock that was injected.
+      ...(ports?.clock !== undefined && { machineTime: undefined }),
+      ...ports,
+    },
+    // A logger from outside has a level of its own, so it gets everything unless told otherwise.
+    logger: withLevels(logger ?? silentLogger, {
+      ...result.data,
+      logLevel: settings.logLevel ?? "debug",
+    }),
+    signal: signal ?? sharedController().signal,
+  };
+  for (const warning of ineffectiveSettings(result.data)) deps.logger.warn({}, warning);
+  const node = await runNode(result.data, deps);
+  const map = partsOf(node).cluster.map.current;
+  const fixed = settingsFixedByCluster(result.data, (name) => settings[name] !== undefined, map);
+  for (const warning of fixed) deps.logger.warn({}, warning);
+  return node;
+}
+
+interface NodeDeps {
+  readonly ports: StorePorts;
+  readonly logger: ComponentLogger;
+  /** Ends a start that waits for other nodes. */
+  readonly signal: AbortSignal;
+}
+
+/** What was opened so far, in the order in which it is closed. */
+class Opened {
+  readonly #closers: (() => Promise<unknown>)[] = [];
+
+  add(close: () => Promise<unknown>): void {
+    this.#closers.unshift(close);
+  }
+
+  /** Undoes a failed start. Errors are ignored, so that the reason of the failure is reported. */
+  async close(): Promise<void> {
+    for (const close of this.#closers) await close().catch(() => undefined);
+  }
+}
+
+/**
+ * Makes the node part of a cluster, and serves.
+ * @throws NodeError
+ */
+export async function runNode(settings: Settings, deps: NodeDeps): Promise<RunningNode> {
+  const opened = new Opened();
+  try {
+    return await holdProcess(start(settings, deps, opened));
+  } catch (error) {
+    await holdProcess(opened.close());
+    throw toNodeError(error, settings.dataDir) ?? error;
+  }
+}
+
+async function start(given: Settings, deps: NodeDeps, opened: Opened): Promise<RunningNode> {
+  const { logger, signal } = deps;
+  const local = await openLocalParts(given, deps, opened);
+  const { cluster, sync, left } = await joinCluster(local, deps, opened);
+  const { settings, data, front, tls, monitoring } = local;
+  const { path: dataDir, ports } = data;
+  front.open(cluster);
+  monitoring?.watch({ cluster, freeBytes: () => ports.fileSystem.freeBytes(dataDir) });
+  const closeLog = async (): Promise<void> => {
+    tls?.close();
+    try {
+      await sync.close();
+      await data.close();
+    } finally {
+      await monitoring?.close();
+    }
+  };
+  const node = new RunningNode({ ...local, logger, cluster, left, closeLog });
+  // The node may lead by now, so from here on a stop has to be a graceful one.
+  opened.add(() => node.close());
+  await whenReady(cluster, local.failure, signal);
+  front.health.set("serving");
+  const { address, raftAddress: raft, nodeId } = node;
+  const { clusterId } = cluster.map.current;
+  const fields = { address, raft, nodeId, dataDir, sync: settings.sync, clusterId };
+  logger.info({ ...fields, version: VERSION }, "serving");
+  return node;
+}
+
+type LocalParts = Awaited<ReturnType<typeof openLocalParts>>;
+
+/** Opens what needs no other node: certificates, the data directory and the ports. */
+async function openLocalParts(given: Settings, deps: NodeDeps, opened: Opened) {
+  const { logger } = deps;
+  const { clock, random } = deps.ports;
+  const tls = await openTls(given, { clock, logger: logger.of("tls") });
+  opened.add(async () => tls?.close());
+  const monitoring = await openMonitoring(given, { clock, logger, tls });
+  opened.add(async () => monitoring?.close());
+  const dialer = createDialer(tls);
+  const data = await openData(given, loggingAs("store", deps));
+  opened.add(() => data.close());
+  const { path: dataDir, directory, log, ports } = data;
+  // The identity is read again, since only now the lock keeps other writers out.
+  const found = await directory.read();
+  if (found?.member === undefined) directory.assertUnused(log.groupIds());
+  const identity = await knowSelf(directory, found, given.nodeId, random);
+  const others = await directory.addressesOfOthers(identity);
+  const settings = await withReachableAddress({ ...given, dataDir }, others);
+  const failure = new StoreFailure(logger);
+  const access = await AccessControl.load(settings, { clock, logger, tls, directory });
+  const raftPort = await reservePort(raftListenAddress(settings));
+  opened.add(() => raftPort.release());
+  const parts = { access, failure, identity, dialer, tls, raftPort };
+  const front = new GrpcFrontEnd(settings, { ...parts, ports, logger, monitor: monitoring?.calls });
+  await front.listen();
+  opened.add(() => front.server.close(0));
+  const { self } = front;
+  const isAlone = others.length + given.join.length === 0 && given.peers.length <= 1;
+  tls?.checkAdvertised([self.grpcAddr, self.raftAddr], isAlone);
+  monitoring?.watch({ nodeId: self.id, failure, health: front.health, log });
+  return { ...parts, settings, data, front, monitoring };
+}
+
+/** Founds, joins or rejoins the cluster, and starts the Raft groups. */
+async function joinCluster(local: LocalParts, { logger, signal }: NodeDeps, opened: Opened) {
+  const { settings, data, identity, front, failure, access, dialer, tls, raftPort } = local;
+  const { directory, ports } = data;
+  const { clock, random } = ports;
+  const { self } = front;
+  const outside = { dialer, tls, clock, random, logger: logger.of("cluster"), signal };
+  const formerCaller = () => callerFromFormerCluster(raftPort, outside);
+  const entryDeps = {
+    self,
+    shape: settings,
+    ...outside,
+    dialer: access.joining(dialer),
+    formerCaller,
+  };
+  const entered = await enterCluster(directory, identity, settings, entryDeps);
+  const sync = withLogSync(data.logs, settings, clock, (error) => failure.fail(error));
+  opened.add(() => sync.close());
+  const { left, onLeft } = departure(directory, logger);
+  const cluster = await openCluster({
+    ...local,
+    ...entered,
+    self,
+    log: sync.logs,
+    logger: outside.logger,
+    servePeers: (parts) => {
+      serveLogLevels(parts.calls, logger.levels);
+      front.servePeers(parts);
+    },
+    onLeft,
+  });
+  opened.add(() => cluster.close());
+  return { cluster, sync, left };
+}
+
+const LOOK_MS = 10;
+/** This is longer than elections take. Without a majority, stale reads can still be served. */
+const LONGEST_MS = 5_000;
+
+/**
+ * Resolves when this node's replicas are open and know their leaders, or after a while.
+ * @throws NodeError `NODE_STOPPED`, `NODE_STORE_FAILED`; on a node alone, what keeps a replica from opening
+ */
+async function whenReady(cluster: Cluster, disk: StoreFailure, signal: AbortSignal): Promise<void> {
+  const { clock } = cluster;
+  const endMs = clock.monotonicMs() + LONGEST_MS;
+  while (!isReady(cluster) && clock.monotonicMs() < endMs) {
+    // A node alone has the only replicas, so it cannot serve without one of them.
+    const isAlone = presentNodes(cluster.map.current).length === 1;
+    if (isAlone) for (const failure of cluster.replicas.unopened().values()) throw failure;
+    if (disk.hasFailed) throw await disk.happened;
+    if (signal.aborted) throw new NodeError("NODE_STOPPED", "the node was told to stop");
+    await sleep(clock, LOOK_MS);
+  }
+  // Raising the level needs every node, so a new cluster does it while all founders are there.
+  const { epoch, featureLevel } = cluster.map.current;
+  if (epoch === 1 && featureLevel === undefined && isReady(cluster))
+    await raiseFeatureLevel(cluster);
+}
+
+function isReady({ replicas, meta }: Cluster): boolean {
+  if (!replicas.isSettled || !meta.isFounded || meta.leader === undefined) return false;
+  return replicas.replicas().every(({ leader }) => leader !== undefined);
+}
+
+/** The departure is written to disk first, or the next start would have to be told again. */
+function departure(directory: NodeDirectory, logger: Logger) {
+  let noting: Promise<void> | undefined;
+  let resolve: (value: "left") => void;
+  const left = new Promise<"left">((resolveLeft) => (resolve = resolveLeft));
+  const onLeft = (): void => {
+    noting ??= directory
+      .writeLeft()
+      .catch((error: unknown) => logger.warn({ error }, "that it has left could not be noted"))
+      .finally(() => resolve("left"));
+  };
+  return { left, onLeft };
+}

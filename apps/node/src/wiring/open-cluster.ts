@@ -1,0 +1,375 @@
+/** Wires up a node's part in its cluster: Raft host, meta group, replicas and workers. */
+
+import { type GroupLogs, latestCommands, nodeHostPorts, RaftHost } from "@titan/raft";
+import { TcpTransport, type Transport } from "@titan/raft/transport";
+import { started } from "../model/kv/kv-error.js";
+import { type Logger, loggerOf, loggingAs } from "../model/logger.js";
+import {
+  type ClusterMap,
+  groupOfShard,
+  META_GROUP,
+  nodeOf,
+  shardOfGroup,
+} from "../model/map/cluster-map.js";
+import { FEATURE_LEVELS, featureLevelOf } from "../model/map/feature-level.js";
+import type { Self } from "../model/map/genesis.js";
+import { MapSource, type MapView } from "../model/map/map-source.js";
+import { isDiskError } from "../model/node-error.js";
+import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
+import { askTimeoutOf, linkTimeoutsOf, raftTicksOf } from "../model/settings/timing-settings.js";
+import { ClusterClock } from "../model/time/cluster-clock.js";
+import { WallClocks } from "../model/time/wall-clocks.js";
+import { PeerNetwork } from "../routing/peer/peer-network.js";
+import { type Cluster, runningCluster } from "../services/admin/cluster.js";
+import { BALANCER_DEFAULTS, Balancer } from "../services/balancer/balancer.js";
+import { ClusterPort, describeBalancer } from "../services/balancer/cluster-balancer.js";
+import { serveReplicaChanges } from "../services/balancer/replica-change.js";
+import { DroppedKeyspaces } from "../services/cluster/dropped-keyspaces.js";
+import { campaignEarly, leadWhenPreferred } from "../services/cluster/first-leader.js";
+import { KeyMemory, usualKeyMemory } from "../services/cluster/key-memory.js";
+import { MetaGroup, MetaMachine } from "../services/cluster/meta-group.js";
+import { MetaReconciler, metaFounders } from "../services/cluster/meta-reconciler.js";
+import { troublesOf } from "../services/cluster/node-report.js";
+import { NodeReports } from "../services/cluster/node-reports.js";
+import { ReplicaReconciler } from "../services/cluster/replica-reconciler.js";
+import type { StoreFailure } from "../services/cluster/store-failure.js";
+import { Auditor, serveAudits } from "../services/integrity/auditor.js";
+import { Mender } from "../services/integrity/mender.js";
+import { AddressReconciler } from "../services/join/address-reconciler.js";
+import type { ClusterDialer } from "../services/join/cluster-dialer.js";
+import type { Membership } from "../services/join/node-identity.js";
+import { PeerAddresses } from "../services/join/peer-addresses.js";
+import { PeerFinder } from "../services/join/peer-finder.js";
+import type { ReservedPort } from "../services/join/reserved-port.js";
+import { Quotas } from "../services/limits/quotas.js";
+import type { Monitoring } from "../services/monitoring/monitoring.js";
+import type { NodeTls } from "../services/tls/node-tls.js";
+import { type OpenShardReplica, openShardReplica } from "../shard/open-shard-replica.js";
+import { RecentValues } from "../shard/state/change-history.js";
+import type { NodeData } from "./open-data.js";
+import { hostObserver, transportObserver } from "./raft-observers.js";
+
+interface ClusterSetup {
+  readonly settings: Settings;
+  readonly self: Self;
+  readonly member: Membership;
+  readonly map: ClusterMap;
+  readonly data: NodeData;
+  /** The log of all groups, synced as `--sync` says. The caller closes it. */
+  readonly log: GroupLogs;
+  readonly raftPort: ReservedPort;
+  readonly logger: Logger;
+  readonly dialer: ClusterDialer;
+  readonly tls: NodeTls | undefined;
+  readonly monitoring: Monitoring | undefined;
+  readonly failure: StoreFailure;
+  /** Registers further calls of peers, before the first one can come. */
+  readonly servePeers: (parts: ClusterFoundation) => void;
+  /** Called when the node has left the cluster for good. */
+  readonly onLeft: () => void;
+}
+
+/** What is there before the host starts. */
+export type ClusterFoundation = Pick<Cluster, "calls" | "replicas" | "map" | "self">;
+
+const MIB = 1024 * 1024;
+const LEAST_FRAME_BYTES = 32 * MIB;
+/** What a frame may hold beside the largest entry. */
+const FRAME_ROOM_BYTES = MIB;
+const META_STOPPED = "a disk error stopped the group that keeps the cluster map";
+const MESSAGE_DELAYS = {
+  /** How much later a follower that nobody reads from or watches may apply a write. */
+  commitNoticeDelayMs: 50,
+  /** How much longer a read takes when the follower that was quickest so far stalls. */
+  readProbeDelayMs: 10,
+};
+
+/** The parts that are made after others which already refer to them. */
+type Late = { -readonly [Name in "host" | "meta" | "balancer" | "auditor"]?: Cluster[Name] };
+
+type Foundation = ReturnType<typeof layFoundation>;
+
+/** @throws NodeError `NODE_ADDRESS`; what the transport, the log and the store throw */
+export async function openCluster(setup: ClusterSetup): Promise<Cluster> {
+  const late: Late = {};
+  const foundation = layFoundation(setup, await openClock(setup), late);
+  const { calls, replicas } = foundation;
+  calls.serve("meta", (_from, body, limits) => started(late.meta).serve(body, limits));
+  serveReplicaChanges(calls, replicas);
+  serveAudits(calls, replicas, (shard) => late.auditor?.request(shard));
+  setup.servePeers(foundation);
+  // The host starts last, as calls come in from then on.
+  const host = await startHost(setup, foundation);
+  late.host = host;
+  try {
+    return await startWork(setup, foundation, host, late);
+  } catch (error) {
+    await host.close();
+    throw error;
+  }
+}
+
+/** Makes everything that needs no host yet. */
+function layFoundation(setup: ClusterSetup, clusterClock: ClusterClock, late: Late) {
+  const { settings, data, logger, dialer, onLeft } = setup;
+  const { clock, random } = data.ports;
+  const self = setup.member.number;
+  const map = new MapSource(setup.map);
+  const calls = new PeerNetwork({
+    nodeNumber: self,
+    clock,
+    random,
+    logger: loggerOf(logger, "peer"),
+    monitor: setup.monitoring?.calls,
+    mayTrace: () => featureLevelOf(map.current) >= FEATURE_LEVELS.operations,
+    transport: tcpTransport(setup),
+  });
+  const addresses = new PeerAddresses(self, calls.transport, logger);
+  addresses.take(map.current);
+  map.onChange((next) => addresses.take(next));
+  const seeds = [...settings.join, ...settings.peers.map(({ grpcAddr }) => grpcAddr)];
+  const search = { self: setup.self, number: self, seeds };
+  const finder = new PeerFinder({ ...search, map, addresses, dialer, clock, logger });
+  const wallClocks = new WallClocks(logger);
+  const shared = { self, map, calls, clock, clusterClock, wallClocks };
+  const options = { recentValues: new RecentValues(), ...data.shard };
+  const replicas: ReplicaReconciler = new ReplicaReconciler({
+    ...shared,
+    random,
+    logger: loggerOf(logger, "store"),
+    storeFailure: setup.failure,
+    open: (shard, founders) =>
+      openShardReplica(started(late.host), {
+        ...replicaInit(setup, map, shard),
+        ...(founders && { founders }),
+        options,
+        time: clusterClock,
+        isMemoryFull: () => keyMemory.isFull || reports.hasFullPeer(shard),
+        refusalOf: (bytes) => reports.diskRefusalOf(shard, bytes),
+        quotas,
+      }),
+    isExpelled: (shard) => isExpelled(reports, map.current, shard, self),
+    onOpened: (replica) => leadWhenPreferred(replica, shared),
+  });
+  const maxKeyMemory = settings.maxKeyMemory ?? usualKeyMemory();
+  const keyMemory: KeyMemory = new KeyMemory(clock, () => replicas.replicas(), maxKeyMemory);
+  const askMs = askTimeoutOf(settings.electionTimeout);
+  const quotas: Quotas = new Quotas({ ...shared, replicas, askMs });
+  const reports: NodeReports = new NodeReports({
+    ...shared,
+    shards: () => replicas.replicas().map((replica) => replica.status()),
+    isMemoryFull: () => keyMemory.isFull,
+    isDiskLow: () => late.host?.status().isShortOfSpace ?? false,
+    keys: data.keys,
+    askMs,
+    findings: () => findingsOf(late, map, replicas, keyMemory),
+    onLeft,
+    onSilence: () => finder.look(),
+  });
+  return { ...shared, addresses, finder, replicas, reports, keyMemory, quotas };
+}
+
+function replicaInit(
+  { settings, data, log, member, logger }: ClusterSetup,
+  map: MapView,
+  shard: number,
+) {
+  const { ports, directory } = data;
+  const group = groupOfShard(shard);
+  return {
+    shard,
+    ports,
+    directory: ports.fileSystem.join(directory.shardsPath, String(shard)),
+    droppedKeyspaces: () => map.current.droppedKeyspaces,
+    isAlone: () =>
+      map.current.shards[shard]?.replicas.every((node) => node === member.number) ?? true,
+    syncLog: async () => (settings.sync === "always" ? undefined : data.log.sync()),
+    committed: () => committedIn(log, group),
+    commands: (through: number) => latestCommands(log.storage(group), through),
+    group: { ...MESSAGE_DELAYS, maxEntryBytes: maxEntryBytes(settings) },
+    onStalled: (error: unknown) => logger.error({ error, shard }, "a full disk holds up a replica"),
+    onCloseFailed: (error: unknown) => logger.warn({ error, shard }, "a replica closed uncleanly"),
+  };
+}
+
+/** What this node tells the others of its own state. */
+function findingsOf(late: Late, map: MapSource, replicas: ReplicaReconciler, keyMemory: KeyMemory) {
+  return {
+    balancer: late.balancer === undefined ? "" : describeBalancer(late.balancer.status()),
+    troubles: troublesOf(late.host?.status(), replicas, keyMemory),
+    isFit: (late.host?.status().isFit ?? true) && replicas.canAllLead,
+    divergent: late.auditor?.divergent ?? [],
+    fullKeyspaces: map.current.droppedKeyspaces.filter((keyspace) =>
+      replicas.replicas().some((replica) => replica.isLeader && mayHold(replica, keyspace)),
+    ),
+  };
+}
+
+async function openClock({ settings, data, logger }: ClusterSetup): Promise<ClusterClock> {
+  const { directory, ports } = data;
+  return new ClusterClock({
+    clock: ports.clock,
+    machine: ports.machineTime,
+    kept: await directory.readClock(),
+    maxRoundTripMs: askTimeoutOf(settings.electionTimeout),
+    keep: (reading) => {
+      directory.writeClock(reading).catch((error: unknown) => {
+        // The file only tells how long a stop of this machine took, which other nodes know too.
+        logger.warn({ error }, "the cluster's time could not be saved beside the data");
+      });
+    },
+  });
+}
+
+async function startHost(
+  { settings, member, data, log, logger, monitoring, failure }: ClusterSetup,
+  { calls: { transport }, replicas }: Foundation,
+): Promise<RaftHost> {
+  const { directory } = data;
+  const { fileSystem } = data.ports;
+  const told = {
+    onLogFailed: (error: unknown) => failure.fail(error),
+    onGroupFailed: (group: number, error: unknown) => {
+      failure.failBy(error);
+      if (failure.hasFailed || !isDiskError(error)) return;
+      // Everything holds on to the meta group, so only a new process can open it again.
+      if (group === META_GROUP) failure.fail(error, META_STOPPED);
+      else replicas.reopen(shardOfGroup(group));
+    },
+  };
+  try {
+    return await RaftHost.start(
+      {
+        nodeId: member.number,
+        log,
+        transport,
+        ports: nodeHostPorts(),
+        freeBytes: () => fileSystem.freeBytes(directory.path),
+        snapshots: { fileSystem, directory: directory.snapshotPath },
+      },
+      {
+        ...raftTicksOf(settings),
+        leaderLease: settings.leaderLease,
+        minFreeBytes: settings.minFreeBytes,
+        observer: hostObserver(loggerOf(logger, "raft"), told, monitoring?.raft),
+      },
+    );
+  } catch (error) {
+    await transport.close();
+    throw error;
+  }
+}
+
+/** Opens the meta group, and starts the background workers. */
+async function startWork(
+  setup: ClusterSetup,
+  parts: Foundation,
+  host: RaftHost,
+  late: Late,
+): Promise<Cluster> {
+  const { settings, data, log, dialer, logger } = setup;
+  const { self, map, replicas, reports, finder, quotas } = parts;
+  const machine = new MetaMachine((next) => map.offer(next));
+  const group = await host.openGroup({
+    group: META_GROUP,
+    stateMachine: machine,
+    // With a later map there is a group already, which knows this node as a member or soon will.
+    ...(setup.map.epoch === 1 && { founders: metaFounders(setup.map) }),
+    options: { compaction: { everyEntries: 10_000, keepEntries: 1_000 } },
+  });
+  const meta = new MetaGroup({ ...parts, group, machine, random: data.ports.random });
+  late.meta = meta;
+  campaignEarly(group, () => group.status().config.voters, parts);
+  const deps = { ...parts, meta, logger };
+  const members = new MetaReconciler({ ...deps, group, machine });
+  replicas.start(presentShards(log, map.current));
+  reports.start();
+  quotas.start();
+  const announcer = new AddressReconciler({ ...deps, self: setup.self, number: self, dialer });
+  finder.start();
+  map.onChange((next) => {
+    if (nodeOf(next, self)?.state === "left") setup.onLeft();
+    data.directory.writeMap(next).catch((error: unknown) => {
+      // The saved map only tells the next start where to look for the others.
+      logger.warn({ error }, "the cluster map could not be saved beside the data");
+    });
+  });
+  const balancer = new Balancer(new ClusterPort(loggingAs("balancer", deps)), {
+    ...BALANCER_DEFAULTS,
+    replaceAfterMs: settings.replaceAfter === 0 ? Infinity : settings.replaceAfter,
+  });
+  late.balancer = balancer;
+  balancer.start();
+  map.onChange(() => balancer.nudge());
+  const integrity = loggingAs("integrity", deps);
+  const auditor = new Auditor(integrity, { everyMs: settings.auditInterval });
+  late.auditor = auditor;
+  auditor.start();
+  const mender = new Mender({ ...integrity, request: (shard) => auditor.request(shard) });
+  mender.start();
+  const dropped = new DroppedKeyspaces({ ...deps, longestCallMs: settings.requestTimeout });
+  dropped.start();
+  const workers = [finder, announcer, reports, members, balancer, auditor, mender, dropped, quotas];
+  return runningCluster({ ...parts, meta, host, balancer, auditor }, workers, logger);
+}
+
+function tcpTransport({ settings, member, data, raftPort, logger, tls }: ClusterSetup): Transport {
+  const { clock, random } = data.ports;
+  const maxFrameBytes = Math.max(LEAST_FRAME_BYTES, maxEntryBytes(settings) + FRAME_ROOM_BYTES);
+  const { clusterId: cluster, number: nodeId } = member;
+  return new TcpTransport(
+    { nodeId, cluster, listen: raftPort.address, ports: { clock, random } },
+    {
+      listener: raftPort,
+      security: tls?.raftSecurity(),
+      ...linkTimeoutsOf(settings.electionTimeout),
+      observer: transportObserver(loggerOf(logger, "peer"), clock),
+      maxFrameBytes,
+      maxQueuedBytes: 2 * maxFrameBytes,
+    },
+  );
+}
+
+/** The shards with entries or a snapshot in the log. A removed group leaves only its vote. */
+function presentShards(log: GroupLogs, map: ClusterMap): readonly number[] {
+  const groups = new Set(log.groupIds());
+  return map.shards
+    .map(({ shard }) => shard)
+    .filter((shard) => groups.has(groupOfShard(shard)))
+    .filter((shard) => {
+      const storage = log.storage(groupOfShard(shard));
+      return storage.lastIndex() > 0 || storage.snapshot() !== undefined;
+    });
+}
+
+/** The commit index in a group's log. It is written lazily, so it may lag. */
+function committedIn(log: GroupLogs, group: number): number {
+  const storage = log.storage(group);
+  const { commit } = storage.initialState().hardState;
+  return Math.max(commit, storage.snapshot()?.meta.index ?? 0);
+}
+
+/** Whether the leader of a shard says that this node is no member of its group. */
+async function isExpelled(
+  reports: NodeReports,
+  map: ClusterMap,
+  shard: number,
+  self: number,
+): Promise<boolean> {
+  for (const node of map.shards[shard]?.replicas ?? []) {
+    const report = await reports.ask(node, "all");
+    const seen = report?.shards.find((one) => one.shard === shard);
+    if (seen?.role !== "leader") continue;
+    return ![...seen.voters, ...seen.votersOutgoing, ...seen.learners].includes(self);
+  }
+  return false;
+}
+
+/** A store that cannot be asked may hold keys. */
+function mayHold(replica: OpenShardReplica, keyspace: number): boolean {
+  try {
+    return replica.holdsKeyspace(keyspace);
+  } catch {
+    return true;
+  }
+}

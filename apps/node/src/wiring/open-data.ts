@@ -1,0 +1,126 @@
+/** Opens a node's data directory and its log, whose lock keeps other processes out. */
+
+import { brotliCodec, deflateCodec } from "@titan/bitcask";
+import { HeldDirectory, readSmallFile, replaceFile, syncNames } from "@titan/platform";
+import type { RaftWal } from "@titan/raft/wal";
+import type { Logger } from "../model/logger.js";
+import { maxEntryBytes, type Settings } from "../model/settings/settings.js";
+import { sleep } from "../model/waiting.js";
+import type { DataKeys } from "../services/encryption/data-keys.js";
+import { checkKeysInUse, readKeyFile } from "../services/encryption/key-file.js";
+import { withSealedFiles } from "../services/encryption/sealed-files.js";
+import { NodeDirectory } from "../services/join/node-identity.js";
+import type { ShardOptions } from "../shard/shard-options.js";
+import { openLog, type SyncableLog } from "./open-log.js";
+import { reencrypt } from "./reencrypt.js";
+import type { StorePorts } from "./store-ports.js";
+
+export interface NodeData {
+  readonly path: string;
+  readonly directory: NodeDirectory;
+  /**
+   * Only for figures and syncs. Entries go through `logs`, which encrypts them if there are keys.
+   */
+  readonly log: RaftWal;
+  readonly logs: SyncableLog;
+  readonly keys: DataKeys | undefined;
+  readonly shard: ShardOptions;
+  /** Their file system stays with this very directory, even if another one gets its path. */
+  readonly ports: StorePorts;
+  readonly close: () => Promise<void>;
+}
+
+/** @throws NodeError, RaftWalError */
+export async function openData(
+  settings: Settings,
+  deps: { readonly ports: StorePorts; readonly logger: Logger; readonly signal: AbortSignal },
+): Promise<NodeData> {
+  const { ports, logger } = deps;
+  const { dataDir, encryptionKeyFile } = settings;
+  const path = ports.fileSystem.resolve?.(dataDir) ?? dataDir;
+  const unlocked = new NodeDirectory(ports.fileSystem, path);
+  const keys = encryptionKeyFile === undefined ? undefined : await readKeyFile(encryptionKeyFile);
+  const shard = shardOptionsOf(settings, keys);
+  const logDeps = { ...deps, maxEntryBytes: maxEntryBytes(settings), keys };
+  const used = await checkKeysInUse(ports.fileSystem, path, keys);
+  if (keys !== undefined && used.some((id) => id !== keys.currentId)) {
+    await reencrypt({ ...logDeps, directory: unlocked, keys, shard });
+  }
+  // The directory is checked first, since opening the log would add files to an unusable one.
+  await unlocked.read();
+  const { wal: log, logs } = await openLog(unlocked.logPath, logDeps);
+  let held: HeldDirectory<StorePorts["fileSystem"]> | undefined;
+  const close = () => log.close().finally(() => held?.release());
+  try {
+    // Another process may have changed the key before this one got the lock.
+    await checkKeysInUse(ports.fileSystem, path, keys);
+    await outwaitFormerPromises(ports, path, settings.leaderLease ? settings.electionTimeout : 0);
+    if (!(await syncNames(ports.fileSystem, path))) {
+      logger.warn(
+        { dataDir: path },
+        "the file system of the data directory cannot be asked to make the names of files durable: where it does not do so by " +
+          "itself, a power cut may take new files with the writes in them. Crashes of the process alone lose nothing",
+      );
+    }
+    held = new HeldDirectory(ports.fileSystem, path);
+    const fileSystem = keys ? withSealedFiles(held.fileSystem, keys) : held.fileSystem;
+    const directory = new NodeDirectory(fileSystem, path);
+    if (keys !== undefined) await directory.raiseLayout();
+    return {
+      path,
+      directory,
+      log,
+      logs,
+      keys,
+      shard,
+      ports: { ...ports, fileSystem },
+      close: () => directory.close().then(close),
+    };
+  } catch (error) {
+    await close();
+    throw error;
+  }
+}
+
+const LEASE_FILE = "lease-promise";
+
+/**
+ * With leader leases, a follower promises not to vote for up to its election timeout, and after a
+ * restart Raft waits that long. That is too short if the node comes back with a smaller timeout or
+ * without leases, so the file `lease-promise` keeps the length of the promises of the last run.
+ * @param promiseMs the longest promise that this run may give; 0 without leases
+ */
+export async function outwaitFormerPromises(
+  { fileSystem, clock }: Pick<StorePorts, "fileSystem" | "clock">,
+  dataDir: string,
+  promiseMs: number,
+): Promise<void> {
+  const bytes = await readSmallFile(fileSystem, fileSystem.join(dataDir, LEASE_FILE));
+  const formerMs = Number(bytes?.toString() ?? 0);
+  if (formerMs === promiseMs) return;
+  if (formerMs > promiseMs) {
+    await sleep(clock, formerMs);
+  }
+  await replaceFile(fileSystem, dataDir, LEASE_FILE, Buffer.from(`${promiseMs}\n`));
+}
+
+const CODECS = { deflate: deflateCodec, brotli: brotliCodec };
+
+/** Turns the node's settings into options of its shards' stores. */
+export function shardOptionsOf(settings: Settings, keys: DataKeys | undefined): ShardOptions {
+  const { compression } = settings;
+  // All stores that get this `cacheGroup` share one budget.
+  const cache = { valueCacheBytes: settings.cacheBytes, cacheGroup: {} };
+  return {
+    dataFileMaxBytes: settings.dataFileBytes,
+    store: {
+      ...cache,
+      encryption: keys?.storeEncryption,
+      compression: compression === "none" ? undefined : { codec: CODECS[compression]() },
+      mergeDeadFraction: settings.mergeDeadFraction,
+      mergeDeadBytes: settings.mergeDeadBytes,
+      mergeBytesPerSecond: settings.mergeBytesPerSecond,
+    },
+    maxOpenFiles: settings.maxOpenFiles,
+  };
+}

@@ -1,0 +1,102 @@
+/** Opens the Raft log of all groups, and syncs it as `--sync` says. */
+
+import type { GroupLogs } from "@titan/raft";
+import { type Clock, RaftWal } from "@titan/raft/wal";
+import type { Logger } from "../model/logger.js";
+import type { Settings } from "../model/settings/settings.js";
+import type { DataKeys } from "../services/encryption/data-keys.js";
+import { SEALED_GROWTH, sealedLog } from "../services/encryption/sealed-log.js";
+import type { StorePorts } from "./store-ports.js";
+
+const MIB = 1024 * 1024;
+/** A segment takes four batches, and a batch the largest entry with room to spare. */
+const LEAST_SEGMENT_BYTES = 16 * MIB;
+const BATCHES_PER_SEGMENT = 4;
+const BATCH_ROOM_BYTES = 64 * 1024;
+/** Entries that are kept longer reach V8's old generation, which costs more than reading a few. */
+const CACHED_ENTRIES = 8192;
+/** Low, because checkpoints soon cut what busy shards have left in the oldest segment. */
+const REWRITE_LIVE_SHARE = 1 / 32;
+
+export interface OpenLogDeps {
+  readonly ports: StorePorts;
+  readonly logger: Logger;
+  readonly maxEntryBytes: number;
+  readonly keys: DataKeys | undefined;
+}
+
+/**
+ * @returns the log itself, and the way to read and write entries, which encrypts if there are keys
+ * @throws RaftWalError
+ */
+export async function openLog(
+  path: string,
+  { ports, logger, maxEntryBytes, keys }: OpenLogDeps,
+): Promise<{ readonly wal: RaftWal; readonly logs: SyncableLog }> {
+  const wanted = BATCHES_PER_SEGMENT * (maxEntryBytes + BATCH_ROOM_BYTES);
+  const segmentBytes = Math.max(LEAST_SEGMENT_BYTES, Math.ceil(wanted / MIB) * MIB);
+  const wal = await RaftWal.open(path, ports, {
+    segmentBytes,
+    cacheEntries: CACHED_ENTRIES,
+    rewriteLiveShare: REWRITE_LIVE_SHARE,
+    ...(keys && { maxBatchBytes: (SEALED_GROWTH * segmentBytes) / BATCHES_PER_SEGMENT }),
+    observer: {
+      onCollectFailed: (error) => logger.warn({ error }, "old parts of the log were not removed"),
+    },
+  });
+  return { wal, logs: keys === undefined ? wal : sealedLog(wal, keys) };
+}
+
+export interface SyncableLog extends GroupLogs {
+  sync(): Promise<void>;
+}
+
+interface LogSync {
+  readonly logs: GroupLogs;
+  /** Ends the timer, and makes durable what is not. @throws what the log throws */
+  close(): Promise<void>;
+}
+
+/**
+ * Applies `--sync` to the log. With `interval` and `never`, appends are answered before they are
+ * durable. Raft relies on acknowledged entries staying, so a power cut, in the worst case even of
+ * one machine, can then lose answered writes. The crash of a process loses nothing.
+ * @param onFailed called when a timed sync fails; the log then refuses every append as well
+ */
+export function withLogSync(
+  log: SyncableLog,
+  { sync: mode, syncInterval }: Pick<Settings, "sync" | "syncInterval">,
+  clock: Clock,
+  onFailed: (error: unknown) => void,
+): LogSync {
+  if (mode === "always") return { logs: log, close: () => Promise.resolve() };
+  let cancelTimer: (() => void) | undefined;
+  let isClosed = false;
+  const syncNow = (): void => {
+    // The log runs one sync at a time; what is written meanwhile starts the timer again.
+    cancelTimer = undefined;
+    log.sync().catch((error: unknown) => {
+      if (!isClosed) onFailed(error);
+    });
+  };
+  const logs: GroupLogs = {
+    get maxBatchBytes() {
+      return log.maxBatchBytes;
+    },
+    groupIds: () => log.groupIds(),
+    storage: (group) => log.storage(group),
+    append: (updates, { sync }) => {
+      const isDue = sync && mode === "interval" && !isClosed;
+      if (isDue) cancelTimer ??= clock.schedule(syncInterval, syncNow);
+      return log.append(updates, { sync: false });
+    },
+  };
+  return {
+    logs,
+    close: async () => {
+      isClosed = true;
+      cancelTimer?.();
+      await log.sync();
+    },
+  };
+}

@@ -1,0 +1,221 @@
+/**
+ * Brings a whole data directory under the current key before the node starts. Every step can be
+ * repeated, and the former keys stay listed until the last one, so a crash only costs time.
+ */
+
+import { deepStrictEqual } from "node:assert";
+import type { FileSystem } from "@titan/bitcask";
+import { DirectoryInUse, DirectoryLock, syncNames, unlinkIfPresent } from "@titan/platform";
+import type { GroupLogs } from "@titan/raft";
+import { type LogStorage, toLogIndex } from "@titan/raft/core";
+import { NodeError } from "../model/node-error.js";
+import type { DataKeys } from "../services/encryption/data-keys.js";
+import { checkKeysInUse, writeKeysInUse } from "../services/encryption/key-file.js";
+import { withSealedFiles } from "../services/encryption/sealed-files.js";
+import type { NodeDirectory } from "../services/join/node-identity.js";
+import { isLoss } from "../shard/replica-errors.js";
+import { removeTree, ShardDirectory } from "../shard/shard-directory.js";
+import {
+  openShardStore,
+  reencryptStore,
+  resolveShardOptions,
+  type ShardOptions,
+} from "../shard/shard-options.js";
+import { type OpenLogDeps, openLog, type SyncableLog } from "./open-log.js";
+
+interface Job extends OpenLogDeps {
+  readonly directory: NodeDirectory;
+  readonly keys: DataKeys;
+  readonly shard: ShardOptions;
+  readonly signal: AbortSignal;
+}
+
+const COPY_BYTES = 1024 * 1024;
+
+/** @throws NodeError, and what the log, the stores and the disk throw */
+export async function reencrypt(job: Job): Promise<void> {
+  const { directory, keys, logger } = job;
+  const { fileSystem } = job.ports;
+  if ((await fileSystem.stat(directory.path)) === undefined) {
+    // Opening the log makes the directory and its parents durably.
+    await (await openLog(directory.logPath, job)).wal.close();
+  }
+  const lock = await lockDataDirectory(job);
+  try {
+    const used = await checkKeysInUse(fileSystem, directory.path, keys);
+    await undoLogSwap(fileSystem, directory);
+    const hasData = (await directory.read()) !== undefined;
+    const fields = { keyId: keys.currentId };
+    if (hasData) {
+      logger.info(fields, "encrypting the existing data with a new key");
+      await rewriteLog(job, used);
+      await rewriteSnapshots(job);
+      if (!(await rewriteShards(job))) return;
+    }
+    await writeKeysInUse(fileSystem, directory.path, [keys.currentId]);
+    logger.info(fields, "all data of this node is encrypted with the first key of the key file");
+  } finally {
+    await lock.release();
+  }
+}
+
+/** The log's own lock does not keep other processes out while the log is being replaced. */
+async function lockDataDirectory({ directory: { path }, ports }: Job): Promise<DirectoryLock> {
+  const subject = { directory: path, systemPath: path, noun: "data directory", isChecked: false };
+  return DirectoryLock.acquire(ports, subject).catch((error: unknown) => {
+    throw error instanceof DirectoryInUse
+      ? new NodeError("NODE_DATA_IN_USE", error.message)
+      : error;
+  });
+}
+
+/** As long as `log.old` exists it is the log that counts. `log.next` never is. */
+async function rewriteLog(job: Job, used: readonly number[]): Promise<void> {
+  const { directory, keys } = job;
+  const { fileSystem } = job.ports;
+  const { logPath } = directory;
+  const [next, old] = [`${logPath}.next`, `${logPath}.old`];
+  const source = await openLog(logPath, job);
+  try {
+    // Holding the log proves that no node runs here.
+    await directory.raiseLayout();
+    await writeKeysInUse(fileSystem, directory.path, [...used, keys.currentId]);
+    await removeTree(fileSystem, next);
+    const copy = await openLog(next, job);
+    try {
+      await copyLog(source.logs, copy.logs);
+    } finally {
+      await copy.wal.close();
+    }
+  } finally {
+    await source.wal.close();
+  }
+  await move(fileSystem, logPath, old);
+  await move(fileSystem, next, logPath);
+  await move(fileSystem, old, next);
+  await removeTree(fileSystem, next);
+  await syncNames(fileSystem, fileSystem.join(logPath, ".."));
+}
+
+async function undoLogSwap(fileSystem: FileSystem, { logPath }: NodeDirectory): Promise<void> {
+  if ((await fileSystem.stat(`${logPath}.old`)) === undefined) return;
+  await removeTree(fileSystem, logPath);
+  await move(fileSystem, `${logPath}.old`, logPath);
+}
+
+async function rewriteSnapshots(job: Job): Promise<void> {
+  const { fileSystem } = job.ports;
+  for (const path of await pathsIn(fileSystem, job.directory.snapshotPath)) {
+    if (path.endsWith(".snapshot")) await rewriteFile(job, path);
+    else if (/\.(?:partial|new)$/.test(path)) await unlinkIfPresent(fileSystem, path);
+  }
+}
+
+async function rewriteShards(job: Job): Promise<boolean> {
+  let isComplete = true;
+  for (const path of await pathsIn(job.ports.fileSystem, job.directory.shardsPath)) {
+    if (job.signal.aborted) {
+      throw new NodeError("NODE_STOPPED", "stopped while encrypting; the next start continues");
+    }
+    if (!/[\\/]\d+$/.test(path) || (await rewriteShard(job, path))) continue;
+    isComplete = false;
+    job.logger.warn(
+      { path },
+      "a damaged replica could not be encrypted with the new key: keep the former keys, and " +
+        "restart the node once the replica has been replaced",
+    );
+  }
+  return isComplete;
+}
+
+async function rewriteShard(job: Job, path: string): Promise<boolean> {
+  const { fileSystem } = job.ports;
+  const shard = new ShardDirectory(fileSystem, path);
+  const history = fileSystem.join(path, "history");
+  if ((await fileSystem.stat(history)) !== undefined) await rewriteFile(job, history);
+  try {
+    if (!(await shard.open())) return true;
+    const options = resolveShardOptions(job.shard);
+    await using db = await openShardStore(shard.store, options, job.ports);
+    return await reencryptStore(db, options.store.encryption);
+  } catch (error) {
+    if (isLoss(error)) return false;
+    throw error;
+  }
+}
+
+async function rewriteFile({ ports, keys }: Job, path: string): Promise<void> {
+  const fileSystem = withSealedFiles(ports.fileSystem, keys);
+  const aside = `${path}.new`;
+  await unlinkIfPresent(fileSystem, aside);
+  const source = await fileSystem.open(path, "read");
+  try {
+    const copy = await fileSystem.open(aside, "create-exclusive");
+    try {
+      const buffer = Buffer.allocUnsafe(COPY_BYTES);
+      for (let at = 0, count = COPY_BYTES; count === COPY_BYTES; at += count) {
+        count = await source.read(buffer, at);
+        await copy.write(buffer.subarray(0, count), at);
+      }
+      await copy.sync();
+    } finally {
+      await copy.close();
+    }
+  } finally {
+    await source.close();
+  }
+  await move(fileSystem, aside, path);
+}
+
+/** Renames within a directory, durably. */
+async function move(fileSystem: FileSystem, from: string, to: string): Promise<void> {
+  await fileSystem.rename(from, to);
+  await syncNames(fileSystem, fileSystem.join(to, ".."));
+}
+
+async function pathsIn(fileSystem: FileSystem, directory: string): Promise<readonly string[]> {
+  if ((await fileSystem.stat(directory)) === undefined) return [];
+  return (await fileSystem.list(directory)).map((name) => fileSystem.join(directory, name));
+}
+
+const STEP_BYTES = 256 * 1024;
+const UNSYNCED = { sync: false };
+
+/** Resolves once the copy is durable. */
+export async function copyLog(from: GroupLogs, to: SyncableLog): Promise<void> {
+  for (const group of from.groupIds()) {
+    await copyGroup(from.storage(group), to, group);
+    deepStrictEqual(outline(to.storage(group)), outline(from.storage(group)));
+  }
+  await to.sync();
+}
+
+async function copyGroup(source: LogStorage, to: GroupLogs, group: number): Promise<void> {
+  const { hardState, config, compacted, term, last } = outline(source);
+  const snapshot = source.snapshot();
+  if (snapshot !== undefined && term !== undefined && compacted > 0) {
+    // Only a snapshot lets a log start beyond index 1. The real one follows if it is newer.
+    const meta = { ...snapshot.meta, index: compacted, term };
+    await to.append([{ group, installSnapshot: { meta, data: snapshot.data } }], UNSYNCED);
+  }
+  for (let next = compacted + 1; next <= last; ) {
+    const entries = source.entries(toLogIndex(next), toLogIndex(last + 1), STEP_BYTES);
+    await to.append([{ group, entries }], UNSYNCED);
+    next += entries.length;
+  }
+  if (snapshot !== undefined && snapshot.meta.index > compacted) {
+    await to.append([{ group, saveSnapshot: snapshot }], UNSYNCED);
+  }
+  await to.append([{ group, hardState, config }], UNSYNCED);
+}
+
+function outline(storage: LogStorage) {
+  const compacted = toLogIndex(storage.firstIndex() - 1);
+  return {
+    ...storage.initialState(),
+    compacted,
+    term: storage.term(compacted),
+    last: storage.lastIndex(),
+    snapshotIndex: storage.snapshot()?.meta.index,
+  };
+}

@@ -1,0 +1,125 @@
+/** A node that serves, and how it ends. */
+
+import type { GetStatusResponse } from "@titan/proto";
+import type { Logger } from "../model/logger.js";
+import type { NodeError } from "../model/node-error.js";
+import type { Settings } from "../model/settings/settings.js";
+import { holdProcess } from "../model/waiting.js";
+import type { Router } from "../routing/router.js";
+import type { Cluster } from "../services/admin/cluster.js";
+import type { StoreFailure } from "../services/cluster/store-failure.js";
+import type { ReservedPort } from "../services/join/reserved-port.js";
+import type { Monitoring } from "../services/monitoring/monitoring.js";
+import type { GrpcFrontEnd } from "./grpc-front-end.js";
+
+export interface RunningNodeParts {
+  readonly settings: Settings;
+  readonly logger: Logger;
+  readonly cluster: Cluster;
+  readonly front: GrpcFrontEnd;
+  readonly failure: StoreFailure;
+  readonly raftPort: ReservedPort;
+  readonly monitoring: Monitoring | undefined;
+  readonly tls?: { reload(): Promise<void> } | undefined;
+  readonly left: Promise<"left">;
+  readonly closeLog: () => Promise<void>;
+}
+
+/** A handover takes a moment, so a longer wait is for nodes that are gone or stopping too. */
+const MAX_RESIGN_MS = 1_000;
+
+/** The calls of other nodes take milliseconds, unless they hang. */
+const MAX_DRAIN_MS = 1_000;
+
+export let partsOf: (node: RunningNode) => RunningNodeParts;
+/** Drops a node as if its process had died, without a word to anybody. Never rejects. */
+export let abandon: (node: RunningNode) => Promise<void>;
+
+export class RunningNode {
+  /** This gives the package's own tools access to the private parts. */
+  static {
+    partsOf = (node) => node.#parts;
+    abandon = (node) => (node.#closing ??= node.#abandon());
+  }
+
+  /** `HOST:PORT` where clients connect, with the actual port. */
+  readonly address: string;
+  /** `HOST:PORT` where other nodes connect, with the actual port. */
+  readonly raftAddress: string;
+  /** `HOST:PORT` of /metrics, /livez and /readyz; undefined without `httpAddr`. */
+  readonly httpAddress: string | undefined;
+  readonly nodeId: string;
+  /**
+   * Resolves when the disk has failed. The node then refuses every call, and should be closed and
+   * its process ended. Never rejects.
+   */
+  readonly storeFailed: Promise<NodeError>;
+  /** Resolves when the node has left its cluster for good, and should be closed. Never rejects. */
+  readonly left: Promise<"left">;
+  readonly #parts: RunningNodeParts;
+  #closing: Promise<void> | undefined;
+
+  constructor(parts: RunningNodeParts) {
+    const { front, failure } = parts;
+    this.#parts = parts;
+    this.address = front.server.address;
+    this.raftAddress = parts.raftPort.address;
+    this.httpAddress = parts.monitoring?.httpAddress;
+    this.nodeId = front.self.id;
+    this.storeFailed = failure.happened;
+    this.left = parts.left;
+  }
+
+  /** @internal The way to the shards for what runs in this process, below gRPC and its bounds. */
+  get router(): Router {
+    return this.#parts.front.router;
+  }
+
+  /** As ClusterService.GetStatus answers. */
+  status(): Promise<GetStatusResponse> {
+    return this.#parts.front.status();
+  }
+
+  /**
+   * Stops gracefully: reports NOT_SERVING, hands over its leaderships, refuses new calls, waits for
+   * running ones up to the shutdown timeout, then syncs and closes. The process stays alive until
+   * that is done. Idempotent.
+   * @throws what the log throws when it cannot be closed cleanly
+   */
+  close(): Promise<void> {
+    this.#closing ??= holdProcess(this.#close());
+    return this.#closing;
+  }
+
+  async #abandon(): Promise<void> {
+    const { cluster, front, closeLog } = this.#parts;
+    front.stop();
+    front.health.close();
+    // A crash ignores whatever the disk or the peers refuse.
+    const ignore = (): undefined => undefined;
+    await Promise.all([front.server.close(0).catch(ignore), cluster.close().catch(ignore)]);
+    await closeLog().catch(ignore);
+  }
+
+  async #close(): Promise<void> {
+    const { cluster, front, settings, logger, closeLog } = this.#parts;
+    const { clock } = cluster;
+    const { shutdownTimeout } = settings;
+    const cutMs = clock.monotonicMs() + shutdownTimeout;
+    logger.info({}, "stopping: calls under way may finish");
+    front.health.set("not-serving");
+    front.health.close();
+    const resignMs = Math.max(MAX_RESIGN_MS, settings.electionTimeout);
+    await cluster.resign(Math.min(resignMs, shutdownTimeout));
+    front.stop();
+    const isDrained = await front.server.close(Math.max(0, cutMs - clock.monotonicMs()));
+    if (!isDrained) logger.warn({ timeoutMs: shutdownTimeout }, "calls were cut off");
+    await cluster.drain(Math.min(MAX_DRAIN_MS, shutdownTimeout));
+    try {
+      await cluster.close();
+    } finally {
+      await closeLog();
+    }
+    logger.info({}, "stopped; all data is on disk");
+  }
+}

@@ -1,0 +1,24 @@
+/** Disk, clock, randomness and processes: what stores and logs ask of the outside world. */
+import {
+  type BitcaskPorts,
+  NodeFileSystem,
+  NodeProcessTable,
+  SystemClock,
+  SystemRandom,
+} from "@titan/bitcask";
+import { type MachineTime, systemMachineTime } from "../model/time/cluster-clock.js";
+
+export interface StorePorts extends BitcaskPorts {
+  /** It must be of the same machine as `clock`. */
+  readonly machineTime?: MachineTime | undefined;
+}
+
+export function nodePorts(): StorePorts {
+  return {
+    fileSystem: new NodeFileSystem(),
+    clock: new SystemClock(),
+    random: new SystemRandom(),
+    processes: new NodeProcessTable(),
+    machineTime: systemMachineTime(),
+  };
+}
