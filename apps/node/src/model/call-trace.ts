@@ -19,6 +19,11 @@ interface Traced {
   readonly trace?: CallTrace | undefined;
 }
 
+/** Observes the calls that a node serves for its peers. */
+export interface PeerMonitor {
+  begin(method: string, kind: "peer", traceparent?: string): Traced & Pick<TraceStep, "end">;
+}
+
 /** Records a step from now until `work` settles. @returns `work` itself */
 export function traced<Result>(
   { trace }: Traced,

@@ -1,4 +1,4 @@
-import type { Random } from "@titan/bitcask";
+import type { Random } from "@titan/platform";
 
 /** Draws an id or a token of `digits` hexadecimal digits. */
 export function randomHex(random: Random, digits: number): string {

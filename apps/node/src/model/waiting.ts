@@ -1,7 +1,7 @@
 /** Pauses, back-off and cancellation, on the injected clock. */
 
 import { setMaxListeners } from "node:events";
-import type { Clock, Random } from "@titan/bitcask";
+import type { Clock, Random } from "@titan/platform";
 
 /** The part of a clock that durations need. */
 export type Timers = Pick<Clock, "monotonicMs" | "schedule">;

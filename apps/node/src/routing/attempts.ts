@@ -6,7 +6,7 @@
  * have been applied, the outcome of the whole is unknown, whatever the last attempt says.
  */
 
-import type { Random } from "@titan/bitcask";
+import type { Random } from "@titan/platform";
 import { type CallLimits, Deadline } from "../model/call-limits.js";
 import { KvError, type KvErrorCode } from "../model/kv/kv-error.js";
 import { backoffMs, type Timers } from "../model/waiting.js";

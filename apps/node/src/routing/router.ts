@@ -3,7 +3,7 @@
  * another. All failures are `KvError`s, whose outcome says whether a write may have been applied.
  */
 
-import type { Random } from "@titan/bitcask";
+import type { Random } from "@titan/platform";
 import type { CallLimits } from "../model/call-limits.js";
 import { invalidField, KvError } from "../model/kv/kv-error.js";
 import { checkBatch, checkKey, checkPut, checkTxn, type KvLimits } from "../model/kv/limits.js";

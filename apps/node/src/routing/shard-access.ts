@@ -4,6 +4,7 @@ import { MalformedBytes } from "@titan/platform";
 import type { CallLimits } from "../model/call-limits.js";
 import { KvError } from "../model/kv/kv-error.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
+import { untilGone } from "../shard/shard-replica.js";
 import type { PeerCalls } from "./peer/peer-calls.js";
 import {
   type ChangesCall,
@@ -25,7 +26,6 @@ import {
   type ScanCall,
 } from "./peer-bodies.js";
 import type { ClusterView } from "./shard-routes.js";
-import { untilGone } from "./watch/history-reader.js";
 
 export class ShardAccess {
   readonly #view: ClusterView;

@@ -15,7 +15,6 @@ import type { KvError } from "../model/kv/kv-error.js";
 import { groupOfShard } from "../model/map/cluster-map.js";
 import type { ClusterTime } from "../model/time/cluster-clock.js";
 import { sleep, waitFor } from "../model/waiting.js";
-import type { Quotas } from "../services/limits/quotas.js";
 import {
   COMMAND_HEADER_BYTES,
   hasTrait,
@@ -49,8 +48,8 @@ import {
   type ShardRange,
   type ShardReplica,
   type ShardStatus,
-  shardStatus,
 } from "./shard-replica.js";
+import { shardStatus } from "./shard-status.js";
 import { ShardUpkeeper } from "./shard-upkeep.js";
 import type { ShardUsage } from "./state/shard-usage.js";
 
@@ -67,7 +66,15 @@ interface ShardReplicaInit extends Omit<ShardMachineDeps, "options" | "lostBy"> 
   readonly isMemoryFull?: () => boolean;
   /** Why the leader must not propose a command, such as full disks. @default nothing */
   readonly refusalOf?: (command: Uint8Array) => KvError | undefined;
-  readonly quotas?: Pick<Quotas, "isEmpty" | "admitWrite">;
+  readonly quotas?: {
+    readonly isEmpty: boolean;
+    admitWrite(
+      shard: number,
+      command: Uint8Array,
+      limits: CallLimits,
+      send: (limits: CallLimits) => Promise<Uint8Array>,
+    ): Promise<Uint8Array>;
+  };
 }
 
 /** A checkpoint costs a sync of the store, and bounds the entries that a start reads again. */

@@ -4,7 +4,7 @@
  * acknowledged before the last successful index read began has been applied here.
  */
 
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
 import { type CallLimits, checkLimits, unlessCancelled } from "../model/call-limits.js";
 import { KvError } from "../model/kv/kv-error.js";

@@ -1,7 +1,8 @@
 /** Computes a shard's digests as of its checksum commands, in the background, one at a time. */
 
 import { createHash } from "node:crypto";
-import type { Clock, Snapshot } from "@titan/bitcask";
+import type { Snapshot } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import { sleep } from "../model/waiting.js";
 
 export interface ShardChecksum extends ShardDigest {

@@ -1,9 +1,7 @@
 /** A shard's replica on this node, for those who route to it. */
 
-import type { NodeStatus } from "@titan/raft";
 import type { CallLimits } from "../model/call-limits.js";
 import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
-import type { ShardMachine } from "./shard-machine.js";
 
 export type Freshness =
   | { readonly type: "linearizable" }
@@ -128,36 +126,19 @@ export interface ReadEntry {
   readonly shardRevision: Revision;
 }
 
-export function shardStatus(
-  shard: number,
-  status: NodeStatus,
-  machine: Pick<ShardMachine, "stats" | "ownRecords">,
-): ShardStatus {
-  // A failed store has no figures, but its replica still reports a status.
-  const store = machine.stats();
-  const { voters, votersOutgoing, learners } = status.config;
-  return {
-    shard,
-    role: roleOf(status),
-    leader: status.leader,
-    term: status.term,
-    commitIndex: status.commitIndex,
-    appliedIndex: status.appliedIndex,
-    keys: Math.max(0, (store?.keys ?? 0) - machine.ownRecords),
-    liveBytes: store?.liveBytes ?? 0,
-    deadBytes: store?.deadBytes ?? 0,
-    dataFiles: store?.files.length ?? 0,
-    voters,
-    votersOutgoing,
-    learners,
-    lag: new Map(
-      status.members.map(({ id, match }) => [id, Math.max(0, status.lastIndex - match)]),
-    ),
-  };
-}
-
-function roleOf({ id, role, config }: NodeStatus): ShardStatus["role"] {
-  if (role === "leader") return "leader";
-  if (config.learners.includes(id)) return "learner";
-  return role === "follower" ? "follower" : "candidate";
+/**
+ * Cuts a history off before the first needed change whose value is gone. If nothing is left, it
+ * counts as compacted.
+ */
+export function untilGone(
+  history: ShardHistory,
+  isNeeded: (change: ShardChange) => boolean,
+): ShardHistory {
+  if (history.type === "compacted") return history;
+  const gone = history.changes.find((change) => change.isValueGone === true && isNeeded(change));
+  if (gone === undefined) return history;
+  // A revision is reported whole or not at all.
+  const changes = history.changes.filter(({ revision }) => revision < gone.revision);
+  if (changes.length === 0) return { type: "compacted", oldest: history.progress };
+  return { type: "changes", changes, progress: gone.revision - 1 };
 }

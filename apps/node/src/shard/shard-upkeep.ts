@@ -2,7 +2,7 @@
  * A shard's leader proposes to expire what is due and to clear dropped keyspaces, one bounded
  * command at a time. The other replicas only watch the time, in case they come to lead.
  */
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import { decodeResult, encodeCommand } from "./commands/command-codec.js";
 import type { ShardUpkeep } from "./commands/upkeep-commands.js";
 

@@ -1,6 +1,6 @@
 /** The command line: settings, start, signals and exit code. */
 
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import {
   EXIT_ADDRESS,
   EXIT_CLUSTER_REFUSED,

@@ -9,9 +9,10 @@ import { sleep } from "../model/waiting.js";
 import type { DataKeys } from "../services/encryption/data-keys.js";
 import { checkKeysInUse, readKeyFile } from "../services/encryption/key-file.js";
 import { withSealedFiles } from "../services/encryption/sealed-files.js";
+import type { SyncableLog } from "../services/encryption/sealed-log.js";
 import { NodeDirectory } from "../services/join/node-identity.js";
 import type { ShardOptions } from "../shard/shard-options.js";
-import { openLog, type SyncableLog } from "./open-log.js";
+import { openLog } from "./open-log.js";
 import { reencrypt } from "./reencrypt.js";
 import type { StorePorts } from "./store-ports.js";
 

@@ -5,7 +5,7 @@ import { type Clock, RaftWal } from "@titan/raft/wal";
 import type { Logger } from "../model/logger.js";
 import type { Settings } from "../model/settings/settings.js";
 import type { DataKeys } from "../services/encryption/data-keys.js";
-import { SEALED_GROWTH, sealedLog } from "../services/encryption/sealed-log.js";
+import { SEALED_GROWTH, type SyncableLog, sealedLog } from "../services/encryption/sealed-log.js";
 import type { StorePorts } from "./store-ports.js";
 
 const MIB = 1024 * 1024;
@@ -45,10 +45,6 @@ export async function openLog(
     },
   });
   return { wal, logs: keys === undefined ? wal : sealedLog(wal, keys) };
-}
-
-export interface SyncableLog extends GroupLogs {
-  sync(): Promise<void>;
 }
 
 interface LogSync {

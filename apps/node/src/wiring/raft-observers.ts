@@ -1,6 +1,6 @@
 /** Logs the events of Raft and its transport. */
 
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { HostObserver } from "@titan/raft";
 import type { TcpFault, TcpTransportObserver } from "@titan/raft/transport";
 import type { Logger } from "../model/logger.js";

@@ -12,6 +12,7 @@ import { NodeError } from "../model/node-error.js";
 import type { DataKeys } from "../services/encryption/data-keys.js";
 import { checkKeysInUse, writeKeysInUse } from "../services/encryption/key-file.js";
 import { withSealedFiles } from "../services/encryption/sealed-files.js";
+import type { SyncableLog } from "../services/encryption/sealed-log.js";
 import type { NodeDirectory } from "../services/join/node-identity.js";
 import { isLoss } from "../shard/replica-errors.js";
 import { removeTree, ShardDirectory } from "../shard/shard-directory.js";
@@ -21,7 +22,7 @@ import {
   resolveShardOptions,
   type ShardOptions,
 } from "../shard/shard-options.js";
-import { type OpenLogDeps, openLog, type SyncableLog } from "./open-log.js";
+import { type OpenLogDeps, openLog } from "./open-log.js";
 
 interface Job extends OpenLogDeps {
   readonly directory: NodeDirectory;

@@ -142,3 +142,10 @@ export function checkTxn({ compares, then, otherwise }: Txn, limits: KvLimits): 
     meter.add(operation.value.length);
   }
 }
+
+/** A command that walks keys stops behind the key that reaches one of these bounds. */
+const STEP = { keys: 1000, bytes: 1024 * 1024 };
+
+export function isStepFull(keys: number, bytes: number): boolean {
+  return keys >= STEP.keys || bytes >= STEP.bytes;
+}

@@ -4,7 +4,6 @@
  * level here, and uses the command only once the map says that every node knows that level.
  */
 
-import type { ShardWrite } from "../../shard/commands/key-writes.js";
 import { NodeError } from "../node-error.js";
 import type { ClusterMap } from "./cluster-map.js";
 
@@ -32,7 +31,7 @@ export const WRITE_LEVELS = {
   increment: FEATURE_LEVELS.first,
   txn: FEATURE_LEVELS.first,
   "set-ttl": FEATURE_LEVELS.expireAndTake,
-} satisfies Record<ShardWrite["type"], FeatureLevel>;
+} satisfies Record<string, FeatureLevel>;
 
 /** The highest level that this release knows. */
 export const FEATURE_LEVEL = Math.max(...Object.values(FEATURE_LEVELS));

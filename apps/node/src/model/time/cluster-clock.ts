@@ -11,8 +11,7 @@
  */
 
 import { uptime } from "node:os";
-import type { Clock } from "@titan/bitcask";
-import { bootId } from "@titan/platform";
+import { bootId, type Clock } from "@titan/platform";
 import { z } from "zod";
 
 export interface ClusterTime {

@@ -1,6 +1,6 @@
 /** Calls from node to node: the methods, and the bounds on them. */
 
-import type { Random } from "@titan/bitcask";
+import type { Random } from "@titan/platform";
 import type { Transport } from "@titan/raft/transport";
 import type { CallLimits } from "../../model/call-limits.js";
 import type { Logger } from "../../model/logger.js";

@@ -3,14 +3,13 @@
  * only the caller knows whether that is safe.
  */
 
-import type { Random } from "@titan/bitcask";
+import type { Random } from "@titan/platform";
 import type { Transport, TransportHandler } from "@titan/raft/transport";
 import type { CallLimits } from "../../model/call-limits.js";
-import { endWith } from "../../model/call-trace.js";
+import { endWith, type PeerMonitor } from "../../model/call-trace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import type { Timers } from "../../model/waiting.js";
-import type { CallMonitor } from "../../services/rpc/call-monitor.js";
 import {
   DEFAULT_PEER_LIMITS,
   PEER_METHODS,
@@ -31,7 +30,7 @@ interface PeerNetworkDeps {
   readonly clock: Timers;
   readonly random: Random;
   readonly logger: Pick<Logger, "error" | "warn">;
-  readonly monitor?: CallMonitor | undefined;
+  readonly monitor?: PeerMonitor | undefined;
   /** Whether every node of the cluster understands traced calls. @default false */
   readonly mayTrace?: () => boolean;
 }
@@ -188,7 +187,7 @@ function withTraceparent(traceparent: string, body: Uint8Array): Uint8Array {
 function handlersOf(
   method: PeerMethod,
   handler: PeerHandler,
-  monitor: CallMonitor | undefined,
+  monitor: PeerMonitor | undefined,
 ): { readonly plain: PeerHandler; readonly traced: PeerHandler } {
   const name = `peer.${method}`;
   const within = (traceparent: string | undefined): PeerHandler => {

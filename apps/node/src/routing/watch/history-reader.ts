@@ -3,7 +3,7 @@
 import type { CallLimits } from "../../model/call-limits.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { backoffMs, waitFor } from "../../model/waiting.js";
-import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
+import type { ShardHistory } from "../../shard/shard-replica.js";
 import type { RoutingDeps } from "../attempts.js";
 import type { ChangesCall } from "../peer-bodies.js";
 import type { Tried } from "../shard-routes.js";
@@ -111,21 +111,4 @@ export class HistoryReader {
     const { clock, random } = this.#deps;
     return waitFor(clock, backoffMs(random, round, FIRST_PAUSE_MS, LONGEST_PAUSE_MS), signal);
   }
-}
-
-/**
- * Cuts a history off before the first needed change whose value is gone. If nothing is left, it
- * counts as compacted.
- */
-export function untilGone(
-  history: ShardHistory,
-  isNeeded: (change: ShardChange) => boolean,
-): ShardHistory {
-  if (history.type === "compacted") return history;
-  const gone = history.changes.find((change) => change.isValueGone === true && isNeeded(change));
-  if (gone === undefined) return history;
-  // A revision is reported whole or not at all.
-  const changes = history.changes.filter(({ revision }) => revision < gone.revision);
-  if (changes.length === 0) return { type: "compacted", oldest: history.progress };
-  return { type: "changes", changes, progress: gone.revision - 1 };
 }

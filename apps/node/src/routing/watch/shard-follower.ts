@@ -4,9 +4,9 @@
  * shard's history, for as long as that remembers it.
  */
 
-import type { ShardChange, ShardHistory } from "../../shard/shard-replica.js";
+import { type ShardChange, type ShardHistory, untilGone } from "../../shard/shard-replica.js";
 import { type FeedMember, type HistoryFeed, type HistoryFeeds, POLL_MS } from "./history-feed.js";
-import { type HistoryReader, untilGone } from "./history-reader.js";
+import type { HistoryReader } from "./history-reader.js";
 
 interface ShardFollowerDeps {
   readonly reader: HistoryReader;

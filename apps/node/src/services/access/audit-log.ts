@@ -1,5 +1,5 @@
 /** Log lines about denied and administrative calls. They hold no keys, values or secrets. */
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { Logger } from "../../model/logger.js";
 import { tokenIdOf } from "../../model/map/access-state.js";
 

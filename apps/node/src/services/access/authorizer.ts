@@ -2,7 +2,7 @@
  * What a node needs to judge calls: the current rules, whether it may still trust them, and the
  * running streams, which are judged again when the rules change or time passes.
  */
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import { KvError, started, starting } from "../../model/kv/kv-error.js";
 import { type Logger, loggerOf } from "../../model/logger.js";
 import {

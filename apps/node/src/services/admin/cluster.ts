@@ -1,35 +1,23 @@
 /** The running parts by which a node takes part in its cluster. */
-import type { Clock } from "@titan/bitcask";
+
 import type { RaftHost } from "@titan/raft";
 import type { Logger } from "../../model/logger.js";
 import { presentNodes } from "../../model/map/cluster-map.js";
-import type { MapView } from "../../model/map/map-source.js";
 import type { ClusterClock } from "../../model/time/cluster-clock.js";
 import type { WallClocks } from "../../model/time/wall-clocks.js";
-import type { PeerNetwork } from "../../routing/peer/peer-network.js";
 import type { Balancer } from "../balancer/balancer.js";
 import type { KeyMemory } from "../cluster/key-memory.js";
-import type { MetaGroup } from "../cluster/meta-group.js";
-import type { NodeReports } from "../cluster/node-reports.js";
-import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
+import type { WorkerDeps } from "../cluster/worker-deps.js";
 import type { Auditor } from "../integrity/auditor.js";
 import type { PeerAddresses } from "../join/peer-addresses.js";
 import type { Quotas } from "../limits/quotas.js";
 
-export interface ClusterParts {
-  /** The number of this node. */
-  readonly self: number;
-  readonly clock: Clock;
-  readonly map: MapView;
-  readonly meta: MetaGroup;
-  readonly replicas: ReplicaReconciler;
-  readonly reports: NodeReports;
+export interface ClusterParts extends Omit<WorkerDeps, "logger"> {
   readonly clusterClock: ClusterClock;
   readonly wallClocks: WallClocks;
   readonly keyMemory: KeyMemory;
   readonly quotas: Quotas;
   readonly addresses: PeerAddresses;
-  readonly calls: PeerNetwork;
   readonly balancer: Balancer;
   readonly auditor: Auditor;
   readonly host: RaftHost;
@@ -42,12 +30,6 @@ export interface Cluster extends ClusterParts {
   drain(timeoutMs: number): Promise<void>;
   /** Ends the work, and closes the replicas and the host. Idempotent. */
   close(): Promise<void>;
-}
-
-/** What the background workers of a node are given. */
-export interface WorkerDeps
-  extends Pick<ClusterParts, "self" | "clock" | "map" | "meta" | "reports" | "replicas" | "calls"> {
-  readonly logger: Logger;
 }
 
 export function runningCluster(

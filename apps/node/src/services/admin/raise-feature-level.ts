@@ -1,6 +1,6 @@
 /** Raises the cluster's feature level at once, rather than at the balancer's next look. */
 
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 import { FEATURE_LEVELS, featureLevelOf } from "../../model/map/feature-level.js";
 import { sleep } from "../../model/waiting.js";

@@ -1,4 +1,5 @@
-import type { Clock, Snapshot } from "@titan/bitcask";
+import type { Snapshot } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import { expect, test } from "vitest";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import { LocalPins } from "./local-pins.js";

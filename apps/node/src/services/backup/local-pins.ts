@@ -1,5 +1,6 @@
 /** The snapshots that this node holds for running backups. */
-import type { Clock, Snapshot } from "@titan/bitcask";
+import type { Snapshot } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin } from "@titan/proto";
 import type { CallLimits } from "../../model/call-limits.js";
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";

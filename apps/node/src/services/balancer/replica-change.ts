@@ -8,8 +8,8 @@ import { KvError } from "../../model/kv/kv-error.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
-import type { ClusterParts } from "../admin/cluster.js";
 import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
+import type { WorkerDeps } from "../cluster/worker-deps.js";
 
 const NOTHING = new Uint8Array(0);
 const node = z.int().min(1);
@@ -78,10 +78,7 @@ export function encodeTransfer(shard: number, to: number): Uint8Array {
   return body;
 }
 
-export function serveTransfers({
-  calls,
-  replicas,
-}: Pick<ClusterParts, "calls" | "replicas">): void {
+export function serveTransfers({ calls, replicas }: Pick<WorkerDeps, "calls" | "replicas">): void {
   calls.serve("transferLeader", async (_from, body) => {
     if (body.length !== TRANSFER_BYTES) {
       throw new KvError({ code: "FIELD_INVALID", message: "not a transfer" });

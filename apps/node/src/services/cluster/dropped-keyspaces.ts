@@ -4,7 +4,7 @@
  * a call may take, must find all nodes at the current map, all shards led, and no keys.
  */
 
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { CallLimits } from "../../model/call-limits.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";

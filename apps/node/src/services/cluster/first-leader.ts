@@ -3,7 +3,7 @@
  * as soon as it can reach a majority, instead of waiting for an election timeout. A campaign begins
  * with a pre-vote, so it does not disturb a leader that exists.
  */
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
 import type { MapView } from "../../model/map/map-source.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";

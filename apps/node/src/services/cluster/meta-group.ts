@@ -3,7 +3,7 @@
  * changed nothing is retried within its time; one with an unknown outcome is not.
  */
 
-import type { Random } from "@titan/bitcask";
+import type { Random } from "@titan/platform";
 import type { ApplyResults, Command, InMemoryStateMachine, RaftGroup } from "@titan/raft";
 import { z } from "zod";
 import type { CallLimits } from "../../model/call-limits.js";
@@ -16,7 +16,7 @@ import type { MapCommand, MapResult } from "../../model/map/map-command.js";
 import { decodeMap, encodeMap, mapCommandSchema } from "../../model/map/map-schema.js";
 import { sharedController, sleep } from "../../model/waiting.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
-import type { WorkerDeps } from "../admin/cluster.js";
+import type { WorkerDeps } from "./worker-deps.js";
 
 export interface MetaGroupDeps extends Pick<WorkerDeps, "self" | "map" | "calls" | "clock"> {
   readonly group: RaftGroup;

@@ -13,8 +13,8 @@ import {
 } from "@titan/raft";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import { BackgroundLoop } from "../../model/waiting.js";
-import type { WorkerDeps } from "../admin/cluster.js";
 import type { MetaMachine } from "./meta-group.js";
+import type { WorkerDeps } from "./worker-deps.js";
 
 interface MetaReconcilerDeps extends WorkerDeps {
   readonly group: RaftGroup;

@@ -10,7 +10,6 @@ import { VERSION } from "../../model/version.js";
 import { sharedController } from "../../model/waiting.js";
 import { writesNothing } from "../../shard/commands/command-codec.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
-import type { WorkerDeps } from "../admin/cluster.js";
 import type { DataKeys } from "../encryption/data-keys.js";
 import {
   encodeReport,
@@ -19,6 +18,7 @@ import {
   reportRequestSchema,
   reportSchema,
 } from "./node-report.js";
+import type { WorkerDeps } from "./worker-deps.js";
 
 export interface NodeReportsDeps extends Pick<WorkerDeps, "self" | "calls" | "map" | "clock"> {
   readonly clusterClock: ClusterClock;

@@ -3,11 +3,11 @@
  * this node is no member. Work on one shard is serial, and failures are retried with back-off.
  */
 
-import type { Random } from "@titan/bitcask";
+import type { Random } from "@titan/platform";
 import { type ClusterMap, holdersOf } from "../../model/map/cluster-map.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
-import type { WorkerDeps } from "../admin/cluster.js";
 import type { StoreFailure } from "./store-failure.js";
+import type { WorkerDeps } from "./worker-deps.js";
 
 interface ReplicaReconcilerDeps extends Pick<WorkerDeps, "self" | "map" | "clock" | "logger"> {
   readonly random: Random;

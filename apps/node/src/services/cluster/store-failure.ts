@@ -3,8 +3,9 @@ import { isBitcaskError } from "@titan/bitcask";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
-import type { Admission } from "../rpc/admission.js";
-import type { HealthState } from "../rpc/health-service.js";
+
+type Admission = { stop(refusal: KvError): void };
+type HealthState = { set(state: "not-serving"): void };
 
 const POISONED: ReadonlySet<string> = new Set(["BITCASK_WRITE_FAILED", "BITCASK_SYNC_FAILED"]);
 

@@ -1,9 +1,13 @@
 /** Encrypts commands on their way into the Raft log, whose own format stays as it is. */
 
+import type { GroupLogs } from "@titan/raft";
 import type { Entry, LogStorage } from "@titan/raft/core";
 import { type GroupUpdate, RaftWalError } from "@titan/raft/wal";
-import type { SyncableLog } from "../../wiring/open-log.js";
 import { type DataKeys, SEALED_MARK } from "./data-keys.js";
+
+export interface SyncableLog extends GroupLogs {
+  sync(): Promise<void>;
+}
 
 /** Sealing makes even a batch of the smallest entries less than this many times as large. */
 export const SEALED_GROWTH = 3.5;

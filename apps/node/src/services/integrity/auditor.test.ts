@@ -5,7 +5,7 @@ import { KvError } from "../../model/kv/kv-error.js";
 import { toRevision } from "../../model/kv/requests.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import { encodeResult } from "../../shard/commands/command-codec.js";
-import type { WorkerDeps } from "../admin/cluster.js";
+import type { WorkerDeps } from "../cluster/worker-deps.js";
 import { Auditor } from "./auditor.js";
 
 const LEADER = 1;

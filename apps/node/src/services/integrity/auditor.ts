@@ -17,9 +17,9 @@ import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import { decodeResult, encodeCommand } from "../../shard/commands/command-codec.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import { isDamage } from "../../shard/replica-errors.js";
-import type { WorkerDeps } from "../admin/cluster.js";
 import type { NodeReport } from "../cluster/node-report.js";
 import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
+import type { WorkerDeps } from "../cluster/worker-deps.js";
 
 /** Reading a large shard takes its time. */
 const LIMITS: CallLimits = { timeoutMs: 10 * 60_000 };

@@ -6,7 +6,7 @@
 import { encodeJson } from "../../model/json.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import { isDamage } from "../../shard/replica-errors.js";
-import type { WorkerDeps } from "../admin/cluster.js";
+import type { WorkerDeps } from "../cluster/worker-deps.js";
 
 export interface MenderDeps extends WorkerDeps {
   /** Asks for an audit of a shard that this node leads. */

@@ -6,7 +6,7 @@
  * whose directory was wiped has another token, and so is not taken for the one it was.
  */
 
-import type { Clock, Random } from "@titan/bitcask";
+import type { Clock, Random } from "@titan/platform";
 import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../model/logger.js";
 import type { ClusterMap } from "../../model/map/cluster-map.js";

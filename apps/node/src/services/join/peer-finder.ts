@@ -4,7 +4,7 @@
  * other, and how one that was removed while it was down learns of it.
  */
 
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { HelloResponse } from "@titan/proto";
 import type { Logger } from "../../model/logger.js";
 import { type ClusterMap, nodeById, nodeOf, presentNodes } from "../../model/map/cluster-map.js";

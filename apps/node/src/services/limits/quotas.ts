@@ -14,7 +14,7 @@ import { type CommandBody, decodeCommand } from "../../shard/commands/command-co
 import { growthBy } from "../../shard/commands/definition.js";
 import { isKeyWrite, keyWriteOf } from "../../shard/commands/key-writes.js";
 import type { ShardUsage, Usage } from "../../shard/state/shard-usage.js";
-import type { WorkerDeps } from "../admin/cluster.js";
+import type { WorkerDeps } from "../cluster/worker-deps.js";
 import { type GatedWrite, NO_USAGE, QuotaGate } from "./quota-gate.js";
 import { KeyspaceRate } from "./rates.js";
 

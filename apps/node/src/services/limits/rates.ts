@@ -1,5 +1,5 @@
 /** Limits the calls per second of a client and of a keyspace. */
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import { KvError } from "../../model/kv/kv-error.js";
 
 /** Limits a rate, and allows a burst of one second's worth. It starts full. */

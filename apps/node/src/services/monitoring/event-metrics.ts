@@ -1,5 +1,5 @@
 /** Metrics that are updated when something happens. docs/reference/metrics.md lists all of them. */
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { HostObserver } from "@titan/raft";
 import { Counter, Histogram, type Registry } from "prom-client";
 import type { KvErrorCode } from "../../model/kv/kv-error.js";

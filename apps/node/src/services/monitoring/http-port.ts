@@ -7,8 +7,7 @@
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
 import { type AddressInfo, createServer as createListener, type Socket } from "node:net";
-import type { Clock } from "@titan/bitcask";
-import { reasonOf } from "@titan/platform";
+import { type Clock, reasonOf } from "@titan/platform";
 import type { Logger } from "../../model/logger.js";
 import { NodeError } from "../../model/node-error.js";
 import { hostOf, splitAddress } from "../../model/settings/addresses.js";

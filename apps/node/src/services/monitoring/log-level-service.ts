@@ -8,7 +8,7 @@ import { decodeJson, encodeJson } from "../../model/json.js";
 import { invalidField, KvError } from "../../model/kv/kv-error.js";
 import { COMPONENTS, LOG_LEVELS, type LogLevels } from "../../model/logger.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
-import type { ClusterFoundation } from "../../wiring/open-cluster.js";
+import type { ClusterParts } from "../admin/cluster.js";
 import { timeLeft } from "../rpc/call-deadline.js";
 import type { Calls } from "../rpc/calls.js";
 
@@ -31,7 +31,7 @@ export function serveLogLevels(peers: PeerCalls, levels: LogLevels): void {
 }
 
 export function createMonitoringService(
-  cluster: () => Pick<ClusterFoundation, "map" | "calls">,
+  cluster: () => Pick<ClusterParts, "map" | "calls">,
   calls: Calls,
 ): MonitoringServiceImplementation {
   const ask = async (nodeId: string, changes: readonly Pair[], context: CallContext) => {

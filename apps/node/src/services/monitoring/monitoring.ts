@@ -1,6 +1,6 @@
 /** Puts together the monitoring that the settings ask for. What is off is not even loaded. */
 
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { HostObserver } from "@titan/raft";
 import { type Logger, loggerOf } from "../../model/logger.js";
 import type { Settings } from "../../model/settings/settings.js";

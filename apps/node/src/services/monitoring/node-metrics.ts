@@ -1,6 +1,6 @@
 /** All metrics of one node. This file and prom-client are loaded only with `--http-addr`. */
 
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import { Registry } from "prom-client";
 import { VERSION } from "../../model/version.js";
 import type { CallMonitor } from "../rpc/call-monitor.js";

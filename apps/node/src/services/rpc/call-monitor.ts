@@ -1,5 +1,5 @@
 /** Times each call once, for the metrics, the slow log and traces alike. */
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { HostObserver } from "@titan/raft";
 import type { CallContext } from "nice-grpc";
 import type { CallTrace, StepName, TraceStep } from "../../model/call-trace.js";

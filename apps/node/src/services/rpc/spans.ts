@@ -14,7 +14,7 @@ import {
   type TracerProvider,
   trace,
 } from "@opentelemetry/api";
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { Logger } from "../../model/logger.js";
 import { VERSION } from "../../model/version.js";
 

@@ -9,7 +9,7 @@ import {
   type Server,
   TLSSocket,
 } from "node:tls";
-import type { Clock } from "@titan/bitcask";
+import type { Clock } from "@titan/platform";
 import type { TlsSettings } from "../../model/settings/tls-settings.js";
 import { type ClientCertificate, identify, nodeProblem } from "./certificates.js";
 

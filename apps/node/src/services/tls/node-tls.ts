@@ -3,8 +3,7 @@
 import { readFile } from "node:fs/promises";
 import type { Server, Socket } from "node:net";
 import { checkServerIdentity, type PeerCertificate, type SecureContext, TLSSocket } from "node:tls";
-import type { Clock } from "@titan/bitcask";
-import { reasonOf } from "@titan/platform";
+import { type Clock, reasonOf } from "@titan/platform";
 import { explainHandshake, serverNameIndication } from "@titan/platform/tls";
 import type { TcpSecurity } from "@titan/raft/transport";
 import type { Logger } from "../../model/logger.js";

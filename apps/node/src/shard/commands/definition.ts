@@ -76,13 +76,6 @@ export interface ShardParts {
   readonly sessions: SessionTable;
 }
 
-/** A command that walks keys stops behind the key that reaches one of these bounds. */
-const STEP = { keys: 1000, bytes: 1024 * 1024 };
-
-export function isStepFull(keys: number, bytes: number): boolean {
-  return keys >= STEP.keys || bytes >= STEP.bytes;
-}
-
 /** @throws KvError `FIELD_INVALID` */
 export function checkUserKeyspace(keyspace: number): void {
   if (keyspace === SYSTEM_KEYSPACE) {

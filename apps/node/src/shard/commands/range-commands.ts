@@ -3,14 +3,14 @@
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
-import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../../model/kv/limits.js";
+import { checkTake, isStepFull, MAX_TAKE_BYTES, takenBytes } from "../../model/kv/limits.js";
 import type { ScanEntry } from "../../model/kv/requests.js";
 import type { ShardRange } from "../shard-replica.js";
 import { storeRange } from "../state/buffered-store.js";
 import { MAX_HOLDS } from "../state/hold-table.js";
 import type { Removal } from "../state/removal-journal.js";
 import type { ShardState } from "../state/shard-state.js";
-import { checkUserKeyspace, isStepFull, type ShardParts, type StoreCommand } from "./definition.js";
+import { checkUserKeyspace, type ShardParts, type StoreCommand } from "./definition.js";
 import { readEntry, readList, readRange, writeOptionalEntry, writeRange } from "./fields.js";
 
 /** The phases of a take, in order; see `routing/range-writes.ts`. */

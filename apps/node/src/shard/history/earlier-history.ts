@@ -3,8 +3,8 @@
  * the log. Only watches that resume need them, so a start does not wait for them. They are loaded
  * when they are first asked for, or a little later.
  */
-import type { Clock, Snapshot } from "@titan/bitcask";
-import { MalformedBytes } from "@titan/platform";
+import type { Snapshot } from "@titan/bitcask";
+import { type Clock, MalformedBytes } from "@titan/platform";
 import type { Command } from "@titan/raft";
 import { nameOf, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";

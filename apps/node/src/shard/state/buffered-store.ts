@@ -9,11 +9,10 @@
  * Bound: `bufferBytes` and one batch of commands, because no batch starts while `mustWrite` is set.
  */
 
-import type { BatchOperation, Bitcask, Clock, ScanOptions, Snapshot } from "@titan/bitcask";
-import { ChurnMap } from "@titan/platform";
+import type { BatchOperation, Bitcask, ScanOptions, Snapshot } from "@titan/bitcask";
+import { ChurnMap, type Clock } from "@titan/platform";
 import { MAX_KEYSPACE_NUMBER, nameOf, toStoreKey } from "../../model/kv/keyspace.js";
 import { isRetryableWrite } from "../replica-errors.js";
-import type { ResolvedShardOptions } from "../shard-options.js";
 import type { ShardRange } from "../shard-replica.js";
 import { ShardUsage } from "./shard-usage.js";
 import { encodeHead, HEAD_KEY, type ShardHead } from "./system-keys.js";
@@ -44,7 +43,7 @@ type Change =
 
 interface BufferedStoreDeps {
   readonly clock: Pick<Clock, "schedule">;
-  readonly options: Pick<ResolvedShardOptions, "bufferBytes" | "bufferMs">;
+  readonly options: { readonly bufferBytes: number; readonly bufferMs: number };
   /** Called after each attempt to write to a full disk. */
   readonly onStalled: (error: unknown) => void;
   /** Called when a write has failed for good. */

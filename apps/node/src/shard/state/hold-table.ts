@@ -8,7 +8,7 @@
 
 import { AFTER_ALL_KEYS, HoldIndex, type TextSpan } from "@titan/platform";
 import { nameOf } from "../../model/kv/keyspace.js";
-import { isStepFull } from "../commands/definition.js";
+import { isStepFull } from "../../model/kv/limits.js";
 import type { ShardRange } from "../shard-replica.js";
 import { type StoreReader, storeRange } from "./buffered-store.js";
 import { dueOf, HOLD_PREFIX, holdKey, type RecordWriter } from "./system-keys.js";
