@@ -9,7 +9,7 @@ export interface TraceStep {
   end(error?: unknown): void;
 }
 
-/** Travels in `CallLimits`. It is absent unless tracing or the slow log is on. */
+/** Travels in `RequestScope`. It is absent unless tracing or the slow log is on. */
 export interface CallTrace {
   /** @param subject the peer's number for `peer.call`, otherwise the shard */
   begin(name: StepName, subject: number): TraceStep;

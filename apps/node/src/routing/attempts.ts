@@ -7,8 +7,8 @@
  */
 
 import type { Random } from "@titan/platform";
-import { type CallLimits, Deadline } from "../model/call-limits.js";
 import { KvError, type KvErrorCode } from "../model/kv/kv-error.js";
+import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { backoffMs, type Timers } from "../model/waiting.js";
 import { isDamage } from "../shard/replica-errors.js";
 import type { ShardAccess } from "./shard-access.js";
@@ -31,7 +31,7 @@ export interface ShardRequest<Answer> {
   /** Called when a failed attempt may have been applied. */
   onOpen?(): void;
   /** Makes one attempt, at this node or a peer. */
-  attempt(node: number, limits: CallLimits): Promise<Answer>;
+  attempt(node: number, limits: RequestScope): Promise<Answer>;
 }
 
 /** What the attempts at a request have come to. */
@@ -74,7 +74,7 @@ const LONGEST_PAUSE_MS = 250;
 export async function runAttempts<Answer>(
   { view, routes, clock, random }: RoutingDeps,
   request: ShardRequest<Answer>,
-  limits: CallLimits,
+  limits: RequestScope,
   first?: FirstAttempt,
 ): Promise<Answer> {
   const { shard, kind } = request;

@@ -1,8 +1,8 @@
 /** Keeps a command out of the shards' logs until every node of the cluster can apply it. */
 
-import { type CallLimits, Deadline } from "../model/call-limits.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { featureLevelOf } from "../model/map/feature-level.js";
+import { Deadline, type RequestScope } from "../model/request-scope.js";
 import { type Timers, waitFor } from "../model/waiting.js";
 import type { ClusterView } from "./shard-routes.js";
 
@@ -25,7 +25,7 @@ export class FeatureGate {
   }
 
   /** Spends up to half of a call's time on reaching a level. @returns what is left of `limits` */
-  async seek(level: number, limits: CallLimits): Promise<CallLimits> {
+  async seek(level: number, limits: RequestScope): Promise<RequestScope> {
     if (this.has(level) || this.#clock.monotonicMs() < this.#nextRaiseMs) return limits;
     const deadline = new Deadline(this.#clock, limits);
     this.#raising ??= this.#view.raiseFeatureLevel().finally(() => {
@@ -40,7 +40,7 @@ export class FeatureGate {
   }
 
   /** As {@link FeatureGate.seek}. @throws KvError `CLUSTER_STATE` if the level is not reached */
-  async require(level: number, what: string, limits: CallLimits): Promise<CallLimits> {
+  async require(level: number, what: string, limits: RequestScope): Promise<RequestScope> {
     const left = await this.seek(level, limits);
     if (this.has(level)) return left;
     throw new KvError({

@@ -3,13 +3,13 @@
  * confirmation of the leader and one call to a peer.
  */
 
-import type { CallLimits } from "../model/call-limits.js";
 import { SharedTrace } from "../model/call-trace.js";
+import type { RequestScope } from "../model/request-scope.js";
 import { isDamage } from "../shard/replica-errors.js";
 import type { Freshness, ReadEntry } from "../shard/shard-replica.js";
 import type { ReadCall } from "./peer-bodies.js";
 
-type ReadKeys = (call: ReadCall, limits: CallLimits) => Promise<readonly ReadEntry[]>;
+type ReadKeys = (call: ReadCall, limits: RequestScope) => Promise<readonly ReadEntry[]>;
 
 interface Waiting {
   readonly resolve: (entry: ReadEntry) => void;
@@ -42,7 +42,7 @@ export class GetBatcher {
     this.#read = read;
   }
 
-  get(shard: number, keyspace: number, key: Uint8Array, limits: CallLimits): Promise<ReadEntry> {
+  get(shard: number, keyspace: number, key: Uint8Array, limits: RequestScope): Promise<ReadEntry> {
     return new Promise((resolve, reject) => {
       const group = this.#group(shard, keyspace, limits.timeoutMs);
       if (limits.trace !== undefined) {

@@ -13,11 +13,11 @@
  * A take that removes keys succeeds only if its answer has every entry that it can have removed.
  */
 
-import { Deadline } from "../model/call-limits.js";
 import { KvError } from "../model/kv/kv-error.js";
 import { checkTake, MAX_TAKE_BYTES, takenBytes } from "../model/kv/limits.js";
 import type { ScanEntry } from "../model/kv/requests.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import { Deadline } from "../model/request-scope.js";
 import type { Timers } from "../model/waiting.js";
 import type { WriteId } from "../shard/commands/definition.js";
 import type { ShardTake, TakeResult, TakeShare } from "../shard/commands/range-commands.js";

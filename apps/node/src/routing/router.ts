@@ -4,7 +4,6 @@
  */
 
 import type { Random } from "@titan/platform";
-import type { CallLimits } from "../model/call-limits.js";
 import { invalidField, KvError } from "../model/kv/kv-error.js";
 import { checkBatch, checkKey, checkPut, checkTxn, type KvLimits } from "../model/kv/limits.js";
 import type {
@@ -19,6 +18,7 @@ import type {
 } from "../model/kv/requests.js";
 import type { MapKeyspace } from "../model/map/cluster-map.js";
 import { FEATURE_LEVELS } from "../model/map/feature-level.js";
+import type { RequestScope } from "../model/request-scope.js";
 import { endOf, type SharedEnd } from "../model/waiting.js";
 import type { AnswerTo, CommandBody } from "../shard/commands/command-codec.js";
 import { keyWriteOf, levelOf, type ShardWrite } from "../shard/commands/key-writes.js";
@@ -110,7 +110,7 @@ export class Router {
     keyspace: MapKeyspace,
     key: Uint8Array,
     level: ReadLevel,
-    limits: CallLimits,
+    limits: RequestScope,
   ): Promise<Located<ReadEntry>> {
     checkKey(key, this.limits);
     const shard = this.#table.shardOf(key);
@@ -256,7 +256,7 @@ export class Router {
   scan(
     request: ScanRequest,
     level: ReadLevel,
-    limits: CallLimits,
+    limits: RequestScope,
   ): AsyncGenerator<MergedPage, void, undefined> {
     const { scanPageKeys, scanPageBytes } = this.limits;
     const pageKeys = request.pageSize > 0 ? Math.min(request.pageSize, scanPageKeys) : scanPageKeys;
@@ -292,7 +292,7 @@ export class Router {
   }
 
   /** Makes a session known to all shards. @returns its id */
-  async openSession(idleTimeoutMs: number, limits: CallLimits): Promise<Uint8Array> {
+  async openSession(idleTimeoutMs: number, limits: RequestScope): Promise<Uint8Array> {
     const sessionId = Buffer.alloc(SESSION_ID_BYTES);
     for (let at = 0; at < SESSION_ID_BYTES; at += 4) {
       sessionId.writeUInt32LE(this.#random.nextInt(2 ** 32), at);
@@ -303,13 +303,13 @@ export class Router {
   }
 
   /** Forgets a session on all shards; one that is not known is forgotten already. */
-  async closeSession(sessionId: Uint8Array, limits: CallLimits): Promise<void> {
+  async closeSession(sessionId: Uint8Array, limits: RequestScope): Promise<void> {
     const body = { type: "close-session", sessionId } as const;
     await this.#onAllShards((shard) => this.#requests.write(shard, body, undefined, limits));
   }
 
   /** Makes all later revisions exceed `floor`. @returns false if the feature level is too low */
-  async raiseRevisions(floor: number, limits: CallLimits): Promise<boolean> {
+  async raiseRevisions(floor: number, limits: RequestScope): Promise<boolean> {
     const left = await this.#features.seek(FEATURE_LEVELS.exactResults, limits);
     if (!this.#features.has(FEATURE_LEVELS.exactResults)) return false;
     const body = { type: "raise-revision", floor } as const;

@@ -1,8 +1,8 @@
 /** Does the operations of a shard at a given node: at the replica here, or by a call to a peer. */
 
 import { MalformedBytes } from "@titan/platform";
-import type { CallLimits } from "../model/call-limits.js";
 import { KvError } from "../model/kv/kv-error.js";
+import type { RequestScope } from "../model/request-scope.js";
 import type { ReadEntry, ShardHistory, ShardPage, ShardReplica } from "../shard/shard-replica.js";
 import { untilGone } from "../shard/shard-replica.js";
 import type { PeerCalls } from "./peer/peer-calls.js";
@@ -38,7 +38,7 @@ export class ShardAccess {
     node: number,
     shard: number,
     command: Uint8Array,
-    limits: CallLimits,
+    limits: RequestScope,
   ): Promise<Uint8Array> {
     if (node !== this.#view.nodeNumber) {
       return this.#view.peers.call(node, "propose", encodeProposal(shard, command), limits);
@@ -46,7 +46,7 @@ export class ShardAccess {
     return replicaOf(this.#view, shard).propose(command, limits);
   }
 
-  async read(node: number, call: ReadCall, limits: CallLimits): Promise<readonly ReadEntry[]> {
+  async read(node: number, call: ReadCall, limits: RequestScope): Promise<readonly ReadEntry[]> {
     const { shard, keyspace, keys, freshness } = call;
     if (node === this.#view.nodeNumber) {
       return replicaOf(this.#view, shard).read(keyspace, keys, freshness, limits);
@@ -64,7 +64,7 @@ export class ShardAccess {
     return entries;
   }
 
-  async scan(node: number, call: ScanCall, limits: CallLimits): Promise<ShardPage> {
+  async scan(node: number, call: ScanCall, limits: RequestScope): Promise<ShardPage> {
     const { shard, range, page, freshness } = call;
     if (node === this.#view.nodeNumber) {
       return replicaOf(this.#view, shard).scan(range, page, freshness, limits);
@@ -73,7 +73,7 @@ export class ShardAccess {
     return decoded(node, () => decodePage(answer));
   }
 
-  async changes(node: number, call: ChangesCall, limits: CallLimits): Promise<ShardHistory> {
+  async changes(node: number, call: ChangesCall, limits: RequestScope): Promise<ShardHistory> {
     const { shard, from, waitMs } = call;
     if (node === this.#view.nodeNumber)
       return replicaOf(this.#view, shard).changes(from, waitMs, limits);

@@ -1,8 +1,8 @@
 /** Takes writes to the leaders of their shards, and reads to whichever replica can answer. */
 
-import type { CallLimits } from "../model/call-limits.js";
 import { KvError } from "../model/kv/kv-error.js";
 import type { MapKeyspace } from "../model/map/cluster-map.js";
+import type { RequestScope } from "../model/request-scope.js";
 import {
   type AnswerTo,
   type CommandBody,
@@ -24,7 +24,7 @@ import type { ReadCall, ScanCall } from "./peer-bodies.js";
 export interface WriteCall {
   readonly keyspace: MapKeyspace;
   readonly writeId: WriteId | undefined;
-  readonly limits: CallLimits;
+  readonly limits: RequestScope;
 }
 
 export type Located<Answer> = Answer & { readonly shard: number };
@@ -51,7 +51,7 @@ export class ShardRequests {
     shard: number,
     body: Command,
     writeId: WriteId | undefined,
-    limits: CallLimits,
+    limits: RequestScope,
   ): Promise<Located<AnswerTo<Command["type"]>>> {
     const { type } = body;
     const isRepeatable =
@@ -81,13 +81,13 @@ export class ShardRequests {
     );
   }
 
-  read(call: ReadCall, limits: CallLimits): Promise<readonly ReadEntry[]> {
+  read(call: ReadCall, limits: RequestScope): Promise<readonly ReadEntry[]> {
     return this.#atAnyReplica(call, limits, (node, left) =>
       this.#deps.access.read(node, call, left),
     );
   }
 
-  scan(call: ScanCall, limits: CallLimits): Promise<ShardPage> {
+  scan(call: ScanCall, limits: RequestScope): Promise<ShardPage> {
     return this.#atAnyReplica(call, limits, (node, left) =>
       this.#deps.access.scan(node, call, left),
     );
@@ -95,7 +95,7 @@ export class ShardRequests {
 
   #atAnyReplica<Answer>(
     { shard, freshness }: ReadCall | ScanCall,
-    limits: CallLimits,
+    limits: RequestScope,
     attempt: ShardRequest<Answer>["attempt"],
   ): Promise<Answer> {
     const kind = freshness.type === "stale" ? "stale-read" : "read";
@@ -105,11 +105,12 @@ export class ShardRequests {
   #search(
     shard: number,
     { command, isRepeatable }: { readonly command: Uint8Array; readonly isRepeatable: boolean },
-    limits: CallLimits,
+    limits: RequestScope,
     first?: FirstAttempt,
   ): Promise<Uint8Array> {
     const { access } = this.#deps;
-    const attempt = (node: number, left: CallLimits) => access.propose(node, shard, command, left);
+    const attempt = (node: number, left: RequestScope) =>
+      access.propose(node, shard, command, left);
     let mayBeApplied = false;
     const onOpen = (): void => {
       mayBeApplied = true;

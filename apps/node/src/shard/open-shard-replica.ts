@@ -2,17 +2,17 @@
 
 import type { BitcaskStats, Snapshot } from "@titan/bitcask";
 import { type GroupOptions, isRaftHostError, type RaftGroup, type RaftHost } from "@titan/raft";
-import {
-  type CallLimits,
-  checkLimits,
-  limitsRefusal,
-  timedOut,
-  unlessCancelled,
-} from "../model/call-limits.js";
 import { traced } from "../model/call-trace.js";
 import { keyspacePrefix } from "../model/kv/keyspace.js";
 import type { KvError } from "../model/kv/kv-error.js";
 import { groupOfShard } from "../model/map/cluster-map.js";
+import {
+  checkLimits,
+  limitsRefusal,
+  type RequestScope,
+  timedOut,
+  unlessCancelled,
+} from "../model/request-scope.js";
 import type { ClusterTime } from "../model/time/cluster-clock.js";
 import { sleep, waitFor } from "../model/waiting.js";
 import {
@@ -71,8 +71,8 @@ interface ShardReplicaInit extends Omit<ShardMachineDeps, "options" | "lostBy"> 
     admitWrite(
       shard: number,
       command: Uint8Array,
-      limits: CallLimits,
-      send: (limits: CallLimits) => Promise<Uint8Array>,
+      limits: RequestScope,
+      send: (limits: RequestScope) => Promise<Uint8Array>,
     ): Promise<Uint8Array>;
   };
 }
@@ -127,7 +127,7 @@ const MOST_OVERDUE_MS = 2_000;
  */
 const TICK_MS = 100;
 const MOST_TICK_SHARE = 0.1;
-const UPKEEP_LIMITS: CallLimits = { timeoutMs: 5_000 };
+const UPKEEP_LIMITS: RequestScope = { timeoutMs: 5_000 };
 
 export class OpenShardReplica implements ShardReplica {
   readonly shard: number;
@@ -199,7 +199,7 @@ export class OpenShardReplica implements ShardReplica {
     return this.#machine.loss === undefined;
   }
 
-  propose(command: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
+  propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
     const { group } = this;
     const { loss } = this.#machine;
     const mayLead = this.isLeader && loss === undefined;
@@ -224,7 +224,7 @@ export class OpenShardReplica implements ShardReplica {
     keyspace: number,
     keys: readonly Uint8Array[],
     freshness: Freshness,
-    limits: CallLimits,
+    limits: RequestScope,
   ): Promise<readonly ReadEntry[]> {
     this.#assertState();
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
@@ -241,7 +241,7 @@ export class OpenShardReplica implements ShardReplica {
     range: ShardRange,
     size: PageSize,
     freshness: Freshness,
-    limits: CallLimits,
+    limits: RequestScope,
   ): Promise<ShardPage> {
     this.#assertState();
     await traced(limits, "raft.read", this.shard, this.#barrier.pass(freshness, limits));
@@ -259,7 +259,7 @@ export class OpenShardReplica implements ShardReplica {
     }
   }
 
-  async changes(from: number | "now", waitMs: number, limits: CallLimits): Promise<ShardHistory> {
+  async changes(from: number | "now", waitMs: number, limits: RequestScope): Promise<ShardHistory> {
     assertRunning(this.group, this.#machine.loss);
     const machine = this.#machine;
     if (from === "now") {
@@ -282,7 +282,7 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   /** The digest as of the checksum command at `index`; undefined if this run has not applied it. */
-  async checksum(index: number, limits: CallLimits): Promise<ShardChecksum | undefined> {
+  async checksum(index: number, limits: RequestScope): Promise<ShardChecksum | undefined> {
     assertRunning(this.group, this.#machine.loss);
     const known = this.#damage;
     const atLeast = { type: "stale", maxStalenessMs: 0, atLeast: index } as const;
@@ -298,7 +298,10 @@ export class OpenShardReplica implements ShardReplica {
   }
 
   /** A frozen view of the store, which the caller releases, and the shard's time. */
-  async pin(freshness: Freshness, limits: CallLimits): Promise<{ view: Snapshot; nowMs: number }> {
+  async pin(
+    freshness: Freshness,
+    limits: RequestScope,
+  ): Promise<{ view: Snapshot; nowMs: number }> {
     this.#assertState();
     await this.#barrier.pass(freshness, limits);
     return new Promise((resolve, reject) => {
@@ -371,7 +374,7 @@ export class OpenShardReplica implements ShardReplica {
    * Keys expire only when a leader says so in the log. While one is being elected, a read waits
    * rather than show keys whose time is long over.
    */
-  async #passDue(limits: CallLimits): Promise<void> {
+  async #passDue(limits: RequestScope): Promise<void> {
     // The upkeep's timer stands still while the machine sleeps.
     this.#upkeep.poke();
     const mostMs = Math.min(limits.timeoutMs / 2, MOST_OVERDUE_MS);
@@ -383,7 +386,7 @@ export class OpenShardReplica implements ShardReplica {
     checkLimits(limits);
   }
 
-  async #proposeOnceAgreed(command: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
+  async #proposeOnceAgreed(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
     const { time, ports } = this.#init;
     const endMs = ports.clock.monotonicMs() + limits.timeoutMs;
     const waitMs = time.isAgreed ? Math.min(GUESS_LOOK_MS, limits.timeoutMs) : limits.timeoutMs;
@@ -401,7 +404,7 @@ export class OpenShardReplica implements ShardReplica {
     }
   }
 
-  #submit(command: Uint8Array, { timeoutMs }: CallLimits): Promise<Uint8Array> {
+  #submit(command: Uint8Array, { timeoutMs }: RequestScope): Promise<Uint8Array> {
     // The lead may have passed while the command waited for its quota.
     if (!this.isLeader) return Promise.reject(notLeader(this.leader));
     stampCommand(command, this.#clock.nowMs());

@@ -6,8 +6,8 @@
 
 import type { Clock } from "@titan/platform";
 import type { RaftGroup } from "@titan/raft";
-import { type CallLimits, checkLimits, unlessCancelled } from "../model/call-limits.js";
 import { KvError } from "../model/kv/kv-error.js";
+import { checkLimits, type RequestScope, unlessCancelled } from "../model/request-scope.js";
 import { waitFor } from "../model/waiting.js";
 import { toShardError } from "./replica-errors.js";
 import type { ShardMachine } from "./shard-machine.js";
@@ -51,7 +51,7 @@ export class ReadBarrier {
    * Resolves when a read in the same turn is as fresh as asked.
    * @throws KvError `NO_LEADER`, `TIMED_OUT`, `OVERLOADED`, …; `TOO_STALE` for a stale read
    */
-  async pass(freshness: Freshness, limits: CallLimits): Promise<void> {
+  async pass(freshness: Freshness, limits: RequestScope): Promise<void> {
     checkLimits(limits);
     if (freshness.type === "linearizable") {
       await unlessCancelled(this.#prove(limits.timeoutMs), limits, "not-applied");
@@ -87,7 +87,7 @@ export class ReadBarrier {
   }
 
   /** Joins an index read under way when it will prove enough. */
-  async #refresh(maxStalenessMs: number, limits: CallLimits): Promise<void> {
+  async #refresh(maxStalenessMs: number, limits: RequestScope): Promise<void> {
     try {
       const isEnough = this.#msSince(this.#proof?.began) <= maxStalenessMs;
       const { done } = isEnough && this.#proof !== undefined ? this.#proof : this.#begin(limits);
@@ -100,7 +100,7 @@ export class ReadBarrier {
     throw tooStale(`proving that it is younger than ${maxStalenessMs} ms took longer than that`);
   }
 
-  #begin(limits: CallLimits): Proof {
+  #begin(limits: RequestScope): Proof {
     const done = this.#prove(limits.timeoutMs);
     const proof = { began: this.#now(), done };
     this.#proof = proof;
@@ -111,7 +111,7 @@ export class ReadBarrier {
     return proof;
   }
 
-  async #reach(index: number, { timeoutMs, signal }: CallLimits): Promise<void> {
+  async #reach(index: number, { timeoutMs, signal }: RequestScope): Promise<void> {
     const machine = this.#machine;
     // An audit would otherwise wait for minutes, and hold up the replacement of this very replica.
     const isOver = (): boolean => machine.revision >= index || machine.refusal !== undefined;

@@ -1,7 +1,7 @@
 /** A shard's replica on this node, for those who route to it. */
 
-import type { CallLimits } from "../model/call-limits.js";
 import type { Entry, Revision, ScanEntry } from "../model/kv/requests.js";
+import type { RequestScope } from "../model/request-scope.js";
 
 export type Freshness =
   | { readonly type: "linearizable" }
@@ -95,26 +95,26 @@ export interface ShardReplica {
    * Replicates an encoded command at the leader, which stamps its time into `command`.
    * @returns the encoded result, whose refusals `decodeResult` throws
    */
-  propose(command: Uint8Array, limits: CallLimits): Promise<Uint8Array>;
+  propose(command: Uint8Array, limits: RequestScope): Promise<Uint8Array>;
   /** Any replica can serve this; a follower asks the leader for the index to wait for. */
   read(
     keyspace: number,
     keys: readonly Uint8Array[],
     freshness: Freshness,
-    limits: CallLimits,
+    limits: RequestScope,
   ): Promise<readonly ReadEntry[]>;
   /** Reads a page from one state of the shard. */
   scan(
     range: ShardRange,
     page: PageSize,
     freshness: Freshness,
-    limits: CallLimits,
+    limits: RequestScope,
   ): Promise<ShardPage>;
   /**
    * Changes behind `from`, of all keyspaces; waits up to `waitMs` for one.
    * @param from a revision, all of whose changes the caller has; "now" for the state of the call
    */
-  changes(from: number | "now", waitMs: number, limits: CallLimits): Promise<ShardHistory>;
+  changes(from: number | "now", waitMs: number, limits: RequestScope): Promise<ShardHistory>;
   status(): ShardStatus;
 }
 

@@ -5,10 +5,10 @@
 
 import { SeededRandom, VirtualClock } from "@titan/raft/testing";
 import { TokenRanges } from "@titan/ring";
-import type { CallLimits } from "../../src/model/call-limits.js";
 import { KvError } from "../../src/model/kv/kv-error.js";
 import { type Entry, toRevision } from "../../src/model/kv/requests.js";
 import type { ClusterMap } from "../../src/model/map/cluster-map.js";
+import type { RequestScope } from "../../src/model/request-scope.js";
 import type { PeerHandler, PeerMethod } from "../../src/routing/peer/peer-calls.js";
 import { Router } from "../../src/routing/router.js";
 import { servePeers } from "../../src/routing/shard-access.js";
@@ -181,7 +181,7 @@ export class FakeReplica implements ShardReplica {
     return this.belief ?? this.#state.leader;
   }
 
-  async propose(command: Uint8Array, _limits: CallLimits): Promise<Uint8Array> {
+  async propose(command: Uint8Array, _limits: RequestScope): Promise<Uint8Array> {
     const state = this.#state;
     const decoded = decodeCommand(Uint8Array.from(command));
     await Promise.resolve();
@@ -202,7 +202,7 @@ export class FakeReplica implements ShardReplica {
     keyspace: number,
     keys: readonly Uint8Array[],
     freshness: Freshness,
-    _limits: CallLimits,
+    _limits: RequestScope,
   ): Promise<readonly ReadEntry[]> {
     this.reads.push({ keys: keys.length, freshness });
     await Promise.resolve();
@@ -219,7 +219,7 @@ export class FakeReplica implements ShardReplica {
     range: ShardRange,
     page: { readonly maxKeys: number; readonly maxBytes: number; readonly keysOnly: boolean },
     _freshness: Freshness,
-    _limits: CallLimits,
+    _limits: RequestScope,
   ): Promise<ShardPage> {
     this.scans += 1;
     await Promise.resolve();
@@ -244,7 +244,7 @@ export class FakeReplica implements ShardReplica {
     return { entries, isMore: entries.length < within.length, nowMs, shardRevision };
   }
 
-  async changes(from: number | "now", waitMs: number, limits: CallLimits): Promise<ShardHistory> {
+  async changes(from: number | "now", waitMs: number, limits: RequestScope): Promise<ShardHistory> {
     await Promise.resolve();
     this.#failIfDown();
     if (from === "now") return { type: "changes", changes: [], progress: this.#state.revision };
@@ -372,7 +372,7 @@ export class FakeCluster {
   async #call(
     from: number,
     to: number,
-    call: { readonly method: PeerMethod; readonly body: Uint8Array; readonly limits: CallLimits },
+    call: { readonly method: PeerMethod; readonly body: Uint8Array; readonly limits: RequestScope },
   ): Promise<Uint8Array> {
     const { method, body, limits } = call;
     if (this.cuts.has(`${from}>${to}`)) {

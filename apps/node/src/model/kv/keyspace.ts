@@ -34,7 +34,7 @@ export function keyspaceOf(storeKey: Uint8Array): number {
 }
 
 /** Turns bytes into a key for a `Map`, with one character per byte. */
-export function nameOf(bytes: Uint8Array): string {
+export function toMapKey(bytes: Uint8Array): string {
   if (bytes instanceof Buffer) return bytes.toString("latin1");
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString("latin1");
 }

@@ -4,9 +4,9 @@
  */
 
 import { ChurnMap, MalformedBytes } from "@titan/platform";
-import type { CallLimits } from "../../model/call-limits.js";
 import { toKvError } from "../../model/kv/engine-failure.js";
 import { KvError } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import type { LinkDeps } from "./peer-calls.js";
 import { encodeError, type PeerRecord, RECORD } from "./peer-record.js";
 import type { QueuedRecord, SendQueue } from "./send-queue.js";
@@ -15,7 +15,7 @@ import type { QueuedRecord, SendQueue } from "./send-queue.js";
 const MAX_WAITING_REFUSALS = 65_536;
 
 /** The limits of an incoming call. Its signal is made only if somebody asks for it. */
-class IncomingCall implements CallLimits {
+class IncomingCall implements RequestScope {
   readonly timeoutMs: number;
   #controller: AbortController | undefined;
   isCancelled = false;

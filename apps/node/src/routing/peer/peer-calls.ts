@@ -2,8 +2,8 @@
 
 import type { Random } from "@titan/platform";
 import type { Transport } from "@titan/raft/transport";
-import type { CallLimits } from "../../model/call-limits.js";
 import type { Logger } from "../../model/logger.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 
 /** What may be asked of a peer. The numbers are on the wire, and below `TRACED_FLAG`. */
@@ -40,7 +40,7 @@ export const WAITING_METHODS: ReadonlySet<number> = new Set([PEER_METHODS.change
 export type PeerHandler = (
   from: number,
   body: Uint8Array,
-  limits: CallLimits,
+  limits: RequestScope,
 ) => Promise<Uint8Array>;
 
 /** The calls of one turn to one peer travel together. */
@@ -51,7 +51,7 @@ export interface PeerCalls {
    * @throws KvError `PEER_UNREACHABLE` ("not-applied" if the call was never sent), `TIMED_OUT`, or
    *   `OVERLOADED` when too much waits for this peer
    */
-  call(to: number, method: PeerMethod, body: Uint8Array, limits: CallLimits): Promise<Uint8Array>;
+  call(to: number, method: PeerMethod, body: Uint8Array, limits: RequestScope): Promise<Uint8Array>;
   /** Whether a call could be sent now. */
   isReachable(to: number): boolean;
 }

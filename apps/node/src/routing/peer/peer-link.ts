@@ -1,8 +1,8 @@
 /** The calls between this node and one peer, in both directions. */
 
 import { ChurnMap, MalformedBytes } from "@titan/platform";
-import type { CallLimits } from "../../model/call-limits.js";
 import { KvError } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { IncomingCalls } from "./incoming-calls.js";
 import { type LinkDeps, WAITING_METHODS } from "./peer-calls.js";
 import { decodeError, type PeerRecord, RECORD, RecordReader } from "./peer-record.js";
@@ -36,7 +36,7 @@ export class PeerLink {
     return this.#isUp && !this.#isPeerStopping && !this.#queue.isPausing;
   }
 
-  call(method: number, body: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
+  call(method: number, body: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
     const refusal = this.#refusal(body);
     if (refusal !== undefined) return Promise.reject(refusal);
     const { clock, epoch, stats } = this.#deps;
@@ -212,7 +212,7 @@ interface OutgoingCallInit {
   readonly sequence: number;
   readonly method: number;
   readonly body: Uint8Array;
-  readonly limits: CallLimits;
+  readonly limits: RequestScope;
   readonly deadlineMs: number;
   readonly resolve: (body: Uint8Array) => void;
   readonly reject: (error: unknown) => void;

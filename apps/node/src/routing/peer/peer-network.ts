@@ -5,10 +5,10 @@
 
 import type { Random } from "@titan/platform";
 import type { Transport, TransportHandler } from "@titan/raft/transport";
-import type { CallLimits } from "../../model/call-limits.js";
 import { endWith, type PeerMonitor } from "../../model/call-trace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import type { Timers } from "../../model/waiting.js";
 import {
   DEFAULT_PEER_LIMITS,
@@ -65,7 +65,12 @@ export class PeerNetwork implements PeerCalls {
     this.#handlers.set(number, plain).set(number | TRACED_FLAG, traced);
   }
 
-  call(to: number, method: PeerMethod, body: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
+  call(
+    to: number,
+    method: PeerMethod,
+    body: Uint8Array,
+    limits: RequestScope,
+  ): Promise<Uint8Array> {
     const number = PEER_METHODS[method];
     if (to === this.#deps.nodeNumber) return this.#callHere(number, body, limits);
     const link = this.#isClosed ? undefined : this.#links.get(to);
@@ -144,7 +149,7 @@ export class PeerNetwork implements PeerCalls {
     };
   }
 
-  async #callHere(method: number, body: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
+  async #callHere(method: number, body: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
     const handler = this.#handlers.get(method);
     if (handler !== undefined) return handler(this.#deps.nodeNumber, body, limits);
     throw new KvError({ code: "NOT_IMPLEMENTED", message: `method ${method} is not served` });

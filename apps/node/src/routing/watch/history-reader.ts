@@ -1,7 +1,7 @@
 /** Reads a shard's history at whichever replica answers, until one does. */
 
-import type { CallLimits } from "../../model/call-limits.js";
 import { KvError } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { backoffMs, waitFor } from "../../model/waiting.js";
 import type { ShardHistory } from "../../shard/shard-replica.js";
 import type { RoutingDeps } from "../attempts.js";
@@ -83,7 +83,7 @@ export class HistoryReader {
   }
 
   /** Asks one replica after the other, each once. @returns undefined when none has answered */
-  async #ask(call: ChangesCall, limits: CallLimits): Promise<ShardHistory | undefined> {
+  async #ask(call: ChangesCall, limits: RequestScope): Promise<ShardHistory | undefined> {
     const { routes, access } = this.#deps;
     const tried: Tried = { nodes: new Set(), hint: undefined };
     let compacted: Compacted | undefined;

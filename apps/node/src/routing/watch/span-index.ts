@@ -4,7 +4,7 @@
  * binary tree, with the furthest end below each node.
  */
 
-import { nameOf } from "../../model/kv/keyspace.js";
+import { toMapKey } from "../../model/kv/keyspace.js";
 import { isWithin, type KeySpan } from "../scan-range.js";
 
 interface Placed<Item> {
@@ -24,7 +24,7 @@ export class SpanIndex<Item> {
 
   add(span: KeySpan, item: Item): void {
     if (isSingleKey(span)) {
-      const name = nameOf(span.from);
+      const name = toMapKey(span.from);
       const items = this.#byKey.get(name);
       if (items === undefined) this.#byKey.set(name, new Set([item]));
       else items.add(item);
@@ -36,7 +36,7 @@ export class SpanIndex<Item> {
 
   delete(span: KeySpan, item: Item): void {
     if (isSingleKey(span)) {
-      const name = nameOf(span.from);
+      const name = toMapKey(span.from);
       const items = this.#byKey.get(name);
       items?.delete(item);
       if (items?.size === 0) this.#byKey.delete(name);
@@ -50,7 +50,7 @@ export class SpanIndex<Item> {
 
   /** Everyone whose span holds `key`. */
   find(key: Uint8Array): readonly Item[] {
-    const found: Item[] = this.#byKey.size === 0 ? [] : [...(this.#byKey.get(nameOf(key)) ?? [])];
+    const found: Item[] = this.#byKey.size === 0 ? [] : [...(this.#byKey.get(toMapKey(key)) ?? [])];
     if (this.#spans.length > 0) {
       this.#ends ??= furthestEnds(this.#spans);
       this.#collect(key, 0, this.#spans.length, found);

@@ -1,12 +1,12 @@
 /** What people and joining nodes ask of the cluster, on any node of it. */
 
-import type { CallLimits } from "../../model/call-limits.js";
 import { invalidField, KvError, shownName } from "../../model/kv/kv-error.js";
 import { holdersOf, type MapNode, nodeById, nodeOf } from "../../model/map/cluster-map.js";
 import { featureLevelOf } from "../../model/map/feature-level.js";
 import type { Self } from "../../model/map/genesis.js";
 import { factsOf } from "../../model/map/map-command.js";
 import { encodeMap } from "../../model/map/map-schema.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { encodeTransfer } from "../balancer/replica-change.js";
 import { type ClusterDialer, DialFailure, raftUnreachable } from "../join/cluster-dialer.js";
 import type { ClusterParts } from "./cluster.js";
@@ -14,7 +14,7 @@ import type { ClusterParts } from "./cluster.js";
 /**
  * A change of the map takes one round of its group, so a longer wait means there is no majority.
  */
-export const ADMIN_CHANGE: CallLimits = { timeoutMs: 10_000 };
+export const ADMIN_CHANGE: RequestScope = { timeoutMs: 10_000 };
 
 /**
  * Marks a node as draining, so that it is emptied and removed, or cancels that.

@@ -7,9 +7,9 @@ import type {
   RenewPinsRequest,
   RestoreEntriesRequest,
 } from "@titan/proto";
-import type { CallLimits } from "../../model/call-limits.js";
 import { MAX_KEYSPACE_NUMBER, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
 import { invalidField } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import type { Router } from "../../routing/router.js";
 import type { Cluster } from "../admin/cluster.js";
 import type { Calls } from "../rpc/calls.js";
@@ -26,13 +26,13 @@ export function createBackupService(
     bytes: number,
     answer: (request: Request, timeoutMs: number) => Promise<Response>,
   ) => {
-    const serve = async (request: Request, { timeoutMs }: CallLimits) => {
+    const serve = async (request: Request, { timeoutMs }: RequestScope) => {
       if (/^[0-9a-f]{32}$/.test(request.backupId)) return answer(request, timeoutMs);
       throw invalidField("backup_id", "it must be 32 hex digits");
     };
     return calls.unary({ kind: "read", weigh: () => bytes, serve }, requestTimeoutMs);
   };
-  const restore = async (request: RestoreEntriesRequest, limits: CallLimits) => {
+  const restore = async (request: RestoreEntriesRequest, limits: RequestScope) => {
     const { router } = parts();
     const keyspace = { ...router.keyspace(request.keyspace), defaultTtlMs: 0 };
     const { revisionFloor } = request;

@@ -8,10 +8,10 @@ import {
   RenewPinsResponse,
   ShardPin,
 } from "@titan/proto";
-import type { CallLimits } from "../../model/call-limits.js";
 import { toKvError } from "../../model/kv/engine-failure.js";
 import { invalidField, KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { holdersOf } from "../../model/map/cluster-map.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import type { ClusterView } from "../../routing/shard-routes.js";
 import { type LocalPins, lostPin } from "./local-pins.js";
@@ -125,7 +125,7 @@ export class ClusterPins {
     return pins.find(({ node }) => node !== request.avoidNode) ?? pins[0];
   }
 
-  async #pinAt(node: number, shard: number, request: PinShardsRequest, limits: CallLimits) {
+  async #pinAt(node: number, shard: number, request: PinShardsRequest, limits: RequestScope) {
     const { nodeNumber, peers } = this.#view;
     if (node === nodeNumber) return this.#local.pin(request.backupId, shard, request.stale, limits);
     const body = PinShardsRequest.encode({ ...request, shards: [{ shard }] }).finish();

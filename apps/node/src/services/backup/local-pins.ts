@@ -2,9 +2,9 @@
 import type { Snapshot } from "@titan/bitcask";
 import type { Clock } from "@titan/platform";
 import type { KeyValue, ReadPinRequest, ReadPinResponse, ShardPin } from "@titan/proto";
-import type { CallLimits } from "../../model/call-limits.js";
 import { fromStoreKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { sleep } from "../../model/waiting.js";
 import { noReplica } from "../../routing/shard-access.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
@@ -53,7 +53,7 @@ export class LocalPins {
   }
 
   /** @throws KvError those of a read; `CLUSTER_STATE` if too many backups are running */
-  async pin(id: string, shard: number, stale: boolean, limits: CallLimits): Promise<ShardPin> {
+  async pin(id: string, shard: number, stale: boolean, limits: RequestScope): Promise<ShardPin> {
     const { self: node, clock } = this.#deps;
     const replica = this.#deps.replica(shard);
     if (replica === undefined) throw noReplica(shard);

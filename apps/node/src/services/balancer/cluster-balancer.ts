@@ -2,10 +2,10 @@
  * Connects the balancer to a cluster: it reads the nodes' reports and calls the shards' leaders.
  */
 
-import type { CallLimits } from "../../model/call-limits.js";
 import { encodeJson } from "../../model/json.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { notLeader } from "../../shard/replica-errors.js";
 import type { ShardStatus } from "../../shard/shard-replica.js";
 import type { NodeReport } from "../cluster/node-report.js";
@@ -15,7 +15,7 @@ import type { ClusterFacts, ShardFacts, Step } from "./facts.js";
 import { changeReplicas, encodeTransfer, type ReplicaChange } from "./replica-change.js";
 
 const PASSING: ReadonlySet<KvErrorCode> = new Set(["CLUSTER_STATE", "NOT_LEADER", "NO_LEADER"]);
-const LIMITS: CallLimits = { timeoutMs: 5_000 };
+const LIMITS: RequestScope = { timeoutMs: 5_000 };
 
 export class ClusterPort implements BalancerPort {
   readonly #deps: WorkerDeps;

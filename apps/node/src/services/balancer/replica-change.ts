@@ -2,9 +2,9 @@
 
 import { isRaftError, type MemberChange, toNodeId } from "@titan/raft";
 import { z } from "zod";
-import type { CallLimits } from "../../model/call-limits.js";
 import { decodeCall } from "../../model/json.js";
 import { KvError } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import type { OpenShardReplica } from "../../shard/open-shard-replica.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
@@ -35,7 +35,7 @@ export function serveReplicaChanges(calls: PeerCalls, replicas: ReplicaReconcile
 export async function changeReplicas(
   replicas: ReplicaReconciler,
   { shard, addVoter, addLearner, remove }: ReplicaChange,
-  limits: CallLimits,
+  limits: RequestScope,
 ): Promise<void> {
   const { group } = leading(replicas, shard);
   const changes: MemberChange[] = [];

@@ -5,12 +5,12 @@
  */
 
 import type { Clock } from "@titan/platform";
-import type { CallLimits } from "../../model/call-limits.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Logger } from "../../model/logger.js";
 import { type ClusterMap, presentNodes } from "../../model/map/cluster-map.js";
 import type { MapCommand } from "../../model/map/map-command.js";
 import type { MapView } from "../../model/map/map-source.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { BackgroundLoop } from "../../model/waiting.js";
 import type { NodeReport } from "./node-report.js";
 
@@ -18,7 +18,7 @@ interface DroppedKeyspacesDeps {
   readonly map: MapView;
   readonly meta: {
     readonly isLeader: boolean;
-    change(command: MapCommand, limits: CallLimits): Promise<unknown>;
+    change(command: MapCommand, limits: RequestScope): Promise<unknown>;
   };
   readonly reports: { all(): Promise<ReadonlyMap<number, NodeReport>> };
   readonly clock: Clock;
@@ -31,7 +31,7 @@ interface DroppedKeyspacesDeps {
 const LEAST_LOOK_MS = 60_000;
 /** This long after a call's deadline, whatever it wrote is visible. */
 const SLACK_MS = 10_000;
-const CHANGE: CallLimits = { timeoutMs: 5_000 };
+const CHANGE: RequestScope = { timeoutMs: 5_000 };
 
 export class DroppedKeyspaces {
   readonly #deps: DroppedKeyspacesDeps;

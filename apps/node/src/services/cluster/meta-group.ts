@@ -6,7 +6,6 @@
 import type { Random } from "@titan/platform";
 import type { ApplyResults, Command, InMemoryStateMachine, RaftGroup } from "@titan/raft";
 import { z } from "zod";
-import type { CallLimits } from "../../model/call-limits.js";
 import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { KvError, type KvErrorCode } from "../../model/kv/kv-error.js";
 import { applyMapCommand } from "../../model/map/apply-map-command.js";
@@ -14,6 +13,7 @@ import type { ClusterMap } from "../../model/map/cluster-map.js";
 import { assertKnownLevel } from "../../model/map/feature-level.js";
 import type { MapCommand, MapResult } from "../../model/map/map-command.js";
 import { decodeMap, encodeMap, mapCommandSchema } from "../../model/map/map-schema.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { sharedController, sleep } from "../../model/waiting.js";
 import { notLeader, toShardError } from "../../shard/replica-errors.js";
 import type { WorkerDeps } from "./worker-deps.js";
@@ -86,7 +86,7 @@ export class MetaGroup {
    * Resolves when this node has the map that holds the change.
    * @throws KvError the command's refusal, or `NO_LEADER`, `TIMED_OUT`, `PEER_UNREACHABLE`, …
    */
-  async change(command: MapCommand, limits: CallLimits): Promise<MapDone> {
+  async change(command: MapCommand, limits: RequestScope): Promise<MapDone> {
     const { clock, map } = this.#deps;
     const endMs = clock.monotonicMs() + limits.timeoutMs;
     const body = encodeJson(command);
@@ -97,12 +97,12 @@ export class MetaGroup {
   }
 
   /** Proposes a command that a peer has sent. */
-  serve(command: Uint8Array, limits: CallLimits): Promise<Uint8Array> {
+  serve(command: Uint8Array, limits: RequestScope): Promise<Uint8Array> {
     return this.#proposeHere(command, limits);
   }
 
   /** Resolves when this node's map holds every change made before the call. @throws KvError */
-  async refresh(limits: CallLimits): Promise<void> {
+  async refresh(limits: RequestScope): Promise<void> {
     try {
       await this.#deps.group.readIndex({ timeoutMs: limits.timeoutMs });
     } catch (error) {
@@ -152,7 +152,7 @@ export class MetaGroup {
   }
 
   /** A malformed command in the log would stop all members, so even our own are checked. */
-  async #proposeHere(command: Uint8Array, { timeoutMs }: CallLimits): Promise<Uint8Array> {
+  async #proposeHere(command: Uint8Array, { timeoutMs }: RequestScope): Promise<Uint8Array> {
     decodeCall(
       mapCommandSchema,
       command,

@@ -1,9 +1,9 @@
 import { ManualClock } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import type { CallLimits } from "../../model/call-limits.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { toRevision } from "../../model/kv/requests.js";
 import type { MapCommand } from "../../model/map/map-command.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { encodeResult } from "../../shard/commands/command-codec.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
 import { Auditor } from "./auditor.js";
@@ -43,7 +43,7 @@ async function changesFor(
       replicas: { replica: () => replica, replicas: () => [replica] },
       calls: {
         isReachable: (node: number) => reachable.includes(node),
-        call: async (node: number, _method: string, _body: unknown, limits: CallLimits) => {
+        call: async (node: number, _method: string, _body: unknown, limits: RequestScope) => {
           expect(limits.timeoutMs).toBe(10_000);
           const failure = node === DAMAGED ? failures.shift() : undefined;
           if (failure !== undefined) throw failure;

@@ -8,10 +8,10 @@
  */
 
 import { z } from "zod";
-import { type CallLimits, Deadline } from "../../model/call-limits.js";
 import { decodeCall, decodeJson, encodeJson } from "../../model/json.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { nodeOf } from "../../model/map/cluster-map.js";
+import { Deadline, type RequestScope } from "../../model/request-scope.js";
 import { BackgroundLoop, sharedController } from "../../model/waiting.js";
 import type { PeerCalls } from "../../routing/peer/peer-calls.js";
 import { decodeResult, encodeCommand } from "../../shard/commands/command-codec.js";
@@ -22,12 +22,12 @@ import type { ReplicaReconciler } from "../cluster/replica-reconciler.js";
 import type { WorkerDeps } from "../cluster/worker-deps.js";
 
 /** Reading a large shard takes its time. */
-const LIMITS: CallLimits = { timeoutMs: 10 * 60_000 };
+const LIMITS: RequestScope = { timeoutMs: 10 * 60_000 };
 /** A peer is asked again after this, since its answer may have been lost without a sign. */
 const ASK_MS = 10_000;
 /** The peer is still reading its state, or catching up with the log. */
 const AT_WORK: ReadonlySet<string> = new Set(["TIMED_OUT", "TOO_STALE"]);
-const CHANGE: CallLimits = { timeoutMs: 5_000 };
+const CHANGE: RequestScope = { timeoutMs: 5_000 };
 
 const NOT_A_QUESTION = "not a question about a shard's state";
 const askSchema = z.object({ shard: z.int().min(0), index: z.int().min(1) });
@@ -147,7 +147,7 @@ export class Auditor {
   }
 
   /** An empty answer leaves that replica to a later audit. */
-  async #ask(node: number, shard: number, index: number, limits: CallLimits): Promise<Answer> {
+  async #ask(node: number, shard: number, index: number, limits: RequestScope): Promise<Answer> {
     const { calls, clock } = this.#deps;
     const deadline = new Deadline(clock, limits);
     const body = encodeJson({ shard, index });
@@ -226,7 +226,7 @@ export class Auditor {
 async function digestHere(
   replica: OpenShardReplica,
   index: number,
-  limits: CallLimits,
+  limits: RequestScope,
 ): Promise<Answer> {
   try {
     return { sha256: (await replica.checksum(index, limits))?.sha256 };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { SeededRandom } from "@titan/bitcask/testing";
 import { expect, test } from "vitest";
-import { nameOf, toStoreKey } from "../../model/kv/keyspace.js";
+import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { ShardUsage } from "../../shard/state/shard-usage.js";
 import { encodeStoredRecord } from "../../shard/state/stored-record.js";
 import { Admission } from "../rpc/admission.js";
@@ -77,10 +77,10 @@ test("usage is exact though keys change while they are being counted", () => {
   const records = new Map<string, Uint8Array>();
   const namesIn = (prefix: string) => [...records.keys()].filter((one) => one.startsWith(prefix));
   const usage = new ShardUsage({
-    getSync: (key) => records.get(nameOf(key)),
+    getSync: (key) => records.get(toMapKey(key)),
     keysSync: ({ prefix, gt }) =>
-      namesIn(nameOf(prefix))
-        .filter((name) => name > nameOf(gt))
+      namesIn(toMapKey(prefix))
+        .filter((name) => name > toMapKey(gt))
         .sort()
         .map((name) => Buffer.from(name, "latin1")),
   });
@@ -90,8 +90,8 @@ test("usage is exact though keys change while they are being counted", () => {
       const size = random.nextInt(6);
       const stored = size === 5 ? null : encodeStoredRecord(1, 0, Buffer.alloc(size));
       usage.noteWrite(key, stored);
-      if (stored === null) records.delete(nameOf(key));
-      else records.set(nameOf(key), stored);
+      if (stored === null) records.delete(toMapKey(key));
+      else records.set(toMapKey(key), stored);
     }
   };
   writeSome();

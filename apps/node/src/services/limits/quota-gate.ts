@@ -9,9 +9,10 @@
  * and then asks the others, so of two nodes that want the same room, at least one sees the other.
  * The node with the higher number gives way.
  */
-import { type CallLimits, Deadline, limitsRefusal } from "../../model/call-limits.js";
-import { nameOf } from "../../model/kv/keyspace.js";
+
+import { toMapKey } from "../../model/kv/keyspace.js";
 import type { KvError } from "../../model/kv/kv-error.js";
+import { Deadline, limitsRefusal, type RequestScope } from "../../model/request-scope.js";
 import { sleep, type Timers } from "../../model/waiting.js";
 import type { Usage } from "../../shard/state/shard-usage.js";
 
@@ -29,10 +30,10 @@ export interface Claims {
 
 export interface GatedWrite {
   readonly shard: number;
-  readonly limits: CallLimits;
+  readonly limits: RequestScope;
   /** What it adds at most. It asks `sizeOf` for each key that it writes. */
   growth(sizeOf: (key: Uint8Array) => number): Usage;
-  send(limits: CallLimits): Promise<Uint8Array>;
+  send(limits: RequestScope): Promise<Uint8Array>;
 }
 
 interface QuotaGateDeps {
@@ -170,7 +171,7 @@ export class QuotaGate {
   #needOf(write: GatedWrite): Need {
     const names: string[] = [];
     const { keys, bytes } = write.growth((key) => {
-      const name = nameOf(key);
+      const name = toMapKey(key);
       names.push(name);
       return this.#freed.has(name) ? 0 : this.#deps.sizeOf(write.shard, key);
     });
@@ -194,7 +195,7 @@ export class QuotaGate {
     return subtract({ keys: keys * share, bytes: bytes * share }, this.#unannounced);
   }
 
-  async #send(write: GatedWrite, need: Need, limits: CallLimits): Promise<Uint8Array> {
+  async #send(write: GatedWrite, need: Need, limits: RequestScope): Promise<Uint8Array> {
     this.#reserve(need, 1);
     try {
       return await write.send(limits);

@@ -5,11 +5,11 @@
  */
 
 import { z } from "zod";
-import type { CallLimits } from "../../model/call-limits.js";
 import { decodeJson, encodeJson } from "../../model/json.js";
 import { DEFAULT_KEYSPACE, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { Quota } from "../../model/map/cluster-map.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { type CommandBody, decodeCommand } from "../../shard/commands/command-codec.js";
 import { growthBy } from "../../shard/commands/definition.js";
 import { isKeyWrite, keyWriteOf } from "../../shard/commands/key-writes.js";
@@ -106,7 +106,7 @@ export class Quotas {
   admitWrite(
     shard: number,
     command: Uint8Array,
-    limits: CallLimits,
+    limits: RequestScope,
     send: GatedWrite["send"],
   ): Promise<Uint8Array> {
     const { body } = decodeCommand(command);

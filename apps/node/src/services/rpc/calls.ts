@@ -4,8 +4,8 @@
  */
 import type { Methods } from "@titan/proto";
 import type { CallContext } from "nice-grpc";
-import type { CallLimits } from "../../model/call-limits.js";
 import { invalidField } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import { endOf } from "../../model/waiting.js";
 import { type Admission, clientOf } from "./admission.js";
 import { timeLeft } from "./call-deadline.js";
@@ -191,7 +191,7 @@ export class Calls {
     caller: Caller,
     call: KvCall<Request, Response>,
     request: Request,
-    limits: CallLimits,
+    limits: RequestScope,
   ): Promise<PipelinedResult<Response>> {
     return this.#run(method, caller, call, request, limits);
   }

@@ -8,8 +8,8 @@ import type {
   SERVICES,
   TxnRequest,
 } from "@titan/proto";
-import type { CallLimits } from "../../model/call-limits.js";
 import { invalidField } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import type { ClusterTime } from "../../model/time/cluster-clock.js";
 import type { Router } from "../../routing/router.js";
 import type { WriteCall } from "../../routing/shard-requests.js";
@@ -38,7 +38,7 @@ export interface KvCall<Request, Response> {
   readonly kind: "read" | "write";
   /** Bytes that the request holds while it is under way. */
   weigh(request: Request): number;
-  serve(request: Request, limits: CallLimits): Promise<Response>;
+  serve(request: Request, limits: RequestScope): Promise<Response>;
 }
 
 /** A service that is added to the contract counts as one on keys until it is named here. */
@@ -202,7 +202,7 @@ export class KvCalls implements KvCallTable {
   }
 
   /** @throws KvError `KEYSPACE_UNKNOWN`, `FIELD_INVALID` (write_id) */
-  #call(request: Pick<PutRequest, "keyspace" | "writeId">, limits: CallLimits): WriteCall {
+  #call(request: Pick<PutRequest, "keyspace" | "writeId">, limits: RequestScope): WriteCall {
     const keyspace = this.#router.keyspace(request.keyspace);
     return { keyspace, writeId: toWriteId(request.writeId), limits };
   }

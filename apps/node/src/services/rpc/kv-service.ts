@@ -6,8 +6,8 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "@titan/proto";
-import type { CallLimits } from "../../model/call-limits.js";
 import { invalidField } from "../../model/kv/kv-error.js";
+import type { RequestScope } from "../../model/request-scope.js";
 import type { Settings } from "../../model/settings/settings.js";
 import type { WatchEvent } from "../../routing/watch/watch.js";
 import type { ShardChange } from "../../shard/shard-replica.js";
@@ -52,7 +52,7 @@ export function kvHandlers(
 async function* scanResponses(
   { router, clusterClock }: Shards,
   request: RequestOf<"scan">,
-  limits: CallLimits,
+  limits: RequestScope,
 ): AsyncGenerator<ResponseOf<"scan">, void, undefined> {
   const keyspace = router.keyspace(request.keyspace).number;
   const level = toReadLevel(request.read, router);

@@ -1,6 +1,6 @@
 /** What has to be said about a kind of command in a shard's log, and what all commands share. */
 import { type ByteReader, type ByteWriter, MalformedBytes } from "@titan/platform";
-import { nameOf, SYSTEM_KEYSPACE } from "../../model/kv/keyspace.js";
+import { SYSTEM_KEYSPACE, toMapKey } from "../../model/kv/keyspace.js";
 import { KvError, type KvErrorCode, type Outcome } from "../../model/kv/kv-error.js";
 import type { KvLimits } from "../../model/kv/limits.js";
 import type { TxnOperation } from "../../model/kv/requests.js";
@@ -132,7 +132,7 @@ export function growthBy(
 ): Usage {
   const growth = { keys: 0, bytes: 0 };
   const writes = steps.filter(({ type }) => type !== "get");
-  const lastWrites = new Map(writes.map((step) => [nameOf(step.key), step]));
+  const lastWrites = new Map(writes.map((step) => [toMapKey(step.key), step]));
   for (const { key, value } of lastWrites.values()) {
     const before = sizeOf(key);
     const after = value === undefined ? 0 : key.length + value.length;

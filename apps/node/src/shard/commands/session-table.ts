@@ -10,7 +10,7 @@
  */
 
 import { ByteReader, ByteWriter } from "@titan/platform";
-import { nameOf } from "../../model/kv/keyspace.js";
+import { toMapKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import type { StoreReader } from "../state/buffered-store.js";
 import type { ShardState } from "../state/shard-state.js";
@@ -86,11 +86,11 @@ export class SessionTable {
       const reader = readerOf(value);
       const id = Uint8Array.from(sessionIdOf(key));
       const idleTimeoutMs = reader.varint();
-      loaded.set(nameOf(id), { id, idleTimeoutMs, ...readUsage(reader), slots: new Map() });
+      loaded.set(toMapKey(id), { id, idleTimeoutMs, ...readUsage(reader), slots: new Map() });
     }
     for (const { key, value } of db.entriesSync({ prefix: ANSWER_PREFIX })) {
       const { sessionId, slot } = answerOf(key);
-      const session = loaded.get(nameOf(sessionId));
+      const session = loaded.get(toMapKey(sessionId));
       if (session === undefined) continue;
       const reader = readerOf(value);
       const usage = readUsage(reader);
@@ -111,7 +111,7 @@ export class SessionTable {
       const message = `session_id: must have 1 to ${MAX_SESSION_ID_BYTES} bytes`;
       throw new KvError({ code: "FIELD_INVALID", message });
     }
-    const name = nameOf(sessionId);
+    const name = toMapKey(sessionId);
     const known = this.#sessions.get(name);
     if (known === undefined && this.#sessions.size >= MAX_SESSIONS) this.#evict(state);
     const session: Session = {
@@ -129,7 +129,7 @@ export class SessionTable {
 
   /** Closing a session that does not exist is no error. */
   close(state: ShardState, sessionId: Uint8Array): void {
-    const session = this.#sessions.get(nameOf(sessionId));
+    const session = this.#sessions.get(toMapKey(sessionId));
     if (session !== undefined) this.#end(state, session);
   }
 
@@ -140,7 +140,7 @@ export class SessionTable {
       const message = "write_id: sequence must be at least 1 and at least acknowledged_below";
       return refused(refusal("FIELD_INVALID", message));
     }
-    const session = this.#sessions.get(nameOf(writeId.sessionId));
+    const session = this.#sessions.get(toMapKey(writeId.sessionId));
     if (session === undefined) return refused(expired());
     if (idleAt(session) <= state.nowMs()) {
       this.#end(state, session);
@@ -165,7 +165,7 @@ export class SessionTable {
 
   /** Keeps the answer to a fresh write. */
   keep(state: ShardState, { sessionId, sequence }: WriteId, answer: Uint8Array): void {
-    const session = this.#sessions.get(nameOf(sessionId));
+    const session = this.#sessions.get(toMapKey(sessionId));
     if (session === undefined) throw new Error("assertion: a fresh write has a session");
     const slot = sequence % MAX_UNCONFIRMED;
     const isLarge = answer.length > MAX_ANSWER_BYTES;
@@ -222,7 +222,7 @@ export class SessionTable {
   }
 
   #end(state: ShardState, session: Session): void {
-    this.#sessions.delete(nameOf(session.id));
+    this.#sessions.delete(toMapKey(session.id));
     state.removeRecord(sessionKey(session.id));
     for (const [slot, answer] of session.slots) {
       state.removeRecord(answerKey(session.id, slot));

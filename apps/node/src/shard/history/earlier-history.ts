@@ -6,7 +6,7 @@
 import type { Snapshot } from "@titan/bitcask";
 import { type Clock, MalformedBytes } from "@titan/platform";
 import type { Command } from "@titan/raft";
-import { nameOf, toStoreKey } from "../../model/kv/keyspace.js";
+import { toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { KvError } from "../../model/kv/kv-error.js";
 import { type Entry, toRevision } from "../../model/kv/requests.js";
 import { sleep } from "../../model/waiting.js";
@@ -227,11 +227,11 @@ class PastState implements WritableState {
 
   #note(kind: ChangeKind, storeKey: Uint8Array, stored: Uint8Array | undefined): void {
     this.#changes.push({ kind, storeKey, stored });
-    this.#left.set(nameOf(storeKey), stored);
+    this.#left.set(toMapKey(storeKey), stored);
   }
 
   #storedAt(storeKey: Uint8Array): Uint8Array | undefined {
-    const name = nameOf(storeKey);
+    const name = toMapKey(storeKey);
     if (this.#left.has(name)) return this.#left.get(name);
     const stored = this.#lookup(storeKey);
     if (stored === undefined || revisionOf(stored) > this.#floor) throw new Unknowable();

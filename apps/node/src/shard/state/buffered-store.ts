@@ -11,7 +11,7 @@
 
 import type { BatchOperation, Bitcask, ScanOptions, Snapshot } from "@titan/bitcask";
 import { ChurnMap, type Clock } from "@titan/platform";
-import { MAX_KEYSPACE_NUMBER, nameOf, toStoreKey } from "../../model/kv/keyspace.js";
+import { MAX_KEYSPACE_NUMBER, toMapKey, toStoreKey } from "../../model/kv/keyspace.js";
 import { isRetryableWrite } from "../replica-errors.js";
 import type { ShardRange } from "../shard-replica.js";
 import { ShardUsage } from "./shard-usage.js";
@@ -133,7 +133,7 @@ export class BufferedStore {
     const key = given.buffer.byteLength > Buffer.poolSize ? Buffer.from(given) : given;
     this.usage.noteWrite(key, value);
     const change: Change = value === null ? { type: "delete", key } : { type: "put", key, value };
-    this.#buffer.set(nameOf(key), change);
+    this.#buffer.set(toMapKey(key), change);
     this.#bytes += key.length + (value?.length ?? 0) + RECORD_OVERHEAD_BYTES;
   }
 
@@ -228,7 +228,7 @@ export class BufferedStore {
 
   #buffered(key: Uint8Array): Change | undefined {
     this.#assertSound();
-    return this.#buffer.size === 0 ? undefined : this.#buffer.get(nameOf(key));
+    return this.#buffer.size === 0 ? undefined : this.#buffer.get(toMapKey(key));
   }
 
   /** Scans the store between the buffered keys, so a value that they replace is never read. */
@@ -272,7 +272,7 @@ function indexBytesOf({ length }: Uint8Array): number {
 /** The names that are in a range, in its order. Names compare like their keys. */
 function namesIn(range: KeyRange, names: Iterable<string>): string[] {
   const bounds = [range.gt, range.gte, range.prefix, range.lt];
-  const [gt = "", gte = "", prefix = "", lt] = bounds.map((key) => key && nameOf(key));
+  const [gt = "", gte = "", prefix = "", lt] = bounds.map((key) => key && toMapKey(key));
   const found: string[] = [];
   for (const name of names) {
     const isInside = name > gt && name >= gte && (lt === undefined || name < lt);

@@ -10,7 +10,7 @@
  */
 
 import { MalformedBytes } from "@titan/platform";
-import { nameOf } from "../../model/kv/keyspace.js";
+import { toMapKey } from "../../model/kv/keyspace.js";
 import type { ShardChange, ShardHistory } from "../shard-replica.js";
 import {
   checkRecords,
@@ -225,7 +225,7 @@ export class ChangeHistory {
     const value: LargeValue = { stored, isReplaced: false };
     const { segment, at } = this.#append(head, NOTHING);
     segment.large.set(at, value);
-    this.#largeOfLast.set(nameOf(storeKey), value);
+    this.#largeOfLast.set(toMapKey(storeKey), value);
     if (stored !== undefined) this.#recent.add(value);
   }
 
@@ -256,7 +256,7 @@ export class ChangeHistory {
       this.#largeOfLast.clear();
       return;
     }
-    const earlier = this.#largeOfLast.get(nameOf(storeKey));
+    const earlier = this.#largeOfLast.get(toMapKey(storeKey));
     if (earlier !== undefined) earlier.isReplaced = true;
   }
 

@@ -7,7 +7,7 @@
  */
 
 import { AFTER_ALL_KEYS, HoldIndex, type TextSpan } from "@titan/platform";
-import { nameOf } from "../../model/kv/keyspace.js";
+import { toMapKey } from "../../model/kv/keyspace.js";
 import { isStepFull } from "../../model/kv/limits.js";
 import type { ShardRange } from "../shard-replica.js";
 import { type StoreReader, storeRange } from "./buffered-store.js";
@@ -52,7 +52,7 @@ export class HoldTable {
   /** Ends the hold of a key, if it has one. It must be called for every key that is written. */
   release(storeKey: Uint8Array): void {
     if (this.#ends.size === 0) return;
-    const name = nameOf(storeKey);
+    const name = toMapKey(storeKey);
     this.#held.release(name);
     const untilMs = this.#ends.get(name);
     if (untilMs === undefined) return;
@@ -85,8 +85,8 @@ export class HoldTable {
   *freeKeys(range: ShardRange, nowMs: number): Generator<Buffer> {
     const { gt, gte = NOTHING, lt } = storeRange(range);
     const span = {
-      from: gt ? `${nameOf(gt)}\0` : nameOf(gte),
-      to: lt ? nameOf(lt) : AFTER_ALL_KEYS,
+      from: gt ? `${toMapKey(gt)}\0` : toMapKey(gte),
+      to: lt ? toMapKey(lt) : AFTER_ALL_KEYS,
     };
     const { reverse } = range;
     const keysIn = (part: TextSpan) => this.#namesIn(part, reverse);
@@ -101,11 +101,11 @@ export class HoldTable {
   *#namesIn({ from, to }: TextSpan, reverse: boolean): Generator<string> {
     const gte = Buffer.from(from, "latin1");
     const lt = to === AFTER_ALL_KEYS ? undefined : Buffer.from(to, "latin1");
-    for (const key of this.#db.keysSync({ gte, lt, reverse })) yield nameOf(key);
+    for (const key of this.#db.keysSync({ gte, lt, reverse })) yield toMapKey(key);
   }
 
   #index(storeKey: Uint8Array, untilMs: number): void {
-    const name = nameOf(storeKey);
+    const name = toMapKey(storeKey);
     this.#ends.set(name, untilMs);
     this.#held.hold(name, untilMs);
     this.#earliestEndMs = Math.min(this.#earliestEndMs, untilMs);

@@ -10,11 +10,11 @@ export function timedOut(outcome: Outcome): KvError {
 }
 
 /** `TIMED_OUT` when no time was left at the call, or it was cancelled before. */
-export function limitsRefusal({ timeoutMs, signal }: CallLimits): KvError | undefined {
+export function limitsRefusal({ timeoutMs, signal }: RequestScope): KvError | undefined {
   return timeoutMs > 0 && signal?.aborted !== true ? undefined : timedOut("not-applied");
 }
 
-export function checkLimits(limits: CallLimits): void {
+export function checkLimits(limits: RequestScope): void {
   const refusal = limitsRefusal(limits);
   if (refusal !== undefined) throw refusal;
 }
@@ -22,7 +22,7 @@ export function checkLimits(limits: CallLimits): void {
 /** As `promise`, but rejects as soon as the call is cancelled: nobody waits for it any more. */
 export function unlessCancelled<Result>(
   promise: Promise<Result>,
-  { signal }: CallLimits,
+  { signal }: RequestScope,
   outcome: Outcome,
 ): Promise<Result> {
   if (signal === undefined) return promise;
@@ -33,7 +33,7 @@ export function unlessCancelled<Result>(
   });
 }
 
-export interface CallLimits {
+export interface RequestScope {
   /** Milliseconds that the call may take from now on. */
   readonly timeoutMs: number;
   readonly signal?: AbortSignal;
@@ -44,10 +44,10 @@ export interface CallLimits {
 export class Deadline {
   readonly #clock: Timers;
   readonly #endMs: number;
-  readonly #limits: CallLimits;
+  readonly #limits: RequestScope;
 
   /** @param startedMs monotonic, when the request began */
-  constructor(clock: Timers, limits: CallLimits, startedMs: number = clock.monotonicMs()) {
+  constructor(clock: Timers, limits: RequestScope, startedMs: number = clock.monotonicMs()) {
     this.#clock = clock;
     this.#limits = limits;
     this.#endMs = startedMs + limits.timeoutMs;
@@ -62,7 +62,7 @@ export class Deadline {
   }
 
   /** The limits of the next attempt, which may take at most `mostMs`. */
-  limits(mostMs: number = Infinity): CallLimits {
+  limits(mostMs: number = Infinity): RequestScope {
     const { signal, trace } = this.#limits;
     const timeoutMs = Math.min(mostMs, Math.max(0, this.leftMs));
     return signal === undefined ? { timeoutMs, trace } : { timeoutMs, signal, trace };
