@@ -1,19 +1,42 @@
-/** The client as its users see it, with what its calls take and return. All of it is public. */
+/** The public interface of the client. */
 
-import type { Change, InputOf, RawEntry, ValueOf, ValuesOption } from "@titan/platform";
+import type { Change, InputOf, ValueOf, ValuesOption } from "@titan/platform";
 import type { AccessAdmin } from "./admin/access-admin.js";
 import type { ClusterAdmin } from "./admin/cluster-admin.js";
 import type { NodeStatus } from "./admin/cluster-status.js";
 import type { LogAdmin } from "./admin/log-admin.js";
 import type { QuotaAdmin } from "./admin/quota-admin.js";
-import type { ClientError } from "./errors.js";
+import type { DecodeOptions } from "./errors.js";
 import type { Key, KeyOf, KeysOption } from "./keys.js";
 import type { Election } from "./locks/election.js";
 import type { Lease, LeaseOptions } from "./locks/lease.js";
 import type { Lock, LockOptions } from "./locks/lock.js";
 import type { DeleteRangeOptions, RangeOptions, ScanOptions, TakeOptions } from "./range-calls.js";
+import type {
+  BatchOperation,
+  BatchOptions,
+  BatchResult,
+  CallOptions,
+  CasRequest,
+  CasResult,
+  DeleteOptions,
+  Entry,
+  IncrementOptions,
+  IncrementResult,
+  KeyEntry,
+  PutEntry,
+  PutOptions,
+  ReadOptions,
+  TxnRequest,
+  TxnResult,
+  UpdateOptions,
+  WriteResult,
+} from "./requests.js";
 import type { Mirror, MirrorOptions } from "./watch/mirror.js";
 import type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch/watch.js";
+
+export type * from "./requests.js";
+export type { DecodeOptions };
 
 /** What a view sees differently from its client. */
 export interface ViewOptions<Keys extends KeysOption = KeysOption> {
@@ -227,181 +250,4 @@ export interface TitanClient<V = string, K extends Key = string, W = V> extends 
 
   /** Ends running and later calls with `CLIENT_CLOSED`. It is idempotent, and never rejects. */
   close(): Promise<void>;
-}
-
-export interface CallOptions {
-  /** The call's deadline, with waiting and retries. @default the client's `timeoutMs` */
-  readonly timeoutMs?: number | undefined;
-  /** Ends the call with `CLIENT_ABORTED` when it fires. */
-  readonly signal?: AbortSignal | undefined;
-}
-
-export interface ReadOptions extends CallOptions {
-  /**
-   * A linearizable read sees every write that was answered before it began. A stale one is served
-   * by any replica, even one that is cut off from the others. @default "linearizable"
-   */
-  readonly consistency?: "linearizable" | "stale" | undefined;
-  /**
-   * Makes a stale read fail with `CLIENT_FAILED_PRECONDITION` (reason `TOO_STALE`) unless the
-   * replica's state is provably younger than this; at least 1. @default any age
-   */
-  readonly maxStalenessMs?: number | undefined;
-  /**
-   * Also asks a second connected node if there is no answer by then, and takes the first answer; at
-   * least 1. A value just above the usual latency cuts the tail cheaply. @default never
-   */
-  readonly hedgeAfterMs?: number | undefined;
-}
-
-export interface DecodeOptions {
-  /**
-   * Receives each entry that does not decode, as bytes, with its `CLIENT_DECODE_FAILED`. The call
-   * continues without that entry, and does not wait for a promise. @default the call fails
-   */
-  readonly onError?: ((error: ClientError, entry: RawEntry) => unknown) | undefined;
-}
-
-export interface WriteOptions extends CallOptions {
-  /** Milliseconds that the value lives once written; at least 1. @default it does not expire */
-  readonly ttlMs?: number | undefined;
-}
-
-interface RetryUnknown {
-  /**
-   * Also retries when it is unknown whether the write happened. It may then happen twice, and undo
-   * a write in between. A `delete` may report `false` for a key that it removed. @default false
-   */
-  readonly retryUnknown?: boolean | undefined;
-}
-
-export interface PutEntry<V> {
-  readonly key: Key;
-  readonly value: V;
-  /** Milliseconds that the value lives once written; at least 1. @default that of the call */
-  readonly ttlMs?: number | undefined;
-}
-
-export interface PutOptions extends WriteOptions, RetryUnknown {}
-export interface DeleteOptions extends CallOptions, RetryUnknown {}
-
-export interface WriteResult {
-  /** The version of the key after the write. Revisions grow with every change of a shard. */
-  readonly revision: number;
-}
-
-/** A key with what is stored under it. */
-export interface Entry<V, K extends Key = string> {
-  readonly key: K;
-  readonly value: V;
-  /** The version of the key: the revision of its last change. */
-  readonly revision: number;
-  /** Milliseconds left to live when the server answered; absent when the key does not expire. */
-  readonly ttlMs?: number;
-}
-
-/** A key without its value. */
-export type KeyEntry<K extends Key = string> = Omit<Entry<unknown, K>, "value">;
-
-export interface BatchOptions extends CallOptions {
-  /**
-   * Allows keys of several shards. Each shard's part is atomic, but the whole is not. Otherwise
-   * such a batch fails with `CLIENT_FAILED_PRECONDITION` (reason `CROSS_SHARD`). @default false
-   */
-  readonly allowNonAtomic?: boolean | undefined;
-}
-
-export type BatchOperation<V> =
-  | {
-      readonly type: "put";
-      readonly key: Key;
-      readonly value: V;
-      readonly ttlMs?: number | undefined;
-    }
-  | { readonly type: "delete"; readonly key: Key };
-
-export interface BatchResult {
-  /** One position for each shard that was written. */
-  readonly revisions: readonly { readonly shard: number; readonly revision: number }[];
-}
-
-/** The state that `cas` expects: this value, this version, no value at all, or any value. */
-export type Expected<V> =
-  | { readonly value: V }
-  | { readonly revision: number }
-  | "absent"
-  | "present";
-
-/** What `cas` does on a match: store `value` (for `ttlMs` milliseconds), or remove the key. */
-export type CasRequest<V> = { readonly expected: Expected<V> } & (
-  | {
-      readonly value: V;
-      readonly ttlMs?: number | undefined;
-      readonly remove?: undefined | false;
-    }
-  | { readonly remove: true; readonly value?: undefined; readonly ttlMs?: undefined }
-);
-
-/** Whether the key was as expected; when it was not, what it held instead. */
-export type CasResult<V, K extends Key = string> =
-  | { readonly applied: true; readonly revision: number }
-  | { readonly applied: false; readonly current: Entry<V, K> | undefined };
-
-export interface IncrementResult extends WriteResult {
-  /** The counter after the change, within ±(2^53 - 1). */
-  readonly value: number;
-}
-
-/**
- * How what is stored must relate to what is given. JSON numbers compare as numbers, strings and
- * bytes in byte order. JSON values are equal whatever their formatting and field order.
- */
-export type Comparison = "equal" | "not-equal" | "less" | "greater";
-
-/**
- * A condition on a key's value, revision or existence; `is` defaults to "equal". A missing key has
- * revision 0, and "not-equal" is the only comparison by value that holds for it.
- */
-export type TxnCompare<V> = { readonly key: Key } & (
-  | {
-      readonly value: V;
-      readonly is?: Comparison | undefined;
-      /** Compares strings or bytes as JSON text, so that the counter "9" is less than "30". */
-      readonly as?: "json" | undefined;
-    }
-  | { readonly revision: number; readonly is?: Comparison | undefined }
-  | { readonly exists: boolean }
-);
-
-export type TxnOperation<V> = BatchOperation<V> | { readonly type: "get"; readonly key: Key };
-
-export interface TxnRequest<V> {
-  /** The conditions. An empty list holds. */
-  readonly if?: readonly TxnCompare<V>[] | undefined;
-  /** Done in order when all conditions hold. */
-  readonly then?: readonly TxnOperation<V>[] | undefined;
-  /** Done in order when one does not. */
-  readonly otherwise?: readonly TxnOperation<V>[] | undefined;
-}
-
-export type TxnAnswer<V, K extends Key = string> =
-  | { readonly type: "put" }
-  | { readonly type: "delete"; readonly existed: boolean }
-  | { readonly type: "get"; readonly entry: Entry<V, K> | undefined };
-
-export interface TxnResult<V, K extends Key = string> extends WriteResult {
-  /** Whether all conditions held. */
-  readonly succeeded: boolean;
-  /** One for each operation of the list that was done. */
-  readonly answers: readonly TxnAnswer<V, K>[];
-}
-
-export interface UpdateOptions extends CallOptions {
-  /** Milliseconds that the new value lives; at least 1. @default the key keeps its expiry */
-  readonly ttlMs?: number | undefined;
-}
-
-export interface IncrementOptions extends UpdateOptions {
-  /** Like `ttlMs`, but applies only if this call creates the counter. Give one of the two. */
-  readonly initialTtlMs?: number | undefined;
 }

@@ -5,11 +5,11 @@
  */
 import { type ComparedEntry, conditionHolds, isOrdering } from "@titan/platform";
 import type { CompareAndSetRequest, TxnResponse } from "@titan/proto";
-import type { CallOptions, CasRequest, CasResult, TxnRequest, TxnResult } from "./api.js";
 import { isClientError, notApplied } from "./errors.js";
 import { type Key, toLatin1 } from "./keys.js";
-import type { View } from "./kv-client.js";
 import { type KeyCondition, type Transaction, toCompare } from "./messages.js";
+import type { CallOptions, CasRequest, CasResult, TxnRequest, TxnResult } from "./requests.js";
+import type { View } from "./view.js";
 
 type Steps = Transaction["then"];
 /** Gives the options for the next request of a call, with the time that is left. */

@@ -1,6 +1,7 @@
 /** A wrong argument rejects with `TypeError` or `RangeError`, all else with {@link ClientError}. */
 
-import type { TxnResult } from "./api.js";
+import type { RawEntry } from "@titan/platform";
+import type { TxnResult } from "./requests.js";
 
 /** Codes may be added, but never change. */
 export const CLIENT_ERROR_CODES = Object.freeze([
@@ -60,6 +61,14 @@ export interface ClientErrorInit {
   readonly taken?: ClientError["taken"] | undefined;
   readonly key?: Uint8Array | undefined;
   readonly result?: ClientError["result"] | undefined;
+}
+
+export interface DecodeOptions {
+  /**
+   * Receives each entry that does not decode, as bytes, with its `CLIENT_DECODE_FAILED`. The call
+   * continues without that entry, and does not wait for a promise. @default the call fails
+   */
+  readonly onError?: ((error: ClientError, entry: RawEntry) => unknown) | undefined;
 }
 
 const MARK = Symbol.for("@titan/client:ClientError");

@@ -72,12 +72,7 @@ export {
   optionsFromEnv,
   type TlsOptions,
 } from "./transport/credential-options.js";
+export type { WatchPosition } from "./watch/history-places.js";
 export type { Mirror, MirrorOptions } from "./watch/mirror.js";
 export type { MirrorChange } from "./watch/mirror-contents.js";
-export type {
-  KeyWatchEvent,
-  Watch,
-  WatchEvent,
-  WatchOptions,
-  WatchPosition,
-} from "./watch/watch.js";
+export type { KeyWatchEvent, Watch, WatchEvent, WatchOptions } from "./watch/watch.js";

@@ -4,9 +4,9 @@ import { TextDecoder } from "node:util";
 import { isBytes, utf8ToBytes } from "@titan/platform";
 import type { KeyRange } from "@titan/proto";
 import { notApplied } from "./errors.js";
+import type { Key } from "./requests.js";
 
-/** A key as calls take it: text (stored as UTF-8) or bytes. 1 to 65,535 bytes. */
-export type Key = string | Uint8Array;
+export type { Key };
 
 /** How keys come back from calls: as text, or as bytes for keys that are not UTF-8. */
 export type KeysOption = "string" | "bytes";

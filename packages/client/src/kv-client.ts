@@ -18,8 +18,7 @@ import { type NodeStatus, nodeStatus } from "./admin/cluster-status.js";
 import type { LogAdmin } from "./admin/log-admin.js";
 import type { QuotaAdmin } from "./admin/quota-admin.js";
 import type * as api from "./api.js";
-import type { CallScope } from "./call/call-scope.js";
-import { type Caller, READ, REPEATABLE_WRITE } from "./call/caller.js";
+import { READ, REPEATABLE_WRITE } from "./call/caller.js";
 import { cas, txn } from "./conditional-writes.js";
 import { checkKeysOption, type Key, type KeysOption, keyToBytes } from "./keys.js";
 import { createElection, type Election } from "./locks/election.js";
@@ -48,10 +47,10 @@ import {
   type TakeOptions,
   take,
 } from "./range-calls.js";
+import type { CallScope } from "./retry/call-scope.js";
 import { parseEndpoint } from "./routing/endpoint-address.js";
-import type { Scanner } from "./scanner.js";
-import type { Updater } from "./updater.js";
 import { increment, update } from "./value-changes.js";
+import type { Shared, View } from "./view.js";
 import { LiveMirror, type Mirror, type MirrorOptions } from "./watch/mirror.js";
 import {
   EventWatch,
@@ -61,22 +60,6 @@ import {
   type WatchEvent,
   type WatchOptions,
 } from "./watch/watch.js";
-import type { Watcher } from "./watch/watcher.js";
-
-/** What a client and its views share. */
-export interface Shared extends Pick<api.TitanClient, "admin" | "logs" | "quotas"> {
-  readonly caller: Caller;
-  readonly scanner: Scanner;
-  readonly updater: Updater;
-  readonly watcher: Watcher;
-}
-
-/** What the calls of one view work with. */
-export interface View<V = unknown, K extends Key = Key> extends Shared {
-  readonly codec: MessageCodec<V, K>;
-  /** "" is the default keyspace. */
-  readonly keyspace: string;
-}
 
 /** What each view has for itself. */
 interface ViewSettings<V> {

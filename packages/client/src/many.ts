@@ -1,10 +1,10 @@
 /** Makes many calls within one deadline, at most `maxConcurrentCalls` at a time. */
 
-import type { CallOptions } from "./api.js";
-import { wholeMs } from "./call/call-scope.js";
 import type { Caller } from "./call/caller.js";
 import { asUncertain, isUncertain } from "./call/outcomes.js";
 import { type Key, keyToBytes } from "./keys.js";
+import type { CallOptions } from "./requests.js";
+import { wholeMs } from "./retry/call-scope.js";
 
 const DELETED_AT_ONCE = 256;
 

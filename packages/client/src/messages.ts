@@ -25,6 +25,9 @@ import {
   type TxnResponse,
   type ReadOptions as WireReadOptions,
 } from "@titan/proto";
+import { afterCall, ClientError, notApplied } from "./errors.js";
+import { copyOf, type Key, type KeysOption, keyFromBytes, keyToBytes, NO_BYTES } from "./keys.js";
+import { checkInteger, checkOptional } from "./options.js";
 import type {
   BatchOperation,
   CasRequest,
@@ -37,10 +40,7 @@ import type {
   TxnOperation,
   TxnRequest,
   TxnResult,
-} from "./api.js";
-import { afterCall, ClientError, notApplied } from "./errors.js";
-import { copyOf, type Key, type KeysOption, keyFromBytes, keyToBytes, NO_BYTES } from "./keys.js";
-import { checkInteger, checkOptional } from "./options.js";
+} from "./requests.js";
 
 const NO_RESULT = "the server answers a part of the transaction with nothing";
 export const OPERATORS = {

@@ -1,10 +1,10 @@
 /** The options of a client, their defaults, and checks of arguments. */
 
 import { checkOptions, guardListener, type OptionNames, type ValuesOption } from "@titan/platform";
-import type { CallOptions, WriteOptions } from "./api.js";
 import type { Interceptor } from "./call/interceptors.js";
 import { checkKeysOption, type KeysOption } from "./keys.js";
 import type { Endpoint, Logger } from "./ports.js";
+import type { CallOptions, WriteOptions } from "./requests.js";
 import { parseEndpoint } from "./routing/endpoint-address.js";
 import {
   type CredentialOptions,

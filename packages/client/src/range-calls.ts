@@ -7,8 +7,7 @@ import {
   takeDecodable,
 } from "@titan/platform";
 import type { KeyValue } from "@titan/proto";
-import type { CallOptions, DecodeOptions, Entry, ReadOptions } from "./api.js";
-import { afterCall } from "./errors.js";
+import { afterCall, type DecodeOptions } from "./errors.js";
 import {
   BOUNDS,
   type Key,
@@ -17,10 +16,11 @@ import {
   toBoundedRange,
   toKeyRange,
 } from "./keys.js";
-import type { View } from "./kv-client.js";
 import { partlyDone } from "./many.js";
 import { freshness } from "./messages.js";
 import { CALL_OPTIONS, checkInteger, checkOptional } from "./options.js";
+import type { CallOptions, Entry, ReadOptions } from "./requests.js";
+import type { View } from "./view.js";
 import { takeWithin } from "./waiting-takes.js";
 
 /** Which keys are read, in byte order. Without bounds: all of them. */

@@ -5,13 +5,13 @@
  * nothing, since a proxy may have cut it short. The deadline counts the wait for each page.
  */
 import type { ScanRequest, ScanResponse } from "@titan/proto";
-import type { CallOptions } from "./api.js";
 import { Attempts } from "./call/attempts.js";
-import { type CallScope, nothing } from "./call/call-scope.js";
 import { type Caller, READ } from "./call/caller.js";
-import { connectionLost } from "./call/failure-mapping.js";
 import { tracedStream } from "./call/interceptors.js";
 import { notApplied } from "./errors.js";
+import type { CallOptions } from "./requests.js";
+import { type CallScope, nothing } from "./retry/call-scope.js";
+import { connectionLost } from "./retry/failure-mapping.js";
 import type { Route } from "./routing/endpoint-pool.js";
 
 const LATE = "the next page did not come in time";

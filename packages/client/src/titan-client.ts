@@ -7,12 +7,13 @@ import { createQuotaAdmin } from "./admin/quota-admin.js";
 import type { TitanClient as Api } from "./api.js";
 import { Caller } from "./call/caller.js";
 import type { Key, KeyOf, KeysOption } from "./keys.js";
-import { KvClient, type Shared } from "./kv-client.js";
+import { KvClient } from "./kv-client.js";
 import { type ClientOptions, type ResolvedOptions, resolveOptions } from "./options.js";
 import { type ClientPorts, systemClock, systemRandom } from "./ports.js";
 import { Scanner } from "./scanner.js";
 import { createGrpcTransport } from "./transport/grpc-transport.js";
 import { Updater } from "./updater.js";
+import { type Shared } from "./view.js";
 import { Watcher } from "./watch/watcher.js";
 
 /**

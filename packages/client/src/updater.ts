@@ -11,8 +11,6 @@
 import { AsyncResource } from "node:async_hooks";
 import { ChurnMap, REMOVE, type Remove } from "@titan/platform";
 import type { CompareAndSetRequest, KeyValue } from "@titan/proto";
-import type { CallOptions } from "./api.js";
-import type { CallScope } from "./call/call-scope.js";
 import type { Caller } from "./call/caller.js";
 import {
   abortedError,
@@ -22,6 +20,8 @@ import {
   notApplied,
   type Outcome,
 } from "./errors.js";
+import type { CallOptions } from "./requests.js";
+import type { CallScope } from "./retry/call-scope.js";
 
 /** A round waits this long for asynchronous functions; a slower one joins a later round. */
 const ROUND_WAIT_MS = 100;

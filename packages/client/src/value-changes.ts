@@ -8,12 +8,12 @@ import {
   counterSum,
   REMOVE,
 } from "@titan/platform";
-import type { IncrementOptions, IncrementResult, UpdateOptions } from "./api.js";
 import { sharedDeadline } from "./conditional-writes.js";
 import { afterCall, notApplied } from "./errors.js";
 import { type Key, keyToBytes } from "./keys.js";
-import type { View } from "./kv-client.js";
 import { checkOptional } from "./options.js";
+import type { IncrementOptions, IncrementResult, UpdateOptions } from "./requests.js";
+import type { View } from "./view.js";
 
 export async function update<V>(
   { codec, keyspace, updater }: View<V>,

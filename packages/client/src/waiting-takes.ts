@@ -4,8 +4,8 @@
  */
 import { onAbort } from "@titan/platform";
 import { type RangeBounds, toBoundedRange, toLatin1 } from "./keys.js";
-import type { View } from "./kv-client.js";
 import type { Clock } from "./ports.js";
+import type { View } from "./view.js";
 import { EventWatch } from "./watch/watch.js";
 
 /** No watch reports the end of a hold, so one take of each range also polls this often. */

@@ -4,8 +4,8 @@ import { ClientError } from "../src/errors.js";
 import type { CasRequest } from "../src/index.js";
 import {
   type LeaseCalls,
-  MOST_LEASE_KEYS,
-  MOST_LEASE_PUTS,
+  MAX_LEASE_KEYS,
+  MAX_LEASE_PUTS,
   RenewedLease,
 } from "../src/locks/lease.js";
 import { VirtualClock } from "./fakes/virtual-clock.js";
@@ -332,7 +332,7 @@ describe("a lease", () => {
 
   test("lets no more puts of a key wait than its bound, and takes others again", async () => {
     store.fates.push("hangs");
-    const waiting = Array.from({ length: MOST_LEASE_PUTS }, () => lease.put("a", "v"));
+    const waiting = Array.from({ length: MAX_LEASE_PUTS }, () => lease.put("a", "v"));
     for (const put of waiting) put.catch(() => undefined);
     await expect(lease.put("a", "v")).rejects.toMatchObject({
       code: "CLIENT_OVERLOADED",
@@ -340,7 +340,7 @@ describe("a lease", () => {
     });
     await lease.put("b", "v");
     store.fates.push("refused");
-    for (let turn = 0; turn < 2 * MOST_LEASE_PUTS; turn += 1) {
+    for (let turn = 0; turn < 2 * MAX_LEASE_PUTS; turn += 1) {
       await lease.put("b", `${turn}`).catch(() => undefined);
     }
     await lease.put("b", "the last one");
@@ -349,10 +349,10 @@ describe("a lease", () => {
   });
 
   test("keeps no more than its bound of keys", async () => {
-    const keys = Array.from({ length: MOST_LEASE_KEYS }, (_, at) => `${at}`);
+    const keys = Array.from({ length: MAX_LEASE_KEYS }, (_, at) => `${at}`);
     await Promise.all(keys.map((key) => lease.put(key, "v")));
     await expect(lease.put("one more", "v")).rejects.toMatchObject({ code: "CLIENT_OVERLOADED" });
     await lease.put("7", "again");
-    expect(lease.keys).toHaveLength(MOST_LEASE_KEYS);
+    expect(lease.keys).toHaveLength(MAX_LEASE_KEYS);
   });
 });

@@ -1,10 +1,10 @@
 import { ChurnSet } from "@titan/platform";
 import { describe, expect, test } from "vitest";
-import { CallScope } from "../src/call/call-scope.js";
 import type { Holding } from "../src/call/caller.js";
 import { ClientError } from "../src/errors.js";
 import type { CasRequest, CasResult, KeyWatchEvent } from "../src/index.js";
 import { acquire, type Lock, type LockCalls, tryAcquire } from "../src/locks/lock.js";
+import { CallScope } from "../src/retry/call-scope.js";
 import { seeded } from "./fakes/fake-transport.js";
 import { settle, VirtualClock } from "./fakes/virtual-clock.js";
 

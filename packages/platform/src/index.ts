@@ -15,6 +15,8 @@ export { HeldDirectory } from "./directory/held-directory.js";
 export { HoldIndex } from "./hold-index.js";
 export { allowPingsWhileDraining } from "./http2-drain.js";
 export { guardListener, guardRejection, warnOfFailure } from "./listeners.js";
+export { NodeFileSystem } from "./node/node-file-system.js";
+export { NodeProcessTable } from "./node/process-table.js";
 export {
   checkOptions,
   misnamedOptionCheck,
@@ -45,9 +47,7 @@ export { SystemClock, SystemRandom } from "./system/clock-and-random.js";
 export { availableBytes, isHeldOpen, isUnableToSync, syncNames } from "./system/disk-limits.js";
 export { AddressPool, freeAddress, freeAddresses } from "./system/free-addresses.js";
 export { memoryLimit } from "./system/memory-limit.js";
-export { NodeFileSystem } from "./system/node-file-system.js";
 export { bootId } from "./system/process-identity.js";
-export { NodeProcessTable } from "./system/process-table.js";
 export {
   createSyncedFile,
   readSmallFile,

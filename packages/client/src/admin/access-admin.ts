@@ -2,10 +2,10 @@
 import { createHash, randomBytes } from "node:crypto";
 import { checkOptions } from "@titan/platform";
 import type { AccessGrant } from "@titan/proto";
-import type { CallOptions } from "../api.js";
 import { type Caller, REPEATABLE_WRITE } from "../call/caller.js";
 import { boundToBytes, type Key } from "../keys.js";
 import { CALL_OPTIONS, checkOptional, WRITE_OPTIONS } from "../options.js";
+import type { CallOptions } from "../requests.js";
 
 /** `"permissive"` allows every call, and logs those that `"on"` would deny. */
 export type AccessMode = "off" | "permissive" | "on";

@@ -1,8 +1,8 @@
 /** Administers a cluster: its nodes, leaders, balancer and keyspaces. */
 
-import type { CallOptions } from "../api.js";
 import { type Caller, REPEATABLE_WRITE } from "../call/caller.js";
 import { checkOptional } from "../options.js";
+import type { CallOptions } from "../requests.js";
 
 /**
  * Any node takes these orders, and those on nodes, leaders and the balancer may be repeated. They

@@ -1,9 +1,9 @@
 /** The log levels of running nodes. */
 import { checkOptions } from "@titan/platform";
 import type { GetLogLevelsResponse } from "@titan/proto";
-import type { CallOptions } from "../api.js";
 import { type Caller, READ, REPEATABLE_WRITE } from "../call/caller.js";
 import { CALL_OPTIONS } from "../options.js";
+import type { CallOptions } from "../requests.js";
 
 /** `"default"` is the level that a node was started with. */
 export type NodeLogLevel = "debug" | "info" | "warn" | "error" | "silent" | "default";

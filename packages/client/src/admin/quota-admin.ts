@@ -1,7 +1,7 @@
 /** Quotas of keyspaces. */
 import { checkOptions } from "@titan/platform";
-import type { CallOptions } from "../api.js";
 import type { Caller } from "../call/caller.js";
+import type { CallOptions } from "../requests.js";
 
 /** Limits to change. One that is left out stays as it is, and `null` removes it. */
 export interface QuotaLimits {

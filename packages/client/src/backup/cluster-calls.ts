@@ -1,12 +1,13 @@
 /** The calls of a backup or a restore, over the connections of the user's client. */
 
 import type { GetStatusResponse } from "@titan/proto";
-import type { CallOptions, TitanClient } from "../api.js";
+import type { TitanClient } from "../api.js";
 import { type Caller, READ, REPEATABLE_WRITE } from "../call/caller.js";
 import { isClientError } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { KvClient } from "../kv-client.js";
 import type { Clock } from "../ports.js";
+import type { CallOptions } from "../requests.js";
 import type { BackupKeyspace, BackupPlan } from "./manifest.js";
 import type { BackupClient, TransferOptions } from "./options.js";
 

@@ -1,7 +1,7 @@
 /** Reads and writes the records in a backup's frames, and counts what they hold. */
 
 import { type KeyValue, ReadPinResponse, type ShardPin } from "@titan/proto";
-import { throwIfAborted } from "../call/call-scope.js";
+import { throwIfAborted } from "../retry/call-scope.js";
 import type { ClusterSettings } from "./cluster-calls.js";
 import { corrupt, isBackupError } from "./errors.js";
 import { FORMAT_VERSION, Frames, HEADER_BYTES, type ReadBytes } from "./frames.js";

@@ -2,7 +2,7 @@
 import { type FileHandle, mkdir, open, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { isUnableToSync } from "@titan/platform";
-import { throwIfAborted } from "../call/call-scope.js";
+import { throwIfAborted } from "../retry/call-scope.js";
 import { BackupError, io } from "./errors.js";
 import type { ReadBytes } from "./frames.js";
 import type { BackupManifest } from "./manifest.js";

@@ -7,7 +7,7 @@
 
 import { checkOptions } from "@titan/platform";
 import type { KeyValue, ShardPin } from "@titan/proto";
-import { throwIfAborted } from "../call/call-scope.js";
+import { throwIfAborted } from "../retry/call-scope.js";
 import type { ClusterSettings } from "./cluster-calls.js";
 import { corrupt, mismatch } from "./errors.js";
 import { Frames, HEADER_BYTES } from "./frames.js";

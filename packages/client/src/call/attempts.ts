@@ -15,11 +15,11 @@ import {
   type Outcome,
 } from "../errors.js";
 import { type Clock, type Logger, type Random, RpcFailure } from "../ports.js";
+import { equalJitterMs, fullJitterMs, type RetryBudget } from "../retry/backoff.js";
+import type { CallScope } from "../retry/call-scope.js";
+import { type CallNature, judge, toClientError } from "../retry/failure-mapping.js";
 import { ConnectFailure, type EndpointPool, type Route } from "../routing/endpoint-pool.js";
 import type { LeaderRoutes } from "../routing/leader-routes.js";
-import { equalJitterMs, fullJitterMs, type RetryBudget } from "./backoff.js";
-import type { CallScope } from "./call-scope.js";
-import { type CallNature, judge, toClientError } from "./failure-mapping.js";
 
 /** A server counts as silent after this time or this share of the timeout, whichever is less. */
 const SILENT_MS = 500;

@@ -1,7 +1,7 @@
 import { ChurnSet } from "@titan/platform";
 import { expect, test } from "vitest";
+import { CallScope, nothing } from "../retry/call-scope.js";
 import { CallLimiter } from "./call-limiter.js";
-import { CallScope, nothing } from "./call-scope.js";
 
 const never = new AbortController().signal;
 

@@ -5,19 +5,19 @@
 import { ChurnSet, isAbortSignal } from "@titan/platform";
 import { type BatchRequest, CALLS, Consistency, type GetRequest } from "@titan/proto";
 import { hashTagOfRange } from "@titan/ring";
-import type { CallOptions, ReadOptions } from "../api.js";
 import { closedError, isClientError, notApplied, withOutcome } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import { checkInteger, type ResolvedOptions } from "../options.js";
 import type { ClientPorts, Clock } from "../ports.js";
+import type { CallOptions, ReadOptions } from "../requests.js";
+import { RetryBudget } from "../retry/backoff.js";
+import { CallScope, takesScopes } from "../retry/call-scope.js";
+import type { CallNature } from "../retry/failure-mapping.js";
 import { ClusterIdentity } from "../routing/cluster-identity.js";
 import { EndpointPool } from "../routing/endpoint-pool.js";
 import { LeaderRoutes } from "../routing/leader-routes.js";
 import { Attempts, type CallContext } from "./attempts.js";
-import { RetryBudget } from "./backoff.js";
 import { CallLimiter } from "./call-limiter.js";
-import { CallScope, takesScopes } from "./call-scope.js";
-import type { CallNature } from "./failure-mapping.js";
 import {
   type Answered,
   type InterceptedCall,

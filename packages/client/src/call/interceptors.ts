@@ -2,7 +2,7 @@
 import { reasonOf, warnOfFailure } from "@titan/platform";
 import { ClientError } from "../errors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
-import { nothing } from "./call-scope.js";
+import { nothing } from "../retry/call-scope.js";
 import { isUncertain } from "./outcomes.js";
 
 export interface InterceptedCall {

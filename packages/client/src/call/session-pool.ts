@@ -3,7 +3,7 @@
  * slow write holds up its window.
  */
 import type { WriteId } from "@titan/proto";
-import type { CallScope } from "./call-scope.js";
+import type { CallScope } from "../retry/call-scope.js";
 
 /** With this many sessions open and full, a write waits for room. */
 const MOST_SESSIONS = 64;

@@ -1,10 +1,11 @@
 /** An adapter for Keyv 5, which Keyv 6 takes too. It imports neither, so that it fits both. */
 import { EventEmitter } from "node:events";
 import { KeyvNamespaces } from "@titan/platform/keyv";
-import type { TitanClient as Api, PutEntry } from "../api.js";
+import type { TitanClient as Api } from "../api.js";
 import { isClientError } from "../errors.js";
 import { deleteEach, partlyDone } from "../many.js";
 import type { ClientOptions } from "../options.js";
+import type { PutEntry } from "../requests.js";
 import { TitanClient } from "../titan-client.js";
 
 export interface KeyvTitanEntry {

@@ -1,11 +1,18 @@
 /** An election is a lock whose holder has a name, and which anybody may observe. */
-import type { ReadOptions, TitanClient } from "../api.js";
+
 import type { Caller } from "../call/caller.js";
 import { isClientError } from "../errors.js";
 import type { Key } from "../keys.js";
 import { MAX_TIMER_MS } from "../options.js";
+import type { Entry, ReadOptions } from "../requests.js";
+import type { WatchEvent, WatchOptions } from "../watch/watch.js";
 import { leaseTtlOf } from "./hold-timer.js";
 import { acquire, type HeldLock, type LockDeps, OWNER_DIGITS } from "./lock.js";
+
+interface ElectionCalls {
+  getEntry(key: Key, options?: ReadOptions): Promise<Entry<string> | undefined>;
+  watch(options: WatchOptions & { keysOnly?: false }): AsyncIterable<WatchEvent<string>>;
+}
 
 export interface CampaignOptions {
   /** How soon a leader that is gone is replaced, from 1_000 ms to a day. @default 10_000 */
@@ -60,7 +67,7 @@ const READ_MS = 60_000;
 export function createElection(
   key: Key,
   caller: Caller,
-  deps: LockDeps & { readonly calls: TitanClient },
+  deps: LockDeps & { readonly calls: ElectionCalls },
 ): Election {
   const { calls } = deps;
   return {
@@ -89,7 +96,7 @@ function leadershipOf(lock: HeldLock, name: string): Leadership {
 
 async function* observe(
   key: Key,
-  calls: TitanClient,
+  calls: ElectionCalls,
   { signal }: ObserveOptions,
 ): AsyncGenerator<Leader | undefined, void> {
   // `null` means that nothing has been yielded yet, and `undefined` that nobody leads.

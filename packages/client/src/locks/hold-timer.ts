@@ -6,9 +6,9 @@
  * counts as over unless the cluster confirms it shortly.
  */
 
-import { nothing } from "../call/call-scope.js";
 import { checkInteger, MAX_TIMER_MS } from "../options.js";
 import type { Clock } from "../ports.js";
+import { nothing } from "../retry/call-scope.js";
 import type { LeaseOptions } from "./lease.js";
 
 /** When a lease was requested. Counting from then is safe, as the cluster starts it later. */

@@ -6,13 +6,20 @@
  * leased key and let the others refer to it.
  */
 import { setMaxListeners } from "node:events";
-import type { CallOptions, TitanClient, WriteResult } from "../api.js";
-import { nothing, wholeMs } from "../call/call-scope.js";
 import type { Holding } from "../call/caller.js";
 import { asUncertain, isUncertain } from "../call/outcomes.js";
 import { isClientError, notApplied } from "../errors.js";
 import { type Key, keyToBytes, toLatin1 } from "../keys.js";
 import type { Clock } from "../ports.js";
+import type {
+  CallOptions,
+  CasRequest,
+  CasResult,
+  Entry,
+  PutOptions,
+  WriteResult,
+} from "../requests.js";
+import { nothing, wholeMs } from "../retry/call-scope.js";
 import {
   HoldTimer,
   hasPassedByWall,
@@ -48,15 +55,19 @@ export interface Lease<V = string> extends AsyncDisposable {
   revoke(): Promise<void>;
 }
 
-export const MOST_LEASE_KEYS = 1_024;
+export const MAX_LEASE_KEYS = 1_024;
 /** How many puts of one key may wait for their turn. */
-export const MOST_LEASE_PUTS = 1_024;
+export const MAX_LEASE_PUTS = 1_024;
 /** How many unconfirmed values of a key are remembered. What an older one left will expire. */
 const MOST_UNSURE = 16;
 const NOT_RENEWED = "a key could not be renewed in time";
 
 /** A lease needs these calls of a client whose values are bytes. */
-export type LeaseCalls = Pick<TitanClient<Uint8Array, Key>, "put" | "cas" | "getEntry">;
+export interface LeaseCalls<V = Uint8Array> {
+  put(key: Key, value: V, options?: PutOptions): Promise<WriteResult>;
+  cas(key: Key, request: CasRequest<V>, options?: CallOptions): Promise<CasResult<V, Key>>;
+  getEntry(key: Key, options?: CallOptions): Promise<Entry<V, Key> | undefined>;
+}
 
 export interface LeaseDeps<V> {
   readonly calls: LeaseCalls;
@@ -85,7 +96,7 @@ interface LeasedKey {
   asked: Moment | undefined;
   /** The end of the queue of this key's writes and renewals. It never rejects. */
   turn: Promise<unknown>;
-  /** How many puts wait or run; at most {@link MOST_LEASE_PUTS}. */
+  /** How many puts wait or run; at most {@link MAX_LEASE_PUTS}. */
   puts: number;
   cancelRenewal: () => void;
 }
@@ -126,8 +137,8 @@ export class RenewedLease<V> implements Lease<V>, Holding {
     const name = toLatin1(keyToBytes(key));
     this.#checkLive();
     const leased = this.#held.get(name) ?? this.#admit(newKey(key, name));
-    if (leased.puts >= MOST_LEASE_PUTS) {
-      throw notApplied("CLIENT_OVERLOADED", `${MOST_LEASE_PUTS} puts of this key wait already`);
+    if (leased.puts >= MAX_LEASE_PUTS) {
+      throw notApplied("CLIENT_OVERLOADED", `${MAX_LEASE_PUTS} puts of this key wait already`);
     }
     leased.puts += 1;
     try {
@@ -304,8 +315,8 @@ export class RenewedLease<V> implements Lease<V>, Holding {
   }
 
   #admit(leased: LeasedKey): LeasedKey {
-    if (this.#held.size >= MOST_LEASE_KEYS) {
-      throw notApplied("CLIENT_OVERLOADED", `a lease keeps at most ${MOST_LEASE_KEYS} keys`);
+    if (this.#held.size >= MAX_LEASE_KEYS) {
+      throw notApplied("CLIENT_OVERLOADED", `a lease keeps at most ${MAX_LEASE_KEYS} keys`);
     }
     this.#held.set(leased.name, leased);
     return leased;

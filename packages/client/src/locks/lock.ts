@@ -4,15 +4,16 @@
  * No lock over a network can stop a holder that was paused beyond its lease. So each has a fencing
  * token, by which a resource refuses late holders (M. Kleppmann, "How to do distributed locking").
  */
-import type { CallOptions, TitanClient } from "../api.js";
-import { type CallScope, nothing, wholeMs } from "../call/call-scope.js";
+
 import type { Holding } from "../call/caller.js";
 import { asUncertain, isUncertain } from "../call/outcomes.js";
 import { ClientError, closedError, isClientError } from "../errors.js";
 import type { Key } from "../keys.js";
 import { MAX_TIMER_MS } from "../options.js";
 import type { Clock, Random } from "../ports.js";
-import type { KeyWatchEvent, Watch } from "../watch/watch.js";
+import type { CallOptions, CasRequest, CasResult } from "../requests.js";
+import { type CallScope, nothing, wholeMs } from "../retry/call-scope.js";
+import type { KeyWatchEvent, WatchOptions } from "../watch/watch.js";
 import {
   HoldTimer,
   type Moment,
@@ -41,7 +42,16 @@ export interface Lock extends AsyncDisposable {
 }
 
 /** A lock needs these calls of a client whose values are text. */
-export type LockCalls = Pick<TitanClient<string, Key>, "cas" | "watch">;
+export interface LockCalls {
+  cas(
+    key: Key,
+    request: CasRequest<string>,
+    options?: CallOptions,
+  ): Promise<CasResult<string, Key>>;
+  watch(
+    options: WatchOptions & { readonly keysOnly: true },
+  ): AsyncIterableIterator<KeyWatchEvent<Key>>;
+}
 
 export interface LockDeps {
   readonly calls: LockCalls;
@@ -141,7 +151,7 @@ async function tryTake(
 class Changes {
   readonly #scope: CallScope;
   readonly #deps: LockDeps;
-  readonly #watch: Watch<KeyWatchEvent<Key>>;
+  readonly #watch: AsyncIterableIterator<KeyWatchEvent<Key>>;
   #isFollowing = false;
   #hasChanged = false;
   #isBroken = false;

@@ -5,10 +5,10 @@
 
 import { onAbort } from "@titan/platform";
 import type { GetClusterMapResponse } from "@titan/proto";
-import { nothing } from "../call/call-scope.js";
-import { STATUS } from "../call/failure-mapping.js";
 import { ClientError, type ClientErrorInit } from "../errors.js";
 import { type ClientPorts, type Connection, type Endpoint, RpcFailure } from "../ports.js";
+import { nothing } from "../retry/call-scope.js";
+import { STATUS } from "../retry/failure-mapping.js";
 
 /** A node belongs to another cluster than the client, or than another endpoint. */
 export class WrongCluster extends Error {

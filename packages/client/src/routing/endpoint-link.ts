@@ -1,8 +1,8 @@
 /** Keeps the connection to one endpoint, and backs off after it has failed. */
 import { reasonOf } from "@titan/platform";
-import { type BackoffBounds, equalJitterMs } from "../call/backoff.js";
-import { throwIfAborted } from "../call/call-scope.js";
 import type { ClientPorts, Connection, Endpoint, LogEntry, Logger, OnLeader } from "../ports.js";
+import { type BackoffBounds, equalJitterMs } from "../retry/backoff.js";
+import { throwIfAborted } from "../retry/call-scope.js";
 import { WrongCluster } from "./cluster-identity.js";
 
 /** The back-off between attempts to connect to the same endpoint. */

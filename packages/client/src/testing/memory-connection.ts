@@ -9,9 +9,9 @@ import {
   type WatchRequest,
   type WatchResponse,
 } from "@titan/proto";
-import { throwIfAborted } from "../call/call-scope.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Connection } from "../ports.js";
+import { throwIfAborted } from "../retry/call-scope.js";
 import { isWrite, type TestMethod } from "./fault-plan.js";
 import { HANDLERS, type Handlers } from "./memory-calls.js";
 import { scanPage } from "./memory-ranges.js";

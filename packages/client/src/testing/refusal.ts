@@ -1,8 +1,8 @@
 /** The limits of the test server, and how it refuses a request: as a real node does. */
 import type { ErrorReason } from "@titan/proto";
-import { connectionLost, STATUS_OF_REASON } from "../call/failure-mapping.js";
 import type { Outcome } from "../errors.js";
 import { RpcFailure } from "../ports.js";
+import { connectionLost, STATUS_OF_REASON } from "../retry/failure-mapping.js";
 import type { TestServerOptions } from "./test-server.js";
 
 /** How long a server asks a client to wait after these reasons. */

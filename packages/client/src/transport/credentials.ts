@@ -13,9 +13,9 @@ import {
   trustOptions,
 } from "@titan/platform/tls";
 import { ChannelCredentials, type ChannelOptions } from "nice-grpc";
-import { throwIfAborted } from "../call/call-scope.js";
-import { STATUS } from "../call/failure-mapping.js";
 import { RpcFailure } from "../ports.js";
+import { throwIfAborted } from "../retry/call-scope.js";
+import { STATUS } from "../retry/failure-mapping.js";
 import type { ResolvedCredentials, TlsOptions } from "./credential-options.js";
 
 export class Credentials {

@@ -26,10 +26,10 @@ import {
   createClient,
 } from "nice-grpc";
 import { type CallOptions, ClientError as GrpcError, Metadata } from "nice-grpc-common";
-import { type CallEnd, signalOf, throwIfAborted, wholeMs } from "../call/call-scope.js";
 import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Clock, Connection, Endpoint, Transport } from "../ports.js";
+import { type CallEnd, signalOf, throwIfAborted, wholeMs } from "../retry/call-scope.js";
 import type { ResolvedCredentials } from "./credential-options.js";
 import { ConnectionCredentials, Credentials, isUnauthenticated } from "./credentials.js";
 import { toRpcFailure } from "./grpc-failure.js";

@@ -14,11 +14,11 @@ import type {
   PipelineRequest,
   PipelineResponse,
 } from "@titan/proto";
-import { type CallEnd, listenTo, nothing, wholeMs } from "../call/call-scope.js";
-import { connectionLost, STATUS } from "../call/failure-mapping.js";
 import { traceparentOf } from "../call/interceptors.js";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import { type Clock, type OnLeader, RpcFailure } from "../ports.js";
+import { type CallEnd, listenTo, nothing, wholeMs } from "../retry/call-scope.js";
+import { connectionLost, STATUS } from "../retry/failure-mapping.js";
 
 export type PipelinedCall = NonNullable<PipelineCall["call"]>;
 type Answer = NonNullable<PipelineAnswer["answer"]>;

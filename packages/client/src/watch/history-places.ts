@@ -6,7 +6,26 @@
  * one, and {@link Repeats} drops what was delivered.
  */
 import type { Change, ShardRevision } from "@titan/proto";
-import type { WatchPosition } from "./watch.js";
+
+/**
+ * How far a watch has come in each shard's history. It is plain data: keep all of it, for example
+ * as JSON, and a later watch in any process can resume there.
+ */
+export type WatchPosition = readonly {
+  readonly shard: number;
+  /** Every change up to this revision has been delivered. */
+  readonly revision: number;
+  /** How many changes of the next revision were delivered before the watch stopped. */
+  readonly changes?: number | undefined;
+  /** A fingerprint of the watched keys. A watch of other keys ignores `changes`. */
+  readonly keys?: string | undefined;
+  /** The keyspace's number, unless it is the default one. A recreated keyspace has another. */
+  readonly keyspace?: number | undefined;
+  /** The cluster's id, in the first element only. A cluster that was made anew has another. */
+  readonly cluster?: string | undefined;
+  /** Where the entries of `initial` continue. It is in an extra element that names no real shard. */
+  readonly nextKey?: string | undefined;
+}[];
 
 interface Place {
   /** Every change up to this revision has been delivered. */

@@ -16,9 +16,9 @@
 import { type Change, ChangeKind, type KeyValue, type ShardRevision } from "@titan/proto";
 import type { TokenRanges } from "@titan/ring";
 import { NO_BYTES, toLatin1 } from "../keys.js";
-import type { Shared } from "../kv-client.js";
 import { WITHOUT_WAITING } from "../routing/cluster-identity.js";
 import { shardRangesOf } from "../routing/leader-routes.js";
+import type { Shared } from "../view.js";
 import type { HistoryPlaces } from "./history-places.js";
 import { isTransient, type WatchBounds, type WatchSpec } from "./watcher.js";
 

@@ -10,7 +10,7 @@
 import { onAbort } from "@titan/platform";
 import type { Change, ShardRevision } from "@titan/proto";
 import { isClientError } from "../errors.js";
-import type { Shared } from "../kv-client.js";
+import type { Shared } from "../view.js";
 import { HistoryPlaces } from "./history-places.js";
 import { CATCH_UP_PROGRESS_MS, initialChanges } from "./initial-changes.js";
 import type { MirrorContents, MirrorNotice } from "./mirror-contents.js";

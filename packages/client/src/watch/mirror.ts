@@ -1,14 +1,14 @@
 /** A read-only map in memory that follows a range of keys. */
 import { inspect } from "node:util";
 import { checkOptions, type OptionNames, onAbort, reasonOf } from "@titan/platform";
-import type { CallOptions } from "../api.js";
 import { Attempts } from "../call/attempts.js";
-import type { CallScope } from "../call/call-scope.js";
 import { type Caller, READ } from "../call/caller.js";
 import { type ClientError, isClientError, notApplied } from "../errors.js";
 import { BOUNDS, type RangeBounds } from "../keys.js";
-import type { View } from "../kv-client.js";
 import { CALL_OPTIONS, checkInteger } from "../options.js";
+import type { CallOptions } from "../requests.js";
+import type { CallScope } from "../retry/call-scope.js";
+import type { View } from "../view.js";
 import { type MirrorChange, MirrorContents, type MirrorNotice } from "./mirror-contents.js";
 import { MirrorFollower } from "./mirror-follower.js";
 import { watchBounds, watchRequest } from "./watch.js";

@@ -3,7 +3,6 @@
 import { guardListener, type OptionNames, onAbort } from "@titan/platform";
 import { type Change, ChangeKind, type WatchRequest } from "@titan/proto";
 import { tokenOf } from "@titan/ring";
-import type { Entry, KeyEntry } from "../api.js";
 import type { Caller } from "../call/caller.js";
 import { abortedError, type ClientError, isClientError, notApplied } from "../errors.js";
 import {
@@ -15,31 +14,12 @@ import {
   type RangeBounds,
   toKeyRange,
 } from "../keys.js";
-import type { View } from "../kv-client.js";
 import { checkInteger } from "../options.js";
-import { HistoryPlaces } from "./history-places.js";
+import type { Entry, KeyEntry } from "../requests.js";
+import type { View } from "../view.js";
+import { HistoryPlaces, type WatchPosition } from "./history-places.js";
 import { initialChanges } from "./initial-changes.js";
 import { isDefault, type WatchBounds, type WatchSpec } from "./watcher.js";
-
-/**
- * How far a watch has come in each shard's history. It is plain data: keep all of it, for example
- * as JSON, and a later watch in any process can resume there.
- */
-export type WatchPosition = readonly {
-  readonly shard: number;
-  /** Every change up to this revision has been delivered. */
-  readonly revision: number;
-  /** How many changes of the next revision were delivered before the watch stopped. */
-  readonly changes?: number | undefined;
-  /** A fingerprint of the watched keys. A watch of other keys ignores `changes`. */
-  readonly keys?: string | undefined;
-  /** The keyspace's number, unless it is the default one. A recreated keyspace has another. */
-  readonly keyspace?: number | undefined;
-  /** The cluster's id, in the first element only. A cluster that was made anew has another. */
-  readonly cluster?: string | undefined;
-  /** Where the entries of `initial` continue. It is in an extra element that names no real shard. */
-  readonly nextKey?: string | undefined;
-}[];
 
 /** Without a key, prefix or bound, a watch covers the whole keyspace. */
 export interface WatchOptions extends RangeBounds {

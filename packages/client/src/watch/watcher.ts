@@ -4,12 +4,12 @@
  */
 import type { Change, ShardRevision, WatchRequest, WatchResponse } from "@titan/proto";
 import { Attempts } from "../call/attempts.js";
-import { type BackoffBounds, equalJitterMs } from "../call/backoff.js";
 import { CallLimiter } from "../call/call-limiter.js";
-import { type CallScope, nothing } from "../call/call-scope.js";
 import { type Caller, READ } from "../call/caller.js";
 import { tracedStream } from "../call/interceptors.js";
 import { type ClientError, isClientError, notApplied } from "../errors.js";
+import { type BackoffBounds, equalJitterMs } from "../retry/backoff.js";
+import { type CallScope, nothing } from "../retry/call-scope.js";
 import type { HistoryPlaces } from "./history-places.js";
 
 /** One frame of a watch: changes in order within each shard, or only progress. */

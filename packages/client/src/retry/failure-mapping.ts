@@ -1,5 +1,5 @@
 /**
- * Maps a failed try to its error code, its outcome, and whether a retry is safe and may help.
+ * Maps a failed attempt to its error code, its outcome, and whether a retry is safe and may help.
  *
  * A bare gRPC status may come from the server, from gRPC's library, or from a proxy that has passed
  * the request on. So a write counts as not applied only if the server says so in its ErrorInfo
@@ -73,7 +73,7 @@ export interface CallNature {
   readonly writes: boolean;
   /** Whether the call may safely happen twice. */
   readonly retryUnknown: boolean;
-  /** Whether two tries may be under way at once. @default false */
+  /** Whether two attempts may be in flight at once. @default false */
   readonly mayOverlap?: boolean;
 }
 

@@ -4,7 +4,7 @@ import { type ChurnSet, onAbort } from "@titan/platform";
 import type { UnaryCalls } from "../gen/unary-calls.js";
 import type { Clock, Connection } from "../ports.js";
 
-/** Why this side ended a call. `"answered"` means that a parallel try got the answer. */
+/** Why this side ended a call. `"answered"` means that a parallel attempt got the answer. */
 export type ScopeEndKind = "timeout" | "aborted" | "closed" | "answered";
 
 /** A call is first checked for a silent server after this time. The interval then doubles. */
@@ -15,7 +15,7 @@ const SOONEST_CHECK_MS = 200;
 const STALL_MS = 200;
 /** The interval between checks is capped so that every clock's timers can wait for it. */
 const LONGEST_CHECK_MS = 86_400_000;
-/** A try needs at least this long, since servers give up a little before their deadline. */
+/** An attempt needs at least this long, since servers give up a little before their deadline. */
 const LEAST_TRY_MS = 100;
 const LEAST_TRY_SHARE = 0.1;
 
@@ -39,7 +39,7 @@ export class CallScope {
   /** This is made lazily, because a signal would be a third of the cost of a pipelined call. */
   #controller: AbortController | undefined;
   #end: ScopeEnd | undefined;
-  /** Called when the call is to end. {@link listenTo} sets it, which spares making a signal. */
+  /** Called when the call is to end. {@link listenTo} sets it, which avoids creating a signal. */
   onEnd: ((reason: ScopeEnd) => void) | undefined;
   #deadlineMs = 0;
   #checkMs = 0;
@@ -82,7 +82,7 @@ export class CallScope {
     return this.#deadlineMs - this.#clock.monotonicMs();
   }
 
-  /** Whether a try after `delayMs` could finish. A timeout would only hide the real failure. */
+  /** Whether an attempt after `delayMs` could finish. A timeout would only hide the real failure. */
   hasTimeFor(delayMs: number): boolean {
     const leastMs = Math.min(LEAST_TRY_MS, this.timeoutMs * LEAST_TRY_SHARE);
     const hasTime = delayMs + leastMs < this.remainingMs();
@@ -136,12 +136,12 @@ export class CallScope {
     this.#abort(new ScopeEnd("closed"));
   }
 
-  /** Ends the call because a parallel try got `answer`, which becomes the end's `cause`. */
+  /** Ends the call because a parallel attempt got `answer`, which becomes the end's `cause`. */
   answer(answer: unknown): void {
     this.#abort(new ScopeEnd("answered", { cause: answer }));
   }
 
-  /** Whether a parallel try is under way. */
+  /** Whether a parallel attempt is in flight. */
   get hasCompanion(): boolean {
     return this.#companion !== undefined && this.#open.has(this.#companion);
   }
@@ -151,7 +151,7 @@ export class CallScope {
     return new CallScope(this.#clock, wholeMs(this.remainingMs()), this.signal, this.#open);
   }
 
-  /** Opens the scope of a parallel try. */
+  /** Opens the scope of a parallel attempt. */
   openCompanion(): CallScope {
     this.#companion = this.inner();
     this.#companion.arm(this.#checkMs);
@@ -199,7 +199,7 @@ export class CallScope {
   };
 }
 
-/** A try is ended by a signal, or more cheaply by its scope. */
+/** An attempt is ended by a signal, or more cheaply by its scope. */
 export type CallEnd = AbortSignal | CallScope;
 
 /** Rounds the time that is left up to a valid timeout, which is a whole number of at least 1. */
@@ -207,7 +207,7 @@ export function wholeMs(leftMs: number): number {
   return Math.max(1, Math.ceil(leftMs));
 }
 
-/** Stands in for the signal's own method, which the DOM of some test environments lacks. */
+/** Replaces the signal's own method, which the DOM of some test environments lacks. */
 export function throwIfAborted(signal: AbortSignal | undefined): void {
   if (signal?.aborted === true) throw signal.reason as Error;
 }
@@ -246,10 +246,10 @@ export function takesScopes(connection: Connection): connection is ScopedConnect
   return "takesScopes" in connection;
 }
 
-/** The first check leaves two thirds of the time for a try elsewhere. */
+/** The first check leaves two thirds of the time for an attempt elsewhere. */
 function firstCheckOf(timeoutMs: number): number {
   return Math.min(FIRST_CHECK_MS, Math.max(SOONEST_CHECK_MS, Math.ceil(timeoutMs / 3)));
 }
 
-/** Stands in for a callback that is not set, and swallows an error that nobody can act on. */
+/** No-op callback. */
 export function nothing(): void {}

@@ -10,8 +10,8 @@ import { promisify } from "node:util";
 import { posixCode } from "../any-realm.js";
 import { holdOnDisk } from "../directory/held-directory.js";
 import type { DirectoryHold, FileHandle, FileStat, FileSystem, OpenMode } from "../ports.js";
-import { availableBytes, isHeldOpen, isUnableToSync } from "./disk-limits.js";
-import { pause } from "./timers.js";
+import { availableBytes, isHeldOpen, isUnableToSync } from "../system/disk-limits.js";
+import { pause } from "../system/timers.js";
 
 const OPEN_FLAGS: Readonly<Record<OpenMode, string>> = {
   read: "r",

@@ -14,7 +14,7 @@ import {
   isRunning,
   namespaceOf,
   startTokenOf,
-} from "./process-identity.js";
+} from "../system/process-identity.js";
 
 export class NodeProcessTable implements ProcessTable {
   self(): ProcessIdentity {

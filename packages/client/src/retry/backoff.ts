@@ -35,7 +35,7 @@ export interface BudgetRenewal {
 
 const NO_RENEWAL: BudgetRenewal = { perSecond: 0, clock: { monotonicMs: () => 0 } };
 
-/** A token bucket that keeps retries from burying a sick server. */
+/** A token bucket that keeps retries from overloading an unhealthy server. */
 export class RetryBudget {
   readonly #capacity: number;
   readonly #renewal: BudgetRenewal;

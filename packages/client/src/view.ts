@@ -1,0 +1,27 @@
+import type { ClusterAdmin } from "./admin/cluster-admin.js";
+import type { LogAdmin } from "./admin/log-admin.js";
+import type { QuotaAdmin } from "./admin/quota-admin.js";
+import type { Caller } from "./call/caller.js";
+import type { Key } from "./keys.js";
+import type { MessageCodec } from "./messages.js";
+import type { Scanner } from "./scanner.js";
+import type { Updater } from "./updater.js";
+import type { Watcher } from "./watch/watcher.js";
+
+/** State shared by a client and its views. */
+export interface Shared {
+  readonly admin: ClusterAdmin;
+  readonly logs: LogAdmin;
+  readonly quotas: QuotaAdmin;
+  readonly caller: Caller;
+  readonly scanner: Scanner;
+  readonly updater: Updater;
+  readonly watcher: Watcher;
+}
+
+/** The context of a call on one view. */
+export interface View<V = unknown, K extends Key = Key> extends Shared {
+  readonly codec: MessageCodec<V, K>;
+  /** "" is the default keyspace. */
+  readonly keyspace: string;
+}
